@@ -14,25 +14,25 @@ import (
 
 // NewCoordinators returns the Coordinators of a node, attaches them to its shards and starts their supervisor actor.
 func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error) {
-	base := &actorRuntime{env: env}
-	n := New(env, base)
+	rt := &actorRuntime{env: env}
+	cs := New(env, rt)
 	env.Liveness.Clock = func() int64 { return clock.Now().Milliseconds() }
 	env.Dial = dial
-	n.AttachShards()
+	cs.AttachShards()
 	props := actor.PropsFromProducer(func() actor.Actor { return supervisor{} }, system.AlwaysRestart())
 	pid, err := s.Root.SpawnNamed(props, "coordinators")
 	if err != nil {
 		return nil, fmt.Errorf("spawn coordinators: %w", err)
 	}
-	base.sendToSupervisor = func(message any) { s.Root.Send(pid, message) }
-	return n, nil
+	rt.sendToSupervisor = func(message any) { s.Root.Send(pid, message) }
+	return cs, nil
 }
 
 // AttachShards makes the shards send their responses to these Coordinators. Call it after the shards are opened and
 // before they are used.
-func (n *Coordinators) AttachShards() {
-	for i, h := range n.env.Shards {
-		h.Call(func(e *engine.Engine) { e.SetCoordinators(i, n) })
+func (cs *Coordinators) AttachShards() {
+	for i, h := range cs.env.Shards {
+		h.Call(func(e *engine.Engine) { e.SetCoordinators(i, cs) })
 	}
 }
 
@@ -55,17 +55,17 @@ func (supervisor) Receive(ctx actor.Context) {
 type sagaActor struct{ saga Saga }
 
 // Receive implements actor.Actor.
-func (c *sagaActor) Receive(ctx actor.Context) {
+func (a *sagaActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		root, self := ctx.ActorSystem().Root, ctx.Self()
-		c.saga.Start(func(message any) { root.Send(self, message) })
+		a.saga.Start(func(message any) { root.Send(self, message) })
 	case *engine.SagaResponse, postedMsg, tickMsg, fencedMsg:
-		c.saga.Handle(m)
+		a.saga.Handle(m)
 	default:
 		return
 	}
-	if c.saga.Ended() {
+	if a.saga.Ended() {
 		ctx.Stop(ctx.Self())
 	}
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // fixture is a node under test, with the parts of a gateway that sagas need.
-type rig struct {
+type fixture struct {
 	t          testing.TB
 	node       *Node
 	sagas      *Coordinators
@@ -45,13 +45,13 @@ const waitTimeout = 30 * time.Second
 
 var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
-func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
+func newFixture(t testing.TB, shards int, programs ...saga.Command) *fixture {
 	t.Helper()
-	return newLoggingRig(t, shards, nil, programs...)
+	return newLoggingFixture(t, shards, nil, programs...)
 }
 
 // newLoggingFixture is like newFixture, for a node with a log.
-func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *rig {
+func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *fixture {
 	t.Helper()
 	node, err := Start(Options{
 		Log: log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectSpec}, Programs: programs,
@@ -64,7 +64,7 @@ func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...sag
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime,
+	r := &fixture{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime,
 		served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
 		var keyspaces []*keyspace.Keyspace
@@ -80,7 +80,7 @@ func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...sag
 }
 
 // RunLocal implements saga.Local for SELECT, the only connection-level command in these tests.
-func (r *rig) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Writer, _ *saga.Tx) {
+func (r *fixture) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Writer, _ *saga.Tx) {
 	n, err := strconv.Atoi(string(args[1]))
 	if err != nil || n < 0 || n > 15 {
 		out.Error(reply.ErrDBIndex)
@@ -91,7 +91,7 @@ func (r *rig) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Write
 }
 
 // call builds a call from its arguments. For EXEC, queue holds the queued commands.
-func (r *rig) call(argv []string, queue ...[]string) *saga.Call {
+func (r *fixture) call(argv []string, queue ...[]string) *saga.Call {
 	r.t.Helper()
 	call := &saga.Call{Args: toArgs(argv), DB: r.db, Now: r.now, Out: &reply.Writer{}, Local: r}
 	call.Post = func(f func()) { go f() }
@@ -110,22 +110,22 @@ func (r *rig) call(argv []string, queue ...[]string) *saga.Call {
 }
 
 // block handles a blocked call as a gateway would.
-func (r *rig) block(call *saga.Call, b *saga.Blocked) {
+func (r *fixture) block(call *saga.Call, b *saga.Blocked) {
 	var claimed atomic.Bool
 	b.Waiter.Claim = func() bool { return claimed.CompareAndSwap(false, true) }
-	b.Waiter.Done = func(out []byte) { r.served <- flat(out) }
+	b.Waiter.Done = func(out []byte) { r.served <- flattenReply(out) }
 	if b.Resume {
-		again := call.Clone()
-		again.Block = func(b *saga.Blocked) { r.block(again, b) }
-		b.Waiter.Handoff = r.sagas.Handoff(b.Waiter.Saga, again, func() {
-			if len(again.Out.Buf) > 0 {
-				r.served <- flat(again.Out.Buf)
+		resumed := call.Clone()
+		resumed.Block = func(b *saga.Blocked) { r.block(resumed, b) }
+		b.Waiter.Handoff = r.sagas.Handoff(b.Waiter.Saga, resumed, func() {
+			if len(resumed.Out.Buf) > 0 {
+				r.served <- flattenReply(resumed.Out.Buf)
 			}
 		})
 	}
 }
 
-func (r *rig) resolve(argv []string) *command.Info {
+func (r *fixture) resolve(argv []string) *command.Info {
 	r.t.Helper()
 	info, refusal := r.node.Table.Resolve(toArgs(argv))
 	if refusal != "" {
@@ -142,18 +142,20 @@ func toArgs(argv []string) [][]byte {
 	return args
 }
 
-func flat(b []byte) string { return strings.TrimSpace(strings.ReplaceAll(string(b), "\r\n", " ")) }
+func flattenReply(b []byte) string {
+	return strings.TrimSpace(strings.ReplaceAll(string(b), "\r\n", " "))
+}
 
 // inline runs a call on this goroutine, and falls back to a coordinator if necessary.
-func (r *rig) inline(call *saga.Call) string {
+func (r *fixture) inline(call *saga.Call) string {
 	if r.runner.Inline(call) {
-		return flat(call.Out.Buf)
+		return flattenReply(call.Out.Buf)
 	}
 	return r.submit(call)
 }
 
 // submit runs a call through a coordinator.
-func (r *rig) submit(call *saga.Call) string {
+func (r *fixture) submit(call *saga.Call) string {
 	done := make(chan struct{})
 	r.sagas.Submit(nil, call, func() { close(done) })
 	select {
@@ -162,25 +164,25 @@ func (r *rig) submit(call *saga.Call) string {
 		r.t.Errorf("%q: no reply", call.Args)
 		panic("no reply")
 	}
-	return flat(call.Out.Buf)
+	return flattenReply(call.Out.Buf)
 }
 
 // single sends a single-key command to its shard's mailbox and returns the reply.
-func (r *rig) single(argv ...string) string {
+func (r *fixture) single(argv ...string) string {
 	r.t.Helper()
 	info, args := r.resolve(argv), toArgs(argv)
 	out := &reply.Writer{}
 	done := make(chan struct{})
-	in := slot.Of(args[info.KeyPos])
-	r.node.Env.Shards[r.node.Env.Slots.Shard(in)].Send(&engine.Request{
-		Cmd: info, DB: r.db, Slot: in, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() { close(done) },
+	keySlot := slot.Of(args[info.KeyPos])
+	r.node.Env.Shards[r.node.Env.Slots.Shard(keySlot)].Send(&engine.Request{
+		Cmd: info, DB: r.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() { close(done) },
 	})
 	<-done
-	return flat(out.Buf)
+	return flattenReply(out.Buf)
 }
 
 // onShard runs f on a shard and waits for it to finish.
-func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
+func (r *fixture) onShard(shardIndex int, f func(e *engine.Engine)) {
 	done := make(chan struct{})
 	r.node.Env.Shards[shardIndex].Send(shard.Func(func(e *engine.Engine) { f(e); close(done) }))
 	<-done
@@ -188,38 +190,38 @@ func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
 
 // settle waits until no trace of any saga is left. A saga's last request may still be in a shard's mailbox after the
 // saga has ended, and may start the saga of a blocked client there, so one check that finds nothing is not enough.
-func (r *rig) settle() {
+func (r *fixture) settle() {
 	r.t.Helper()
 	r.background.Lock()
 	defer r.background.Unlock()
 	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Millisecond / 4) {
-		left := r.leftovers() + r.leftovers()
-		if left == "" {
+		report := r.leftovers() + r.leftovers()
+		if report == "" {
 			return
 		}
 		if time.Now().After(deadline) {
-			r.t.Fatal(left)
+			r.t.Fatal(report)
 		}
 	}
 }
 
 // leftovers describes the saga state that the shards and coordinators still hold. It returns "" if there is none.
-func (r *rig) leftovers() (left string) {
+func (r *fixture) leftovers() (report string) {
 	for i := range r.node.Env.Shards {
-		r.on(i, func(e *engine.Engine) {
+		r.onShard(i, func(e *engine.Engine) {
 			if e.SagaCount() != 0 || e.AnyLocked() {
-				left += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.SagaCount(), e.AnyLocked())
+				report += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.SagaCount(), e.AnyLocked())
 			}
 		})
 	}
 	if live := r.sagas.Live(); live > 0 {
-		left += fmt.Sprintf("%d sagas are still live\n", live)
+		report += fmt.Sprintf("%d sagas are still live\n", live)
 	}
-	return left
+	return report
 }
 
 func TestCoordinatedMultiSet(t *testing.T) {
-	r := newRig(t, 4)
+	r := newFixture(t, 4)
 	set, get := []string{"MSET"}, []string{"MGET"}
 	var want bytes.Buffer
 	fmt.Fprintf(&want, "*20")
@@ -239,43 +241,43 @@ func TestCoordinatedMultiSet(t *testing.T) {
 
 // Many clients transfer money between accounts, both inline and through coordinators. The total never changes.
 func TestTransfersKeepTheSum(t *testing.T) {
-	const accounts, clients, rounds, each = 6, 8, 120, 100
-	r := newRig(t, 3)
+	const accounts, clients, rounds, initialBalance = 6, 8, 120, 100
+	r := newFixture(t, 3)
 	names, set := make([]string, accounts), []string{"MSET"}
 	for i := range names {
 		names[i] = fmt.Sprint("account", i)
-		set = append(set, names[i], fmt.Sprint(each))
+		set = append(set, names[i], fmt.Sprint(initialBalance))
 	}
 	r.submit(r.call(set))
 	sum := append([]string{"MGET"}, names...)
 	var wg sync.WaitGroup
 	for c := range clients {
 		wg.Go(func() {
-			mine := *r
-			mine.runner = r.node.Env.NewRunner()
+			client := *r
+			client.runner = r.node.Env.NewRunner()
 			for i := range rounds {
 				from, to := names[(c+i)%accounts], names[(c*3+i*7+1)%accounts]
-				run := mine.submit
+				run := client.submit
 				if i%3 == 0 {
-					run = mine.inline
+					run = client.inline
 				}
 				switch i % 4 {
 				case 0, 1:
-					run(mine.call([]string{"EXEC"}, []string{"DECRBY", from, "7"}, []string{"INCRBY", to, "7"}))
+					run(client.call([]string{"EXEC"}, []string{"DECRBY", from, "7"}, []string{"INCRBY", to, "7"}))
 				case 2:
-					mine.checkSum(run(mine.call(sum)), accounts*each)
+					client.checkSum(run(client.call(sum)), accounts*initialBalance)
 				case 3:
-					mine.single("GET", from)
+					client.single("GET", from)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	r.checkSum(r.submit(r.call(sum)), accounts*each)
+	r.checkSum(r.submit(r.call(sum)), accounts*initialBalance)
 	r.settle()
 }
 
-func (r *rig) checkSum(mget string, want int) {
+func (r *fixture) checkSum(mget string, want int) {
 	parts := strings.Fields(mget)
 	sum := 0
 	for i := 2; i < len(parts); i += 2 {
@@ -292,7 +294,7 @@ func TestCrashedCoordinator(t *testing.T) {
 	spec := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
 		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1},
 			Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
-	r := newRig(t, 4, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
+	r := newFixture(t, 4, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.DoOne(t.Find("set"), nil, t.Args[1], []byte("half"))
 		t.DoOne(t.Find("set"), nil, t.Args[2], []byte("half"))
 		panic("halfway")
@@ -309,7 +311,7 @@ func TestCrashedCoordinator(t *testing.T) {
 
 // Blocked moves are served in arrival order, each exactly once.
 func TestBlockedMoves(t *testing.T) {
-	r := newRig(t, 4)
+	r := newFixture(t, 4)
 	for i := range 3 {
 		if got := r.submit(r.call([]string{"BLMOVE", "src", fmt.Sprint("dst", i), "LEFT", "LEFT", "0"})); got != "" {
 			t.Fatalf("BLMOVE replied %q", got)
@@ -337,7 +339,7 @@ func TestBlockedMoves(t *testing.T) {
 
 // BenchmarkMultiSet compares inline and coordinated MSET of ten keys on four shards.
 func BenchmarkMultiSet(b *testing.B) {
-	r := newRig(b, 4)
+	r := newFixture(b, 4)
 	set := []string{"MSET"}
 	for i := range 10 {
 		set = append(set, fmt.Sprint("key", i), "value")

@@ -27,12 +27,12 @@ import (
 // TestModesAgree runs every line inline on one node and through a coordinator on another.
 func TestModesAgree(t *testing.T) {
 	slowtest.Skip(t)
-	a, b := newRig(t, 5), newRig(t, 5)
+	a, b := newFixture(t, 5), newFixture(t, 5)
 	agree(t, a, b, func(c *saga.Call) string {
 		for !a.runner.Inline(c) { // A shard may still be finishing a message.
 			runtime.Gosched()
 		}
-		return flat(c.Out.Buf)
+		return flattenReply(c.Out.Buf)
 	}, b.submit)
 }
 
@@ -40,7 +40,7 @@ func TestModesAgree(t *testing.T) {
 // and read-locking the keys.
 func TestModesAgreeWhenBusy(t *testing.T) {
 	slowtest.Skip(t)
-	a, b := newRig(t, 5), newRig(t, 5)
+	a, b := newFixture(t, 5), newFixture(t, 5)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	other := *b // a separate connection
 	go func() {
@@ -65,13 +65,13 @@ func TestModesAgreeWhenBusy(t *testing.T) {
 	<-stopped
 }
 
-func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
+func agree(t *testing.T, a, b *fixture, runA, runB func(*saga.Call) string) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/agree.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range []*rig{a, b} {
+	for _, r := range []*fixture{a, b} {
 		set, err := r.node.Env.Scripts.ReadLibraries([]string{agreeLibrary})
 		if err != nil {
 			t.Fatal(err)
@@ -79,14 +79,14 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 		r.node.Env.Scripts.SetFunctions(1, set)
 	}
 	covered := map[string]bool{}
-	sa, sb := &player{rig: a, run: runA}, &player{rig: b, run: runB}
+	sa, sb := &testClient{fixture: a, run: runA}, &testClient{fixture: b, run: runB}
 	for number, line := range strings.Split(string(text), "\n") {
 		argv := split(t, line)
 		if len(argv) == 0 {
 			continue
 		}
 		covered[strings.ToLower(argv[0])] = true
-		ra, rb := sa.line(argv), sb.line(argv)
+		ra, rb := sa.execLine(argv), sb.execLine(argv)
 		if ra != rb {
 			t.Errorf("line %d: %s\n first node:  %s\n second node: %s", number+1, line, ra, rb)
 		}
@@ -96,13 +96,13 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 	}
 	for _, c := range programs.Commands() {
 		if c.Spec.Flags&command.Internal == 0 && len(c.Spec.Subs) == 0 && c.Spec.Route != command.RouteRefuse &&
-			!covered[c.Spec.Name] && isTop(a, c.Spec) {
+			!covered[c.Spec.Name] && isTopLevel(a, c.Spec) {
 			t.Errorf("testdata/agree.txt has no line with %s", c.Spec.Name)
 		}
 	}
 }
 
-func isTop(r *rig, spec *command.Spec) bool {
+func isTopLevel(r *fixture, spec *command.Spec) bool {
 	info := r.node.Table.Lookup([]byte(spec.Name))
 	return info != nil && info.Spec == spec
 }
@@ -131,50 +131,50 @@ func split(t *testing.T, line string) (argv []string) {
 }
 
 // testClient is a connection that executes lines.
-type player struct {
-	*rig
+type testClient struct {
+	*fixture
 	run     func(*saga.Call) string
 	queue   [][]string
 	multi   bool
 	watches []saga.Watch
 }
 
-func (s *player) line(argv []string) string {
-	s.t.Helper()
+func (c *testClient) execLine(argv []string) string {
+	c.t.Helper()
 	switch argv[0] {
 	case "MULTI":
-		s.multi, s.queue = true, nil
+		c.multi, c.queue = true, nil
 		return ""
 	case "WATCH":
-		s.watch(argv)
+		c.watch(argv)
 		return ""
 	case "EXEC":
-		s.multi = false
-		call := s.call(argv, s.queue...)
-		call.Watches = s.watches
-		out := s.run(call)
-		s.unwatch()
-		return s.after(out)
+		c.multi = false
+		call := c.call(argv, c.queue...)
+		call.Watches = c.watches
+		out := c.run(call)
+		c.unwatch()
+		return c.appendServed(out)
 	case "SELECT":
-		s.db, _ = strconv.Atoi(argv[1])
+		c.db, _ = strconv.Atoi(argv[1])
 		return ""
 	}
-	if s.multi {
-		s.queue = append(s.queue, argv)
+	if c.multi {
+		c.queue = append(c.queue, argv)
 		return ""
 	}
-	if s.resolve(argv).Route == command.RouteSingle {
-		return s.after(s.single(argv...))
+	if c.resolve(argv).Route == command.RouteSingle {
+		return c.appendServed(c.single(argv...))
 	}
-	return s.after(s.run(s.call(argv)))
+	return c.appendServed(c.run(c.call(argv)))
 }
 
 // appendServed appends the replies that blocked clients received as a result of a line.
-func (s *player) after(out string) string {
-	s.settle()
+func (c *testClient) appendServed(out string) string {
+	c.settle()
 	for {
 		select {
-		case served := <-s.served:
+		case served := <-c.served:
 			out += " | " + served
 		default:
 			return out
@@ -182,34 +182,34 @@ func (s *player) after(out string) string {
 	}
 }
 
-func (s *player) watch(argv []string) {
+func (c *testClient) watch(argv []string) {
 	out := &reply.Writer{}
-	call := &saga.Call{Cmd: s.node.Env.Find(saga.WatchName), Args: toArgs(argv), DB: s.db, Now: s.now, Out: out}
-	s.run(call)
+	call := &saga.Call{Cmd: c.node.Env.Find(saga.WatchName), Args: toArgs(argv), DB: c.db, Now: c.now, Out: out}
+	c.run(call)
 	_, rest := reply.Parse(out.Buf)
 	for _, key := range argv[1:] {
 		var v reply.Value
 		v, rest = reply.Parse(rest)
-		s.watches = append(s.watches, saga.Watch{DB: s.db, Key: []byte(key), Version: v.Int})
+		c.watches = append(c.watches, saga.Watch{DB: c.db, Key: []byte(key), Version: v.Int})
 	}
 }
 
-func (s *player) unwatch() {
-	for _, w := range s.watches {
-		s.on(s.node.Env.ShardOf(w.Key), func(e *engine.Engine) {
+func (c *testClient) unwatch() {
+	for _, w := range c.watches {
+		c.onShard(c.node.Env.ShardOf(w.Key), func(e *engine.Engine) {
 			var k keyspace.Key
 			e.KS.Key(&k, w.DB, w.Key)
 			e.Unwatch(&k)
 		})
 	}
-	s.watches = nil
+	c.watches = nil
 }
 
 // dump returns a sorted description of all keys.
-func (r *rig) dump() string {
+func (r *fixture) dump() string {
 	var lines []string
 	for i := range r.node.Env.Shards {
-		r.on(i, func(e *engine.Engine) {
+		r.onShard(i, func(e *engine.Engine) {
 			for db := range keyspace.Databases {
 				var keys []string
 				e.KS.Scan(db, 0, 1<<40, func(at data.Ref) { keys = append(keys, string(e.KS.Arena.Key(at))) })
@@ -236,7 +236,7 @@ var readers = map[keyspace.Kind][]string{
 	keyspace.Stream:    {"XRANGE", "", "-", "+"},
 }
 
-func (r *rig) describe(e *engine.Engine, db int, key string) string {
+func (r *fixture) describe(e *engine.Engine, db int, key string) string {
 	var k keyspace.Key
 	e.KS.Key(&k, db, []byte(key))
 	at := e.KS.Peek(&k)
@@ -247,7 +247,7 @@ func (r *rig) describe(e *engine.Engine, db int, key string) string {
 	e.Step(&engine.Request{
 		Cmd: r.resolve(argv), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: r.now,
 	}, nil)
-	value := flat(out.Buf)
+	value := flattenReply(out.Buf)
 	if kind == keyspace.Set || kind == keyspace.Hash {
 		parts := strings.Fields(value)
 		slices.Sort(parts)

@@ -15,7 +15,7 @@ import (
 // as a single saga, called a batch. The calls share one set of messages, locks and one commit decision (group commit).
 // A Batcher must be used only on its loop's goroutine.
 type Batcher struct {
-	n           *Coordinators
+	coords      *Coordinators
 	queues      [numBatchKinds]batchQueue
 	lastHash    uint64 // the hash of the latest call of a repeatable command
 	unbatchable unbatchableScripts
@@ -74,73 +74,73 @@ type batchState struct {
 }
 
 // NewBatcher returns a Batcher for one event loop.
-func (n *Coordinators) NewBatcher() *Batcher {
-	return &Batcher{n: n, runningRepeats: map[uint64]int{}}
+func (cs *Coordinators) NewBatcher() *Batcher {
+	return &Batcher{coords: cs, runningRepeats: map[uint64]int{}}
 }
 
 // Add is like Coordinators.Drive, but adds the call to a batch that StartReady starts later. If the call cannot be
 // batched, Add does nothing and returns false.
-func (g *Batcher) Add(d Driver, ticket uint64, call *saga.Call) bool {
-	k := g.kindOf(call)
+func (b *Batcher) Add(driver Driver, ticket uint64, call *saga.Call) bool {
+	k := b.kindOf(call)
 	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation ||
-		!g.shards.allows(g.n, call) {
+		!b.shards.allows(b.coords, call) {
 		return false
 	}
-	queue := &g.queues[k]
-	if c := queue.collecting; c != nil && !c.fits(k, call) {
-		queue.full, queue.collecting = append(queue.full, c), nil
+	queue := &b.queues[k]
+	if inst := queue.collecting; inst != nil && !inst.fits(k, call) {
+		queue.full, queue.collecting = append(queue.full, inst), nil
 	}
 	if queue.collecting == nil {
-		queue.collecting = g.newBatch(k, call)
+		queue.collecting = b.newBatch(k, call)
 	}
-	queue.collecting.addCall(k, batchMember{d, ticket}, call)
+	queue.collecting.addCall(k, batchMember{driver, ticket}, call)
 	return true
 }
 
 // newBatch returns an empty batch that is set up for the given call.
-func (g *Batcher) newBatch(k batchKind, call *saga.Call) *instance {
-	c := g.newInstance(&g.queues[k])
-	c.out.Proto = call.Out.Proto
-	c.ownCall = c.calls.Reset(g.n.env, call.DB, call.Now, &c.out)
+func (b *Batcher) newBatch(k batchKind, call *saga.Call) *instance {
+	inst := b.newInstance(&b.queues[k])
+	inst.out.Proto = call.Out.Proto
+	inst.ownCall = inst.calls.Reset(b.coords.env, call.DB, call.Now, &inst.out)
 	switch k {
 	case programReads, programWrites:
-		c.calls.SetInterleaved()
+		inst.calls.SetInterleaved()
 	case repeatedCalls:
-		c.calls.SetRepeated(g.n.env, &c.ownCall)
-		c.hash = hashArgs(call)
+		inst.calls.SetRepeated(b.coords.env, &inst.ownCall)
+		inst.hash = hashArgs(call)
 	case scriptCalls:
-		c.calls.SetScripts(g.n.env, &c.ownCall)
+		inst.calls.SetScripts(b.coords.env, &inst.ownCall)
 	}
-	c.call = &c.ownCall
-	return c
+	inst.call = &inst.ownCall
+	return inst
 }
 
 // kindOf returns the kind of batch that the call can join, or unbatched.
-func (g *Batcher) kindOf(call *saga.Call) batchKind {
-	if ok, readOnly := g.n.env.CanBatch(call); ok {
+func (b *Batcher) kindOf(call *saga.Call) batchKind {
+	if ok, readOnly := b.coords.env.CanBatch(call); ok {
 		if readOnly {
 			return planReads
 		}
 		return planWrites
 	}
-	if g.n.env.ScriptKeys(call) > 0 {
-		if left := g.unbatchable.counter(call); *left > 0 {
-			*left--
+	if b.coords.env.ScriptKeys(call) > 0 {
+		if remaining := b.unbatchable.counter(call); *remaining > 0 {
+			*remaining--
 			return unbatched
 		}
-		if g.n.env.Monitored.Load() { // MONITOR would show a script twice if its batch were split.
+		if b.coords.env.Monitored.Load() { // MONITOR would show a script twice if its batch were split.
 			return unbatched
 		}
 		return scriptCalls
 	}
-	if g.n.env.CanRepeat(call) {
+	if b.coords.env.CanRepeat(call) {
 		h := hashArgs(call)
-		repeated := h == g.lastHash
-		if g.lastHash = h; repeated {
+		repeated := h == b.lastHash
+		if b.lastHash = h; repeated {
 			return repeatedCalls
 		}
 	}
-	switch ok, readOnly := g.n.env.CanInterleave(call); {
+	switch ok, readOnly := b.coords.env.CanInterleave(call); {
 	case !ok:
 		return unbatched
 	case readOnly:
@@ -185,7 +185,7 @@ func (u usedKeys) add(call *saga.Call) usedKeys {
 func (u usedKeys) compatibleWith(call *saga.Call) bool {
 	var scratch [8]usedKey
 	for _, k := range usedKeys(scratch[:0]).add(call) {
-		if slices.ContainsFunc(u, func(o usedKey) bool { return o.hash == k.hash && (o.writes || k.writes) }) {
+		if slices.ContainsFunc(u, func(other usedKey) bool { return other.hash == k.hash && (other.writes || k.writes) }) {
 			return false
 		}
 	}
@@ -193,23 +193,23 @@ func (u usedKeys) compatibleWith(call *saga.Call) bool {
 }
 
 // hasSameArgs reports whether the call is identical to the calls in the batch.
-func (c *instance) hasSameArgs(call *saga.Call) bool {
-	first := &c.calls.Calls[0]
+func (inst *instance) hasSameArgs(call *saga.Call) bool {
+	first := &inst.calls.Calls[0]
 	return first.Cmd == call.Cmd && slices.EqualFunc(first.Args[1:], call.Args[1:], bytes.Equal)
 }
 
 // fits reports whether the call can be added to this batch of kind k.
-func (c *instance) fits(k batchKind, call *saga.Call) bool {
+func (inst *instance) fits(k batchKind, call *saga.Call) bool {
 	switch {
-	case len(c.members) >= c.queue.maxCalls, c.args.Size() >= maxBatchBytes, c.ownCall.DB != call.DB,
-		c.out.Proto != call.Out.Proto:
+	case len(inst.members) >= inst.queue.maxCalls, inst.args.Size() >= maxBatchBytes, inst.ownCall.DB != call.DB,
+		inst.out.Proto != call.Out.Proto:
 		return false
 	case k == programWrites:
-		return c.keys.compatibleWith(call)
+		return inst.keys.compatibleWith(call)
 	case k == repeatedCalls:
-		return c.hasSameArgs(call)
+		return inst.hasSameArgs(call)
 	case k == scriptCalls:
-		return c.declaredKeys < maxScriptKeys && c.args.Size() < maxScriptBytes
+		return inst.declaredKeys < maxScriptKeys && inst.args.Size() < maxScriptBytes
 	}
 	return true
 }
@@ -228,110 +228,110 @@ func argBytes(call *saga.Call) (n int) {
 }
 
 // addCall adds a copy of the call to this batch of kind k.
-func (c *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
-	switch c.members = append(c.members, m); k {
+func (inst *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
+	switch inst.members = append(inst.members, m); k {
 	case programWrites:
-		c.keys = c.keys.add(call)
+		inst.keys = inst.keys.add(call)
 	case scriptCalls:
-		c.declaredKeys += c.n.env.ScriptKeys(call)
+		inst.declaredKeys += inst.coords.env.ScriptKeys(call)
 	}
-	n := len(c.calls.Calls)
-	if n < cap(c.calls.Calls) {
-		c.calls.Calls = c.calls.Calls[:n+1] // Reuse the queue of an earlier call.
+	n := len(inst.calls.Calls)
+	if n < cap(inst.calls.Calls) {
+		inst.calls.Calls = inst.calls.Calls[:n+1] // Reuse the queue of an earlier call.
 	} else {
-		c.calls.Calls = append(c.calls.Calls, saga.Call{})
+		inst.calls.Calls = append(inst.calls.Calls, saga.Call{})
 	}
 	// The calls can share the batch's writer, because it is still empty and all calls use the same protocol version.
-	call.CloneInto(&c.calls.Calls[n], &c.args, &c.out)
+	call.CloneInto(&inst.calls.Calls[n], &inst.args, &inst.out)
 }
 
-func (g *Batcher) newInstance(queue *batchQueue) *instance {
-	var c *instance
-	if n := len(g.free); n > 0 {
-		c, g.free = g.free[n-1], g.free[:n-1]
+func (b *Batcher) newInstance(queue *batchQueue) *instance {
+	var inst *instance
+	if n := len(b.free); n > 0 {
+		inst, b.free = b.free[n-1], b.free[:n-1]
 	} else {
-		c = &instance{}
+		inst = &instance{}
 	}
-	c.n, c.queue, c.batcher = g.n, queue, g
-	return c
+	inst.coords, inst.queue, inst.batcher = b.coords, queue, b
+	return inst
 }
 
 // distributeReplies gives each member of the batch its reply.
-func (c *instance) distributeReplies(out []byte) {
-	if c.coordinator.Failed() || reply.Is(out, errUnknown) {
-		c.failBatch(out)
+func (inst *instance) distributeReplies(out []byte) {
+	if inst.coordinator.Failed() || reply.Is(out, errUnknown) {
+		inst.failBatch(out)
 		return
 	}
 	from := 0
-	for i, m := range c.members {
-		to := c.calls.Ends[i]
+	for i, m := range inst.members {
+		to := inst.calls.Ends[i]
 		if to == saga.RunSeparately {
-			c.driveMember(i)
+			inst.driveMember(i)
 			continue
 		}
 		m.driver.Done(m.ticket, out[from:to:to])
 		from = to
 	}
-	c.queue.maxCalls = max(1, min(2*c.queue.maxCalls, maxBatchCalls, maxBatchBytes*len(c.members)/max(1, len(out))))
+	inst.queue.maxCalls = max(1, min(2*inst.queue.maxCalls, maxBatchCalls, maxBatchBytes*len(inst.members)/max(1, len(out))))
 }
 
 // failBatch handles a batch whose saga has failed. If the saga had no effect, each call is retried individually,
 // because another call may have caused the failure. If it may have had an effect, or if the node is fenced and so must
 // not start new sagas, every member gets the error.
-func (c *instance) failBatch(out []byte) {
-	if saga.HadNoEffect(out) && !c.fenced {
-		c.splitBatch()
+func (inst *instance) failBatch(out []byte) {
+	if saga.HadNoEffect(out) && !inst.fenced {
+		inst.splitBatch()
 		return
 	}
-	for _, m := range c.members {
+	for _, m := range inst.members {
 		m.driver.Done(m.ticket, out)
 	}
 }
 
 // splitBatch runs each call of the batch individually.
-func (c *instance) splitBatch() {
-	inOrder := c.queue == &c.batcher.queues[repeatedCalls] || c.queue == &c.batcher.queues[scriptCalls]
-	for i, m := range c.members {
+func (inst *instance) splitBatch() {
+	inOrder := inst.queue == &inst.batcher.queues[repeatedCalls] || inst.queue == &inst.batcher.queues[scriptCalls]
+	for i, m := range inst.members {
 		switch {
 		case !inOrder:
-			c.driveMember(i)
-		case !slices.ContainsFunc(c.members[:i], func(before batchMember) bool { return before.driver == m.driver }):
-			c.pin()
-			c.driveSequentially(i)
+			inst.driveMember(i)
+		case !slices.ContainsFunc(inst.members[:i], func(before batchMember) bool { return before.driver == m.driver }):
+			inst.pin()
+			inst.driveSequentially(i)
 		}
 	}
 }
 
 // pin prevents reuse of the batch's memory, which still holds calls that are about to run.
-func (c *instance) pin() {
-	c.n.mu.Lock()
-	c.refs++
-	c.n.mu.Unlock()
+func (inst *instance) pin() {
+	inst.coords.mu.Lock()
+	inst.refs++
+	inst.coords.mu.Unlock()
 }
 
 // driveMember runs call i of the batch individually.
-func (c *instance) driveMember(i int) {
-	c.pin()
-	m, call := c.members[i], &c.calls.Calls[i]
-	m.driver.Post(func() { c.n.Drive(m.driver, m.ticket, call, m.driver.Post) })
+func (inst *instance) driveMember(i int) {
+	inst.pin()
+	m, call := inst.members[i], &inst.calls.Calls[i]
+	m.driver.Post(func() { inst.coords.Drive(m.driver, m.ticket, call, m.driver.Post) })
 }
 
 // recycleBatch removes a finished batch from its queue and keeps it for reuse if possible.
-func (c *instance) recycleBatch(referenced bool) {
-	c.queue.running = slices.DeleteFunc(c.queue.running, func(o *instance) bool { return o == c })
-	if queued := c.batcher.runningRepeats; c.queue == &c.batcher.queues[repeatedCalls] {
-		if queued[c.hash]--; queued[c.hash] == 0 {
-			delete(queued, c.hash)
+func (inst *instance) recycleBatch(referenced bool) {
+	inst.queue.running = slices.DeleteFunc(inst.queue.running, func(other *instance) bool { return other == inst })
+	if running := inst.batcher.runningRepeats; inst.queue == &inst.batcher.queues[repeatedCalls] {
+		if running[inst.hash]--; running[inst.hash] == 0 {
+			delete(running, inst.hash)
 		}
 	}
-	memory := c.coordinator.Memory() + c.calls.Memory() + c.args.Size()
-	if referenced || len(c.batcher.free) >= maxPooledBatches || memory > maxPooledBatchBytes {
+	memory := inst.coordinator.Memory() + inst.calls.Memory() + inst.args.Size()
+	if referenced || len(inst.batcher.free) >= maxPooledBatches || memory > maxPooledBatchBytes {
 		return
 	}
-	clear(c.members)
-	c.calls.Release()
-	g, members, calls := c.batcher, c.members[:0], c.calls
-	c.reset()
-	c.members, c.calls = members, calls
-	g.free = append(g.free, c)
+	clear(inst.members)
+	inst.calls.Release()
+	batcher, members, calls := inst.batcher, inst.members[:0], inst.calls
+	inst.reset()
+	inst.members, inst.calls = members, calls
+	batcher.free = append(batcher.free, inst)
 }

@@ -20,51 +20,51 @@ type shardAvailability struct {
 }
 
 // allows reports whether all shards that a call needs are available, as far as this node knows.
-func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
-	if d := n.env.Topology.Load(); d != a.topo {
-		a.update(d)
+func (a *shardAvailability) allows(cs *Coordinators, call *saga.Call) bool {
+	if topo := cs.env.Topology.Load(); topo != a.topo {
+		a.update(topo)
 	}
-	if !slices.ContainsFunc(a.primaries, n.unavailable) {
+	if !slices.ContainsFunc(a.primaries, cs.unavailable) {
 		return true
 	}
 	if len(call.Queue) == 0 {
-		return a.allowsCommand(n, call.Cmd, call.Args)
+		return a.allowsCommand(cs, call.Cmd, call.Args)
 	}
 	for _, q := range call.Queue {
-		if !a.allowsCommand(n, q.Cmd, q.Args) {
+		if !a.allowsCommand(cs, q.Cmd, q.Args) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(n, w.Key) })
+	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(cs, w.Key) })
 }
 
-func (a *shardAvailability) update(d *topology.Topology) {
-	a.topo, a.primaries = d, a.primaries[:0]
-	for i := range d.Members {
-		m := &d.Members[i]
+func (a *shardAvailability) update(topo *topology.Topology) {
+	a.topo, a.primaries = topo, a.primaries[:0]
+	for i := range topo.Members {
+		m := &topo.Members[i]
 		isPrimary := func(s topology.Assignment) bool { return s.Primary == m.Number }
-		if m.Number != d.Self && slices.ContainsFunc(d.Assignments, isPrimary) {
+		if m.Number != topo.Self && slices.ContainsFunc(topo.Assignments, isPrimary) {
 			a.primaries = append(a.primaries, m)
 		}
 	}
 }
 
 // allowsCommand assumes that a command without keys needs every shard.
-func (a *shardAvailability) allowsCommand(n *Coordinators, cmd *command.Info, args [][]byte) bool {
+func (a *shardAvailability) allowsCommand(cs *Coordinators, cmd *command.Info, args [][]byte) bool {
 	keys, err := command.Keys(cmd, args, a.keys[:0])
 	if cap(keys) <= maxKeptKeyPositions {
 		a.keys = keys
 	}
 	return err == nil && len(keys) > 0 &&
-		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !a.allowsKey(n, args[k.Pos]) })
+		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !a.allowsKey(cs, args[k.Pos]) })
 }
 
-func (a *shardAvailability) allowsKey(n *Coordinators, key []byte) bool {
-	primary := a.topo.Member(a.topo.Assignments[n.env.ShardOf(key)].Primary)
-	return primary != nil && (primary.Number == a.topo.Self || !n.unavailable(primary))
+func (a *shardAvailability) allowsKey(cs *Coordinators, key []byte) bool {
+	primary := a.topo.Member(a.topo.Assignments[cs.env.ShardOf(key)].Primary)
+	return primary != nil && (primary.Number == a.topo.Self || !cs.unavailable(primary))
 }
 
 // unavailable reports whether another member is down, suspected to be down, or partitioned from this node.
-func (n *Coordinators) unavailable(m *topology.Member) bool {
-	return m.State == topology.Down || n.peers != nil && (n.peers.Suspected(m.Number) || partitioned(n.peers, m.Number))
+func (cs *Coordinators) unavailable(m *topology.Member) bool {
+	return m.State == topology.Down || cs.peers != nil && (cs.peers.Suspected(m.Number) || partitioned(cs.peers, m.Number))
 }

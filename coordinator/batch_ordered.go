@@ -13,31 +13,31 @@ import (
 // CanAddOrdered reports whether the call can join the batch that holds the client's previous call and run after it. If
 // it can, and no other pending call of the client uses its keys, the caller must call AddOrdered before anything else
 // happens on the loop.
-func (g *Batcher) CanAddOrdered(d Driver, call *saga.Call) bool {
-	k := g.orderedKind(call)
+func (b *Batcher) CanAddOrdered(driver Driver, call *saga.Call) bool {
+	k := b.orderedKind(call)
 	if k == unbatched {
 		return false
 	}
-	c := g.queues[k].collecting
-	return c != nil && c.fits(k, call) &&
-		slices.ContainsFunc(c.members, func(m batchMember) bool { return m.driver == d }) &&
-		g.shards.allows(g.n, call)
+	inst := b.queues[k].collecting
+	return inst != nil && inst.fits(k, call) &&
+		slices.ContainsFunc(inst.members, func(m batchMember) bool { return m.driver == driver }) &&
+		b.shards.allows(b.coords, call)
 }
 
 // AddOrdered is like Add, for a call that CanAddOrdered has accepted.
-func (g *Batcher) AddOrdered(d Driver, ticket uint64, call *saga.Call) {
-	k := g.orderedKind(call)
-	g.queues[k].collecting.addCall(k, batchMember{d, ticket}, call)
+func (b *Batcher) AddOrdered(driver Driver, ticket uint64, call *saga.Call) {
+	k := b.orderedKind(call)
+	b.queues[k].collecting.addCall(k, batchMember{driver, ticket}, call)
 }
 
 // orderedKind returns the kind of batch in which the call can run after earlier calls of its client, or unbatched if
 // there is none.
-func (g *Batcher) orderedKind(call *saga.Call) batchKind {
-	switch env := g.n.env; {
+func (b *Batcher) orderedKind(call *saga.Call) batchKind {
+	switch env := b.coords.env; {
 	case argBytes(call) > maxBatchedCallBytes:
 	case env.CanRepeat(call):
 		return repeatedCalls
-	case env.ScriptKeys(call) > 0 && *g.unbatchable.counter(call) == 0:
+	case env.ScriptKeys(call) > 0 && *b.unbatchable.counter(call) == 0:
 		return scriptCalls
 	}
 	return unbatched
@@ -58,20 +58,20 @@ func (u *unbatchableScripts) counter(call *saga.Call) *uint16 {
 // sequentialDriver runs one client's calls from a split batch, one at a time.
 type sequentialDriver struct {
 	Driver
-	c *instance
-	i int // the index of the running call
+	batch *instance
+	index int // the index of the running call
 }
 
 // Done implements Driver.
-func (t *sequentialDriver) Done(ticket uint64, out []byte) {
-	if n := slices.IndexFunc(t.c.members[t.i+1:], func(m batchMember) bool { return m.driver == t.Driver }); n >= 0 {
-		defer t.c.driveSequentially(t.i + 1 + n) // Deferred so that the next call starts even after a panic.
+func (d *sequentialDriver) Done(ticket uint64, out []byte) {
+	if n := slices.IndexFunc(d.batch.members[d.index+1:], func(m batchMember) bool { return m.driver == d.Driver }); n >= 0 {
+		defer d.batch.driveSequentially(d.index + 1 + n) // Deferred so that the next call starts even after a panic.
 	}
-	t.Driver.Done(ticket, out)
+	d.Driver.Done(ticket, out)
 }
 
 // driveSequentially runs one client's calls from the batch individually and in order, starting with call i.
-func (c *instance) driveSequentially(i int) {
-	m, call := c.members[i], &c.calls.Calls[i]
-	m.driver.Post(func() { c.n.Drive(&sequentialDriver{m.driver, c, i}, m.ticket, call, m.driver.Post) })
+func (inst *instance) driveSequentially(i int) {
+	m, call := inst.members[i], &inst.calls.Calls[i]
+	m.driver.Post(func() { inst.coords.Drive(&sequentialDriver{m.driver, inst, i}, m.ticket, call, m.driver.Post) })
 }

@@ -31,32 +31,32 @@ type batchQueue struct {
 }
 
 // Pending reports whether any batch is waiting for StartReady or Reject.
-func (g *Batcher) Pending() bool {
-	return slices.ContainsFunc(g.queues[:], func(queue batchQueue) bool { return queue.collecting != nil })
+func (b *Batcher) Pending() bool {
+	return slices.ContainsFunc(b.queues[:], func(queue batchQueue) bool { return queue.collecting != nil })
 }
 
 // StartReady starts the batches that need not wait any longer. It must be called at the end of each event loop
 // iteration, and at least every MaxBatchDelayMillis while Pending reports true. The time now is in Unix milliseconds.
-func (g *Batcher) StartReady(now int64) {
+func (b *Batcher) StartReady(now int64) {
 	for k := range numBatchKinds {
-		queue := &g.queues[k]
+		queue := &b.queues[k]
 		for queue.collecting != nil {
 			batches, calls := queue.load(k, now)
-			var c *instance
+			var inst *instance
 			switch {
 			case len(queue.full) > 0 &&
 				(calls+len(queue.full[0].members) <= maxRunningBatches*maxBatchCalls || queue.full[0].overdue(now)):
-				c = queue.full[0]
+				inst = queue.full[0]
 				queue.full = slices.Delete(queue.full, 0, 1)
 			case len(queue.full) > 0, batches >= maxRunningBatches,
-				k == repeatedCalls && g.runningRepeats[queue.collecting.hash] >= maxRunningBatches:
+				k == repeatedCalls && b.runningRepeats[queue.collecting.hash] >= maxRunningBatches:
 			case calls <= lightLoadCalls, len(queue.collecting.members) >= min(2*calls, queue.maxCalls):
-				c, queue.collecting = queue.collecting, nil
+				inst, queue.collecting = queue.collecting, nil
 			}
-			if c == nil {
+			if inst == nil {
 				break
 			}
-			g.start(c, now)
+			b.start(inst, now)
 		}
 	}
 }
@@ -65,42 +65,42 @@ func (g *Batcher) StartReady(now int64) {
 // count even while they wait for locks: they have so many keys that they mostly wait for each other, and more batches
 // would only add contention.
 func (q *batchQueue) load(k batchKind, now int64) (batches, calls int) {
-	q.running = slices.DeleteFunc(q.running, func(c *instance) bool {
-		return c.overdue(now) || k > planWrites && c.coordinator.WaitsForLocks()
+	q.running = slices.DeleteFunc(q.running, func(inst *instance) bool {
+		return inst.overdue(now) || k > planWrites && inst.coordinator.WaitsForLocks()
 	})
-	for _, c := range q.running {
-		calls += len(c.members)
+	for _, inst := range q.running {
+		calls += len(inst.members)
 	}
 	return len(q.running), calls
 }
 
 // overdue reports whether the batch has been waiting or running for MaxBatchDelayMillis, or the clock was set back.
-func (c *instance) overdue(now int64) bool {
-	return now-c.ownCall.Now >= MaxBatchDelayMillis || now < c.ownCall.Now
+func (inst *instance) overdue(now int64) bool {
+	return now-inst.ownCall.Now >= MaxBatchDelayMillis || now < inst.ownCall.Now
 }
 
-func (g *Batcher) start(c *instance, now int64) {
-	if c.queue.running = append(c.queue.running, c); c.queue == &g.queues[repeatedCalls] {
-		g.runningRepeats[c.hash]++
+func (b *Batcher) start(inst *instance, now int64) {
+	if inst.queue.running = append(inst.queue.running, inst); inst.queue == &b.queues[repeatedCalls] {
+		b.runningRepeats[inst.hash]++
 	}
-	c.ownCall.Now = now
-	c.id, c.driver = g.n.env.NewID(now), c.members[0].driver
-	g.n.launch(c)
+	inst.ownCall.Now = now
+	inst.id, inst.driver = b.coords.env.NewID(now), inst.members[0].driver
+	b.coords.launch(inst)
 }
 
 // Reject replies with an error to all calls that have not started. It is called when the node may no longer serve.
-func (g *Batcher) Reject(reason reply.Error) {
-	for k := range g.queues {
-		queue := &g.queues[k]
+func (b *Batcher) Reject(reason reply.Error) {
+	for k := range b.queues {
+		queue := &b.queues[k]
 		if queue.collecting == nil {
 			continue
 		}
 		all := append(queue.full, queue.collecting)
 		queue.full, queue.collecting = nil, nil
-		for _, c := range all {
-			c.out.Error(reason)
-			for _, m := range c.members {
-				m.driver.Done(m.ticket, c.out.Buf)
+		for _, inst := range all {
+			inst.out.Error(reason)
+			for _, m := range inst.members {
+				m.driver.Done(m.ticket, inst.out.Buf)
 			}
 		}
 	}

@@ -11,19 +11,19 @@ import (
 // stuckLoop is an event loop whose calls on the key "held" wait for the lock of an older saga.
 type stuckLoop struct {
 	*batchLoop
-	r       *rig
-	g       *Batcher
+	fixture *fixture
+	batcher *Batcher
 	tickets uint64
 }
 
 func newStuckLoop(t *testing.T) *stuckLoop {
-	r := newRig(t, 5)
-	l := &stuckLoop{batchLoop: newBatchLoop(), r: r, g: r.sagas.NewBatcher()}
-	l.g.queues[planWrites].maxCalls = maxBatchCalls
+	r := newFixture(t, 5)
+	l := &stuckLoop{batchLoop: newBatchLoop(), fixture: r, batcher: r.sagas.NewBatcher()}
+	l.batcher.queues[planWrites].maxCalls = maxBatchCalls
 	l.task(engine.TaskRun)
 	t.Cleanup(func() {
 		l.task(engine.TaskAbort)
-		l.await(r, l.g, int(l.tickets))
+		l.await(r, l.batcher, int(l.tickets))
 		r.drain(l.posted)
 	})
 	return l
@@ -31,8 +31,8 @@ func newStuckLoop(t *testing.T) *stuckLoop {
 
 func (l *stuckLoop) task(kind engine.TaskKind) {
 	work := engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "held"}}}}
-	l.r.on(l.r.node.Env.ShardOf([]byte("held")), func(e *engine.Engine) {
-		e.HandleTask(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.r.now, Work: work})
+	l.fixture.onShard(l.fixture.node.Env.ShardOf([]byte("held")), func(e *engine.Engine) {
+		e.HandleTask(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.fixture.now, Work: work})
 	})
 }
 
@@ -41,11 +41,11 @@ func (l *stuckLoop) task(kind engine.TaskKind) {
 func (l *stuckLoop) iterate(calls int, key string, millis int64) bool {
 	for range calls {
 		l.tickets++
-		l.g.Add(l.batchLoop, l.tickets, l.r.call([]string{"MSET", key, "1", fmt.Sprint("own", l.tickets), "2"}))
+		l.batcher.Add(l.batchLoop, l.tickets, l.fixture.call([]string{"MSET", key, "1", fmt.Sprint("own", l.tickets), "2"}))
 	}
-	l.r.now += millis
-	l.g.StartReady(l.r.now)
-	return !l.g.Pending()
+	l.fixture.now += millis
+	l.batcher.StartReady(l.fixture.now)
+	return !l.batcher.Pending()
 }
 
 func TestBatchStartsImmediatelyUnderLightLoad(t *testing.T) {
@@ -64,13 +64,13 @@ func TestBatchCollectsUnderLoad(t *testing.T) {
 // Neither full batches nor the collecting one wait long for batches that are stuck.
 func TestBatchDelayIsBounded(t *testing.T) {
 	l := newStuckLoop(t)
-	if l.iterate(5*maxBatchCalls, "held", 0); len(l.g.queues[planWrites].running) != maxRunningBatches {
-		t.Fatalf("%d full batches are running", len(l.g.queues[planWrites].running))
+	if l.iterate(5*maxBatchCalls, "held", 0); len(l.batcher.queues[planWrites].running) != maxRunningBatches {
+		t.Fatalf("%d full batches are running", len(l.batcher.queues[planWrites].running))
 	}
-	if l.iterate(1, "free", MaxBatchDelayMillis-1); len(l.g.queues[planWrites].running) != maxRunningBatches {
+	if l.iterate(1, "free", MaxBatchDelayMillis-1); len(l.batcher.queues[planWrites].running) != maxRunningBatches {
 		t.Fatal("another batch started too early")
 	}
-	if l.iterate(0, "", 1); len(l.g.queues[planWrites].full) > 0 {
+	if l.iterate(0, "", 1); len(l.batcher.queues[planWrites].full) > 0 {
 		t.Error("full batches are still held back")
 	}
 	if !l.iterate(0, "", MaxBatchDelayMillis) {

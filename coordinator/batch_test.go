@@ -24,40 +24,40 @@ func newBatchLoop() *batchLoop {
 }
 
 func (*batchLoop) SendRequest(topology.MemberNumber, *engine.SagaRequest) bool { return false }
-func (c *batchLoop) Post(f func())                                             { c.posted <- f }
+func (l *batchLoop) Post(f func())                                             { l.posted <- f }
 func (*batchLoop) IsLoop(any) bool                                             { return false }
-func (c *batchLoop) Done(ticket uint64, out []byte)                            { c.out[ticket] += string(out) }
+func (l *batchLoop) Done(ticket uint64, out []byte)                            { l.out[ticket] += string(out) }
 
 // await runs the loop until n replies have arrived.
-func (c *batchLoop) await(r *rig, g *Batcher, n int) {
+func (l *batchLoop) await(r *fixture, batcher *Batcher, n int) {
 	t := r.t
 	t.Helper()
-	for deadline := time.After(waitTimeout); len(c.out) < n; {
-		if g.StartReady(r.now); len(c.out) >= n {
+	for deadline := time.After(waitTimeout); len(l.out) < n; {
+		if batcher.StartReady(r.now); len(l.out) >= n {
 			return
 		}
 		select {
-		case f := <-c.posted:
+		case f := <-l.posted:
 			f()
 		case <-deadline:
-			t.Fatalf("got %d of %d replies: %v", len(c.out), n, c.out)
+			t.Fatalf("got %d of %d replies: %v", len(l.out), n, l.out)
 		}
 	}
 }
 
 // runBatched runs the calls through a Batcher and returns their replies.
-func (r *rig) runBatched(g *Batcher, calls ...*saga.Call) (replies []string) {
+func (r *fixture) runBatched(batcher *Batcher, calls ...*saga.Call) (replies []string) {
 	t := r.t.(*testing.T)
 	c := newBatchLoop()
 	for i, call := range calls {
-		if !g.Add(c, uint64(i), call) {
+		if !batcher.Add(c, uint64(i), call) {
 			t.Fatalf("%q was not batched", call.Args)
 		}
 	}
-	c.await(r, g, len(calls))
+	c.await(r, batcher, len(calls))
 	r.drain(c.posted)
 	for i := range calls {
-		replies = append(replies, flat([]byte(c.out[uint64(i)])))
+		replies = append(replies, flattenReply([]byte(c.out[uint64(i)])))
 	}
 	return replies
 }
@@ -65,14 +65,14 @@ func (r *rig) runBatched(g *Batcher, calls ...*saga.Call) (replies []string) {
 // A batched call has the same results as one that an actor runs.
 func TestBatchedMatchesActor(t *testing.T) {
 	slowtest.Skip(t)
-	a, b := newRig(t, 5), newRig(t, 5)
-	g, batched := b.sagas.NewBatcher(), 0
+	a, b := newFixture(t, 5), newFixture(t, 5)
+	batcher, batched := b.sagas.NewBatcher(), 0
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
-		if g.kindOf(c) == unbatched || !b.node.Env.LoopSafe(c) {
+		if batcher.kindOf(c) == unbatched || !b.node.Env.LoopSafe(c) {
 			return b.submit(c)
 		}
 		batched++
-		text := b.runBatched(g, c)[0]
+		text := b.runBatched(batcher, c)[0]
 		return text
 	})
 	if batched < 10 {
@@ -88,14 +88,14 @@ var planBatches = [][]string{
 
 // The calls of a batch get the same replies as sequential calls.
 func TestBatchMatchesSequential(t *testing.T) {
-	a, b := newRig(t, 5), newRig(t, 5)
-	g := b.sagas.NewBatcher()
-	g.queues[planReads].maxCalls, g.queues[planWrites].maxCalls = maxBatchCalls, maxBatchCalls
+	a, b := newFixture(t, 5), newFixture(t, 5)
+	batch := b.sagas.NewBatcher()
+	batch.queues[planReads].maxCalls, batch.queues[planWrites].maxCalls = maxBatchCalls, maxBatchCalls
 	for _, lines := range planBatches {
 		var wanted []string
 		var calls []*saga.Call
 		for _, line := range lines {
-			make := func(r *rig) *saga.Call {
+			newCall := func(r *fixture) *saga.Call {
 				argv := strings.Fields(line)
 				if argv[0] != "EXEC" {
 					return r.call(argv)
@@ -105,10 +105,10 @@ func TestBatchMatchesSequential(t *testing.T) {
 				}
 				return r.call(argv, []string{"GET", "e"}, []string{"LLEN", "e"})
 			}
-			wanted = append(wanted, a.submit(make(a)))
-			calls = append(calls, make(b))
+			wanted = append(wanted, a.submit(newCall(a)))
+			calls = append(calls, newCall(b))
 		}
-		if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
+		if got := b.runBatched(batch, calls...); !slices.Equal(got, wanted) {
 			t.Errorf("got replies %q\n want %q", got, wanted)
 		}
 		if da, db := a.dump(), b.dump(); da != db {
@@ -120,29 +120,29 @@ func TestBatchMatchesSequential(t *testing.T) {
 // Calls with a different database or RESP version, and calls beyond the size limit of a batch, go into separate
 // batches. Oversized calls are not batched at all.
 func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
-	r := newRig(t, 5)
-	g, c := r.sagas.NewBatcher(), newBatchLoop()
+	r := newFixture(t, 5)
+	batcher, c := r.sagas.NewBatcher(), newBatchLoop()
 	r.submit(r.call(fields("MSET a 1 b 2")))
 	other, resp3, large := r.call(fields("MGET a b")), r.call(fields("MGET a x")), r.call(fields("MGET a b"))
 	other.DB = 1
 	resp3.Out.Proto = 3
 	large.Args[1] = make([]byte, maxBatchedCallBytes+1)
-	if g.Add(c, 9, large) || g.Add(c, 9, r.call(fields("SORT a"))) {
+	if batcher.Add(c, 9, large) || batcher.Add(c, 9, r.call(fields("SORT a"))) {
 		t.Error("calls that must run alone were batched")
 	}
-	g.queues[planReads].maxCalls = 2
+	batcher.queues[planReads].maxCalls = 2
 	for i, call := range []*saga.Call{r.call(fields("MGET a b")), other, resp3, r.call(fields("MGET b")),
 		r.call(fields("MGET a")), r.call(fields("MGET b a"))} {
-		g.Add(c, uint64(i), call)
+		batcher.Add(c, uint64(i), call)
 	}
-	c.await(r, g, 6)
+	c.await(r, batcher, 6)
 	for i, want := range []string{"*2 $1 1 $1 2", "*2 $-1 $-1", "*2 $1 1 _", "*1 $1 2", "*1 $1 1", "*2 $1 2 $1 1"} {
-		if got := flat([]byte(c.out[uint64(i)])); got != want {
+		if got := flattenReply([]byte(c.out[uint64(i)])); got != want {
 			t.Errorf("reply %d is %q, want %q", i, got, want)
 		}
 	}
 	r.drain(c.posted)
-	if running := g.queues[planReads].running; len(running) != 0 {
+	if running := batcher.queues[planReads].running; len(running) != 0 {
 		t.Errorf("%d batches are still running", len(running))
 	}
 }
@@ -156,16 +156,16 @@ func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 
 // The failure of one call in a batch does not affect the others.
 func TestBatchIsolatesFailure(t *testing.T) {
-	r := newRig(t, 5)
+	r := newFixture(t, 5)
 	bad := "bad"
-	at := r.node.Env.ShardOf([]byte(bad))
-	r.on(at, func(e *engine.Engine) { e.KS.ActiveExpiryOff = true })
+	shardIndex := r.node.Env.ShardOf([]byte(bad))
+	r.onShard(shardIndex, func(e *engine.Engine) { e.KS.ActiveExpiryOff = true })
 	r.submit(r.call([]string{"EXEC"}, []string{"SET", bad, "x", "PX", "10"}))
-	r.on(at, func(e *engine.Engine) { e.KS.Events = panicOnExpiry{} })
+	r.onShard(shardIndex, func(e *engine.Engine) { e.KS.Events = panicOnExpiry{} })
 	r.now += 20
-	g := r.sagas.NewBatcher()
-	g.queues[planWrites].maxCalls = maxBatchCalls
-	got := r.runBatched(g, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}),
+	batch := r.sagas.NewBatcher()
+	batch.queues[planWrites].maxCalls = maxBatchCalls
+	got := r.runBatched(batch, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}),
 		r.call(fields("DEL a nosuch")))
 	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrRolledBack) || got[2] != ":1" {
 		t.Errorf("got replies %q", got)
@@ -177,19 +177,19 @@ func TestBatchIsolatesFailure(t *testing.T) {
 
 // A node that may not serve rejects the calls that it has collected.
 func TestBatcherReject(t *testing.T) {
-	r := newRig(t, 5)
-	g, c := r.sagas.NewBatcher(), newBatchLoop()
-	g.Add(c, 1, r.call(fields("MGET a b")))
-	g.Add(c, 2, r.call(fields("MSET a 1 b 2")))
-	g.Reject(saga.ErrDown)
-	if want := "-" + string(saga.ErrDown) + "\r\n"; c.out[1] != want || c.out[2] != want || g.Pending() {
+	r := newFixture(t, 5)
+	batcher, c := r.sagas.NewBatcher(), newBatchLoop()
+	batcher.Add(c, 1, r.call(fields("MGET a b")))
+	batcher.Add(c, 2, r.call(fields("MSET a 1 b 2")))
+	batcher.Reject(saga.ErrDown)
+	if want := "-" + string(saga.ErrDown) + "\r\n"; c.out[1] != want || c.out[2] != want || batcher.Pending() {
 		t.Errorf("got replies %v", c.out)
 	}
 }
 
 // SORT is not batched, because it may take long and leave its event loop.
 func TestSortIsNotBatched(t *testing.T) {
-	r := newRig(t, 5)
+	r := newFixture(t, 5)
 	if r.sagas.NewBatcher().Add(newBatchLoop(), 1, r.call(fields("SORT l"))) {
 		t.Error("SORT was batched")
 	}
@@ -197,14 +197,14 @@ func TestSortIsNotBatched(t *testing.T) {
 
 // Batched calls that take long leave the event loop, and all of them get their replies.
 func TestLongBatchedCallsEscalate(t *testing.T) {
-	r := newRig(t, 5)
+	r := newFixture(t, 5)
 	r.submit(r.call([]string{"MSET", "large", strings.Repeat("0123456789", 200_000)}))
-	g := r.sagas.NewBatcher()
-	g.queues[programReads].maxCalls = maxBatchCalls
-	one := r.submit(r.call(fields("DUMP large")))
-	for i, got := range r.runBatched(g, r.call(fields("DUMP large")), r.call(fields("DUMP large"))) {
-		if got != one {
-			t.Errorf("reply %d has %d bytes, want %d", i, len(got), len(one))
+	batch := r.sagas.NewBatcher()
+	batch.queues[programReads].maxCalls = maxBatchCalls
+	want := r.submit(r.call(fields("DUMP large")))
+	for i, got := range r.runBatched(batch, r.call(fields("DUMP large")), r.call(fields("DUMP large"))) {
+		if got != want {
+			t.Errorf("reply %d has %d bytes, want %d", i, len(got), len(want))
 		}
 	}
 }
@@ -218,20 +218,20 @@ func TestRepeatedMatchesSequential(t *testing.T) {
 		"RPOPLPUSH nosuch a", "LMOVE l other LEFT UP", "LMOVE long l LEFT LEFT", "SINTER s1 s2", "SUNION s1 l",
 		"ZUNION 1 nosuch",
 	} {
-		a, b := newRig(t, 5), newRig(t, 5)
-		for _, r := range []*rig{a, b} {
+		a, b := newFixture(t, 5), newFixture(t, 5)
+		for _, r := range []*fixture{a, b} {
 			r.submit(r.call(fields("EXEC"), fields("SET a 1"), fields("RPUSH l 1 2 3"), fields("RPUSH other x"),
 				fields("RPUSH long 1 2 3 4 5 6 7 8 9"), fields("SADD s1 1 2"), fields("SADD s2 2 3")))
 		}
-		g := b.sagas.NewBatcher()
-		g.queues[repeatedCalls].maxCalls, g.queues[programReads].maxCalls = maxBatchCalls, maxBatchCalls
+		batch := b.sagas.NewBatcher()
+		batch.queues[repeatedCalls].maxCalls, batch.queues[programReads].maxCalls = maxBatchCalls, maxBatchCalls
 		var wanted []string
 		var calls []*saga.Call
 		for range 5 {
 			wanted = append(wanted, a.submit(a.call(fields(line))))
 			calls = append(calls, b.call(fields(line)))
 		}
-		if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
+		if got := b.runBatched(batch, calls...); !slices.Equal(got, wanted) {
 			t.Errorf("%s: got replies %q\n want %q", line, got, wanted)
 		}
 		if da, db := a.dump(), b.dump(); da != db {
@@ -252,19 +252,19 @@ func (s *panicOnceOnExpiry) Expired(*keyspace.Key) {
 
 // Identical calls run in order even if their batch is split, because they may come from one client.
 func TestRepeatedCallsKeepOrderAfterSplit(t *testing.T) {
-	r := newRig(t, 5)
+	r := newFixture(t, 5)
 	r.submit(r.call(fields("EXEC"), fields("RPUSH l 1 2 3 4 5 6 7 8 9"), fields("SET gone x PX 10")))
-	at, once := r.node.Env.ShardOf([]byte("gone")), &panicOnceOnExpiry{}
-	r.on(at, func(e *engine.Engine) { e.KS.ActiveExpiryOff, e.KS.Events = true, once })
+	shardIndex, once := r.node.Env.ShardOf([]byte("gone")), &panicOnceOnExpiry{}
+	r.onShard(shardIndex, func(e *engine.Engine) { e.KS.ActiveExpiryOff, e.KS.Events = true, once })
 	r.now += 20
-	g := r.sagas.NewBatcher()
-	g.queues[repeatedCalls].maxCalls = maxBatchCalls
+	batch := r.sagas.NewBatcher()
+	batch.queues[repeatedCalls].maxCalls = maxBatchCalls
 	var calls []*saga.Call
 	for range 8 {
 		calls = append(calls, r.call(fields("LMOVE l gone LEFT RIGHT")))
 	}
-	g.lastHash = hashArgs(calls[0]) // Make the first call join the batch too.
-	if got := r.runBatched(g, calls...); !slices.Equal(got,
+	batch.lastHash = hashArgs(calls[0]) // Make the first call join the batch too.
+	if got := r.runBatched(batch, calls...); !slices.Equal(got,
 		strings.Split("$1 1,$1 2,$1 3,$1 4,$1 5,$1 6,$1 7,$1 8", ",")) || !once.done {
 		t.Errorf("got replies %q", got)
 	}

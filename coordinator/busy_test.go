@@ -12,7 +12,7 @@ import (
 // The time that a script spends waiting for another node does not count toward busy-reply-threshold. The time that it
 // executes afterward does, and SCRIPT KILL then kills it.
 func TestWaitingScriptIsNotBusy(t *testing.T) {
-	r, peers := newPeerRig(t)
+	r, peers := newPeerFixture(t)
 	const threshold = 1000
 	running, now := r.node.Env.ScriptTracker, time.Now().UnixMilli()
 	tick := func() bool {
@@ -21,11 +21,11 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 		return running.Busy()
 	}
 	call := r.call([]string{
-		"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.nameAt(remoteShard),
+		"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.keyOnShard(remoteShard),
 	})
 	call.Now = now
 	replied := make(chan string, 1)
-	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
+	r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 	var requests []*engine.SagaRequest
 	r.startTicking()
 	r.waitFor("a repeated request for the key", func() bool {
@@ -39,9 +39,9 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 		}
 	}
 
-	o := requests[0]
+	req := requests[0]
 	r.sagas.HandleResponse(&engine.SagaResponse{
-		Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
+		Kind: engine.ResponseRan, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, From: 2,
 		Out: []byte("$-1\r\n"), Ends: []int{5},
 	})
 	r.waitFor("a busy node", tick)

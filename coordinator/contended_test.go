@@ -11,24 +11,24 @@ import (
 // locked. The metric msgs/op is the fraction of calls that needed a coordinator.
 func BenchmarkContended(b *testing.B) {
 	const goroutines = 4
-	r := newRig(b, 4)
+	r := newFixture(b, 4)
 	var messages atomic.Int64
 	var wg sync.WaitGroup
 	b.ResetTimer()
 	for g := range goroutines {
 		wg.Go(func() {
-			mine := *r
-			mine.runner = r.node.Env.NewRunner()
+			client := *r
+			client.runner = r.node.Env.NewRunner()
 			set := []string{"MSET"}
 			for i := range 10 {
 				set = append(set, fmt.Sprint("key", g, ":", i), "value")
 			}
-			call := mine.call(set)
+			call := client.call(set)
 			for range b.N / goroutines {
 				call.Out.Buf = call.Out.Buf[:0]
-				if !mine.runner.Inline(call) {
+				if !client.runner.Inline(call) {
 					messages.Add(1)
-					mine.submit(call)
+					client.submit(call)
 				}
 			}
 		})

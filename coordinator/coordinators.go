@@ -37,32 +37,32 @@ const maxInDoubt = 4096
 //
 // If driver is not nil, the caller's event loop drives the saga, so that its first requests are sent before the loop's
 // later commands. Otherwise an actor drives it.
-func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
-	c := &instance{n: n, id: n.env.NewID(call.Now), call: call, done: done}
-	if c.driver = d; d != nil {
-		n.launch(c)
+func (cs *Coordinators) Submit(driver Driver, call *saga.Call, done func()) {
+	inst := &instance{coords: cs, id: cs.env.NewID(call.Now), call: call, done: done}
+	if inst.driver = driver; driver != nil {
+		cs.launch(inst)
 		return
 	}
-	n.start(c, nil)
+	cs.start(inst, nil)
 }
 
 // Handoff returns the Handoff function for the waiter of a blocked call. When one of the call's keys becomes ready,
 // that function runs the call again as a saga with the given ID. It calls done as Submit does.
-func (n *Coordinators) Handoff(
+func (cs *Coordinators) Handoff(
 	id engine.SagaID, call *saga.Call, done func(),
 ) func(db int, key []byte, position uint64) {
 	return func(db int, key []byte, position uint64) {
-		handed := &saga.Handoff{Shard: n.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
-		n.start(&instance{n: n, id: id, call: call, done: done}, handed)
+		handoff := &saga.Handoff{Shard: cs.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
+		cs.start(&instance{coords: cs, id: id, call: call, done: done}, handoff)
 	}
 }
 
 // Live returns the number of sagas and participants on this node that have not ended.
-func (n *Coordinators) Live() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	live := len(n.live)
-	n.participants.each(func(p *participant.Participants) { live += p.Live() })
+func (cs *Coordinators) Live() int {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	live := len(cs.live)
+	cs.participants.each(func(p *participant.Participants) { live += p.Live() })
 	return live
 }
 
@@ -72,111 +72,111 @@ const tickMillis = 100
 
 // Tick drives retransmissions and timeouts. It must be called about every tickMillis, with the time in Unix
 // milliseconds.
-func (n *Coordinators) Tick(now int64) {
-	n.mu.Lock()
-	due := now-n.lastTick >= tickMillis || now < n.lastTick
+func (cs *Coordinators) Tick(now int64) {
+	cs.mu.Lock()
+	due := now-cs.lastTick >= tickMillis || now < cs.lastTick
 	if due {
-		n.lastTick = now
+		cs.lastTick = now
 	}
-	n.mu.Unlock()
+	cs.mu.Unlock()
 	if due {
-		n.env.Eras.Tick()
-		n.participants.each(func(p *participant.Participants) { p.Tick(now) })
-		n.Resend()
+		cs.env.Eras.Tick()
+		cs.participants.each(func(p *participant.Participants) { p.Tick(now) })
+		cs.Resend()
 	}
 }
 
 // Resend makes sagas repeat their unanswered requests, which reroutes them if their shards have moved. It must be
 // called whenever the topology changes.
-func (n *Coordinators) Resend() {
-	n.each(func(c *instance) {
-		if c.ticks++; c.ticks > 1 { // A saga that has just started has nothing to resend yet.
-			c.enqueue(tickMsg{})
+func (cs *Coordinators) Resend() {
+	cs.each(func(inst *instance) {
+		if inst.ticks++; inst.ticks > 1 { // A saga that has just started has nothing to resend yet.
+			inst.enqueue(tickMsg{})
 		}
 	})
 }
 
 // Abandon unwinds the programs of all sagas, which releases their goroutines. It is for the simulator, in which a node
 // can crash while the Go program keeps running. The Coordinators must not be used afterward.
-func (n *Coordinators) Abandon() { n.each(func(c *instance) { c.coordinator.Abandon() }) }
+func (cs *Coordinators) Abandon() { cs.each(func(inst *instance) { inst.coordinator.Abandon() }) }
 
 // each calls f for every live saga, oldest first.
-func (n *Coordinators) each(f func(*instance)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(n.live)) {
-		f(n.live[id])
+func (cs *Coordinators) each(f func(*instance)) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(cs.live)) {
+		f(cs.live[id])
 	}
 }
 
-func (n *Coordinators) start(c *instance, handed *saga.Handoff) {
-	c.coordinator = *n.env.NewCoordinator(c.id, c.call, c, handed)
-	n.register(c)
-	n.runtime.OnBegin(c.id, c.call, c.tickets())
-	n.runtime.Spawn(c)
+func (cs *Coordinators) start(inst *instance, handoff *saga.Handoff) {
+	inst.coordinator = *cs.env.NewCoordinator(inst.id, inst.call, inst, handoff)
+	cs.register(inst)
+	cs.runtime.OnBegin(inst.id, inst.call, inst.tickets())
+	cs.runtime.Spawn(inst)
 }
 
-func (n *Coordinators) register(c *instance) {
-	n.mu.Lock()
-	n.live[c.id] = c
-	n.mu.Unlock()
+func (cs *Coordinators) register(inst *instance) {
+	cs.mu.Lock()
+	cs.live[inst.id] = inst
+	cs.mu.Unlock()
 }
 
 // unregister removes a saga that has ended from the node.
-func (c *instance) unregister() {
-	c.n.mu.Lock()
-	offers := c.unregisterLocked(c.coordinator.InDoubt())
-	c.n.mu.Unlock()
-	c.n.declineOffers(offers)
+func (inst *instance) unregister() {
+	inst.coords.mu.Lock()
+	offers := inst.unregisterLocked(inst.coordinator.InDoubt())
+	inst.coords.mu.Unlock()
+	inst.coords.declineOffers(offers)
 }
 
 // dropFailed removes a coordinator that has panicked maxPanics times. Its participants decide the outcome among
 // themselves.
-func (n *Coordinators) dropFailed(c *instance) {
-	n.mu.Lock()
-	offers := c.unregisterLocked(true)
-	n.mu.Unlock()
-	n.declineOffers(offers)
+func (cs *Coordinators) dropFailed(inst *instance) {
+	cs.mu.Lock()
+	offers := inst.unregisterLocked(true)
+	cs.mu.Unlock()
+	cs.declineOffers(offers)
 }
 
 // declineOffers gives back the ready keys that shards offered to a running saga and that the saga did not release.
 // Other clients would otherwise wait for those keys until the shards repeat their offers.
-func (n *Coordinators) declineOffers(offers []*engine.SagaResponse) {
-	for _, a := range offers {
-		n.HandleResponse(a)
+func (cs *Coordinators) declineOffers(offers []*engine.SagaResponse) {
+	for _, resp := range offers {
+		cs.HandleResponse(resp)
 	}
 }
 
 // declineOffersEarly declines the offers of a saga that has replied but not ended. The saga may be waiting for an
 // unreachable node, and the keys must not stay locked for that long.
-func (c *instance) declineOffersEarly() {
-	c.n.mu.Lock()
-	offers := c.offers
-	c.offers = nil
-	c.n.mu.Unlock()
-	for _, a := range offers {
-		c.n.dismissOrphan(a)
+func (inst *instance) declineOffersEarly() {
+	inst.coords.mu.Lock()
+	offers := inst.offers
+	inst.offers = nil
+	inst.coords.mu.Unlock()
+	for _, resp := range offers {
+		inst.coords.dismissOrphan(resp)
 	}
 }
 
 // unregisterLocked removes the saga from the node and returns the offers to decline. If inDoubt is set, its
 // participants will be told to decide among themselves. The caller must hold Coordinators.mu.
-func (c *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
-	n := c.n
-	delete(n.live, c.id)
-	offers, c.offers = c.offers, nil
+func (inst *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
+	cs := inst.coords
+	delete(cs.live, inst.id)
+	offers, inst.offers = inst.offers, nil
 	if !inDoubt {
 		return offers
 	}
-	if n.inDoubt = append(n.inDoubt, c.id); len(n.inDoubt) > maxInDoubt {
-		n.inDoubt[1] = max(n.inDoubt[0], n.inDoubt[1]) // See leftInDoubt.
-		n.inDoubt = n.inDoubt[1:]
+	if cs.inDoubt = append(cs.inDoubt, inst.id); len(cs.inDoubt) > maxInDoubt {
+		cs.inDoubt[1] = max(cs.inDoubt[0], cs.inDoubt[1]) // See leftInDoubt.
+		cs.inDoubt = cs.inDoubt[1:]
 	}
 	return offers
 }
 
 // leftInDoubt reports whether the outcome of an ended saga may have been left to its participants. Once the list of
 // such sagas is full, its first entry also stands for all older sagas. The caller must hold Coordinators.mu.
-func (n *Coordinators) leftInDoubt(id engine.SagaID) bool {
-	return slices.Contains(n.inDoubt, id) || len(n.inDoubt) == maxInDoubt && id <= n.inDoubt[0]
+func (cs *Coordinators) leftInDoubt(id engine.SagaID) bool {
+	return slices.Contains(cs.inDoubt, id) || len(cs.inDoubt) == maxInDoubt && id <= cs.inDoubt[0]
 }

@@ -26,11 +26,11 @@ func dial(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) 
 // DialTLS returns a saga.Dial that connects over TLS. It calls config for each connection.
 func DialTLS(config func() (*tls.Config, error)) saga.Dial {
 	return func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) {
-		with, err := config()
+		tlsConfig, err := config()
 		if err != nil {
 			return nil, err
 		}
-		c, err := tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", net.JoinHostPort(host, port), with)
+		c, err := tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", net.JoinHostPort(host, port), tlsConfig)
 		if err != nil {
 			return nil, err
 		}

@@ -39,130 +39,130 @@ type loopState struct {
 
 // Drive starts a saga that the caller's event loop drives, and delivers the reply to driver.Done. The call's program
 // must be short. Drive copies the call and uses post as its Post function.
-func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func(func())) {
-	c := n.newInstance(call)
-	c.call.Post = post
-	c.n, c.id, c.driver, c.ticket = n, n.env.NewID(call.Now), d, ticket
-	n.launch(c)
+func (cs *Coordinators) Drive(driver Driver, ticket uint64, call *saga.Call, post func(func())) {
+	inst := cs.newInstance(call)
+	inst.call.Post = post
+	inst.coords, inst.id, inst.driver, inst.ticket = cs, cs.env.NewID(call.Now), driver, ticket
+	cs.launch(inst)
 }
 
 // launch starts a saga that an event loop drives.
-func (n *Coordinators) launch(c *instance) {
-	n.env.ResetCoordinator(&c.coordinator, c.id, c.call, c)
-	n.register(c)
-	c.n.runtime.OnBegin(c.id, c.call, c.tickets())
-	c.Handle(startMsg{})
+func (cs *Coordinators) launch(inst *instance) {
+	cs.env.ResetCoordinator(&inst.coordinator, inst.id, inst.call, inst)
+	cs.register(inst)
+	inst.coords.runtime.OnBegin(inst.id, inst.call, inst.tickets())
+	inst.Handle(startMsg{})
 }
 
 // tickets returns the tickets of the saga's calls, or nil if it was not started by an event loop.
-func (c *instance) tickets() []uint64 {
+func (inst *instance) tickets() []uint64 {
 	switch {
-	case c.queue == nil && c.ticket == 0:
+	case inst.queue == nil && inst.ticket == 0:
 		return nil
-	case c.queue == nil:
-		c.ticketBuf = append(c.ticketBuf[:0], c.ticket)
-		return c.ticketBuf
+	case inst.queue == nil:
+		inst.ticketBuf = append(inst.ticketBuf[:0], inst.ticket)
+		return inst.ticketBuf
 	}
-	c.ticketBuf = c.ticketBuf[:0]
-	for i := range c.members {
-		c.ticketBuf = append(c.ticketBuf, c.members[i].ticket)
+	inst.ticketBuf = inst.ticketBuf[:0]
+	for i := range inst.members {
+		inst.ticketBuf = append(inst.ticketBuf, inst.members[i].ticket)
 	}
-	return c.ticketBuf
+	return inst.ticketBuf
 }
 
 // newInstance returns an instance with its own copy of the call. Instances for plans are pooled, because nothing refers
 // to a plan's memory after it has ended.
-func (n *Coordinators) newInstance(call *saga.Call) *instance {
-	if !n.env.UsesPlan(call) {
+func (cs *Coordinators) newInstance(call *saga.Call) *instance {
+	if !cs.env.UsesPlan(call) {
 		return &instance{call: call.Clone()}
 	}
-	c, _ := n.instancePool.Get().(*instance)
-	if c == nil {
-		c = &instance{}
+	inst, _ := cs.instancePool.Get().(*instance)
+	if inst == nil {
+		inst = &instance{}
 	}
-	call.CloneInto(&c.ownCall, &c.args, &c.out)
-	c.call = &c.ownCall
-	return c
+	call.CloneInto(&inst.ownCall, &inst.args, &inst.out)
+	inst.call = &inst.ownCall
+	return inst
 }
 
 // maxPooledBytes limits the argument buffer and the reply buffers of a pooled instance.
 const maxPooledBytes = 16 << 10
 
 // recycle unregisters an instance that has ended and pools it, unless something still refers to it.
-func (n *Coordinators) recycle(c *instance) {
-	n.mu.Lock()
-	offers := c.unregisterLocked(c.coordinator.InDoubt())
-	referenced := c.refs > 0
-	n.mu.Unlock()
-	n.declineOffers(offers)
-	if c.queue != nil {
-		c.recycleBatch(referenced)
+func (cs *Coordinators) recycle(inst *instance) {
+	cs.mu.Lock()
+	offers := inst.unregisterLocked(inst.coordinator.InDoubt())
+	referenced := inst.refs > 0
+	cs.mu.Unlock()
+	cs.declineOffers(offers)
+	if inst.queue != nil {
+		inst.recycleBatch(referenced)
 		return
 	}
-	if referenced || c.call != &c.ownCall || c.args.Size() > maxPooledBytes || c.coordinator.Memory() > maxPooledBytes {
+	if referenced || inst.call != &inst.ownCall || inst.args.Size() > maxPooledBytes || inst.coordinator.Memory() > maxPooledBytes {
 		return
 	}
-	c.reset()
-	n.instancePool.Put(c)
+	inst.reset()
+	cs.instancePool.Put(inst)
 }
 
 // unref drops the reference held by a posted function.
-func (c *instance) unref() {
-	c.n.mu.Lock()
-	c.refs--
-	c.n.mu.Unlock()
+func (inst *instance) unref() {
+	inst.coords.mu.Lock()
+	inst.refs--
+	inst.coords.mu.Unlock()
 }
 
 // reset clears the instance but keeps its buffers.
-func (c *instance) reset() {
-	c.args.Reset()
-	*c = instance{coordinator: c.coordinator, loopState: loopState{
-		args: c.args, out: reply.Writer{Buf: c.out.Buf[:0]}, ownCall: saga.Call{Queue: c.ownCall.Queue[:0]},
+func (inst *instance) reset() {
+	inst.args.Reset()
+	*inst = instance{coordinator: inst.coordinator, loopState: loopState{
+		args: inst.args, out: reply.Writer{Buf: inst.out.Buf[:0]}, ownCall: saga.Call{Queue: inst.ownCall.Queue[:0]},
 	}}
 }
 
 // HandleResponseOn is like HandleResponse, for a caller that runs on an event loop. If that loop drives the saga, the
 // response is handled immediately. The response needs to be valid only until the method returns.
-func (n *Coordinators) HandleResponseOn(loop any, a *engine.SagaResponse) {
-	n.mu.Lock()
-	c := n.live[a.Saga]
-	here := c != nil && c.driver != nil && c.driver.IsLoop(loop)
-	n.mu.Unlock()
-	if here {
-		c.Handle(a)
+func (cs *Coordinators) HandleResponseOn(loop any, resp *engine.SagaResponse) {
+	cs.mu.Lock()
+	inst := cs.live[resp.Saga]
+	onThisLoop := inst != nil && inst.driver != nil && inst.driver.IsLoop(loop)
+	cs.mu.Unlock()
+	if onThisLoop {
+		inst.Handle(resp)
 		return
 	}
-	n.HandleResponse(a)
+	cs.HandleResponse(resp)
 }
 
 // replyToDriver passes the reply to the driver. It must be called on the loop.
-func (c *instance) replyToDriver(d Driver, out []byte) {
-	if c.queue != nil {
-		c.distributeReplies(out)
+func (inst *instance) replyToDriver(driver Driver, out []byte) {
+	if inst.queue != nil {
+		inst.distributeReplies(out)
 	} else {
-		d.Done(c.ticket, out)
+		driver.Done(inst.ticket, out)
 	}
 }
 
 // OnEventLoop implements saga.Escalator.
-func (c *instance) OnEventLoop() bool { return c.driver != nil }
+func (inst *instance) OnEventLoop() bool { return inst.driver != nil }
 
 // Escalate implements saga.Escalator by restarting the call as an actor. A batch is split instead, and its calls first
 // run individually.
-func (c *instance) Escalate() {
-	if c.queue != nil {
-		if calls := c.calls.Calls; c.queue == &c.batcher.queues[scriptCalls] {
-			*c.batcher.unbatchable.counter(&calls[min(len(c.calls.Ends), len(calls)-1)]) = unbatchedCalls
+func (inst *instance) Escalate() {
+	if inst.queue != nil {
+		if calls := inst.calls.Calls; inst.queue == &inst.batcher.queues[scriptCalls] {
+			*inst.batcher.unbatchable.counter(&calls[min(len(inst.calls.Ends), len(calls)-1)]) = unbatchedCalls
 		}
-		c.splitBatch()
+		inst.splitBatch()
 		return
 	}
-	d, ticket, call := c.driver, c.ticket, c.call
-	done := c.done
+	driver, ticket, call := inst.driver, inst.ticket, inst.call
+	done := inst.done
 	if done == nil {
-		done = func() { d.Post(func() { d.Done(ticket, call.Out.Buf) }) }
+		done = func() { driver.Post(func() { driver.Done(ticket, call.Out.Buf) }) }
 	}
-	restarted := &instance{n: c.n, id: c.n.env.NewID(call.Now), call: call, done: done}
+	restarted := &instance{coords: inst.coords, id: inst.coords.env.NewID(call.Now), call: call, done: done}
 	restarted.ticket = ticket
-	c.n.start(restarted, nil)
+	inst.coords.start(restarted, nil)
 }

@@ -26,7 +26,7 @@ func (l *loop) Done(_ uint64, out []byte) {
 }
 
 // drive runs a call as a saga that this goroutine drives.
-func (r *rig) drive(l *loop, call *saga.Call) string {
+func (r *fixture) drive(l *loop, call *saga.Call) string {
 	r.t.Helper()
 	l.done = false
 	r.sagas.Drive(l, 7, call, l.Post)
@@ -35,11 +35,11 @@ func (r *rig) drive(l *loop, call *saga.Call) string {
 	}
 	r.drain(l.posted)
 	call.Out.Buf = append(call.Out.Buf, l.out...)
-	return flat(l.out)
+	return flattenReply(l.out)
 }
 
 // drain runs a loop's posted functions until no saga is live. A saga may outlive its reply if its shards were busy.
-func (r *rig) drain(posted chan func()) {
+func (r *fixture) drain(posted chan func()) {
 	r.t.Helper()
 	for deadline := time.Now().Add(waitTimeout); r.sagas.Live() > 0; {
 		select {
@@ -56,7 +56,7 @@ func (r *rig) drain(posted chan func()) {
 // A saga that an event loop drives has the same results as one that an actor runs.
 func TestDrivenMatchesActor(t *testing.T) {
 	slowtest.Skip(t)
-	a, b := newRig(t, 5), newRig(t, 5)
+	a, b := newFixture(t, 5), newFixture(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
 		if c.Block != nil || !b.node.Env.LoopSafe(c) {
@@ -70,7 +70,7 @@ func TestDrivenMatchesActor(t *testing.T) {
 func BenchmarkDriven(b *testing.B) {
 	for _, name := range []string{"MSET", "MGET"} {
 		b.Run(name, func(b *testing.B) {
-			r := newRig(b, 16)
+			r := newFixture(b, 16)
 			set := []string{name}
 			for i := range 10 {
 				set = append(set, fmt.Sprint("key", i))
@@ -91,7 +91,7 @@ func BenchmarkDriven(b *testing.B) {
 
 // A script that would block the event loop is rolled back and runs exactly once as an actor.
 func TestLongScriptLeavesEventLoop(t *testing.T) {
-	r := newRig(t, 5)
+	r := newFixture(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	const body = "redis.call('INCR', KEYS[1]); for i = 1, 400000 do end; return redis.call('INCR', KEYS[2])"
 	for want := 1; want <= 3; want++ {

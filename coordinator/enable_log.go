@@ -13,9 +13,9 @@ const enableLogPollInterval = 5 * time.Millisecond
 // EnableLog enables the node's change log, so that its shards and sagas start appending to it. It returns once all
 // sagas that started earlier have ended, because the log has no prepare records for them.
 func (n *Node) EnableLog(ctx context.Context, c *Coordinators) error {
-	n.o.Log.Wake()
+	n.opts.Log.Enable()
 	for _, h := range n.Env.Shards {
-		h.Call((*engine.Engine).WakeLog)
+		h.Call((*engine.Engine).EnableLog)
 	}
 	for c.participants.local.HasUnlogged() {
 		select {

@@ -9,19 +9,19 @@ import (
 )
 
 // setThirdMemberState marks the third member of a peer fixture as up or down.
-func setThirdState(r *rig, state topology.State) {
-	r.change(func(d *topology.Topology) { d.Members[2].State = state })
+func setThirdMemberState(r *fixture, state topology.State) {
+	r.changeTopology(func(topo *topology.Topology) { topo.Members[2].State = state })
 }
 
 // newPreparingSaga returns a node whose saga has just asked two other nodes to prepare. The channel done is closed when
 // the saga has replied.
-func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
+func newPreparingSaga(t *testing.T) (r *fixture, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
 	for range 20 {
-		r, p := newPeerRig(t)
-		setThirdState(r, topology.Up)
+		r, p := newPeerFixture(t)
+		setThirdMemberState(r, topology.Up)
 		done := make(chan struct{})
-		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(localShard), "1", r.nameAt(remoteShard), "2",
-			r.nameAt(downShard), "3"}), func() { close(done) })
+		r.sagas.Submit(nil, r.call([]string{"MSET", r.keyOnShard(localShard), "1", r.keyOnShard(remoteShard), "2",
+			r.keyOnShard(downShard), "3"}), func() { close(done) })
 		for runs = nil; len(runs) < 2; {
 			runs = append(runs, p.sent()...)
 		}
@@ -42,7 +42,7 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 		knows    bool // One participant commits before both become unreachable.
 	}{{"committing", true, false}, {"aborting", false, false}, {"one has committed", true, true}} {
 		t.Run(c.name, func(t *testing.T) {
-			r, p, runs, done := preparing(t)
+			r, p, runs, done := newPreparingSaga(t)
 			p.mu.Lock()
 			p.partitioned, p.suspected = true, !c.knows
 			p.mu.Unlock()
@@ -80,7 +80,7 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 }
 
 // vote responds to the prepare requests with yes votes.
-func vote(r *rig, runs []*engine.SagaRequest) {
+func vote(r *fixture, runs []*engine.SagaRequest) {
 	for i, run := range runs {
 		r.sagas.HandleResponse(&engine.SagaResponse{
 			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1,
@@ -94,23 +94,23 @@ func vote(r *rig, runs []*engine.SagaRequest) {
 // outcome may be lost. Eras must not advance until it confirms, or it would forget what the first participant will ask
 // for.
 func TestErasWaitUntilOutcomeRetained(t *testing.T) {
-	r, p, runs, done := preparing(t)
-	setThirdState(r, topology.Down)
+	r, p, runs, done := newPreparingSaga(t)
+	setThirdMemberState(r, topology.Down)
 	vote(r, runs)
 	<-done
 	committed := engine.SagaResponse{
 		Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2,
 	}
 	r.sagas.HandleResponse(&committed)
-	first, keeps := r.node.Env.Eras.Current(), 0
+	first, retainRequests := r.node.Env.Eras.Current(), 0
 	r.startTicking()
 	r.waitFor("repeated requests to retain the outcome", func() bool {
-		for _, o := range p.sent() {
-			if o.RetainOutcome {
-				keeps++
+		for _, req := range p.sent() {
+			if req.RetainOutcome {
+				retainRequests++
 			}
 		}
-		return keeps > 5 || r.node.Env.Eras.Current() > first+1
+		return retainRequests > 5 || r.node.Env.Eras.Current() > first+1
 	})
 	if r.node.Env.Eras.Current() > first+1 {
 		t.Fatal("eras advanced too early")
@@ -124,10 +124,10 @@ func TestErasWaitUntilOutcomeRetained(t *testing.T) {
 // committed with the other's yes vote. It must not be told to forget that, because the other may not know the outcome
 // yet.
 func TestInDoubtOutcomeIsRetained(t *testing.T) {
-	r, p := newPeerRig(t)
-	setThirdState(r, topology.Up)
+	r, p := newPeerFixture(t)
+	setThirdMemberState(r, topology.Up)
 	done := make(chan struct{})
-	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() {
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.keyOnShard(remoteShard), "2", r.keyOnShard(downShard), "3"}), func() {
 		close(done)
 	})
 	var runs []*engine.SagaRequest
@@ -148,9 +148,9 @@ func TestInDoubtOutcomeIsRetained(t *testing.T) {
 
 // In-doubt sagas that no longer fit in the node's list are still treated as in doubt.
 func TestInDoubtListOverflow(t *testing.T) {
-	r, _ := newPeerRig(t)
+	r, _ := newPeerFixture(t)
 	for i := range maxInDoubt + 10 {
-		r.sagas.dropFailed(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
+		r.sagas.dropFailed(&instance{coords: r.sagas, id: sagaOf(1, 1+(i^5))})
 	}
 	for i := range maxInDoubt + 10 {
 		if o := r.sagas.orphanRequest(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)),

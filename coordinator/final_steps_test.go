@@ -11,7 +11,7 @@ import (
 // A program never sees the replies to its final steps, so a failure among them must roll back the whole call.
 func TestFailedFinalStepRollsBack(t *testing.T) {
 	spec := command.Spec{Name: "pushboth", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
-	r := newRig(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
+	r := newFixture(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.DoAtPrepare([]saga.Step{
 			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "list", "x"}), Key: 1},
 			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "string", "x"}), Key: 1},

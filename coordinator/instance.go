@@ -10,7 +10,7 @@ import (
 // instance is one saga on its coordinator's node. It connects the state machine to the actor or event loop that runs
 // it, and handles one message at a time.
 type instance struct {
-	n             *Coordinators
+	coords        *Coordinators
 	id            engine.SagaID
 	call          *saga.Call
 	coordinator   saga.Coordinator
@@ -37,77 +37,77 @@ type (
 )
 
 // Ended implements Saga.
-func (c *instance) Ended() bool { return c.coordinator.Ended() }
+func (inst *instance) Ended() bool { return inst.coordinator.Ended() }
 
 // Start implements Saga.
-func (c *instance) Start(send func(message any)) {
-	c.n.mu.Lock()
-	c.sendToActor = send
-	early := c.earlyMessages
-	c.earlyMessages = nil
-	c.n.mu.Unlock()
-	c.Handle(startMsg{})
+func (inst *instance) Start(send func(message any)) {
+	inst.coords.mu.Lock()
+	inst.sendToActor = send
+	early := inst.earlyMessages
+	inst.earlyMessages = nil
+	inst.coords.mu.Unlock()
+	inst.Handle(startMsg{})
 	for _, m := range early {
 		send(m)
 	}
 }
 
 // enqueue sends a message to the actor or event loop that runs the saga. The caller must hold Coordinators.mu.
-func (c *instance) enqueue(message any) {
+func (inst *instance) enqueue(message any) {
 	switch {
-	case c.driver != nil:
-		c.refs++
-		c.driver.Post(func() {
-			c.unref()
-			c.Handle(message)
+	case inst.driver != nil:
+		inst.refs++
+		inst.driver.Post(func() {
+			inst.unref()
+			inst.Handle(message)
 		})
-	case c.sendToActor != nil:
-		c.sendToActor(message)
+	case inst.sendToActor != nil:
+		inst.sendToActor(message)
 	default:
-		c.earlyMessages = append(c.earlyMessages, message)
+		inst.earlyMessages = append(inst.earlyMessages, message)
 	}
 }
 
 // Handle implements Saga by passing a message to the state machine. If that panics, Handle reports the panic to it,
 // which aborts the saga unless it has already committed.
-func (c *instance) Handle(message any) {
-	m := &c.coordinator
-	if m.Ended() {
+func (inst *instance) Handle(message any) {
+	machine := &inst.coordinator
+	if machine.Ended() {
 		return // The saga ended before this message arrived.
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			c.n.runtime.OnPanic(c.id, p)
-			c.handlePanic()
+			inst.coords.runtime.OnPanic(inst.id, p)
+			inst.handlePanic()
 		}
 	}()
 	switch message := message.(type) {
 	case startMsg:
-		m.Start()
+		machine.Start()
 	case *engine.SagaResponse:
-		m.HandleResponse(message)
+		machine.HandleResponse(message)
 	case postedMsg:
-		m.PostDone()
+		machine.PostDone()
 	case tickMsg:
-		if m.Tick(); m.Replied() && !m.Ended() {
-			c.declineOffersEarly()
+		if machine.Tick(); machine.Replied() && !machine.Ended() {
+			inst.declineOffersEarly()
 		}
 	case fencedMsg:
-		c.fenced = true
-		m.Fence()
+		inst.fenced = true
+		machine.HandleLeaseLoss()
 	case panickedMsg:
-		m.Fail()
+		machine.HandlePanic()
 	}
-	c.cleanUpIfEnded()
+	inst.cleanUpIfEnded()
 }
 
 // cleanUpIfEnded removes the saga from the node if it has ended. It is called after each message.
-func (c *instance) cleanUpIfEnded() {
+func (inst *instance) cleanUpIfEnded() {
 	switch {
-	case c.Ended() && c.driver != nil:
-		c.n.recycle(c)
-	case c.Ended():
-		c.unregister()
+	case inst.Ended() && inst.driver != nil:
+		inst.coords.recycle(inst)
+	case inst.Ended():
+		inst.unregister()
 	}
 }
 
@@ -117,72 +117,72 @@ const maxPanics = 3
 // errUnknown is the reply to a call whose coordinator was abandoned.
 const errUnknown reply.Error = "ERR internal error: the outcome of the command is unknown"
 
-func (c *instance) handlePanic() {
-	if c.Ended() {
-		c.cleanUpIfEnded()
+func (inst *instance) handlePanic() {
+	if inst.Ended() {
+		inst.cleanUpIfEnded()
 		return
 	}
-	if c.panics++; c.panics < maxPanics {
-		c.Handle(panickedMsg{})
+	if inst.panics++; inst.panics < maxPanics {
+		inst.Handle(panickedMsg{})
 		return
 	}
-	c.n.dropFailed(c)
-	c.coordinator.RetainOutcome()
-	c.coordinator.Abandon()
-	if !c.coordinator.Replied() {
-		out := reply.Writer{Proto: c.call.Out.Proto}
+	inst.coords.dropFailed(inst)
+	inst.coordinator.RetainOutcome()
+	inst.coordinator.Abandon()
+	if !inst.coordinator.Replied() {
+		out := reply.Writer{Proto: inst.call.Out.Proto}
 		out.Error(errUnknown)
-		c.Reply(&out, nil)
+		inst.Reply(&out, nil)
 	}
 }
 
 // SendRequest implements saga.Port.
-func (c *instance) SendRequest(
-	to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest,
+func (inst *instance) SendRequest(
+	to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest,
 ) *engine.SagaResponse {
-	return c.n.sendRequest(c.driver, to, p, o)
+	return inst.coords.sendRequest(inst.driver, to, p, req)
 }
 
 // Post implements saga.Port.
-func (c *instance) Post(f func()) {
-	c.call.Post(func() {
+func (inst *instance) Post(f func()) {
+	inst.call.Post(func() {
 		defer func() { // Resume the saga even if f panics, because other calls wait for its keys.
-			c.n.deliver(c.id, postedMsg{})
+			inst.coords.deliver(inst.id, postedMsg{})
 		}()
 		f()
 	})
 }
 
 // Blocked implements saga.Port.
-func (c *instance) Blocked(b *saga.Blocked) { c.blocked = b }
+func (inst *instance) Blocked(b *saga.Blocked) { inst.blocked = b }
 
 // Reply implements saga.Port.
-func (c *instance) Reply(out *reply.Writer, deferred []func()) {
-	if c.done == nil && len(deferred) == 0 {
-		c.replyToDriver(c.driver, out.Buf)
+func (inst *instance) Reply(out *reply.Writer, deferred []func()) {
+	if inst.done == nil && len(deferred) == 0 {
+		inst.replyToDriver(inst.driver, out.Buf)
 		return
 	}
-	if b := c.blocked; b == nil {
-		c.call.Out.Buf = append(c.call.Out.Buf, out.Buf...)
-		c.call.Out.Errs += out.Errs
+	if b := inst.blocked; b == nil {
+		inst.call.Out.Buf = append(inst.call.Out.Buf, out.Buf...)
+		inst.call.Out.Errs += out.Errs
 		if out.Proto != 0 { // A HELLO in a transaction may have changed the protocol.
-			c.call.Out.Proto = out.Proto
+			inst.call.Out.Proto = out.Proto
 		}
 	} else if len(out.Buf) > 0 && b.Waiter.Claim() {
 		b.Waiter.Done(out.Buf)
 	}
 	if len(deferred) == 0 {
-		c.done()
+		inst.done()
 		return
 	}
-	done := c.done
-	if d, ticket, call := c.driver, c.ticket, c.call; done == nil {
-		done = func() { d.Done(ticket, call.Out.Buf) }
+	done := inst.done
+	if driver, ticket, call := inst.driver, inst.ticket, inst.call; done == nil {
+		done = func() { driver.Done(ticket, call.Out.Buf) }
 	}
-	if beforeReply, send := c.coordinator.BeforeReply(), done; beforeReply != nil {
+	if beforeReply, send := inst.coordinator.BeforeReply(), done; beforeReply != nil {
 		done = func() { beforeReply(send) }
 	}
-	c.call.Post(func() {
+	inst.call.Post(func() {
 		defer done()
 		for _, f := range deferred {
 			f()

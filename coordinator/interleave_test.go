@@ -25,8 +25,8 @@ var interleavedCalls = [][]string{
 // Interleaved calls give the same replies and the same final state as sequential ones.
 func TestInterleavedMatchesSequential(t *testing.T) {
 	for _, proto := range []uint8{2, 3} {
-		a, b := newRig(t, 5), newRig(t, 5)
-		for _, r := range []*rig{a, b} {
+		a, b := newFixture(t, 5), newFixture(t, 5)
+		for _, r := range []*fixture{a, b} {
 			r.submit(r.call(fields("EXEC"), fields("SET a abcde"), fields("SET b bxdye"), fields("SET e 1"),
 				fields("RPUSH l 1 2 3"),
 				fields("SADD s1 1 2 3 x"), fields("SADD s2 2 3 y"), fields("SADD s3 x y z 2"), fields("SADD m1 x y"),
@@ -35,17 +35,17 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 				fields("PFADD h2 c d")))
 		}
 		for k, lines := range interleavedCalls {
-			g := b.sagas.NewBatcher()
-			of := &g.queues[programReads+batchKind(k)]
-			of.maxCalls = maxBatchCalls
+			batch := b.sagas.NewBatcher()
+			queue := &batch.queues[programReads+batchKind(k)]
+			queue.maxCalls = maxBatchCalls
 			var wanted []string
 			var calls []*saga.Call
 			for _, line := range lines {
-				one, other := a.call(fields(line)), b.call(fields(line))
-				one.Out.Proto, other.Out.Proto = proto, proto
-				wanted, calls = append(wanted, a.submit(one)), append(calls, other)
+				sequential, batched := a.call(fields(line)), b.call(fields(line))
+				sequential.Out.Proto, batched.Out.Proto = proto, proto
+				wanted, calls = append(wanted, a.submit(sequential)), append(calls, batched)
 			}
-			if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
+			if got := b.runBatched(batch, calls...); !slices.Equal(got, wanted) {
 				t.Errorf("got replies %q\n want %q", got, wanted)
 			}
 			if da, db := a.dump(), b.dump(); da != db {
@@ -57,14 +57,14 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 
 // A call that uses a key that another call writes goes into a separate batch.
 func TestConflictingCallsUseSeparateBatches(t *testing.T) {
-	r := newRig(t, 5)
-	g, c := r.sagas.NewBatcher(), newBatchLoop()
-	g.queues[programWrites].maxCalls = maxBatchCalls
+	r := newFixture(t, 5)
+	batcher, c := r.sagas.NewBatcher(), newBatchLoop()
+	batcher.queues[programWrites].maxCalls = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
-		if g.Add(c, uint64(i), r.call(fields(line))); len(g.queues[programWrites].collecting.members) != i%2+1 {
-			t.Errorf("after %s, the batch has %d calls", line, len(g.queues[programWrites].collecting.members))
+		if batcher.Add(c, uint64(i), r.call(fields(line))); len(batcher.queues[programWrites].collecting.members) != i%2+1 {
+			t.Errorf("after %s, the batch has %d calls", line, len(batcher.queues[programWrites].collecting.members))
 		}
 	}
-	c.await(r, g, 3)
+	c.await(r, batcher, 3)
 	r.drain(c.posted)
 }

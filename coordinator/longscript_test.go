@@ -12,7 +12,7 @@ import (
 func TestScriptWithSlowCommandsEscalates(t *testing.T) {
 	spec := command.Spec{Name: "long", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
 	runs := 0
-	r := newRig(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
+	r := newFixture(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		runs++
 		t.Env().ScriptTracker.Tick(t.Now, 0)
 		t.Out.OK()

@@ -25,7 +25,7 @@ type Node struct {
 	Table  *command.Table
 	Env    *saga.Env
 
-	o        Options
+	opts     Options
 	handlers []engine.Handler
 	coldKeys int64
 	// promoted holds the recovered state of each failed primary that this node has replaced. ApplyTopology uses it.
@@ -58,30 +58,30 @@ type Options struct {
 }
 
 // Start builds the command table and, if opts.Shards is not 0, starts the shards.
-func Start(o Options) (*Node, error) {
+func Start(opts Options) (*Node, error) {
 	engineCommands := shard.Commands()
-	spanning := append(programs.Commands(), o.Programs...)
-	table, err := command.NewTable(topLevelSpecs(engineCommands, spanning, o.Locals))
+	multiShard := append(programs.Commands(), opts.Programs...)
+	table, err := command.NewTable(topLevelSpecs(engineCommands, multiShard, opts.Locals))
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
 	n := &Node{
-		System: o.System, Table: table, o: o, handlers: engine.Handlers(table, engineCommands),
-		coldKeys: int64(cmp.Or(o.ColdKeys, shard.PrefetchMinKeys)),
+		System: opts.System, Table: table, opts: opts, handlers: engine.Handlers(table, engineCommands),
+		coldKeys: int64(cmp.Or(opts.ColdKeys, shard.PrefetchMinKeys)),
 	}
 	if n.System == nil {
-		n.System = system.New(o.Logger)
+		n.System = system.New(opts.Logger)
 	}
-	n.Env = saga.NewEnv(table, topology.EvenSlots(0), nil, spanning)
-	n.Env.Log, n.Env.KeyCounters.ID = o.Log, o.Seed
-	n.Env.Scripts = script.New(script.Options{Log: scriptLog(o.Logger)})
-	n.Env.Config.Store(o.Config)
-	n.Env.Tracking = o.Tracking
+	n.Env = saga.NewEnv(table, topology.EvenSlots(0), nil, multiShard)
+	n.Env.Log, n.Env.KeyCounters.ID = opts.Log, opts.Seed
+	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
+	n.Env.Config.Store(opts.Config)
+	n.Env.Tracking = opts.Tracking
 	n.Env.NewWorkspace = func() *engine.Engine {
-		return engine.New(engine.Options{Slots: slot.Count, Seed: o.Seed, Handlers: n.handlers, Effects: noopEffects{}})
+		return engine.New(engine.Options{Slots: slot.Count, Seed: opts.Seed, Handlers: n.handlers, Effects: noopEffects{}})
 	}
-	if o.Shards > 0 {
-		return n, n.Open(o.Shards, nil)
+	if opts.Shards > 0 {
+		return n, n.Open(opts.Shards, nil)
 	}
 	return n, nil
 }

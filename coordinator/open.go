@@ -19,18 +19,18 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	if n.preloaded = data != nil; !n.preloaded {
 		data = make([]*keyspace.Keyspace, count)
 	}
-	shards, tally := make([]*shard.Handle, count), &engine.KeyCounter{}
+	shards, counter := make([]*shard.Handle, count), &engine.KeyCounter{}
 	for i := range shards {
 		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
-			FirstSlot: first, Slots: slots, Seed: n.o.Seed + uint64(i), Handlers: n.handlers, Effects: n.o.Effects,
-			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i),
-			Closed:   n.o.RecoverShard != nil,
+			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers, Effects: n.opts.Effects,
+			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.opts.Log.Shard(i),
+			Closed:   n.opts.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,
-			Tracking: n.o.Tracking,
+			Tracking: n.opts.Tracking,
 		})
-		tally.Register(i, e)
+		counter.Register(i, e)
 		if ks := data[i]; ks != nil {
 			if !e.Closed() {
 				e.Close()
@@ -44,7 +44,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 			return err
 		}
 	}
-	n.Env.Tally = tally
+	n.Env.LiveKeyCounter = counter
 	n.Env.Open(topology.EvenSlots(count), shards)
 	n.Env.Cold.Store(n.coldKeys < 0)
 	return nil

@@ -45,26 +45,26 @@ func (s *participantSets) each(f func(*participant.Participants)) {
 
 // adopt returns the participants of incarnation p, or the node's own if p is 0, creating them if necessary. They are
 // returned suspended.
-func (s *participantSets) adopt(p topology.IncarnationID, n *Coordinators) *participant.Participants {
+func (s *participantSets) adopt(p topology.IncarnationID, cs *Coordinators) *participant.Participants {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := s.lookup(p)
-	if all == nil {
-		all = participant.New(participantHost{n, p}, p, saga.IncarnationOf)
-		adopted := map[topology.IncarnationID]*participant.Participants{p: all}
+	set := s.lookup(p)
+	if set == nil {
+		set = participant.New(participantHost{cs, p}, p, saga.IncarnationOf)
+		adopted := map[topology.IncarnationID]*participant.Participants{p: set}
 		if before := s.adopted.Load(); before != nil {
 			maps.Copy(adopted, *before)
 		}
 		s.adopted.Store(&adopted)
 	}
-	all.Suspend()
-	return all
+	set.Suspend()
+	return set
 }
 
 // handle executes a saga request on this node. It drops a request for an incarnation that has not been adopted yet.
-func (s *participantSets) handle(o *engine.SagaRequest) *engine.SagaResponse {
-	if all := s.lookup(o.To); all != nil {
-		return all.Handle(o)
+func (s *participantSets) handle(req *engine.SagaRequest) *engine.SagaResponse {
+	if set := s.lookup(req.To); set != nil {
+		return set.Handle(req)
 	}
 	return nil
 }

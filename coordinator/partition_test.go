@@ -21,7 +21,7 @@ func (p *fakePeers) setUnreachable(millis int64) {
 }
 
 // startTicking ticks the fixture's sagas until the test ends.
-func (r *rig) startTicking() {
+func (r *fixture) startTicking() {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	r.t.Cleanup(func() { close(stop); <-stopped })
 	go func() {
@@ -33,31 +33,31 @@ func (r *rig) startTicking() {
 			case <-time.After(time.Millisecond):
 			}
 			r.sagas.Tick(now)
-			r.on(localShard, func(e *engine.Engine) { e.Tick(now) })
+			r.onShard(localShard, func(e *engine.Engine) { e.Tick(now) })
 		}
 	}()
 }
 
-func (r *rig) waitFor(what string, holds func() bool) {
+func (r *fixture) waitFor(description string, cond func() bool) {
 	r.t.Helper()
-	for end := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			r.t.Fatal("timed out waiting for", what)
+			r.t.Fatal("timed out waiting for", description)
 		}
 	}
 }
 
 // mset starts an MSET of one local and one remote key, and returns the channel for its reply.
-func (r *rig) mset(value string) chan string {
+func (r *fixture) mset(value string) chan string {
 	call, replied :=
-		r.call([]string{"MSET", r.nameAt(localShard), value, r.nameAt(remoteShard), value}), make(chan string, 1)
+		r.call([]string{"MSET", r.keyOnShard(localShard), value, r.keyOnShard(remoteShard), value}), make(chan string, 1)
 	call.Now = time.Now().UnixMilli()
-	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
+	r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 	return replied
 }
 
 // makeInDoubt partitions a node that was asked to prepare, and returns that request once the local key is in doubt.
-func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
+func (r *fixture) makeInDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	r.t.Helper()
 	replied := r.mset("1")
 	r.waitFor("a prepare request", func() bool {
@@ -77,7 +77,7 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	if got := <-replied; got != "-"+string(saga.ErrUnknown) {
 		r.t.Errorf("MSET: %s", got)
 	}
-	if got := r.submit(r.call([]string{"MGET", r.nameAt(localShard)})); got != "-"+string(saga.ErrDown) {
+	if got := r.submit(r.call([]string{"MGET", r.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown) {
 		r.t.Fatalf("MGET: %s", got)
 	}
 	return run
@@ -88,14 +88,14 @@ func TestPartitionIsNotAVote(t *testing.T) {
 	for vote, want := range map[engine.RequestKind]string{
 		engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1",
 	} {
-		r, p := newPeerRig(t)
-		run := r.inDoubt(p)
+		r, p := newPeerFixture(t)
+		run := r.makeInDoubt(p)
 		if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
 			t.Error("outcomes that the other node will ask for may be forgotten")
 		}
 		p.setUnreachable(0)
 		r.sagas.HandleRequest(&engine.SagaRequest{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
-		if got := r.submit(r.call([]string{"MGET", r.nameAt(localShard)})); got != want {
+		if got := r.submit(r.call([]string{"MGET", r.keyOnShard(localShard)})); got != want {
 			t.Errorf("after vote %d: %s", vote, got)
 		}
 	}
@@ -104,13 +104,13 @@ func TestPartitionIsNotAVote(t *testing.T) {
 // If this node went down, the others would assume that its participant had prepared. They must therefore not be asked
 // to prepare after it has refused.
 func TestNoRemotePrepareAfterLocalRefusal(t *testing.T) {
-	r, p := newPeerRig(t)
-	r.inDoubt(p)
+	r, p := newPeerFixture(t)
+	r.makeInDoubt(p)
 	p.setUnreachable(0)
 	for range 20 { // The shard may be busy and refuse later.
 		replied := r.mset("2")
 		r.waitFor("the reply", func() bool {
-			if slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return len(o.Participants) > 0 }) {
+			if slices.ContainsFunc(p.sent(), func(req *engine.SagaRequest) bool { return len(req.Participants) > 0 }) {
 				t.Fatal("the other node was asked to prepare")
 			}
 			return len(replied) > 0
@@ -120,17 +120,17 @@ func TestNoRemotePrepareAfterLocalRefusal(t *testing.T) {
 
 // A saga whose requests never left this node certainly had no effect, and its keys are unlocked.
 func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
-	r, p := newPeerRig(t)
+	r, p := newPeerFixture(t)
 	p.setUnreachable(1)
 	replied := r.mset("1")
 	r.waitFor("the key to be locked", func() (locked bool) {
-		r.on(localShard, func(e *engine.Engine) { locked = e.AnyLocked() })
+		r.onShard(localShard, func(e *engine.Engine) { locked = e.AnyLocked() })
 		return locked
 	})
 	p.setUnreachable(connectTimeoutMillis)
 	r.startTicking()
 	r.waitFor("the reply", func() bool { return len(replied) > 0 })
-	if got := <-replied + r.submit(r.call([]string{"MGET", r.nameAt(localShard)})); got != "-"+string(saga.ErrDown)+
+	if got := <-replied + r.submit(r.call([]string{"MGET", r.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown)+
 		"*1 $-1" {
 		t.Error(got)
 	}
@@ -139,9 +139,9 @@ func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
 // A key that was offered to a client of a partitioned node is unlocked for other clients, and the offer is repeated
 // later.
 func TestOfferSurvivesPartition(t *testing.T) {
-	r, p := newPeerRig(t)
-	name := r.nameAt(localShard)
-	r.on(localShard, func(e *engine.Engine) {
+	r, p := newPeerFixture(t)
+	name := r.keyOnShard(localShard)
+	r.onShard(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 0, []byte(name))
 		e.Wait(&k, &engine.Waiter{Remote: true, Saga: sagaOf(2, 1), Kind: keyspace.List})
@@ -159,24 +159,24 @@ func TestOfferSurvivesPartition(t *testing.T) {
 // A node that has lost its lease may hold stale data. It must not combine that with current data from another node,
 // even before Fence is called.
 func TestCrossNodeReadsNeedLease(t *testing.T) {
-	r, p := newPeerRig(t)
+	r, p := newPeerFixture(t)
 	var fenced atomic.Bool
 	r.sagas.env.Liveness.Fenced = fenced.Load
 	for _, want := range []string{"*2 $-1 $-1", "-" + string(saga.ErrDown)} {
-		call, replied := r.call([]string{"MGET", r.nameAt(localShard), r.nameAt(remoteShard)}), make(chan string, 1)
+		call, replied := r.call([]string{"MGET", r.keyOnShard(localShard), r.keyOnShard(remoteShard)}), make(chan string, 1)
 		call.Now = time.Now().UnixMilli()
-		r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
+		r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 		r.waitFor("the reply", func() bool {
-			for _, o := range p.sent() {
-				a := &engine.SagaResponse{
-					Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
+			for _, req := range p.sent() {
+				resp := &engine.SagaResponse{
+					Kind: engine.ResponseRan, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, From: 2,
 				}
-				if o.Kind == engine.RequestAbort {
-					a.Kind = engine.ResponseAborted
-				} else if len(o.Work) > 0 {
-					a.Out, a.Ends = []byte("$-1\r\n"), []int{5}
+				if req.Kind == engine.RequestAbort {
+					resp.Kind = engine.ResponseAborted
+				} else if len(req.Work) > 0 {
+					resp.Out, resp.Ends = []byte("$-1\r\n"), []int{5}
 				}
-				r.sagas.HandleResponse(a)
+				r.sagas.HandleResponse(resp)
 			}
 			return len(replied) > 0
 		})

@@ -30,27 +30,27 @@ type Peers interface {
 }
 
 // SetPeers sets the transport to other nodes. Call it before the cluster has any other members.
-func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
+func (cs *Coordinators) SetPeers(p Peers) { cs.peers = p }
 
 // sendRequest sends a request to the participant in incarnation p of a member, and returns the response if it is
 // available immediately. If there is no connection yet, the request is resent on the next tick. driver is the calling
 // event loop, or nil.
-func (n *Coordinators) sendRequest(
-	d Driver, to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest,
+func (cs *Coordinators) sendRequest(
+	driver Driver, to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest,
 ) *engine.SagaResponse {
-	topo := n.env.Topology.Load()
+	topo := cs.env.Topology.Load()
 	m := topo.Member(to)
-	successor, as := topo.Successor(p)
-	switch failedOver := successor != nil && as != successor.IncarnationID; {
-	case failedOver && o.Kind == engine.RequestRun:
-		return movedResponse(o)
+	successor, successorID := topo.Successor(p)
+	switch failedOver := successor != nil && successorID != successor.IncarnationID; {
+	case failedOver && req.Kind == engine.RequestRun:
+		return movedResponse(req)
 	case failedOver && to == topo.Self && successor.Number != to:
 		// This process was failed over while it was paused. End the saga locally, where the reply waits for a log that
 		// will never commit again. The new primary may know nothing about the saga.
-		return n.participants.handle(o)
+		return cs.participants.handle(req)
 	case failedOver:
-		m, to, o.To = successor, successor.Number, as
-	case o.Kind == engine.RequestRun:
+		m, to, req.To = successor, successor.Number, successorID
+	case req.Kind == engine.RequestRun:
 		// An unprepared attempt does not survive its incarnation, even if the node has restarted and recovered its
 		// data.
 		successor = topo.ByIncarnation(p)
@@ -59,16 +59,16 @@ func (n *Coordinators) sendRequest(
 	case m == nil, successor != m && topo.IncarnationEnded(p):
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
 	case to == topo.Self:
-		return n.participants.handle(o)
+		return cs.participants.handle(req)
 	case m.State == topology.Down:
-		return unavailableResponse(topo, to, o, engine.ResponseDown)
-	case !n.env.Eras.MustWithhold(cmp.Or(as, p), o.Era) &&
-		(d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
+		return unavailableResponse(topo, to, req, engine.ResponseDown)
+	case !cs.env.Eras.MustWithhold(cmp.Or(successorID, p), req.Era) &&
+		(driver != nil && driver.SendRequest(to, req) || cs.peers.SendRequest(to, req)):
 		return nil
-	case partitioned(n.peers, to):
+	case partitioned(cs.peers, to):
 		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
-	case n.peers.Suspected(to), n.runtime.Now()-o.Now > connectTimeoutMillis:
-		return unavailableResponse(topo, to, o, engine.ResponseUnreachable)
+	case cs.peers.Suspected(to), cs.runtime.Now()-req.Now > connectTimeoutMillis:
+		return unavailableResponse(topo, to, req, engine.ResponseUnreachable)
 	}
 	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
 }
@@ -84,20 +84,20 @@ func partitioned(p Peers, to topology.MemberNumber) bool {
 // the response has the given kind. Otherwise a run request gets a response that restarts the saga, and any other
 // request gets nil, so that it is resent until the new primary responds.
 func unavailableResponse(
-	topo *topology.Topology, to topology.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind,
+	topo *topology.Topology, to topology.MemberNumber, req *engine.SagaRequest, kind engine.ResponseKind,
 ) *engine.SagaResponse {
 	switch {
 	case !topo.CanFailOver(to):
 		return &engine.SagaResponse{Kind: kind}
-	case o.Kind == engine.RequestRun:
-		return movedResponse(o)
+	case req.Kind == engine.RequestRun:
+		return movedResponse(req)
 	}
 	return nil
 }
 
 // movedResponse returns the response that says that a request was sent to the wrong node for its shards.
-func movedResponse(o *engine.SagaRequest) *engine.SagaResponse {
-	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
+func movedResponse(req *engine.SagaRequest) *engine.SagaResponse {
+	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round}
 }
 
 // connectTimeoutMillis is how long after the start of its call a saga waits for a connection to a node that is not
@@ -106,159 +106,161 @@ const connectTimeoutMillis = 5000
 
 // HandleRequest executes a request from another node. It returns the response if that is available immediately, and nil
 // otherwise.
-func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse {
-	a := n.participants.handle(o)
-	if a != nil {
-		stampResponse(a, cmp.Or(o.To, n.env.Incarnation()))
+func (cs *Coordinators) HandleRequest(req *engine.SagaRequest) *engine.SagaResponse {
+	resp := cs.participants.handle(req)
+	if resp != nil {
+		stampResponse(resp, cmp.Or(req.To, cs.env.Incarnation()))
 	}
-	return a
+	return resp
 }
 
 // stampResponse records the sending incarnation in a response.
-func stampResponse(a *engine.SagaResponse, from topology.IncarnationID) {
+func stampResponse(resp *engine.SagaResponse, from topology.IncarnationID) {
 	// A participant's own response is already stamped. Tick reads it concurrently, so it must not be written here.
-	if a.From != from {
-		a.From = from
+	if resp.From != from {
+		resp.From = from
 	}
 }
 
 // Fence fails the sagas of this node's clients, because the node may no longer serve.
-func (n *Coordinators) Fence() {
-	n.each(func(c *instance) { c.enqueue(fencedMsg{}) })
+func (cs *Coordinators) Fence() {
+	cs.each(func(inst *instance) { inst.enqueue(fencedMsg{}) })
 }
 
 // Respond implements engine.Coordinators by sending the response of a local shard or participant to the saga's
 // coordinator.
-func (n *Coordinators) Respond(a *engine.SagaResponse) { n.sendResponse(a, n.env.Incarnation()) }
+func (cs *Coordinators) Respond(resp *engine.SagaResponse) {
+	cs.sendResponse(resp, cs.env.Incarnation())
+}
 
 // sendResponse sends a response to its saga's coordinator on behalf of the incarnation from.
-func (n *Coordinators) sendResponse(a *engine.SagaResponse, from topology.IncarnationID) {
-	to := saga.IncarnationOf(a.Saga)
-	if stampResponse(a, from); to == n.env.Incarnation() {
-		n.HandleResponse(a)
+func (cs *Coordinators) sendResponse(resp *engine.SagaResponse, from topology.IncarnationID) {
+	to := saga.IncarnationOf(resp.Saga)
+	if stampResponse(resp, from); to == cs.env.Incarnation() {
+		cs.HandleResponse(resp)
 		return
 	}
-	if status := (participantHost{n, 0}).Status(to); status >= participant.Partitioned {
-		how := engine.TaskAbort // The client is gone or will block again.
+	if status := (participantHost{cs, 0}).Status(to); status >= participant.Partitioned {
+		kind := engine.TaskAbort // The client is gone or will block again.
 		if status == participant.Partitioned {
-			how = engine.TaskWithdraw
+			kind = engine.TaskWithdraw
 		}
-		if a.Kind == engine.ResponseKeyOffered {
-			n.runtime.RunOnShard(a.Shard, func(e *engine.Engine) {
-				e.HandleTask(&engine.Task{Kind: how, Saga: a.Saga, Now: n.runtime.Now()})
+		if resp.Kind == engine.ResponseKeyOffered {
+			cs.runtime.RunOnShard(resp.Shard, func(e *engine.Engine) {
+				e.HandleTask(&engine.Task{Kind: kind, Saga: resp.Saga, Now: cs.runtime.Now()})
 			})
 		}
 		return
 	}
-	if m := n.env.Topology.Load().ByIncarnation(to); m != nil {
-		n.peers.SendResponse(m.Number, a) // A lost response is sent again later.
+	if m := cs.env.Topology.Load().ByIncarnation(to); m != nil {
+		cs.peers.SendResponse(m.Number, resp) // A lost response is sent again later.
 	}
 }
 
 // HandleResponse delivers a response to its coordinator on this node.
-func (n *Coordinators) HandleResponse(a *engine.SagaResponse) {
-	if n.deliver(a.Saga, a) || a.Kind == engine.ResponseKeyOffered && n.wakeWaiter(a) {
+func (cs *Coordinators) HandleResponse(resp *engine.SagaResponse) {
+	if cs.deliver(resp.Saga, resp) || resp.Kind == engine.ResponseKeyOffered && cs.wakeWaiter(resp) {
 		return
 	}
-	n.dismissOrphan(a)
+	cs.dismissOrphan(resp)
 }
 
 // dismissOrphan ends a participant, or declines an offered key, that its saga no longer needs.
-func (n *Coordinators) dismissOrphan(a *engine.SagaResponse) {
-	if m, _ := n.env.Topology.Load().Successor(a.From); m != nil {
-		n.sendRequest(nil, m.Number, a.From, n.orphanRequest(a))
+func (cs *Coordinators) dismissOrphan(resp *engine.SagaResponse) {
+	if m, _ := cs.env.Topology.Load().Successor(resp.From); m != nil {
+		cs.sendRequest(nil, m.Number, resp.From, cs.orphanRequest(resp))
 	}
 }
 
 // deliver passes a message to a local saga. It returns false if the saga is unknown or has ended.
-func (n *Coordinators) deliver(id engine.SagaID, message any) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	c := n.live[id]
-	if c == nil {
+func (cs *Coordinators) deliver(id engine.SagaID, message any) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	inst := cs.live[id]
+	if inst == nil {
 		return false
 	}
-	if a, ok := message.(*engine.SagaResponse); ok {
-		a = a.Clone()
-		if message = a; a.Kind == engine.ResponseKeyOffered {
-			c.offers = append(c.offers, a)
+	if resp, ok := message.(*engine.SagaResponse); ok {
+		resp = resp.Clone()
+		if message = resp; resp.Kind == engine.ResponseKeyOffered {
+			inst.offers = append(inst.offers, resp)
 			return true
 		}
 	}
-	c.enqueue(message)
+	inst.enqueue(message)
 	return true
 }
 
 // orphanRequest returns the request that ends a participant whose saga has already ended.
-func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest {
-	o := &engine.SagaRequest{
-		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Current(), Now: n.runtime.Now(),
+func (cs *Coordinators) orphanRequest(resp *engine.SagaResponse) *engine.SagaRequest {
+	req := &engine.SagaRequest{
+		Kind: engine.RequestAbort, Saga: resp.Saga, Attempt: resp.Attempt, Era: cs.env.Eras.Current(), Now: cs.runtime.Now(),
 		EndOptions: engine.EndOptions{NoResponse: true},
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	switch {
-	case a.Attempt == 0: // The shard holds only the key that it offered.
-		o.Kind, o.Work = engine.RequestDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
-	case n.leftInDoubt(a.Saga):
-		o.Kind = engine.RequestResolve
-	case a.Kind == engine.ResponseCommitted:
-		o.Kind = engine.RequestCommit
+	case resp.Attempt == 0: // The shard holds only the key that it offered.
+		req.Kind, req.Work = engine.RequestDecline, []engine.Work{{Shard: resp.Shard, Epoch: 1}}
+	case cs.leftInDoubt(resp.Saga):
+		req.Kind = engine.RequestResolve
+	case resp.Kind == engine.ResponseCommitted:
+		req.Kind = engine.RequestCommit
 	}
-	return o
+	return req
 }
 
 // RegisterWaiter makes the waiter of a blocked call reachable from the shards of other nodes, until RemoveWaiter is
 // called.
-func (n *Coordinators) RegisterWaiter(w *engine.Waiter) {
-	n.mu.Lock()
-	n.waiters[w.Saga] = w
-	n.mu.Unlock()
+func (cs *Coordinators) RegisterWaiter(w *engine.Waiter) {
+	cs.mu.Lock()
+	cs.waiters[w.Saga] = w
+	cs.mu.Unlock()
 }
 
 // wakeWaiter hands a ready key on another node to its waiter. It returns false if the call is no longer blocked.
-func (n *Coordinators) wakeWaiter(a *engine.SagaResponse) bool {
-	n.mu.Lock()
-	w := n.waiters[a.Saga]
-	n.mu.Unlock()
+func (cs *Coordinators) wakeWaiter(resp *engine.SagaResponse) bool {
+	cs.mu.Lock()
+	w := cs.waiters[resp.Saga]
+	cs.mu.Unlock()
 	if w == nil || w.Handoff == nil || !w.Claim() {
 		return false
 	}
-	w.Handoff(a.DB, a.Key, a.Position)
+	w.Handoff(resp.DB, resp.Key, resp.Position)
 	return true
 }
 
 // RemoveWaiter removes the waiter of a call that is no longer blocked from the queues of its keys.
-func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
-	n.mu.Lock()
-	delete(n.waiters, w.Saga)
-	n.mu.Unlock()
+func (cs *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
+	cs.mu.Lock()
+	delete(cs.waiters, w.Saga)
+	cs.mu.Unlock()
 	for _, name := range keys {
-		n.onKeyShard(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
-			func(to topology.MemberNumber, shard int) { n.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
+		cs.onKeyShard(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
+			func(to topology.MemberNumber, shard int) { cs.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
 	}
 }
 
 // Unwatch releases the given watches on their shards.
-func (n *Coordinators) Unwatch(watches []saga.Watch) {
+func (cs *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
-		n.onKeyShard(w.Key, (*engine.Engine).Unwatch, w.DB,
-			func(to topology.MemberNumber, shard int) { n.peers.Unwatch(to, shard, w.DB, w.Key) })
+		cs.onKeyShard(w.Key, (*engine.Engine).Unwatch, w.DB,
+			func(to topology.MemberNumber, shard int) { cs.peers.Unwatch(to, shard, w.DB, w.Key) })
 	}
 }
 
 // onKeyShard runs local on the key's shard if this node is its primary. Otherwise it calls remote, which sends a
 // message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
-func (n *Coordinators) onKeyShard(
+func (cs *Coordinators) onKeyShard(
 	name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(topology.MemberNumber, int),
 ) {
-	d := n.env.Topology.Load()
-	index := n.env.ShardOf(name)
-	if primary := d.Assignments[index].Primary; primary != d.Self {
+	topo := cs.env.Topology.Load()
+	index := cs.env.ShardOf(name)
+	if primary := topo.Assignments[index].Primary; primary != topo.Self {
 		remote(primary, index)
 		return
 	}
-	n.runtime.RunOnShard(index, func(e *engine.Engine) {
+	cs.runtime.RunOnShard(index, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, db, name)
 		local(e, &k)

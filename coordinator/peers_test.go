@@ -35,20 +35,20 @@ func (p *fakePeers) record(format string, args ...any) bool {
 	return true
 }
 
-func (p *fakePeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
-	if !p.record("request %d to node %d", o.Kind, to) {
+func (p *fakePeers) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
+	if !p.record("request %d to node %d", req.Kind, to) {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	own := *o
-	own.Work = slices.Clone(o.Work)
-	p.requests = append(p.requests, &own)
+	reqCopy := *req
+	reqCopy.Work = slices.Clone(req.Work)
+	p.requests = append(p.requests, &reqCopy)
 	return true
 }
 
-func (p *fakePeers) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
-	return p.record("response %d of incarnation %d to node %d", a.Kind, a.From, to)
+func (p *fakePeers) SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool {
+	return p.record("response %d of incarnation %d to node %d", resp.Kind, resp.From, to)
 }
 
 func (p *fakePeers) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
@@ -95,26 +95,26 @@ const (
 	peerShards
 )
 
-func newPeerRig(t *testing.T) (*rig, *fakePeers) {
+func newPeerFixture(t *testing.T) (*fixture, *fakePeers) {
 	t.Helper()
-	r, p := newRig(t, peerShards), &fakePeers{}
+	r, p := newFixture(t, peerShards), &fakePeers{}
 	r.sagas.SetPeers(p)
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: topology.EvenSlots(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
 		Members: []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2},
 			{Number: 3, IncarnationID: 3, Status: topology.Status{State: topology.Down}}},
 		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1},
 			downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
 	}
-	r.node.ApplyTopology(d, nil)
+	r.node.ApplyTopology(topo, nil)
 	for i := range r.node.Env.Shards {
-		r.on(i, func(*engine.Engine) {})
+		r.onShard(i, func(*engine.Engine) {})
 	}
 	return r, p
 }
 
 // keyOnShard returns a key that belongs to the given shard.
-func (r *rig) nameAt(index int) string {
+func (r *fixture) keyOnShard(index int) string {
 	for i := 0; ; i++ {
 		if k := fmt.Sprint("name", i); r.node.Env.ShardOf([]byte(k)) == index {
 			return k
@@ -123,11 +123,11 @@ func (r *rig) nameAt(index int) string {
 }
 
 // registerSaga registers a live saga on this node and returns a channel with the messages that it receives.
-func (r *rig) live(id engine.SagaID) chan any {
+func (r *fixture) registerSaga(id engine.SagaID) chan any {
 	received := make(chan any, 100)
-	c := &instance{n: r.sagas, id: id, sendToActor: func(message any) { received <- message }}
-	r.sagas.register(c)
-	r.t.Cleanup(func() { c.unregister() })
+	inst := &instance{coords: r.sagas, id: id, sendToActor: func(message any) { received <- message }}
+	r.sagas.register(inst)
+	r.t.Cleanup(func() { inst.unregister() })
 	return received
 }
 
@@ -139,7 +139,7 @@ func sagaOf(node topology.MemberNumber, n int) engine.SagaID {
 // Requests are routed to their participant's incarnation. If that is impossible, the saga gets a response that says
 // why.
 func TestRequestRouting(t *testing.T) {
-	r, p := newPeerRig(t)
+	r, p := newPeerFixture(t)
 	now := time.Now().UnixMilli()
 	request := func(to topology.MemberNumber, process topology.IncarnationID) *engine.SagaResponse {
 		return r.sagas.sendRequest(nil, to, process,
@@ -151,45 +151,45 @@ func TestRequestRouting(t *testing.T) {
 		want    engine.ResponseKind
 	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost},
 		{2, 1 << 13, engine.ResponseLost}} {
-		if a := request(c.to, c.process); a == nil || a.Kind != c.want {
-			t.Errorf("node %d, incarnation %d: %+v", c.to, c.process, a)
+		if resp := request(c.to, c.process); resp == nil || resp.Kind != c.want {
+			t.Errorf("node %d, incarnation %d: %+v", c.to, c.process, resp)
 		}
 	}
 	if messages := p.drain(); len(messages) > 0 {
 		t.Errorf("sent %q", messages)
 	}
-	if a := request(2, 2); a != nil {
-		t.Errorf("got response %+v", a)
+	if resp := request(2, 2); resp != nil {
+		t.Errorf("got response %+v", resp)
 	}
 	if messages := p.drain(); !slices.Equal(messages, []string{"request 2 to node 2"}) {
 		t.Errorf("sent %q", messages)
 	}
 	p.partitioned = true
-	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnsent { // A connection is expected soon.
-		t.Errorf("got immediate response %+v", a)
+	if resp := request(2, 2); resp == nil || resp.Kind != engine.ResponseUnsent { // A connection is expected soon.
+		t.Errorf("got immediate response %+v", resp)
 	}
 	p.suspected = true
-	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
-		t.Errorf("suspected node: %+v", a)
+	if resp := request(2, 2); resp == nil || resp.Kind != engine.ResponseUnreachable {
+		t.Errorf("suspected node: %+v", resp)
 	}
 	p.suspected = false
 	now -= connectTimeoutMillis + 1000
-	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
-		t.Errorf("node that has long been unreachable: %+v", a)
+	if resp := request(2, 2); resp == nil || resp.Kind != engine.ResponseUnreachable {
+		t.Errorf("node that has long been unreachable: %+v", resp)
 	}
 	p.unreachableMillis = connectTimeoutMillis
-	if a := request(2, 2); a == nil || a.Kind != engine.ResponsePartitioned {
-		t.Errorf("partitioned node: %+v", a)
+	if resp := request(2, 2); resp == nil || resp.Kind != engine.ResponsePartitioned {
+		t.Errorf("partitioned node: %+v", resp)
 	}
 }
 
 // The responses of local participants are routed to the coordinator's node.
 func TestResponseRouting(t *testing.T) {
-	r, p := newPeerRig(t)
-	mine := r.live(sagaOf(1, 1))
+	r, p := newPeerFixture(t)
+	received := r.registerSaga(sagaOf(1, 1))
 	r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
-	if a := (<-mine).(*engine.SagaResponse); a.Kind != engine.ResponseRan || a.From != 1 {
-		t.Errorf("got %+v", a)
+	if resp := (<-received).(*engine.SagaResponse); resp.Kind != engine.ResponseRan || resp.From != 1 {
+		t.Errorf("got %+v", resp)
 	}
 	for _, node := range []topology.MemberNumber{2, 3, 4} { // up, down and unknown
 		r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
@@ -211,8 +211,8 @@ func (p *fakePeers) sent() []*engine.SagaRequest {
 // A participant of an ended saga is told to commit if it has committed, and to abort otherwise. If its coordinator was
 // abandoned, it is told to decide with the other participants.
 func TestOrphanedParticipants(t *testing.T) {
-	r, p := newPeerRig(t)
-	broken := &instance{n: r.sagas, id: sagaOf(1, 2)}
+	r, p := newPeerFixture(t)
+	broken := &instance{coords: r.sagas, id: sagaOf(1, 2)}
 	r.sagas.dropFailed(broken)
 	for _, c := range []struct {
 		a    engine.SagaResponse
@@ -237,22 +237,22 @@ func TestOrphanedParticipants(t *testing.T) {
 // A call that is blocked on several nodes is served by the first one to offer a key. Later offers are declined, as are
 // all offers once the call is no longer blocked.
 func TestWaitersAreWokenOnce(t *testing.T) {
-	r, p := newPeerRig(t)
+	r, p := newPeerFixture(t)
 	for _, removed := range []bool{false, true} {
 		id := sagaOf(1, 1)
 		var claimed atomic.Bool
-		var handed []string
+		var handoffs []string
 		w := &engine.Waiter{
 			Saga: id, Claim: func() bool { return claimed.CompareAndSwap(false, true) },
 			Handoff: func(db int, key []byte, position uint64) {
-				handed = append(handed, fmt.Sprint(db, string(key), position))
+				handoffs = append(handoffs, fmt.Sprint(db, string(key), position))
 			},
 		}
 		r.sagas.RegisterWaiter(w)
 		if removed {
-			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.nameAt(remoteShard)), []byte(r.nameAt(localShard))})
+			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.keyOnShard(remoteShard)), []byte(r.keyOnShard(localShard))})
 			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2",
-				r.nameAt(remoteShard), id)
+				r.keyOnShard(remoteShard), id)
 			if messages := p.drain(); !slices.Equal(messages, []string{want}) {
 				t.Errorf("sent %q, want %q", messages, want)
 			}
@@ -267,11 +267,11 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 			Position: 8,
 		})
 		second := p.sent()
-		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
-			t.Errorf("handed off %q, sent %+v", handed, first)
+		if !removed && (!slices.Equal(handoffs, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
+			t.Errorf("handed off %q, sent %+v", handoffs, first)
 		}
-		if removed && (len(handed) != 0 || len(first) != 1 || first[0].Kind != engine.RequestDecline) {
-			t.Errorf("after removal: handed off %q, sent %+v", handed, first)
+		if removed && (len(handoffs) != 0 || len(first) != 1 || first[0].Kind != engine.RequestDecline) {
+			t.Errorf("after removal: handed off %q, sent %+v", handoffs, first)
 		}
 		if len(second) != 1 || second[0].Kind != engine.RequestDecline {
 			t.Errorf("the second offer was answered with %+v", second)
@@ -283,18 +283,18 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 // Waiters and watches on local shards are removed directly, and those on other nodes by a message. An unreachable node
 // keeps them.
 func TestRemoveWaiterAndUnwatch(t *testing.T) {
-	r, p := newPeerRig(t)
-	name, far := r.nameAt(localShard), r.nameAt(remoteShard)
+	r, p := newPeerFixture(t)
+	name, remoteKey := r.keyOnShard(localShard), r.keyOnShard(remoteShard)
 	w := &engine.Waiter{Saga: sagaOf(1, 1)}
-	r.on(localShard, func(e *engine.Engine) {
+	r.onShard(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 2, []byte(name))
 		e.Wait(&k, w)
 	})
 	r.sagas.RegisterWaiter(w)
-	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(far)})
+	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(remoteKey)})
 	r.single("GET", name) // This runs after the earlier messages to the shard.
-	r.on(localShard, func(e *engine.Engine) {
+	r.onShard(localShard, func(e *engine.Engine) {
 		if n := e.Waiting(); n != 0 {
 			t.Errorf("%d keys still have waiters", n)
 		}
@@ -307,40 +307,40 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	for !r.runner.Inline(watch) { // The shard may still be busy.
 		runtime.Gosched()
 	}
-	r.on(localShard, func(e *engine.Engine) {
+	r.onShard(localShard, func(e *engine.Engine) {
 		if e.Watched() != 1 {
 			t.Errorf("%d keys are watched", e.Watched())
 		}
 	})
 	p.drain()
-	r.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(far)}})
-	r.on(localShard, func(e *engine.Engine) {
+	r.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(remoteKey)}})
+	r.onShard(localShard, func(e *engine.Engine) {
 		if e.Watched() != 0 {
 			t.Errorf("%d keys are still watched", e.Watched())
 		}
 	})
 	if messages, want := p.drain(),
-		fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", far); !slices.Equal(messages, []string{want}) {
+		fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", remoteKey); !slices.Equal(messages, []string{want}) {
 		t.Errorf("sent %q, want %q", messages, want)
 	}
 	p.partitioned = true
-	r.sagas.Unwatch([]saga.Watch{{DB: 5, Key: []byte(far)}})
-	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(far)})
+	r.sagas.Unwatch([]saga.Watch{{DB: 5, Key: []byte(remoteKey)}})
+	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(remoteKey)})
 }
 
 // When the node is fenced, every live saga is notified.
 func TestFence(t *testing.T) {
-	r, _ := newPeerRig(t)
+	r, _ := newPeerFixture(t)
 	received := make(chan any, 4)
 	for i := range 3 {
-		c := &instance{n: r.sagas, id: sagaOf(1, i)}
+		inst := &instance{coords: r.sagas, id: sagaOf(1, i)}
 		if i < 2 {
-			c.sendToActor = func(message any) { received <- message }
+			inst.sendToActor = func(message any) { received <- message }
 		} // The third saga has not started.
 		r.sagas.mu.Lock()
-		r.sagas.live[c.id] = c
+		r.sagas.live[inst.id] = inst
 		r.sagas.mu.Unlock()
-		t.Cleanup(func() { c.unregister() })
+		t.Cleanup(func() { inst.unregister() })
 	}
 	r.sagas.Fence()
 	for range 2 {

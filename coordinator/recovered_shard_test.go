@@ -9,14 +9,14 @@ import (
 )
 
 // newStoredKeyspace returns the data of a shard with one persistent key and one that has since expired.
-func onDisk(r *rig) *keyspace.Keyspace {
+func newStoredKeyspace(r *fixture) *keyspace.Keyspace {
 	var ks *keyspace.Keyspace
-	r.on(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
+	r.onShard(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
 	ks.Advance(startTime)
-	for name, at := range map[string]int64{"stays": 0, "ends": startTime + 1000} {
+	for name, expiry := range map[string]int64{"stays": 0, "ends": startTime + 1000} {
 		var k keyspace.Key
 		ks.Key(&k, 0, []byte(name))
-		copy(ks.PutString(&k, 0, keyspace.Raw, 5, at), "value")
+		copy(ks.PutString(&k, 0, keyspace.Raw, 5, expiry), "value")
 	}
 	return ks
 }
@@ -42,21 +42,21 @@ func TestOpenRecoveredShard(t *testing.T) {
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := &topologyRig{rig: newRig(t, 1)}
-			kept := []RecoveredShard{{StoredShard: c.kept, Data: onDisk(r.rig)}}
-			r.node.o.RecoverShard = func(int) (k RecoveredShard) {
+			r := &topologyFixture{fixture: newFixture(t, 1)}
+			kept := []RecoveredShard{{StoredShard: c.kept, Data: newStoredKeyspace(r.fixture)}}
+			r.node.opts.RecoverShard = func(int) (k RecoveredShard) {
 				if len(kept) > 0 {
 					k, kept = kept[0], nil
 				}
 				return k
 			}
-			r.d = topology.Topology{
+			r.topo = topology.Topology{
 				Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 				Members: []topology.Member{
 					{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
 				},
 			}
-			r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{c.now} })
+			r.applyNext(func(topo *topology.Topology) { topo.Assignments = []topology.Assignment{c.now} })
 			r.expect(c.keys >= 0, 5, c.keys)
 			r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // The shard was lost on another node.
 			r.expect(true, 7, 0)
@@ -66,23 +66,23 @@ func TestOpenRecoveredShard(t *testing.T) {
 
 // A shard stays closed if the data that it should resume with is not on disk.
 func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
-	r := newTopologyRig(t, remoteAssignment)
+	r := newTopologyFixture(t, remoteAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
+	r.onShard(0, func(*engine.Engine) { r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
 	r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.expect(false, 0, 0)
 }
 
 // A node that was removed from the cluster keeps its data.
 func TestRemovedNodeKeepsData(t *testing.T) {
-	r := newTopologyRig(t, localAssignment)
+	r := newTopologyFixture(t, localAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
+	r.onShard(0, func(*engine.Engine) { r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
 	r.put()
-	r.next(func(d *topology.Topology) {
-		d.Self, d.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
+	r.applyNext(func(topo *topology.Topology) {
+		topo.Self, topo.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
 	})
-	r.on(0, func(e *engine.Engine) {
+	r.onShard(0, func(e *engine.Engine) {
 		if e.Closed() || e.KS.Len(0) != 1 {
 			t.Error("the removed node has lost its data")
 		}

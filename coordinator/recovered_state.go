@@ -17,12 +17,12 @@ type RecoveredState struct {
 }
 
 // NewRecoveredState wraps the replayed log of a failed incarnation. Pass 0 for this node's previous incarnation.
-func NewRecoveredState(incarnation topology.IncarnationID, found *replay.State) (*RecoveredState, error) {
-	txns, err := NewRecoveredTxns(incarnation, found)
+func NewRecoveredState(incarnation topology.IncarnationID, replayed *replay.State) (*RecoveredState, error) {
+	txns, err := NewRecoveredTxns(incarnation, replayed)
 	if err != nil {
 		return nil, err
 	}
-	return &RecoveredState{txns: txns, shards: found.Shards}, nil
+	return &RecoveredState{txns: txns, shards: replayed.Shards}, nil
 }
 
 // ClaimShard transfers ownership of a shard's data to the caller. It returns the zero value if r is nil, or if the
@@ -33,40 +33,40 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	d, ok := r.shards[shard]
+	replayed, ok := r.shards[shard]
 	if !ok {
 		return RecoveredShard{}
 	}
 	delete(r.shards, shard)
 	return RecoveredShard{
-		StoredShard: topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns,
+		StoredShard: topology.StoredShard{Shard: shard, Epoch: replayed.Epoch, MoveID: replayed.Move}, Data: replayed.KS, Txns: r.txns,
 	}
 }
 
 // RestoreParticipants restores the participants of the recovered sagas as soon as all shards have been claimed.
-func (r *RecoveredState) RestoreParticipants(n *Coordinators) { r.txns.RestoreParticipants(n) }
+func (r *RecoveredState) RestoreParticipants(cs *Coordinators) { r.txns.RestoreParticipants(cs) }
 
 // promotedState returns the recovered state of a failed primary that this node replaces in topo. It returns nil if
 // incarnation is 0.
-func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID, replicas Replicas) *RecoveredState {
-	if r, known := n.promoted[of]; known || of == 0 || replicas == nil {
+func (n *Node) promotedState(topo *topology.Topology, incarnation topology.IncarnationID, replicas Replicas) *RecoveredState {
+	if r, known := n.promoted[incarnation]; known || incarnation == 0 || replicas == nil {
 		return r
 	}
-	r := replicas.Promote(of) // The result is nil if a previous incarnation of this node performed the failover.
+	r := replicas.Promote(incarnation) // The result is nil if a previous incarnation of this node performed the failover.
 	if n.promoted == nil {
 		n.promoted = map[topology.IncarnationID]*RecoveredState{}
 	}
-	n.promoted[of] = r
+	n.promoted[incarnation] = r
 	if r != nil {
-		r.DiscardUnassigned(d, of)
+		r.DiscardUnassigned(topo, incarnation)
 	}
 	return r
 }
 
 // DiscardUnassigned frees the recovered shards that topo does not transfer from the failed incarnation to this node.
-func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.IncarnationID) {
-	for i, a := range d.Assignments {
-		if a.Primary != d.Self || a.PromotedFrom != of {
+func (r *RecoveredState) DiscardUnassigned(topo *topology.Topology, incarnation topology.IncarnationID) {
+	for i, a := range topo.Assignments {
+		if a.Primary != topo.Self || a.PromotedFrom != incarnation {
 			recovered := r.ClaimShard(i)
 			recovered.discard()
 		}
@@ -76,34 +76,34 @@ func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.Inc
 // switchoverStates returns the shards that were switched over to this node between prev and topo, grouped by previous
 // primary.
 func (n *Node) switchoverStates(
-	before, d *topology.Topology, replicas Replicas,
+	prev, topo *topology.Topology, replicas Replicas,
 ) map[topology.IncarnationID]*RecoveredState {
 	shards := map[topology.IncarnationID][]int{}
-	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.FromSwitchover() &&
-			(i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self && a.FromSwitchover() &&
+			(i >= len(prev.Assignments) || prev.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}
 	if replicas == nil {
 		return nil
 	}
-	all := map[topology.IncarnationID]*RecoveredState{}
-	for of, list := range shards { // Iteration order does not matter.
-		found := replicas.AcceptSwitchover(of, list)
+	states := map[topology.IncarnationID]*RecoveredState{}
+	for incarnation, list := range shards { // Iteration order does not matter.
+		found := replicas.AcceptSwitchover(incarnation, list)
 		for i, s := range found {
-			s.Epoch = d.Assignments[i].Epoch
+			s.Epoch = topo.Assignments[i].Epoch
 			found[i] = s
 		}
-		all[of] = &RecoveredState{shards: found}
+		states[incarnation] = &RecoveredState{shards: found}
 	}
-	return all
+	return states
 }
 
 // discard frees recovered data that is no longer current.
-func (k *RecoveredShard) discard() {
-	if k.Data != nil {
-		k.Data.Close()
-		k.Txns.ShardDone(k.Shard)
+func (s *RecoveredShard) discard() {
+	if s.Data != nil {
+		s.Data.Close()
+		s.Txns.ShardDone(s.Shard)
 	}
 }

@@ -37,38 +37,38 @@ type preparedTxn struct {
 
 // NewRecoveredTxns extracts the transactions from the replayed log of a failed incarnation. Pass 0 for this node's
 // previous incarnation.
-func NewRecoveredTxns(incarnation topology.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
-	p := &RecoveredTxns{incarnation: incarnation, branches: map[int][]engine.Prepared{}, pendingShards: map[int]bool{}}
-	for i := range found.Shards {
-		p.pendingShards[i] = true
+func NewRecoveredTxns(incarnation topology.IncarnationID, replayed *replay.State) (*RecoveredTxns, error) {
+	r := &RecoveredTxns{incarnation: incarnation, branches: map[int][]engine.Prepared{}, pendingShards: map[int]bool{}}
+	for i := range replayed.Shards {
+		r.pendingShards[i] = true
 	}
-	for i := range found.Prepared {
-		if err := p.addPrepared(&found.Prepared[i]); err != nil {
+	for i := range replayed.Prepared {
+		if err := r.addPrepared(&replayed.Prepared[i]); err != nil {
 			return nil, err
 		}
 	}
-	for _, o := range found.Outcomes {
-		if o.Committed {
-			o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(incarnation))
-			p.committed = append(p.committed, o.Saga)
+	for _, outcome := range replayed.Outcomes {
+		if outcome.Committed {
+			outcome.InheritedFrom = cmp.Or(outcome.InheritedFrom, uint64(incarnation))
+			r.committed = append(r.committed, outcome.Saga)
 		}
 	}
-	return p, nil
+	return r, nil
 }
 
 // addPrepared adds a prepared saga whose outcome is not in the log.
-func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
-	id, position := found.Saga, found.Position
-	if p.incarnation != 0 {
-		id.InheritedFrom, position = cmp.Or(id.InheritedFrom, uint64(p.incarnation)), 0
+func (r *RecoveredTxns) addPrepared(prepared *replay.Prepared) error {
+	id, position := prepared.Saga, prepared.Position
+	if r.incarnation != 0 {
+		id.InheritedFrom, position = cmp.Or(id.InheritedFrom, uint64(r.incarnation)), 0
 	}
-	record, err := participant.ParsePrepareRecord(id, found.Metadata)
+	record, err := participant.ParsePrepareRecord(id, prepared.Metadata)
 	if err != nil {
 		return err
 	}
 	operations := map[int][]byte{}
-	for i := range found.Parts {
-		part := &found.Parts[i]
+	for i := range prepared.Parts {
+		part := &prepared.Parts[i]
 		operations[part.Shard] = append(operations[part.Shard], part.Operations...)
 	}
 	for _, i := range slices.Sorted(maps.Keys(operations)) {
@@ -77,21 +77,21 @@ func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
 		}
 	}
 	for i, locks := range record.Locks { // Iteration order does not matter.
-		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt,
+		r.branches[i] = append(r.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt,
 			InheritedFrom: record.Incarnation, Locks: locks, Operations: operations[i]})
 	}
-	p.prepared = append(p.prepared, preparedTxn{record, position, found.Metadata})
+	r.prepared = append(r.prepared, preparedTxn{record, position, prepared.Metadata})
 	return nil
 }
 
 // RestoreShard restores the locks and changes of the transactions that were prepared on a shard. It does nothing if r
 // is nil.
-func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
-	if p == nil {
+func (r *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
+	if r == nil {
 		return nil
 	}
-	for i := range p.branches[shard] {
-		if err := p.branches[shard][i].Restore(e, makers); err != nil {
+	for i := range r.branches[shard] {
+		if err := r.branches[shard][i].Restore(e, makers); err != nil {
 			return err
 		}
 	}
@@ -99,33 +99,33 @@ func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
 }
 
 // ShardDone records that a shard has been opened or never will be. It does nothing if r is nil.
-func (p *RecoveredTxns) ShardDone(shard int) {
-	if p == nil {
+func (r *RecoveredTxns) ShardDone(shard int) {
+	if r == nil {
 		return
 	}
-	p.mu.Lock()
-	delete(p.pendingShards, shard)
-	ready := p.ready
-	if len(p.pendingShards) > 0 || ready == nil {
-		p.mu.Unlock()
+	r.mu.Lock()
+	delete(r.pendingShards, shard)
+	ready := r.ready
+	if len(r.pendingShards) > 0 || ready == nil {
+		r.mu.Unlock()
 		return
 	}
-	p.ready = nil
-	p.mu.Unlock()
+	r.ready = nil
+	r.mu.Unlock()
 	ready()
 }
 
 // onShardsDone calls ready once no shard is pending, which may be immediately.
-func (p *RecoveredTxns) onShardsDone(ready func()) {
-	p.mu.Lock()
-	p.ready = ready
-	p.mu.Unlock()
-	p.ShardDone(-1)
+func (r *RecoveredTxns) onShardsDone(ready func()) {
+	r.mu.Lock()
+	r.ready = ready
+	r.mu.Unlock()
+	r.ShardDone(-1)
 }
 
 // Outcomes returns the sagas that have committed on this node and that other nodes may still ask about.
-func (n *Coordinators) Outcomes() (all []changelog.Saga) {
-	n.participants.each(func(p *participant.Participants) { all = append(all, p.Outcomes()...) })
+func (cs *Coordinators) Outcomes() (all []changelog.Saga) {
+	cs.participants.each(func(p *participant.Participants) { all = append(all, p.Outcomes()...) })
 	return all
 }
 
@@ -133,49 +133,49 @@ var makers = shard.Makers()
 
 // RestoreParticipants restores the participants as soon as no shard is pending. For this node's previous incarnation,
 // call it before the Coordinators are used for anything else.
-func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
-	all := map[topology.IncarnationID]*participant.Participants{p.incarnation: n.participants.adopt(p.incarnation, n)}
-	for _, txn := range p.prepared {
-		all[txn.Incarnation] = n.participants.adopt(txn.Incarnation, n)
+func (r *RecoveredTxns) RestoreParticipants(cs *Coordinators) {
+	sets := map[topology.IncarnationID]*participant.Participants{r.incarnation: cs.participants.adopt(r.incarnation, cs)}
+	for _, txn := range r.prepared {
+		sets[txn.Incarnation] = cs.participants.adopt(txn.Incarnation, cs)
 	}
-	for _, id := range p.committed {
-		of := topology.IncarnationID(id.InheritedFrom)
-		all[of] = n.participants.adopt(of, n)
+	for _, id := range r.committed {
+		incarnation := topology.IncarnationID(id.InheritedFrom)
+		sets[incarnation] = cs.participants.adopt(incarnation, cs)
 		// Restore commits immediately, because checkpoints must include them.
-		all[of].RestoreCommitted(id, n.runtime.Now())
+		sets[incarnation].RestoreCommitted(id, cs.runtime.Now())
 	}
-	p.onShardsDone(func() {
-		log, now := n.runtime.Log(), n.runtime.Now()
-		for _, txn := range p.prepared {
+	r.onShardsDone(func() {
+		log, now := cs.runtime.Log(), cs.runtime.Now()
+		for _, txn := range r.prepared {
 			if id := (changelog.Saga{ID: uint64(txn.Saga), Attempt: txn.Attempt,
 				InheritedFrom: uint64(txn.Incarnation)}); txn.position != 0 {
 				log.RestorePrepared(id, txn.position)
 			} else {
 				log.Prepare(id, txn.metadata)
 			}
-			all[txn.Incarnation].Restore(txn.PrepareRecord, now)
+			sets[txn.Incarnation].Restore(txn.PrepareRecord, now)
 		}
-		if p.incarnation != 0 {
-			for _, id := range p.committed {
+		if r.incarnation != 0 {
+			for _, id := range r.committed {
 				log.RewriteCommit(id)
 			}
 		}
-		for _, of := range slices.Sorted(maps.Keys(all)) {
-			all[of].Resume()
+		for _, incarnation := range slices.Sorted(maps.Keys(sets)) {
+			sets[incarnation].Resume()
 		}
-		n.AdoptWithoutVotes(p.incarnation)
-		p.committed = nil // The participants have them now, and r stays reachable for the life of the process.
+		cs.AdoptWithoutVotes(r.incarnation)
+		r.committed = nil // The participants have them now, and r stays reachable for the life of the process.
 	})
 }
 
 // AdoptWithoutVotes adopts the incarnations that this node inherited through the given log but for which that log holds
 // no votes, so that the node responds on their behalf. Call it only after this or a previous incarnation has read that
 // log. Before that, a no vote could contradict a logged prepare record.
-func (n *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
-	d := n.env.Topology.Load()
-	for _, f := range d.PreviousIncarnations {
-		if f.ResolvedAs != 0 && f.SourceLog == log && f.Member == d.Self && n.participants.lookup(f.ResolvedAs) == nil {
-			n.participants.adopt(f.ResolvedAs, n).Resume()
+func (cs *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
+	topo := cs.env.Topology.Load()
+	for _, previous := range topo.PreviousIncarnations {
+		if previous.ResolvedAs != 0 && previous.SourceLog == log && previous.Member == topo.Self && cs.participants.lookup(previous.ResolvedAs) == nil {
+			cs.participants.adopt(previous.ResolvedAs, cs).Resume()
 		}
 	}
 }

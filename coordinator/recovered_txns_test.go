@@ -12,25 +12,25 @@ import (
 // A node that replaces two failed incarnations at once responds for each only after it has read that incarnation's log,
 // which may hold votes.
 func TestTwoSimultaneousFailovers(t *testing.T) {
-	r, _ := newPeerRig(t)
-	d := *r.node.Env.Topology.Load()
-	d.Epoch++
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7},
+	r, _ := newPeerFixture(t)
+	topo := *r.node.Env.Topology.Load()
+	topo.Epoch++
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7},
 		{IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
-	r.node.ApplyTopology(&d, nil)
-	answers := func(p topology.IncarnationID) bool {
+	r.node.ApplyTopology(&topo, nil)
+	responds := func(p topology.IncarnationID) bool {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
-	for _, of := range []topology.IncarnationID{0, 7} {
-		txns, err := NewRecoveredTxns(of, &replay.State{})
+	for _, incarnation := range []topology.IncarnationID{0, 7} {
+		txns, err := NewRecoveredTxns(incarnation, &replay.State{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if txns.RestoreParticipants(r.sagas); answers(7) != (of == 7) || answers(8) {
-			t.Errorf("after reading the log of %d, the node responds for 7: %v, for 8: %v", of, answers(7), answers(8))
+		if txns.RestoreParticipants(r.sagas); responds(7) != (incarnation == 7) || responds(8) {
+			t.Errorf("after reading the log of %d, the node responds for 7: %v, for 8: %v", incarnation, responds(7), responds(8))
 		}
 	}
-	if r.sagas.AdoptWithoutVotes(8); !answers(8) {
+	if r.sagas.AdoptWithoutVotes(8); !responds(8) {
 		t.Error("the node does not respond for an incarnation that its predecessor adopted")
 	}
 }
@@ -38,7 +38,7 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 // A checkpoint may start before all shards of the previous incarnation are open. It must include the recovered
 // outcomes, because the log before it is deleted.
 func TestOutcomesAreRestoredBeforeShardsOpen(t *testing.T) {
-	r, _ := newPeerRig(t)
+	r, _ := newPeerFixture(t)
 	id := changelog.Saga{ID: uint64(sagaOf(2, 1)), Attempt: 1}
 	txns, err := NewRecoveredTxns(0, &replay.State{
 		Shards: map[int]replay.Shard{localShard: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}},

@@ -17,7 +17,7 @@ import (
 func BenchmarkRequest(b *testing.B) {
 	for _, shards := range []int{16 / 3, 64 / 3, 256 / 3} {
 		b.Run(fmt.Sprint(shards), func(b *testing.B) {
-			r := newRig(b, shards)
+			r := newFixture(b, shards)
 			for i := range benchKeys {
 				r.inline(r.call([]string{"MSET", fmt.Sprint("key", i), "value"}))
 			}
@@ -32,18 +32,18 @@ func BenchmarkRequest(b *testing.B) {
 
 const benchKeys = 500_000
 
-func benchmarkRequest(b *testing.B, r *rig, name string, run *uint32) {
+func benchmarkRequest(b *testing.B, r *fixture, name string, run *uint32) {
 	const keys, requests = 100, 256
 	rng := rand.New(rand.NewPCG(1, 2))
 	process := r.node.Env.Incarnation()
 	list := make([][]byte, requests)
 	for i := range list {
-		o := r.request(rng, name, keys, benchKeys)
-		o.Saga, o.Attempt = r.node.Env.NewID(r.now), 1
+		req := r.request(rng, name, keys, benchKeys)
+		req.Saga, req.Attempt = r.node.Env.NewID(r.now), 1
 		if name == "SET" {
-			o.Participants = []topology.IncarnationID{process, process + 1}
+			req.Participants = []topology.IncarnationID{process, process + 1}
 		}
-		list[i] = wire.AppendSagaRequest(nil, &o)
+		list[i] = wire.AppendSagaRequest(nil, &req)
 	}
 	var parser wire.SagaRequestParser
 	b.ReportAllocs()
@@ -51,17 +51,17 @@ func benchmarkRequest(b *testing.B, r *rig, name string, run *uint32) {
 	before := processCPU(b)
 	for i := range b.N/keys + 1 {
 		*run++
-		o, err := parser.Parse(list[i%requests], r.node.Env.Table)
+		req, err := parser.Parse(list[i%requests], r.node.Env.Table)
 		if err != nil {
 			b.Fatal(err)
 		}
-		o.Now = r.now
-		o.Saga, o.Attempt, o.Era = r.node.Env.NewID(r.now), uint64(*run), *run
-		if a := r.sagas.HandleRequest(o); a == nil || a.Kind != engine.ResponseRan {
+		req.Now = r.now
+		req.Saga, req.Attempt, req.Era = r.node.Env.NewID(r.now), uint64(*run), *run
+		if a := r.sagas.HandleRequest(req); a == nil || a.Kind != engine.ResponseRan {
 			b.Fatalf("%+v", a)
 		}
 		r.sagas.HandleRequest(&engine.SagaRequest{
-			Kind: engine.RequestCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now,
+			Kind: engine.RequestCommit, Saga: req.Saga, Attempt: req.Attempt, Era: *run, Now: r.now,
 			EndOptions: engine.EndOptions{NoResponse: true},
 		})
 	}
@@ -77,8 +77,8 @@ func processCPU(b *testing.B) time.Duration {
 }
 
 // request returns a saga request that reads or writes random keys.
-func (r *rig) request(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
-	o := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, ReadOnly: name == "GET"}
+func (r *fixture) request(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
+	req := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, ReadOnly: name == "GET"}
 	work := make([]engine.Work, len(r.node.Env.Shards))
 	for range keys {
 		argv := []string{name, fmt.Sprint("key", rng.IntN(space))}
@@ -92,8 +92,8 @@ func (r *rig) request(rng *rand.Rand, name string, keys, space int) engine.SagaR
 	for i := range work {
 		if len(work[i].Steps) > 0 {
 			work[i].Shard, work[i].Epoch = i, 1
-			o.Work = append(o.Work, work[i])
+			req.Work = append(req.Work, work[i])
 		}
 	}
-	return o
+	return req
 }

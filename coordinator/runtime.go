@@ -47,92 +47,94 @@ type Saga interface {
 }
 
 // New returns the Coordinators of a node that runs on the given Runtime.
-func New(env *saga.Env, base Runtime) *Coordinators {
-	n := &Coordinators{
-		env: env, runtime: base,
+func New(env *saga.Env, rt Runtime) *Coordinators {
+	cs := &Coordinators{
+		env: env, runtime: rt,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
 	}
-	n.participants.local = participant.New(participantHost{n, 0}, 0, saga.IncarnationOf)
-	return n
+	cs.participants.local = participant.New(participantHost{cs, 0}, 0, saga.IncarnationOf)
+	return cs
 }
 
 // participantHost is the participant.Host of this node, or of a failed incarnation of another node that this node has
 // adopted.
 type participantHost struct {
-	n           *Coordinators
+	coords      *Coordinators
 	incarnation topology.IncarnationID // the adopted incarnation, or 0 for this node
 }
 
 // Self implements participant.Host.
 func (h participantHost) Self() topology.IncarnationID {
-	return cmp.Or(h.incarnation, h.n.env.Incarnation())
+	return cmp.Or(h.incarnation, h.coords.env.Incarnation())
 }
 
 // Do implements participant.Host.
-func (h participantHost) Do(t *engine.Task) { h.n.runtime.Do(t) }
+func (h participantHost) Do(t *engine.Task) { h.coords.runtime.Do(t) }
 
 // Prefetch implements participant.Host.
 func (h participantHost) Prefetch(id engine.SagaID, work []engine.Work) int {
-	return h.n.runtime.Prefetch(id, work)
+	return h.coords.runtime.Prefetch(id, work)
 }
 
 // SendResponse implements participant.Host.
-func (h participantHost) SendResponse(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
+func (h participantHost) SendResponse(resp *engine.SagaResponse) {
+	h.coords.sendResponse(resp, h.Self())
+}
 
 // SendQuery implements participant.Host.
-func (h participantHost) SendQuery(to topology.IncarnationID, o *engine.SagaRequest) {
-	if m, _ := h.n.env.Topology.Load().Successor(to); m != nil {
-		o.Now = h.n.runtime.Now()
-		h.n.sendRequest(nil, m.Number, to, o)
+func (h participantHost) SendQuery(to topology.IncarnationID, req *engine.SagaRequest) {
+	if m, _ := h.coords.env.Topology.Load().Successor(to); m != nil {
+		req.Now = h.coords.runtime.Now()
+		h.coords.sendRequest(nil, m.Number, to, req)
 	}
 }
 
 // Status implements participant.Host.
 func (h participantHost) Status(p topology.IncarnationID) participant.Status {
-	d := h.n.env.Topology.Load()
-	if m := d.ByIncarnation(p); m != nil || !d.IncarnationEnded(p) {
-		return h.memberStatus(d, m)
+	topo := h.coords.env.Topology.Load()
+	if m := topo.ByIncarnation(p); m != nil || !topo.IncarnationEnded(p) {
+		return h.memberStatus(topo, m)
 	}
 	return participant.Gone
 }
 
 // Successor implements participant.Host.
 func (h participantHost) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
-	d := h.n.env.Topology.Load()
-	m, as := d.Successor(p)
+	topo := h.coords.env.Topology.Load()
+	m, successorID := topo.Successor(p)
 	switch {
 	case m == nil:
 		return p, h.Status(p)
-	case m.State == topology.Down && d.CanFailOver(m.Number): // A failover is imminent.
-		return as, participant.Unreachable
+	case m.State == topology.Down && topo.CanFailOver(m.Number): // A failover is imminent.
+		return successorID, participant.Unreachable
 	}
-	return as, h.memberStatus(d, m)
+	return successorID, h.memberStatus(topo, m)
 }
 
 // AnyMemberMissing implements participant.Host.
 func (h participantHost) AnyMemberMissing() bool {
-	d := h.n.env.Topology.Load()
-	return slices.ContainsFunc(d.Members, func(m topology.Member) bool {
-		return h.memberStatus(d, &m) != participant.Up
+	topo := h.coords.env.Topology.Load()
+	return slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
+		return h.memberStatus(topo, &m) != participant.Up
 	})
 }
 
 // Log implements participant.Host.
-func (h participantHost) Log() *changelog.Log { return h.n.runtime.Log() }
+func (h participantHost) Log() *changelog.Log { return h.coords.runtime.Log() }
 
 // memberStatus returns the status of a member's current incarnation. m is nil if the topology does not list the member
 // yet.
-func (h participantHost) memberStatus(d *topology.Topology, m *topology.Member) participant.Status {
+func (h participantHost) memberStatus(topo *topology.Topology, m *topology.Member) participant.Status {
 	switch {
 	case m == nil:
 		return participant.Unreachable
-	case m.Number == d.Self:
+	case m.Number == topo.Self:
 		return participant.Up
 	case m.State == topology.Down:
 		return participant.Down
-	case partitioned(h.n.peers, m.Number):
+	case partitioned(h.coords.peers, m.Number):
 		return participant.Partitioned
-	case !h.n.peers.Reachable(m.Number):
+	case !h.coords.peers.Reachable(m.Number):
 		return participant.Unreachable
 	}
 	return participant.Up
@@ -158,17 +160,17 @@ func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
 	if !a.env.Cold.Load() {
 		return len(work)
 	}
-	f, _ := a.prefetchers.Get().(*shard.Prefetcher)
-	if f == nil {
-		f = &shard.Prefetcher{}
+	prefetcher, _ := a.prefetchers.Get().(*shard.Prefetcher)
+	if prefetcher == nil {
+		prefetcher = &shard.Prefetcher{}
 	}
-	defer a.prefetchers.Put(f)
-	return f.FetchWork(a.env.Shards, id, work)
+	defer a.prefetchers.Put(prefetcher)
+	return prefetcher.FetchWork(a.env.Shards, id, work)
 }
 
 // RunOnShard implements Runtime.
-func (a *actorRuntime) RunOnShard(at int, f func(*engine.Engine)) {
-	a.env.Shards[at].Send(shard.Func(f))
+func (a *actorRuntime) RunOnShard(index int, f func(*engine.Engine)) {
+	a.env.Shards[index].Send(shard.Func(f))
 }
 
 // Spawn implements Runtime.
@@ -176,7 +178,7 @@ func (a *actorRuntime) Spawn(s Saga) { a.sendToSupervisor(s) }
 
 // Log implements Runtime.
 func (a *actorRuntime) Log() *changelog.Log {
-	if log := a.env.Log; !log.Asleep() {
+	if log := a.env.Log; !log.Disabled() {
 		return log
 	}
 	return nil

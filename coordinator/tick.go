@@ -14,30 +14,30 @@ import (
 // up. Each step takes about 100 µs, and clients can run between steps. A shard that is busy on the first pass is also
 // sent a tick message.
 func (n *Node) Tick(now int64, budget time.Duration) {
-	end, more := time.Now().Add(budget), false
-	step := shard.Func(func(e *engine.Engine) { more = e.Tick(now) })
+	end, hasMore := time.Now().Add(budget), false
+	step := shard.Func(func(e *engine.Engine) { hasMore = e.Tick(now) })
 	// tryTick runs one step on a shard if its mailbox is free, and reports whether the shard has finished its work.
-	tryTick := func(h *shard.Handle) (free, all bool) {
-		more = false // A step that panics counts as finished.
+	tryTick := func(h *shard.Handle) (free, finished bool) {
+		hasMore = false // A step that panics counts as finished.
 		free = h.TryRun(step)
-		return free, free && !more
+		return free, free && !hasMore
 	}
-	keys, behind := int64(0), []*shard.Handle(nil)
+	keys, unfinished := int64(0), []*shard.Handle(nil)
 	for _, h := range n.Env.Shards {
-		free, all := tryTick(h)
+		free, finished := tryTick(h)
 		if !free {
 			h.Send(shard.Func(func(e *engine.Engine) { e.Tick(now) }))
 		}
-		if keys += h.Stats().Keys.Load(); !all {
-			behind = append(behind, h)
+		if keys += h.Stats().Keys.Load(); !finished {
+			unfinished = append(unfinished, h)
 		}
 	}
-	for len(behind) > 0 && time.Now().Before(end) {
+	for len(unfinished) > 0 && time.Now().Before(end) {
 		worked := false
-		behind = slices.DeleteFunc(behind, func(h *shard.Handle) bool {
-			free, all := tryTick(h)
+		unfinished = slices.DeleteFunc(unfinished, func(h *shard.Handle) bool {
+			free, finished := tryTick(h)
 			worked = worked || free
-			return all
+			return finished
 		})
 		if worked {
 			runtime.Gosched()

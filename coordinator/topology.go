@@ -34,44 +34,44 @@ type Replicas interface {
 // ApplyTopology installs a new topology. It opens the shards for which this node is the primary, at their new epochs,
 // and closes all others. If topo is not newer than the current topology, it does nothing and returns false. It must not
 // be called concurrently. replicas is nil if the node does not replicate.
-func (n *Node) ApplyTopology(d *topology.Topology, replicas Replicas) bool {
-	before := n.Env.Topology.Load()
-	if !n.Env.Topology.Advance(d) {
+func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
+	prev := n.Env.Topology.Load()
+	if !n.Env.Topology.Advance(topo) {
 		return false
 	}
 	if n.Env.Log != nil {
 		n.Env.Log.EnablePatches(keyspace.PatchFrom)
 	}
-	first := (before.ClusterID == "") != (d.ClusterID == "") || before.Self != d.Self
+	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
 	for i, h := range n.Env.Shards {
-		if assigned := d.Assignments[i]; assigned.Primary != d.Self && (first || before.Assignments[i] != assigned) {
+		if assigned := topo.Assignments[i]; assigned.Primary != topo.Self && (first || prev.Assignments[i] != assigned) {
 			primary := remotePrimary(assigned.Primary)
 			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
-			if n.o.RecoverShard != nil && d.Self == 0 &&
-				migrate.OutcomeOf(before.Assignments[i], assigned) != migrate.Committed {
+			if n.opts.RecoverShard != nil && topo.Self == 0 &&
+				migrate.OutcomeOf(prev.Assignments[i], assigned) != migrate.Committed {
 				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
-			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil &&
-				assigned.PromotedFrom == d.LocalMember().IncarnationID
-			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed, replicas) }))
+			switchedOver := !first && prev.IsLocal(i) && assigned.FromSwitchover() && topo.LocalMember() != nil &&
+				assigned.PromotedFrom == topo.LocalMember().IncarnationID
+			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, switchedOver, replicas) }))
 		}
 	}
 	// Switchovers must be accepted before failovers, because a failover consumes the replica. They must be accepted
 	// after shards are told to close, because this node's replicas of other nodes may wait for those shards to close.
-	handed := n.switchoverStates(before, d, replicas)
-	for _, f := range d.PreviousIncarnations { // Even an incarnation without shards may have prepared transactions.
-		if f.Member == d.Self {
-			n.promotedState(d, f.SourceLog, replicas)
+	switchedOver := n.switchoverStates(prev, topo, replicas)
+	for _, previous := range topo.PreviousIncarnations { // Even an incarnation without shards may have prepared transactions.
+		if previous.Member == topo.Self {
+			n.promotedState(topo, previous.SourceLog, replicas)
 		}
 	}
 	for i, h := range n.Env.Shards {
-		if assigned := d.Assignments[i]; assigned.Primary == d.Self && (first || before.Assignments[i] != assigned) {
-			from := handed[assigned.PromotedFrom]
+		if assigned := topo.Assignments[i]; assigned.Primary == topo.Self && (first || prev.Assignments[i] != assigned) {
+			state := switchedOver[assigned.PromotedFrom]
 			if !assigned.FromSwitchover() {
-				from = n.promotedState(d, assigned.PromotedFrom, replicas)
+				state = n.promotedState(topo, assigned.PromotedFrom, replicas)
 			}
-			a := shardArrival{assigned, first, n.preloaded, from}
-			h.Send(shard.Func(func(e *engine.Engine) { n.openShard(h, e, a) }))
+			arrival := shardArrival{assigned, first, n.preloaded, state}
+			h.Send(shard.Func(func(e *engine.Engine) { n.openShard(h, e, arrival) }))
 		}
 	}
 	n.preloaded = false
@@ -89,9 +89,9 @@ func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
 // shardArrival describes how a shard came to this node.
 type shardArrival struct {
 	topology.Assignment
-	first     bool            // The node had no shards before, but its disk may hold this one's data.
-	preloaded bool            // The shard was loaded from a file with which the node bootstrapped the cluster.
-	promoted  *RecoveredState // the state of the previous primary after a failover or switchover, or nil
+	firstTopology bool            // The node had no shards before, but its disk may hold this one's data.
+	preloaded     bool            // The shard was loaded from a file with which the node bootstrapped the cluster.
+	promoted      *RecoveredState // the state of the previous primary after a failover or switchover, or nil
 }
 
 // openShard opens a shard for which this node has become the primary. The shard starts with recovered data, with data
@@ -104,79 +104,79 @@ type shardArrival struct {
 //
 // If the assignment's epoch has been superseded by the time this runs, the shard is left as it is, because the message
 // for the newer topology follows.
-func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
-	if n.Env.Topology.Load().Assignments[h.Index].Epoch != a.Epoch {
-		if a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) {
+func (n *Node) openShard(h *shard.Handle, e *engine.Engine, arrival shardArrival) {
+	if n.Env.Topology.Load().Assignments[h.Index].Epoch != arrival.Epoch {
+		if arrival.SourceMoveID != 0 && e.Importing(arrival.SourceMoveID) {
 			e.AbortImport()
 		}
-		if a.FromSwitchover() {
-			recovered := a.promoted.ClaimShard(h.Index)
+		if arrival.FromSwitchover() {
+			recovered := arrival.promoted.ClaimShard(h.Index)
 			recovered.discard()
 		}
 		return
 	}
-	if !e.Closed() && e.Epoch() == a.Epoch {
+	if !e.Closed() && e.Epoch() == arrival.Epoch {
 		h.SetRemotePrimary(0)
 		return
 	}
 	if !e.Closed() {
 		e.Close() // The shard is still open from an earlier epoch and has missed the changes since.
 	}
-	recovered, from := n.claimRecovered(h.Index), changelog.Retained
-	if a.promoted != nil {
+	recovered, origin := n.claimRecovered(h.Index), changelog.Retained
+	if arrival.promoted != nil {
 		recovered.discard() // The data on disk is out of date.
-		recovered, from = a.promoted.ClaimShard(h.Index), changelog.Promoted
+		recovered, origin = arrival.promoted.ClaimShard(h.Index), changelog.Promoted
 	}
 	defer recovered.Txns.ShardDone(h.Index)
-	if recovered.Data != nil && !a.Matches(recovered.StoredShard) {
+	if recovered.Data != nil && !arrival.Matches(recovered.StoredShard) {
 		recovered.Data.Close()
 		recovered.Data = nil
 	}
 	// The shard continues with the data of the node's previous incarnation.
-	resumes := a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch
+	resumes := arrival.SinceEpoch != 0 && arrival.SinceEpoch < arrival.Epoch
 	switch {
-	case a.preloaded:
+	case arrival.preloaded:
 	case recovered.Data != nil:
-		e.Adopt(recovered.Data, from, time.Now().UnixMilli())
+		e.Adopt(recovered.Data, origin, time.Now().UnixMilli())
 		if err := recovered.Txns.RestoreShard(h.Index, e); err != nil {
 			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
 				"error", err)
 			return
 		}
-	case a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) && e.ImportComplete():
+	case arrival.SourceMoveID != 0 && e.Importing(arrival.SourceMoveID) && e.ImportComplete():
 		e.EndExport(true)
 		if err := e.EndImport(time.Now().UnixMilli()); err != nil {
 			panic("coordinator: cannot finish a complete import: " + err.Error())
 		}
-	case a.FromStaleReplica():
+	case arrival.FromStaleReplica():
 		n.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
-	case !resumes && (a.SourceMoveID == 0 || a.first):
+	case !resumes && (arrival.SourceMoveID == 0 || arrival.firstTopology):
 		e.AbortImport()
 		e.EndExport(false)
 	default:
 		n.System.Logger().Error("data of assigned shard is missing; shard stays closed",
-			"shard", h.Index, "epoch", a.Epoch, "move", a.SourceMoveID, "bytes", e.ImportProgress().Bytes)
+			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", e.ImportProgress().Bytes)
 		return
 	}
 	e.PublishKeyCount()
-	e.Open(a.Epoch)
+	e.Open(arrival.Epoch)
 	h.SetRemotePrimary(0)
 }
 
 // claimRecovered returns the data that the node's disk holds for a shard. Later calls return nothing.
 func (n *Node) claimRecovered(shard int) RecoveredShard {
-	if n.o.RecoverShard == nil {
+	if n.opts.RecoverShard == nil {
 		return RecoveredShard{}
 	}
-	return n.o.RecoverShard(shard)
+	return n.opts.RecoverShard(shard)
 }
 
 // closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover it
 // keeps the data as the start of a replica. It sets the primary again, because openShard may have run since
 // ApplyTopology set it.
 func (n *Node) closeShard(
-	h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, handed bool, replicas Replicas,
+	h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, switchedOver bool, replicas Replicas,
 ) {
 	h.SetRemotePrimary(primary)
 	// The shard moved away before the previous incarnation exited.
@@ -191,7 +191,7 @@ func (n *Node) closeShard(
 		return
 	}
 	e.Close()
-	if handed && replicas != nil {
+	if switchedOver && replicas != nil {
 		if ks := e.DetachKeyspace(); ks != nil {
 			replicas.Retain(h.Index, e.Epoch(), ks)
 		}

@@ -13,45 +13,45 @@ import (
 )
 
 // topologyFixture is a node whose only shard goes through a series of assignments.
-type topologyRig struct {
-	*rig
-	d topology.Topology
+type topologyFixture struct {
+	*fixture
+	topo topology.Topology
 }
 
 // newTopologyFixture returns node 1 of a two-node cluster, whose shard has the assignment p.
-func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
-	r := &topologyRig{rig: newRig(t, 1)}
-	r.d = topology.Topology{
+func newTopologyFixture(t *testing.T, p topology.Assignment) *topologyFixture {
+	r := &topologyFixture{fixture: newFixture(t, 1)}
+	r.topo = topology.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 		Members: []topology.Member{
 			{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
 		},
 	}
-	r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{p} })
+	r.applyNext(func(topo *topology.Topology) { topo.Assignments = []topology.Assignment{p} })
 	return r
 }
 
 // applyNext applies the next topology, as modified by f.
-func (r *topologyRig) next(f func(d *topology.Topology)) {
-	d := r.d
-	d.Epoch++
-	d.Members = append([]topology.Member(nil), d.Members...)
-	d.Assignments = append([]topology.Assignment(nil), d.Assignments...)
-	f(&d)
-	r.d = d
-	if !r.node.ApplyTopology(&d, nil) || r.node.ApplyTopology(&d, nil) {
+func (r *topologyFixture) applyNext(f func(topo *topology.Topology)) {
+	topo := r.topo
+	topo.Epoch++
+	topo.Members = append([]topology.Member(nil), topo.Members...)
+	topo.Assignments = append([]topology.Assignment(nil), topo.Assignments...)
+	f(&topo)
+	r.topo = topo
+	if !r.node.ApplyTopology(&topo, nil) || r.node.ApplyTopology(&topo, nil) {
 		r.t.Error("a topology must be accepted exactly once")
 	}
 }
 
-func (r *topologyRig) assign(p topology.Assignment) {
-	r.next(func(d *topology.Topology) { d.Assignments[0] = p })
+func (r *topologyFixture) assign(p topology.Assignment) {
+	r.applyNext(func(topo *topology.Topology) { topo.Assignments[0] = p })
 }
 
 // expect checks whether the shard is open and, if so, its epoch and key count.
-func (r *topologyRig) expect(open bool, epoch uint64, keys int) {
+func (r *topologyFixture) expect(open bool, epoch uint64, keys int) {
 	r.t.Helper()
-	r.on(0, func(e *engine.Engine) {
+	r.onShard(0, func(e *engine.Engine) {
 		if e.Closed() == open || open && (e.Epoch() != epoch || e.KS.Len(0) != keys) {
 			r.t.Errorf("closed: %v, epoch %d, %d keys; want closed: %v, epoch %d, %d keys",
 				e.Closed(), e.Epoch(), e.KS.Len(0), !open, epoch, keys)
@@ -63,7 +63,7 @@ func (r *topologyRig) expect(open bool, epoch uint64, keys int) {
 }
 
 // put sets a key.
-func (r *topologyRig) put() {
+func (r *topologyFixture) put() {
 	if out := r.single("SET", "key", "value"); out != "+OK" {
 		r.t.Errorf("SET: %q", out)
 	}
@@ -76,7 +76,7 @@ var (
 
 // A shard keeps its data while it is being moved away and after the move is aborted.
 func TestShardKeepsDataDuringMove(t *testing.T) {
-	r := newTopologyRig(t, localAssignment)
+	r := newTopologyFixture(t, localAssignment)
 	r.put()
 	r.expect(true, 5, 1)
 	r.assign(topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7})
@@ -89,9 +89,9 @@ func TestShardKeepsDataDuringMove(t *testing.T) {
 
 // chunks returns the export of a shard with one key, as the source of a move sends it.
 func chunks(t *testing.T, move uint64) (list [][]byte) {
-	r := &topologyRig{rig: newRig(t, 1)}
+	r := &topologyFixture{fixture: newFixture(t, 1)}
 	r.put()
-	r.on(0, func(e *engine.Engine) {
+	r.onShard(0, func(e *engine.Engine) {
 		e.BeginExport(move)
 		e.Seal()
 		for done := false; !done; {
@@ -103,8 +103,8 @@ func chunks(t *testing.T, move uint64) (list [][]byte) {
 	return list
 }
 
-func (r *topologyRig) importChunks(move uint64, chunks [][]byte) {
-	r.on(0, func(e *engine.Engine) {
+func (r *topologyFixture) importChunks(move uint64, chunks [][]byte) {
+	r.onShard(0, func(e *engine.Engine) {
 		e.BeginImport(move, shard.Makers())
 		for _, c := range chunks {
 			if err := e.ImportChunk(c); err != nil {
@@ -122,30 +122,30 @@ func TestShardOpensAfterMove(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		chunks [][]byte
-		then   func(d *topology.Topology)
+		then   func(topo *topology.Topology)
 		open   bool
 		keys   int
 	}{
-		{"all", all, func(d *topology.Topology) {}, true, 1},
-		{"source has left", all, func(d *topology.Topology) { d.Members = d.Members[:1] }, true, 1},
-		{"source has restarted", all, func(d *topology.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
-		{"partial", all[:len(all)-1], func(d *topology.Topology) {}, false, 0},
-		{"nothing", nil, func(d *topology.Topology) {}, false, 0},
-		{"another move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 8 }, false, 0},
-		{"lost and possibly written after the move", all, func(d *topology.Topology) {
-			d.Assignments[0].SourceMoveID = 0
+		{"all", all, func(topo *topology.Topology) {}, true, 1},
+		{"source has left", all, func(topo *topology.Topology) { topo.Members = topo.Members[:1] }, true, 1},
+		{"source has restarted", all, func(topo *topology.Topology) { topo.Members[1].Incarnation = 2 }, true, 1},
+		{"partial", all[:len(all)-1], func(topo *topology.Topology) {}, false, 0},
+		{"nothing", nil, func(topo *topology.Topology) {}, false, 0},
+		{"another move", all, func(topo *topology.Topology) { topo.Assignments[0].SourceMoveID = 8 }, false, 0},
+		{"lost and possibly written after the move", all, func(topo *topology.Topology) {
+			topo.Assignments[0].SourceMoveID = 0
 		}, true, 0},
-		{"lost with nothing imported", nil, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"lost with nothing imported", nil, func(topo *topology.Topology) { topo.Assignments[0].SourceMoveID = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newTopologyRig(t, remoteAssignment)
+			r := newTopologyFixture(t, remoteAssignment)
 			r.expect(false, 0, 0)
 			r.assign(moving)
 			r.importChunks(7, c.chunks)
 			r.expect(false, 0, 0)
-			r.next(func(d *topology.Topology) {
-				d.Assignments[0] = topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
-				c.then(d)
+			r.applyNext(func(topo *topology.Topology) {
+				topo.Assignments[0] = topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
+				c.then(topo)
 			})
 			r.expect(c.open, 6, c.keys)
 			if n := r.node.Env.Shards[0].Stats().Keys.Load(); n != int64(c.keys) {
@@ -162,7 +162,7 @@ func TestShardOpensAfterMove(t *testing.T) {
 
 // If this node missed a move away and back, the shard discards its stale data.
 func TestShardDiscardsStaleData(t *testing.T) {
-	r := newTopologyRig(t, localAssignment)
+	r := newTopologyFixture(t, localAssignment)
 	r.put()
 	r.assign(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
 	r.expect(true, 8, 0)
@@ -171,7 +171,7 @@ func TestShardDiscardsStaleData(t *testing.T) {
 }
 
 // applyBatch applies several topologies before the shard gets to run.
-func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
+func (r *topologyFixture) applyBatch(list ...topology.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]
 	for !h.TryLock() {
@@ -186,36 +186,36 @@ func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
 // A shard that lags behind the topology ends up in the state that the latest one asks for, and never serves at an
 // expired epoch.
 func TestRapidTopologyChanges(t *testing.T) {
-	here := func(epoch uint64) topology.Assignment {
+	local := func(epoch uint64) topology.Assignment {
 		return topology.Assignment{Primary: 1, Epoch: epoch, LostAt: int64(epoch)}
 	}
-	there := func(epoch uint64) topology.Assignment {
+	remote := func(epoch uint64) topology.Assignment {
 		return topology.Assignment{Primary: 2, Epoch: epoch, LostAt: int64(epoch)}
 	}
 	for _, first := range []topology.Assignment{localAssignment, remoteAssignment} {
-		r := newTopologyRig(t, first)
+		r := newTopologyFixture(t, first)
 		if first == localAssignment {
 			r.put()
 		}
-		r.applyAtOnce(here(6), there(7))
+		r.applyBatch(local(6), remote(7))
 		r.expect(false, 0, 0)
-		r.applyAtOnce(here(8), there(9), here(10))
+		r.applyBatch(local(8), remote(9), local(10))
 		r.expect(true, 10, 0)
 		r.put()
-		r.applyAtOnce(there(11), here(12), there(13))
+		r.applyBatch(remote(11), local(12), remote(13))
 		r.expect(false, 0, 0)
-		r.applyAtOnce(there(14), here(15))
+		r.applyBatch(remote(14), local(15))
 		r.expect(true, 15, 0)
-		r.applyAtOnce(here(16), here(17))
+		r.applyBatch(local(16), local(17))
 		r.expect(true, 17, 0)
 	}
 	// Imported data is discarded once the shard has moved on again.
-	r := newTopologyRig(t, remoteAssignment)
+	r := newTopologyFixture(t, remoteAssignment)
 	r.assign(topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
 	r.importChunks(7, chunks(t, 7))
-	r.applyAtOnce(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, there(7))
+	r.applyBatch(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, remote(7))
 	r.expect(false, 0, 0)
-	r.on(0, func(e *engine.Engine) {
+	r.onShard(0, func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {
 			t.Errorf("importing: %v, epoch %d", e.Importing(7), e.Epoch())
 		}
@@ -225,8 +225,8 @@ func TestRapidTopologyChanges(t *testing.T) {
 // TestLogUsesPatches checks that a change to a small collection is logged as a patch, not as the whole value.
 func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
-	r := &topologyRig{rig: newLoggingRig(t, 1, log)}
-	r.d = topology.Topology{
+	r := &topologyFixture{fixture: newLoggingFixture(t, 1, log)}
+	r.topo = topology.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 		Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}},
 		Members:     []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
@@ -236,7 +236,7 @@ func TestLogUsesPatches(t *testing.T) {
 		r.submit(r.call(fields("EXEC"), []string{"HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60)}))
 		return log.Last() - before
 	}
-	r.next(func(d *topology.Topology) {})
+	r.applyNext(func(topo *topology.Topology) {})
 	for field := range 100 {
 		set(field)
 	}

@@ -87,7 +87,7 @@ func (a *gatewayActor) stopLoop(ctx actor.Context) {
 
 // recordFailure logs a failure of the loop and counts it for INFO.
 func (a *gatewayActor) recordFailure(ctx actor.Context, f *eventloop.Failure) {
-	a.server.Stats.Recovered.Add(1)
+	a.server.Stats.RecoveredPanics.Add(1)
 	ctx.Logger().Error("event loop failed; its clients were disconnected", "actor", ctx.Self().Id,
 		"client", f.Client, "connections", f.Closed, "panic", f.Panic, "stack", string(f.Stack))
 }

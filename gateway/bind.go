@@ -51,9 +51,9 @@ func tcpNetwork(host string) string {
 
 func checkBind(host string) error {
 	l, err := net.Listen(tcpNetwork(host), net.JoinHostPort(host, "0"))
-	var unknown *net.DNSError
+	var dnsErr *net.DNSError
 	switch {
-	case errors.As(err, &unknown):
+	case errors.As(err, &dnsErr):
 		return fmt.Errorf("--bind %s: cannot resolve this host name; "+
 			"specify a local address, or 0.0.0.0 for all interfaces", host)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
@@ -70,14 +70,14 @@ const portsToTry = 100
 
 // listenTCP listens on the same port on all hosts. Port 0 picks a free port. If tryNext is set and the port is
 // unavailable, the following ports are tried. flag is the flag name to use in errors.
-func listenTCP(hosts []string, flag string, port int, tryNext bool) (all []net.Listener, err error) {
-	for try := range portsToTry {
+func listenTCP(hosts []string, flag string, port int, tryNext bool) (listeners []net.Listener, err error) {
+	for attempt := range portsToTry {
 		candidate := port
 		if port != 0 {
-			candidate += try
+			candidate += attempt
 		}
-		if all, err = listenAll(hosts, candidate); err == nil {
-			return all, nil
+		if listeners, err = listenAll(hosts, candidate); err == nil {
+			return listeners, nil
 		} else if port != 0 && !tryNext {
 			break
 		}
@@ -95,22 +95,22 @@ func listenTCP(hosts []string, flag string, port int, tryNext bool) (all []net.L
 	return nil, fmt.Errorf("--%s %d: %w", flag, port, err)
 }
 
-func listenAll(hosts []string, port int) (all []net.Listener, err error) {
+func listenAll(hosts []string, port int) (listeners []net.Listener, err error) {
 	for _, host := range hosts {
-		kind := tcpNetwork(host)
+		network := tcpNetwork(host)
 		if len(hosts) == 1 {
-			kind = "tcp" // on its own, 0.0.0.0 means all IPv4 and IPv6 addresses
+			network = "tcp" // on its own, 0.0.0.0 means all IPv4 and IPv6 addresses
 		}
-		l, err := net.Listen(kind, net.JoinHostPort(host, strconv.Itoa(port)))
+		l, err := net.Listen(network, net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
-			for _, opened := range all {
+			for _, opened := range listeners {
 				opened.Close()
 			}
 			return nil, err
 		}
-		all, port = append(all, l), l.Addr().(*net.TCPAddr).Port
+		listeners, port = append(listeners, l), l.Addr().(*net.TCPAddr).Port
 	}
-	return all, nil
+	return listeners, nil
 }
 
 // listenUnix listens on a Unix socket, replacing a stale socket file if there is one. perm is an octal mode; "" and "0"

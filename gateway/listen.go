@@ -53,7 +53,7 @@ func (l *ListenInfo) UsesTLS() bool { return l.TLSPort != 0 || l.ClusterModeTLS 
 // Listeners holds the sockets that accept client connections.
 type Listeners struct {
 	ListenInfo
-	all       []listener
+	listeners []listener
 	accepting sync.WaitGroup
 	closeOnce sync.Once
 }
@@ -82,7 +82,7 @@ func (l *Listeners) listen(cfg ListenConfig) (err error) {
 		if err != nil {
 			return fmt.Errorf("--unixsocket %s: %w", cfg.Socket, err)
 		}
-		l.Socket, l.all = cfg.Socket, append(l.all, listener{Listener: socket})
+		l.Socket, l.listeners = cfg.Socket, append(l.listeners, listener{Listener: socket})
 	}
 	secure := &net.TCPAddr{IP: net.ParseIP(l.Hosts[0])}
 	if cfg.TLSPort != 0 {
@@ -94,7 +94,7 @@ func (l *Listeners) listen(cfg ListenConfig) (err error) {
 		return err
 	}
 	l.Addr, l.TLSPort = secure, secure.Port
-	if len(l.all) == 0 || !cfg.TLSOnly && cfg.Port != 0 && cfg.Port != l.TLSPort {
+	if len(l.listeners) == 0 || !cfg.TLSOnly && cfg.Port != 0 && cfg.Port != l.TLSPort {
 		if l.Addr, err = l.open(listener{}, "port", cfg.Port, !cfg.PortExplicit); err != nil {
 			return err
 		}
@@ -127,14 +127,14 @@ func (l *Listeners) listenClusterMode(cfg ListenConfig) (err error) {
 
 // open listens on a port on all hosts and returns the first host's address.
 func (l *Listeners) open(kind listener, flag string, port int, tryNext bool) (*net.TCPAddr, error) {
-	all, err := listenTCP(l.Hosts, flag, port, tryNext)
+	listeners, err := listenTCP(l.Hosts, flag, port, tryNext)
 	if err != nil {
 		return nil, err
 	}
-	for _, kind.Listener = range all {
-		l.all, l.Remote = append(l.all, kind), l.Remote || !kind.Addr().(*net.TCPAddr).IP.IsLoopback()
+	for _, kind.Listener = range listeners {
+		l.listeners, l.Remote = append(l.listeners, kind), l.Remote || !kind.Addr().(*net.TCPAddr).IP.IsLoopback()
 	}
-	return all[0].Addr().(*net.TCPAddr), nil
+	return listeners[0].Addr().(*net.TCPAddr), nil
 }
 
 // TLSConfig configures the listeners that use TLS.
@@ -147,7 +147,7 @@ type TLSConfig struct {
 // Serve starts accepting clients on all listeners, and opens their sessions on the loops of d.
 func (l *Listeners) Serve(d eventloop.Driver, ports *session.Ports, tls TLSConfig) error {
 	handshakes := connlimit.New(tls.MaxHandshakes, eventloop.HandshakeGrace)
-	for _, ln := range l.all {
+	for _, ln := range l.listeners {
 		port := &ports.Plain
 		if ln.clusterMode {
 			port = &ports.ClusterMode
@@ -175,7 +175,7 @@ func (l *Listeners) Close() {
 		if l.Socket != "" {
 			_ = os.Remove(l.Socket) // on failure, the next start replaces the stale socket
 		}
-		for _, ln := range l.all {
+		for _, ln := range l.listeners {
 			ln.Close()
 		}
 		l.accepting.Wait()

@@ -166,10 +166,10 @@ func checkAccounting(t *testing.T, s shape, size int) {
 		for e.Tick(n.now) {
 		}
 	})
-	if left := n.used() - baseline; left != 0 {
-		t.Errorf("%d bytes are still counted after deleting everything", left)
+	if remaining := n.used() - baseline; remaining != 0 {
+		t.Errorf("%d bytes are still counted after deleting everything", remaining)
 	}
-	if left := allocated() - before; left > limit/20 {
-		t.Errorf("%d bytes are still allocated after deleting everything", left)
+	if remaining := allocated() - before; remaining > limit/20 {
+		t.Errorf("%d bytes are still allocated after deleting everything", remaining)
 	}
 }

@@ -17,11 +17,11 @@ func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	defer n.close()
 	n.do("SET", "k", "v")
 	for i := range 30 {
-		answered := make(chan struct{})
+		responded := make(chan struct{})
 		n.shards[0].Send(shard.Func(func(*engine.Engine) { panic("a defect") }))
-		n.shards[0].Send(shard.Func(func(*engine.Engine) { close(answered) }))
+		n.shards[0].Send(shard.Func(func(*engine.Engine) { close(responded) }))
 		select {
-		case <-answered:
+		case <-responded:
 		case <-time.After(20 * time.Second):
 			t.Fatalf("the shard did not respond after %d panics", i+1)
 		}

@@ -93,14 +93,14 @@ func (n *limitedNode) do(strs ...string) string {
 	if n.memory.Reclaim(nil, &n.cfg.Eviction) == shard.OutOfMemory && info.Flags&command.DenyOOM != 0 {
 		return "-OOM"
 	}
-	in := slot.Of(args[key])
-	h := n.shards[n.slots.Shard(in)]
+	keySlot := slot.Of(args[key])
+	h := n.shards[n.slots.Shard(keySlot)]
 	for !h.TryLock() { // the actor may still be starting
 		runtime.Gosched()
 	}
 	defer h.Unlock()
 	var out reply.Writer
-	if !h.Execute(&engine.Request{Cmd: info, Slot: in, Key: key, Args: args, Out: &out, Now: n.now}) {
+	if !h.Execute(&engine.Request{Cmd: info, Slot: keySlot, Key: key, Args: args, Out: &out, Now: n.now}) {
 		n.t.Fatal("the command panicked")
 	}
 	return strings.TrimSpace(string(out.Buf))
@@ -135,7 +135,7 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 		n := newLimitedNode(t, rapid.SampledFrom([]int{1, 3, 16}).Draw(t, "shards"), policy, limit, nil)
 		defer n.close()
 		persistent, volatile := map[string]bool{}, map[string]bool{}
-		refused := 0
+		rejected := 0
 		for i := range 200 {
 			n.now += int64(rapid.IntRange(0, 3000).Draw(t, "pause"))
 			key := fmt.Sprint("key", rapid.IntRange(0, 300).Draw(t, "key"))
@@ -145,7 +145,7 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 				if n.do("SET", key, val) == "+OK" {
 					persistent[key] = true
 					delete(volatile, key)
-				} else if refused++; before <= limit-1<<10 {
+				} else if rejected++; before <= limit-1<<10 {
 					t.Fatalf("step %d: write rejected with only %d bytes in use", i, before)
 				}
 			case 3, 4, 5:
@@ -179,8 +179,8 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 			t.Fatalf("%v: only %d of %d keys without an expiry remain", policy, remaining, len(persistent))
 		}
 		if policy == keyspace.NoEviction && n.evicted() > 0 ||
-			refused > 0 && policy != keyspace.NoEviction && policy < keyspace.VolatileLRU {
-			t.Fatalf("%v: %d keys evicted, %d writes rejected", policy, n.evicted(), refused)
+			rejected > 0 && policy != keyspace.NoEviction && policy < keyspace.VolatileLRU {
+			t.Fatalf("%v: %d keys evicted, %d writes rejected", policy, n.evicted(), rejected)
 		}
 		if n.events["evicted"] != n.evicted() {
 			t.Fatalf("%d events for %d evicted keys", n.events["evicted"], n.evicted())

@@ -99,14 +99,14 @@ func BenchmarkGrowth(b *testing.B) {
 }
 
 // instances expands a line into commands for many random elements.
-func instances(line string, n int) (all [][][][]byte) {
+func instances(line string, n int) (sequences [][][][]byte) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 4096 {
 		var commands [][][]byte
 		element := fmt.Sprint(rng.IntN(n))
-		for _, one := range strings.Split(line, ";") {
+		for _, cmdLine := range strings.Split(line, ";") {
 			var args [][]byte
-			for _, w := range strings.Fields(one) {
+			for _, w := range strings.Fields(cmdLine) {
 				if w == "E" {
 					w = fmt.Sprint(n)
 				} else if name, rest, found := strings.Cut(w, "N"); found && (rest == "" || rest == "-1") &&
@@ -117,7 +117,7 @@ func instances(line string, n int) (all [][][][]byte) {
 			}
 			commands = append(commands, args)
 		}
-		all = append(all, commands)
+		sequences = append(sequences, commands)
 	}
-	return all
+	return sequences
 }

@@ -24,8 +24,8 @@ type InlineTxn struct {
 	writes   bool               // the transaction may write, so its steps are journaled
 	journals []keyspace.Journal // by shard
 
-	after  uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
-	events engine.Events // in order, to be published once the record is in the log
+	replyPosition uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
+	events        engine.Events // in order, to be published once the record is in the log
 
 	// These buffers are kept between transactions to avoid allocations.
 	invalidations []engine.Invalidation
@@ -44,7 +44,7 @@ func NewInlineTxn(shards []*Handle, tracking *engine.Tracking) InlineTxn {
 // TryBegin locks either all of the given shards, in ascending order, or none, and reports whether it locked them. Only
 // a transaction that begins with writes set can roll back its changes.
 func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
-	t.writes, t.after, t.events = writes, 0, t.events[:0]
+	t.writes, t.replyPosition, t.events = writes, 0, t.events[:0]
 	clear(t.held)
 	for w, word := range shards {
 		for ; word != 0; word &= word - 1 {
@@ -132,7 +132,7 @@ func (t *InlineTxn) StepEach(shard int, r *engine.Request, names argbuf.Packed) 
 // collectEffects adds a step's log dependency and keyspace events to the transaction. out holds the step's reply.
 func (t *InlineTxn) collectEffects(e *engine.Engine, out *reply.Writer) {
 	if e.Changelog() != nil {
-		t.after = max(t.after, out.After)
+		t.replyPosition = max(t.replyPosition, out.WaitForPosition)
 	}
 	t.events = e.DrainEvents(t.events)
 }
@@ -146,7 +146,7 @@ func (t *InlineTxn) AddWaiter(shard, db int, slot uint16, name []byte, w *engine
 }
 
 // DependOn makes the transaction's reply wait until the log is committed up to position.
-func (t *InlineTxn) DependOn(position uint64) { t.after = max(t.after, position) }
+func (t *InlineTxn) DependOn(position uint64) { t.replyPosition = max(t.replyPosition, position) }
 
 // Commit makes the changes final, appends them to the log, makes the reply in out depend on them, and publishes their
 // keyspace events. The caller must then call ServeBlocked.
@@ -165,7 +165,7 @@ func (t *InlineTxn) Commit(out *reply.Writer) {
 		}
 	})
 	if len(t.logs) > 0 {
-		out.After = max(out.After, t.after, changelog.AppendCombined(t.logs))
+		out.WaitForPosition = max(out.WaitForPosition, t.replyPosition, changelog.AppendCombined(t.logs))
 	}
 	if len(t.feeds) > 0 {
 		feed.FlushCombined(t.feeds)

@@ -62,32 +62,32 @@ const (
 
 // Reclaim evicts keys until the node is within maxmemory or a time limit is reached. locked is the shard whose mailbox
 // lock the caller holds, or nil.
-func (m *Memory) Reclaim(locked *Handle, o *engine.Eviction) MemoryState {
+func (m *Memory) Reclaim(locked *Handle, cfg *engine.Eviction) MemoryState {
 	if m.OverLimit() && m.Freeing() && m.freeDeleted(locked) {
 		return Reclaiming
 	}
 	switch {
 	case !m.OverLimit():
 		return WithinLimit
-	case o.Policy == keyspace.NoEviction || m.NothingToEvict():
+	case cfg.Policy == keyspace.NoEviction || m.NothingToEvict():
 		return OutOfMemory
 	}
-	var v *evictor
+	var ev *evictor
 	select {
-	case v = <-m.idleEvictors:
+	case ev = <-m.idleEvictors:
 	default:
-		v = newEvictor(m)
+		ev = newEvictor(m)
 	}
-	v.locked = locked
-	v.onLatency, v.longest = m.latencyHook.Load(), 0
-	began := time.Now()
-	result := v.run(began, evictionTimeLimit(o.Tenacity))
-	if v.onLatency != nil {
-		(*v.onLatency)(time.Since(began), v.longest)
+	ev.locked = locked
+	ev.onLatency, ev.longest = m.latencyHook.Load(), 0
+	start := time.Now()
+	result := ev.run(start, evictionTimeLimit(cfg.Tenacity))
+	if ev.onLatency != nil {
+		(*ev.onLatency)(time.Since(start), ev.longest)
 	}
-	v.locked, v.onLatency = nil, nil
+	ev.locked, ev.onLatency = nil, nil
 	select {
-	case m.idleEvictors <- v:
+	case m.idleEvictors <- ev:
 	default:
 	}
 	return result
@@ -100,8 +100,8 @@ const maxFreeTime = 500 * time.Microsecond
 // ran out or a shard was busy. In that case the caller must neither evict keys nor reject a write, because the memory
 // is about to become available. locked is as in Reclaim.
 func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
-	for began := time.Now(); m.OverLimit(); {
-		if time.Since(began) > maxFreeTime {
+	for start := time.Now(); m.OverLimit(); {
+		if time.Since(start) > maxFreeTime {
 			return true
 		}
 		freed, busy := m.freeShards(locked)
@@ -137,8 +137,8 @@ func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 }
 
 // EnforceLimit evicts keys until the node is within maxmemory, no key can be evicted, or roughly timeout has passed.
-func (m *Memory) EnforceLimit(o *engine.Eviction, timeout time.Duration) {
-	for end := time.Now().Add(timeout); m.Reclaim(nil, o) == Reclaiming && time.Now().Before(end); {
+func (m *Memory) EnforceLimit(cfg *engine.Eviction, timeout time.Duration) {
+	for end := time.Now().Add(timeout); m.Reclaim(nil, cfg) == Reclaiming && time.Now().Before(end); {
 		runtime.Gosched() // let the event loops run first
 	}
 }
@@ -146,12 +146,12 @@ func (m *Memory) EnforceLimit(o *engine.Eviction, timeout time.Duration) {
 // evictionTimeLimit returns how long one call of Reclaim may evict keys. As in Redis, the limit grows linearly to 500
 // µs at a tenacity of 10, then by 15% per step, and is unbounded at 100.
 func evictionTimeLimit(tenacity int) time.Duration {
-	const usual = 10
+	const defaultTenacity = 10
 	switch {
-	case tenacity <= usual:
+	case tenacity <= defaultTenacity:
 		return time.Duration(tenacity) * 50 * time.Microsecond
 	case tenacity < 100:
-		return time.Duration(500*math.Pow(1.15, float64(tenacity-usual))) * time.Microsecond
+		return time.Duration(500*math.Pow(1.15, float64(tenacity-defaultTenacity))) * time.Microsecond
 	}
 	return math.MaxInt64
 }
@@ -174,9 +174,9 @@ type evictor struct {
 }
 
 func newEvictor(m *Memory) *evictor {
-	v := &evictor{Memory: m, random: rng.New(uint64(time.Now().UnixNano())).Uint64}
-	v.sampleFunc, v.evictFunc = v.sample, v.evict
-	return v
+	ev := &evictor{Memory: m, random: rng.New(uint64(time.Now().UnixNano())).Uint64}
+	ev.sampleFunc, ev.evictFunc = ev.sample, ev.evict
+	return ev
 }
 
 const (
@@ -191,18 +191,18 @@ const (
 	lockRetryDelay       = 50 * time.Microsecond
 )
 
-func (v *evictor) run(began time.Time, timeout time.Duration) MemoryState {
+func (ev *evictor) run(start time.Time, timeout time.Duration) MemoryState {
 	evicted, failures, fullPasses := 0, 0, 0
-	for v.OverLimit() {
+	for ev.OverLimit() {
 		switch {
-		case v.evictOne():
+		case ev.evictOne():
 			failures, fullPasses = 0, 0
-			if evicted++; evicted%evictionsPerClockCheck == 0 && time.Since(began) > timeout {
+			if evicted++; evicted%evictionsPerClockCheck == 0 && time.Since(start) > timeout {
 				return Reclaiming
 			}
 		case failures < maxFailedAttempts:
 			failures++
-		case !v.sampleAllShards():
+		case !ev.sampleAllShards():
 			return OutOfMemory
 		default:
 			if fullPasses++; fullPasses == maxFullPasses {
@@ -215,47 +215,47 @@ func (v *evictor) run(began time.Time, timeout time.Duration) MemoryState {
 
 // evictOne samples the keys of one shard and evicts the best candidate in the pool. It reports whether it freed any
 // memory.
-func (v *evictor) evictOne() bool {
-	if v.visit(v.pickShard(), v.sampleFunc, 1); v.progressed {
+func (ev *evictor) evictOne() bool {
+	if ev.visit(ev.pickShard(), ev.sampleFunc, 1); ev.progressed {
 		return true // the shard freed deleted values instead
 	}
 	for {
-		c, ok := v.pool.PopBest()
+		c, ok := ev.pool.PopBest()
 		if !ok {
 			return false
 		}
-		v.victim = c
-		if v.visit(c.Shard, v.evictFunc, 1); v.progressed {
+		ev.victim = c
+		if ev.visit(c.Shard, ev.evictFunc, 1); ev.progressed {
 			return true
 		}
 	}
 }
 
 // pickShard returns a random shard, weighted by the approximate number of evictable keys.
-func (v *evictor) pickShard() int {
-	if v.drawsLeft == 0 {
-		v.cumulativeKeys, v.drawsLeft = v.cumulativeKeys[:0], len(v.shards)
+func (ev *evictor) pickShard() int {
+	if ev.drawsLeft == 0 {
+		ev.cumulativeKeys, ev.drawsLeft = ev.cumulativeKeys[:0], len(ev.shards)
 		n := int64(0)
-		for _, h := range v.shards {
+		for _, h := range ev.shards {
 			if h.RemotePrimary() == 0 {
 				n += 1 + max(h.Stats().Evictable.Load(), 0) // the count is stale, so it may be too low or even negative
 			}
-			v.cumulativeKeys = append(v.cumulativeKeys, n)
+			ev.cumulativeKeys = append(ev.cumulativeKeys, n)
 		}
 	}
-	v.drawsLeft--
-	at := int64(v.random() >> 1 % uint64(max(v.cumulativeKeys[len(v.cumulativeKeys)-1], 1)))
-	return min(sort.Search(len(v.cumulativeKeys), func(i int) bool { return v.cumulativeKeys[i] > at }),
-		len(v.shards)-1)
+	ev.drawsLeft--
+	target := int64(ev.random() >> 1 % uint64(max(ev.cumulativeKeys[len(ev.cumulativeKeys)-1], 1)))
+	return min(sort.Search(len(ev.cumulativeKeys), func(i int) bool { return ev.cumulativeKeys[i] > target }),
+		len(ev.shards)-1)
 }
 
 // visit runs f on a shard and reports whether it did. It gives up if the shard is on another node or is still busy
 // after the given number of tries.
-func (v *evictor) visit(at int, f Func, tries int) (visited bool) {
-	v.current, v.progressed = at, false
-	h := v.shards[at]
+func (ev *evictor) visit(index int, f Func, tries int) (visited bool) {
+	ev.current, ev.progressed = index, false
+	h := ev.shards[index]
 	switch {
-	case h == v.locked:
+	case h == ev.locked:
 	case h.RemotePrimary() != 0 || !tryLock(h, tries):
 		return false
 	default:
@@ -275,33 +275,33 @@ func tryLock(h *Handle, tries int) bool {
 	return true
 }
 
-func (v *evictor) sample(e *engine.Engine) {
-	if v.progressed = e.FreeDeleted(); !v.progressed {
-		e.SampleForEviction(v.current, &v.pool, v.random)
+func (ev *evictor) sample(e *engine.Engine) {
+	if ev.progressed = e.FreeDeleted(); !ev.progressed {
+		e.SampleForEviction(ev.current, &ev.pool, ev.random)
 	}
 }
 
-func (v *evictor) evict(e *engine.Engine) {
-	if v.onLatency == nil {
-		v.progressed = e.Evict(v.victim)
+func (ev *evictor) evict(e *engine.Engine) {
+	if ev.onLatency == nil {
+		ev.progressed = e.Evict(ev.victim)
 		return
 	}
-	began := time.Now()
-	v.progressed = e.Evict(v.victim)
-	v.longest = max(v.longest, time.Since(began))
+	start := time.Now()
+	ev.progressed = e.Evict(ev.victim)
+	ev.longest = max(ev.longest, time.Since(start))
 }
 
 // sampleAllShards samples the shards in turn and reports whether any of them has an evictable key.
-func (v *evictor) sampleAllShards() bool {
-	v.SetNothingToEvict()
-	for i, h := range v.shards {
-		if !v.visit(i, func(e *engine.Engine) {
-			v.progressed = e.SampleForEviction(i, &v.pool, v.random)
+func (ev *evictor) sampleAllShards() bool {
+	ev.SetNothingToEvict()
+	for i, h := range ev.shards {
+		if !ev.visit(i, func(e *engine.Engine) {
+			ev.progressed = e.SampleForEviction(i, &ev.pool, ev.random)
 		}, fullPassLockAttempts) {
-			v.progressed = h.RemotePrimary() == 0 && h.Stats().Evictable.Load() > 0
+			ev.progressed = h.RemotePrimary() == 0 && h.Stats().Evictable.Load() > 0
 		}
-		if v.progressed {
-			v.SetEvictable()
+		if ev.progressed {
+			ev.SetEvictable()
 			return true
 		}
 	}

@@ -12,10 +12,10 @@ import (
 )
 
 // doMany runs a command line extended with n groups of generated arguments.
-func doMany(h *enginetest.Harness, line string, n int, word func(i int) string) {
+func doMany(h *enginetest.Harness, line string, n int, arg func(i int) string) {
 	args := strings.Fields(line)
 	for i := range n {
-		args = append(args, strings.Fields(word(i))...)
+		args = append(args, strings.Fields(arg(i))...)
 	}
 	h.DoArgs(args...)
 }
@@ -49,8 +49,8 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 				}
 			}
 			ks := h.Engine.KS
-			if got, most := int(ks.Arena.Used())/keys, (c.bytes+40)*9/8; got > most {
-				t.Errorf("%s (one element at a time: %v): %d bytes per key, want at most %d", c.line, single, got, most)
+			if got, limit := int(ks.Arena.Used())/keys, (c.bytes+40)*9/8; got > limit {
+				t.Errorf("%s (one element at a time: %v): %d bytes per key, want at most %d", c.line, single, got, limit)
 			}
 			if o := ks.Object(h.Record(strings.Fields(fmt.Sprintf(c.line, 7))[1])); o != nil {
 				t.Errorf("%s: stored as an object on the Go heap", c.line)

@@ -26,9 +26,9 @@ func BenchmarkWriteWhileMoving(b *testing.B) {
 					}
 					e := m.source.Engine
 					send := func() {
-						for more := true; more; {
+						for hasMore := true; hasMore; {
 							chunk, _ := e.ExportChunk(7, 256<<10)
-							more = chunk != nil
+							hasMore = chunk != nil
 						}
 					}
 					if moving {

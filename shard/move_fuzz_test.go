@@ -22,7 +22,7 @@ func FuzzImportChunk(f *testing.F) {
 	}
 	m.begin()
 	for m.chunk(2000) {
-		m.do(m.line())
+		m.do(m.randomCommand())
 		if len(m.chunks) > 300 {
 			break
 		}
@@ -40,7 +40,7 @@ func FuzzImportChunk(f *testing.F) {
 	handlers := engine.Handlers(m.target.Table, shard.Commands())
 	first, state := m.chunks[0], m.chunks[len(m.chunks)-1]
 	target := m.target
-	f.Fuzz(func(t *testing.T, b []byte, whole bool) {
+	f.Fuzz(func(t *testing.T, b []byte, isChunk bool) {
 		e := engine.New(engine.Options{
 			Slots: slot.Count, Seed: 1, Handlers: handlers, Effects: noEffects{}, Config: target.Config,
 		})
@@ -48,20 +48,20 @@ func FuzzImportChunk(f *testing.F) {
 		target.Engine = e
 		e.Close()
 		e.BeginImport(7, shard.Makers())
-		if whole {
+		if isChunk {
 			_ = e.ImportChunk(b) // errors are fine; panics are not
 			e.AbortImport()
 			return
 		}
 		seq := uint64(0)
-		take := func(chunk []byte) bool {
+		importChunk := func(chunk []byte) bool {
 			chunk = append([]byte(nil), chunk...)
 			binary.LittleEndian.PutUint64(chunk[9:], seq)
 			seq++
 			return e.ImportChunk(chunk) == nil
 		}
 		head := append([]byte{1}, first[1:25]...)
-		if !take(first) || !take(append(head, b...)) || !take(state) {
+		if !importChunk(first) || !importChunk(append(head, b...)) || !importChunk(state) {
 			e.AbortImport()
 			return
 		}

@@ -234,8 +234,8 @@ func TestScanCursorSurvivesMove(t *testing.T) {
 	collect(m.target.DoArgs("~scan", strings.Fields(keys)[1][1:], "10000", "*", ""))
 	collect(m.target.DoArgs("HSCAN", "hash", strings.Fields(fields)[2], "COUNT", "10000"))
 	for i := range 3000 {
-		for _, what := range []string{"key ", "field "} {
-			name := fmt.Sprint(what, i)
+		for _, prefix := range []string{"key ", "field "} {
+			name := fmt.Sprint(prefix, i)
 			if !seen[fmt.Sprint(len(name), " ", name)] && !seen[fmt.Sprint(len(name), " ", name, " ", "$1 v")] {
 				t.Fatalf("the scan did not return %s", name)
 			}
@@ -257,11 +257,11 @@ func TestWatchedKeysCountAsChanged(t *testing.T) {
 	if got := m.target.DoArgs("~unchanged", "k", version); got != ":0" {
 		t.Error("unchanged without a watch on the target:", got)
 	}
-	theirs := m.target.DoArgs("~watch", "k")[1:]
+	targetVersion := m.target.DoArgs("~watch", "k")[1:]
 	if got := m.target.DoArgs("~unchanged", "k", version); got != ":0" {
 		t.Error("unchanged with another client's watch on the target:", got)
 	}
-	if got := m.target.DoArgs("~unchanged", "k", theirs); got != ":1" {
+	if got := m.target.DoArgs("~unchanged", "k", targetVersion); got != ":1" {
 		t.Error("changed for a watch made on the target:", got)
 	}
 }
@@ -309,7 +309,7 @@ func TestAbortedMove(t *testing.T) {
 	m.begin()
 	for range 50 {
 		m.chunk(2000)
-		m.do(m.line())
+		m.do(m.randomCommand())
 	}
 	want := dump(m.source)
 	m.source.Engine.Seal()

@@ -20,18 +20,18 @@ func (m *mover) copied() *keyspace.Keyspace {
 	_, _, seed := ks.Params()
 	copied := ks.NewReplacement(seed)
 	copied.Advance(ks.Now())
-	in := keyspace.NewImport(copied, shard.Makers())
+	imp := keyspace.NewImport(copied, shard.Makers())
 	var ops []byte
 	for _, c := range m.chunks[1:] {
 		if ops = append(ops, c[25:]...); c[0] != 1 {
 			continue // the operations continue in the next chunk
 		}
-		if err := in.Apply(ops); err != nil {
+		if err := imp.Apply(ops); err != nil {
 			m.t.Fatal(err)
 		}
 		ops = nil
 	}
-	in.Finish()
+	imp.Finish()
 	return copied
 }
 
@@ -40,7 +40,7 @@ func (m *mover) commandWithoutExpiry() []string {
 	m.generator = nil
 	defer func() { m.generator = m.commandWithoutExpiry }()
 	for {
-		if line := m.line(); line[0] != "PEXPIRE" && !slices.Contains(line, "PX") {
+		if line := m.randomCommand(); line[0] != "PEXPIRE" && !slices.Contains(line, "PX") {
 			return line
 		}
 	}
@@ -114,10 +114,10 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 		m.drain()
 		running += len(m.live)
 		copied := m.copied()
-		in := keyspace.NewImport(copied, shard.Makers())
+		imp := keyspace.NewImport(copied, shard.Makers())
 		log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 			err := changelog.Each(records, func(r *changelog.Record) error {
-				return r.Parts(func(p *changelog.Part) error { return in.Apply(p.Operations) })
+				return r.Parts(func(p *changelog.Part) error { return imp.Apply(p.Operations) })
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -130,7 +130,7 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 			m.endSaga(0)
 		}
 		log.Flush()
-		in.Finish()
+		imp.Finish()
 		if d := m.source.Engine.KS.Differences(copied, math.MaxInt); d != "" {
 			t.Fatalf("seed %d: %s", seed, d)
 		}

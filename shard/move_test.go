@@ -44,7 +44,7 @@ type liveSaga struct {
 
 func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *mover {
 	m := &mover{t: t, rand: rng.New(seed), sagas: 100}
-	m.shadow = shadow.New(shard.Makers(), func(how string) { t.Error(how) })
+	m.shadow = shadow.New(shard.Makers(), func(diff string) { t.Error(diff) })
 	options = append(options, func(o *engine.Options) { o.Recorder = m.shadow })
 	m.source = enginetest.New(t, shard.Commands(), options...)
 	m.source.Engine.SetCoordinators(0, m)
@@ -118,7 +118,7 @@ func (m *mover) finish() {
 	m.target.Engine.Open(2)
 }
 
-func TestMoveOfEverything(t *testing.T) {
+func TestMoveOfAllTypes(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -175,7 +175,7 @@ func (m *mover) text() string {
 }
 
 // randomCommand returns a random command on one key.
-func (m *mover) line() []string {
+func (m *mover) randomCommand() []string {
 	if m.generator != nil {
 		return m.generator()
 	}
@@ -194,21 +194,21 @@ func (m *mover) line() []string {
 	case 5:
 		return []string{"INCR", "n" + k}
 	case 6, 7, 8:
-		return m.many("HSET", "h"+k, 2, m.text)
+		return m.multiElementCommand("HSET", "h"+k, 2, m.text)
 	case 9:
-		return m.many("HDEL", "h"+k, 1, m.text)
+		return m.multiElementCommand("HDEL", "h"+k, 1, m.text)
 	case 10, 11:
-		return m.many(m.pick("SADD", "SADD", "SREM"), "t"+k, 1, m.text)
+		return m.multiElementCommand(m.pick("SADD", "SADD", "SREM"), "t"+k, 1, m.text)
 	case 12:
 		return []string{"SPOP", "t" + k}
 	case 13, 14:
-		return m.many("ZADD", "z"+k, 2, m.text)
+		return m.multiElementCommand("ZADD", "z"+k, 2, m.text)
 	case 15:
-		return m.many("ZREM", "z"+k, 1, m.text)
+		return m.multiElementCommand("ZREM", "z"+k, 1, m.text)
 	case 16:
 		return []string{"ZREMRANGEBYRANK", "z" + k, "0", fmt.Sprint(m.rand.Intn(20))}
 	case 17, 18:
-		return m.many(m.pick("RPUSH", "LPUSH"), "l"+k, 1, m.text)
+		return m.multiElementCommand(m.pick("RPUSH", "LPUSH"), "l"+k, 1, m.text)
 	case 19:
 		return m.listEdit("l" + k)
 	case 20:
@@ -236,7 +236,7 @@ func (m *mover) stream(key string) []string {
 }
 
 // multiElementCommand returns a command with several elements, occasionally enough to make the value large.
-func (m *mover) many(name, key string, width int, text func() string) []string {
+func (m *mover) multiElementCommand(name, key string, width int, text func() string) []string {
 	line := []string{name, key}
 	n := 1 + m.rand.Intn(4)
 	if m.rand.Intn(6) == 0 {
@@ -290,7 +290,7 @@ func (m *mover) change() {
 	h.DB = m.rand.Intn(3)
 	switch n := m.rand.Intn(100); {
 	case n < 70:
-		m.do(m.line())
+		m.do(m.randomCommand())
 	case n < 80:
 		m.inline()
 	case n < 87:
@@ -344,9 +344,9 @@ func (m *mover) resolve(line []string) (*command.Info, [][]byte, int) {
 	}
 	info := m.source.Table.Internal(line[0])
 	if info == nil {
-		var refusal any
-		if info, refusal = m.source.Table.Resolve(args); info == nil {
-			m.t.Fatal(line[:2], refusal)
+		var errReply any
+		if info, errReply = m.source.Table.Resolve(args); info == nil {
+			m.t.Fatal(line[:2], errReply)
 		}
 	}
 	return info, args, info.KeyPos
@@ -359,7 +359,7 @@ func (m *mover) inline() {
 	}
 	var j keyspace.Journal
 	for range 1 + m.rand.Intn(4) {
-		line := m.line()
+		line := m.randomCommand()
 		switch m.rand.Intn(12) {
 		case 0:
 			line = []string{"~flushdb"}
@@ -389,7 +389,7 @@ func (m *mover) beginSaga() {
 		s.ran = t.Result == engine.Ran
 	}}
 	for range 1 + m.rand.Intn(3) {
-		line := m.line()
+		line := m.randomCommand()
 		if m.rand.Intn(10) == 0 {
 			line = []string{m.pick("~flushdb", "~flushall")}
 		}
@@ -412,8 +412,8 @@ func (m *mover) endSaga(i int) {
 	m.end(s, kind)
 }
 
-func (m *mover) end(s *liveSaga, how engine.TaskKind) {
-	m.source.Engine.HandleTask(&engine.Task{Kind: how, Saga: s.id, Attempt: 1, Now: m.source.Now})
+func (m *mover) end(s *liveSaga, kind engine.TaskKind) {
+	m.source.Engine.HandleTask(&engine.Task{Kind: kind, Saga: s.id, Attempt: 1, Now: m.source.Now})
 }
 
 // dump describes all of a shard's data: values, encodings and expiries.
@@ -489,13 +489,13 @@ func bulks(h *enginetest.Harness, strs ...string) (texts []string) {
 
 // diff returns the start of each line of a that is not in b.
 func diff(a, b string) string {
-	in := map[string]bool{}
+	inB := map[string]bool{}
 	for _, l := range strings.Split(b, "\n") {
-		in[l] = true
+		inB[l] = true
 	}
 	var out []string
 	for _, l := range strings.Split(a, "\n") {
-		if !in[l] {
+		if !inB[l] {
 			out = append(out, fmt.Sprintf("%.150s … (%d bytes)", l, len(l)))
 		}
 	}

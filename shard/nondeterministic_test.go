@@ -11,11 +11,11 @@ import (
 // TestNondeterministicCommandsAreFlagged verifies the flag on which scripts rely: a command may run on a copy of its
 // key only if it gives the same result there.
 func TestNondeterministicCommandsAreFlagged(t *testing.T) {
-	remaining := []string{"ttl", "pttl"} // a copy has the same time to live
+	exempt := []string{"ttl", "pttl"} // a copy has the same time to live
 	for _, c := range shard.Commands() {
 		for _, spec := range slices.Concat(c.Spec.Subs, []*command.Spec{c.Spec}) {
 			if slices.Contains(spec.Tips, "nondeterministic_output") && spec.Flags&command.Nondeterministic == 0 &&
-				!slices.Contains(remaining, spec.Name) {
+				!slices.Contains(exempt, spec.Name) {
 				t.Errorf("%s has nondeterministic output, so its spec needs the Nondeterministic flag", spec.Name)
 			}
 		}

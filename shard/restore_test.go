@@ -22,18 +22,18 @@ type recoveredShard struct {
 // newRecoveredShard returns a shard with a copy of the source's data.
 func (m *mover) newRecoveredShard() *recoveredShard {
 	m.t.Helper()
-	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(how string) { m.t.Error(how) })}
+	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(diff string) { m.t.Error(diff) })}
 	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) { o.Recorder = h.shadow })
 	*h.Config = *m.source.Config
 	h.Now = m.source.Now
 	h.Engine.SetCoordinators(0, m)
-	was := keyspace.NewRecorder(m.source.Engine.KS)
-	defer was.Close()
-	in := keyspace.NewImport(h.Engine.KS, shard.Makers())
-	if err := in.Apply(was.Drain()); err != nil {
+	recorder := keyspace.NewRecorder(m.source.Engine.KS)
+	defer recorder.Close()
+	imp := keyspace.NewImport(h.Engine.KS, shard.Makers())
+	if err := imp.Apply(recorder.Drain()); err != nil {
 		m.t.Fatal(err)
 	}
-	in.Finish()
+	imp.Finish()
 	h.Engine.KS.Advance(h.Now)
 	h.shadow.Compare()
 	return h
@@ -92,7 +92,7 @@ func (m *mover) anyCommand() []string {
 	case 1, 2:
 		return []string{"~swapdb", "0", m.pick("0", "1", "2")}
 	}
-	return m.line()
+	return m.randomCommand()
 }
 
 // checkRestore prepares a saga on the source, restores it on h, ends it on both, and compares them.
@@ -108,9 +108,9 @@ func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
 		}
 	}
 	m.source.Now += int64(m.rand.Intn(2000))
-	how := engine.TaskKind(1 + m.rand.Intn(2))
+	kind := engine.TaskKind(1 + m.rand.Intn(2))
 	for _, e := range []*engine.Engine{m.source.Engine, h.Engine} {
-		e.HandleTask(&engine.Task{Kind: how, Saga: id, Attempt: 1, Now: m.source.Now})
+		e.HandleTask(&engine.Task{Kind: kind, Saga: id, Attempt: 1, Now: m.source.Now})
 		e.Tick(m.source.Now)
 		if e.SagaCount() > 0 || e.AnyLocked() {
 			m.t.Error("the saga has not ended")
@@ -118,6 +118,6 @@ func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
 	}
 	h.shadow.Compare()
 	if d := m.source.Engine.KS.Differences(h.Engine.KS, math.MaxInt); d != "" {
-		m.t.Errorf("after task kind %d: %s", how, d)
+		m.t.Errorf("after task kind %d: %s", kind, d)
 	}
 }

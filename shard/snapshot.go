@@ -10,7 +10,7 @@ import (
 )
 
 // ErrShardMoved means that the shard is no longer on this node, or that its data has been replaced.
-var ErrGone = errors.New("the shard is on another node")
+var ErrShardMoved = errors.New("the shard is on another node")
 
 // SnapshotOptions configures Handle.Snapshot.
 type SnapshotOptions struct {
@@ -55,26 +55,26 @@ const (
 
 // Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
 // error is ErrShardMoved or comes from ctx or opts.Write.
-func (h *Handle) Snapshot(ctx context.Context, c SnapshotOptions) error {
-	p := snapshotRun{SnapshotOptions: c, h: h}
-	if p.Sleep == nil {
-		p.Sleep = time.Sleep
+func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
+	run := snapshotRun{SnapshotOptions: opts, h: h}
+	if run.Sleep == nil {
+		run.Sleep = time.Sleep
 	}
-	err := ErrGone
+	err := ErrShardMoved
 	h.Call(func(e *engine.Engine) {
 		if !e.Closed() {
-			p.scan, err = engine.NewSnapshotScan(e), nil
+			run.scan, err = engine.NewSnapshotScan(e), nil
 		}
 	})
 	if err != nil {
 		return err
 	}
-	defer h.Call(func(*engine.Engine) { p.scan.End() })
-	for !p.done {
+	defer h.Call(func(*engine.Engine) { run.scan.End() })
+	for !run.done {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := p.next(); err != nil {
+		if err := run.next(); err != nil {
 			return err
 		}
 	}
@@ -92,37 +92,37 @@ type snapshotRun struct {
 }
 
 // next copies the next chunk, or finishes the snapshot if little remains.
-func (p *snapshotRun) next() error {
-	began, ops, more, gone, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
-	if p.busy {
+func (r *snapshotRun) next() error {
+	start, ops, hasMore, invalidated, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
+	if r.busy {
 		chunk = busyChunkSize
 	}
-	p.h.Call(func(e *engine.Engine) {
-		if gone = p.scan.Invalidated(); gone {
+	r.h.Call(func(e *engine.Engine) {
+		if invalidated = r.scan.Invalidated(); invalidated {
 			return
 		}
-		if p.scan.PendingBytes() < finishBelowBytes && p.scan.CanFinish() {
-			p.done = p.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && p.tryFinish(e, ops)
+		if r.scan.PendingBytes() < finishBelowBytes && r.scan.CanFinish() {
+			r.done = r.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && r.tryFinish(e, ops)
 			return
 		}
-		ops, more = p.scan.Next(cmp.Or(p.ChunkSize, chunk), false)
+		ops, hasMore = r.scan.Next(cmp.Or(r.ChunkSize, chunk), false)
 	})
 	switch {
-	case gone:
-		return ErrGone
-	case p.done:
+	case invalidated:
+		return ErrShardMoved
+	case r.done:
 		return nil
 	case len(ops) > 0:
-		if err := p.Write(ops); err != nil {
+		if err := r.Write(ops); err != nil {
 			return err
 		}
-	case !more:
-		p.Sleep(lockedRetryDelay)
+	case !hasMore:
+		r.Sleep(lockedRetryDelay)
 	}
-	if p.CommandCount != nil {
-		now := p.CommandCount()
-		if p.busy, p.lastCount = now != p.lastCount, now; p.busy {
-			p.Sleep(time.Duration(cmp.Or(p.PauseFactor, defaultPauseFactor)) * time.Since(began))
+	if r.CommandCount != nil {
+		count := r.CommandCount()
+		if r.busy, r.lastCount = count != r.lastCount, count; r.busy {
+			r.Sleep(time.Duration(cmp.Or(r.PauseFactor, defaultPauseFactor)) * time.Since(start))
 		}
 	}
 	return nil
@@ -130,16 +130,16 @@ func (p *snapshotRun) next() error {
 
 // tryFinish completes the snapshot and reports whether it did. It fails if a saga has meanwhile committed on another
 // shard but not yet on this one.
-func (p *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
+func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	if e.Changelog() == nil {
-		p.OnConsistent(e, finalOps, SnapshotPoint{})
+		r.OnConsistent(e, finalOps, SnapshotPoint{})
 		return true
 	}
 	log := e.Changelog().Log()
 	needed := log.DecidedUpTo()
 	log.Barrier(func(position uint64) {
-		if done = p.scan.CanFinish(); done {
-			p.OnConsistent(e, finalOps, SnapshotPoint{position, needed})
+		if done = r.scan.CanFinish(); done {
+			r.OnConsistent(e, finalOps, SnapshotPoint{position, needed})
 		}
 	})
 	return done

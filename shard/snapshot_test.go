@@ -42,22 +42,22 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	copied := h.Engine.KS.NewReplacement(1)
 	defer copied.Close()
 	copied.Advance(h.Now)
-	in := keyspace.NewImport(copied, shard.Makers())
+	imp := keyspace.NewImport(copied, shard.Makers())
 	chunks := 0
 	apply := func(ops []byte) error {
 		if chunks++; chunks%2 == 0 {
 			write(20)
 		}
-		return in.Apply(ops)
+		return imp.Apply(ops)
 	}
 	err = s.Snapshot(t.Context(),
 		shard.SnapshotOptions{Write: apply, OnConsistent: func(_ *engine.Engine, rest []byte, at shard.SnapshotPoint) {
-			if err := in.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
+			if err := imp.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
 				t.Error(err, at)
 			}
 			log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 				if err := changelog.Each(records, func(r *changelog.Record) error {
-					return r.Parts(func(p *changelog.Part) error { return in.Apply(p.Operations) })
+					return r.Parts(func(p *changelog.Part) error { return imp.Apply(p.Operations) })
 				}); err != nil {
 					t.Error(err)
 				}
@@ -68,7 +68,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	}
 	write(1000)
 	log.Flush()
-	in.Finish()
+	imp.Finish()
 	if d := h.Engine.KS.Differences(copied, math.MaxInt); d != "" {
 		t.Error(d)
 	}

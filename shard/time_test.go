@@ -18,20 +18,20 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 			m.skew = skew
 			m.finish()
 			m.target.Expect("PTTL k", fmt.Sprint(":", hour))
-			left := hour
+			ttl := hour
 			const second = 1000
 			for range 100 {
 				m.target.Now += second
 				m.target.Engine.Tick(m.target.Now)
-				left -= second
+				ttl -= second
 				switch { // the shard's time converges to the clock at 1%
 				case skew > 0:
-					left -= second / 100
+					ttl -= second / 100
 				case skew < 0:
-					left += second / 100
+					ttl += second / 100
 				}
 			}
-			m.target.Expect("PTTL k", fmt.Sprint(":", left))
+			m.target.Expect("PTTL k", fmt.Sprint(":", ttl))
 		})
 	}
 }
@@ -56,10 +56,10 @@ func TestClockSetBack(t *testing.T) {
 // clock was set back or when the clock is corrected.
 func TestClockSetBackAndForth(t *testing.T) {
 	h := newMover(t, 1).source
-	right := h.Now
-	h.Engine.Tick(right)
+	correctTime := h.Now
+	h.Engine.Tick(correctTime)
 	h.Do("SET k v PX 10000")
-	h.Engine.Tick(right - int64(time.Hour/time.Millisecond))
+	h.Engine.Tick(correctTime - int64(time.Hour/time.Millisecond))
 	h.Expect("PTTL k", ":10000")
 	h.Now += 100
 	h.Engine.Tick(h.Now)

@@ -3,4 +3,4 @@
 package clock
 
 // BootID returns "", because this system does not provide a boot identifier.
-func Boot() string { return "" }
+func BootID() string { return "" }

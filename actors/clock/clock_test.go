@@ -20,10 +20,10 @@ func TestSuspendedTimeCounts(t *testing.T) {
 	for _, reports := range []bool{true, false} {
 		m := &machine{start: time.Now(), reportsSuspension: reports}
 		c := newClock(m.start, func() (time.Duration, bool) { return 7*time.Hour + m.asleep, m.reportsSuspension })
-		check := func(what string, want time.Duration) {
+		check := func(step string, want time.Duration) {
 			t.Helper()
 			if got := m.read(c); got != want {
-				t.Errorf("system reports suspension = %v, %s: got %v, want %v", reports, what, got, want)
+				t.Errorf("system reports suspension = %v, %s: got %v, want %v", reports, step, got, want)
 			}
 		}
 		m.awake = time.Second
@@ -47,8 +47,8 @@ func TestSuspendedTimeCounts(t *testing.T) {
 func TestNow(t *testing.T) {
 	before := Now()
 	time.Sleep(20 * time.Millisecond)
-	if passed := Now() - before; passed < 20*time.Millisecond {
-		t.Errorf("%v", passed)
+	if elapsed := Now() - before; elapsed < 20*time.Millisecond {
+		t.Errorf("%v", elapsed)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // countingActor counts messages and panics if it runs concurrently with itself.
-type counting struct {
+type countingActor struct {
 	inside  atomic.Int32
 	total   int // written only by the lock holder
 	order   []int
@@ -24,7 +24,7 @@ type add int
 
 type fail struct{}
 
-func (c *counting) Receive(ctx actor.Context) {
+func (c *countingActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		c.started.Add(1)
@@ -42,17 +42,17 @@ func (c *counting) Receive(ctx actor.Context) {
 	}
 }
 
-func spawn(t testing.TB, c *counting) (*actor.ActorSystem, *actor.PID, *mailbox.Mailbox) {
+func spawn(t testing.TB, c *countingActor) (*actor.ActorSystem, *actor.PID, *mailbox.Mailbox) {
 	t.Helper()
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 		return slog.New(slog.DiscardHandler)
 	}))
 	t.Cleanup(system.Shutdown)
-	l := mailbox.New()
+	mb := mailbox.New()
 	pid := system.Root.Spawn(actor.PropsFromProducer(func() actor.Actor { return c },
-		actor.WithMailbox(func() actor.Mailbox { return l })))
+		actor.WithMailbox(func() actor.Mailbox { return mb })))
 	eventually(t, func() bool { return c.started.Load() == 1 })
-	return system, pid, l
+	return system, pid, mb
 }
 
 func eventually(t testing.TB, ok func() bool) {
@@ -65,70 +65,70 @@ func eventually(t testing.TB, ok func() bool) {
 }
 
 // acquire waits until the test holds the mailbox lock.
-func acquire(t testing.TB, l *mailbox.Mailbox) {
+func acquire(t testing.TB, mb *mailbox.Mailbox) {
 	t.Helper()
-	eventually(t, l.TryLock)
+	eventually(t, mb.TryLock)
 }
 
 func TestLockIsExclusive(t *testing.T) {
-	c := &counting{}
-	system, pid, l := spawn(t, c)
-	acquire(t, l)
-	if l.TryLock() {
+	c := &countingActor{}
+	system, pid, mb := spawn(t, c)
+	acquire(t, mb)
+	if mb.TryLock() {
 		t.Fatal("TryLock succeeded on a locked mailbox")
 	}
 	for i := 1; i <= 3; i++ {
 		system.Root.Send(pid, add(i))
 	}
-	if got := l.UserMessageCount(); got != 3 {
+	if got := mb.UserMessageCount(); got != 3 {
 		t.Fatalf("%d messages queued while the mailbox is locked, want 3", got)
 	}
 	if c.total != 0 {
 		t.Fatal("a message ran while the mailbox was locked")
 	}
-	l.Unlock() // processes the queued messages
-	acquire(t, l)
-	defer l.Unlock()
+	mb.Unlock() // processes the queued messages
+	acquire(t, mb)
+	defer mb.Unlock()
 	if len(c.order) != 3 || c.order[0] != 1 || c.order[2] != 3 {
 		t.Fatalf("messages ran in order %v", c.order)
 	}
 }
 
 func TestTryLockDoesNotOvertakeQueue(t *testing.T) {
-	c := &counting{}
-	system, pid, l := spawn(t, c)
+	c := &countingActor{}
+	system, pid, mb := spawn(t, c)
 	for range 200 {
-		acquire(t, l)
+		acquire(t, mb)
 		system.Root.Send(pid, add(0))
 		before := c.total
-		l.Unlock()
-		acquire(t, l) // succeeds only after the message has run
+		mb.Unlock()
+		acquire(t, mb) // succeeds only after the message has run
 		if c.total != before+1 {
 			t.Fatal("the lock was taken while a message was queued")
 		}
-		l.Unlock()
+		mb.Unlock()
 	}
 }
 
 func TestConcurrentLockAndPost(t *testing.T) {
-	c := &counting{}
-	system, pid, l := spawn(t, c)
-	const workers, each = 8, 2000
+	c := &countingActor{}
+	system, pid, mb := spawn(t, c)
+	const workers, perWorker = 8, 2000
 	var wg sync.WaitGroup
 	inline := func() {
-		l.Invoke(add(0))
-		l.Unlock()
+		mb.Invoke(add(0))
+		mb.Unlock()
 	}
 	for w := range workers {
 		wg.Go(func() {
 			// Constant posting may keep the queue from ever being empty, so wait for the lock at first. That way every
 			// worker holds it at least once.
-			for !l.TryLock() {
+			for !mb.TryLock() {
 				runtime.Gosched()
 			}
 			inline()
-			for i := 1; i < each; i++ {
-				if (i+w)%3 != 0 && l.TryLockSpin() {
+			for i := 1; i < perWorker; i++ {
+				if (i+w)%3 != 0 && mb.TryLockSpin() {
 					inline()
 				} else {
 					system.Root.Send(pid, add(0))
@@ -137,56 +137,56 @@ func TestConcurrentLockAndPost(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, func() bool { return l.UserMessageCount() == 0 })
-	acquire(t, l)
-	defer l.Unlock()
-	if c.total != workers*each {
-		t.Fatalf("%d of %d messages ran", c.total, workers*each)
+	eventually(t, func() bool { return mb.UserMessageCount() == 0 })
+	acquire(t, mb)
+	defer mb.Unlock()
+	if c.total != workers*perWorker {
+		t.Fatalf("%d of %d messages ran", c.total, workers*perWorker)
 	}
 }
 
 func TestPanicRestartsActor(t *testing.T) {
-	c := &counting{}
-	system, pid, l := spawn(t, c)
-	acquire(t, l)
-	if l.Invoke(fail{}) {
+	c := &countingActor{}
+	system, pid, mb := spawn(t, c)
+	acquire(t, mb)
+	if mb.Invoke(fail{}) {
 		t.Fatal("a panic was reported as success")
 	}
-	l.Unlock()
+	mb.Unlock()
 	// The supervisor restarts the actor, and the producer returns the same state.
 	eventually(t, func() bool { return c.started.Load() == 2 })
 	system.Root.Send(pid, add(7))
-	eventually(t, func() bool { return l.UserMessageCount() == 0 && l.TryLock() })
-	defer l.Unlock()
-	if c.total != 1 || l.Panics() != 1 {
-		t.Fatalf("after the restart: %d messages ran, %d panics counted", c.total, l.Panics())
+	eventually(t, func() bool { return mb.UserMessageCount() == 0 && mb.TryLock() })
+	defer mb.Unlock()
+	if c.total != 1 || mb.Panics() != 1 {
+		t.Fatalf("after the restart: %d messages ran, %d panics counted", c.total, mb.Panics())
 	}
 }
 
 func TestPanicInAPostedMessage(t *testing.T) {
-	c := &counting{}
-	system, pid, l := spawn(t, c)
+	c := &countingActor{}
+	system, pid, mb := spawn(t, c)
 	for i := range 5 {
 		system.Root.Send(pid, fail{})
 		system.Root.Send(pid, add(i+1))
 	}
-	eventually(t, func() bool { return l.Panics() == 5 && l.UserMessageCount() == 0 && l.TryLock() })
-	defer l.Unlock()
+	eventually(t, func() bool { return mb.Panics() == 5 && mb.UserMessageCount() == 0 && mb.TryLock() })
+	defer mb.Unlock()
 	if c.total != 5 {
 		t.Fatalf("%d of 5 messages ran between panics", c.total)
 	}
 }
 
 func TestInvokeDoesNotAllocate(t *testing.T) {
-	_, _, l := spawn(t, &counting{})
+	_, _, mb := spawn(t, &countingActor{})
 	var message any = add(0)
 	if n := testing.AllocsPerRun(1000, func() {
-		if !l.TryLock() {
+		if !mb.TryLock() {
 			runtime.Gosched()
 			return
 		}
-		l.Invoke(message)
-		l.Unlock()
+		mb.Invoke(message)
+		mb.Unlock()
 	}); n != 0 {
 		t.Errorf("%v allocations per command, want 0", n)
 	}
@@ -199,19 +199,19 @@ func BenchmarkContended(b *testing.B) {
 	boxes, pids := make([]*mailbox.Mailbox, shards), make([]*actor.PID, shards)
 	var system *actor.ActorSystem
 	for i := range boxes {
-		system, pids[i], boxes[i] = spawn(b, &counting{})
+		system, pids[i], boxes[i] = spawn(b, &countingActor{})
 	}
 	var message any = add(0)
 	var posted atomic.Int64
 	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		for i := uint32(1); pb.Next(); i = i*1664525 + 1013904223 {
-			at := i >> 28
-			if boxes[at].TryLockSpin() {
-				boxes[at].Invoke(message)
-				boxes[at].Unlock()
+			shard := i >> 28
+			if boxes[shard].TryLockSpin() {
+				boxes[shard].Invoke(message)
+				boxes[shard].Unlock()
 			} else {
-				system.Root.Send(pids[at], message)
+				system.Root.Send(pids[shard], message)
 				posted.Add(1)
 			}
 		}

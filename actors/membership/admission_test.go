@@ -12,14 +12,14 @@ func TestClustersNeverMerge(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	var output logs
-	with := func(name, cluster, clusterID string) *Membership {
+	startNode := func(name, cluster, clusterID string) *Membership {
 		c := config(t, base, name)
 		c.Cluster, c.ClusterID, c.Logger = cluster, clusterID, output.logger()
 		return start(t, c)
 	}
-	one, two := with("a", "blue", id("1")), with("b", "blue", id("2"))
-	other := with("c", "red", "")
-	refuses := func(from, to *Membership, phrases ...string) {
+	one, two := startNode("a", "blue", id("1")), startNode("b", "blue", id("2"))
+	other := startNode("c", "red", "")
+	expectRefusal := func(from, to *Membership, phrases ...string) {
 		t.Helper()
 		before := to.Stats().Refused
 		err := from.Join([]string{to.addr()})
@@ -34,13 +34,13 @@ func TestClustersNeverMerge(t *testing.T) {
 		}
 		eventually(t, "the other side also refuses", func() bool { return to.Stats().Refused > before })
 	}
-	refuses(two, one, `belongs to cluster "blue" (id `+id("1")+`), but this node belongs to "blue" (id `+id("2")+`)`)
-	refuses(other, one, `belongs to cluster "blue" (id `+id("1"), `this node belongs to "red" (no id yet)`)
+	expectRefusal(two, one, `belongs to cluster "blue" (id `+id("1")+`), but this node belongs to "blue" (id `+id("2")+`)`)
+	expectRefusal(other, one, `belongs to cluster "blue" (id `+id("1"), `this node belongs to "red" (no id yet)`)
 	// A node without a cluster ID can join one cluster, but then no other.
-	joiner := with("d", "blue", "")
+	joiner := startNode("d", "blue", "")
 	join(t, joiner, one)
 	awaitView(t, one, "d", alive(joiner))
-	refuses(joiner, two, id("1"), id("2"))
+	expectRefusal(joiner, two, id("1"), id("2"))
 	if err := joiner.SetClusterID(id("2")); err == nil {
 		t.Error("SetClusterID accepted an ID that differs from the other members'")
 	}
@@ -97,14 +97,14 @@ func newSecret(t *testing.T) nodeauth.Secret {
 func TestSecretMismatch(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
-	with := func(name string) (*Membership, *logs) {
+	startNode := func(name string) (*Membership, *logs) {
 		c := config(t, base, name)
 		output := &logs{}
 		c.Secret, c.Logger = newSecret(t), output.logger()
 		return start(t, c), output
 	}
-	member, logged := with("a")
-	outsider, _ := with("b")
+	member, logged := startNode("a")
+	outsider, _ := startNode("b")
 	err := outsider.Join([]string{member.addr()})
 	if !errors.Is(err, nodeauth.ErrMismatch) || !strings.Contains(err.Error(), outsider.conf.Secret.String()) {
 		t.Errorf("got %v, want a mismatch that names the file", err)

@@ -31,12 +31,12 @@ type tap struct {
 func newTap(t *testing.T, port int, to string) *tap {
 	t.Helper()
 	p := &tap{port: port, to: to}
-	at := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	udp, err := net.ListenPacket("udp", at)
+	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	udp, err := net.ListenPacket("udp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tcp, err := net.Listen("tcp", at)
+	tcp, err := net.Listen("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,14 +73,14 @@ func (p *tap) relayStreams(tcp net.Listener) {
 			}
 			defer out.Close()
 			go func() {
-				var all []byte
+				var recorded []byte
 				buf := make([]byte, 65536)
 				for {
 					n, err := in.Read(buf)
-					all = append(all, buf[:n]...)
+					recorded = append(recorded, buf[:n]...)
 					_, _ = out.Write(buf[:n])
 					if err != nil {
-						p.record(&p.streams, all)
+						p.record(&p.streams, recorded)
 						return
 					}
 				}
@@ -90,11 +90,11 @@ func (p *tap) relayStreams(tcp net.Listener) {
 	}
 }
 
-func (p *tap) record(where *[][]byte, b []byte) {
+func (p *tap) record(dst *[][]byte, b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(*where) < 200 {
-		*where = append(*where, append([]byte(nil), b...))
+	if len(*dst) < 200 {
+		*dst = append(*dst, append([]byte(nil), b...))
 	}
 }
 
@@ -127,7 +127,7 @@ func TestBadInput(t *testing.T) {
 		packets, streams := tap.seen()
 		return len(packets) > 5 && len(streams) > 0
 	})
-	begun := time.Now()
+	startedAt := time.Now()
 	packets, streams := tap.seen()
 	sendBad(t, b.conf.Port, packets, streams, *badPackets/2)
 	// On a busy machine most of a flood is dropped before it reaches the receiver, so send more if necessary.
@@ -140,8 +140,8 @@ func TestBadInput(t *testing.T) {
 	}
 	awaitView(t, a, "b", alive(b))
 	awaitView(t, b, "a", alive(a))
-	if n, most := strings.Count(output.String(), "level=WARN"), 2+int(time.Since(begun)/warnInterval); n > most {
-		t.Errorf("%d warnings in %v:\n%s", n, time.Since(begun), output)
+	if n, limit := strings.Count(output.String(), "level=WARN"), 2+int(time.Since(startedAt)/warnInterval); n > limit {
+		t.Errorf("%d warnings in %v:\n%s", n, time.Since(startedAt), output)
 	}
 }
 
@@ -176,7 +176,7 @@ func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
 }
 
 // corrupt returns random bytes, or one of the recorded messages, possibly damaged.
-func corrupt(r *rand.Rand, from [][]byte) []byte {
+func corrupt(r *rand.Rand, samples [][]byte) []byte {
 	random := func(n int) []byte {
 		b := make([]byte, n)
 		for i := range b {
@@ -184,7 +184,7 @@ func corrupt(r *rand.Rand, from [][]byte) []byte {
 		}
 		return b
 	}
-	b := append([]byte(nil), from[r.IntN(len(from))]...)
+	b := append([]byte(nil), samples[r.IntN(len(samples))]...)
 	if len(b) == 0 { // The connection was closed before any data arrived.
 		return random(1 + r.IntN(300))
 	}

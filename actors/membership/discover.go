@@ -118,13 +118,13 @@ func (c *Config) loopback() string {
 
 // scan probes every unknown port in order. It describes the first one that may still turn out to be a node, or returns
 // "".
-func (l *portScanner) scan() (undecided string) {
-	for port := l.m.conf.BasePort; port < l.m.conf.BasePort+PortSpan; port++ {
-		if l.m.ctx.Err() != nil || l.isKnownPort(port) {
+func (s *portScanner) scan() (undecided string) {
+	for port := s.m.conf.BasePort; port < s.m.conf.BasePort+PortSpan; port++ {
+		if s.m.ctx.Err() != nil || s.isKnownPort(port) {
 			continue
 		}
-		addr := net.JoinHostPort(l.m.conf.loopback(), strconv.Itoa(port))
-		if l.probe(port, addr) && undecided == "" {
+		addr := net.JoinHostPort(s.m.conf.loopback(), strconv.Itoa(port))
+		if s.probe(port, addr) && undecided == "" {
 			undecided = "the process at " + addr
 		}
 	}
@@ -132,55 +132,55 @@ func (l *portScanner) scan() (undecided string) {
 }
 
 // isKnownPort reports whether this node or a live member on this machine uses port, for any purpose.
-func (l *portScanner) isKnownPort(port int) bool {
-	self := l.m.Self()
-	for _, m := range append(l.m.alivePeers(), self) {
+func (s *portScanner) isKnownPort(port int) bool {
+	self := s.m.Self()
+	for _, m := range append(s.m.alivePeers(), self) {
 		local := m.Addr == self.Addr || net.ParseIP(m.Addr).IsLoopback()
 		if local && slices.Contains([]int{m.GossipPort, m.DiscoveryPort, m.ActorPort, m.PeerPort, m.ClientPort}, port) {
 			return true
 		}
 	}
-	return port == l.m.port
+	return port == s.m.port
 }
 
 // probe tries to join through a port, and reports whether the listener may be a node that has not responded yet.
-func (l *portScanner) probe(port int, addr string) bool {
-	s := l.ports[port]
+func (s *portScanner) probe(port int, addr string) bool {
+	state := s.ports[port]
 	now := time.Now()
-	if s != nil && !s.ignoredAt.IsZero() && now.Sub(s.ignoredAt) < ignorePortFor {
+	if state != nil && !state.ignoredAt.IsZero() && now.Sub(state.ignoredAt) < ignorePortFor {
 		return false
 	}
-	err := l.m.joinOne(addr)
+	err := s.m.joinOne(addr)
 	var refusal *Refusal
 	switch {
 	case err == nil, errors.Is(err, ErrNoNode), errors.Is(err, ErrSelf):
-		delete(l.ports, port)
+		delete(s.ports, port)
 		return false
-	case s == nil:
-		s = &portState{failingSince: now}
-		l.ports[port] = s
+	case state == nil:
+		state = &portState{failingSince: now}
+		s.ports[port] = state
 	}
 	definite := errors.As(err, &refusal) || errors.Is(err, nodeauth.ErrMismatch)
-	if !definite && time.Since(s.failingSince) < l.m.conf.Timing.DiscoveryTimeout {
+	if !definite && time.Since(state.failingSince) < s.m.conf.Timing.DiscoveryTimeout {
 		return true
 	}
 	switch {
-	case !s.ignoredAt.IsZero(): // already logged
+	case !state.ignoredAt.IsZero(): // already logged
 	case errors.Is(err, nodeauth.ErrMismatch):
-		l.m.logs.logger.Warn("not joining local node", "address", addr, "reason", err)
+		s.m.logs.logger.Warn("not joining local node", "address", addr, "reason", err)
 	default:
-		l.m.logs.logger.Info("ignoring discovery port: listener is not a node of this cluster", "address", addr,
+		s.m.logs.logger.Info("ignoring discovery port: listener is not a node of this cluster", "address", addr,
 			"reason", err)
 	}
-	s.ignoredAt = time.Now()
+	state.ignoredAt = time.Now()
 	return false
 }
 
 // tryClaimBootstrap makes this node the one that bootstraps the cluster, unless another node takes precedence. It
 // reserves every free lower port until the cluster exists, so that any node that starts in the meantime ranks after
 // this one. If a lower port can be neither reserved nor ignored, a node that takes precedence has just opened it.
-func (l *portScanner) tryClaimBootstrap() bool {
-	m := l.m
+func (s *portScanner) tryClaimBootstrap() bool {
+	m := s.m
 	var reserved []net.Listener
 	for port := m.conf.BasePort; port < min(m.localPort(), m.conf.BasePort+PortSpan); port++ {
 		listener, err := net.Listen("tcp", net.JoinHostPort(m.conf.Bind, strconv.Itoa(port)))
@@ -188,7 +188,7 @@ func (l *portScanner) tryClaimBootstrap() bool {
 			reserved = append(reserved, listener)
 			continue
 		}
-		if s := l.ports[port]; (s == nil || s.ignoredAt.IsZero()) && !l.isKnownPort(port) {
+		if state := s.ports[port]; (state == nil || state.ignoredAt.IsZero()) && !s.isKnownPort(port) {
 			closeAll(reserved)
 			return false
 		}

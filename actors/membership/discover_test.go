@@ -38,9 +38,9 @@ func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 	base := freeBase(t)
 	const nodes = 5
 	results := make([]discovery, nodes)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range nodes {
-		all.Go(func() {
+		wg.Go(func() {
 			m, err := Start(config(t, base, fmt.Sprint("n", i)))
 			if err != nil {
 				t.Error(err)
@@ -50,7 +50,7 @@ func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 			results[i] = discover(t.Context(), m)
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	if t.Failed() {
 		return
 	}
@@ -96,12 +96,12 @@ func TestDiscoveryPorts(t *testing.T) {
 		t.Fatalf("the second node: %+v", d)
 	}
 	want := fmt.Sprintf("[127.0.0.1:%d 127.0.0.1:7946 127.0.0.1:%d]", nodes[2].port, base)
-	all := nodes[2].candidates("127.0.0.1")
-	if fmt.Sprint(all) != want {
-		t.Fatalf("a host without a port is tried at %v, want %s", all, want)
+	addrs := nodes[2].candidates("127.0.0.1")
+	if fmt.Sprint(addrs) != want {
+		t.Fatalf("a host without a port is tried at %v, want %s", addrs, want)
 	}
 	// The default port is left out, because a real node may be running there.
-	if addr, err := nodes[2].joinAny([]string{all[0], all[2]}); addr != all[2] || err != nil {
+	if addr, err := nodes[2].joinAny([]string{addrs[0], addrs[2]}); addr != addrs[2] || err != nil {
 		t.Errorf("joined %s: %v", addr, err)
 	}
 }
@@ -117,14 +117,14 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	loud, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
+	smtp, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer loud.Close()
+	defer smtp.Close()
 	go func() {
 		for {
-			c, err := loud.Accept()
+			c, err := smtp.Accept()
 			if err != nil {
 				return
 			}
@@ -170,17 +170,17 @@ func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
-	with := func(name string, actors int) *Membership {
-		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+actors)))
+	startNode := func(name string, actorPortOffset int) *Membership {
+		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+actorPortOffset)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = l.Close() })
 		c := config(t, base, name)
-		c.ActorPort, c.Timing.DiscoveryTimeout = base+actors, time.Hour
+		c.ActorPort, c.Timing.DiscoveryTimeout = base+actorPortOffset, time.Hour
 		return start(t, c)
 	}
-	low, high := with("low", 0), with("high", 4)
+	low, high := startNode("low", 0), startNode("high", 4)
 	if low.port != base+1 || high.port != base+2 {
 		t.Fatalf("got ports %d and %d with base %d", low.port, high.port, base)
 	}

@@ -141,12 +141,12 @@ func (m *Membership) missingAddrs() []string {
 	}
 	if known := m.knownAddrs.Load(); known != nil {
 		ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
-		more, err := resolve(ctx, (*known)())
+		resolved, err := resolve(ctx, (*known)())
 		cancel()
 		if err != nil {
 			m.logs.logger.Debug("cannot resolve member addresses", "error", err)
 		}
-		failed = append(failed, more...)
+		failed = append(failed, resolved...)
 	}
 	slices.Sort(failed)
 	failed = slices.Compact(failed)
@@ -155,23 +155,23 @@ func (m *Membership) missingAddrs() []string {
 
 // joinAll contacts all of addrs concurrently, and returns the addresses that accepted this node.
 func (m *Membership) joinAll(addrs []string) (joined []string, err error) {
-	answered, results := make([]string, len(addrs)), make([]error, len(addrs))
+	triedAddrs, results := make([]string, len(addrs)), make([]error, len(addrs))
 	semaphore := make(chan struct{}, maxDials)
-	var calls sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, addr := range addrs {
 		semaphore <- struct{}{}
-		calls.Go(func() {
-			answered[i], results[i] = m.joinAny(m.candidates(addr))
+		wg.Go(func() {
+			triedAddrs[i], results[i] = m.joinAny(m.candidates(addr))
 			<-semaphore
 		})
 	}
-	calls.Wait()
+	wg.Wait()
 	var errs []error
 	for i, err := range results {
 		if err == nil {
-			joined = append(joined, answered[i])
+			joined = append(joined, triedAddrs[i])
 		} else {
-			errs = append(errs, fmt.Errorf("%s: %w", answered[i], err))
+			errs = append(errs, fmt.Errorf("%s: %w", triedAddrs[i], err))
 		}
 	}
 	return joined, errors.Join(errs...)
@@ -184,12 +184,12 @@ func (m *Membership) candidates(addr string) []string {
 	if _, _, err := net.SplitHostPort(addr); err == nil {
 		return []string{addr}
 	}
-	at := func(port int) string { return net.JoinHostPort(addr, strconv.Itoa(port)) }
-	all := []string{at(m.port), at(DefaultPort)}
+	withPort := func(port int) string { return net.JoinHostPort(addr, strconv.Itoa(port)) }
+	addrs := []string{withPort(m.port), withPort(DefaultPort)}
 	if net.ParseIP(addr).IsLoopback() {
-		all = append(all, at(m.conf.BasePort))
+		addrs = append(addrs, withPort(m.conf.BasePort))
 	}
-	return slices.Compact(all)
+	return slices.Compact(addrs)
 }
 
 // joinAny tries the addresses in order until a node accepts or refuses this one. It returns that address and result, or
@@ -263,7 +263,7 @@ func (m *Membership) isSelf(addr string) bool {
 
 // resolve returns every address of every host, as ip:port, or as a bare IP address if no port was given.
 func resolve(ctx context.Context, addrs []string) ([]string, error) {
-	var all []string
+	var resolved []string
 	var errs []error
 	for _, addr := range addrs {
 		host, port, err := net.SplitHostPort(addr)
@@ -282,12 +282,12 @@ func resolve(ctx context.Context, addrs []string) ([]string, error) {
 		}
 		for _, ip := range ips {
 			if hasPort {
-				all = append(all, net.JoinHostPort(ip.String(), port))
+				resolved = append(resolved, net.JoinHostPort(ip.String(), port))
 			} else {
-				all = append(all, ip.String())
+				resolved = append(resolved, ip.String())
 			}
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all), errors.Join(errs...)
+	slices.Sort(resolved)
+	return slices.Compact(resolved), errors.Join(errs...)
 }

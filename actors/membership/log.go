@@ -41,21 +41,21 @@ var badInputPhrases = []string{
 }
 
 // Write implements io.Writer for the libraries' loggers. Each call receives one line.
-func (r *logAdapter) Write(line []byte) (int, error) {
+func (l *logAdapter) Write(line []byte) (int, error) {
 	n := len(line)
 	level, rest := cutLevel(line)
 	if level == "ERR" || level == "ERROR" || level == "WARN" {
 		text := string(bytes.TrimSpace(rest))
 		for _, phrase := range badInputPhrases {
 			if strings.Contains(text, phrase) {
-				r.badInputs.Add(1)
-				r.warn("invalid input on gossip port", text)
+				l.badInputs.Add(1)
+				l.warn("invalid input on gossip port", text)
 				return n, nil
 			}
 		}
 	}
-	if r.logger.Enabled(context.Background(), slog.LevelDebug) {
-		r.logger.Debug("serf", "level", level, "text", string(bytes.TrimSpace(rest)))
+	if l.logger.Enabled(context.Background(), slog.LevelDebug) {
+		l.logger.Debug("serf", "level", level, "text", string(bytes.TrimSpace(rest)))
 	}
 	return n, nil
 }
@@ -73,17 +73,17 @@ func cutLevel(line []byte) (level string, rest []byte) {
 }
 
 // warn logs a warning, unless one was logged within the last warnInterval.
-func (r *logAdapter) warn(what, detail string) {
-	r.mu.Lock()
-	now := r.now()
-	if !r.lastWarning.IsZero() && now.Sub(r.lastWarning) < warnInterval {
-		r.suppressed++
-		r.mu.Unlock()
+func (l *logAdapter) warn(msg, detail string) {
+	l.mu.Lock()
+	now := l.now()
+	if !l.lastWarning.IsZero() && now.Sub(l.lastWarning) < warnInterval {
+		l.suppressed++
+		l.mu.Unlock()
 		return
 	}
-	suppressed := r.suppressed
-	r.lastWarning, r.suppressed = now, 0
-	r.mu.Unlock()
-	const longest = 400 // The detail may quote untrusted input.
-	r.logger.Warn(what, "detail", detail[:min(len(detail), longest)], "suppressed", suppressed)
+	suppressed := l.suppressed
+	l.lastWarning, l.suppressed = now, 0
+	l.mu.Unlock()
+	const maxDetailLen = 400 // The detail may quote untrusted input.
+	l.logger.Warn(msg, "detail", detail[:min(len(detail), maxDetailLen)], "suppressed", suppressed)
 }

@@ -12,11 +12,11 @@ import (
 
 func TestLogAdapter(t *testing.T) {
 	output := &logs{}
-	at := time.Unix(1000, 0)
-	r := &logAdapter{logger: output.logger(), now: func() time.Time { return at }}
+	now := time.Unix(1000, 0)
+	adapter := &logAdapter{logger: output.logger(), now: func() time.Time { return now }}
 	lines := func() int { return strings.Count(output.String(), "\n") }
 	write := func(line string) {
-		if n, err := r.Write([]byte(line + "\n")); n != len(line)+1 || err != nil {
+		if n, err := adapter.Write([]byte(line + "\n")); n != len(line)+1 || err != nil {
 			t.Errorf("%d, %v", n, err)
 		}
 	}
@@ -25,16 +25,16 @@ func TestLogAdapter(t *testing.T) {
 	write("[ERR] memberlist: Push/Pull with a failed: EOF")
 	write("no level")
 	write("[no end")
-	if lines() != 0 || r.badInputs.Load() != 0 {
+	if lines() != 0 || adapter.badInputs.Load() != 0 {
 		t.Errorf("unexpected log output: %s", output)
 	}
 	for range 1000 {
 		write("[ERR] memberlist: msg type (77) not supported from=1.2.3.4:5")
 	}
-	if lines() != 1 || r.badInputs.Load() != 1000 {
-		t.Errorf("%d lines, %d counted", lines(), r.badInputs.Load())
+	if lines() != 1 || adapter.badInputs.Load() != 1000 {
+		t.Errorf("%d lines, %d counted", lines(), adapter.badInputs.Load())
 	}
-	at = at.Add(warnInterval)
+	now = now.Add(warnInterval)
 	write("[ERR] memberlist: Decrypt packet failed: " + strings.Repeat("x", 5000))
 	if lines() != 2 || !strings.Contains(output.String(), "suppressed=999") || len(output.String()) > 2000 {
 		t.Errorf("%s", output)
@@ -102,7 +102,7 @@ func TestConfig(t *testing.T) {
 	if _, err := good.withDefaults(); err != nil {
 		t.Fatal(err)
 	}
-	for what, invalidate := range map[string]func(*Config){
+	for field, invalidate := range map[string]func(*Config){
 		"name": func(c *Config) { c.Name = "a/b" }, "cluster": func(c *Config) {
 			c.Cluster = ""
 		}, "zone": func(c *Config) { c.Zone = " " },
@@ -113,7 +113,7 @@ func TestConfig(t *testing.T) {
 		c := good
 		invalidate(&c)
 		if _, err := c.withDefaults(); err == nil {
-			t.Errorf("accepted an invalid %s", what)
+			t.Errorf("accepted an invalid %s", field)
 		}
 	}
 }

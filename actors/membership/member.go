@@ -101,9 +101,9 @@ func parseMember(s *serf.Member) (Member, error) {
 	m := Member{Name: s.Name, Addr: s.Addr.String(), GossipPort: int(s.Port), ID: t[tagID], Zone: t[tagZone],
 		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Isolated: t[tagIsolated] != "",
 		Witness: t[tagWitness] != ""}
-	bad := func(what string) (Member, error) {
+	bad := func(reason string) (Member, error) {
 		return Member{}, fmt.Errorf("node %.*q at %s is not a compatible Troupe node: %s",
-			maxNameLength, m.Name, m.GossipAddr(), what)
+			maxNameLength, m.Name, m.GossipAddr(), reason)
 	}
 	switch {
 	case t[tagVersion] != wireVersion:
@@ -118,8 +118,8 @@ func parseMember(s *serf.Member) (Member, error) {
 		return bad("invalid incarnation")
 	}
 	if r := t[tagRecovery]; r != "" {
-		times, id, _ := strings.Cut(r, ",")
-		n, err := strconv.ParseUint(times, 10, 31)
+		count, id, _ := strings.Cut(r, ",")
+		n, err := strconv.ParseUint(count, 10, 31)
 		if err != nil || n == 0 || !isHexID(id) || m.ClusterID == "" {
 			return bad("invalid recovery tag")
 		}
@@ -129,12 +129,12 @@ func parseMember(s *serf.Member) (Member, error) {
 	if len(ports) != 3 {
 		return bad("invalid ports")
 	}
-	for i, to := range []*int{&m.ClientPort, &m.ActorPort, &m.PeerPort} {
+	for i, dst := range []*int{&m.ClientPort, &m.ActorPort, &m.PeerPort} {
 		port, err := strconv.ParseUint(ports[i], 10, 16)
 		if err != nil {
 			return bad("invalid ports")
 		}
-		*to = int(port)
+		*dst = int(port)
 	}
 	discoveryPort, err := strconv.ParseUint(cmp.Or(t[tagDiscoveryPort], "0"), 10, 16)
 	if err != nil {
@@ -153,10 +153,10 @@ func parseMember(s *serf.Member) (Member, error) {
 }
 
 // parseMembers returns the valid members, sorted by name.
-func parseMembers(all []serf.Member) []Member {
-	list := make([]Member, 0, len(all))
-	for i := range all {
-		if m, err := parseMember(&all[i]); err == nil {
+func parseMembers(members []serf.Member) []Member {
+	list := make([]Member, 0, len(members))
+	for i := range members {
+		if m, err := parseMember(&members[i]); err == nil {
 			list = append(list, m)
 		}
 	}

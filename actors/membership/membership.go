@@ -61,9 +61,9 @@ func Start(c Config) (*Membership, error) {
 	if ip := net.ParseIP(conf.Bind); ip.IsUnspecified() && ip.To4() == nil && conf.Advertise == "" {
 		return nil, errors.New("an advertise address is required when listening on all interfaces")
 	}
-	r := &logAdapter{logger: conf.Logger.With("part", "membership"), now: time.Now}
-	logger := log.New(r, "", 0)
-	transport, port, err := conf.listen(logger, r)
+	logs := &logAdapter{logger: conf.Logger.With("part", "membership"), now: time.Now}
+	logger := log.New(logs, "", 0)
+	transport, port, err := conf.listen(logger, logs)
 	if err != nil {
 		return nil, err
 	}
@@ -71,8 +71,8 @@ func Start(c Config) (*Membership, error) {
 		conf.discoveryPort = transport.listenForDiscovery(&conf)
 	}
 	m := &Membership{
-		conf: conf, port: port, logs: r,
-		admission: &admission{conf: &conf, log: r, ownClusterID: conf.ClusterID},
+		conf: conf, port: port, logs: logs,
+		admission: &admission{conf: &conf, log: logs, ownClusterID: conf.ClusterID},
 		changed:   make(chan struct{}, 1), notifierDone: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())

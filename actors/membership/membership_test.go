@@ -75,17 +75,17 @@ func join(t *testing.T, m *Membership, to ...*Membership) {
 	}
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
+func eventually(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); !holds(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !cond(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %v waiting until %s", testTimeout, what)
+			t.Fatalf("timed out after %v waiting until %s", testTimeout, desc)
 		}
 	}
 }
 
 // memberView describes the named member as m sees it, or returns "" if m does not know it.
-func sees(m *Membership, name string) string {
+func memberView(m *Membership, name string) string {
 	for _, member := range m.Members() {
 		if member.Name == name {
 			return fmt.Sprintf("%v %d at %s", member.Status, member.Incarnation, member.GossipAddr())
@@ -103,7 +103,7 @@ func awaitView(t *testing.T, m *Membership, name, want string) {
 		}
 	}()
 	eventually(t, fmt.Sprintf("%s sees %s as %q", m.conf.Name, name, want), func() bool {
-		got = sees(m, name)
+		got = memberView(m, name)
 		return got == want
 	})
 }
@@ -186,7 +186,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 	if err := d.Leave(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "c has left", func() bool { return strings.HasPrefix(sees(a, "c"), "left") })
+	eventually(t, "c has left", func() bool { return strings.HasPrefix(memberView(a, "c"), "left") })
 	eventually(t, "the last list is delivered", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -253,12 +253,12 @@ func TestRejoinAfterReap(t *testing.T) {
 	join(t, b, a)
 	awaitView(t, a, "b", alive(b))
 	_ = b.Shutdown()
-	eventually(t, "b is forgotten", func() bool { return sees(a, "b") == "" })
+	eventually(t, "b is forgotten", func() bool { return memberView(a, "b") == "" })
 	a.SetKnownAddrs(func() []string { return []string{"no.such.host.invalid:1", b.addr()} })
 	c.Incarnation, c.Port = 2, b.port
-	back := start(t, c)
-	awaitView(t, a, "b", alive(back))
-	awaitView(t, back, "a", alive(a))
+	restarted := start(t, c)
+	awaitView(t, a, "b", alive(restarted))
+	awaitView(t, restarted, "a", alive(a))
 }
 
 // TestFailedAddressIsRetried verifies that the address of a failed member is retried for as long as serf remembers it,
@@ -274,8 +274,8 @@ func TestFailedAddressIsRetried(t *testing.T) {
 	_ = b.Shutdown()
 	awaitView(t, a, "b", failed(b))
 	c.Incarnation, c.Port = 2, b.port
-	back := start(t, c)
-	awaitView(t, a, "b", alive(back))
+	restarted := start(t, c)
+	awaitView(t, a, "b", alive(restarted))
 }
 
 // TestNameConflict verifies that the second node with a name is not listed and logs the conflict, while the first stays
@@ -295,7 +295,7 @@ func TestNameConflict(t *testing.T) {
 		return strings.Contains(output.String(), "node name conflict")
 	})
 	for range 10 {
-		if got := sees(a, "b"); got != alive(first) {
+		if got := memberView(a, "b"); got != alive(first) {
 			t.Fatalf("a sees b as %s", got)
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -56,14 +56,14 @@ func TestPause(t *testing.T) {
 	defer func() { _ = child.Process.Kill(); _ = child.Wait() }()
 	running := fmt.Sprint("alive 1 at 127.0.0.1:", base+1)
 	awaitView(t, a, "child", running)
-	begun := time.Now()
+	pausedAt := time.Now()
 	_ = child.Process.Signal(syscall.SIGSTOP)
 	time.Sleep(400 * time.Millisecond)
 	_ = child.Process.Signal(syscall.SIGCONT)
-	took := time.Since(begun)
+	pause := time.Since(pausedAt)
 	time.Sleep(1200 * time.Millisecond) // Let any suspicions time out.
-	if took < 500*time.Millisecond && fails.Load() > 0 {
-		t.Errorf("marked failed after a pause of %v", took)
+	if pause < 500*time.Millisecond && fails.Load() > 0 {
+		t.Errorf("marked failed after a pause of %v", pause)
 	}
 	_ = child.Process.Signal(syscall.SIGSTOP)
 	awaitView(t, a, "child", fmt.Sprint("failed 1 at 127.0.0.1:", base+1))

@@ -34,14 +34,14 @@ type transport struct {
 	cancel    context.CancelFunc
 }
 
-func newTransport(c *Config, port int, logger *log.Logger, r *logAdapter) (*transport, error) {
+func newTransport(c *Config, port int, logger *log.Logger, logs *logAdapter) (*transport, error) {
 	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
 		BindAddrs: []string{c.Bind}, BindPort: port, Logger: logger,
 	})
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: r}
+	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: logs}
 	// The recipient is not checked, because everything after the handshake is encrypted, so an attacker gains nothing
 	// by relaying it.
 	t.auth = nodeauth.Server{Secret: c.Secret, Purpose: nodeauth.Gossip, IsRecipient: func(string) bool { return true }}
@@ -82,11 +82,11 @@ func (t *transport) listenForDiscovery(c *Config) int {
 }
 
 // listen opens the configured port or, if there is none, the first free discovery port.
-func (c *Config) listen(logger *log.Logger, r *logAdapter) (*transport, int, error) {
+func (c *Config) listen(logger *log.Logger, logs *logAdapter) (*transport, int, error) {
 	if c.Port != 0 {
 		deadline := time.Now().Add(bindTimeout)
 		for {
-			t, err := newTransport(c, c.Port, logger, r)
+			t, err := newTransport(c, c.Port, logger, logs)
 			if err == nil {
 				return t, c.Port, nil
 			}
@@ -97,7 +97,7 @@ func (c *Config) listen(logger *log.Logger, r *logAdapter) (*transport, int, err
 		}
 	}
 	for port := c.BasePort; port < c.BasePort+PortSpan; port++ {
-		t, err := newTransport(c, port, logger, r)
+		t, err := newTransport(c, port, logger, logs)
 		if err == nil {
 			return t, port, nil
 		}
@@ -203,9 +203,9 @@ type countedConn struct {
 	closed atomic.Bool
 }
 
-func (s *countedConn) Close() error {
-	if !s.closed.Swap(true) {
-		s.open.Add(-1)
+func (c *countedConn) Close() error {
+	if !c.closed.Swap(true) {
+		c.open.Add(-1)
 	}
-	return s.Conn.Close()
+	return c.Conn.Close()
 }

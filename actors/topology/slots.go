@@ -17,9 +17,9 @@ func SlotRange(i, n int) (first, count int) {
 }
 
 // Shards returns the number of shards.
-func (d *Slots) Shards() int { return d.shards }
+func (s *Slots) Shards() int { return s.shards }
 
 // Shard returns the shard that owns slot. It is the inverse of SlotRange.
-func (d *Slots) Shard(slot uint16) int {
-	return max((int(slot&(SlotCount-1))+1)*d.shards-1, 0) / SlotCount
+func (s *Slots) Shard(slot uint16) int {
+	return max((int(slot&(SlotCount-1))+1)*s.shards-1, 0) / SlotCount
 }

@@ -198,11 +198,11 @@ type StoredShard struct {
 
 // Matches reports whether stored, found on the primary's disk, is the shard's current data. If so, no other node can
 // have changed the shard since it was stored.
-func (a *Assignment) Matches(k StoredShard) bool {
-	if k.Epoch == 0 {
-		return k.MoveID != 0 && k.MoveID == a.SourceMoveID
+func (a *Assignment) Matches(stored StoredShard) bool {
+	if stored.Epoch == 0 {
+		return stored.MoveID != 0 && stored.MoveID == a.SourceMoveID
 	}
-	return a.SinceEpoch <= k.Epoch && k.Epoch <= a.Epoch
+	return a.SinceEpoch <= stored.Epoch && stored.Epoch <= a.Epoch
 }
 
 // Topology is an immutable snapshot of the parts of the catalog that routing needs.
@@ -260,45 +260,45 @@ type PreviousIncarnation struct {
 }
 
 // Member returns the member with the given number, or nil if there is none.
-func (d *Topology) Member(n MemberNumber) *Member {
-	for i := range d.Members {
-		if d.Members[i].Number == n {
-			return &d.Members[i]
+func (t *Topology) Member(n MemberNumber) *Member {
+	for i := range t.Members {
+		if t.Members[i].Number == n {
+			return &t.Members[i]
 		}
 	}
 	return nil
 }
 
 // ByID returns the member with the given node ID, or nil if there is none.
-func (d *Topology) ByID(id string) *Member {
-	for i := range d.Members {
-		if d.Members[i].ID == id {
-			return &d.Members[i]
+func (t *Topology) ByID(id string) *Member {
+	for i := range t.Members {
+		if t.Members[i].ID == id {
+			return &t.Members[i]
 		}
 	}
 	return nil
 }
 
 // LacksCommand reports whether member n does not support the command with the given number.
-func (d *Topology) LacksCommand(n MemberNumber, command uint16) bool {
-	if !d.MixedVersions {
+func (t *Topology) LacksCommand(n MemberNumber, command uint16) bool {
+	if !t.MixedVersions {
 		return false
 	}
-	m := d.Member(n)
-	return m != nil && !m.knowsCommand(command)
+	m := t.Member(n)
+	return m != nil && !m.supportsCommand(command)
 }
 
-func (m *Member) knowsCommand(command uint16) bool {
-	at := int(command / 8)
-	return at < len(m.Commands) && m.Commands[at]&(1<<(command%8)) != 0
+func (m *Member) supportsCommand(command uint16) bool {
+	i := int(command / 8)
+	return i < len(m.Commands) && m.Commands[i]&(1<<(command%8)) != 0
 }
 
 // ByIncarnation returns the member whose current incarnation is id, or nil if that incarnation has ended or is not yet
 // known.
-func (d *Topology) ByIncarnation(p IncarnationID) *Member {
-	for i := range d.Members {
-		if d.Members[i].IncarnationID == p && p != 0 {
-			return &d.Members[i]
+func (t *Topology) ByIncarnation(id IncarnationID) *Member {
+	for i := range t.Members {
+		if t.Members[i].IncarnationID == id && id != 0 {
+			return &t.Members[i]
 		}
 	}
 	return nil
@@ -308,16 +308,16 @@ func (d *Topology) ByIncarnation(p IncarnationID) *Member {
 // which it resolves them. While the incarnation runs, it is its own successor. After a restart from disk, the successor
 // is the member's current incarnation. After a failover, it is the promoted member, acting under a separate ID. The
 // member is nil if there is no successor or id is not yet known.
-func (d *Topology) Successor(p IncarnationID) (m *Member, as IncarnationID) {
-	if m := d.ByIncarnation(p); m != nil {
-		return m, p
+func (t *Topology) Successor(id IncarnationID) (m *Member, resolvedAs IncarnationID) {
+	if m := t.ByIncarnation(id); m != nil {
+		return m, id
 	}
-	for _, f := range d.PreviousIncarnations {
-		if f.IncarnationID == p {
-			if m = d.Member(f.Member); m != nil && f.ResolvedAs == 0 {
+	for _, prev := range t.PreviousIncarnations {
+		if prev.IncarnationID == id {
+			if m = t.Member(prev.Member); m != nil && prev.ResolvedAs == 0 {
 				return m, m.IncarnationID
 			}
-			return m, f.ResolvedAs
+			return m, prev.ResolvedAs
 		}
 	}
 	return nil, 0
@@ -325,76 +325,76 @@ func (d *Topology) Successor(p IncarnationID) (m *Member, as IncarnationID) {
 
 // CanFailOver reports whether a live replica holds all of member n's data. If so and n is down, its shards are about to
 // fail over.
-func (d *Topology) CanFailOver(n MemberNumber) bool { return len(d.InSyncReplicas(n)) > 0 }
+func (t *Topology) CanFailOver(n MemberNumber) bool { return len(t.InSyncReplicas(n)) > 0 }
 
 // InSyncReplicas returns the replicas of member n that are not down and hold all of its data.
-func (d *Topology) InSyncReplicas(n MemberNumber) (all []*Member) {
-	m := d.Member(n)
+func (t *Topology) InSyncReplicas(n MemberNumber) (replicas []*Member) {
+	m := t.Member(n)
 	if m == nil || m.InSync[0].Member == 0 {
 		return nil
 	}
-	for _, c := range m.InSync {
-		lacks := func(a Assignment) bool { return a.Primary == n && !a.ReplicatedOn(c.IncarnationID) }
-		if replica := d.Member(c.Member); replica != nil && replica.IncarnationID == c.IncarnationID &&
-			replica.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
-			all = append(all, replica)
+	for _, ref := range m.InSync {
+		missingShard := func(a Assignment) bool { return a.Primary == n && !a.ReplicatedOn(ref.IncarnationID) }
+		if replica := t.Member(ref.Member); replica != nil && replica.IncarnationID == ref.IncarnationID &&
+			replica.State != Down && !slices.ContainsFunc(t.Assignments, missingShard) {
+			replicas = append(replicas, replica)
 		}
 	}
-	return all
+	return replicas
 }
 
 // FaultTolerance returns how many members can fail without data loss, which is the smallest number of in-sync replicas
 // that any primary has.
-func (d *Topology) FaultTolerance() int {
-	least := MaxReplicationFactor - 1
-	for i := range d.Members {
-		n := d.Members[i].Number
-		if slices.ContainsFunc(d.Assignments, func(a Assignment) bool { return a.Primary == n }) {
-			least = min(least, len(d.InSyncReplicas(n)))
+func (t *Topology) FaultTolerance() int {
+	minReplicas := MaxReplicationFactor - 1
+	for i := range t.Members {
+		n := t.Members[i].Number
+		if slices.ContainsFunc(t.Assignments, func(a Assignment) bool { return a.Primary == n }) {
+			minReplicas = min(minReplicas, len(t.InSyncReplicas(n)))
 		}
 	}
-	return least
+	return minReplicas
 }
 
 // IncarnationEnded reports whether incarnation id has ended. Its data may have survived; see Successor. The result is
 // false for an incarnation that is newer than this topology.
-func (d *Topology) IncarnationEnded(p IncarnationID) bool {
+func (t *Topology) IncarnationEnded(id IncarnationID) bool {
 	const half = (MaxIncarnationID + 1) / 2 // IDs wrap around, so compare them modulo the range.
-	since := (p - d.LastIncarnationID) & MaxIncarnationID
-	return d.ByIncarnation(p) == nil && (since == 0 || since >= half)
+	distance := (id - t.LastIncarnationID) & MaxIncarnationID
+	return t.ByIncarnation(id) == nil && (distance == 0 || distance >= half)
 }
 
 // LayoutVersion returns a number that increases whenever a shard's primary changes or restarts.
-func (d *Topology) LayoutVersion() (sum uint64) {
-	for i := range d.Assignments {
-		sum += d.Assignments[i].Epoch
+func (t *Topology) LayoutVersion() (sum uint64) {
+	for i := range t.Assignments {
+		sum += t.Assignments[i].Epoch
 	}
 	return sum
 }
 
 // LocalMember returns the local node's member record, or nil if the node has not joined yet.
-func (d *Topology) LocalMember() *Member { return d.Member(d.Self) }
+func (t *Topology) LocalMember() *Member { return t.Member(t.Self) }
 
 // IsLocal reports whether the local node is the shard's primary.
-func (d *Topology) IsLocal(shard int) bool { return d.Assignments[shard].Primary == d.Self }
+func (t *Topology) IsLocal(shard int) bool { return t.Assignments[shard].Primary == t.Self }
 
 // SingleNode returns the topology of a standalone node that is the primary of every shard.
 func SingleNode(slots *Slots) *Topology {
-	d := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}},
+	topo := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}},
 		Assignments: make([]Assignment, slots.Shards())}
-	for i := range d.Assignments {
-		d.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
+	for i := range topo.Assignments {
+		topo.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
 	}
-	return d
+	return topo
 }
 
 // Store holds a node's latest Topology. It is safe for concurrent use.
 type Store struct{ current atomic.Pointer[Topology] }
 
 // NewStore returns a Store that holds topo.
-func NewStore(d *Topology) *Store {
+func NewStore(topo *Topology) *Store {
 	s := &Store{}
-	s.current.Store(d)
+	s.current.Store(topo)
 	return s
 }
 
@@ -402,16 +402,16 @@ func NewStore(d *Topology) *Store {
 func (s *Store) Load() *Topology { return s.current.Load() }
 
 // Reset stores topo regardless of its epoch. A node uses it to install its initial topology.
-func (s *Store) Reset(d *Topology) { s.current.Store(d) }
+func (s *Store) Reset(topo *Topology) { s.current.Store(topo) }
 
 // Advance stores topo if it is newer than the current topology, and reports whether it did.
-func (s *Store) Advance(d *Topology) bool {
+func (s *Store) Advance(topo *Topology) bool {
 	for {
 		old := s.current.Load()
-		if old != nil && old.Epoch >= d.Epoch {
+		if old != nil && old.Epoch >= topo.Epoch {
 			return false
 		}
-		if s.current.CompareAndSwap(old, d) {
+		if s.current.CompareAndSwap(old, topo) {
 			return true
 		}
 	}

@@ -37,24 +37,24 @@ func TestEvenSlots(t *testing.T) {
 }
 
 func TestMembers(t *testing.T) {
-	d := &Topology{
+	topo := &Topology{
 		Slots: EvenSlots(2), Self: 7,
 		Members:     []Member{{Number: 2, ID: "b"}, {Number: 7, ID: "a"}, {Number: MaxMembers, ID: "c"}},
 		Assignments: []Assignment{{Primary: 7}, {Primary: 2}},
 	}
-	for _, m := range d.Members {
-		if got := d.Member(m.Number); got == nil || got.ID != m.ID {
+	for _, m := range topo.Members {
+		if got := topo.Member(m.Number); got == nil || got.ID != m.ID {
 			t.Errorf("Member(%d) = %v", m.Number, got)
 		}
-		if got := d.ByID(m.ID); got == nil || got.Number != m.Number {
+		if got := topo.ByID(m.ID); got == nil || got.Number != m.Number {
 			t.Errorf("id %s is %v", m.ID, got)
 		}
 	}
-	if d.Member(0) != nil || d.Member(1) != nil || d.ByID("") != nil || d.ByID("d") != nil {
+	if topo.Member(0) != nil || topo.Member(1) != nil || topo.ByID("") != nil || topo.ByID("d") != nil {
 		t.Error("lookup of an unknown member succeeded")
 	}
-	if d.LocalMember().ID != "a" || !d.IsLocal(0) || d.IsLocal(1) {
-		t.Errorf("LocalMember() = %v, IsLocal(0) = %v, IsLocal(1) = %v", d.LocalMember(), d.IsLocal(0), d.IsLocal(1))
+	if topo.LocalMember().ID != "a" || !topo.IsLocal(0) || topo.IsLocal(1) {
+		t.Errorf("LocalMember() = %v, IsLocal(0) = %v, IsLocal(1) = %v", topo.LocalMember(), topo.IsLocal(0), topo.IsLocal(1))
 	}
 	if (&Topology{Self: 3}).LocalMember() != nil {
 		t.Error("LocalMember() is not nil for a non-member")
@@ -65,47 +65,47 @@ func TestMembers(t *testing.T) {
 func TestCanFailOver(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(d *Topology)
+		change func(topo *Topology)
 		want   bool
 	}{
 		{"a copy", func(*Topology) {}, true},
-		{"none", func(d *Topology) { d.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
-		{"replica has restarted", func(d *Topology) { d.Members[1].IncarnationID = 9 }, false},
-		{"replica is down", func(d *Topology) { d.Members[1].State = Down }, false},
-		{"replica is leaving", func(d *Topology) { d.Members[1].State = Leaving }, true},
-		{"replica lacks a shard", func(d *Topology) { d.Assignments[1].UnderReplicated = true }, false},
-		{"another member's shard is under-replicated", func(d *Topology) {
-			d.Assignments[0].UnderReplicated = true
+		{"none", func(topo *Topology) { topo.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
+		{"replica has restarted", func(topo *Topology) { topo.Members[1].IncarnationID = 9 }, false},
+		{"replica is down", func(topo *Topology) { topo.Members[1].State = Down }, false},
+		{"replica is leaving", func(topo *Topology) { topo.Members[1].State = Leaving }, true},
+		{"replica lacks a shard", func(topo *Topology) { topo.Assignments[1].UnderReplicated = true }, false},
+		{"another member's shard is under-replicated", func(topo *Topology) {
+			topo.Assignments[0].UnderReplicated = true
 		}, true},
 	} {
-		d := &Topology{
+		topo := &Topology{
 			Slots: EvenSlots(2), Members: []Member{
 				{Number: 1, IncarnationID: 4, Status: Status{State: Down}}, {Number: 2, IncarnationID: 5},
 			},
 			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
 		}
-		d.Members[0].InSync[0] = Replica{2, 5}
-		c.change(d)
-		if got := d.CanFailOver(1); got != c.want {
+		topo.Members[0].InSync[0] = Replica{2, 5}
+		c.change(topo)
+		if got := topo.CanFailOver(1); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
-		if d.FaultTolerance() != 0 {
+		if topo.FaultTolerance() != 0 {
 			t.Errorf("%s: FaultTolerance() is not 0, but member 2 has no replica", c.name)
 		}
-		if d.Assignments[0].Primary = 1; c.name == "a copy" && d.FaultTolerance() != 1 {
-			t.Errorf("FaultTolerance() = %d, want 1", d.FaultTolerance())
+		if topo.Assignments[0].Primary = 1; c.name == "a copy" && topo.FaultTolerance() != 1 {
+			t.Errorf("FaultTolerance() = %d, want 1", topo.FaultTolerance())
 		}
 	}
 }
 
 func TestSingleNode(t *testing.T) {
-	d := SingleNode(EvenSlots(5))
-	if d.LocalMember() == nil || len(d.Assignments) != 5 || d.ClusterID != "" {
-		t.Errorf("single-node topology: %+v", d)
+	topo := SingleNode(EvenSlots(5))
+	if topo.LocalMember() == nil || len(topo.Assignments) != 5 || topo.ClusterID != "" {
+		t.Errorf("single-node topology: %+v", topo)
 	}
-	for i := range d.Assignments {
-		if !d.IsLocal(i) || d.Assignments[i].Epoch == 0 {
-			t.Errorf("shard %d: %+v", i, d.Assignments[i])
+	for i := range topo.Assignments {
+		if !topo.IsLocal(i) || topo.Assignments[i].Epoch == 0 {
+			t.Errorf("shard %d: %+v", i, topo.Assignments[i])
 		}
 	}
 }
@@ -136,13 +136,13 @@ func TestStoreAdvances(t *testing.T) {
 	if got := s.Load().Epoch; got != 9 {
 		t.Errorf("store holds epoch %d, want 9", got)
 	}
-	const writers, each = 4, 500
-	var writing sync.WaitGroup
+	const writers, perWriter = 4, 500
+	var wg sync.WaitGroup
 	var taken [writers]int
 	for w := range writers {
-		writing.Go(func() {
+		wg.Go(func() {
 			last := uint64(0)
-			for i := range each {
+			for i := range perWriter {
 				if s.Advance(&Topology{Epoch: uint64(10 + i*writers + w)}) {
 					taken[w]++
 				}
@@ -154,8 +154,8 @@ func TestStoreAdvances(t *testing.T) {
 			}
 		})
 	}
-	writing.Wait()
-	if got, want := s.Load().Epoch, uint64(10+(each-1)*writers+writers-1); got != want {
+	wg.Wait()
+	if got, want := s.Load().Epoch, uint64(10+(perWriter-1)*writers+writers-1); got != want {
 		t.Errorf("store holds epoch %d, want %d", got, want)
 	}
 	if taken[writers-1] == 0 {

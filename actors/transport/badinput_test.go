@@ -105,15 +105,15 @@ func TestRecordedBytes(t *testing.T) {
 	recorded := bytes.Clone(p.recorded[0])
 	p.mu.Unlock()
 	for i := range uint64(3) {
-		again, err := connect(t.Context(), b.Addr())
+		conn, err := connect(t.Context(), b.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := again.Write(recorded); err != nil {
+		if _, err := conn.Write(recorded); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "duplicates are refused", func() bool { return b.Refused() >= 5*(i+1) })
-		again.Close()
+		conn.Close()
 	}
 	for cut := 1; cut < len(recorded); cut += 7 {
 		sendRaw(t, b.Addr(), recorded[:cut])
@@ -124,17 +124,17 @@ func TestRecordedBytes(t *testing.T) {
 	checkHealthy(t, b, a)
 	random := rand.New(rand.NewPCG(7, 8))
 	for range 300 {
-		wrong := bytes.Clone(recorded)
+		corrupted := bytes.Clone(recorded)
 		for range 1 + random.IntN(4) {
-			wrong[len(preface)+random.IntN(len(wrong)-len(preface))] = byte(random.Uint32())
+			corrupted[len(preface)+random.IntN(len(corrupted)-len(preface))] = byte(random.Uint32())
 		}
-		sendRaw(t, b.Addr(), wrong)
+		sendRaw(t, b.Addr(), corrupted)
 	}
 	checkHealthy(t, b, c) // Use c, because the corrupted replays may have advanced a's sequence numbers.
 }
 
 // openRawStream opens a stream on which the test can send arbitrary Proto.Actor messages.
-func hostile(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_ReceiveClient) {
+func openRawStream(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_ReceiveClient) {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithContextDialer(connect),
 		grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -193,7 +193,7 @@ func TestInvalidBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wrong := map[string]func(*remote.MessageBatch){
+	cases := map[string]func(*remote.MessageBatch){
 		"another actor":             func(b *remote.MessageBatch) { b.Targets[0].Id = "shard-1" },
 		"the activator":             func(b *remote.MessageBatch) { b.Targets[0].Id = "activator" },
 		"no target":                 func(b *remote.MessageBatch) { b.Targets = nil },
@@ -224,9 +224,9 @@ func TestInvalidBatches(t *testing.T) {
 			b.Envelopes[0].MessageData = make([]byte, maxFrame+1)
 		},
 	}
-	for name, change := range wrong {
+	for name, change := range cases {
 		before := b.Refused()
-		_, stream := hostile(t, b.Addr())
+		_, stream := openRawStream(t, b.Addr())
 		_ = stream.Send(connectRequest())
 		_ = stream.Send(batch(t, envelope(), change))
 		if _, err := stream.Recv(); err != nil {
@@ -264,7 +264,7 @@ func TestInvalidStreams(t *testing.T) {
 				}}}}},
 	} {
 		before := b.Refused()
-		_, stream := hostile(t, b.Addr())
+		_, stream := openRawStream(t, b.Addr())
 		for _, m := range messages {
 			_ = stream.Send(m)
 		}
@@ -275,7 +275,7 @@ func TestInvalidStreams(t *testing.T) {
 		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
 	}
 	before := b.Refused()
-	client, _ := hostile(t, b.Addr())
+	client, _ := openRawStream(t, b.Addr())
 	if _, err := client.ListProcesses(testContext(t), &remote.ListProcessesRequest{}); err == nil {
 		t.Error("ListProcesses succeeded")
 	}
@@ -300,7 +300,7 @@ func TestInvalidStreams(t *testing.T) {
 // stream.
 func TestInvalidEnvelopes(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	_, stream := hostile(t, b.Addr())
+	_, stream := openRawStream(t, b.Addr())
 	send := func(e *troupev1.Envelope) {
 		t.Helper()
 		if err := stream.Send(batch(t, e, nil)); err != nil {
@@ -310,7 +310,7 @@ func TestInvalidEnvelopes(t *testing.T) {
 	if err := stream.Send(connectRequest()); err != nil {
 		t.Fatal(err)
 	}
-	wrong := map[string]func(*troupev1.Envelope){
+	cases := map[string]func(*troupev1.Envelope){
 		"another cluster":                func(e *troupev1.Envelope) { e.ClusterId = "two" },
 		"no cluster":                     func(e *troupev1.Envelope) { e.ClusterId = "" },
 		"oversized cluster ID":           func(e *troupev1.Envelope) { e.ClusterId = strings.Repeat("c", 1000) },
@@ -329,7 +329,7 @@ func TestInvalidEnvelopes(t *testing.T) {
 	first.Sequence = 1
 	send(first)
 	b.note(t)
-	for name, change := range wrong {
+	for name, change := range cases {
 		before := b.Refused()
 		e := envelope()
 		change(e)
@@ -341,7 +341,7 @@ func TestInvalidEnvelopes(t *testing.T) {
 	send(late) // A late response is not counted as refused.
 	send(envelope())
 	b.note(t)
-	if b.Refused() != uint64(len(wrong)) || len(b.notes) != 0 {
+	if b.Refused() != uint64(len(cases)) || len(b.notes) != 0 {
 		t.Errorf("%d refused, %d delivered", b.Refused(), len(b.notes))
 	}
 	checkHealthy(t, b, a)

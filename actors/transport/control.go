@@ -78,11 +78,11 @@ func (t *Transport) admit(e *troupev1.Envelope) error {
 	if err := checkAddress(e.FromAddress); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
-	if own := t.config.ClusterID(); own != "" && own != e.ClusterId {
+	if clusterID := t.config.ClusterID(); clusterID != "" && clusterID != e.ClusterId {
 		exempt := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(Joining|Foreign) != 0)
 		if !exempt {
 			err := fmt.Errorf("%w: this node belongs to cluster %s, but node %s belongs to %q",
-				errWrongCluster, own, e.FromId, e.ClusterId)
+				errWrongCluster, clusterID, e.FromId, e.ClusterId)
 			t.replyError(e, err)
 			return err
 		}

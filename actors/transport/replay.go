@@ -26,34 +26,34 @@ type sequenceWindow struct {
 }
 
 // admit returns errReplay unless the message is new.
-func (s *replayFilter) admit(from senderID, sequence uint64) error {
-	seqs := s.current[from]
-	if seqs == nil {
-		if seqs = s.previous[from]; seqs == nil {
-			seqs = &sequenceWindow{}
+func (f *replayFilter) admit(from senderID, sequence uint64) error {
+	window := f.current[from]
+	if window == nil {
+		if window = f.previous[from]; window == nil {
+			window = &sequenceWindow{}
 		}
-		if s.current == nil || len(s.current) >= maxSenders/2 {
-			s.current, s.previous = map[senderID]*sequenceWindow{}, s.current
+		if f.current == nil || len(f.current) >= maxSenders/2 {
+			f.current, f.previous = map[senderID]*sequenceWindow{}, f.current
 		}
-		s.current[from] = seqs
+		f.current[from] = window
 	}
-	return seqs.record(sequence)
+	return window.record(sequence)
 }
 
 // record marks sequence as seen. It returns errReplay if the number was already seen or is too old to check.
-func (s *sequenceWindow) record(sequence uint64) error {
-	word, bit := &s.seen[sequence%replayWindow/64], uint64(1)<<(sequence%64)
+func (w *sequenceWindow) record(sequence uint64) error {
+	word, bit := &w.seen[sequence%replayWindow/64], uint64(1)<<(sequence%64)
 	switch {
-	case sequence > s.newest:
-		if sequence-s.newest >= replayWindow {
-			s.seen = [replayWindow / 64]uint64{}
+	case sequence > w.newest:
+		if sequence-w.newest >= replayWindow {
+			w.seen = [replayWindow / 64]uint64{}
 		} else {
-			for i := s.newest + 1; i < sequence; i++ {
-				s.seen[i%replayWindow/64] &^= 1 << (i % 64)
+			for i := w.newest + 1; i < sequence; i++ {
+				w.seen[i%replayWindow/64] &^= 1 << (i % 64)
 			}
 		}
-		s.newest = sequence
-	case s.newest-sequence >= replayWindow || *word&bit != 0:
+		w.newest = sequence
+	case w.newest-sequence >= replayWindow || *word&bit != 0:
 		return errReplay
 	}
 	*word |= bit

@@ -21,8 +21,8 @@ func TestSequenceWindow(t *testing.T) {
 				continue
 			}
 			got := s.record(sequence)
-			wrong := seen[sequence] || sequence+replayWindow <= newest
-			if errors.Is(got, errReplay) != wrong {
+			wantReplay := seen[sequence] || sequence+replayWindow <= newest
+			if errors.Is(got, errReplay) != wantReplay {
 				t.Fatalf("sequence %d after %d, seen %v: %v", sequence, newest, seen[sequence], got)
 			}
 			seen[sequence] = true

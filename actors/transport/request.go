@@ -51,8 +51,8 @@ func (t *Transport) Request(ctx context.Context, addr string, kind Kind, payload
 		defer cancel()
 	}
 	timeout := min(max(time.Until(deadline), time.Millisecond), maxRequestTimeout)
-	c := &pendingRequest{peer: p, done: make(chan result, 1)}
-	id, err := t.requests.add(c)
+	request := &pendingRequest{peer: p, done: make(chan result, 1)}
+	id, err := t.requests.add(request)
 	if err != nil {
 		return nil, err
 	}
@@ -62,36 +62,36 @@ func (t *Transport) Request(ctx context.Context, addr string, kind Kind, payload
 		return nil, err
 	}
 	select {
-	case r := <-c.done:
+	case r := <-request.done:
 		return r.payload, r.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-func (c *pendingRequests) add(request *pendingRequest) (uint64, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.byID) >= MaxPending {
+func (r *pendingRequests) add(request *pendingRequest) (uint64, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.byID) >= MaxPending {
 		return 0, ErrOverloaded
 	}
-	c.next++
-	c.byID[c.next] = request
-	return c.next, nil
+	r.next++
+	r.byID[r.next] = request
+	return r.next, nil
 }
 
-func (c *pendingRequests) remove(id uint64) {
-	c.mu.Lock()
-	delete(c.byID, id)
-	c.mu.Unlock()
+func (r *pendingRequests) remove(id uint64) {
+	r.mu.Lock()
+	delete(r.byID, id)
+	r.mu.Unlock()
 }
 
 // complete delivers a response to its request. Late responses are ignored.
-func (c *pendingRequests) complete(e *troupev1.Envelope) {
-	c.mu.Lock()
-	request := c.byID[e.Correlation]
-	delete(c.byID, e.Correlation)
-	c.mu.Unlock()
+func (r *pendingRequests) complete(e *troupev1.Envelope) {
+	r.mu.Lock()
+	request := r.byID[e.Correlation]
+	delete(r.byID, e.Correlation)
+	r.mu.Unlock()
 	if request == nil {
 		return
 	}
@@ -103,13 +103,13 @@ func (c *pendingRequests) complete(e *troupev1.Envelope) {
 }
 
 // fail fails all pending requests to p, or to every peer if p is nil.
-func (c *pendingRequests) fail(p *peer, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id, request := range c.byID {
+func (r *pendingRequests) fail(p *peer, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, request := range r.byID {
 		if p == nil || request.peer == p {
 			request.done <- result{err: err}
-			delete(c.byID, id)
+			delete(r.byID, id)
 		}
 	}
 }
@@ -178,8 +178,8 @@ func (t *Transport) replyError(e *troupev1.Envelope, err error) {
 }
 
 func (t *Transport) reply(e *troupev1.Envelope, payload []byte, err error) {
-	p, unknown := t.peer(e.FromAddress)
-	if unknown != nil {
+	p, peerErr := t.peer(e.FromAddress)
+	if peerErr != nil {
 		t.dropped.Add(1)
 		return
 	}

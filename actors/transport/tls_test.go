@@ -27,9 +27,9 @@ func authority(t testing.TB, name string) KeyPair {
 }
 
 // writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its key, and trusted as the CA.
-func files(t testing.TB, dir string, by, trusted KeyPair, hosts ...string) [3]string {
+func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...string) [3]string {
 	t.Helper()
-	pair, err := NewCertificate(by, hosts...)
+	pair, err := NewCertificate(issuer, hosts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,20 +51,20 @@ func load(t testing.TB, names [3]string) *TLS {
 	return loaded
 }
 
-func secure(t testing.TB, name string, by, trusted KeyPair, hosts ...string) *node {
+func startTLSNode(t testing.TB, name string, issuer, trusted KeyPair, hosts ...string) *node {
 	t.Helper()
-	certificate := load(t, files(t, t.TempDir(), by, trusted, hosts...))
+	certificate := load(t, writeTLSFiles(t, t.TempDir(), issuer, trusted, hosts...))
 	return start(t, name, func(c *Config) { c.TLS = certificate })
 }
 
 func TestMutualTLS(t *testing.T) {
 	ours, theirs := authority(t, "ours"), authority(t, "theirs")
-	a, b := secure(t, "a", ours, ours, "127.0.0.1"), secure(t, "b", ours, ours, "127.0.0.1")
+	a, b := startTLSNode(t, "a", ours, ours, "127.0.0.1"), startTLSNode(t, "b", ours, ours, "127.0.0.1")
 	a.echo(t, b.Addr())
 	b.echo(t, a.Addr())
 	for name, other := range map[string]*node{
-		"different CA":              secure(t, "x", theirs, theirs, "127.0.0.1"),
-		"different CA, trusts ours": secure(t, "x", theirs, ours, "127.0.0.1"),
+		"different CA":              startTLSNode(t, "x", theirs, theirs, "127.0.0.1"),
+		"different CA, trusts ours": startTLSNode(t, "x", theirs, ours, "127.0.0.1"),
 		"plaintext":                 start(t, "x", nil),
 	} {
 		before := b.Refused()
@@ -78,7 +78,7 @@ func TestMutualTLS(t *testing.T) {
 		}
 		eventually(t, name+" counts", func() bool { return other.Refused() > before })
 	}
-	elsewhere := secure(t, "e", ours, ours, "elsewhere.example")
+	elsewhere := startTLSNode(t, "e", ours, ours, "elsewhere.example")
 	if _, err := a.Request(testContext(t), elsewhere.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("certificate for another host: %v", err)
 	}
@@ -104,7 +104,7 @@ func TestSecretIsRequired(t *testing.T) {
 		t.Fatal(err)
 	}
 	shared := authority(t, "shared")
-	for _, certificate := range []*TLS{nil, load(t, files(t, t.TempDir(), shared, shared, "127.0.0.1"))} {
+	for _, certificate := range []*TLS{nil, load(t, writeTLSFiles(t, t.TempDir(), shared, shared, "127.0.0.1"))} {
 		member := start(t, "a", func(c *Config) { c.TLS = certificate })
 		outsider := start(t, "x", func(c *Config) { c.TLS, c.Secret = certificate, other })
 		for _, pair := range [][2]*node{{outsider, member}, {member, outsider}} {
@@ -159,22 +159,22 @@ func handshake(t testing.TB, server, client *tls.Config) error {
 
 func TestTLSConfigs(t *testing.T) {
 	ours := authority(t, "ours")
-	names := files(t, t.TempDir(), ours, ours, "127.0.0.1", "localhost")
-	request := load(t, names)
-	if err := handshake(t, request.ServerConfig(), request.ClientConfig("localhost")); err != nil {
+	names := writeTLSFiles(t, t.TempDir(), ours, ours, "127.0.0.1", "localhost")
+	creds := load(t, names)
+	if err := handshake(t, creds.ServerConfig(), creds.ClientConfig("localhost")); err != nil {
 		t.Error(err)
 	}
-	if handshake(t, request.ServerConfig(), request.ClientConfig("other")) == nil {
+	if handshake(t, creds.ServerConfig(), creds.ClientConfig("other")) == nil {
 		t.Error("a certificate for another host was accepted")
 	}
-	noCert := request.ClientConfig("localhost")
+	noCert := creds.ClientConfig("localhost")
 	noCert.GetClientCertificate = nil
-	if handshake(t, request.ServerConfig(), noCert) == nil {
+	if handshake(t, creds.ServerConfig(), noCert) == nil {
 		t.Error("a client without a certificate was accepted")
 	}
-	old := request.ClientConfig("localhost")
+	old := creds.ClientConfig("localhost")
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	if handshake(t, request.ServerConfig(), old) == nil {
+	if handshake(t, creds.ServerConfig(), old) == nil {
 		t.Error("TLS 1.2 was accepted")
 	}
 }
@@ -183,29 +183,29 @@ func TestTLSConfigs(t *testing.T) {
 func TestTLSFilesAreReloaded(t *testing.T) {
 	ours, theirs := authority(t, "ours"), authority(t, "theirs")
 	dir := t.TempDir()
-	request := load(t, files(t, dir, ours, ours, "localhost"))
-	server := request.ServerConfig()
-	outsider := load(t, files(t, t.TempDir(), theirs, theirs, "localhost"))
+	creds := load(t, writeTLSFiles(t, dir, ours, ours, "localhost"))
+	server := creds.ServerConfig()
+	outsider := load(t, writeTLSFiles(t, t.TempDir(), theirs, theirs, "localhost"))
 	if handshake(t, server, outsider.ClientConfig("localhost")) == nil {
 		t.Fatal("a certificate from another CA was accepted")
 	}
 	// File timestamps may be too coarse to show the change, so set them explicitly.
-	later := func(names [3]string, by time.Duration) {
+	advanceModTime := func(names [3]string, offset time.Duration) {
 		for _, name := range names {
-			if err := os.Chtimes(name, time.Time{}, time.Now().Add(by)); err != nil {
+			if err := os.Chtimes(name, time.Time{}, time.Now().Add(offset)); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	later(files(t, dir, theirs, theirs, "localhost"), time.Minute)
+	advanceModTime(writeTLSFiles(t, dir, theirs, theirs, "localhost"), time.Minute)
 	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
 		t.Errorf("after the change: %v", err)
 	}
-	if err := handshake(t, outsider.ServerConfig(), request.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, outsider.ServerConfig(), creds.ClientConfig("localhost")); err != nil {
 		t.Errorf("in the other direction: %v", err)
 	}
-	names := files(t, dir, ours, ours, "localhost")
-	later(names, 2*time.Minute)
+	names := writeTLSFiles(t, dir, ours, ours, "localhost")
+	advanceModTime(names, 2*time.Minute)
 	if err := os.WriteFile(names[1], []byte("half a k"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 
 func TestLoadTLSRejectsBadFiles(t *testing.T) {
 	ours := authority(t, "ours")
-	good := files(t, t.TempDir(), ours, ours, "localhost")
+	good := writeTLSFiles(t, t.TempDir(), ours, ours, "localhost")
 	empty := filepath.Join(t.TempDir(), "empty")
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -160,8 +160,8 @@ func (t *Transport) isOwnAddr(addr string) bool {
 	ctx, cancel := context.WithTimeout(t.ctx, connectTimeout)
 	defer cancel()
 	advertised, _, _ := net.SplitHostPort(t.addr)
-	own, _ := net.DefaultResolver.LookupIP(ctx, "ip", advertised) // A name that does not resolve matches nothing.
-	return slices.ContainsFunc(own, net.ParseIP(host).Equal)
+	advertisedIPs, _ := net.DefaultResolver.LookupIP(ctx, "ip", advertised) // A name that does not resolve matches nothing.
+	return slices.ContainsFunc(advertisedIPs, net.ParseIP(host).Equal)
 }
 
 // freePort returns a port that was free at the time of the call.
@@ -207,8 +207,8 @@ func (t *Transport) start() (err error) {
 // EADDRINUSE, the only cause that a caller can act on.
 func panicError(panicked any) error {
 	text := fmt.Sprint(panicked)
-	if taken := syscall.EADDRINUSE; strings.HasSuffix(text, taken.Error()) {
-		return fmt.Errorf("%s%w", strings.TrimSuffix(text, taken.Error()), taken)
+	if errInUse := syscall.EADDRINUSE; strings.HasSuffix(text, errInUse.Error()) {
+		return fmt.Errorf("%s%w", strings.TrimSuffix(text, errInUse.Error()), errInUse)
 	}
 	return errors.New(text)
 }
@@ -259,7 +259,7 @@ func (t *Transport) shutdown() {
 }
 
 // refuse counts refused input, and logs it at most once per refusalLogInterval.
-func (t *Transport) refuse(what, from string, err error) {
+func (t *Transport) refuse(kind, from string, err error) {
 	if t.ctx.Err() != nil {
 		return // Connections are expected to fail during shutdown.
 	}
@@ -268,6 +268,6 @@ func (t *Transport) refuse(what, from string, err error) {
 	last := t.lastRefusalLog.Load()
 	if now-last >= int64(refusalLogInterval) && t.lastRefusalLog.CompareAndSwap(last, now) {
 		t.config.Logger.Warn("input refused on control port",
-			"kind", what, "from", from, "error", err, "total", total)
+			"kind", kind, "from", from, "error", err, "total", total)
 	}
 }

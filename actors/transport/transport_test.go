@@ -142,11 +142,11 @@ func (n *node) echo(t testing.TB, addr string) {
 }
 
 // eventually waits until cond returns true.
-func eventually(t testing.TB, what string, holds func() bool) {
+func eventually(t testing.TB, desc string, cond func() bool) {
 	t.Helper()
-	for until := time.Now().Add(20 * time.Second); !holds(); time.Sleep(5 * time.Millisecond) {
+	for until := time.Now().Add(20 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(until) {
-			t.Fatalf("timed out waiting until %s", what)
+			t.Fatalf("timed out waiting until %s", desc)
 		}
 	}
 }
@@ -225,10 +225,10 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-func (c *pendingRequests) count() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.byID)
+func (r *pendingRequests) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.byID)
 }
 
 func TestTooManyRequests(t *testing.T) {
@@ -279,9 +279,9 @@ func TestInboxIsBounded(t *testing.T) {
 		}
 		return b.Dropped() > 0
 	})
-	from := b.Dropped()
+	droppedBefore := b.Dropped()
 	b.Send(b.Addr(), 51, nil)
-	if waiting := b.inbox.waiting.Load(); waiting > MaxInbox+maxBatch || b.Dropped() == from {
+	if waiting := b.inbox.waiting.Load(); waiting > MaxInbox+maxBatch || b.Dropped() == droppedBefore {
 		t.Errorf("%d messages are queued", waiting)
 	}
 	close(resume)
@@ -408,22 +408,22 @@ func newProxy(t testing.TB, to string) *proxy {
 	return p
 }
 
-func (p *proxy) copy(to io.WriteCloser, from io.ReadCloser, keep func([]byte)) {
-	defer to.Close()
-	defer from.Close()
+func (p *proxy) copy(dst io.WriteCloser, src io.ReadCloser, record func([]byte)) {
+	defer dst.Close()
+	defer src.Close()
 	b := make([]byte, 32<<10)
 	for {
 		for p.hold.Load() {
 			time.Sleep(time.Millisecond)
 		}
-		n, err := from.Read(b)
+		n, err := src.Read(b)
 		if err != nil {
 			return
 		}
 		p.mu.Lock()
-		keep(b[:n])
+		record(b[:n])
 		p.mu.Unlock()
-		if _, err := to.Write(b[:n]); err != nil {
+		if _, err := dst.Write(b[:n]); err != nil {
 			return
 		}
 	}
@@ -461,10 +461,10 @@ func TestPeerDoesNotRead(t *testing.T) {
 	if a.Dropped() == 0 {
 		t.Error("no message was dropped")
 	}
-	to, _ := a.peer(addr)
-	to.mu.Lock()
-	queued, size := to.queued, to.queuedBytes
-	to.mu.Unlock()
+	dest, _ := a.peer(addr)
+	dest.mu.Lock()
+	queued, size := dest.queued, dest.queuedBytes
+	dest.mu.Unlock()
 	if queued == 0 || queued > MaxQueued || size > MaxQueuedBytes {
 		t.Errorf("%d messages of %d bytes are queued", queued, size)
 	}
@@ -474,9 +474,9 @@ func TestPeerDoesNotRead(t *testing.T) {
 	}
 	a.echo(t, addr)
 	eventually(t, "the queue is empty", func() bool {
-		to.mu.Lock()
-		defer to.mu.Unlock()
-		return to.queued == 0 && to.queuedBytes == 0
+		dest.mu.Lock()
+		defer dest.mu.Unlock()
+		return dest.queued == 0 && dest.queuedBytes == 0
 	})
 	// Marking a stalled peer down closes its connection, and a new one is opened later.
 	p.hold.Store(true)
@@ -485,9 +485,9 @@ func TestPeerDoesNotRead(t *testing.T) {
 	}
 	a.MarkDown(addr)
 	eventually(t, "the down peer's queue is empty", func() bool {
-		to.mu.Lock()
-		defer to.mu.Unlock()
-		return to.queued == 0 && to.stream == nil
+		dest.mu.Lock()
+		defer dest.mu.Unlock()
+		return dest.queued == 0 && dest.stream == nil
 	})
 	p.hold.Store(false)
 	a.MarkUp(addr)
@@ -595,11 +595,11 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer silent.Close()
-		shaking, err := net.Dial("tcp", b.Addr())
+		handshaking, err := net.Dial("tcp", b.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer shaking.Close()
+		defer handshaking.Close()
 		a.echo(t, b.Addr())
 		b.echo(t, a.Addr())
 		a.Send("127.0.0.1:1", kindNote, nil)
@@ -633,12 +633,12 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 }
 
 func BenchmarkRequest(b *testing.B) {
-	request, two := start(b, "a", nil), start(b, "b", nil)
-	request.echo(b, two.Addr())
+	client, server := start(b, "a", nil), start(b, "b", nil)
+	client.echo(b, server.Addr())
 	payload := make([]byte, 128)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := request.Request(context.Background(), two.Addr(), kindEcho, payload); err != nil {
+		if _, err := client.Request(context.Background(), server.Addr(), kindEcho, payload); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -106,11 +106,11 @@ func (n *node) residentBytes(t *testing.T) int64 {
 }
 
 // await waits until ok returns true.
-func await(t *testing.T, what string, ok func() bool) {
+func await(t *testing.T, desc string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for: %s", what)
+			t.Fatalf("timed out waiting for: %s", desc)
 		}
 	}
 }

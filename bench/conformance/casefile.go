@@ -43,21 +43,21 @@ const (
 
 // A Step is one line of a case.
 type Step struct {
-	Source string // the line as written, which golden files repeat
-	Line   int
-	Client int // connection number, starting at 1
-	Op     Op
-	Args   []token
-	Count  int
-	Sleep  time.Duration
-	Shape  shape
-	Repeat int // number of times to send the command; 0 means once
+	Source    string // the line as written, which golden files repeat
+	Line      int
+	Client    int // connection number, starting at 1
+	Op        Op
+	Args      []token
+	Count     int
+	Sleep     time.Duration
+	Normalize normalization
+	Repeat    int // number of times to send the command; 0 means once
 }
 
 // A normalization describes how a reply is transformed before comparison. The zero value leaves the reply unchanged.
-type shape struct {
+type normalization struct {
 	unordered, pairs, mask, size, scanall bool
-	near, slack                           int64 // used only if tolerance > 0
+	near, tolerance                       int64 // used only if tolerance > 0
 	grep, hide                            *regexp.Regexp
 	capture                               string
 }
@@ -206,11 +206,11 @@ func (s *Step) directive(word string, rest []token) (int, error) {
 		s.Op = OpSleep
 		s.Sleep, err = time.ParseDuration(arg)
 	case "grep":
-		s.Shape.grep, err = regexp.Compile(arg)
+		s.Normalize.grep, err = regexp.Compile(arg)
 	case "hide":
-		s.Shape.hide, err = regexp.Compile(arg)
+		s.Normalize.hide, err = regexp.Compile(arg)
 	case "capture":
-		s.Shape.capture = arg
+		s.Normalize.capture = arg
 	case "repeat":
 		s.Repeat, err = strconv.Atoi(arg)
 	case "near":
@@ -232,15 +232,15 @@ func (s *Step) plainDirective(word string) (int, bool) {
 	case "pending":
 		s.Op = OpPending
 	case "unordered":
-		s.Shape.unordered = true
+		s.Normalize.unordered = true
 	case "pairs":
-		s.Shape.pairs = true
+		s.Normalize.pairs = true
 	case "mask":
-		s.Shape.mask = true
+		s.Normalize.mask = true
 	case "size":
-		s.Shape.size = true
+		s.Normalize.size = true
 	case "scanall":
-		s.Shape.scanall = true
+		s.Normalize.scanall = true
 	default:
 		return 0, false
 	}
@@ -252,9 +252,9 @@ func (s *Step) parseNear(rest []token) error {
 		return fmt.Errorf("near takes a number and a tolerance")
 	}
 	var err1, err2 error
-	s.Shape.near, err1 = strconv.ParseInt(rest[0].text, 10, 64)
-	s.Shape.slack, err2 = strconv.ParseInt(rest[1].text, 10, 64)
-	if err1 != nil || err2 != nil || s.Shape.slack <= 0 {
+	s.Normalize.near, err1 = strconv.ParseInt(rest[0].text, 10, 64)
+	s.Normalize.tolerance, err2 = strconv.ParseInt(rest[1].text, 10, 64)
+	if err1 != nil || err2 != nil || s.Normalize.tolerance <= 0 {
 		return fmt.Errorf("near takes a number and a positive tolerance")
 	}
 	return nil

@@ -37,26 +37,26 @@ func writeGolden(f *File, got map[string]*transcript) error {
 }
 
 func (t *transcript) writeReply(b *strings.Builder, i int) {
-	a2, has2 := t.replies[2]
-	a3, has3 := t.replies[3]
-	if has2 && has3 && a2[i] == a3[i] {
-		writeMarked(b, "  ", a2[i])
+	resp2, has2 := t.replies[2]
+	resp3, has3 := t.replies[3]
+	if has2 && has3 && resp2[i] == resp3[i] {
+		writePrefixed(b, "  ", resp2[i])
 		return
 	}
 	if has2 {
-		writeMarked(b, "2 ", a2[i])
+		writePrefixed(b, "2 ", resp2[i])
 	}
 	if has3 {
-		writeMarked(b, "3 ", a3[i])
+		writePrefixed(b, "3 ", resp3[i])
 	}
 }
 
-func writeMarked(b *strings.Builder, mark, text string) {
+func writePrefixed(b *strings.Builder, prefix, text string) {
 	if text == "" {
 		return
 	}
 	for _, line := range strings.Split(text, "\n") {
-		b.WriteString(mark + line + "\n")
+		b.WriteString(prefix + line + "\n")
 	}
 }
 
@@ -85,8 +85,8 @@ func readGolden(f *File) (map[string]*transcript, error) {
 	return out, nil
 }
 
-func (t *transcript) addGoldenLine(mark, text string) {
-	if mark == "> " {
+func (t *transcript) addGoldenLine(prefix, text string) {
+	if prefix == "> " {
 		t.steps = append(t.steps, text)
 		for p := range t.replies {
 			t.replies[p] = append(t.replies[p], "")
@@ -94,7 +94,7 @@ func (t *transcript) addGoldenLine(mark, text string) {
 		return
 	}
 	for p := range t.replies {
-		if mark == "  " || mark == fmt.Sprintf("%d ", p) {
+		if prefix == "  " || prefix == fmt.Sprintf("%d ", p) {
 			last := &t.replies[p][len(t.replies[p])-1]
 			if *last != "" {
 				*last += "\n"

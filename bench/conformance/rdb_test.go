@@ -50,7 +50,7 @@ func (s server) do(args ...string) client.Value {
 // populate stores small and large keys of the core types in two databases, and loads a function.
 func (s server) populate() {
 	binary := "\x00\xff\r\n\x80"
-	many := func(n int, f func(i int) []string) (all []string) {
+	repeatArgs := func(n int, f func(i int) []string) (all []string) {
 		for i := range n {
 			all = append(all, f(i)...)
 		}
@@ -58,7 +58,7 @@ func (s server) populate() {
 	}
 	s.do("FUNCTION", "LOAD", "REPLACE",
 		"#!lua name=l\nredis.register_function('f', function() return 1 end) --"+strings.Repeat("ab", 99))
-	add := func(args []string, more ...string) { s.do(append(args, more...)...) }
+	add := func(args []string, extra ...string) { s.do(append(args, extra...)...) }
 	for _, db := range []string{"0", "9"} {
 		s.do("SELECT", db)
 		for i, v := range []string{"", "1", "-129", "32768", "2147483648", "9223372036854775807", "9223372036854775808",
@@ -71,14 +71,14 @@ func (s server) populate() {
 		for _, n := range []int{1, 100, 3000} {
 			id := strconv.Itoa(n)
 			add([]string{"RPUSH", "list" + id},
-				many(n, func(i int) []string { return []string{fmt.Sprint(i), "e" + binary + fmt.Sprint(i)} })...)
+				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint(i), "e" + binary + fmt.Sprint(i)} })...)
 			add([]string{"SADD", "ints" + id},
-				many(n, func(i int) []string { return []string{fmt.Sprint(i * 70_000)} })...)
-			add([]string{"SADD", "set" + id}, many(n, func(i int) []string { return []string{fmt.Sprint("m", i)} })...)
+				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint(i * 70_000)} })...)
+			add([]string{"SADD", "set" + id}, repeatArgs(n, func(i int) []string { return []string{fmt.Sprint("m", i)} })...)
 			add([]string{"HSET", "hash" + id},
-				many(n, func(i int) []string { return []string{fmt.Sprint("f", i), fmt.Sprint(i)} })...)
+				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint("f", i), fmt.Sprint(i)} })...)
 			add([]string{"ZADD", "zset" + id},
-				many(n, func(i int) []string { return []string{fmt.Sprint(float64(i) / 3), fmt.Sprint("m", i)} })...)
+				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint(float64(i) / 3), fmt.Sprint("m", i)} })...)
 		}
 		s.do("RPUSH", "listlong", strings.Repeat("y", 20_000), "short")
 		s.do("ZADD", "zinf", "inf", "a", "-inf", "b", "0", "c")
@@ -134,14 +134,14 @@ func TestRDBFilesInteroperate(t *testing.T) {
 	}
 }
 
-func expectSameKeys(t *testing.T, what string, got, want []string) {
+func expectSameKeys(t *testing.T, label string, got, want []string) {
 	t.Helper()
 	for _, k := range got {
 		if !slices.Contains(want, k) {
-			t.Errorf("%s: unexpected or different key: %.200s", what, k)
+			t.Errorf("%s: unexpected or different key: %.200s", label, k)
 		}
 	}
 	if len(got) != len(want) {
-		t.Errorf("%s: %d keys, want %d", what, len(got), len(want))
+		t.Errorf("%s: %d keys, want %d", label, len(got), len(want))
 	}
 }

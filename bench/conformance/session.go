@@ -173,7 +173,7 @@ func (s *session) readReplies(c *client.Conn, st *Step) (string, error) {
 		}
 		out = append(out, text)
 	}
-	if st.Shape.unordered {
+	if st.Normalize.unordered {
 		sort.Strings(out)
 	}
 	return strings.Join(out, "\n"), nil
@@ -187,11 +187,11 @@ func (s *session) readOne(c *client.Conn, st *Step) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if name := st.Shape.capture; name != "" {
+	if name := st.Normalize.capture; name != "" {
 		s.vars[name] = string(v.Text)
 		v = masked(v)
 	}
-	return st.Shape.render(v), nil
+	return st.Normalize.render(v), nil
 }
 
 // send writes a command. For an async step, it then waits until INFO reports one more blocked client or a reply
@@ -220,7 +220,7 @@ func (s *session) send(c *client.Conn, st *Step) error {
 }
 
 func (s *session) command(c *client.Conn, st *Step) (string, error) {
-	if st.Shape.scanall {
+	if st.Normalize.scanall {
 		return s.scanAll(c, st)
 	}
 	text := ""

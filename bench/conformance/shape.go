@@ -12,13 +12,13 @@ import (
 
 // render formats a reply for comparison. Error replies are never masked or sorted, because their text is the behaviour
 // under test.
-func (s shape) render(v client.Value) string {
+func (s normalization) render(v client.Value) string {
 	if v.Kind == client.Error {
 		return hide(s.hide, v).Format()
 	}
 	v = hide(s.hide, v)
 	switch {
-	case s.slack > 0:
+	case s.tolerance > 0:
 		return s.renderNear(v)
 	case s.grep != nil:
 		return s.renderMatches(v)
@@ -37,16 +37,16 @@ func (s shape) render(v client.Value) string {
 	return v.Format()
 }
 
-func (s shape) renderNear(v client.Value) string {
+func (s normalization) renderNear(v client.Value) string {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
-	if err == nil && n <= s.near && n >= s.near-s.slack {
+	if err == nil && n <= s.near && n >= s.near-s.tolerance {
 		return fmt.Sprintf("%c~%d", v.Kind, s.near)
 	}
 	return v.Format()
 }
 
 // renderMatches lists the distinct matches of the grep pattern in all strings of v, in sorted order.
-func (s shape) renderMatches(v client.Value) string {
+func (s normalization) renderMatches(v client.Value) string {
 	found := map[string]bool{}
 	eachScalar(&v, func(leaf *client.Value) {
 		text := string(leaf.Text)

@@ -96,7 +96,7 @@ func TestParseFile(t *testing.T) {
 	if !reflect.DeepEqual(one.Protocols, []int{2}) || !reflect.DeepEqual(one.Needs, []string{"sort", "get"}) {
 		t.Errorf("case one: %+v", one)
 	}
-	if st := one.Steps[0]; st.Client != 2 || !st.Shape.unordered || st.Line != 5 || st.Args[0].text != "SMEMBERS" {
+	if st := one.Steps[0]; st.Client != 2 || !st.Normalize.unordered || st.Line != 5 || st.Args[0].text != "SMEMBERS" {
 		t.Errorf("step: %+v", st)
 	}
 	if !reflect.DeepEqual(two.Protocols, []int{2, 3}) || two.Steps[0].Args[0].text != "get" {

@@ -43,17 +43,17 @@ func (r *run) deleteKeys(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteKeysTimeout)
 	defer cancel()
 	keys := map[string]workload.Shape{}
-	for _, t := range r.sent {
-		names, err := r.sides[0].KeysOf(ctx, t.args)
+	for _, cmd := range r.sent {
+		names, err := r.sides[0].KeysOf(ctx, cmd.args)
 		if err != nil {
 			return fmt.Errorf("finding the benchmark's keys: %w", err)
 		}
 		for _, name := range names {
-			if keys[name].Keys < t.shape.Keys {
-				keys[name] = t.shape
+			if keys[name].Keys < cmd.shape.Keys {
+				keys[name] = cmd.shape
 			}
-			if own, _, drawn := strings.Cut(name, ":"); drawn && t.standard {
-				keys[own] = t.shape
+			if baseKey, _, hasSuffix := strings.Cut(name, ":"); hasSuffix && cmd.standard {
+				keys[baseKey] = cmd.shape
 			}
 		}
 	}
@@ -74,8 +74,8 @@ func (r *run) unlink(ctx context.Context, keys map[string]workload.Shape) error 
 	var single workload.Prefill // names without placeholders share one job, because each job opens connections
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		request := []string{"UNLINK", name}
-		k, drawn := workload.NewKey(name)
-		if !drawn {
+		k, hasPlaceholder := workload.NewKey(name)
+		if !hasPlaceholder {
 			single.Request = append(single.Request, request)
 			continue
 		}

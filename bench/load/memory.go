@@ -24,7 +24,7 @@ func (r *run) fill(ctx context.Context) error {
 	shape.Keys, shape.ValueSize = uint64(r.cfg.FillKeys), r.cfg.FillValueSize
 	return r.measureMemory(MemoryFill, r.cfg.FillKeys, func(s *side, label string) (report.Footprint, error) {
 		var f report.Footprint
-		held, err := s.Keys()
+		keysBefore, err := s.Keys()
 		if err != nil {
 			return f, err
 		}
@@ -55,11 +55,11 @@ func (r *run) fill(ctx context.Context) error {
 		if err != nil {
 			return f, err
 		}
-		now, err := s.Keys()
+		keysAfter, err := s.Keys()
 		if err != nil {
 			return f, err
 		}
-		if err := checkKeyCount(held, now, int64(r.cfg.FillKeys)); err != nil {
+		if err := checkKeyCount(keysBefore, keysAfter, int64(r.cfg.FillKeys)); err != nil {
 			return f, err
 		}
 		return f, r.measureAfter(ctx, s, &f, label)
@@ -173,10 +173,10 @@ func (r *run) wait(ctx context.Context, label string, d time.Duration) error {
 }
 
 // connect opens n connections and sends one PING on each.
-func connect(ctx context.Context, to []target.Endpoint, n int) ([]net.Conn, error) {
+func connect(ctx context.Context, endpoints []target.Endpoint, n int) ([]net.Conn, error) {
 	conns := make([]net.Conn, 0, n)
 	for len(conns) < n {
-		c, err := to[len(conns)%len(to)].Dial(ctx)
+		c, err := endpoints[len(conns)%len(endpoints)].Dial(ctx)
 		if errors.Is(err, syscall.EMFILE) {
 			return conns, fmt.Errorf("connection %d of %d: too many open files; raise ulimit -n or lower "+
 				"--idle-clients (%w)", len(conns)+1, n, err)

@@ -22,14 +22,14 @@ type output struct {
 type outputs []output
 
 func openOutputs(c Config) (outputs, error) {
-	var all outputs
+	var files outputs
 	add := func(flag, path string, write func(*report.Report, io.Writer) error) error {
 		f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 		if err != nil {
 			return fmt.Errorf("--%s %s cannot be written; choose a file in an existing, writable directory (%w)",
 				flag, path, err)
 		}
-		all = append(all, output{path: path, file: f, write: write})
+		files = append(files, output{path: path, file: f, write: write})
 		return nil
 	}
 	var errs []error
@@ -44,10 +44,10 @@ func openOutputs(c Config) (outputs, error) {
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
-		all.discard()
+		files.discard()
 		return nil, err
 	}
-	return all, nil
+	return files, nil
 }
 
 func chartWriter(path string) (func(*report.Report, io.Writer) error, error) {
@@ -64,8 +64,8 @@ func chartWriter(path string) (func(*report.Report, io.Writer) error, error) {
 const outputMode = 0o644
 
 // write writes every file and renames it to its final path.
-func (all outputs) write(r *report.Report) error {
-	for _, o := range all {
+func (files outputs) write(r *report.Report) error {
+	for _, o := range files {
 		err := errors.Join(o.write(r, o.file), o.file.Chmod(outputMode), o.file.Close())
 		if err == nil {
 			err = os.Rename(o.file.Name(), o.path)
@@ -78,8 +78,8 @@ func (all outputs) write(r *report.Report) error {
 }
 
 // discard removes the temporary files. It has no effect after a successful write.
-func (all outputs) discard() {
-	for _, o := range all {
+func (files outputs) discard() {
+	for _, o := range files {
 		o.file.Close()
 		os.Remove(o.file.Name())
 	}

@@ -200,19 +200,19 @@ func (r *run) printRow(row report.Row) {
 func (r *run) measureRound(
 	ctx context.Context, s *side, session drive.Session, w workload.Workload, limit drive.Limit, label string,
 ) (report.Round, error) {
-	what := label + " " + s.Name
+	step := label + " " + s.Name
 	var out drive.Outcome
-	var cpu, own time.Duration
-	err := r.progress.during(what, func() error {
+	var cpu, driverCPU time.Duration
+	err := r.progress.during(step, func() error {
 		before, err := s.Meter()
 		if err != nil {
 			return err
 		}
-		ownBefore := target.OwnCPU()
+		driverCPUBefore := target.OwnCPU()
 		if out, err = session.Round(ctx, limit); err != nil {
 			return err
 		}
-		own = target.OwnCPU() - ownBefore
+		driverCPU = target.OwnCPU() - driverCPUBefore
 		if err := s.waitForReplicas(ctx); err != nil {
 			return err
 		}
@@ -221,20 +221,20 @@ func (r *run) measureRound(
 		return err
 	})
 	if err != nil {
-		return report.Round{}, fmt.Errorf("%s: %w", what, err)
+		return report.Round{}, fmt.Errorf("%s: %w", step, err)
 	}
 	if w.MustHit && out.Nulls > 0 {
 		return report.Round{}, fmt.Errorf("%s: %d reads missed although every key had been written; check whether "+
-			"the server evicts keys (maxmemory)", what, out.Nulls)
+			"the server evicts keys (maxmemory)", step, out.Nulls)
 	}
 	memory, err := s.Memory()
 	if err != nil {
 		return report.Round{}, err
 	}
-	return newRound(out, cpu, own, memory), nil
+	return newRound(out, cpu, driverCPU, memory), nil
 }
 
-func newRound(out drive.Outcome, cpu, own time.Duration, memory target.Memory) report.Round {
+func newRound(out drive.Outcome, cpu, driverCPU time.Duration, memory target.Memory) report.Round {
 	return report.Round{
 		Requests:     out.Requests,
 		Seconds:      out.Elapsed.Seconds(),
@@ -245,7 +245,7 @@ func newRound(out drive.Outcome, cpu, own time.Duration, memory target.Memory) r
 		P999Micros:   micros(out.Latency.P999),
 		MaxMicros:    micros(out.Latency.Max),
 		RSSBytes:     float64(memory.RSS),
-		DriverCores:  own.Seconds() / out.Elapsed.Seconds(),
+		DriverCores:  driverCPU.Seconds() / out.Elapsed.Seconds(),
 	}
 }
 

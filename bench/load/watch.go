@@ -30,14 +30,14 @@ func (r *run) watch(ctx context.Context) error {
 	r.report.Watch = w
 	r.progress.clear()
 	fmt.Fprintln(r.stdout, report.WatchHeader())
-	own, begin := target.OwnCPU(), time.Now()
+	driverCPUBefore, begin := target.OwnCPU(), time.Now()
 	total, texts, err := steady.Run(ctx, func(s drive.Second) {
 		second := watchSecond(s)
 		w.Seconds = append(w.Seconds, second)
 		fmt.Fprintln(r.stdout, second.Line())
 	})
 	w.Total, w.ErrorTexts = watchSecond(total), texts
-	w.DriverCores = (target.OwnCPU() - own).Seconds() / time.Since(begin).Seconds()
+	w.DriverCores = (target.OwnCPU() - driverCPUBefore).Seconds() / time.Since(begin).Seconds()
 	return err
 }
 

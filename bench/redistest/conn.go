@@ -80,7 +80,7 @@ func (c *Conn) Raw(args ...string) []byte {
 // teeConn copies everything that it reads to a writer.
 type teeConn struct {
 	net.Conn
-	to io.Writer
+	w io.Writer
 }
 
-func (c teeConn) Read(b []byte) (int, error) { return io.TeeReader(c.Conn, c.to).Read(b) }
+func (c teeConn) Read(b []byte) (int, error) { return io.TeeReader(c.Conn, c.w).Read(b) }

@@ -192,11 +192,11 @@ func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error 
 	case 5:
 		return m.client.Eval(ctx, `return redis.call('RPUSH', ARGV[1], ARGV[2])`, nil, key, e).Err()
 	case 6:
-		own := m.staging + e
-		if err := m.client.RPush(ctx, own, e).Err(); err != nil {
+		stagingKey := m.staging + e
+		if err := m.client.RPush(ctx, stagingKey, e).Err(); err != nil {
 			return err
 		}
-		return m.client.LMove(ctx, own, key, "LEFT", "LEFT").Err()
+		return m.client.LMove(ctx, stagingKey, key, "LEFT", "LEFT").Err()
 	case 7:
 		if err := m.client.RPush(ctx, m.staging, e).Err(); err != nil {
 			return err

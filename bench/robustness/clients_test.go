@@ -52,8 +52,8 @@ var pythonModules = map[string]string{"queues_rq.py": "rq"}
 // script needs.
 func findPython(script string) (string, error) {
 	needs := "redis.cluster"
-	if more := pythonModules[script]; more != "" {
-		needs += ", " + more
+	if extra := pythonModules[script]; extra != "" {
+		needs += ", " + extra
 	}
 	var all error
 	for _, bin := range []string{"python3", "/usr/bin/python3"} {

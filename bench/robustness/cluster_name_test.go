@@ -18,8 +18,8 @@ func TestClusterNameInUse(t *testing.T) {
 
 	first := c.nodes[1]
 	first.kill()
-	again := c.addNode() // uses different ports
-	again.name = first.name
-	c.start(again)
-	c.awaitBalanced(c.nodes[0], again)
+	duplicate := c.addNode() // uses different ports
+	duplicate.name = first.name
+	c.start(duplicate)
+	c.awaitBalanced(c.nodes[0], duplicate)
 }

@@ -139,10 +139,19 @@ func (l *appendWorkload) probeLists(victim, via *node, victimIsDown bool) time.D
 			continue
 		}
 		wg.Go(func() {
+			conn, err := client.Dial(via.addr(), replyTimeout)
+			if err != nil {
+				l.c.t.Error(err)
+				return
+			}
+			defer conn.Close()
+			// A write to a list in doubt is rejected only after the victim has been declared down, the participant has
+			// given up polling it, and the gateway has stopped retrying. Together that can exceed replyTimeout.
 			start := time.Now()
-			v, err := via.do("RPUSH", b, "probe")
+			v, err := conn.Do(waitTimeout, "RPUSH", b, "probe")
+			took := time.Since(start)
 			inDoubt := victimIsDown && strings.HasPrefix(string(v.Text), "CLUSTERDOWN")
-			if took := time.Since(start); err != nil || v.Kind == client.Error && !inDoubt || took > replyTimeout {
+			if err != nil || !inDoubt && (v.Kind == client.Error || took > replyTimeout) {
 				l.c.t.Errorf("after another node crashed, RPUSH %s replied %s %v after %v", b, v.Format(), err, took)
 			} else if int64(took) > longest.Load() {
 				longest.Store(int64(took))

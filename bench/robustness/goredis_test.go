@@ -41,12 +41,12 @@ func checkGoRedis(t *testing.T, addr string, protocol int) {
 }
 
 // expectEqual returns a function that fails the test unless got equals want and err is nil.
-func expectEqual[T any](t *testing.T, what string, want T) func(got T, err error) {
+func expectEqual[T any](t *testing.T, desc string, want T) func(got T, err error) {
 	t.Helper()
 	return func(got T, err error) {
 		t.Helper()
 		if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s: %v %v, want %v", what, got, err, want)
+			t.Errorf("%s: %v %v, want %v", desc, got, err, want)
 		}
 	}
 }
@@ -84,13 +84,13 @@ func goRedisPool(t *testing.T, c *redis.Client) {
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			own := "pool:" + strconv.Itoa(i)
+			key := "pool:" + strconv.Itoa(i)
 			for n := range perWorker {
 				if err := c.Incr(ctx, "pool:all").Err(); err != nil {
 					t.Error(err)
 				}
-				if got, err := c.Incr(ctx, own).Result(); err != nil || got != int64(n+1) {
-					t.Errorf("%s: %d %v after %d", own, got, err, n)
+				if got, err := c.Incr(ctx, key).Result(); err != nil || got != int64(n+1) {
+					t.Errorf("%s: %d %v after %d", key, got, err, n)
 				}
 			}
 		})
@@ -250,7 +250,7 @@ func goRedisScan(t *testing.T, c *redis.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, it := range map[string]struct {
+	for desc, it := range map[string]struct {
 		*redis.ScanIterator
 		stride int // values per element
 	}{
@@ -268,7 +268,7 @@ func goRedisScan(t *testing.T, c *redis.Client) {
 		}
 		slices.Sort(got)
 		if got = slices.Compact(got); it.Err() != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: got %d of %d names: %v", what, len(got), n, it.Err())
+			t.Errorf("%s: got %d of %d names: %v", desc, len(got), n, it.Err())
 		}
 	}
 }

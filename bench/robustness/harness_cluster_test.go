@@ -269,7 +269,7 @@ func (n *node) terminate() {
 
 // await polls check until it returns "". Any other result explains why the condition does not hold yet, and is reported
 // on timeout.
-func (c *cluster) await(what string, check func() string) {
+func (c *cluster) await(desc string, check func() string) {
 	c.t.Helper()
 	for end := time.Now().Add(clusterTimeout); ; time.Sleep(pollInterval) {
 		reason := check()
@@ -277,7 +277,7 @@ func (c *cluster) await(what string, check func() string) {
 			return
 		}
 		if time.Now().After(end) {
-			c.t.Fatalf("timed out waiting for %s: %s", what, reason)
+			c.t.Fatalf("timed out waiting for %s: %s", desc, reason)
 		}
 	}
 }

@@ -20,7 +20,7 @@ const namespaceTimeout = 10 * checkerTimeout
 
 // runInNetworkNamespace reruns the current test in a child process with its own empty network namespace. It reports
 // whether the caller is that child. If the machine does not permit namespaces, it returns the reason.
-func runInNetworkNamespace(t *testing.T, programs ...string) (inside bool, refused string) {
+func runInNetworkNamespace(t *testing.T, programs ...string) (isChild bool, skipReason string) {
 	t.Helper()
 	if os.Getenv(namespaceEnv) == t.Name() {
 		ip(t, "link", "set", "lo", "up")

@@ -206,9 +206,9 @@ func (p *process) addr(t testing.TB) string {
 		default:
 		}
 		_, rest, ok := strings.Cut(p.stdout.String(), before)
-		addr, _, whole := strings.Cut(rest, after)
+		addr, _, complete := strings.Cut(rest, after)
 		found = addr
-		return ok && whole
+		return ok && complete
 	})
 	return found
 }
@@ -231,11 +231,11 @@ func (b *lockedBuffer) String() string {
 }
 
 // eventually polls ok until it returns true, and fails the test after waitTimeout.
-func eventually(t testing.TB, what string, ok func() bool) {
+func eventually(t testing.TB, desc string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
+			t.Fatalf("timed out waiting for %s", desc)
 		}
 	}
 }

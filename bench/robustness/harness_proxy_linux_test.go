@@ -227,15 +227,15 @@ func (p *proxy) forwardConn(in *net.TCPConn, to *node, port string, number int) 
 }
 
 // pump copies data from src to dst and propagates a close or reset.
-func (p *proxy) pump(dst, src *net.TCPConn, along, back flow) {
+func (p *proxy) pump(dst, src *net.TCPConn, forward, reverse flow) {
 	buf := make([]byte, 64<<10)
 	for {
 		size, err := src.Read(buf)
-		if !p.awaitOpen(along, size) {
+		if !p.awaitOpen(forward, size) {
 			return
 		}
 		if _, failed := dst.Write(buf[:size]); failed != nil {
-			if p.awaitOpen(back, 0) {
+			if p.awaitOpen(reverse, 0) {
 				reset(src)
 			}
 			return

@@ -29,11 +29,11 @@ var withDebug = []string{"--enable-debug-command", "yes"}
 const syncTimeout = 4 * time.Minute
 
 // eventuallySlow is like eventually, but allows enough time for a full sync.
-func eventuallySlow(t *testing.T, what string, ok func() bool) {
+func eventuallySlow(t *testing.T, desc string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(syncTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
+			t.Fatalf("timed out waiting for %s", desc)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 }
 
 // awaitEqual waits until replica holds the same data as masters.
-func awaitEqual(t *testing.T, what, replica string, masters ...string) {
+func awaitEqual(t *testing.T, desc, replica string, masters ...string) {
 	t.Helper()
 	for end := time.Now().Add(syncTimeout); ; time.Sleep(20 * time.Millisecond) {
 		want, got := contents(t, masters...), contents(t, replica)
@@ -117,7 +117,7 @@ func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 				}
 			}
 			t.Fatalf("%s: the source has\n%.2000s\nbut the follower has\n%.2000s",
-				what, fmt.Sprint(want), fmt.Sprint(got))
+				desc, fmt.Sprint(want), fmt.Sprint(got))
 		}
 	}
 }

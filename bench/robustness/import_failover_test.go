@@ -166,11 +166,11 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 			runLines(t, source, "HSET large long "+strings.Repeat("x", 100)+"|HGETEX read PERSIST FIELDS 1 a|"+
 				"HEXPIRE small 9000 FIELDS 1 a|HPERSIST small FIELDS 1 a|"+
 				"HEXPIRE large 9000 FIELDS 1 a|HPERSIST large FIELDS 1 a|SAVE")
-			compare := func(how string) {
+			compare := func(label string) {
 				for _, key := range keys {
 					read := []string{"HMGET", key, "a", "7", "9", "long"}
 					if got, want := must(t, node, read...).Format(), must(t, source, read...).Format(); got != want {
-						t.Errorf("%s: %s is %s, want %s", how, key, got, want)
+						t.Errorf("%s: %s is %s, want %s", label, key, got, want)
 					}
 				}
 			}

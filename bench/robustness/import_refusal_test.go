@@ -34,7 +34,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 	}
 	// The value of this truncated command is long enough to swallow the files that follow it.
 	cut := write("cut", set+aofText("SET k " + strings.Repeat("v", 5000))[:100])
-	whole, empty := write("whole", set), write("empty.rdb", "")
+	intact, empty := write("whole", set), write("empty.rdb", "")
 	write("base", aofText("SELECT 3|SET b 1"))
 	write("open", aofText("MULTI|SET a 1"))
 	write("garbage", set+"garbage")
@@ -58,9 +58,9 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 		write("aof.manifest", c[0])
 		troupeImport(t, node, 1, c[1], dir, "--yes")
 	}
-	troupeImport(t, node, 1, "not the last file", cut, whole, "--yes")
+	troupeImport(t, node, 1, "not the last file", cut, intact, "--yes")
 	troupeImport(t, node, 1, "is empty", empty, "--yes")
-	troupeImport(t, node, 1, "is empty", whole, empty, "--yes")
+	troupeImport(t, node, 1, "is empty", intact, empty, "--yes")
 	for _, content := range []string{"# A heading\n", "*", aofText("SELECT 0") + set[:9]} {
 		troupeImport(t, node, 1, "neither an RDB file nor an AOF", write("other", content), "--yes")
 	}

@@ -71,16 +71,16 @@ func TestFailedImportKeepsData(t *testing.T) {
 	source := startRedis(t, "--dir", dir, "--databases", "20").Addr
 	runLines(t, source, "DEBUG POPULATE 3000 key 1000|SAVE")
 	file := filepath.Join(dir, "dump.rdb")
-	whole, err := os.ReadFile(file)
+	intact, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for wantText, content := range map[string][]byte{
-		"ends too early":   whole[:len(whole)/2],
-		"checksum":         bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
-		"does not support": append(bytes.Clone(whole), client.Command([]byte("JSON.SET"), []byte("k"))...),
-		"are distinct":     bytes.Repeat(whole, 2),
-		"WRONGTYPE":        append(bytes.Clone(whole), client.Command([]byte("LPOP"), []byte("key:1"))...),
+		"ends too early":   intact[:len(intact)/2],
+		"checksum":         bytes.Replace(intact, []byte("key:2999"), []byte("key:299x"), 1),
+		"does not support": append(bytes.Clone(intact), client.Command([]byte("JSON.SET"), []byte("k"))...),
+		"are distinct":     bytes.Repeat(intact, 2),
+		"WRONGTYPE":        append(bytes.Clone(intact), client.Command([]byte("LPOP"), []byte("key:1"))...),
 	} {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -139,10 +139,10 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 
 // startSentinel starts a Sentinel that monitors master under the name "m". The lines in extra are appended to its
 // configuration.
-func startSentinel(t *testing.T, master, more string) string {
+func startSentinel(t *testing.T, master, extra string) string {
 	host, port, _ := net.SplitHostPort(master)
 	file := filepath.Join(t.TempDir(), "sentinel.conf")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nsentinel monitor m %s %s 1\n%s", host, port, more),
+	if err := os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nsentinel monitor m %s %s 1\n%s", host, port, extra),
 		0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -95,7 +95,7 @@ func (m *migration) write(c *client.Conn, commands [][]string) {
 }
 
 // expect compares the keys of a server with the output of readAll.
-func (m *migration) expect(how, addr string, f fidelity, want map[string]string) {
+func (m *migration) expect(label, addr string, f fidelity, want map[string]string) {
 	m.Helper()
 	got := readAll(m.T, addr, f)
 	for key, value := range want {
@@ -105,12 +105,12 @@ func (m *migration) expect(how, addr string, f fidelity, want map[string]string)
 			same++
 		}
 		if value != got[key] {
-			m.Errorf("%s: %s differs at line %d:\n got %.200s\nwant %.200s", how, key, same,
+			m.Errorf("%s: %s differs at line %d:\n got %.200s\nwant %.200s", label, key, same,
 				strings.Join(b[same:], " | "), strings.Join(a[same:], " | "))
 		}
 	}
 	if len(got) != len(want) || len(want) == 0 {
-		m.Errorf("%s: got %d keys, want %d", how, len(got), len(want))
+		m.Errorf("%s: got %d keys, want %d", label, len(got), len(want))
 	}
 }
 

@@ -238,7 +238,7 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	t.Helper()
 	c, all := dial(t, addr), map[string]string{}
 	defer c.Close()
-	ask := func(commands ...[]string) []client.Value {
+	query := func(commands ...[]string) []client.Value {
 		replies, err := pipeline(c, commands...)
 		if i := slices.IndexFunc(replies, func(v client.Value) bool { return v.Kind == client.Error }); err != nil ||
 			i >= 0 {
@@ -247,12 +247,12 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 		return replies
 	}
 	for db := range 16 {
-		for _, name := range ask([]string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"})[1].Elems {
+		for _, name := range query([]string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"})[1].Elems {
 			key := string(name.Text)
 			if key == "brief" {
 				continue
 			}
-			info := ask([]string{"TYPE", key}, []string{"PEXPIRETIME", key})
+			info := query([]string{"TYPE", key}, []string{"PEXPIRETIME", key})
 			read := map[string][]string{
 				"string": {"GET", key}, "list": {"LRANGE", key, "0", "-1"}, "set": {"SMEMBERS", key},
 				"hash":   {"HGETALL", key},
@@ -264,7 +264,7 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 			}
 			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s",
 				info[0].Text, info[1].Text,
-				strings.Join(describeValue(t, string(info[0].Text), ask(read)[0], f), "\n"))
+				strings.Join(describeValue(t, string(info[0].Text), query(read)[0], f), "\n"))
 		}
 	}
 	return all

@@ -171,9 +171,9 @@ func TestPrometheus(t *testing.T) {
 	if v, err := client.Dial(c.nodes[1].clusterModeAddr(), waitTimeout); err == nil {
 		defer v.Close()
 		info, _ := v.Do(waitTimeout, "INFO", "keyspace")
-		own := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(urls[1], "http://")))
-		if len(own) != 1 || !strings.Contains(string(info.Text), fmt.Sprintf("keys=%.0f,", own[0].number())) {
-			t.Errorf("Prometheus reports %v, but INFO reports %s", own, info.Text)
+		nodeSamples := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(urls[1], "http://")))
+		if len(nodeSamples) != 1 || !strings.Contains(string(info.Text), fmt.Sprintf("keys=%.0f,", nodeSamples[0].number())) {
+			t.Errorf("Prometheus reports %v, but INFO reports %s", nodeSamples, info.Text)
 		}
 	}
 	checkDashboardAndRules(c, p)

@@ -35,10 +35,10 @@ func TestImportSpeed(t *testing.T) {
 	}
 	written, start := make(chan int, 1), time.Now()
 	go func(c *client.Conn) { written <- writeSteadily(c) }(dial(t, source))
-	measure := func(what string, addrs []string, work func()) {
+	measure := func(desc string, addrs []string, work func()) {
 		start, cpu := time.Now(), cpuSeconds(t, addrs)
 		work()
-		t.Logf("%s: %.1f s, CPU %.1f s", what, time.Since(start).Seconds(), cpuSeconds(t, addrs)-cpu)
+		t.Logf("%s: %.1f s, CPU %.1f s", desc, time.Since(start).Seconds(), cpuSeconds(t, addrs)-cpu)
 	}
 	replica := startRedis(t)
 	measure("redis-server sync", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })

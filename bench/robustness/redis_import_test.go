@@ -242,7 +242,7 @@ func TestImportFiles(t *testing.T) {
 	troupeImport(t, node, 0, "Imported", file, "--yes")
 	awaitEqual(t, "an RDB file", node, source)
 
-	whole, _ := os.ReadFile(file)
+	intact, _ := os.ReadFile(file)
 	try := func(content []byte, code int, wantText string) {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -256,7 +256,7 @@ func TestImportFiles(t *testing.T) {
 		return b
 	}
 	try([]byte("hello"), 1, "neither an RDB file nor an AOF")
-	try(whole[:len(whole)-20], 1, "ends too early; the cluster's data is unchanged")
+	try(intact[:len(intact)-20], 1, "ends too early; the cluster's data is unchanged")
 	try(aof("CONFIG SET requirepass mine"), 1, "is not a write command")
 	try(aof("SET k 1 PXAT 1000|INCR k|PEXPIREAT k 2000|PERSIST k|MULTI|INCR k"), 0, "was skipped")
 	expectReply(t, node, "3", "INCR", "k")

@@ -217,8 +217,8 @@ func TestWatchAcrossFailover(t *testing.T) {
 	c.awaitServed(via, key)
 	failed := exec()
 	do(t, client, "WATCH", key)
-	if again := exec(); failed != "*-1" || again != "*1 [:2]" {
-		t.Errorf("EXEC replied %s, and the next EXEC replied %s", failed, again)
+	if retried := exec(); failed != "*-1" || retried != "*1 [:2]" {
+		t.Errorf("EXEC replied %s, and the next EXEC replied %s", failed, retried)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestRandomRestarts(t *testing.T) {
 func (c *cluster) restartRandomly(events io.Writer) {
 	const actions = 10
 	terminating := map[*node]bool{}
-	logEvent := func(n *node, what string) { fmt.Fprintln(events, time.Now().Format(time.StampMilli), n.name, what) }
+	logEvent := func(n *node, desc string) { fmt.Fprintln(events, time.Now().Format(time.StampMilli), n.name, desc) }
 	restart := func(n *node) {
 		logEvent(n, "is started; its previous process printed:\n"+n.stdout.String()+n.stderr.String())
 		if out := n.stderr.String(); strings.Contains(out, "panic") || strings.Contains(out, "fatal error") {

@@ -27,10 +27,10 @@ const (
 
 // replicaFaults describes the resources that a node currently lacks for its replicas.
 type replicaFaults struct {
-	fullUntil  int64 // The node is out of memory until this time.
-	slowUntil  int64 // Until this time, applying a frame takes up to applyDelay milliseconds.
-	applyDelay int64
-	stuck      bool // Nothing is applied before slowUntil.
+	outOfMemoryUntil int64 // The node is out of memory until this time.
+	slowUntil        int64 // Until this time, applying a frame takes up to applyDelay milliseconds.
+	applyDelay       int64
+	stuck            bool // Nothing is applied before slowUntil.
 }
 
 // applyQueue holds what a replica has received but not yet applied.
@@ -60,8 +60,8 @@ func (n *node) slowDown() {
 // stallReplicas stalls some of the process's replicas for up to limit milliseconds, just before they are needed.
 func (p *process) stallReplicas(limit int64) {
 	w := p.w
-	for _, o := range p.senders {
-		if n := o.to.node; w.o.Faults.ApplyLag > 0 && w.chance(stallRate) {
+	for _, rs := range p.senders {
+		if n := rs.to.node; w.opts.Faults.ApplyLag > 0 && w.chance(stallRate) {
 			n.slowUntil, n.applyDelay, n.stuck = w.now+w.between(limit/2, limit), maxApplyDelay, true
 			w.trace("node %d is stalled: %+v", n.number, n.replicaFaults)
 		}
@@ -75,19 +75,19 @@ func (n *node) isSlow() bool { return !n.w.faultsStopped && n.w.now < n.slowUnti
 func (r *replica) busy() bool { return r != nil && len(r.items) > 0 }
 
 // blocked reports whether the item must wait for another replica to catch up.
-func (c *applyItem) blocked() bool { return c.dependsOn != nil && c.dependsOn().busy() }
+func (item *applyItem) blocked() bool { return item.dependsOn != nil && item.dependsOn().busy() }
 
 // enqueue applies an item immediately if it can, and queues it otherwise.
-func (r *replica) enqueue(c applyItem) {
-	w := r.at.w
-	if !r.busy() && !r.at.node.isSlow() && !c.blocked() {
-		c.do()
+func (r *replica) enqueue(item applyItem) {
+	w := r.host.w
+	if !r.busy() && !r.host.node.isSlow() && !item.blocked() {
+		item.do()
 		return
 	}
 	w.Stats.Queued++
-	r.items, r.bytes, r.largest = append(r.items, c), r.bytes+c.size, max(r.largest, c.size)
+	r.items, r.bytes, r.largest = append(r.items, item), r.bytes+item.size, max(r.largest, item.size)
 	if r.bytes > maxApplyBacklog+r.largest {
-		w.fail("node %d has %d unapplied bytes of the log of node %d", r.at.number, r.bytes, r.primary.number)
+		w.fail("node %d has %d unapplied bytes of the log of node %d", r.host.number, r.bytes, r.primary.number)
 	}
 	if r.bytes > maxApplyBacklog || r.drainSince != 0 && w.now-r.drainSince > drainAfter {
 		w.Stats.ReadsPaused++
@@ -100,11 +100,11 @@ func (r *replica) enqueue(c applyItem) {
 
 // scheduleApply applies the queued items one at a time, with a delay before each.
 func (r *replica) scheduleApply() {
-	ms, n := int64(1), r.at.node
+	ms, n := int64(1), r.host.node
 	if n.isSlow() {
 		ms = n.w.between(1, n.applyDelay)
 	}
-	r.at.after(ms, func() {
+	r.host.after(ms, func() {
 		if r.busy() && !(n.isSlow() && n.stuck) && !r.items[0].blocked() {
 			r.applyNext()
 		}
@@ -118,9 +118,9 @@ func (r *replica) scheduleApply() {
 
 // applyNext applies the first queued item.
 func (r *replica) applyNext() {
-	c := r.items[0]
-	r.items, r.bytes = r.items[1:], r.bytes-c.size
-	if c.do(); !r.busy() {
+	item := r.items[0]
+	r.items, r.bytes = r.items[1:], r.bytes-item.size
+	if item.do(); !r.busy() {
 		r.drainSince = 0
 	}
 	r.paused = r.paused && (r.bytes >= maxApplyBacklog/2 || r.drainSince != 0)
@@ -129,7 +129,7 @@ func (r *replica) applyNext() {
 // drain applies all queued items at once, for callers whose waiting is not simulated. In a process that has exited, it
 // discards them instead.
 func (r *replica) drain() {
-	if r.at.dead {
+	if r.host.dead {
 		r.applyQueue = applyQueue{}
 	}
 	for r.busy() {
@@ -140,7 +140,7 @@ func (r *replica) drain() {
 // awaitApplied waits until the replica has applied everything it received or its process has exited. It increments
 // count if it has to wait. It must be called from the promotion coroutine.
 func (r *replica) awaitApplied(count *int) {
-	p := r.at
+	p := r.host
 	if r.busy() {
 		*count++
 		p.w.trace("node %d waits for %d bytes of the log of %d", p.number, r.bytes, r.primary.number)
@@ -157,13 +157,13 @@ func (r *replica) awaitApplied(count *int) {
 type awaitedReplica struct{ *replica }
 
 // WithLog implements failover.Replica.
-func (e awaitedReplica) WithLog(f func(failover.Log)) {
-	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
-	e.replica.WithLog(f)
+func (r awaitedReplica) WithLog(f func(failover.Log)) {
+	r.replica.awaitApplied(&r.host.w.Stats.LatePromotions)
+	r.replica.WithLog(f)
 }
 
 // Finish implements failover.Replica.
-func (e awaitedReplica) Finish() (*replay.State, error) {
-	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
-	return e.replica.Finish()
+func (r awaitedReplica) Finish() (*replay.State, error) {
+	r.replica.awaitApplied(&r.host.w.Stats.LatePromotions)
+	return r.replica.Finish()
 }

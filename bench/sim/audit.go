@@ -33,17 +33,17 @@ type digest struct {
 }
 
 // record appends the current digests of the shards.
-func (t *digestHistory) record(d *storeDriver) {
+func (h *digestHistory) record(d *storeDriver) {
 	for i, s := range d.p.shards {
 		if s != nil && !s.engine.Closed() && !s.engine.AnyLocked() && !slices.Contains(d.uncheckpointed, i) {
-			*t = append(*t, digest{d.p.last(), i, digestOf(s.engine.KS)})
+			*h = append(*h, digest{d.p.last(), i, digestOf(s.engine.KS)})
 		}
 	}
 }
 
 // truncate drops the digests after position, because the log is rewritten from there.
-func (t *digestHistory) truncate(position uint64) {
-	*t = slices.DeleteFunc(*t, func(d digest) bool { return d.position > position })
+func (h *digestHistory) truncate(position uint64) {
+	*h = slices.DeleteFunc(*h, func(d digest) bool { return d.position > position })
 }
 
 // digestOf returns the sum of the digests of all non-empty slots.
@@ -81,12 +81,12 @@ func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 // audit verifies the disk as it would be after a crash, a power loss or a bit flip, chosen at random.
 func (d *storeDriver) audit() {
 	p, always := d.p, d.faults.Policy == persist.Always
-	switch how := p.w.rng.IntN(3); {
-	case how == 0:
+	switch mode := p.w.rng.IntN(3); {
+	case mode == 0:
 		d.verifyImage(p.node.disk.AfterProcessExit(), p.written, "in its current state")
-	case how == 1 && always:
+	case mode == 1 && always:
 		d.verifyImage(d.powerLossImage(), p.written, "after a power loss")
-	case how == 1:
+	case mode == 1:
 		d.verifyImage(d.powerLossImage(), 0, "after a power loss")
 	case always:
 		d.verifyBitFlip(d.files.durableBound)
@@ -97,27 +97,27 @@ func (d *storeDriver) audit() {
 
 // verifyImage loads a disk image, checks that its log reaches at least the given position, and returns the end of the
 // log.
-func (d *storeDriver) verifyImage(image *vfs.Memory, minimum uint64, how string) (end uint64) {
+func (d *storeDriver) verifyImage(image *vfs.Memory, minimum uint64, condition string) (end uint64) {
 	p := d.p
 	names, _ := image.List()
 	found, end, err := load(image)
 	if err != nil {
-		p.w.fail("cannot load the disk of node %d %s: %v; files: %v", p.number, how, err, names)
+		p.w.fail("cannot load the disk of node %d %s: %v; files: %v", p.number, condition, err, names)
 		return minimum
 	}
-	d.compare(found, end, minimum, how)
+	d.compare(found, end, minimum, condition)
 	return end
 }
 
 // compare checks recovered state against the recorded digests and then closes it.
-func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how string) {
+func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, condition string) {
 	p, w := d.p, d.p.w
 	defer found.Close()
 	if found.TruncatedBytes > 0 {
 		w.Stats.Torn++
 	}
 	if end < minimum {
-		w.fail("the log of node %d ends at %d %s, but was committed up to %d", p.number, end, how, minimum)
+		w.fail("the log of node %d ends at %d %s, but was committed up to %d", p.number, end, condition, minimum)
 	}
 	for _, want := range p.node.digests {
 		if want.position != end {
@@ -126,21 +126,21 @@ func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how 
 		w.Stats.Digests++
 		if got, ok := found.Shards[want.shard]; !ok || digestOf(got.KS) != want.sum {
 			w.fail("the disk of node %d %s does not match shard %d at position %d (shard present: %v)",
-				p.number, how, want.shard, end, ok)
+				p.number, condition, want.shard, end, ok)
 		}
 	}
 }
 
 // powerLossImage returns the disk as a power loss would leave it.
 func (d *storeDriver) powerLossImage() *vfs.Memory {
-	left := d.p.node.disk.AfterPowerLoss(d.p.w.rng.Uint64())
+	image := d.p.node.disk.AfterPowerLoss(d.p.w.rng.Uint64())
 	for _, h := range d.files.holes {
-		if b, err := left.ReadFile(h.name); err == nil {
+		if b, err := image.ReadFile(h.name); err == nil {
 			clear(b[min(h.from, len(b)):min(h.to, len(b))])
-			left.SetFile(h.name, b)
+			image.SetFile(h.name, b)
 		}
 	}
-	return left
+	return image
 }
 
 // verifyBitFlip loads the disk with one bit flipped in a segment or a checkpoint. The store must either report
@@ -173,8 +173,8 @@ func (d *storeDriver) verifyBitFlip(minimum uint64) {
 // lostShardRemoval reports whether the bit flip truncated the record of a shard's removal. The store deletes the
 // shard's checkpoint after writing that record, so the shard cannot be recovered.
 func (d *storeDriver) lostShardRemoval(found *persist.Restored, end uint64) bool {
-	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.digests, func(was digest) bool {
-		_, has := found.Shards[was.shard]
-		return was.position == end && !has && d.p.shard(was.shard).engine.Closed()
+	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.digests, func(recorded digest) bool {
+		_, present := found.Shards[recorded.shard]
+		return recorded.position == end && !present && d.p.shard(recorded.shard).engine.Closed()
 	})
 }

@@ -57,44 +57,44 @@ type input struct {
 }
 
 // newGatedConn returns a new connection of p, or nil in worlds without tight limits.
-func newGatedConn(p *process, apart bool) *gatedConn {
-	if !p.w.o.Faults.TightLimits {
+func newGatedConn(p *process, unordered bool) *gatedConn {
+	if !p.w.opts.Faults.TightLimits {
 		return nil
 	}
-	o := &gatedConn{p: p, unordered: apart}
-	p.conns.all = append(p.conns.all, o)
-	return o
+	conn := &gatedConn{p: p, unordered: unordered}
+	p.conns.all = append(p.conns.all, conn)
+	return conn
 }
 
 // connTo returns the client's connection to p.
 func (c *client) connTo(p *process) *gatedConn {
-	o := &p.conns.clients[c.index%clientConns]
-	if *o == nil {
-		*o = newGatedConn(p, false)
+	conn := &p.conns.clients[c.index%clientConns]
+	if *conn == nil {
+		*conn = newGatedConn(p, false)
 	}
-	return *o
+	return *conn
 }
 
 // read queues an input. The process calls handle when it reads the input from the connection.
-func (o *gatedConn) read(size int, handle func()) {
-	if o == nil {
+func (conn *gatedConn) read(size int, handle func()) {
+	if conn == nil {
 		handle()
 		return
 	}
-	o.unread = append(o.unread, input{size, handle})
-	if o.resume(); len(o.unread) == 0 {
+	conn.unread = append(conn.unread, input{size, handle})
+	if conn.resume(); len(conn.unread) == 0 {
 		return
 	}
-	s := &o.p.w.Stats
-	if o.unordered {
+	s := &conn.p.w.Stats
+	if conn.unordered {
 		s.PeersStopped++
 	} else {
 		s.ClientsStopped++
 	}
 	switch {
-	case o.held.Len() >= tightLimits.Output:
+	case conn.held.Len() >= tightLimits.Output:
 		s.ForOutput++
-	case o.p.conns.held() >= tightLimits.TotalOutput:
+	case conn.p.conns.held() >= tightLimits.TotalOutput:
 		s.ForHeld++
 	default:
 		s.ForUncommitted++
@@ -102,64 +102,64 @@ func (o *gatedConn) read(size int, handle func()) {
 }
 
 // resume reads queued input until a limit is exceeded.
-func (o *gatedConn) resume() {
-	for p := o.p; len(o.unread) > 0 && !p.dead &&
-		(o.held.Empty() || !tightLimits.Exceeded(&o.held, p.conns.held(), p.log)); {
-		next := o.unread[0]
-		o.unread = o.unread[1:]
-		o.reads++
+func (conn *gatedConn) resume() {
+	for p := conn.p; len(conn.unread) > 0 && !p.dead &&
+		(conn.held.Empty() || !tightLimits.Exceeded(&conn.held, p.conns.held(), p.log)); {
+		next := conn.unread[0]
+		conn.unread = conn.unread[1:]
+		conn.reads++
 		next.handle()
 	}
 }
 
 // send sends output on the connection once the log is committed up to the position that the output depends on.
-func (o *gatedConn) send(p *process, size int, wrote logRange, out output) {
-	if o == nil || out.after <= p.written && (o.unordered || o.held.Empty()) {
-		p.gate(out.after, out.leave)
+func (conn *gatedConn) send(p *process, size int, wrote logRange, out output) {
+	if conn == nil || out.position <= p.written && (conn.unordered || conn.held.Empty()) {
+		p.gate(out.position, out.send)
 		return
 	}
 	size = max(size, 1) // The notification that a client is blocked has no text.
-	o.held.Add(make([]byte, size), out.after)
-	o.frames = append(o.frames, heldFrame{out, size, wrote, o.reads})
+	conn.held.Add(make([]byte, size), out.position)
+	conn.frames = append(conn.frames, heldFrame{out, size, wrote, conn.reads})
 }
 
 // release sends the output that no longer has to wait, and resumes reading from the connections.
-func (all *gatedConns) release(safe uint64) {
-	for _, o := range all.all {
-		for left := len(o.held.Release(safe)); left > 0; {
-			f := o.frames[0]
-			if o.frames, left = o.frames[1:], left-f.size; f.after > safe {
-				o.p.w.fail("node %d sends output that depends on position %d, but the log is committed only up to %d",
-					o.p.number, f.after, safe)
+func (g *gatedConns) release(committed uint64) {
+	for _, conn := range g.all {
+		for left := len(conn.held.Release(committed)); left > 0; {
+			f := conn.frames[0]
+			if conn.frames, left = conn.frames[1:], left-f.size; f.position > committed {
+				conn.p.w.fail("node %d sends output that depends on position %d, but the log is committed only up to %d",
+					conn.p.number, f.position, committed)
 			}
-			f.leave()
+			f.send()
 		}
-		if len(o.unread) > 0 {
-			o.p.after(0, o.resume)
+		if len(conn.unread) > 0 {
+			conn.p.after(0, conn.resume)
 		}
 	}
 }
 
 // held returns the total number of bytes of held output.
-func (all *gatedConns) held() (bytes int64) {
-	for _, o := range all.all {
-		bytes += int64(o.held.Len())
+func (g *gatedConns) held() (bytes int64) {
+	for _, conn := range g.all {
+		bytes += int64(conn.held.Len())
 	}
 	return bytes
 }
 
 // hasPending reports whether any connection has held output or unread input.
-func (all *gatedConns) waits() bool {
-	return slices.ContainsFunc(all.all, func(o *gatedConn) bool { return len(o.frames)+len(o.unread) > 0 })
+func (g *gatedConns) hasPending() bool {
+	return slices.ContainsFunc(g.all, func(conn *gatedConn) bool { return len(conn.frames)+len(conn.unread) > 0 })
 }
 
 // full reports whether the peer is too far behind to be sent more commands. Socket buffers are not simulated.
-func (s *peerConn) full() bool {
-	if s.remoteEnd == nil {
+func (c *peerConn) full() bool {
+	if c.remoteEnd == nil {
 		return false
 	}
-	unsent := s.gated
-	for _, in := range s.remoteEnd.unread {
+	unsent := c.gated
+	for _, in := range c.remoteEnd.unread {
 		unsent += in.size
 	}
 	return unsent > maxUnsentBytes
@@ -175,21 +175,21 @@ func (w *World) checkLimits() {
 			continue
 		}
 		var held int64
-		var unsafe uint64
-		for _, o := range p.conns.all {
-			own := 0
-			for _, f := range o.frames {
-				if f.reads < o.reads {
-					own, unsafe = own+f.size, unsafe+f.wrote.to-min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
+		var uncommitted uint64
+		for _, conn := range p.conns.all {
+			connHeld := 0
+			for _, f := range conn.frames {
+				if f.reads < conn.reads {
+					connHeld, uncommitted = connHeld+f.size, uncommitted+f.wrote.to-min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
 				}
 			}
-			if held += int64(own); own >= tightLimits.Output {
-				w.fail("node %d read from a connection with %d bytes of held output", p.number, own)
+			if held += int64(connHeld); connHeld >= tightLimits.Output {
+				w.fail("node %d read from a connection with %d bytes of held output", p.number, connHeld)
 			}
 		}
-		if held >= tightLimits.TotalOutput || unsafe >= tightLimits.Uncommitted {
+		if held >= tightLimits.TotalOutput || uncommitted >= tightLimits.Uncommitted {
 			w.fail("node %d read from connections with %d bytes of held output and %d bytes of uncommitted records",
-				p.number, held, unsafe)
+				p.number, held, uncommitted)
 		}
 	}
 }

@@ -15,14 +15,14 @@ type blockedWait struct {
 	claimed bool
 	op      *op
 	call    *saga.Call
-	b       *saga.Blocked
+	blocked *saga.Blocked
 	since   int64
 }
 
-func (c *blockedWait) tryClaim() bool {
-	was := c.claimed
-	c.claimed = true
-	return !was
+func (w *blockedWait) tryClaim() bool {
+	claimed := w.claimed
+	w.claimed = true
+	return !claimed
 }
 
 const (
@@ -35,16 +35,16 @@ const (
 
 // block does what package session does when a call blocks.
 func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
-	p := o.at
-	if c.at != p {
+	p := o.proc
+	if c.proc != p {
 		return
 	}
 	c.w.Stats.Blocked++
-	o.waits = true
-	if was := c.wait; was != nil {
-		p.sagas.RemoveWaiter(was.b.Waiter, was.b.DB, was.b.Keys)
+	o.waiting = true
+	if prev := c.wait; prev != nil {
+		p.sagas.RemoveWaiter(prev.blocked.Waiter, prev.blocked.DB, prev.blocked.Keys)
 	}
-	wait := &blockedWait{op: o, call: call, b: b, since: c.w.now}
+	wait := &blockedWait{op: o, call: call, blocked: b, since: c.w.now}
 	c.wait = wait
 	b.Waiter.Claim = wait.tryClaim
 	b.Retry = func() {
@@ -53,14 +53,14 @@ func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 		}
 	}
 	b.Waiter.Done = func(out []byte) { c.served(o, string(out)) }
-	if b.Resume || p.remote(b.Keys) {
+	if b.Resume || p.anyRemote(b.Keys) {
 		served := o.resume(p)
-		again := c.w.call(served, call.Cmd)
-		again.Post = call.Post
-		begin := p.sagas.Handoff(b.Waiter.Saga, again, func() { p.replied(served, string(again.Out.Buf)) })
+		resumedCall := c.w.call(served, call.Cmd)
+		resumedCall.Post = call.Post
+		begin := p.sagas.Handoff(b.Waiter.Saga, resumedCall, func() { p.replied(served, string(resumedCall.Out.Buf)) })
 		b.Waiter.Handoff = func(db int, key []byte, position uint64) {
 			c.w.Stats.Handoffs++
-			p.submitted[again] = served
+			p.submitted[resumedCall] = served
 			begin(db, key, position)
 		}
 		p.sagas.RegisterWaiter(b.Waiter)
@@ -79,31 +79,31 @@ func (c *client) blockTime() int64 {
 }
 
 // anyRemote reports whether any of the keys is on another node.
-func (p *process) remote(keys [][]byte) bool {
-	d := p.env.Topology.Load()
-	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.IsLocal(p.env.ShardOf(key)) })
+func (p *process) anyRemote(keys [][]byte) bool {
+	topo := p.env.Topology.Load()
+	return slices.ContainsFunc(keys, func(key []byte) bool { return !topo.IsLocal(p.env.ShardOf(key)) })
 }
 
 // resume returns a new op that continues the blocked op o.
 func (o *op) resume(p *process) *op {
 	return &op{
-		client: o.client, at: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs(),
+		client: o.client, proc: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs(),
 	}
 }
 
 // served handles the reply of a local shard that has claimed the blocked client.
 func (c *client) served(o *op, out string) {
-	served := o.resume(o.at)
+	served := o.resume(o.proc)
 	served.args = servedAt(o.args, out)
 	if !strings.HasPrefix(out, "-ERR internal") && !isUnknownReply(out) && !isNoEffectReply(out) {
-		m := c.w.recordEffect(served)
-		m.definite = true
-		m.dependsOn(o.at, o.at.last())
+		entry := c.w.recordEffect(served)
+		entry.definite = true
+		entry.dependsOn(o.proc, o.proc.last())
 	} else {
 		served.noEffect, served.unknown = isNoEffectReply(out), isUnknownReply(out)
 	}
 	c.unblock()
-	c.connTo(o.at).send(o.at, len(out), logRange{}, output{o.at.last(), func() { served.reply(out, false) }})
+	c.connTo(o.proc).send(o.proc, len(out), logRange{}, output{o.proc.last(), func() { served.reply(out, false) }})
 }
 
 // servedAt narrows the arguments of a pop from several lists to the list that the shard served it from. That need not
@@ -118,8 +118,8 @@ func servedAt(args []string, out string) []string {
 
 // unblock removes the client's waiter from its queues.
 func (c *client) unblock() {
-	if b := c.wait; b != nil && c.at != nil {
-		c.at.sagas.RemoveWaiter(b.b.Waiter, b.b.DB, b.b.Keys)
+	if b := c.wait; b != nil && c.proc != nil {
+		c.proc.sagas.RemoveWaiter(b.blocked.Waiter, b.blocked.DB, b.blocked.Keys)
 	}
 	c.wait = nil
 }
@@ -136,26 +136,26 @@ func (c *client) timeOut(wait *blockedWait) {
 // onTopologyChange retries the client's blocked call if one of its shards has moved or restarted, because the shard has
 // lost the waiter. It also retries if the primary of one of its shards has gone down.
 func (c *client) onTopologyChange(before, now *topology.Topology) {
-	was := make([]uint64, len(before.Assignments))
-	for i := range was {
-		was[i] = before.Assignments[i].Epoch
+	oldEpochs := make([]uint64, len(before.Assignments))
+	for i := range oldEpochs {
+		oldEpochs[i] = before.Assignments[i].Epoch
 	}
-	if c.wait != nil && (c.outdated(c.at.epochs(), was) || c.waitsOnDownNode(before, now)) {
+	if c.wait != nil && (c.outdated(c.proc.epochs(), oldEpochs) || c.waitsOnDownNode(before, now)) {
 		c.retryBlocked()
 	}
 }
 
 func (c *client) waitsOnDownNode(before, now *topology.Topology) bool {
-	return slices.ContainsFunc(c.wait.b.Keys, func(key []byte) bool {
-		primary := now.Assignments[c.w.o.Setup.slots.Shard(slotOf(key))].Primary
+	return slices.ContainsFunc(c.wait.blocked.Keys, func(key []byte) bool {
+		primary := now.Assignments[c.w.opts.Setup.slots.Shard(slotOf(key))].Primary
 		return now.Member(primary).State == topology.Down && before.Member(primary).State != topology.Down
 	})
 }
 
-func (c *client) outdated(now, was []uint64) bool {
-	return slices.ContainsFunc(c.wait.b.Keys, func(key []byte) bool {
-		i := c.w.o.Setup.slots.Shard(slotOf(key))
-		return now[i] != was[i]
+func (c *client) outdated(newEpochs, oldEpochs []uint64) bool {
+	return slices.ContainsFunc(c.wait.blocked.Keys, func(key []byte) bool {
+		i := c.w.opts.Setup.slots.Shard(slotOf(key))
+		return newEpochs[i] != oldEpochs[i]
 	})
 }
 
@@ -167,8 +167,8 @@ func (c *client) retryBlocked() {
 	}
 	c.w.trace("retrying blocked call: %v", wait.op)
 	c.unblock()
-	again := wait.op.resume(c.at)
-	c.at.submit(again, c.w.call(again, wait.call.Cmd))
+	resumed := wait.op.resume(c.proc)
+	c.proc.submit(resumed, c.w.call(resumed, wait.call.Cmd))
 }
 
 // allUnblocked reports whether no client is still blocked. It is called once the cluster has settled, and checks that
@@ -177,7 +177,7 @@ func (w *World) allUnblocked() bool {
 	ended := true
 	for _, c := range w.clients {
 		if wait := c.wait; wait != nil && !wait.claimed {
-			for _, key := range wait.b.Keys {
+			for _, key := range wait.blocked.Keys {
 				w.checkNotServable(wait, key)
 			}
 			ended = false
@@ -189,13 +189,13 @@ func (w *World) allUnblocked() bool {
 // checkNotServable fails the run if key holds what the blocked client is waiting for.
 func (w *World) checkNotServable(wait *blockedWait, key []byte) {
 	for _, n := range w.nodes[1:] {
-		s := n.p.shards[w.o.Setup.slots.Shard(slotOf(key))]
+		s := n.p.shards[w.opts.Setup.slots.Shard(slotOf(key))]
 		if s == nil || s.engine.Closed() {
 			continue
 		}
 		var k keyspace.Key
-		s.engine.KS.Key(&k, wait.b.DB, key)
-		if r := s.engine.KS.Peek(&k); r != 0 && s.engine.KS.Kind(r) == wait.b.Waiter.Kind {
+		s.engine.KS.Key(&k, wait.blocked.DB, key)
+		if r := s.engine.KS.Peek(&k); r != 0 && s.engine.KS.Kind(r) == wait.blocked.Waiter.Kind {
 			w.fail("key %s is ready, but the blocked call is not served: %v", key, wait.op)
 		}
 	}

@@ -75,9 +75,9 @@ func (c *client) random() *op {
 	switch {
 	case c.w.ledger != nil:
 		return c.w.ledger.next(c)
-	case c.w.o.ExpiringKeys && c.w.rng.IntN(3) > 0:
+	case c.w.opts.ExpiringKeys && c.w.rng.IntN(3) > 0:
 		return c.onExpiringKeys()
-	case c.at.batcher.Pending() && c.w.rng.IntN(2) == 0:
+	case c.proc.batcher.Pending() && c.w.rng.IntN(2) == 0:
 		return batchableCalls[c.w.rng.IntN(len(batchableCalls))](c)
 	}
 	for {
@@ -88,7 +88,7 @@ func (c *client) random() *op {
 		n = c.w.rng.IntN(n)
 		for _, k := range callKinds {
 			if n -= k.weight; n < 0 {
-				if o := k.make(c); o.args[0][0] == '~' || c.w.o.Setup.has(o.args[0]) {
+				if o := k.make(c); o.args[0][0] == '~' || c.w.opts.Setup.hasCommand(o.args[0]) {
 					return o
 				}
 				break
@@ -163,17 +163,17 @@ func (c *client) declaredScript() *op {
 
 // sorted returns a SORT whose BY and GET keys depend on the members of a set.
 func (c *client) sorted() *op {
-	from := c.set()
+	key := c.set()
 	return c.pick(
-		[]string{"SORT", from, "BY", "account*", "GET", "#", "GET", "account*", "GET", "text*"},
-		[]string{"SORT", from, "BY", "account*", "DESC", "LIMIT", "1", "3", "GET", "account*", "GET", "text*"},
-		[]string{"SORT_RO", from, "GET", "account*", "GET", "brief*"},
-		[]string{"SORT", from, "BY", "brief*", "ALPHA", "LIMIT", "0", "4", "GET", "brief*"},
-		[]string{"SORT", from, "BY", "account*", "STORE", c.list()},
-		[]string{"SORT", from, "BY", "nosort", "GET", "account*", "STORE", c.list()},
-		[]string{"EVAL", "return redis.call('SORT', KEYS[1], 'BY', 'account*', 'GET', 'account*')", "1", from},
+		[]string{"SORT", key, "BY", "account*", "GET", "#", "GET", "account*", "GET", "text*"},
+		[]string{"SORT", key, "BY", "account*", "DESC", "LIMIT", "1", "3", "GET", "account*", "GET", "text*"},
+		[]string{"SORT_RO", key, "GET", "account*", "GET", "brief*"},
+		[]string{"SORT", key, "BY", "brief*", "ALPHA", "LIMIT", "0", "4", "GET", "brief*"},
+		[]string{"SORT", key, "BY", "account*", "STORE", c.list()},
+		[]string{"SORT", key, "BY", "nosort", "GET", "account*", "STORE", c.list()},
+		[]string{"EVAL", "return redis.call('SORT', KEYS[1], 'BY', 'account*', 'GET', 'account*')", "1", key},
 		[]string{saga.ExecName},
-	).fill(c, []string{"INCRBY", c.account(), c.number()}, []string{"SORT", from, "BY", "account*", "GET", "account*"})
+	).withQueue(c, []string{"INCRBY", c.account(), c.number()}, []string{"SORT", key, "BY", "account*", "GET", "account*"})
 }
 
 func (c *client) readAll() *op {
@@ -214,11 +214,11 @@ func (c *client) moveElement() *op {
 		[]string{"BLPOP", a, b, "0"},
 		[]string{"LMPOP", "2", a, b, c.side()},
 		[]string{saga.ExecName},
-	).fill(c, []string{"RPUSH", a, c.uniqueValue(), c.uniqueValue()}, []string{"LPUSH", b, c.uniqueValue()})
+	).withQueue(c, []string{"RPUSH", a, c.uniqueValue(), c.uniqueValue()}, []string{"LPUSH", b, c.uniqueValue()})
 }
 
 // withQueue sets the queued commands if o is an EXEC, and returns o.
-func (o *op) fill(_ *client, queue ...[]string) *op {
+func (o *op) withQueue(_ *client, queue ...[]string) *op {
 	if o.args[0] == saga.ExecName {
 		o.queue = queue
 	}
@@ -226,12 +226,12 @@ func (o *op) fill(_ *client, queue ...[]string) *op {
 }
 
 func (c *client) onSets() *op {
-	a, b, to := c.set(), c.set(), c.set()
+	a, b, dst := c.set(), c.set(), c.set()
 	return c.pick(
 		[]string{"SMOVE", a, b, c.number()},
-		[]string{"SINTERSTORE", to, a, b},
-		[]string{"SUNIONSTORE", to, a, b},
-		[]string{"SDIFFSTORE", to, a, b},
+		[]string{"SINTERSTORE", dst, a, b},
+		[]string{"SUNIONSTORE", dst, a, b},
+		[]string{"SDIFFSTORE", dst, a, b},
 		[]string{"SINTERCARD", "2", a, b},
 		[]string{"SADD", a, c.number(), c.number()},
 	)
@@ -258,7 +258,7 @@ func (c *client) ttl() string {
 }
 
 func (c *client) onExpiringKeys() *op {
-	if c.w.o.Disks { // A crash may undo an expiry.
+	if c.w.opts.Disks { // A crash may undo an expiry.
 		return c.writeTexts()
 	}
 	a, b := c.expiringKey(), c.expiringKey()

@@ -22,7 +22,7 @@ type realCatalog struct {
 	leader          *leader // nil if there is no leader
 	leaderlessSince int64   // when the voters lost contact with the leader, or 0
 	// powerLosses counts cluster-wide power losses. Each of them discards the proposals that are in flight.
-	blackouts     int
+	powerLosses   int
 	doubleFailure *doubleFailure // nil unless a second failure is scheduled
 	replaced      []*node        // machines whose members have been restarted elsewhere
 }
@@ -63,14 +63,14 @@ func memberID(n topology.MemberNumber) string { return fmt.Sprintf("%040x", int(
 func newRealCatalog(w *World) *realCatalog {
 	c := &realCatalog{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
 	apply := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
-	bootstrap := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, w.nodes[1].p.describe(), w.now,
-		"replication-factor", fmt.Sprint(w.o.replicationFactor()), "replace-after", replaceAfter)
+	bootstrap := catalog.NewBootstrap(memberID(0), "sim", w.opts.Setup.shards, w.nodes[1].p.describe(), w.now,
+		"replication-factor", fmt.Sprint(w.opts.replicationFactor()), "replace-after", replaceAfter)
 	apply(bootstrap)
 	for _, n := range w.nodes[2:] {
 		apply(catalog.NewJoin(n.p.describe(), nil, w.now))
 	}
-	for i := range w.o.Setup.shards {
-		if to := topology.MemberNumber(1 + i%w.o.Nodes); to != 1 {
+	for i := range w.opts.Setup.shards {
+		if to := topology.MemberNumber(1 + i%w.opts.Nodes); to != 1 {
 			apply(catalog.NewMoveCommit(i, apply(catalog.NewMoveBegin(i, 1, memberID(to))).Move))
 		}
 	}
@@ -82,12 +82,12 @@ func newRealCatalog(w *World) *realCatalog {
 
 // publish derives the world's topology from the catalog's state.
 func (c *realCatalog) publish() {
-	a := &c.w.control
-	a.topo = *c.state.Topology(c.w.o.Setup.slots, "", 0, nil)
-	c.members[a.topo.Epoch] = slices.Clone(c.state.Members())
-	for _, m := range a.topo.Members {
+	cp := &c.w.control
+	cp.topo = *c.state.Topology(c.w.opts.Setup.slots, "", 0, nil)
+	c.members[cp.topo.Epoch] = slices.Clone(c.state.Members())
+	for _, m := range cp.topo.Members {
 		if p := c.w.nodes[m.Number].p; p != nil && p.incarnation == m.Incarnation {
-			a.processes[m.IncarnationID] = p
+			cp.processes[m.IncarnationID] = p
 		}
 	}
 }
@@ -102,9 +102,9 @@ func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Re
 	if p.isolated() {
 		return
 	}
-	era := c.blackouts
+	powerLosses := c.powerLosses
 	arrive := func() {
-		if era != c.blackouts {
+		if powerLosses != c.powerLosses {
 			return
 		}
 		if r := c.commit(e); then != nil {
@@ -112,7 +112,7 @@ func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Re
 		}
 	}
 	// Simulate a late duplicate, which a voter that was partitioned may still have in its log.
-	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.o.Faults.Duplicate) {
+	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.opts.Faults.Duplicate) {
 		c.w.after(c.w.rng.Int64N(maxCut), arrive)
 	}
 }
@@ -179,7 +179,7 @@ func (p *process) reachesQuorum() bool {
 // tick runs the leader's periodic duties, or elects a new leader.
 func (c *realCatalog) tick() {
 	w := c.w
-	if !c.leader.p.reachesQuorum() || w.o.Faults.Crash+w.o.Faults.Cut > 0 && w.chance(leaderChangeRate) {
+	if !c.leader.p.reachesQuorum() || w.opts.Faults.Crash+w.opts.Faults.Cut > 0 && w.chance(leaderChangeRate) {
 		if c.leaderlessSince == 0 {
 			c.leaderlessSince = w.now
 		}
@@ -233,13 +233,13 @@ func (c *realCatalog) heartbeat(p *process, seq uint64) {
 	if !l.p.reachesQuorum() || l.p.number == p.number && p.node.replaced && l.p != p {
 		return
 	}
-	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
+	respond := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
 	l.heartbeats[catalog.IncarnationRef{ID: id, Incarnation: p.incarnation}] = lastHeartbeat{w.now}
 	switch verdict, epoch := l.leases.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case verdict == catalog.Ack:
-		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
+		respond(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
 	case c.state.Superseded(id, p.incarnation):
-		answer(func() { p.node.crash(w.delay()) }) // The node restarts.
+		respond(func() { p.node.crash(w.delay()) }) // The node restarts.
 	case verdict == catalog.UnknownIncarnation && !p.dead:
 		c.join(p)
 	}
@@ -250,17 +250,17 @@ func (c *realCatalog) join(p *process) {
 	w, n := c.w, p.node
 	e := catalog.NewJoin(p.describe(), nil, p.clock())
 	e.GetJoin().Ended = p.lastEnded()
-	for i := range w.o.Setup.shards {
+	for i := range w.opts.Setup.shards {
 		if retained, ok := p.recovered[i]; ok {
 			catalog.AddStoredShards(e, []topology.StoredShard{{Shard: i, Epoch: retained.Epoch, MoveID: retained.Move}})
 		}
 	}
 	catalog.RestartInfo{BootID: n.boot, TruncatedAt: n.truncatedAt}.AddTo(e)
-	first := c.state.Prerequisite(e, c.view())
+	prerequisite := c.state.Prerequisite(e, c.view())
 	switch {
-	case first.GetTruncate() == nil && c.state.MustAwaitPeers(e, c.view()):
-	case first != nil:
-		c.propose(c.leader.p, first, nil)
+	case prerequisite.GetTruncate() == nil && c.state.MustAwaitPeers(e, c.view()):
+	case prerequisite != nil:
+		c.propose(c.leader.p, prerequisite, nil)
 	default:
 		c.propose(p, e, func(r catalog.Result) {
 			if r.Refused == catalog.TruncationRequired {

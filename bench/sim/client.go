@@ -12,7 +12,7 @@ import (
 // op is one call of a client, or one resumption of a blocked call.
 type op struct {
 	client *client
-	at     *process // the process whose gateway received the call
+	proc   *process // the process whose gateway received the call
 	args   []string
 	queue  [][]string // the queued commands of an EXEC
 	// watch is the WATCH call that an EXEC depends on.
@@ -23,7 +23,7 @@ type op struct {
 	began   int64        // start time by the true clock
 	epochs  []uint64     // the shard epochs that the node knew at the start
 	attempt uint64       // the latest attempt of its saga that ran a task
-	waits   bool         // The gateway knows that the client is blocked.
+	waiting bool         // The gateway knows that the client is blocked.
 	batching
 
 	point    *historyEntry // its linearization point, or nil if it has not taken effect
@@ -54,7 +54,7 @@ type client struct {
 	w         *World
 	index     int
 	remaining int
-	at        *process     // the process that it is connected to
+	proc      *process     // the process that it is connected to
 	op        *op          // the call in progress
 	watch     *op          // the latest WATCH, for the next EXEC
 	wait      *blockedWait // set while the client is blocked
@@ -66,10 +66,10 @@ func (c *client) next() {
 		c.w.done++
 		return
 	}
-	if c.at == nil || c.watch == nil && c.w.rng.IntN(8) == 0 {
+	if c.proc == nil || c.watch == nil && c.w.rng.IntN(8) == 0 {
 		c.connect()
 	}
-	if c.at == nil {
+	if c.proc == nil {
 		c.w.after(c.w.between(10, 100), c.next)
 		return
 	}
@@ -82,43 +82,43 @@ func (c *client) next() {
 // connect tries to connect to a running node. Half of the time it picks the node of another client, so that calls can
 // be batched.
 func (c *client) connect() {
-	c.at = nil
+	c.proc = nil
 	n := c.w.randomNode()
 	if c.w.rng.IntN(2) == 0 {
-		if other := c.w.clients[c.w.rng.IntN(len(c.w.clients))]; other.at != nil {
-			n = other.at.node
+		if other := c.w.clients[c.w.rng.IntN(len(c.w.clients))]; other.proc != nil {
+			n = other.proc.node
 		}
 	}
 	if p := n.p; p != nil && p.joined() && c.w.now >= n.pausedUntil {
-		c.at = p
+		c.proc = p
 	}
 }
 
 // begin sends a call to the gateway.
 func (c *client) begin(o *op) {
-	o.client, o.at, o.began = c, c.at, c.w.now
+	o.client, o.proc, o.began = c, c.proc, c.w.now
 	c.op = o
 	handle := func() {
 		if c.op != o {
 			return
 		}
-		o.now = o.at.clock()
-		o.epochs = o.at.epochs()
+		o.now = o.proc.clock()
+		o.epochs = o.proc.epochs()
 		info := c.w.info(o)
 		if info.Route == command.RouteSingle {
-			o.at.forward(o, info)
+			o.proc.forward(o, info)
 			return
 		}
-		if !o.at.serving() {
+		if !o.proc.serving() {
 			c.w.Stats.Fenced++
 			o.noEffect = true
 			o.reply("-"+string(errFenced)+"\r\n", false)
 			return
 		}
-		o.at.submit(o, c.w.call(o, info))
+		o.proc.submit(o, c.w.call(o, info))
 	}
-	o.at.after(c.w.delay(), func() { c.connTo(o.at).read(0, handle) })
-	c.watchDeadline(o, c.w.now+c.w.o.ReplyTimeout)
+	o.proc.after(c.w.delay(), func() { c.connTo(o.proc).read(0, handle) })
+	c.watchDeadline(o, c.w.now+c.w.opts.ReplyTimeout)
 }
 
 // watchDeadline fails the run if the client is still waiting for the reply to o at the given time. A pause of its node
@@ -126,9 +126,9 @@ func (c *client) begin(o *op) {
 func (c *client) watchDeadline(o *op, at int64) {
 	c.w.after(at-c.w.now, func() {
 		switch {
-		case c.op != o || c.wait != nil || o.at.dead:
-		case o.at.node.pausedUntil+c.w.o.ReplyTimeout > at:
-			c.watchDeadline(o, o.at.node.pausedUntil+c.w.o.ReplyTimeout)
+		case c.op != o || c.wait != nil || o.proc.dead:
+		case o.proc.node.pausedUntil+c.w.opts.ReplyTimeout > at:
+			c.watchDeadline(o, o.proc.node.pausedUntil+c.w.opts.ReplyTimeout)
 		default:
 			c.w.reportStuck("too long")
 		}
@@ -147,9 +147,9 @@ func (w *World) info(o *op) *command.Info { return w.infoOf(o.args) }
 
 func (w *World) infoOf(args []string) *command.Info {
 	if args[0][0] == '~' {
-		return w.o.Setup.find(args[0])
+		return w.opts.Setup.find(args[0])
 	}
-	info, refusal := w.o.Setup.table.Resolve(toArgs(args))
+	info, refusal := w.opts.Setup.table.Resolve(toArgs(args))
 	if refusal != "" {
 		panic(string(refusal))
 	}
@@ -191,7 +191,7 @@ func (o *op) reply(text string, blocked bool) {
 	}
 	o.replied, o.text, o.blocked = true, text, blocked
 	if l := c.w.ledger; l != nil {
-		l.of[o].repliedAt = c.w.now
+		l.byOp[o].repliedAt = c.w.now
 	}
 	c.w.trace("replied %s: %v", oneLine(text), o)
 	switch {
@@ -200,7 +200,7 @@ func (o *op) reply(text string, blocked bool) {
 	case o.unknown:
 		c.w.Stats.Unknown++
 	}
-	if blocked || o.at.dead || c.at != o.at {
+	if blocked || o.proc.dead || c.proc != o.proc {
 		return
 	}
 	if o.args[0] == saga.WatchName && !o.noEffect && !o.unknown {
@@ -212,19 +212,19 @@ func (o *op) reply(text string, blocked bool) {
 
 // finishCall releases the watches of an EXEC and schedules the next call.
 func (c *client) finishCall() {
-	if w := c.op.watch; w != nil && w.at == c.at {
-		c.at.sagas.Unwatch(w.watches)
+	if w := c.op.watch; w != nil && w.proc == c.proc {
+		c.proc.sagas.Unwatch(w.watches)
 	}
 	c.op, c.wait = nil, nil
-	c.w.after(c.w.delay()+c.w.rng.Int64N(c.w.o.Think+1), c.next)
+	c.w.after(c.w.delay()+c.w.rng.Int64N(c.w.opts.ThinkTime+1), c.next)
 }
 
 // disconnected handles the crash of process p.
 func (c *client) disconnected(p *process) {
-	if c.at != p {
+	if c.proc != p {
 		return
 	}
-	c.at, c.watch, c.wait = nil, nil, nil
+	c.proc, c.watch, c.wait = nil, nil, nil
 	if c.op != nil {
 		c.op = nil
 		c.w.after(c.w.between(1, 100), c.next)

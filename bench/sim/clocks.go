@@ -33,10 +33,10 @@ func (p *process) clock() int64 { return p.w.now + p.node.skew }
 // jumpClock sets the node's wall clock forward or back. Key expiry on its shards follows the jump, as it does in Redis.
 func (n *node) jumpClock() {
 	w := n.w
-	by := w.between(-maxClockJump, maxClockJump) >> w.rng.IntN(12)
+	offset := w.between(-maxClockJump, maxClockJump) >> w.rng.IntN(12)
 	w.Stats.Jumps++
-	w.trace("the clock of node %d jumps by %d ms", n.number, by)
-	n.skew += by
+	w.trace("the clock of node %d jumps by %d ms", n.number, offset)
+	n.skew += offset
 }
 
 // freeze stops the node along with all of its clocks, like a stopped virtual machine. The node wakes with the remainder
@@ -45,9 +45,9 @@ func (n *node) jumpClock() {
 func (n *node) freeze() {
 	ms, p := n.w.between(50, maxPause), n.p
 	n.w.Stats.Freezes++
-	p.thawed = n.w.now + ms
+	p.thawedAt = n.w.now + ms
 	// The node must not learn of a failover immediately.
-	n.isolatedUntil = p.thawed + n.w.rng.Int64N(catalog.LeaseDuration)
+	n.isolatedUntil = p.thawedAt + n.w.rng.Int64N(catalog.LeaseDuration)
 	// This runs before everything that waits for the pause to end.
 	n.w.after(ms, func() {
 		n.skew, n.frozenFor = n.skew-ms, n.frozenFor+ms
@@ -58,6 +58,6 @@ func (n *node) freeze() {
 // mayBeStale reports whether o is a read-only saga that was answered under the lease that its node woke up with. Its
 // reads from different nodes need not form a consistent snapshot.
 func (o *op) mayBeStale() bool {
-	p, m := o.at, cmp.Or(o.batch, o).point
-	return p.w.now < p.thawed+2*catalog.LeaseDuration && m != nil && !m.wrote && !o.waits
+	p, m := o.proc, cmp.Or(o.batch, o).point
+	return p.w.now < p.thawedAt+2*catalog.LeaseDuration && m != nil && !m.wrote && !o.waiting
 }

@@ -34,8 +34,8 @@ type storage struct {
 
 // output is a message that is held back until the log is written up to a position.
 type output struct {
-	after uint64
-	leave func()
+	position uint64
+	send     func()
 }
 
 // open recovers the contents of the node's disk and starts logging to it.
@@ -62,7 +62,7 @@ func (s *storage) open(p *process) {
 	}
 	s.driver.start()
 	s.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-		if r.Commit(end); !p.w.o.RealCatalog {
+		if r.Commit(end); !p.w.opts.RealCatalog {
 			s.written = end
 		}
 		if err := changelog.Each(records, func(r *changelog.Record) error {
@@ -119,12 +119,12 @@ func (s *storage) last() uint64 {
 }
 
 // gate calls send once the log is written up to position.
-func (s *storage) gate(after uint64, leave func()) {
-	if s.log == nil || after <= s.written {
-		leave()
+func (s *storage) gate(position uint64, send func()) {
+	if s.log == nil || position <= s.written {
+		send()
 		return
 	}
-	s.waiting = append(s.waiting, output{after, leave})
+	s.waiting = append(s.waiting, output{position, send})
 }
 
 // scheduleWrite arranges for the log to be written after a short delay. It must be called whenever something may have
@@ -140,7 +140,7 @@ func (s *storage) scheduleWrite() {
 		ms = p.w.rng.Int64N(maxWriteDelay)
 	}
 	p.after(ms, func() {
-		if s.writeScheduled = false; p.superseded && !p.w.o.RealCatalog || p.node.replaced && !p.w.o.Replicated {
+		if s.writeScheduled = false; p.superseded && !p.w.opts.RealCatalog || p.node.replaced && !p.w.opts.Replicated {
 			return
 		}
 		s.log.Flush()
@@ -150,14 +150,14 @@ func (s *storage) scheduleWrite() {
 
 // release sends the output that no longer has to wait.
 func (s *storage) release() {
-	if w := s.p.w; w.o.RealCatalog {
+	if w := s.p.w; w.opts.RealCatalog {
 		s.written = s.log.Committed()
 		w.checkInSyncReplicas()
 	}
 	waiting := s.waiting
 	s.waiting = nil
 	for _, o := range waiting {
-		s.gate(o.after, o.leave)
+		s.gate(o.position, o.send)
 	}
 	s.p.conns.release(s.written)
 }
@@ -170,10 +170,10 @@ const (
 
 // dataDirID returns the ID of the node's data directory, or 0 if it has no disk.
 func (s *storage) dataDirID() uint64 {
-	if s.driver != nil && s.p.w.o.Replicated { // Each process gets a new disk.
+	if s.driver != nil && s.p.w.opts.Replicated { // Each process gets a new disk.
 		return s.p.incarnation<<16 | uint64(s.p.number)
 	}
-	if s.log == nil || s.p.w.o.Replicated {
+	if s.log == nil || s.p.w.opts.Replicated {
 		return 0
 	}
 	return uint64(s.p.number)
@@ -189,7 +189,7 @@ func (s *storage) hasShard(shard int, assigned *topology.Assignment) bool {
 // there is no current data.
 func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
 	p := s.p
-	if assigned.FromSwitchover() && p.w.o.RealCatalog {
+	if assigned.FromSwitchover() && p.w.opts.RealCatalog {
 		return s.openAfterSwitchover(assigned)
 	}
 	if assigned.FromSwitchover() {
@@ -202,10 +202,10 @@ func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
 	if !ok {
 		return false
 	}
-	its := p.hasShard(s.index, assigned)
+	current := p.hasShard(s.index, assigned)
 	delete(p.recovered, s.index)
 	defer p.recoveredTxns.ShardDone(s.index)
-	if !its {
+	if !current {
 		retained.KS.Close()
 		return false
 	}
@@ -256,22 +256,22 @@ func (s *storage) noteCommit(t *engine.Task) {
 	case o == nil || o.point == nil || o.attempt != t.Attempt:
 	case !known && s.p.w.firstPreparer(id) != nil:
 		// The saga was prepared before a failover, so any later successor commits it too.
-		was := s.p.w.firstPreparer(id)
-		o.point.readOnly = o.waits
-		o.point.dependsOn(was, was.preparedAt[id])
+		preparer := s.p.w.firstPreparer(id)
+		o.point.readOnly = o.waiting
+		o.point.dependsOn(preparer, preparer.preparedAt[id])
 	case wrote || !known:
-		o.point.readOnly = !wrote || o.waits // A position in a wait queue is not logged.
+		o.point.readOnly = !wrote || o.waiting // A position in a wait queue is not logged.
 		o.point.dependsOn(s.p, s.last())
 	default: // A sole participant decides on its own, even if no replica holds its prepare record yet.
-		o.point.readOnly = o.waits
+		o.point.readOnly = o.waiting
 		o.point.dependsOn(s.p, s.preparedAt[id])
 	}
 }
 
 // dependsOn records that the entry is lost if p crashes before its log is written up to position.
-func (m *historyEntry) dependsOn(p *process, after uint64) {
-	if p.log != nil && after > p.written {
-		m.at, m.after = p, after
+func (e *historyEntry) dependsOn(p *process, position uint64) {
+	if p.log != nil && position > p.written {
+		e.proc, e.position = p, position
 	}
 }
 
@@ -280,14 +280,14 @@ func (m *historyEntry) dependsOn(p *process, after uint64) {
 func (s *storage) discardHistoryAfter(end uint64) {
 	p, w := s.p, s.p.w
 	retained := w.history[:0:0]
-	for _, m := range w.history {
-		if m.at != p || m.after <= end || m.readOnly && m.op.replied && !m.op.noEffect {
-			retained = append(retained, m)
+	for _, entry := range w.history {
+		if entry.proc != p || entry.position <= end || entry.readOnly && entry.op.replied && !entry.op.noEffect {
+			retained = append(retained, entry)
 			continue
 		}
 		w.Stats.Discarded++
-		w.trace("discarded from history: %v", m.op)
-		if o := m.op; o != nil {
+		w.trace("discarded from history: %v", entry.op)
+		if o := entry.op; o != nil {
 			// A superseded process may commit a saga that its successor has voted against.
 			if o.replied && !o.unknown && !(o.noEffect && p.superseded) {
 				w.fail("acknowledged but not on disk: %v", o)

@@ -67,8 +67,8 @@ func (n *node) crashOrPause(mayCrash bool) {
 }
 
 // onPromotion is called when the catalog has promoted successor in place of failed.
-func (w *World) onPromotion(was, successor *process) {
-	if d := w.control.catalog.doubleFailure; d != nil && d.first == was {
+func (w *World) onPromotion(failed, successor *process) {
+	if d := w.control.catalog.doubleFailure; d != nil && d.first == failed {
 		if d.promoted = successor; d.target == promotedSoon {
 			w.after(w.rng.Int64N(maxPromotedFailureDelay), d.failSecond)
 		}
@@ -98,7 +98,7 @@ func (d *doubleFailure) failSecond() {
 	case d.promoted != nil:
 		p = d.promoted
 	default: // Pick the node that is most likely to be promoted.
-		p = w.nodes[int(d.first.number)%w.o.Nodes+1].p
+		p = w.nodes[int(d.first.number)%w.opts.Nodes+1].p
 	}
 	if w.faultsStopped || p == nil || p.dead || p == d.first {
 		return
@@ -127,18 +127,18 @@ func (o *Options) replicationFactor() int {
 // hasPlacedReplicas reports whether a member has all of its replicas. With a replication factor of 3, they must be
 // exactly where placement wants them. Until that holds for all members again after a failure, a promoted node may have
 // no surviving replica.
-func hasPlacedReplicas(d *topology.Topology, m *topology.Member) bool {
-	if d.ReplicationFactor < 3 {
+func hasPlacedReplicas(topo *topology.Topology, m *topology.Member) bool {
+	if topo.ReplicationFactor < 3 {
 		return m.InSync[0].Member != 0
 	}
-	wanted := placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1)
-	return m.InSync[d.ReplicationFactor-1].Member == 0 && len(wanted) == d.ReplicationFactor-1 &&
-		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) })
+	wanted := placement.Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
+	return m.InSync[topo.ReplicationFactor-1].Member == 0 && len(wanted) == topo.ReplicationFactor-1 &&
+		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(topo.Member(n)) })
 }
 
 // lacksPromotedShard reports whether this node is the primary of a shard that the given replica is not known to hold.
-func lacksPromotedShard(d *topology.Topology, at topology.Replica) bool {
-	return slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
-		return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID)
+func lacksPromotedShard(topo *topology.Topology, ref topology.Replica) bool {
+	return slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
+		return a.Primary == topo.Self && !a.ReplicatedOn(ref.IncarnationID)
 	})
 }

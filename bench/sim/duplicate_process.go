@@ -48,7 +48,7 @@ func (w *World) startDuplicate() {
 
 // retire kills an old process as soon as that loses no data.
 func (n *node) retire() {
-	if p := n.p; p != nil && n.w.o.Replicated && !p.superseded && !p.mayStop() {
+	if p := n.p; p != nil && n.w.opts.Replicated && !p.superseded && !p.mayStop() {
 		n.w.after(faultTick, func() { n.retire() })
 		return
 	}
@@ -89,13 +89,13 @@ func (p *process) lastEnded() uint64 {
 // must not hold a lease.
 func (w *World) checkSuccession(before *topology.Topology, n topology.MemberNumber) {
 	last := before.Member(n)
-	was := w.control.processes[last.IncarnationID]
-	if was == nil || was.dead || last.IncarnationID == w.control.topo.Member(n).IncarnationID {
+	prev := w.control.processes[last.IncarnationID]
+	if prev == nil || prev.dead || last.IncarnationID == w.control.topo.Member(n).IncarnationID {
 		return
 	}
-	if was.superseded = true; was.lease.Valid(was.node.monotonic()) {
+	if prev.superseded = true; prev.lease.Valid(prev.node.monotonic()) {
 		w.fail("node %d has a new incarnation while the old one holds a lease", n)
 	}
 	w.Stats.Outlived++
-	was.discardHistoryAfter(was.written)
+	prev.discardHistoryAfter(prev.written)
 }

@@ -17,20 +17,20 @@ import (
 type expiryObserver struct{ s *shardNode }
 
 // Expired implements keyspace.Events.
-func (h expiryObserver) Expired(k *keyspace.Key) {
-	e, w := h.s.engine, h.s.p.w
+func (obs expiryObserver) Expired(k *keyspace.Key) {
+	e, w := obs.s.engine, obs.s.p.w
 	e.Expired(k)
 	if e.Closed() {
 		return // No client can see a closed shard.
 	}
 	name := string(k.Name)
-	if i := slices.Index(h.s.undoneExpiries, name); i >= 0 {
-		h.s.undoneExpiries = slices.Delete(h.s.undoneExpiries, i, i+1)
+	if i := slices.Index(obs.s.undoneExpiries, name); i >= 0 {
+		obs.s.undoneExpiries = slices.Delete(obs.s.undoneExpiries, i, i+1)
 		return
 	}
-	w.recordExpiry(h.s, name)
+	w.recordExpiry(obs.s, name)
 	if e.KS.Journaling() {
-		e.KS.AddUndo(func() { h.s.undoneExpiries = append(h.s.undoneExpiries, name) })
+		e.KS.AddUndo(func() { obs.s.undoneExpiries = append(obs.s.undoneExpiries, name) })
 	}
 }
 
@@ -41,15 +41,15 @@ func (s *shardNode) observeExpiry() { s.engine.KS.Events = expiryObserver{s} }
 func (w *World) recordExpiry(s *shardNode, key string) {
 	w.Stats.Expired++
 	w.trace("shard %d: key %s expires", s.index, key)
-	m := &historyEntry{shard: s.index, expiredKey: key, definite: true, at: s.p}
+	entry := &historyEntry{shard: s.index, expiredKey: key, definite: true, proc: s.p}
 	if s.p.log != nil {
-		m.after = s.p.last() + 1 // The record is appended when the command finishes.
+		entry.position = s.p.last() + 1 // The record is appended when the command finishes.
 	}
 	at := len(w.history)
 	if w.running != nil {
 		at = slices.Index(w.history, w.running)
 	}
-	w.history = slices.Insert(w.history, at, m)
+	w.history = slices.Insert(w.history, at, entry)
 }
 
 // expireOverdueKeys makes all shards expire their overdue keys, so that the final states can be compared.
@@ -88,29 +88,29 @@ func (s *shardNode) overdue() (keys []string) {
 // restoreOverdue brings back keys that had already expired but are present when a shard opens. That happens when a saga
 // noticed the expiry and the process died before the saga's record was written. As in Redis, DBSIZE counts such a key,
 // and any other access expires it again first.
-func (r *reference) restoreOverdue(m *historyEntry) {
-	for _, key := range m.overdue {
-		if by := r.expiredBy[key]; by != nil && (by.dead || by.superseded) {
-			r.w.o.Setup.do(r.engine, 0, []string{"SET", key, "ended", "NX", "PX", "1"})
+func (r *reference) restoreOverdue(entry *historyEntry) {
+	for _, key := range entry.overdue {
+		if expirer := r.expiredBy[key]; expirer != nil && (expirer.dead || expirer.superseded) {
+			r.w.opts.Setup.do(r.engine, 0, []string{"SET", key, "ended", "NX", "PX", "1"})
 		}
 	}
 }
 
 // expire removes an expired key from the reference node.
-func (r *reference) expire(m *historyEntry) {
+func (r *reference) expire(entry *historyEntry) {
 	var k keyspace.Key
 	ks := r.engine.KS
-	ks.Key(&k, 0, []byte(m.expiredKey))
-	at := ks.Peek(&k)
-	if at == 0 && r.expiredBy[m.expiredKey] != nil && r.expiredBy[m.expiredKey].dead {
+	ks.Key(&k, 0, []byte(entry.expiredKey))
+	ref := ks.Peek(&k)
+	if ref == 0 && r.expiredBy[entry.expiredKey] != nil && r.expiredBy[entry.expiredKey].dead {
 		return // The process that first noticed the expiry died before logging it.
 	}
-	r.expiredBy[m.expiredKey] = m.at
-	if at == 0 || ks.Arena.Expiry(at) == 0 {
-		r.w.fail("key %s expired, but has no TTL in the serial replay", m.expiredKey)
+	r.expiredBy[entry.expiredKey] = entry.proc
+	if ref == 0 || ks.Arena.Expiry(ref) == 0 {
+		r.w.fail("key %s expired, but has no TTL in the serial replay", entry.expiredKey)
 		return
 	}
-	ks.Remove(&k, at)
+	ks.Remove(&k, ref)
 }
 
 // restoreAbortedDeletes records overdue keys that reappear because the prepared saga that removed them was aborted.
@@ -118,12 +118,12 @@ func (s *shardNode) restoreAbortedDeletes() {
 	if s.undoEarlyExpiries(); len(s.overdueDeleted) == 0 {
 		return
 	}
-	back := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.overdueDeleted, key) })
-	if len(back) > 0 {
-		s.p.w.history = append(s.p.w.history, &historyEntry{shard: s.index, definite: true, overdue: back})
+	restored := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.overdueDeleted, key) })
+	if len(restored) > 0 {
+		s.p.w.history = append(s.p.w.history, &historyEntry{shard: s.index, definite: true, overdue: restored})
 	}
 	s.overdueDeleted = slices.DeleteFunc(s.overdueDeleted, func(key string) bool {
-		return slices.Contains(back, key) || !s.engine.AnyLocked()
+		return slices.Contains(restored, key) || !s.engine.AnyLocked()
 	})
 }
 
@@ -136,23 +136,23 @@ type earlyExpiry struct {
 
 // earlyExpiries returns the early expiries in the data that the shard opens with. It must be called before the prepared
 // sagas are restored.
-func (s *shardNode) earlyExpiries() (ends []earlyExpiry) {
+func (s *shardNode) earlyExpiries() (expiries []earlyExpiry) {
 	for i := range expiringKeys {
 		name := expiringKey(i)
 		expiry := s.expiryOf(name)
 		if expiry == 0 {
 			continue
 		}
-		for _, m := range slices.Backward(s.p.w.history) {
-			if m.expiredKey == name && (m.at.dead || m.at.superseded) {
-				ends = append(ends, earlyExpiry{m, expiry})
+		for _, entry := range slices.Backward(s.p.w.history) {
+			if entry.expiredKey == name && (entry.proc.dead || entry.proc.superseded) {
+				expiries = append(expiries, earlyExpiry{entry, expiry})
 			}
-			if m.expiredKey == name || m.op != nil && m.definite && strings.Contains(m.op.String(), name) {
+			if entry.expiredKey == name || entry.op != nil && entry.definite && strings.Contains(entry.op.String(), name) {
 				break
 			}
 		}
 	}
-	return ends
+	return expiries
 }
 
 // undoEarlyExpiries removes early expiries from the history if their sagas were aborted. The keys are then unchanged,
@@ -160,11 +160,11 @@ func (s *shardNode) earlyExpiries() (ends []earlyExpiry) {
 func (s *shardNode) undoEarlyExpiries() {
 	w := s.p.w
 	s.early = slices.DeleteFunc(s.early, func(e earlyExpiry) bool {
-		back := s.expiryOf(e.expiredKey) == e.expiry || slices.Contains(s.overdue(), e.expiredKey)
-		if back {
-			w.history = slices.DeleteFunc(w.history, func(m *historyEntry) bool { return m == e.historyEntry })
+		restored := s.expiryOf(e.expiredKey) == e.expiry || slices.Contains(s.overdue(), e.expiredKey)
+		if restored {
+			w.history = slices.DeleteFunc(w.history, func(entry *historyEntry) bool { return entry == e.historyEntry })
 		}
-		return back || !s.engine.AnyLocked()
+		return restored || !s.engine.AnyLocked()
 	})
 }
 

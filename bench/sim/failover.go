@@ -28,39 +28,39 @@ type promotion struct {
 
 // promoteAll performs the switchovers and failovers that a new topology assigns to the process, and calls then when
 // they are complete.
-func (p *process) promoteAll(before, d *topology.Topology, then func()) {
-	h := &p.promotion
+func (p *process) promoteAll(before, topo *topology.Topology, then func()) {
+	promo := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
-		if h.yield = yield; p.w.o.RealCatalog {
-			p.applySwitchovers(before, d)
+		if promo.yield = yield; p.w.opts.RealCatalog {
+			p.applySwitchovers(before, topo)
 		}
-		for _, f := range d.PreviousIncarnations {
-			if f.Member == p.number && f.SourceLog != 0 && !p.dead {
-				p.recoveredState(f.SourceLog)
+		for _, prev := range topo.PreviousIncarnations {
+			if prev.Member == p.number && prev.SourceLog != 0 && !p.dead {
+				p.recoveredState(prev.SourceLog)
 			}
 		}
 	})
-	h.stop, h.resume = stop, func() {
-		if _, waits := next(); waits {
+	promo.stop, promo.resume = stop, func() {
+		if _, suspended := next(); suspended {
 			return
 		}
-		later := h.deferred
-		*h = promotion{}
+		deferred := promo.deferred
+		*promo = promotion{}
 		then()
 		p.freeReplicas()
-		for _, d := range later {
-			p.applyTopology(d)
+		for _, topo := range deferred {
+			p.applyTopology(topo)
 		}
 	}
-	h.resume()
+	promo.resume()
 }
 
 // stepDown does what a production node does when it learns that it has been failed over: it closes its replication
 // links and then its shards. Closing a shard is logged.
 func (p *process) stepDown() {
 	p.w.Stats.SteppedDown++
-	for _, o := range p.senders {
-		o.broken = true
+	for _, rs := range p.senders {
+		rs.broken = true
 	}
 	for _, s := range p.shards {
 		if s != nil {
@@ -72,10 +72,10 @@ func (p *process) stepDown() {
 
 // freeReplicas frees the replicas of processes that have exited, unless production code would still keep them.
 func (p *process) freeReplicas() {
-	d := p.env.Topology.Load()
-	for of, was := range p.w.control.processes { // Iteration order does not matter.
-		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !failover.Needed(d, of) &&
-			!failover.HoldsOutcomes(d, of) {
+	topo := p.env.Topology.Load()
+	for id, primary := range p.w.control.processes { // Iteration order does not matter.
+		if r := p.replicas[primary]; r != nil && !r.ended && topo.IncarnationEnded(id) && !failover.Needed(topo, id) &&
+			!failover.HoldsOutcomes(topo, id) {
 			r.end().Close()
 		}
 	}
@@ -84,62 +84,62 @@ func (p *process) freeReplicas() {
 // promoteFrom finishes this process's replica of a failed process's log and returns the resulting state. That fixes the
 // end of the log permanently. It returns nil if there is no replica because a previous process of this node already
 // performed the failover.
-func (p *process) promoteFrom(of topology.IncarnationID) *replay.State {
+func (p *process) promoteFrom(id topology.IncarnationID) *replay.State {
 	w, links := p.w, failover.Links{}
-	r := p.replicas[w.control.processes[of]]
+	r := p.replicas[w.control.processes[id]]
 	if r == nil || !r.Freeze() {
 		return nil
 	}
-	for _, o := range p.senders {
-		links[o.at.IncarnationID] = survivorLink{o.replicationLink}
+	for _, rs := range p.senders {
+		links[rs.ref.IncarnationID] = survivorLink{rs.replicationLink}
 	}
 	var used []*replica
-	copies := func(of topology.IncarnationID) failover.Replica {
-		c := p.replicas[w.control.processes[of]]
+	replicaOf := func(id topology.IncarnationID) failover.Replica {
+		c := p.replicas[w.control.processes[id]]
 		if c == nil || c == r || c.ended {
 			return nil
 		}
 		used = append(used, c)
 		return awaitedReplica{c}
 	}
-	all, err := failover.Promote(p.env.Topology.Load(), of, awaitedReplica{r}, copies, links)
+	state, err := failover.Promote(p.env.Topology.Load(), id, awaitedReplica{r}, replicaOf, links)
 	if err != nil && !p.dead {
-		w.fail("node %d cannot be promoted in place of incarnation %d: %v", p.number, of, err)
+		w.fail("node %d cannot be promoted in place of incarnation %d: %v", p.number, id, err)
 	}
 	if p.dead {
-		all.Close()
+		state.Close()
 		return nil
 	}
-	w.Stats.Held += len(r.parts)
+	w.Stats.Held += len(r.merged)
 	for _, c := range used {
 		if c.ended {
 			w.Stats.Unshared++
-			r.parts = append(r.parts, c)
+			r.merged = append(r.merged, c)
 		}
 	}
 	if !p.superseded { // Otherwise its own successor determines where the logs end.
 		r.finalizeLog()
 	}
-	return all
+	return state
 }
 
 // finalizeLog records that the primary's log ends where this replica ends. It does the same for the logs that were
 // merged into the replica.
 func (r *replica) finalizeLog() {
-	was, w := r.primary, r.primary.w
-	w.trace("node %d holds the log of node %d up to %d of %d", r.at.number, was.number, r.position, was.last())
-	if r.position < was.written {
+	primary, w := r.primary, r.primary.w
+	w.trace("node %d holds the log of node %d up to %d of %d", r.host.number, primary.number, r.position, primary.last())
+	if r.position < primary.written {
 		w.fail("node %d is promoted with the log of node %d up to %d, but it was committed up to %d",
-			r.at.number, was.number, r.position, was.written)
+			r.host.number, primary.number, r.position, primary.written)
 	}
-	was.logEnd = new(r.position)
-	was.discardHistoryAfter(r.position)
-	for _, c := range was.lateCommits {
+	primary.logEnd = new(r.position)
+	primary.discardHistoryAfter(r.position)
+	for _, c := range primary.lateCommits {
 		if c.position <= r.position {
 			w.noteCommit(c.saga, c.attempt)
 		}
 	}
-	for _, part := range r.parts {
+	for _, part := range r.merged {
 		part.finalizeLog()
 	}
 }
@@ -163,15 +163,15 @@ func (s *shardNode) backdate(o *op) {
 	if !s.p.superseded {
 		return
 	}
-	at := slices.IndexFunc(w.history, func(m *historyEntry) bool {
-		return m.shard == s.index && m.epoch > s.engine.Epoch()
+	openIndex := slices.IndexFunc(w.history, func(entry *historyEntry) bool {
+		return entry.shard == s.index && entry.epoch > s.engine.Epoch()
 	})
-	if was := slices.Index(w.history, o.point); at >= 0 && at < was &&
-		(o.began <= w.history[at].opened || s.p.thawed != 0) {
-		if o.began > w.history[at].opened {
+	if index := slices.Index(w.history, o.point); openIndex >= 0 && openIndex < index &&
+		(o.began <= w.history[openIndex].opened || s.p.thawedAt != 0) {
+		if o.began > w.history[openIndex].opened {
 			w.Stats.Stale++
 		}
-		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at, o.point)
+		w.history = slices.Insert(slices.Delete(w.history, index, index+1), openIndex, o.point)
 	}
 }
 
@@ -207,7 +207,7 @@ func (r *replica) After(position uint64) []byte {
 
 // Append implements failover.Log.
 func (r *replica) Append(records []byte) {
-	r.at.w.Stats.Extended++
+	r.host.w.Stats.Extended++
 	frame := append(standby.AppendRecordsHeader(nil, r.position+uint64(len(records))), records...)
 	r.receive(frame)
 	r.apply(frame)
@@ -217,76 +217,78 @@ func (r *replica) Append(records []byte) {
 type survivorLink struct{ l *replicationLink }
 
 // Request implements failover.Link.
-func (h survivorLink) Request(s *failover.Message, merge bool) (answer failover.Message, ok bool) {
-	p, w, request, waits := h.l.from, h.l.from.w, *s, true
-	if h.l.broken || p.dead {
-		return answer, false
+func (link survivorLink) Request(req *failover.Message, merge bool) (resp failover.Message, ok bool) {
+	p, w, request, waiting := link.l.from, link.l.from.w, *req, true
+	if link.l.broken || p.dead {
+		return resp, false
 	}
-	over := func() {
-		if waits {
-			waits = false
+	finish := func() {
+		if waiting {
+			waiting = false
 			p.promotion.resume()
 		}
 	}
 	late := false
-	needs := func() *replica {
-		dead := h.l.to.replicas[w.control.processes[request.Failed]]
+	failedReplica := func() *replica {
+		dead := link.l.to.replicas[w.control.processes[request.Failed]]
 		if dead.busy() {
 			dead.frozen, late = true, true
 		}
 		return dead
 	}
-	h.l.query(needs, func(r *replica) func() {
-		a, agrees := failover.Message{}, false
+	link.l.query(failedReplica, func(r *replica) func() {
+		msg, accepted := failover.Message{}, false
 		if late {
 			w.Stats.LateSurvivors++
 		}
-		if dead := needs(); dead != nil {
-			a, agrees = failover.Respond(r.standby, dead, &request, merge)
-			if agrees && merge {
+		if dead := failedReplica(); dead != nil {
+			msg, accepted = failover.Respond(r.standby, dead, &request, merge)
+			if accepted && merge {
 				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d",
-					r.at.number, request.Failed, p.number, dead.position)
-				r.parts = append(r.parts, dead)
+					r.host.number, request.Failed, p.number, dead.position)
+				r.merged = append(r.merged, dead)
 			}
 		}
 		return func() {
-			answer, ok = a, agrees
-			p.run(over)
+			resp, ok = msg, accepted
+			p.run(finish)
 		}
 	})
 	p.after(shareTimeout, func() {
-		if waits && h.l.pendingQueries > 0 {
+		if waiting && link.l.pendingQueries > 0 {
 			w.Stats.TooSlow++
 		}
-		over()
+		finish()
 	})
 	w.onShareRequest(p)
 	if !p.promotion.yield(struct{}{}) {
 		return failover.Message{}, false
 	}
-	return answer, ok
+	return resp, ok
 }
 
 // Close implements failover.Link.
-func (h survivorLink) Close() { h.l.broken = true }
+func (link survivorLink) Close() { link.l.broken = true }
 
 // checkSurvivors checks that each surviving replica in the catalog holds its shard, either in its replica of the
 // primary or in that of a process that the primary succeeded. A lagging replica is checked once it has caught up.
 func (w *World) checkSurvivors() {
-	d := &w.control.topo
-	for i, a := range d.Assignments {
-		for _, h := range a.SurvivingReplicas {
-			at := w.control.processes[h]
-			if at == nil || at.dead {
+	topo := &w.control.topo
+	for i, a := range topo.Assignments {
+		for _, survivorID := range a.SurvivingReplicas {
+			survivor := w.control.processes[survivorID]
+			if survivor == nil || survivor.dead {
 				continue
 			}
-			in := func(of topology.IncarnationID) bool {
-				r := at.replicas[w.control.processes[of]]
+			holdsShard := func(id topology.IncarnationID) bool {
+				r := survivor.replicas[w.control.processes[id]]
 				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
 			}
-			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations,
-				func(f topology.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
-				w.fail("node %d is listed as a surviving replica of shard %d but does not hold it", at.number, i)
+			if !holdsShard(topo.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(topo.PreviousIncarnations,
+				func(prev topology.PreviousIncarnation) bool {
+					return prev.Member == a.Primary && holdsShard(prev.IncarnationID)
+				}) {
+				w.fail("node %d is listed as a surviving replica of shard %d but does not hold it", survivor.number, i)
 			}
 		}
 	}

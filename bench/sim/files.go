@@ -73,8 +73,8 @@ func (f *faultyFS) injectDiskFull(op, _ string) error {
 
 // change runs do, which modifies the disk, unless the process has exited. If yield is set, the running job yields
 // first.
-func (f *faultyFS) change(waits bool, do func() error) error {
-	if waits {
+func (f *faultyFS) change(yield bool, do func() error) error {
+	if yield {
 		f.d.step()
 	}
 	if err := f.d.ctx.Err(); err != nil {
@@ -85,9 +85,9 @@ func (f *faultyFS) change(waits bool, do func() error) error {
 
 // Create implements vfs.FS.
 func (f *faultyFS) Create(name string) (vfs.File, error) {
-	h := &faultyFile{f: f, name: name}
-	return h, f.change(!isSegment(name), func() (err error) {
-		if h.File, err = f.Memory.Create(name); err == nil {
+	file := &faultyFile{f: f, name: name}
+	return file, f.change(!isSegment(name), func() (err error) {
+		if file.File, err = f.Memory.Create(name); err == nil {
 			f.sizes[name] = &fileSize{}
 			f.replace(name)
 		}
@@ -100,11 +100,11 @@ func (f *faultyFS) Create(name string) (vfs.File, error) {
 
 // Append implements vfs.FS.
 func (f *faultyFS) Append(name string) (vfs.File, error) {
-	h, err := f.Memory.Append(name)
+	file, err := f.Memory.Append(name)
 	if b, _ := f.ReadFile(name); f.sizes[name] == nil {
 		f.sizes[name] = &fileSize{written: len(b)}
 	}
-	return &faultyFile{h, f, name}, err
+	return &faultyFile{file, f, name}, err
 }
 
 // Rename implements vfs.FS.
@@ -128,19 +128,19 @@ func (f *faultyFS) Remove(name string) error {
 }
 
 // Truncate implements vfs.FS.
-func (f *faultyFS) Truncate(name string, to int64) error {
+func (f *faultyFS) Truncate(name string, size int64) error {
 	return f.change(false, func() error {
-		f.sizes[name] = &fileSize{int(to), int(to)}
-		return f.Memory.Truncate(name, to)
+		f.sizes[name] = &fileSize{int(size), int(size)}
+		return f.Memory.Truncate(name, size)
 	})
 }
 
 // SyncDir implements vfs.FS.
 func (f *faultyFS) SyncDir() error {
 	return f.change(true, func() error {
-		had := len(f.holes)
+		before := len(f.holes)
 		f.holes = slices.DeleteFunc(f.holes, func(h hole) bool { return h.replaced })
-		f.d.p.w.Stats.Rewritten += had - len(f.holes)
+		f.d.p.w.Stats.Rewritten += before - len(f.holes)
 		return f.Memory.SyncDir()
 	})
 }
@@ -153,12 +153,12 @@ type faultyFile struct {
 }
 
 // Write implements vfs.File.
-func (h *faultyFile) Write(b []byte) (n int, err error) {
-	f := h.f
-	err = f.change(!isSegment(h.name), func() error {
-		n, err = h.File.Write(b)
-		f.sizes[h.name].written += n
-		if err == nil && isSegment(h.name) && f.sizes[h.name].written > n && f.d.p.log != nil {
+func (file *faultyFile) Write(b []byte) (n int, err error) {
+	f := file.f
+	err = f.change(!isSegment(file.name), func() error {
+		n, err = file.File.Write(b)
+		f.sizes[file.name].written += n
+		if err == nil && isSegment(file.name) && f.sizes[file.name].written > n && f.d.p.log != nil {
 			f.durableBound = f.d.p.log.Committed()
 		}
 		return err
@@ -167,8 +167,8 @@ func (h *faultyFile) Write(b []byte) (n int, err error) {
 }
 
 // Sync implements vfs.File. Time passes both before and after the file becomes durable.
-func (h *faultyFile) Sync() error {
-	f, d, w := h.f, h.f.d, h.f.d.p.w
+func (file *faultyFile) Sync() error {
+	f, d, w := file.f, file.f.d, file.f.d.p.w
 	ms, fails := w.delay(), d.running != nil && w.chance(d.faults.Fail)
 	if d.running != nil && w.chance(d.faults.Slow) {
 		w.Stats.SlowSyncs++
@@ -178,15 +178,15 @@ func (h *faultyFile) Sync() error {
 	d.wait(before)
 	defer d.wait(ms - before)
 	return f.change(true, func() error {
-		s := f.sizes[h.name]
+		s := f.sizes[file.name]
 		from := s.synced
 		if s.synced = s.written; !fails {
-			return h.File.Sync()
+			return file.File.Sync()
 		}
-		w.trace("node %d: sync of %s fails", d.p.number, h.name)
+		w.trace("node %d: sync of %s fails", d.p.number, file.name)
 		w.Stats.FailedSyncs++
-		if d.lastHealthy = w.now; isSegment(h.name) {
-			f.holes = append(f.holes, hole{name: h.name, from: from, to: s.written})
+		if d.lastHealthy = w.now; isSegment(file.name) {
+			f.holes = append(f.holes, hole{name: file.name, from: from, to: s.written})
 		}
 		return errSync
 	})

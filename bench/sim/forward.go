@@ -73,10 +73,10 @@ func (f *forwarded) send() {
 	}
 	p := f.p
 	args := toArgs(f.op.args)
-	in := slot.Of(args[f.cmd.KeyPos])
-	index := p.env.Slots.Shard(in)
-	d := p.env.Topology.Load()
-	assigned := d.Assignments[index]
+	keySlot := slot.Of(args[f.cmd.KeyPos])
+	index := p.env.Slots.Shard(keySlot)
+	topo := p.env.Topology.Load()
+	assigned := topo.Assignments[index]
 	if assigned.Primary == p.number {
 		if !p.serving() {
 			w := p.w
@@ -84,7 +84,7 @@ func (f *forwarded) send() {
 			f.fail(errFenced)
 			return
 		}
-		r := &engine.Request{Cmd: f.cmd, Slot: in, Key: f.cmd.KeyPos, Args: args, Now: p.clock()}
+		r := &engine.Request{Cmd: f.cmd, Slot: keySlot, Key: f.cmd.KeyPos, Args: args, Now: p.clock()}
 		p.after(p.w.delay(), func() { f.run(p.shard(index), r, f.op.client.connTo(p), f.end) })
 		return
 	}
@@ -92,41 +92,41 @@ func (f *forwarded) send() {
 		f.fail(errNodeDown)
 		return
 	}
-	s := p.connTo(assigned.Primary)
-	if s == nil || s.full() {
-		if s != nil {
+	conn := p.connTo(assigned.Primary)
+	if conn == nil || conn.full() {
+		if conn != nil {
 			p.w.Stats.Withheld++
 		}
 		f.retry()
 		return
 	}
 	b := wire.AppendRequest(nil,
-		&wire.Request{Cmd: f.cmd, Proto: reply.RESP2, Epoch: assigned.Epoch, Slot: in, Args: args})
-	s.inFlight[f] = true
-	s.order = append(s.order, f)
+		&wire.Request{Cmd: f.cmd, Proto: reply.RESP2, Epoch: assigned.Epoch, Slot: keySlot, Args: args})
+	conn.inFlight[f] = true
+	conn.order = append(conn.order, f)
 	handle := func() {
 		var r wire.Request
 		if err := wire.ParseRequest(slices.Clone(b), p.env.Table, &r); err != nil {
 			p.w.fail("cannot decode forwarded command: %v", err)
 			return
 		}
-		req := r.ToEngine(nil, s.to.clock())
-		f.run(s.to.shard(index), &req, s.remoteEnd, func(text string) {
-			f.transmit(s.to, p, func() {
-				if s.inFlight[f] {
-					delete(s.inFlight, f)
+		req := r.ToEngine(nil, conn.to.clock())
+		f.run(conn.to.shard(index), &req, conn.remoteEnd, func(text string) {
+			f.transmit(conn.to, p, func() {
+				if conn.inFlight[f] {
+					delete(conn.inFlight, f)
 					f.end(text)
 				}
 			})
 		})
 	}
-	f.transmit(p, s.to, func() { s.remoteEnd.read(len(b), handle) })
+	f.transmit(p, conn.to, func() { conn.remoteEnd.read(len(b), handle) })
 }
 
 // transmit carries a request or its reply to another process. Losing the message counts as a broken connection.
 func (f *forwarded) transmit(from, to *process, deliver func()) {
 	w := f.p.w
-	if w.chance(w.o.Faults.Drop) {
+	if w.chance(w.opts.Faults.Drop) {
 		w.after(w.between(1, 1500), func() { f.p.run(f.connectionLost) })
 		return
 	}
@@ -150,7 +150,7 @@ func (f *forwarded) arrive(from, to *process, deliver func()) {
 
 // run executes the request on its shard and replies on the connection that it arrived on. If the shard is not there,
 // the command is routed again.
-func (f *forwarded) run(s *shardNode, r *engine.Request, by *gatedConn, end func(text string)) {
+func (f *forwarded) run(s *shardNode, r *engine.Request, conn *gatedConn, end func(text string)) {
 	w, o := s.p.w, f.op
 	out := &reply.Writer{Proto: reply.RESP2}
 	r.Out = out
@@ -159,19 +159,19 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *gatedConn, end func
 		f.runAtOrigin(s.p, f.retry)
 	}
 	var wrote logRange
-	answer := func(m *historyEntry) {
-		m.dependsOn(s.p, out.After)
-		by.send(s.p, len(out.Buf), wrote, output{out.After, func() { end(string(out.Buf)) }})
+	respond := func(entry *historyEntry) {
+		entry.dependsOn(s.p, out.WaitForPosition)
+		conn.send(s.p, len(out.Buf), wrote, output{out.WaitForPosition, func() { end(string(out.Buf)) }})
 	}
 	r.Done = func() {
 		if r.Refused {
 			refused()
 			return
 		}
-		m := w.recordEffect(o)
-		m.definite = true
+		entry := w.recordEffect(o)
+		entry.definite = true
 		s.backdate(o)
-		answer(m)
+		respond(entry)
 	}
 	s.enqueue(func() {
 		if s.p != f.p && !s.p.serving() {
@@ -193,7 +193,7 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *gatedConn, end func
 			refused()
 		default:
 			s.backdate(o)
-			answer(o.point)
+			respond(o.point)
 		}
 	})
 }

@@ -19,8 +19,8 @@ type historyEntry struct {
 	// on it, and it is void if it is lost along with its nodes.
 	definite bool
 	// The entry is lost if proc crashes before its log is written up to position.
-	at          *process
-	after       uint64
+	proc        *process
+	position    uint64
 	wrote       bool     // A task of the saga has written.
 	readOnly    bool     // The call changed nothing, so a reply that was delivered depends only on written records.
 	abortedBy   *process // a process that aborted the saga and released its locks
@@ -80,8 +80,8 @@ const (
 	errFenced    reply.Error = "CLUSTERDOWN This node has lost quorum"
 )
 
-func isError(text string, any ...reply.Error) bool {
-	for _, e := range any {
+func isError(text string, errs ...reply.Error) bool {
+	for _, e := range errs {
 		if text == "-"+string(e)+"\r\n" {
 			return true
 		}
@@ -114,7 +114,7 @@ func (w *World) check() {
 			continue
 		}
 		// The call may have read stale data, but its client never sees that.
-		if o := m.op; o != nil && o.resumed && o.blocked && o.at.superseded {
+		if o := m.op; o != nil && o.resumed && o.blocked && o.proc.superseded {
 			continue
 		}
 		retained = append(retained, m)
@@ -152,7 +152,7 @@ func (w *World) checkWatchLeaks() {
 		}
 	}
 	lossy := w.Stats.Crashes+w.Stats.Cuts+w.Stats.Pauses+w.Stats.Freezes+w.Stats.Moved > 0 ||
-		w.o.Faults.Drop > 0 && w.o.Nodes > 1
+		w.opts.Faults.Drop > 0 && w.opts.Nodes > 1
 	if !lossy && watched != len(open) { // After faults, the messages that release watches may have been lost.
 		w.fail("shards have %d watched keys, but clients watch %d", watched, len(open))
 	}

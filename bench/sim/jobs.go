@@ -34,20 +34,20 @@ const maxPollDelay = 20
 
 // spawn runs f as a coroutine, and resumes it after each wait.
 func (j *jobs) spawn(f func()) {
-	one := &job{}
+	spawned := &job{}
 	next, stop := iter.Pull(func(yield func(int64) bool) {
-		one.yield = yield
+		spawned.yield = yield
 		f()
 	})
-	one.stop, j.live = stop, append(j.live, one)
+	spawned.stop, j.live = stop, append(j.live, spawned)
 	var resume func()
 	resume = func() {
-		j.running = one
-		ms, more := next()
-		if j.running = nil; more {
+		j.running = spawned
+		ms, suspended := next()
+		if j.running = nil; suspended {
 			j.p.after(ms, resume)
 		} else {
-			j.live = slices.DeleteFunc(j.live, func(o *job) bool { return o == one })
+			j.live = slices.DeleteFunc(j.live, func(o *job) bool { return o == spawned })
 		}
 		if j.p.log.Committed() > j.p.written {
 			j.p.release()
@@ -74,8 +74,8 @@ func (j *jobs) await(done func() bool) {
 // stop runs all jobs to completion. Every disk operation fails from now on.
 func (j *jobs) stop() {
 	j.cancel()
-	for _, one := range j.live {
-		one.stop()
+	for _, live := range j.live {
+		live.stop()
 	}
 	j.live = nil
 }
@@ -133,12 +133,12 @@ type shardInvoker struct {
 }
 
 // InvokeUserMessage implements actor.MessageInvoker.
-func (v shardInvoker) InvokeUserMessage(message any) {
-	v.j.wait(v.j.p.w.delay())
-	v.j.await(v.s.idle)
-	v.s.engine.Run(message.(shard.Func))
-	if !v.j.p.dead {
-		v.s.settle()
+func (inv shardInvoker) InvokeUserMessage(message any) {
+	inv.j.wait(inv.j.p.w.delay())
+	inv.j.await(inv.s.idle)
+	inv.s.engine.Run(message.(shard.Func))
+	if !inv.j.p.dead {
+		inv.s.settle()
 	}
 }
 

@@ -21,9 +21,9 @@ const ledgerLists = 6
 type ledger struct {
 	w              *World
 	entries        []*ledgerEntry
-	of             map[*op]*ledgerEntry
+	byOp           map[*op]*ledgerEntry
 	recoveryPoints map[uint64]recoveryPointRecord // by round
-	blackouts      []lossWindow
+	lossWindows    []lossWindow
 }
 
 // ledgerEntry is a call that appends one value to one or more lists.
@@ -44,7 +44,7 @@ type recoveryPointRecord struct {
 type lossWindow struct{ from, at int64 }
 
 func newLedger(w *World) *ledger {
-	return &ledger{w: w, of: map[*op]*ledgerEntry{}, recoveryPoints: map[uint64]recoveryPointRecord{}}
+	return &ledger{w: w, byOp: map[*op]*ledgerEntry{}, recoveryPoints: map[uint64]recoveryPointRecord{}}
 }
 
 // next returns a client's next call, which is a command, a transaction or a script.
@@ -60,26 +60,26 @@ func (l *ledger) next(c *client) *op {
 	case len(e.lists) == 2 && l.w.rng.IntN(2) == 0:
 		e.op = &op{args: []string{"EVAL", pushScript, "2", e.lists[0], e.lists[1], e.value, e.value}}
 	}
-	l.entries, l.of[e.op] = append(l.entries, e), e
+	l.entries, l.byOp[e.op] = append(l.entries, e), e
 	return e.op
 }
 
 // recordPowerLoss records a cluster-wide power loss, after which the cluster returns to the given recovery point.
-func (l *ledger) blackout(to catalog.RecoveryPoint) {
-	s := lossWindow{at: l.w.now}
-	for m := range maps.Values(l.recoveryPoints) { // Among recovery points with equal positions, use the latest.
-		if slices.Equal(m.positions, to.Positions) {
-			s.from = max(s.from, m.began)
+func (l *ledger) recordPowerLoss(point catalog.RecoveryPoint) {
+	window := lossWindow{at: l.w.now}
+	for record := range maps.Values(l.recoveryPoints) { // Among recovery points with equal positions, use the latest.
+		if slices.Equal(record.positions, point.Positions) {
+			window.from = max(window.from, record.began)
 		}
 	}
-	l.blackouts = append(l.blackouts, s)
+	l.lossWindows = append(l.lossWindows, window)
 }
 
 // lossWindowOf returns the loss window in which the call was answered, or nil if there is none.
 func (l *ledger) lossWindowOf(e *ledgerEntry) *lossWindow {
-	for i := range l.blackouts {
-		if s := &l.blackouts[i]; e.repliedAt >= s.from && e.repliedAt <= s.at {
-			return s
+	for i := range l.lossWindows {
+		if window := &l.lossWindows[i]; e.repliedAt >= window.from && e.repliedAt <= window.at {
+			return window
 		}
 	}
 	return nil
@@ -96,18 +96,18 @@ func (l *ledger) check() {
 		}
 	}
 	for _, e := range l.entries {
-		o, s := e.op, l.lossWindowOf(e)
+		o, window := e.op, l.lossWindowOf(e)
 		switch {
 		case e.repliedAt == 0 || o.unknown:
-		case o.noEffect && e.found > 0 && s == nil:
+		case o.noEffect && e.found > 0 && window == nil:
 			w.fail("took effect, but the reply said that it had no effect: %v", o)
 		case o.noEffect || e.found > 0:
-		case s == nil:
+		case window == nil:
 			w.fail("acknowledged at %d but lost: %v", e.repliedAt-startTime, o)
 		default:
 			w.Stats.Discarded++
 			for _, later := range l.entries {
-				if later.found > 0 && later.op.began > e.repliedAt && later.op.began <= s.at {
+				if later.found > 0 && later.op.began > e.repliedAt && later.op.began <= window.at {
 					w.fail("%v was lost, but %v survived although it started after that reply", o, later.op)
 				}
 			}
@@ -120,9 +120,9 @@ func (l *ledger) values() map[string]int {
 	found := map[string]int{}
 	for i := range ledgerLists {
 		name := fmt.Sprint("book", i)
-		at := l.w.o.Setup.slots.Shard(slotOf([]byte(name)))
+		at := l.w.opts.Setup.slots.Shard(slotOf([]byte(name)))
 		e := l.w.nodes[l.w.control.topo.Assignments[at].Primary].p.shards[at].engine
-		for _, word := range strings.Fields(l.w.o.Setup.do(e, 0, []string{"LRANGE", name, "0", "-1"})) {
+		for _, word := range strings.Fields(l.w.opts.Setup.do(e, 0, []string{"LRANGE", name, "0", "-1"})) {
 			found[word]++
 		}
 	}

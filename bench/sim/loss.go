@@ -28,18 +28,18 @@ type savedKey struct {
 
 // markShardLoss records the loss of a shard in the uncommitted sagas that have run on it.
 func markShardLoss(history []*historyEntry, loss *historyEntry) {
-	for _, m := range history {
-		if since, ran := m.localShards[loss.shard]; ran && since == nil && !m.definite && m.op.at.dead {
-			m.localShards[loss.shard] = loss
+	for _, entry := range history {
+		if since, ran := entry.localShards[loss.shard]; ran && since == nil && !entry.definite && entry.op.proc.dead {
+			entry.localShards[loss.shard] = loss
 		}
 	}
 }
 
 // restoreLostShards temporarily restores the shards that held half of the entry's saga and were lost before its
 // linearization point. It returns a function that undoes this.
-func (r *reference) restoreLostShards(m *historyEntry) (undo func()) {
+func (r *reference) restoreLostShards(entry *historyEntry) (undo func()) {
 	present := map[int][]savedKey{}
-	for i, loss := range m.localShards { // Iteration order does not matter.
+	for i, loss := range entry.localShards { // Iteration order does not matter.
 		if keys, before := r.lost[loss]; before {
 			present[i] = r.swapShard(i, keys)
 		}
@@ -52,16 +52,16 @@ func (r *reference) restoreLostShards(m *historyEntry) (undo func()) {
 }
 
 // swapShard replaces the keys of a shard and returns the previous ones.
-func (r *reference) swapShard(index int, keys []savedKey) (had []savedKey) {
+func (r *reference) swapShard(index int, keys []savedKey) (previous []savedKey) {
 	var k keyspace.Key
 	ks := r.engine.KS
 	for db := range usedDatabases {
 		for _, name := range keysOf(r.engine, db) {
-			if r.w.o.Setup.slots.Shard(slot.Of([]byte(name))) == index {
+			if r.w.opts.Setup.slots.Shard(slot.Of([]byte(name))) == index {
 				ks.Key(&k, db, []byte(name))
-				at := ks.Peek(&k)
-				had = append(had, savedKey{db, name, ks.AppendImage(nil, at), ks.Expiry(at)})
-				ks.Remove(&k, at)
+				ref := ks.Peek(&k)
+				previous = append(previous, savedKey{db, name, ks.AppendImage(nil, ref), ks.Expiry(ref)})
+				ks.Remove(&k, ref)
 			}
 		}
 	}
@@ -69,23 +69,23 @@ func (r *reference) swapShard(index int, keys []savedKey) (had []savedKey) {
 		ks.Key(&k, s.db, []byte(s.name))
 		ks.PutImage(&k, shard.Makers(), s.image, s.expiry)
 	}
-	return had
+	return previous
 }
 
 // postponeUntilLoss handles a saga that commits because a participant that never received its request was lost, which
 // counts as a yes vote. The other participants held their locks until then, so the saga's linearization point moves to
 // just before that loss.
 func (w *World) postponeUntilLoss(o *op) {
-	if !o.unknown || w.o.Disks || w.o.Replicated {
+	if !o.unknown || w.opts.Disks || w.opts.Replicated {
 		return
 	}
-	was := slices.Index(w.history, o.point)
-	at := was + 1
-	for at < len(w.history) && !w.history[at].emptied {
-		at++
+	index := slices.Index(w.history, o.point)
+	lossIndex := index + 1
+	for lossIndex < len(w.history) && !w.history[lossIndex].emptied {
+		lossIndex++
 	}
-	if was >= 0 && (at == len(w.history) && w.net.recentDataLoss() ||
-		at < len(w.history) && !slices.Contains(o.point.shards, w.history[at].shard)) {
-		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at-1, o.point)
+	if index >= 0 && (lossIndex == len(w.history) && w.net.recentDataLoss() ||
+		lossIndex < len(w.history) && !slices.Contains(o.point.shards, w.history[lossIndex].shard)) {
+		w.history = slices.Insert(slices.Delete(w.history, index, index+1), lossIndex-1, o.point)
 	}
 }

@@ -3,7 +3,7 @@ package sim
 import "github.com/troupedb/troupe/shard/storage/persist"
 
 // memberScenarios use the real catalog, and their members suffer more than one simple failure at a time.
-var memberKinds = []worldKind{
+var memberScenarios = []scenario{
 	{"rf3", 6,
 		"SecondFailures PromotedFailures LeaderFailures Extended Held Unshared Failovers FullSyncs Recovered Moved",
 		doubleFailures(Faults{Move: 0.05, Lag: 0.2, Slow: 0.02})},
@@ -16,7 +16,7 @@ var memberKinds = []worldKind{
 					Lag: 0.2, Slow: 0.02, Skew: 2000})(seed)
 			o.Replicated, o.Disks = seed%2 == 0, seed%2 == 1
 			if o.Disks { // With disks, a node may fail at any time and a cut does not cost a replica.
-				o.Faults.DuplicateProcess, o.Faults.Cut, o.Think = 0.03, 0.005, 200
+				o.Faults.DuplicateProcess, o.Faults.Cut, o.ThinkTime = 0.03, 0.005, 200
 			}
 			return o
 		}},
@@ -29,7 +29,7 @@ var memberKinds = []worldKind{
 		f.GracefulRestart = 0.3
 		o := replicatedCatalog(f)(seed)
 		if seed%12 == 0 { // Make calls overlap, so that batches form.
-			o.Think, o.Calls = 20, 100
+			o.ThinkTime, o.Calls = 20, 100
 		}
 		return o
 	}},
@@ -95,7 +95,7 @@ func withTightLimits(make func(seed uint64) Options) func(seed uint64) Options {
 
 // replicatedCatalog generates worlds with the real catalog and replication.
 func replicatedCatalog(f Faults) func(seed uint64) Options {
-	return with(cluster(f), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })
+	return with(cluster(f), func(o *Options) { o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600 })
 }
 
 // doubleFailures generates worlds with the real catalog and a replication factor of 3, in which two nodes fail.

@@ -43,7 +43,7 @@ func (p *process) updateMove(i int, assigned *topology.Assignment) {
 			s.engine.Unseal()
 		}
 	}
-	if s := p.shards[i]; p.w.o.RealCatalog && s != nil && s.importedMove != 0 && s.importedMove != assigned.MoveID {
+	if s := p.shards[i]; p.w.opts.RealCatalog && s != nil && s.importedMove != 0 && s.importedMove != assigned.MoveID {
 		s.engine.AbortImport()
 		s.importedMove = 0
 	}
@@ -82,8 +82,8 @@ func (m *move) tick(p *process) {
 // send tries to send the shard's data to the target.
 func (m *move) send(p *process) {
 	e := p.shards[m.shard].engine
-	s := p.connTo(m.to)
-	if s == nil || p.w.o.RealCatalog && s.to.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
+	conn := p.connTo(m.to)
+	if conn == nil || p.w.opts.RealCatalog && conn.to.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return
 	}
 	e.BeginExport(m.id)
@@ -103,9 +103,9 @@ func (m *move) send(p *process) {
 	}
 	m.sent = true
 	arrived := func() {
-		s.to.run(func() {
-			if s.to.receive(m, chunks) {
-				s.to.gate(s.to.last(), func() {
+		conn.to.run(func() {
+			if conn.to.receive(m, chunks) {
+				conn.to.gate(conn.to.last(), func() {
 					p.w.net.sendOnce(m.to, p.number, func() { p.run(func() { m.proposeCommit(p) }) })
 				})
 			}
@@ -117,7 +117,7 @@ func (m *move) send(p *process) {
 // receive imports the data on the target and reports whether the import is complete.
 func (p *process) receive(m *move, chunks [][]byte) bool {
 	s := p.shard(m.shard)
-	if !s.engine.Closed() || p.w.o.RealCatalog && p.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
+	if !s.engine.Closed() || p.w.opts.RealCatalog && p.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return false
 	}
 	s.engine.BeginImport(m.id, shard.Makers())

@@ -23,24 +23,24 @@ func (n *network) send(from, to topology.MemberNumber, deliver func()) {
 	w := n.w
 	w.Stats.Messages++
 	if from != 0 && to != 0 && from != to {
-		if w.peerMessages++; w.peerMessages == w.o.CutAt {
+		if w.peerMessages++; w.peerMessages == w.opts.CutAt {
 			w.Stats.Cuts++
 			n.sever([][2]topology.MemberNumber{{from, to}, {to, from}}, w.cutDuration())
 		}
 	}
 	copies := 1
 	if from != to {
-		if w.chance(w.o.Faults.Drop) {
+		if w.chance(w.opts.Faults.Drop) {
 			copies = 0
 			w.Stats.Dropped++
-		} else if w.chance(w.o.Faults.Duplicate) {
+		} else if w.chance(w.opts.Faults.Duplicate) {
 			copies = 2
 			w.Stats.Duplicated++
 		}
 	}
 	for range copies {
 		ms := w.delay()
-		if from != to && w.chance(w.o.Faults.Slow) {
+		if from != to && w.chance(w.opts.Faults.Slow) {
 			ms = w.rng.Int64N(maxSlowDelay)
 			w.Stats.Slowed++
 		}
@@ -82,13 +82,13 @@ func (n *network) sever(links [][2]topology.MemberNumber, ms int64) {
 
 // detectBreak makes a node notice, after a delay, that its connection to another node is broken, if the link is still
 // cut by then.
-func (n *network) detectBreak(at, about topology.MemberNumber) {
-	if at == 0 || about == 0 {
+func (n *network) detectBreak(observer, peer topology.MemberNumber) {
+	if observer == 0 || peer == 0 {
 		return
 	}
 	n.w.after(n.w.between(200, 1500), func() {
-		if p := n.w.nodes[at].p; p != nil && (n.isCut(at, about) || n.isCut(about, at)) {
-			p.dropStream(about, !n.w.o.LastingCut)
+		if p := n.w.nodes[observer].p; p != nil && (n.isCut(observer, peer) || n.isCut(peer, observer)) {
+			p.dropPeer(peer, !n.w.opts.LastingCut)
 		}
 	})
 }
@@ -97,7 +97,7 @@ func (n *network) heal() { n.cuts = nil }
 
 // injectFaults injects a random selection of faults. It runs once per faultTick.
 func (w *World) injectFaults() {
-	f := &w.o.Faults
+	f := &w.opts.Faults
 	for _, n := range w.nodes[1:] {
 		n.updateHealth()
 	}
@@ -117,8 +117,8 @@ func (w *World) injectFaults() {
 	if w.chance(f.GracefulRestart) {
 		w.gracefulRestart()
 	}
-	if w.chance(f.Blackout) {
-		w.blackout()
+	if w.chance(f.ClusterPowerLoss) {
+		w.powerOffCluster()
 	}
 	if w.chance(f.DoubleFailure) {
 		w.startDoubleFailure()
@@ -135,26 +135,26 @@ func (w *World) injectFaults() {
 		}
 	}
 	if w.chance(f.OutOfMemory) {
-		w.randomNode().fullUntil = w.now + w.between(50, maxCut)
+		w.randomNode().outOfMemoryUntil = w.now + w.between(50, maxCut)
 	}
 	if w.chance(f.ApplyLag) {
 		w.randomNode().slowDown()
 	}
 }
 
-func (w *World) randomNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }
+func (w *World) randomNode() *node { return w.nodes[1+w.rng.IntN(w.opts.Nodes)] }
 
 // cutRandomLinks cuts some links. Cutting a link to or from the control plane may get a node declared down.
 func (w *World) cutRandomLinks() {
 	links := w.randomLinks()
-	one := len(links) == 1
+	single := len(links) == 1
 	for _, l := range links {
 		if l[0] == l[1] || l[0] == 0 && !w.nodes[l[1]].mayFail() || l[1] == 0 && !w.nodes[l[0]].mayFail() {
 			return
 		}
 	}
 	w.Stats.Cuts++
-	if one || w.net.oneWay(links) {
+	if single || w.net.oneWay(links) {
 		w.Stats.OneWay++
 	}
 	w.net.sever(links, w.between(50, maxCut))
@@ -200,16 +200,16 @@ func (n *node) updateHealth() {
 // mayFail reports whether a fault may hit this node now. With disks, faults may hit any node. Otherwise they hit one
 // node at a time, because more could lose data.
 func (n *node) mayFail() bool {
-	if n.disk != nil && !n.w.o.Replicated {
+	if n.disk != nil && !n.w.opts.Replicated {
 		return true
 	}
-	if n.w.o.RealCatalog { // The next node may fail as soon as all shards are fully replicated again.
-		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool {
-			return !o.p.reachesQuorum() || !o.p.lease.Valid(o.monotonic()+catalog.LeaseDuration/2)
+	if n.w.opts.RealCatalog { // The next node may fail as soon as all shards are fully replicated again.
+		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(other *node) bool {
+			return !other.p.reachesQuorum() || !other.p.lease.Valid(other.monotonic()+catalog.LeaseDuration/2)
 		})
 	}
-	for _, o := range n.w.nodes[1:] {
-		if o != n && n.w.now < o.unhealthyUntil {
+	for _, other := range n.w.nodes[1:] {
+		if other != n && n.w.now < other.unhealthyUntil {
 			return false
 		}
 	}
@@ -222,15 +222,15 @@ func (n *node) mayFail() bool {
 func (w *World) randomLinks() (links [][2]topology.MemberNumber) {
 	a := w.randomNode().number
 	if w.rng.IntN(3) == 0 {
-		b := topology.MemberNumber(w.rng.IntN(w.o.Nodes + 1))
+		b := topology.MemberNumber(w.rng.IntN(w.opts.Nodes + 1))
 		return [][2]topology.MemberNumber{{a, b}}
 	}
-	how, last := w.rng.IntN(3), topology.MemberNumber(w.o.Nodes)
+	direction, last := w.rng.IntN(3), topology.MemberNumber(w.opts.Nodes)
 	for b := topology.MemberNumber(w.rng.IntN(2)); b <= last; b++ {
-		if b != a && how != 1 {
+		if b != a && direction != 1 {
 			links = append(links, [2]topology.MemberNumber{a, b})
 		}
-		if b != a && how != 0 {
+		if b != a && direction != 0 {
 			links = append(links, [2]topology.MemberNumber{b, a})
 		}
 	}
@@ -239,7 +239,7 @@ func (w *World) randomLinks() (links [][2]topology.MemberNumber) {
 
 // sendOnce delivers a message at most once. It is for messages that have no response and must not be duplicated.
 func (n *network) sendOnce(from, to topology.MemberNumber, deliver func()) {
-	if n.w.chance(n.w.o.Faults.Drop) {
+	if n.w.chance(n.w.opts.Faults.Drop) {
 		return
 	}
 	n.w.after(n.w.delay(), func() { n.arrive(from, to, deliver) })

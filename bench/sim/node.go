@@ -38,7 +38,7 @@ type process struct {
 
 	// thawedAt is when the process woke from a freeze, or 0 if it was never frozen. After a freeze, its lease may still
 	// be valid although it has been failed over.
-	thawed     int64
+	thawedAt   int64
 	heartbeats uint64        // the number of heartbeats sent
 	lease      catalog.Lease // measured by the node's monotonic clock
 
@@ -65,26 +65,26 @@ func (n *node) start() {
 	w := n.w
 	if n.incarnations > 1 {
 		w.Stats.Restarts++
-		if w.o.Faults.SetBack {
+		if w.opts.Faults.RewindClock {
 			n.skew -= w.now - n.started // Set the clock back to what it showed at the previous start.
 		}
 	}
-	if w.o.Replicated {
+	if w.opts.Replicated {
 		n.disk = vfs.NewMemory()
 	}
 	n.started = w.now
 	p := &process{
-		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number),
+		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.opts.Setup.newEnv(n.number),
 		submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
-		shards:       make([]*shardNode, w.o.Setup.shards),
+		shards:       make([]*shardNode, w.opts.Setup.shards),
 		peers:        make([]*peerConn, len(w.nodes)),
-		moves:        make([]*move, w.o.Setup.shards),
+		moves:        make([]*move, w.opts.Setup.shards),
 		reachability: reachability{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
 	}
 	p.env.Liveness.Clock = func() int64 { return w.now - n.frozenFor }
 	p.env.Liveness.Fenced = func() bool { return !p.serving() }
-	if w.o.Slices {
-		p.env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: 2}
+	if w.opts.Chunked {
+		p.env.Chunks = saga.ChunkLimits{MaxInline: 1, PerStep: 2}
 	}
 	p.open(p)
 	p.sagas = coordinator.New(p.env, simRuntime{p})
@@ -111,7 +111,7 @@ func (n *node) start() {
 		p.scheduleWrite() // Even a node without shards logs the prepare records that it has adopted.
 	})
 	p.every(moveTick, p.tickMoves)
-	if w.o.RealCatalog && w.o.Replicated {
+	if w.opts.RealCatalog && w.opts.Replicated {
 		p.every(replicationTick, func() { p.tickReplication() })
 	}
 }
@@ -126,7 +126,7 @@ func (n *node) crash(ms int64) {
 	n.w.trace("node %d crashes", n.number)
 	p.stallReplicas(maxFailoverStall)
 	end := p.driver.crash(p.written)
-	switch o := &n.w.o; {
+	switch o := &n.w.opts; {
 	case p.logEnd != nil:
 		p.discardHistoryAfter(*p.logEnd)
 	case !(o.RealCatalog && o.Replicated) && n.w.ledger == nil:
@@ -140,7 +140,7 @@ func (n *node) crash(ms int64) {
 			peer := o.p
 			n.w.after(n.w.between(0, 30), func() {
 				if s := peer.peers[n.number]; s != nil && s.to == p {
-					peer.dropStream(n.number, false)
+					peer.dropPeer(n.number, false)
 				}
 			})
 		}
@@ -161,7 +161,7 @@ func (n *node) crash(ms int64) {
 // crashOf crashes the node if p is its current process.
 func (n *node) crashOf(p *process) {
 	if n.p == p {
-		n.crash(n.w.o.DownFor)
+		n.crash(n.w.opts.DownFor)
 	}
 }
 
@@ -181,11 +181,11 @@ func (p *process) close() {
 func (n *node) pause(ms int64) {
 	n.w.trace("node %d pauses for %d ms", n.number, ms)
 	n.pausedUntil = max(n.pausedUntil, n.w.now+ms)
-	for _, o := range n.w.nodes[1:] {
-		if peer := o.p; peer != nil && o != n && ms > 1000 { // The other nodes come to suspect it.
+	for _, other := range n.w.nodes[1:] {
+		if peer := other.p; peer != nil && other != n && ms > 1000 { // The other nodes come to suspect it.
 			n.w.after(n.w.between(700, 1500), func() {
 				if n.w.now < n.pausedUntil {
-					peer.dropStream(n.number, true)
+					peer.dropPeer(n.number, true)
 				}
 			})
 		}
@@ -234,7 +234,7 @@ func (p *process) renew(change func(*catalog.Lease)) {
 	if change(&p.lease); lapsed && p.lease.Valid(p.node.monotonic()) {
 		p.env.Liveness.LeaseRegained()
 		for _, c := range p.w.clients {
-			if c.at == p && c.wait != nil {
+			if c.proc == p && c.wait != nil {
 				c.retryBlocked()
 			}
 		}
@@ -268,33 +268,33 @@ func (p *process) nextHeartbeat() uint64 {
 }
 
 // applyTopology applies a newer topology, as coordinator.Node does.
-func (p *process) applyTopology(d *topology.Topology) {
+func (p *process) applyTopology(topo *topology.Topology) {
 	if p.promotion.resume != nil {
-		p.promotion.deferred = append(p.promotion.deferred, d)
+		p.promotion.deferred = append(p.promotion.deferred, topo)
 		return
 	}
 	before := p.env.Topology.Load()
-	if !p.env.Topology.Advance(d) {
+	if !p.env.Topology.Advance(topo) {
 		return
 	}
-	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
+	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(topo.Epoch) }) }
 	if !p.joined() {
-		if me := before.LocalMember(); p.w.o.Faults.CloseOnFailover && me != nil && me.Incarnation == p.incarnation {
+		if self := before.LocalMember(); p.w.opts.Faults.CloseOnFailover && self != nil && self.Incarnation == p.incarnation {
 			p.stepDown()
 		}
 		applied()
 		return // The topology describes another incarnation of this member.
 	}
-	p.promoteAll(before, d, func() {
-		p.applyAssignments(before, d)
+	p.promoteAll(before, topo, func() {
+		p.applyAssignments(before, topo)
 		applied()
 	})
 }
 
 // applyAssignments opens and closes shards and peer connections to match a new topology.
-func (p *process) applyAssignments(before, d *topology.Topology) {
-	for i := range d.Assignments {
-		switch assigned := d.Assignments[i]; {
+func (p *process) applyAssignments(before, topo *topology.Topology) {
+	for i := range topo.Assignments {
+		switch assigned := topo.Assignments[i]; {
 		case assigned.Primary != p.number:
 			if p.drop(i); p.shards[i] != nil {
 				p.shards[i].close()
@@ -302,12 +302,12 @@ func (p *process) applyAssignments(before, d *topology.Topology) {
 		case before.Assignments[i] != assigned:
 			p.shard(i).open(&assigned)
 		}
-		p.updateMove(i, &d.Assignments[i])
+		p.updateMove(i, &topo.Assignments[i])
 	}
-	p.updatePeers(d)
+	p.updatePeers(topo)
 	for _, c := range p.w.clients {
-		if c.at == p {
-			c.onTopologyChange(before, d)
+		if c.proc == p {
+			c.onTopologyChange(before, topo)
 		}
 	}
 }
@@ -332,26 +332,26 @@ type peerConn struct {
 
 // connTo returns the connection to a node, or nil if there is none.
 func (p *process) connTo(to topology.MemberNumber) *peerConn {
-	if s := p.peers[to]; s != nil && !s.to.dead {
-		return s
+	if conn := p.peers[to]; conn != nil && !conn.to.dead {
+		return conn
 	}
 	return nil
 }
 
 // dropPeer closes the connection to a node and redials. The commands in flight on it have an unknown outcome.
-func (p *process) dropStream(to topology.MemberNumber, suspect bool) {
-	s := p.peers[to]
+func (p *process) dropPeer(to topology.MemberNumber, suspect bool) {
+	conn := p.peers[to]
 	if p.dead {
 		return
 	}
 	p.suspected[to] = p.suspected[to] || suspect
-	if s == nil {
+	if conn == nil {
 		return
 	}
 	p.peers[to], p.lostSince[to] = nil, p.w.now
 	p.w.trace("node %d: connection to node %d is broken", p.number, to)
-	for _, f := range s.order {
-		if s.inFlight[f] {
+	for _, f := range conn.order {
+		if conn.inFlight[f] {
 			f.connectionLost()
 		}
 	}
@@ -359,14 +359,14 @@ func (p *process) dropStream(to topology.MemberNumber, suspect bool) {
 }
 
 // updatePeers drops the connections to nodes that are down or have restarted, and dials the others.
-func (p *process) updatePeers(d *topology.Topology) {
-	for i := range d.Members {
-		m := &d.Members[i]
+func (p *process) updatePeers(topo *topology.Topology) {
+	for i := range topo.Members {
+		m := &topo.Members[i]
 		if m.Number == p.number {
 			continue
 		}
-		if s := p.peers[m.Number]; s != nil && (m.State == topology.Down || s.to.incarnation != m.Incarnation) {
-			p.dropStream(m.Number, false)
+		if conn := p.peers[m.Number]; conn != nil && (m.State == topology.Down || conn.to.incarnation != m.Incarnation) {
+			p.dropPeer(m.Number, false)
 		}
 		if m.State == topology.Down {
 			p.lostSince[m.Number] = 0

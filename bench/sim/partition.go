@@ -19,7 +19,7 @@ func (l peerLinks) UnreachableMillis(to topology.MemberNumber) int64 {
 // cutDuration returns the duration of the cut that CutAt triggers. After faults have stopped it is always short,
 // because nothing would heal a lasting cut.
 func (w *World) cutDuration() int64 {
-	if w.o.LastingCut && !w.faultsStopped {
+	if w.opts.LastingCut && !w.faultsStopped {
 		return lastingCutTime
 	}
 	return shortCutTime

@@ -6,7 +6,7 @@ package sim
 const partitionReplyTimeout = 13_000
 
 // partitionScenarios have a lasting partition between just two nodes.
-var partitionKinds = []worldKind{
+var partitionScenarios = []scenario{
 	{"partition", 6, "Cuts VoteRequests Unknown Failed Handoffs Batches Workspaces",
 		partitioned(Faults{}, partitionReplyTimeout)},
 	{"all partition", 6, "Cuts VoteRequests Unknown Failed Crashes Failovers Recovered Moved Pauses Panics",

@@ -37,21 +37,21 @@ func (p *process) newRecoveryNode() *recovery.Node {
 func (recoveryDisk) RecoveryPointsEnabled() bool { return true }
 
 // Ready implements recovery.Disk.
-func (m recoveryDisk) Ready(process topology.IncarnationID, layout uint64) bool {
-	d := m.p.env.Topology.Load()
-	return m.p.joined() && d.LocalMember().IncarnationID == process && d.LayoutVersion() == layout
+func (disk recoveryDisk) Ready(process topology.IncarnationID, layout uint64) bool {
+	topo := disk.p.env.Topology.Load()
+	return disk.p.joined() && topo.LocalMember().IncarnationID == process && topo.LayoutVersion() == layout
 }
 
 // SyncTo implements recovery.Disk.
-func (m recoveryDisk) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
-	m.p.log.Flush()
-	return false, m.p.store.Sync()
+func (disk recoveryDisk) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
+	disk.p.log.Flush()
+	return false, disk.p.store.Sync()
 }
 
 // recoveryRound is one attempt to create a recovery point.
 type recoveryRound struct {
 	c       *realCatalog
-	by      *process
+	leader  *process
 	nodes   []topology.Member
 	request recovery.Request
 	began   int64
@@ -59,40 +59,40 @@ type recoveryRound struct {
 
 // startRecoveryPoint starts an attempt if there is a leader.
 func (c *realCatalog) startRecoveryPoint() {
-	w, d := c.w, &c.w.control.topo
+	w, topo := c.w, &c.w.control.topo
 	m := &recoveryRound{
-		c: c, by: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold},
+		c: c, leader: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold},
 	}
-	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool {
+	m.nodes = slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.State == topology.Down
 	})
 	m.request.Point = catalog.RecoveryPoint{
-		Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion(),
+		Number: c.state.LastRecoveryPoint().Number, LayoutVersion: topo.LayoutVersion(),
 	}
-	if m.by.reachesQuorum() && len(m.nodes) > 1 {
+	if m.leader.reachesQuorum() && len(m.nodes) > 1 {
 		m.broadcast(recovery.StepProbe)
 	}
 }
 
 // broadcast sends a step to all nodes. The attempt continues only if all of them respond without an error.
-func (m *recoveryRound) broadcast(step int) {
-	w, positions, left := m.c.w, make([]catalog.LogPosition, len(m.nodes)), len(m.nodes)
-	for i, member := range m.nodes {
-		p, r := w.control.processes[member.IncarnationID], m.request
-		if r.Step, r.To = step, member.IncarnationID; p == nil {
+func (round *recoveryRound) broadcast(step int) {
+	w, positions, remaining := round.c.w, make([]catalog.LogPosition, len(round.nodes)), len(round.nodes)
+	for i, member := range round.nodes {
+		p, req := w.control.processes[member.IncarnationID], round.request
+		if req.Step, req.To = step, member.IncarnationID; p == nil {
 			return
 		}
-		runRemotely(m.by, p, p.driver.job(func() {
-			a, err := p.recoveryPoints.Handle(context.Background(), r)
+		runRemotely(round.leader, p, p.driver.job(func() {
+			resp, err := p.recoveryPoints.Handle(context.Background(), req)
 			if p.release(); err != nil {
 				return
 			}
-			runRemotely(p, m.by, func() {
+			runRemotely(p, round.leader, func() {
 				positions[i] = catalog.LogPosition{
-					IncarnationID: member.IncarnationID, Position: a.Position, BootID: a.Boot,
+					IncarnationID: member.IncarnationID, Position: resp.Position, BootID: resp.Boot,
 				}
-				if left--; left == 0 {
-					m.onResponses(step, positions)
+				if remaining--; remaining == 0 {
+					round.onResponses(step, positions)
 				}
 			})
 		}))
@@ -104,30 +104,30 @@ func runRemotely(from, to *process, f func()) {
 	w := from.w
 	// Leave time for other events between the steps of two nodes.
 	ms := w.rng.Int64N(recoveryPointHold.Milliseconds() / 2)
-	if w.chance(w.o.Faults.Slow) {
+	if w.chance(w.opts.Faults.Slow) {
 		ms = w.rng.Int64N(maxSlowDelay)
 	}
 	w.after(ms, func() { w.net.sendOnce(from.number, to.number, func() { to.run(f) }) })
 }
 
-func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
+func (round *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 	switch step {
 	case recovery.StepProbe:
-		m.broadcast(recovery.StepHold)
+		round.broadcast(recovery.StepHold)
 	case recovery.StepHold:
-		m.request.Point.Positions = positions
-		m.broadcast(recovery.StepSync)
+		round.request.Point.Positions = positions
+		round.broadcast(recovery.StepSync)
 	default:
-		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{
-			positions: m.request.Point.Positions, began: m.began,
+		round.c.w.ledger.recoveryPoints[round.request.Round] = recoveryPointRecord{
+			positions: round.request.Point.Positions, began: round.began,
 		}
-		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Point), nil)
+		round.c.propose(round.leader, catalog.NewRecoveryPoint(round.request.Point), nil)
 	}
 }
 
 // powerOffCluster cuts the power of all machines. It does nothing unless the last recovery point covers every process,
 // because a transaction may be torn otherwise, which is a documented limitation.
-func (w *World) blackout() {
+func (w *World) powerOffCluster() {
 	c := w.control.catalog
 	last := c.state.LastRecoveryPoint()
 	for _, m := range w.control.topo.Members {
@@ -138,12 +138,12 @@ func (w *World) blackout() {
 	}
 	w.trace("all nodes lose power; last recovery point: %+v", last)
 	w.Stats.Blackouts++
-	w.ledger.blackout(last)
-	c.blackouts++
+	w.ledger.recordPowerLoss(last)
+	c.powerLosses++
 	for _, n := range w.nodes[1:] {
-		left := n.disk.AfterPowerLoss(w.rng.Uint64())
+		image := n.disk.AfterPowerLoss(w.rng.Uint64())
 		n.crash(w.between(50, maxDowntime))
-		n.disk, n.truncatedAt = left, 0
+		n.disk, n.truncatedAt = image, 0
 		n.boot++
 	}
 }

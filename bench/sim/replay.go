@@ -34,23 +34,23 @@ type reference struct {
 func (w *World) replay() {
 	r, stop := newReference(w)
 	defer stop()
-	for _, m := range w.history {
-		w.trace("REPLAY %v %v %v", m.expiredKey, m.op, m.definite)
-		undo := r.restoreLostShards(m)
+	for _, entry := range w.history {
+		w.trace("REPLAY %v %v %v", entry.expiredKey, entry.op, entry.definite)
+		undo := r.restoreLostShards(entry)
 		switch {
-		case m.expiredKey != "":
-			r.expire(m)
-		case m.op == nil:
-			r.resetShard(m)
-			r.restoreOverdue(m)
-		case m.op.members != nil:
-			for _, o := range m.op.members {
+		case entry.expiredKey != "":
+			r.expire(entry)
+		case entry.op == nil:
+			r.resetShard(entry)
+			r.restoreOverdue(entry)
+		case entry.op.members != nil:
+			for _, o := range entry.op.members {
 				if !o.excluded {
 					r.compare(o)
 				}
 			}
 		default:
-			r.compare(m.op)
+			r.compare(entry.op)
 		}
 		undo()
 	}
@@ -62,13 +62,13 @@ func (w *World) replay() {
 			}
 		}
 	}
-	if got, want := w.o.Setup.dump(engines), w.o.Setup.dump([]*engine.Engine{r.engine}); got != want {
+	if got, want := w.opts.Setup.dump(engines), w.opts.Setup.dump([]*engine.Engine{r.engine}); got != want {
 		w.fail("the final state is\n%s\nbut the serial replay gives\n%s", got, want)
 	}
 }
 
 func newReference(w *World) (*reference, func()) {
-	s := w.o.Setup
+	s := w.opts.Setup
 	e := engine.New(engine.Options{
 		Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config,
 	})
@@ -113,13 +113,13 @@ func (r *reference) compare(o *op) {
 }
 
 func (r *reference) lostWatches(key string) bool {
-	return r.moved[r.w.o.Setup.slots.Shard(slot.Of([]byte(key)))]
+	return r.moved[r.w.opts.Setup.slots.Shard(slot.Of([]byte(key)))]
 }
 
 // resetShard invalidates a shard's watches, and empties the shard if it was lost.
-func (r *reference) resetShard(m *historyEntry) {
-	if r.moved[m.shard] = true; m.emptied {
-		r.lost[m] = r.swapShard(m.shard, nil)
+func (r *reference) resetShard(entry *historyEntry) {
+	if r.moved[entry.shard] = true; entry.emptied {
+		r.lost[entry] = r.swapShard(entry.shard, nil)
 	}
 }
 
@@ -127,7 +127,7 @@ func (r *reference) resetShard(m *historyEntry) {
 func (r *reference) run(o *op) (text string, blocked bool) {
 	info := r.w.info(o)
 	if info.Route == command.RouteSingle {
-		return r.w.o.Setup.do(r.engine, 0, o.args), false
+		return r.w.opts.Setup.do(r.engine, 0, o.args), false
 	}
 	call := r.w.call(o, info)
 	call.Now = startTime

@@ -32,13 +32,13 @@ type pipe struct {
 
 // replica is one process's replica of another process's log.
 type replica struct {
-	primary, at *process
-	standby     *standby.Standby
-	position    uint64
-	tail        []byte     // all records received, up to position
-	parts       []*replica // merged replicas of the processes that its primary succeeded
-	frozen      bool       // Its primary has been failed over.
-	ended       bool
+	primary, host *process
+	standby       *standby.Standby
+	position      uint64
+	tail          []byte     // all records received, up to position
+	merged        []*replica // merged replicas of the processes that its primary succeeded
+	frozen        bool       // Its primary has been failed over.
+	ended         bool
 	applyQueue
 }
 
@@ -63,7 +63,7 @@ func (p *pipe) send(f func()) {
 	}
 	w := p.from.w
 	ms := w.delay()
-	if w.chance(w.o.Faults.Slow) {
+	if w.chance(w.opts.Faults.Slow) {
 		ms = w.rng.Int64N(maxSlowDelay)
 	}
 	w.after(ms, p.deliver)
@@ -72,7 +72,7 @@ func (p *pipe) send(f func()) {
 func (p *pipe) deliver() {
 	w := p.from.w
 	switch {
-	case !p.to.dead && w.chance(linkBreakRate*w.o.Faults.Drop):
+	case !p.to.dead && w.chance(linkBreakRate*w.opts.Faults.Drop):
 		w.Stats.BrokenLinks++
 		p.l.broken = true
 	case p.to.dead, p.from.dead && w.rng.Float64() < crashLossRate:
@@ -114,10 +114,10 @@ func (l *replicationLink) roundTrip(f func(r *replica) func()) {
 			l.broken = true
 			return
 		}
-		answer := f(l.replica)
+		onResponse := f(l.replica)
 		l.inbound.send(func() {
 			l.unacked, l.since = l.unacked-1, l.from.w.now
-			answer()
+			onResponse()
 		})
 	})
 }
@@ -135,7 +135,7 @@ func (l *replicationLink) open() bool {
 		before.end().Close()
 	}
 	l.replica = &replica{
-		primary: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.formerData(l.to.w)), position: l.begin,
+		primary: l.from, host: l.to, standby: standby.New(shard.Makers(), l.to.handedOverData(l.to.w)), position: l.begin,
 	}
 	l.to.replicas[l.from] = l.replica
 	return true
@@ -155,8 +155,8 @@ func (l *replicationLink) send(frame []byte) {
 func (r *replica) receive(frame []byte) {
 	if records, end := standby.ParseRecords(frame); end != 0 {
 		if begin := end - uint64(len(records)); begin != r.position {
-			r.at.w.fail("node %d holds the log of node %d up to %d, but receives it from %d",
-				r.at.number, r.primary.number, r.position, begin)
+			r.host.w.fail("node %d holds the log of node %d up to %d, but receives it from %d",
+				r.host.number, r.primary.number, r.position, begin)
 		}
 		r.position, r.tail = end, append(r.tail, records...)
 	}
@@ -165,37 +165,37 @@ func (r *replica) receive(frame []byte) {
 // apply applies a frame to the standby.
 func (r *replica) apply(frame []byte) {
 	if err := r.standby.Apply(frame); err != nil {
-		r.at.w.fail("node %d, replica of node %d: %v", r.at.number, r.primary.number, err)
+		r.host.w.fail("node %d, replica of node %d: %v", r.host.number, r.primary.number, err)
 	}
 }
 
 // query is like roundTrip, but f runs only after the replica has applied all earlier frames. If dependsOn is not nil, f
 // also waits for the replica that it returns to catch up.
-func (l *replicationLink) query(needs func() *replica, f func(r *replica) func()) {
+func (l *replicationLink) query(dependsOn func() *replica, f func(r *replica) func()) {
 	l.roundTrip(func(r *replica) func() {
-		var answer func()
+		var onResponse func()
 		late := false
-		r.enqueue(applyItem{size: 1, dependsOn: needs, do: func() {
-			if answer = f(r); late {
-				r.at.w.Stats.LateResponses++
+		r.enqueue(applyItem{size: 1, dependsOn: dependsOn, do: func() {
+			if onResponse = f(r); late {
+				r.host.w.Stats.LateResponses++
 				l.inbound.send(func() {
 					l.pendingQueries--
-					answer()
+					onResponse()
 				})
 			}
 		}})
-		if late = answer == nil; late {
+		if late = onResponse == nil; late {
 			return func() { l.pendingQueries++ }
 		}
-		return answer
+		return onResponse
 	})
 }
 
 // queryShards asks the replica which shards it holds, at which epochs, and which shards are still arriving.
-func (l *replicationLink) queryShards(then func(has map[int]uint64, arriving []int)) {
+func (l *replicationLink) queryShards(then func(epochs map[int]uint64, arriving []int)) {
 	l.query(nil, func(r *replica) func() {
-		has, arriving := r.standby.Epochs(), r.standby.Arriving()
-		return func() { then(has, arriving) }
+		epochs, arriving := r.standby.Epochs(), r.standby.Arriving()
+		return func() { then(epochs, arriving) }
 	})
 }
 
@@ -203,12 +203,12 @@ func (l *replicationLink) queryShards(then func(has map[int]uint64, arriving []i
 func (r *replica) end() *replay.State {
 	r.drain()
 	r.frozen, r.ended = true, true
-	all, err := r.standby.Finish()
+	state, err := r.standby.Finish()
 	if err != nil || r.standby.Diverged.Load() {
-		r.at.w.fail("a replica on node %d has diverged from its primary: %v", r.at.number, err)
+		r.host.w.fail("a replica on node %d has diverged from its primary: %v", r.host.number, err)
 		return &replay.State{}
 	}
-	return all
+	return state
 }
 
 // checkFailover checks a failover that the catalog has just applied. Only an in-sync replica may be promoted, and only
@@ -217,18 +217,18 @@ func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 	s := w.control.catalog.state
 	dead, successor := before.Member(s.ByID(string(e.GetFailover().GetDead().GetId())).Number),
 		s.ByID(string(e.GetFailover().GetCandidate().GetId()))
-	was := w.control.processes[dead.IncarnationID]
+	failed := w.control.processes[dead.IncarnationID]
 	if !dead.HasInSyncReplica(&successor.Member) {
 		w.fail("node %d is promoted in place of node %d but is not an in-sync replica", successor.Number, dead.Number)
 	}
-	if was == nil {
+	if failed == nil {
 		return // The process exited before it learned that it had joined.
 	}
-	w.onPromotion(was, w.control.processes[successor.IncarnationID])
-	if !was.dead && was.node.replaced {
+	w.onPromotion(failed, w.control.processes[successor.IncarnationID])
+	if !failed.dead && failed.node.replaced {
 		w.Stats.Outlived++
 	}
-	if was.superseded = true; !was.dead && was.thawed == 0 && was.lease.Valid(was.node.monotonic()) {
+	if failed.superseded = true; !failed.dead && failed.thawedAt == 0 && failed.lease.Valid(failed.node.monotonic()) {
 		w.fail("node %d was failed over while it held a lease", dead.Number)
 	}
 }
@@ -236,16 +236,16 @@ func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 // checkInSyncReplicas checks the central invariant of replication: every in-sync replica holds the log up to the
 // highest position that was ever committed.
 func (w *World) checkInSyncReplicas() {
-	d := &w.control.topo
-	for _, m := range d.Members {
-		for _, c := range m.InSync {
-			primary, at := w.control.processes[m.IncarnationID], w.control.processes[c.IncarnationID]
-			if c.Member == 0 || at.dead {
+	topo := &w.control.topo
+	for _, m := range topo.Members {
+		for _, ref := range m.InSync {
+			primary, host := w.control.processes[m.IncarnationID], w.control.processes[ref.IncarnationID]
+			if ref.Member == 0 || host.dead {
 				continue
 			}
-			if r := at.replicas[primary]; r == nil || r.position < primary.written {
+			if r := host.replicas[primary]; r == nil || r.position < primary.written {
 				w.fail("node %d is an in-sync replica of node %d, whose log was committed up to %d, but it holds %+v",
-					c.Member, m.Number, primary.written, r)
+					ref.Member, m.Number, primary.written, r)
 			}
 		}
 	}
@@ -255,18 +255,18 @@ func (w *World) checkInSyncReplicas() {
 // fullyReplicated reports whether every shard has in-sync replicas that are not about to be removed. Any one node may
 // then fail, or any two with a replication factor of 3.
 func (w *World) fullyReplicated() bool {
-	d := &w.control.topo
-	for _, m := range d.Members {
+	topo := &w.control.topo
+	for _, m := range topo.Members {
 		p := w.nodes[m.Number].p
 		if p == nil || p.incarnation != m.Incarnation || p.stoppingSince != 0 || m.Restarting || p.switchover != nil ||
-			!hasPlacedReplicas(d, &m) ||
-			slices.ContainsFunc(p.senders, func(o *replicaSender) bool {
-				return o.gatesOutput && (!o.inSync || o.unresponsive())
+			!hasPlacedReplicas(topo, &m) ||
+			slices.ContainsFunc(p.senders, func(rs *replicaSender) bool {
+				return rs.gatesOutput && (!rs.inSync || rs.unresponsive())
 			}) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
+	return !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.PromotedFrom != 0 || a.PreferredPrimary != 0
 	})
 }

@@ -16,25 +16,25 @@ import (
 type simRuntime struct{ p *process }
 
 // Do implements coordinator.Runtime.
-func (b simRuntime) Do(t *engine.Task) {
-	if b.p.dead {
+func (rt simRuntime) Do(t *engine.Task) {
+	if rt.p.dead {
 		t.Result = engine.Waiting
 		return
 	}
-	s := b.p.shard(t.Shard)
+	s := rt.p.shard(t.Shard)
 	if !s.idle() {
-		own := t.CloneForSend()
+		clone := t.CloneForSend()
 		t.Result = engine.Waiting
-		s.enqueue(func() { s.runTask(own) })
+		s.enqueue(func() { s.runTask(clone) })
 		return
 	}
 	s.runTask(t)
 }
 
 // RunOnShard implements coordinator.Runtime.
-func (b simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
-	b.p.after(b.p.w.delay(), func() {
-		s := b.p.shard(shard)
+func (rt simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
+	rt.p.after(rt.p.w.delay(), func() {
+		s := rt.p.shard(shard)
 		s.enqueue(func() {
 			if !s.engine.Closed() {
 				f(s.engine)
@@ -44,45 +44,45 @@ func (b simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
 }
 
 // Prefetch implements coordinator.Runtime.
-func (b simRuntime) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
+func (rt simRuntime) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
-func (b simRuntime) Spawn(s coordinator.Saga) {
-	tell := func(message any) {
-		b.p.after(0, func() {
+func (rt simRuntime) Spawn(s coordinator.Saga) {
+	send := func(message any) {
+		rt.p.after(0, func() {
 			if !s.Ended() {
-				b.p.runCoordinator(func() { s.Handle(message) })
+				rt.p.runCoordinator(func() { s.Handle(message) })
 			}
 		})
 	}
-	b.p.after(b.p.w.delay(), func() { b.p.runCoordinator(func() { s.Start(tell) }) })
+	rt.p.after(rt.p.w.delay(), func() { rt.p.runCoordinator(func() { s.Start(send) }) })
 }
 
 // Log implements coordinator.Runtime.
-func (b simRuntime) Log() *changelog.Log { return b.p.log }
+func (rt simRuntime) Log() *changelog.Log { return rt.p.log }
 
 // Now implements coordinator.Runtime.
-func (b simRuntime) Now() int64 { return b.p.clock() }
+func (rt simRuntime) Now() int64 { return rt.p.clock() }
 
 // OnPanic implements coordinator.Runtime.
-func (b simRuntime) OnPanic(id engine.SagaID, p any) {
+func (rt simRuntime) OnPanic(id engine.SagaID, p any) {
 	if p != any(injectedPanic{}) {
 		panic(p)
 	}
-	b.p.w.Stats.Panics++
-	b.p.w.trace("node %d: the coordinator of saga %d panics", b.p.number, id)
+	rt.p.w.Stats.Panics++
+	rt.p.w.trace("node %d: the coordinator of saga %d panics", rt.p.number, id)
 }
 
 // OnBegin implements coordinator.Runtime.
-func (b simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
-	w, o := b.p.w, b.p.submitted[call]
+func (rt simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
+	w, o := rt.p.w, rt.p.submitted[call]
 	switch len(tickets) {
 	case 0:
-		delete(b.p.submitted, call)
+		delete(rt.p.submitted, call)
 	case 1:
-		o = b.p.tickets[tickets[0]]
-		if g := o.batch; g != nil { // The batch failed or excluded this call.
-			i := slices.Index(g.members, o)
-			o.excluded = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.RunSeparately
+		o = rt.p.tickets[tickets[0]]
+		if batch := o.batch; batch != nil { // The batch failed or excluded this call.
+			i := slices.Index(batch.members, o)
+			o.excluded = i < len(batch.calls.Ends) && batch.calls.Ends[i] == saga.RunSeparately
 		}
 		o.batch = nil
 		if o.point != nil {
@@ -90,16 +90,16 @@ func (b simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64)
 		}
 	default:
 		w.Stats.Batches++
-		o = &op{at: b.p, batching: batching{calls: call.Batch}}
+		o = &op{proc: rt.p, batching: batching{calls: call.Batch}}
 		for _, t := range tickets {
-			m := b.p.tickets[t]
+			m := rt.p.tickets[t]
 			m.batch = o
 			o.members, o.began = append(o.members, m), max(o.began, m.began)
 		}
 	}
 	o.attempt = 0
 	w.calls[id] = o
-	w.trace("node %d: saga %d is %v", b.p.number, id, o)
+	w.trace("node %d: saga %d is %v", rt.p.number, id, o)
 }
 
 // injectedPanic is the panic value that crashes a coordinator in the middle of its work.
@@ -107,10 +107,10 @@ type injectedPanic struct{}
 
 // runCoordinator runs f, which drives a coordinator, with crash points enabled.
 func (p *process) runCoordinator(f func()) {
-	was := p.inCoordinator
+	prev := p.inCoordinator
 	p.inCoordinator = true
 	defer func() {
-		p.inCoordinator = was
+		p.inCoordinator = prev
 		if c := recover(); c != nil && c != any(injectedPanic{}) {
 			panic(c)
 		} // An injected panic outside a coordinator only loses the message that was being sent.
@@ -126,18 +126,18 @@ func (p *process) crashPoint() {
 	}
 	w.crashPoints++
 	switch {
-	case w.crashPoints == w.o.CrashAt && w.o.CrashNode:
+	case w.crashPoints == w.opts.CrashAt && w.opts.CrashNode:
 		w.after(0, func() { p.node.crashOf(p) })
-		if w.o.CrashAll {
+		if w.opts.CrashAll {
 			w.after(0, func() {
 				for _, n := range w.nodes[1:] {
-					n.crash(w.o.DownFor + w.delay())
+					n.crash(w.opts.DownFor + w.delay())
 				}
 			})
 		}
 		p.dead = true // The process produces no further output.
 		panic(injectedPanic{})
-	case w.crashPoints == w.o.CrashAt || w.chance(w.o.Faults.Panic):
+	case w.crashPoints == w.opts.CrashAt || w.chance(w.opts.Faults.Panic):
 		panic(injectedPanic{})
 	}
 }
@@ -148,57 +148,57 @@ type peerLinks struct{ p *process }
 
 // SendRequest implements coordinator.Peers and coordinator.Driver. The request is sent in its wire format, and an
 // immediate response returns on the same connection.
-func (l peerLinks) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
+func (l peerLinks) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
 	p := l.p
-	s := p.connTo(to)
-	if s == nil || p.dead {
+	conn := p.connTo(to)
+	if conn == nil || p.dead {
 		return false
 	}
-	p.w.countRequest(o)
-	b := wire.AppendSagaRequest(nil, o)
-	l.post(s, len(b), func() { l.handleRequest(s, b) })
+	p.w.countRequest(req)
+	b := wire.AppendSagaRequest(nil, req)
+	l.post(conn, len(b), func() { l.handleRequest(conn, b) })
 	p.crashPoint()
 	return true
 }
 
 // post sends a frame on a connection that this process opened, as soon as its log is committed. The other end calls
 // handle when it reads the frame.
-func (l peerLinks) post(s *peerConn, size int, handle func()) {
+func (l peerLinks) post(conn *peerConn, size int, handle func()) {
 	p := l.p
-	s.gated += size
+	conn.gated += size
 	p.gate(p.last(), func() {
-		s.gated -= size
-		p.w.net.send(p.number, s.to.number, func() { s.to.run(func() { s.remoteEnd.read(size, handle) }) })
+		conn.gated -= size
+		p.w.net.send(p.number, conn.to.number, func() { conn.to.run(func() { conn.remoteEnd.read(size, handle) }) })
 	})
 }
 
 // handleRequest decodes and executes a request at the receiving end of a connection.
-func (l peerLinks) handleRequest(s *peerConn, b []byte) {
+func (l peerLinks) handleRequest(conn *peerConn, b []byte) {
 	p := l.p
 	parsed, err := wire.ParseSagaRequest(slices.Clone(b), p.env.Table)
 	if err != nil {
 		p.w.fail("cannot decode request: %v", err)
 		return
 	}
-	to, from := s.to, s.to.last()
+	to, from := conn.to, conn.to.last()
 	if !to.serving() {
 		p.w.Stats.Fenced++
 		return
 	}
 	parsed.Now = to.clock()
-	if a := to.sagas.HandleRequest(parsed); a != nil {
-		b := wire.AppendSagaResponse(nil, a)
-		s.remoteEnd.send(to, len(b), logRange{from, to.last()}, output{to.last(), func() {
+	if resp := to.sagas.HandleRequest(parsed); resp != nil {
+		b := wire.AppendSagaResponse(nil, resp)
+		conn.remoteEnd.send(to, len(b), logRange{from, to.last()}, output{to.last(), func() {
 			p.w.net.send(to.number, p.number, func() { p.run(func() { p.handleResponse(b) }) })
 		}})
 	}
-	scribble(parsed)
+	poison(parsed)
 }
 
 // poison overwrites a request, to expose code that keeps using the request's memory after it may have been reused.
-func scribble(o *engine.SagaRequest) {
-	for i := range o.Work {
-		w := &o.Work[i]
+func poison(req *engine.SagaRequest) {
+	for i := range req.Work {
+		w := &req.Work[i]
 		for _, s := range w.Steps {
 			for _, arg := range s.Args {
 				for j := range arg {
@@ -209,24 +209,24 @@ func scribble(o *engine.SagaRequest) {
 		clear(w.Steps)
 		clear(w.Locks)
 	}
-	clear(o.Work)
-	clear(o.Participants)
+	clear(req.Work)
+	clear(req.Participants)
 }
 
 // SendResponse implements coordinator.Peers.
-func (l peerLinks) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
-	s := l.p.connTo(to)
-	if s == nil {
+func (l peerLinks) SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool {
+	conn := l.p.connTo(to)
+	if conn == nil {
 		return false
 	}
-	b := wire.AppendSagaResponse(nil, a)
-	l.post(s, len(b), func() { s.to.handleResponse(b) })
+	b := wire.AppendSagaResponse(nil, resp)
+	l.post(conn, len(b), func() { conn.to.handleResponse(b) })
 	return true
 }
 
 // handleResponse decodes a response and passes it to its coordinator.
 func (p *process) handleResponse(b []byte) {
-	parsed, err := wire.ParseSagaResponse(slices.Clone(b), p.w.o.Setup.shards)
+	parsed, err := wire.ParseSagaResponse(slices.Clone(b), p.w.opts.Setup.shards)
 	if err != nil {
 		p.w.fail("cannot decode response: %v", err)
 		return
@@ -247,13 +247,13 @@ func (l peerLinks) Unwatch(to topology.MemberNumber, shard, db int, key []byte) 
 func (l peerLinks) sendKeyOp(
 	to topology.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key),
 ) bool {
-	s := l.p.connTo(to)
-	if s == nil {
+	conn := l.p.connTo(to)
+	if conn == nil {
 		return false
 	}
 	l.p.w.net.sendOnce(l.p.number, to, func() {
-		s.to.run(func() {
-			simRuntime{s.to}.RunOnShard(shard, func(e *engine.Engine) {
+		conn.to.run(func() {
+			simRuntime{conn.to}.RunOnShard(shard, func(e *engine.Engine) {
 				var k keyspace.Key
 				e.KS.Key(&k, db, key)
 				f(e, &k)

@@ -104,7 +104,7 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command) (top []*co
 }
 
 // hasCommand reports whether clients can call the named command.
-func (s *Setup) has(name string) bool { return s.table.Lookup([]byte(name)) != nil }
+func (s *Setup) hasCommand(name string) bool { return s.table.Lookup([]byte(name)) != nil }
 
 // shardSeed seeds the shards' hash functions. No check depends on its value.
 const shardSeed = 1
@@ -114,7 +114,7 @@ func (s *Setup) engine(i int, changes *changelog.Shard) *engine.Engine {
 	first, count := topology.SlotRange(i, s.shards)
 	return engine.New(engine.Options{
 		FirstSlot: first, Slots: count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config,
-		Recorder: shadow.New(shard.Makers(), func(how string) { panic(how) }), Changes: changes, Closed: true,
+		Recorder: shadow.New(shard.Makers(), func(diff string) { panic(diff) }), Changes: changes, Closed: true,
 	})
 }
 

@@ -20,7 +20,7 @@ type shardNode struct {
 }
 
 func newShardNode(p *process, i int) *shardNode {
-	s := &shardNode{p: p, index: i, engine: p.w.o.Setup.engine(i, p.log.Shard(i))}
+	s := &shardNode{p: p, index: i, engine: p.w.opts.Setup.engine(i, p.log.Shard(i))}
 	s.engine.SetCoordinators(i, responseCounter{p})
 	s.observeExpiry()
 	return s
@@ -36,7 +36,7 @@ func (s *shardNode) open(assigned *topology.Assignment) {
 		s.close() // The shard may still be open from an earlier assignment if the node missed topologies.
 	}
 	if s.openRecovered(assigned) {
-		if w.o.RealCatalog {
+		if w.opts.RealCatalog {
 			e.AbortImport() // The move ended when its source failed.
 		}
 		w.clockBounds[s.index] = clockBound{}
@@ -49,7 +49,7 @@ func (s *shardNode) open(assigned *topology.Assignment) {
 		s.observeExpiry()
 		w.recordShardOpen(s, assigned.Epoch)
 	} else if assigned.Epoch > 1 && w.now > startTime {
-		if w.o.Replicated {
+		if w.opts.Replicated {
 			w.fail("shard %d is lost", s.index)
 		}
 		w.recordShardLoss(s.index)
@@ -91,7 +91,7 @@ func (w *World) checkOpen(s *shardNode) {
 
 // tick runs the shard's background work and may stall the shard.
 func (s *shardNode) tick() {
-	if s.p.w.chance(s.p.w.o.Faults.Stall) {
+	if s.p.w.chance(s.p.w.opts.Faults.Stall) {
 		s.p.w.Stats.Stalls++
 		s.stalledUntil = s.p.w.now + s.p.w.rng.Int64N(maxStall)
 	}
@@ -113,13 +113,13 @@ type clockBound struct {
 	at       int64
 }
 
-func (t *clockBound) check(s *shardNode) {
+func (b *clockBound) check(s *shardNode) {
 	w, ahead := s.p.w, s.engine.KS.Now()-s.p.w.now
-	if !t.known {
-		*t = clockBound{true, ahead, w.now}
+	if !b.known {
+		*b = clockBound{true, ahead, w.now}
 	}
 	const slack = 2 * maxFastDelay // the delay of a message that carried the time
-	if limit := t.maxAhead + (w.now-t.at)/100 + slack; ahead > limit && w.Stats.Jumps == 0 {
+	if limit := b.maxAhead + (w.now-b.at)/100 + slack; ahead > limit && w.Stats.Jumps == 0 {
 		w.fail("the time of shard %d is %d ms ahead, want at most %d", s.index, ahead, limit)
 	}
 }
@@ -172,7 +172,7 @@ func (s *shardNode) settle() {
 // runTask runs a task on the shard and updates the linearization point of its call.
 func (s *shardNode) runTask(t *engine.Task) {
 	e, w := s.engine, s.p.w
-	crowded, alone := e.HasSharedKeys(), e.LockUpgradeWaits
+	hadSharedKeys, upgradeWaits := e.HasSharedKeys(), e.LockUpgradeWaits
 	if t.Kind != engine.TaskRun {
 		w.trace("node %d, shard %d: saga %d ends with task kind %d", s.p.number, t.Shard, t.Saga, t.Kind)
 	}
@@ -182,7 +182,7 @@ func (s *shardNode) runTask(t *engine.Task) {
 			o.point.abortedBy = s.p
 		}
 	case t.Kind != engine.TaskCommit:
-	case !s.p.superseded || o == nil || o.at == s.p:
+	case !s.p.superseded || o == nil || o.proc == s.p:
 		w.noteCommit(t.Saga, t.Attempt)
 		s.p.noteCommit(t)
 	default: // The process has been failed over, so this commit counts only if its record reaches the successor.
@@ -205,10 +205,10 @@ func (s *shardNode) runTask(t *engine.Task) {
 		s.noteTask(t)
 	}
 	s.settle()
-	if !crowded && e.HasSharedKeys() {
+	if !hadSharedKeys && e.HasSharedKeys() {
 		w.Stats.SharedLocks++
 	}
-	w.Stats.ExpiryUpgrades += int(e.LockUpgradeWaits - alone)
+	w.Stats.ExpiryUpgrades += int(e.LockUpgradeWaits - upgradeWaits)
 }
 
 // noteTask records that a task has run.
@@ -225,9 +225,9 @@ func (s *shardNode) noteTask(t *engine.Task) {
 type responseCounter struct{ p *process }
 
 // Respond implements engine.Coordinators.
-func (h responseCounter) Respond(a *engine.SagaResponse) {
-	if a.Kind == engine.ResponseWound {
-		h.p.w.Stats.Wounds++
+func (c responseCounter) Respond(resp *engine.SagaResponse) {
+	if resp.Kind == engine.ResponseWound {
+		c.p.w.Stats.Wounds++
 	}
-	h.p.sagas.Respond(a)
+	c.p.sagas.Respond(resp)
 }

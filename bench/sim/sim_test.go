@@ -30,7 +30,7 @@ var allFaults = Faults{
 }
 
 // A scenario generates one simulation for each seed.
-type worldKind struct {
+type scenario struct {
 	name   string
 	shards int
 	// covers names the fields of Stats that must be nonzero after many worlds.
@@ -38,7 +38,7 @@ type worldKind struct {
 	make   func(seed uint64) Options
 }
 
-var worldKinds = slices.Concat([]worldKind{
+var scenarios = slices.Concat([]scenario{
 	{"node", 4, "Panics Stalls Batches Expired SharedLocks", func(seed uint64) Options {
 		o := Options{Nodes: 1, Clients: 3 + int(seed%4), Calls: 10}
 		if seed%2 == 1 {
@@ -58,7 +58,7 @@ var worldKinds = slices.Concat([]worldKind{
 		"Expired SharedLocks Workspaces",
 		cluster(Faults{Cut: 0.05, Lag: 0.2, Drop: 0.01, Slow: 0.02, Skew: 50})},
 	{"crashes", 6, "Crashes Restarts Downs Late Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
-		cluster(Faults{Crash: 0.03, Lag: 0.2, Slow: 0.02, SetBack: true})},
+		cluster(Faults{Crash: 0.03, Lag: 0.2, Slow: 0.02, RewindClock: true})},
 	{"losses", 6, "Crashes Restarts Moves Moved Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Crash: 0.03, Move: 0.3, Lag: 0.2, Slow: 0.02})},
 	{"disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
@@ -73,42 +73,42 @@ var worldKinds = slices.Concat([]worldKind{
 		with(cluster(allFaults), func(o *Options) { o.Replicated = true })},
 	{"restarts", 6, "SwitchedOver SwitchedBack Restarts Failovers Blocked Batches Workspaces",
 		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) {
-			o.Replicated, o.Think = true, 800
+			o.Replicated, o.ThinkTime = true, 800
 		})},
 	{"all restarts", 6, "SwitchedOver Restarts Failovers Recovered Moved Batches Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
 	{"expiry", 6, "Slowed Panics Batches Expired SharedLocks Workspaces ExpiryUpgrades", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
-		o.ExpiringKeys, o.Think = true, 20
+		o.ExpiringKeys, o.ThinkTime = true, 20
 		return o
 	}},
 	{"slices", 6, "Crashes Restarts Moves Moved Duplicated Slowed Batches", with(cluster(
 		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) {
-		o.Slices = true
+		o.Chunked = true
 	})},
 	{"sliced replicated", 6, "Crashes Restarts Failovers Moved Batches",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
-			o.Replicated, o.Slices = true, true
+			o.Replicated, o.Chunked = true, true
 		})},
 	{"catalog", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Recovered Discarded Moved Batches",
 		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
-			o.RealCatalog, o.Replicated, o.Think = true, true, 600
+			o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600
 		})},
 	{"all catalog", 6,
 		"Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
-		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
+		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600 })},
 	{"catalog disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", with(cluster(
-		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02,
+		Faults{MachineFaults: MachineFaults{ClusterPowerLoss: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02,
 			Duplicate: 0.02, Skew: 2000},
-	), func(o *Options) { o.RealCatalog, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
+	), func(o *Options) { o.RealCatalog, o.Disks, o.ThinkTime, o.Calls = true, true, 40, 60 })},
 	{"all", 6, "Dropped Duplicated Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed ",
 		cluster(Faults{
 			Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01,
 			Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
-}, checkpointKinds, memberKinds, partitionKinds)
+}, checkpointScenarios, memberScenarios, partitionScenarios)
 
 // with returns a generator that applies change to the options of another generator.
 func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
@@ -121,14 +121,14 @@ func with(make func(seed uint64) Options, change func(o *Options)) func(seed uin
 
 func cluster(f Faults) func(seed uint64) Options {
 	return func(seed uint64) Options {
-		return Options{Nodes: 2 + int(seed%3), Clients: 3 + int(seed%4), Calls: 25, Think: 200, Faults: f}
+		return Options{Nodes: 2 + int(seed%3), Clients: 3 + int(seed%4), Calls: 25, ThinkTime: 200, Faults: f}
 	}
 }
 
-func (k *worldKind) options(t testing.TB, seed uint64) Options {
+func (sc *scenario) options(t testing.TB, seed uint64) Options {
 	t.Helper()
-	o := k.make(seed)
-	o.Setup, o.Seed = newSetup(t, k.shards), seed
+	o := sc.make(seed)
+	o.Setup, o.Seed = newSetup(t, sc.shards), seed
 	return o
 }
 
@@ -163,7 +163,7 @@ func run(t *testing.T, o Options) Stats {
 
 func TestSeeds(t *testing.T) {
 	slowtest.Skip(t)
-	for _, k := range worldKinds {
+	for _, k := range scenarios {
 		t.Run(k.name, func(t *testing.T) {
 			var all Stats
 			for i := range k.count() {
@@ -182,10 +182,10 @@ func TestSeeds(t *testing.T) {
 const minCoverageSeeds = 100
 
 // check verifies that the worlds exercised the situations that they were designed for.
-func (k *worldKind) check(t *testing.T, all *Stats) {
+func (sc *scenario) check(t *testing.T, total *Stats) {
 	t.Helper()
-	for _, name := range strings.Fields(k.covers) {
-		switch count := reflect.ValueOf(*all).FieldByName(name); {
+	for _, name := range strings.Fields(sc.covers) {
+		switch count := reflect.ValueOf(*total).FieldByName(name); {
 		case !count.IsValid():
 			t.Errorf("Stats has no field %s", name)
 		case *seeds >= minCoverageSeeds && count.Int() == 0:
@@ -210,11 +210,11 @@ func TestKnownSeeds(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := strings.ReplaceAll(args[0], "_", " ")
-		i := slices.IndexFunc(worldKinds, func(k worldKind) bool { return k.name == name })
+		i := slices.IndexFunc(scenarios, func(k scenario) bool { return k.name == name })
 		if i < 0 {
 			t.Fatalf("unknown kind of world %q", name)
 		}
-		run(t, worldKinds[i].options(t, seed))
+		run(t, scenarios[i].options(t, seed))
 	}
 }
 
@@ -256,7 +256,7 @@ func TestEveryFaultPoint(t *testing.T) {
 		t.Run(a.name, func(t *testing.T) {
 			for seed := range *worlds {
 				o := Options{
-					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, Think: 20, ReplyTimeout: 5000,
+					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, ThinkTime: 20, ReplyTimeout: 5000,
 					Seed: *first + uint64(seed),
 				}
 				for at := 1; !t.Failed(); at++ {
@@ -280,7 +280,7 @@ func TestEveryFaultPoint(t *testing.T) {
 // Worlds must not leak goroutines, which would keep their memory alive. Thousands of worlds run in one process.
 func TestWorldsLeakNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
-	for _, k := range worldKinds {
+	for _, k := range scenarios {
 		for seed := range uint64(3) {
 			run(t, k.options(t, seed))
 		}
@@ -295,7 +295,7 @@ func TestWorldsLeakNoGoroutines(t *testing.T) {
 
 // The same seed produces the same run.
 func TestRunsAreDeterministic(t *testing.T) {
-	for _, k := range worldKinds {
+	for _, k := range scenarios {
 		for seed := uint64(1); seed <= 4; seed++ {
 			a, b := NewWorld(k.options(t, seed)), NewWorld(k.options(t, seed))
 			a.Run()

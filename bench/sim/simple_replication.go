@@ -46,13 +46,13 @@ func (p *process) supersede() {
 }
 
 // assignReplicas gives each member that is up a replica that is also up.
-func (a *controlPlane) assignReplicas() {
+func (cp *controlPlane) assignReplicas() {
 	changed := false
-	for i := range a.topo.Members {
-		m, next := &a.topo.Members[i], topology.Replica{}
-		for k := 1; k < len(a.topo.Members) && next.Member == 0; k++ {
-			if o := &a.topo.Members[(i+k)%len(a.topo.Members)]; o.State == topology.Up {
-				next = topology.Replica{Member: o.Number, IncarnationID: o.IncarnationID}
+	for i := range cp.topo.Members {
+		m, next := &cp.topo.Members[i], topology.Replica{}
+		for k := 1; k < len(cp.topo.Members) && next.Member == 0; k++ {
+			if other := &cp.topo.Members[(i+k)%len(cp.topo.Members)]; other.State == topology.Up {
+				next = topology.Replica{Member: other.Number, IncarnationID: other.IncarnationID}
 			}
 		}
 		if m.State == topology.Up && m.InSync[0] != next {
@@ -60,24 +60,24 @@ func (a *controlPlane) assignReplicas() {
 		}
 	}
 	if changed {
-		a.publish()
+		cp.publish()
 	}
 }
 
 // failOver promotes the replica of a member whose process has exited or is presumed to have.
-func (a *controlPlane) failOver(m *topology.Member) {
-	successor, was := a.topo.Member(m.InSync[0].Member), a.processes[m.IncarnationID]
+func (cp *controlPlane) failOver(m *topology.Member) {
+	successor, failed := cp.topo.Member(m.InSync[0].Member), cp.processes[m.IncarnationID]
 	if successor == nil || successor.State != topology.Up || successor.IncarnationID != m.InSync[0].IncarnationID ||
-		was == nil {
+		failed == nil {
 		return
 	}
-	a.w.Stats.Failovers++
-	a.w.trace("node %d is promoted in place of incarnation %d of node %d", successor.Number, m.IncarnationID, m.Number)
-	was.supersede()
+	cp.w.Stats.Failovers++
+	cp.w.trace("node %d is promoted in place of incarnation %d of node %d", successor.Number, m.IncarnationID, m.Number)
+	failed.supersede()
 	// Discard unreplicated history even if the process is still alive, because a saga may run again on the new primary.
-	was.discardHistoryAfter(was.written)
-	for i := range a.topo.Assignments {
-		s := &a.topo.Assignments[i]
+	failed.discardHistoryAfter(failed.written)
+	for i := range cp.topo.Assignments {
+		s := &cp.topo.Assignments[i]
 		if s.Primary == m.Number || s.MoveTarget == m.Number {
 			s.MoveTarget, s.MoveID = 0, 0
 		}
@@ -86,20 +86,20 @@ func (a *controlPlane) failOver(m *topology.Member) {
 			s.Epoch++
 		}
 	}
-	former := []topology.PreviousIncarnation{
+	previous := []topology.PreviousIncarnation{
 		{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID,
 			SourceLog: m.IncarnationID},
 	}
-	for _, f := range a.topo.PreviousIncarnations {
-		if f.Member == m.Number {
-			f.Member, f.SourceLog = successor.Number, m.IncarnationID
+	for _, prev := range cp.topo.PreviousIncarnations {
+		if prev.Member == m.Number {
+			prev.Member, prev.SourceLog = successor.Number, m.IncarnationID
 		}
-		former = append(former, f)
+		previous = append(previous, prev)
 	}
-	a.topo.PreviousIncarnations = former
-	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [topology.MaxReplicationFactor -
+	cp.topo.PreviousIncarnations = previous
+	m.Incarnation, m.IncarnationID, m.InSync = 0, cp.nextIncarnation(), [topology.MaxReplicationFactor -
 		1]topology.Replica{}
-	a.publish()
+	cp.publish()
 }
 
 // readLog replays the log of another process and returns the resulting state.
@@ -118,7 +118,7 @@ func (p *process) readLog(image *vfs.Memory) *replay.State {
 
 // adopt makes replicated data the shard's own. In the simple model, this node's replica receives the data immediately.
 func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace) {
-	if s.p.w.o.RealCatalog { // With the real catalog, the replica needs a full sync.
+	if s.p.w.opts.RealCatalog { // With the real catalog, the replica needs a full sync.
 		s.engine.Adopt(data, changelog.Promoted, s.p.clock())
 		s.p.driver.markUncheckpointed(s.index)
 		return
@@ -128,14 +128,14 @@ func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace
 }
 
 // recoveredState returns the state that p recovered from a failed process when it was promoted in its place.
-func (p *process) recoveredState(of topology.IncarnationID) *coordinator.RecoveredState {
-	if r := p.promoted[of]; r != nil {
+func (p *process) recoveredState(id topology.IncarnationID) *coordinator.RecoveredState {
+	if r := p.promoted[id]; r != nil {
 		return r
 	}
 	var found *replay.State
-	if !p.w.o.RealCatalog {
-		found = p.readLog(p.w.control.processes[of].image)
-	} else if found = p.promoteFrom(of); found == nil {
+	if !p.w.opts.RealCatalog {
+		found = p.readLog(p.w.control.processes[id].image)
+	} else if found = p.promoteFrom(id); found == nil {
 		return nil
 	}
 	for i, a := range p.env.Topology.Load().Assignments {
@@ -146,17 +146,17 @@ func (p *process) recoveredState(of topology.IncarnationID) *coordinator.Recover
 		}
 	}
 	p.w.Stats.Recovered += len(found.Prepared)
-	r, err := coordinator.NewRecoveredState(of, found)
+	r, err := coordinator.NewRecoveredState(id, found)
 	if err != nil {
-		p.w.fail("node %d, incarnation %d: %v", p.number, of, err)
+		p.w.fail("node %d, incarnation %d: %v", p.number, id, err)
 		return nil
 	}
 	if p.promoted == nil {
 		p.promoted = map[topology.IncarnationID]*coordinator.RecoveredState{}
 	}
-	p.promoted[of] = r
+	p.promoted[id] = r
 	r.RestoreParticipants(p.sagas)
-	r.DiscardUnassigned(p.env.Topology.Load(), of)
+	r.DiscardUnassigned(p.env.Topology.Load(), id)
 	return r
 }
 

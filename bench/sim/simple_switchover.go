@@ -31,108 +31,108 @@ const switchoverTimeout = 500
 // gracefulRestart switches shards back to their preferred primary if any are held for one, and otherwise starts a
 // graceful restart.
 func (w *World) gracefulRestart() {
-	if w.o.RealCatalog {
+	if w.opts.RealCatalog {
 		w.beginGracefulRestart()
 		return
 	}
 	if w.control.switchover != nil || !w.converged() || w.net.anyCut() {
 		return
 	}
-	d := &w.control.topo
-	x := &simpleSwitchover{from: w.randomNode().p, temporary: true, since: w.now}
-	to := d.Member(x.from.number).InSync[0].Member
-	if i := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool {
+	topo := &w.control.topo
+	sw := &simpleSwitchover{from: w.randomNode().p, temporary: true, since: w.now}
+	to := topo.Member(sw.from.number).InSync[0].Member
+	if i := slices.IndexFunc(topo.Assignments, func(a topology.Assignment) bool {
 		return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary
 	}); i >= 0 {
-		x.from, to, x.temporary = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].PreferredPrimary, false
+		sw.from, to, sw.temporary = w.nodes[topo.Assignments[i].Primary].p, topo.Assignments[i].PreferredPrimary, false
 	}
-	if to == 0 || !x.from.node.mayFail() {
+	if to == 0 || !sw.from.node.mayFail() {
 		return
 	}
-	x.to, x.epochs = w.nodes[to].p, make([]uint64, len(d.Assignments))
-	for i, a := range d.Assignments {
-		if a.Primary == x.from.number && (x.temporary || a.PreferredPrimary == to) {
-			x.epochs[i] = a.Epoch
+	sw.to, sw.epochs = w.nodes[to].p, make([]uint64, len(topo.Assignments))
+	for i, a := range topo.Assignments {
+		if a.Primary == sw.from.number && (sw.temporary || a.PreferredPrimary == to) {
+			sw.epochs[i] = a.Epoch
 		}
 	}
-	w.trace("node %d starts a switchover of %v to node %d", x.from.number, x.epochs, to)
-	w.control.switchover = x
-	x.each(func(s *shardNode) { s.enqueue(s.engine.Seal) })
-	x.tick()
+	w.trace("node %d starts a switchover of %v to node %d", sw.from.number, sw.epochs, to)
+	w.control.switchover = sw
+	sw.each(func(s *shardNode) { s.enqueue(s.engine.Seal) })
+	sw.tick()
 }
 
 // each calls f for each shard of the switchover on the old primary.
-func (x *simpleSwitchover) each(f func(*shardNode)) {
-	for i, epoch := range x.epochs {
+func (sw *simpleSwitchover) each(f func(*shardNode)) {
+	for i, epoch := range sw.epochs {
 		if epoch != 0 {
-			f(x.from.shard(i))
+			f(sw.from.shard(i))
 		}
 	}
 }
 
 // tick proposes the switchover once the shards are sealed and the log is committed, or abandons it after
 // switchoverTimeout.
-func (x *simpleSwitchover) tick() {
-	p, w := x.from, x.from.w
+func (sw *simpleSwitchover) tick() {
+	p, w := sw.from, sw.from.w
 	switch {
-	case x.decided:
+	case sw.decided:
 		return
-	case w.now-x.since > switchoverTimeout:
-		x.decided, w.control.switchover = true, nil
-		p.run(func() { x.each(func(s *shardNode) { s.enqueue(s.engine.Unseal) }) })
+	case w.now-sw.since > switchoverTimeout:
+		sw.decided, w.control.switchover = true, nil
+		p.run(func() { sw.each(func(s *shardNode) { s.enqueue(s.engine.Unseal) }) })
 		return
 	}
-	w.after(moveTick, x.tick)
+	w.after(moveTick, sw.tick)
 	p.run(func() {
 		sealed := true
-		if x.each(func(s *shardNode) { sealed = sealed && s.engine.Sealed() }); sealed {
+		if sw.each(func(s *shardNode) { sealed = sealed && s.engine.Sealed() }); sealed {
 			p.scheduleWrite()
-			p.gate(p.last(), func() { w.net.send(p.number, 0, x.commit) })
+			p.gate(p.last(), func() { w.net.send(p.number, 0, sw.commit) })
 		}
 	})
 }
 
 // commit applies the switchover in the catalog.
-func (x *simpleSwitchover) commit() {
-	p, w := x.from, x.from.w
+func (sw *simpleSwitchover) commit() {
+	p, w := sw.from, sw.from.w
 	m := w.control.topo.Member(p.number)
-	if x.decided || m.Incarnation != p.incarnation || m.State == topology.Down {
+	if sw.decided || m.Incarnation != p.incarnation || m.State == topology.Down {
 		return
 	}
-	x.decided, w.control.switchover = true, nil
+	sw.decided, w.control.switchover = true, nil
 	p.node.unhealthyUntil = max(p.node.unhealthyUntil, w.now+recoveryTime)
 	image := cmp.Or(p.image, p.node.disk).AfterProcessExit()
-	if x.to.switchoverImages == nil {
-		x.to.switchoverImages = map[int]*vfs.Memory{}
+	if sw.to.switchoverImages == nil {
+		sw.to.switchoverImages = map[int]*vfs.Memory{}
 	}
-	for i, epoch := range x.epochs {
+	for i, epoch := range sw.epochs {
 		if epoch == 0 {
 			continue
 		}
 		a := topology.Assignment{
-			Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID,
+			Primary: sw.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID,
 		}
-		if x.temporary {
+		if sw.temporary {
 			a.PreferredPrimary = p.number
 			w.Stats.SwitchedOver++
 		} else {
 			w.Stats.SwitchedBack++
 		}
-		w.control.topo.Assignments[i], x.to.switchoverImages[i] = a, image
+		w.control.topo.Assignments[i], sw.to.switchoverImages[i] = a, image
 	}
-	if w.control.publish(); x.temporary {
-		x.since = w.now
-		x.end()
+	if w.control.publish(); sw.temporary {
+		sw.since = w.now
+		sw.end()
 	}
 }
 
 // end stops the old primary's process.
-func (x *simpleSwitchover) end() {
-	p, w := x.from, x.from.w
+func (sw *simpleSwitchover) end() {
+	p, w := sw.from, sw.from.w
 	p.after(moveTick, func() {
 		switch busy := p.sagas.Live() > 0 || p.env.Topology.Load().Epoch < w.control.topo.Epoch; {
-		case busy && w.now-x.since < switchoverTimeout:
-			x.end()
+		case busy && w.now-sw.since < switchoverTimeout:
+			sw.end()
 		case !w.faultsStopped && p.node.mayFail():
 			p.node.crash(w.between(50, maxDowntime))
 		}
@@ -145,12 +145,12 @@ func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
 	found := p.readLog(p.switchoverImages[s.index])
 	defer found.Close()
 	retained := found.Shards[s.index]
-	promised := slices.ContainsFunc(found.Prepared, func(saga replay.Prepared) bool {
+	hasPrepared := slices.ContainsFunc(found.Prepared, func(saga replay.Prepared) bool {
 		return slices.ContainsFunc(saga.Parts, func(part changelog.Part) bool { return part.Shard == s.index })
 	})
-	if retained.Epoch != assigned.Epoch-1 || promised {
+	if retained.Epoch != assigned.Epoch-1 || hasPrepared {
 		p.w.fail("shard %d was switched over with epoch %d for epoch %d; has a prepared saga: %v",
-			s.index, retained.Epoch, assigned.Epoch, promised)
+			s.index, retained.Epoch, assigned.Epoch, hasPrepared)
 		return false
 	}
 	delete(found.Shards, s.index)

@@ -12,7 +12,7 @@ import (
 // MachineFaults are the faults of worlds with the real catalog and disks.
 type MachineFaults struct {
 	// ClusterPowerLoss is the probability per faultTick that all machines lose power.
-	Blackout float64
+	ClusterPowerLoss float64
 	// Disk, if not nil, makes stores sync and write checkpoints on unreliable disks.
 	Disk *DiskFaults
 }
@@ -69,10 +69,10 @@ type storeDriver struct {
 // newStoreDriver returns the driver for a starting process and installs it in o. It returns nil in worlds without disk
 // faults.
 func newStoreDriver(p *process, o *persist.Options) *storeDriver {
-	if p.w.o.Faults.Disk == nil {
+	if p.w.opts.Faults.Disk == nil {
 		return nil
 	}
-	d := &storeDriver{jobs: jobs{p: p}, faults: p.w.o.Faults.Disk, lastHealthy: p.w.now}
+	d := &storeDriver{jobs: jobs{p: p}, faults: p.w.opts.Faults.Disk, lastHealthy: p.w.now}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.files = newFaultyFS(d)
 	o.FS, o.Driver, o.Policy, o.SegmentSize = d.files, d, d.faults.Policy, segmentBytes
@@ -95,7 +95,7 @@ func (d *storeDriver) start() {
 	if p.recoveryPoints != nil {
 		p.recoveryPoints.Catalog, p.recoveryPoints.Poll = d, d.poll
 	}
-	if p.w.o.Replicated {
+	if p.w.opts.Replicated {
 		p.node.digests = nil
 	}
 	p.node.digests.truncate(p.last())
@@ -178,13 +178,13 @@ func (d *storeDriver) refusesWrites() bool { return d != nil && d.p.store.Full()
 // checkpointAll writes checkpoints of all shards.
 func (d *storeDriver) checkpointAll() {
 	p := d.p
-	var all []*shard.Handle
+	var handles []*shard.Handle
 	for i := range p.shards {
-		all = append(all, d.handle(i))
+		handles = append(handles, d.handle(i))
 	}
 	p.w.trace("node %d starts checkpoints at %d", p.number, p.last())
 	d.saving = true
-	err := p.store.Checkpoint(d.ctx, all, nil)
+	err := p.store.Checkpoint(d.ctx, handles, nil)
 	p.w.trace("node %d finishes checkpoints at %d: %v", p.number, p.last(), err)
 	if d.saving = false; err == nil {
 		p.w.Stats.Rounds++
@@ -200,14 +200,14 @@ func (d *storeDriver) markUncheckpointed(index int) {
 
 // checkpointPromoted writes checkpoints of the shards that markUncheckpointed has recorded.
 func (d *storeDriver) checkpointPromoted() {
-	var some []*shard.Handle
+	var handles []*shard.Handle
 	for _, i := range d.uncheckpointed {
-		some = append(some, d.handle(i))
+		handles = append(handles, d.handle(i))
 	}
 	d.saving = true
-	if persist.CheckpointPromoted(d.ctx, d.p.store, some, nil) == nil {
-		d.p.w.Stats.PromotedCheckpoints += len(some)
-		d.uncheckpointed = d.uncheckpointed[len(some):]
+	if persist.CheckpointPromoted(d.ctx, d.p.store, handles, nil) == nil {
+		d.p.w.Stats.PromotedCheckpoints += len(handles)
+		d.uncheckpointed = d.uncheckpointed[len(handles):]
 	}
 	d.saving = false
 }
@@ -218,7 +218,7 @@ func (d *storeDriver) step() {
 		return
 	}
 	p, w := d.p, d.p.w
-	if d.saving && w.chance(checkpointCrashRate*w.o.Faults.Crash) {
+	if d.saving && w.chance(checkpointCrashRate*w.opts.Faults.Crash) {
 		w.after(0, func() {
 			if !p.dead && p.node.mayFail() {
 				p.node.crash(w.between(50, maxDowntime))
@@ -233,9 +233,9 @@ func (d *storeDriver) step() {
 
 // crash leaves the disk as the death of the process would, and returns the end of the recovered log. It fails the run
 // if the log ends before the position committed.
-func (d *storeDriver) crash(safe uint64) (end uint64) {
+func (d *storeDriver) crash(committed uint64) (end uint64) {
 	if d == nil {
-		return safe
+		return committed
 	}
 	n, w := d.p.node, d.p.w
 	if d.saving {
@@ -246,5 +246,5 @@ func (d *storeDriver) crash(safe uint64) (end uint64) {
 		w.Stats.PowerLosses++
 		n.disk = d.powerLossImage()
 	}
-	return d.verifyImage(n.disk.AfterProcessExit(), safe, "after its crash")
+	return d.verifyImage(n.disk.AfterProcessExit(), committed, "after its crash")
 }

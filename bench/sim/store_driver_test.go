@@ -7,7 +7,7 @@ import (
 )
 
 // checkpointScenarios have stores that sync and write checkpoints.
-var checkpointKinds = []worldKind{
+var checkpointScenarios = []scenario{
 	{"checkpoints", 6,
 		"Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
 		withDiskFaults(allFaults, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001},
@@ -21,21 +21,21 @@ var checkpointKinds = []worldKind{
 	{"lost disks", 6, "Rounds PromotedCheckpoints Failovers DiskFull SlowSyncs Digests FullSyncs Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) {
-				o.Replicated, o.Think = true, 600
+				o.Replicated, o.ThinkTime = true, 600
 			})},
 	{"recovery points", 6, "Rounds Interrupted Resumed Blackouts Truncations Discarded SlowSyncs Torn Digests",
-		withDiskFaults(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05,
+		withDiskFaults(Faults{MachineFaults: MachineFaults{ClusterPowerLoss: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05,
 			Slow: 0.02, Duplicate: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) {
-				o.Think, o.Calls = 100, 60
+				o.ThinkTime, o.Calls = 100, 60
 			})},
 }
 
 // count returns how many seeds of a scenario to run. Scenarios with checkpoints and memberScenarios are slower, so they
 // get fewer by default.
-func (k *worldKind) count() int {
-	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
-	if *seeds == minCoverageSeeds && (members || k.make(0).Faults.Disk != nil) {
+func (sc *scenario) count() int {
+	members := slices.ContainsFunc(memberScenarios, func(m scenario) bool { return m.name == sc.name })
+	if *seeds == minCoverageSeeds && (members || sc.make(0).Faults.Disk != nil) {
 		return minCoverageSeeds / 4
 	}
 	return *seeds
@@ -43,8 +43,8 @@ func (k *worldKind) count() int {
 
 // firstSeed returns the first seed of a kind. Only one in twelve worlds of "rf3 lagging" exercises LateSurvivors, and
 // none of the first 25 does, so its default sample starts later.
-func (k *worldKind) firstSeed() uint64 {
-	if *first == 1 && *seeds == minCoverageSeeds && k.name == "rf3 lagging" {
+func (sc *scenario) firstSeed() uint64 {
+	if *first == 1 && *seeds == minCoverageSeeds && sc.name == "rf3 lagging" {
 		return 101
 	}
 	return *first

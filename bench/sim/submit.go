@@ -57,14 +57,14 @@ func (p *process) replied(o *op, text string) {
 			o.unknown = true
 		case o.batch != nil:
 			o.batch.replied = true
-		case o.point == nil && !o.waits:
+		case o.point == nil && !o.waiting:
 			p.w.recordEffect(o).definite = true // The call needed no shard.
 		}
 		if o.unknown && o.batch != nil {
 			o.batch.unknown = true
 			p.w.Stats.UnknownBatched++
 		}
-		o.reply(text, o.waits)
+		o.reply(text, o.waiting)
 	}})
 }
 
@@ -75,20 +75,20 @@ func (w *World) noteTask(p *process, t *engine.Task) {
 	if o == nil || attempt < o.attempt || o.point != nil && o.point.definite {
 		return
 	}
-	wrote, own, ran := t.Wrote, localShardLosses{}, []int{t.Shard}
+	wrote, localShards, shards := t.Wrote, localShardLosses{}, []int{t.Shard}
 	if attempt == o.attempt && o.point != nil {
 		wrote = wrote || o.point.wrote
-		maps.Copy(own, o.point.localShards)
-		ran = append(ran, o.point.shards...)
+		maps.Copy(localShards, o.point.localShards)
+		shards = append(shards, o.point.shards...)
 	}
-	if p == o.at {
-		own[t.Shard] = nil
+	if p == o.proc {
+		localShards[t.Shard] = nil
 	}
 	if o.attempt = attempt; o.point != nil {
 		w.retractEffect(o)
 	}
-	m := w.recordEffect(o)
-	m.wrote, m.localShards, m.shards = wrote, own, ran
+	entry := w.recordEffect(o)
+	entry.wrote, entry.localShards, entry.shards = wrote, localShards, shards
 }
 
 // noteCommit records that a saga commits on a shard.
@@ -99,25 +99,25 @@ func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
 		w.postponeUntilLoss(o)
 		// A process aborted the saga and died before logging the abort. Reads on that process may have seen the data
 		// without the saga, so move its linearization point to the end of the history.
-		if m := o.point; m.wrote && m.abortedBy != nil && (m.abortedBy.dead || m.abortedBy.superseded) {
+		if entry := o.point; entry.wrote && entry.abortedBy != nil && (entry.abortedBy.dead || entry.abortedBy.superseded) {
 			w.retractEffect(o)
-			o.point, w.history = m, append(w.history, m)
+			o.point, w.history = entry, append(w.history, entry)
 		}
 	}
 }
 
 // countRequest updates the statistics for a request that crosses the network.
-func (w *World) countRequest(o *engine.SagaRequest) {
-	switch s := &w.Stats; o.Kind {
+func (w *World) countRequest(req *engine.SagaRequest) {
+	switch s := &w.Stats; req.Kind {
 	case engine.RequestRun:
-		if len(o.Work) == 0 && len(o.Participants) == 0 {
+		if len(req.Work) == 0 && len(req.Participants) == 0 {
 			s.Confirms++
 		}
-		if len(o.Work) > 0 && o.DiscardReplies {
+		if len(req.Work) > 0 && req.DiscardReplies {
 			s.Workspaces++
 		}
 	case engine.RequestAbort:
-		if o.WillRetry {
+		if req.WillRetry {
 			s.Retries++
 		}
 	case engine.RequestQueryVote:

@@ -66,27 +66,27 @@ func (w *World) beginGracefulRestart() {
 
 // tickGracefulRestart advances the process's graceful restart and its switchover.
 func (p *process) tickGracefulRestart() {
-	w, c, d := p.w, p.w.control.catalog, p.env.Topology.Load()
-	own, over := shardsHeldFor(d, 0), w.now-p.stoppingSince > restartTimeout
+	w, c, topo := p.w, p.w.control.catalog, p.env.Topology.Load()
+	shards, timedOut := shardsHeldFor(topo, 0), w.now-p.stoppingSince > restartTimeout
 	switch {
 	case p.promotion.resume != nil:
 	case p.switchover != nil:
 		p.switchover.tick(p)
 	case p.stoppingSince == 0:
 		p.switchBack()
-	case over && !d.LocalMember().Restarting:
+	case timedOut && !topo.LocalMember().Restarting:
 		p.stoppingSince = 0
-	case over || !d.LocalMember().Restarting:
+	case timedOut || !topo.LocalMember().Restarting:
 		if w.now >= p.nextProposal {
 			p.nextProposal = w.now + reproposeAfter
-			c.propose(p, catalog.NewGracefulRestart(c.memberSeenBy(p, p.number), over, p.clock()), nil)
+			c.propose(p, catalog.NewGracefulRestart(c.memberSeenBy(p, p.number), timedOut, p.clock()), nil)
 		}
-	case c.leader.p == p && w.o.Nodes > 2:
-	case len(own) > 0:
-		if i := slices.IndexFunc(p.senders, func(o *replicaSender) bool {
-			return o.inSync && d.Member(o.at.Member).AcceptsShards()
+	case c.leader.p == p && w.opts.Nodes > 2:
+	case len(shards) > 0:
+		if i := slices.IndexFunc(p.senders, func(rs *replicaSender) bool {
+			return rs.inSync && topo.Member(rs.ref.Member).AcceptsShards()
 		}); i >= 0 {
-			p.senders[i].startSwitchover(own, true)
+			p.senders[i].startSwitchover(shards, true)
 		}
 	case p.mayStop() && w.faultsStopped:
 		p.node.crash(w.delay())
@@ -98,55 +98,55 @@ func (p *process) tickGracefulRestart() {
 // mayStop reports whether the process can exit without losing data: its data is on in-sync replicas, and none of them
 // is about to be removed or declared down.
 func (p *process) mayStop() bool {
-	return p.w.control.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.senders, func(o *replicaSender) bool {
-		return o.gatesOutput && (!o.inSync || o.unresponsive() || !o.to.reachesQuorum() ||
-			!o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseDuration/2))
+	return p.w.control.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.senders, func(rs *replicaSender) bool {
+		return rs.gatesOutput && (!rs.inSync || rs.unresponsive() || !rs.to.reachesQuorum() ||
+			!rs.to.lease.Valid(rs.to.node.monotonic()+catalog.LeaseDuration/2))
 	})
 }
 
 // shardsHeldFor returns the shards that this node serves on behalf of the given preferred primary. If that is 0, it
 // returns the node's own shards.
-func shardsHeldFor(d *topology.Topology, preferred topology.MemberNumber) (all []topology.StoredShard) {
-	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PreferredPrimary == preferred {
-			all = append(all, topology.StoredShard{Shard: i, Epoch: a.Epoch})
+func shardsHeldFor(topo *topology.Topology, preferred topology.MemberNumber) (shards []topology.StoredShard) {
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self && a.PreferredPrimary == preferred {
+			shards = append(shards, topology.StoredShard{Shard: i, Epoch: a.Epoch})
 		}
 	}
-	return all
+	return shards
 }
 
 // updatePreferredPrimaries starts replicating to restarted members whose shards this process serves, unless they are
 // regular replicas, and stops when that is no longer needed.
 func (p *process) updatePreferredPrimaries(wanted []topology.MemberNumber) {
-	d := p.env.Topology.Load()
-	for _, m := range d.Members {
-		at, to := topology.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
-		i := slices.IndexFunc(p.senders, func(o *replicaSender) bool { return o.at == at })
-		switch switchBackOnly := m.State == topology.Up && len(shardsHeldFor(d, m.Number)) > 0 &&
+	topo := p.env.Topology.Load()
+	for _, m := range topo.Members {
+		ref, to := topology.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
+		i := slices.IndexFunc(p.senders, func(rs *replicaSender) bool { return rs.ref == ref })
+		switch switchBackOnly := m.State == topology.Up && len(shardsHeldFor(topo, m.Number)) > 0 &&
 			!slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.senders[i].switchBackOnly && !switchBackOnly:
 			p.senders[i].close()
 		case i < 0 && switchBackOnly && to != nil && to.to.incarnation == m.Incarnation:
-			o := newReplicaSender(p, at, to.to)
-			o.switchBackOnly, p.senders = true, append(p.senders, o)
+			rs := newReplicaSender(p, ref, to.to)
+			rs.switchBackOnly, p.senders = true, append(p.senders, rs)
 		}
 	}
 }
 
 // shouldReplicate reports whether the replica should receive a shard. An under-replicated shard that is held for a
 // preferred primary goes only to that member, and a switchBackOnly replica receives no other shards.
-func (o *replicaSender) shouldReplicate(a *topology.Assignment) bool {
-	return a.PreferredPrimary == o.at.Member || (a.PreferredPrimary == 0 || !a.UnderReplicated) && !o.switchBackOnly
+func (rs *replicaSender) shouldReplicate(a *topology.Assignment) bool {
+	return a.PreferredPrimary == rs.ref.Member || (a.PreferredPrimary == 0 || !a.UnderReplicated) && !rs.switchBackOnly
 }
 
 // switchBack returns shards to their preferred primary once it holds replicas of them.
 func (p *process) switchBack() {
-	d := p.env.Topology.Load()
-	for _, o := range p.senders {
-		held, m := shardsHeldFor(d, o.at.Member), d.Member(o.at.Member)
-		if len(held) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == topology.Up &&
-			(o.inSync || o.switchBackOnly) && !o.removing && hasEpochs(o.epochs, held) {
-			o.startSwitchover(held, false)
+	topo := p.env.Topology.Load()
+	for _, rs := range p.senders {
+		held, m := shardsHeldFor(topo, rs.ref.Member), topo.Member(rs.ref.Member)
+		if len(held) > 0 && m.IncarnationID == rs.ref.IncarnationID && m.State == topology.Up &&
+			(rs.inSync || rs.switchBackOnly) && !rs.removing && hasEpochs(rs.epochs, held) {
+			rs.startSwitchover(held, false)
 			return
 		}
 	}
@@ -154,22 +154,22 @@ func (p *process) switchBack() {
 
 // hasEpochs reports whether epochs matches the epoch of each of the shards.
 func hasEpochs(epochs map[int]uint64, shards []topology.StoredShard) bool {
-	return !slices.ContainsFunc(shards, func(k topology.StoredShard) bool { return epochs[k.Shard] != k.Epoch })
+	return !slices.ContainsFunc(shards, func(stored topology.StoredShard) bool { return epochs[stored.Shard] != stored.Epoch })
 }
 
 // startSwitchover starts switching the shards over to the replica.
-func (o *replicaSender) startSwitchover(shards []topology.StoredShard, temporary bool) {
-	p, w := o.p, o.p.w
-	w.trace("node %d starts a switchover of %v to node %d", p.number, shards, o.at.Member)
-	p.switchover = &switchover{to: o, shards: shards, temporary: temporary, until: w.now + switchoverTimeout}
+func (rs *replicaSender) startSwitchover(shards []topology.StoredShard, temporary bool) {
+	p, w := rs.p, rs.p.w
+	w.trace("node %d starts a switchover of %v to node %d", p.number, shards, rs.ref.Member)
+	p.switchover = &switchover{to: rs, shards: shards, temporary: temporary, until: w.now + switchoverTimeout}
 	p.switchover.each(p, engine.SealForHandoff.Seal)
 	if p.faultInjected || !w.chance(switchoverFaultRate) {
 		return
 	}
 	p.faultInjected = true
 	w.after(w.rng.Int64N(maxSwitchoverFaultDelay), func() {
-		switch victim := []*process{p, o.to}[w.rng.IntN(2)]; {
-		case w.faultsStopped || p.dead || o.to.dead:
+		switch victim := []*process{p, rs.to}[w.rng.IntN(2)]; {
+		case w.faultsStopped || p.dead || rs.to.dead:
 		case victim == p:
 			w.Stats.SwitchoverFaults++
 			p.node.crashOrPause(temporary && p.mayStop())
@@ -181,60 +181,60 @@ func (o *replicaSender) startSwitchover(shards []topology.StoredShard, temporary
 }
 
 // each runs f on every shard of the switchover.
-func (g *switchover) each(p *process, f func(*engine.Engine)) {
-	for _, k := range g.shards {
-		s := p.shard(k.Shard)
+func (sw *switchover) each(p *process, f func(*engine.Engine)) {
+	for _, stored := range sw.shards {
+		s := p.shard(stored.Shard)
 		s.enqueue(func() { f(s.engine) })
 	}
 }
 
 // tick performs the next step of the switchover.
-func (g *switchover) tick(p *process) {
-	w, c, d := p.w, p.w.control.catalog, p.env.Topology.Load()
-	moved := func(k topology.StoredShard) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
-	unsealed := func(k topology.StoredShard) bool {
-		return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed()
+func (sw *switchover) tick(p *process) {
+	w, c, topo := p.w, p.w.control.catalog, p.env.Topology.Load()
+	moved := func(stored topology.StoredShard) bool { return topo.Assignments[stored.Shard].Epoch != stored.Epoch }
+	unsealed := func(stored topology.StoredShard) bool {
+		return !p.shard(stored.Shard).idle() || !p.shard(stored.Shard).engine.Sealed()
 	}
 	switch {
-	case slices.ContainsFunc(g.shards, moved), g.decidedEpoch != 0 && d.Epoch >= g.decidedEpoch,
-		g.step < proposing && (w.now > g.until || g.to.removing):
-		if p.switchover = nil; g.step == cancelling {
+	case slices.ContainsFunc(sw.shards, moved), sw.decidedEpoch != 0 && topo.Epoch >= sw.decidedEpoch,
+		sw.step < proposing && (w.now > sw.until || sw.to.removing):
+		if p.switchover = nil; sw.step == cancelling {
 			w.Stats.SwitchoversCancelled++
 		}
-		g.each(p, engine.SealForHandoff.Unseal)
-	case g.step == sealing && !slices.ContainsFunc(g.shards, unsealed):
-		g.step, g.commitPosition = querying, p.last()
+		sw.each(p, engine.SealForHandoff.Unseal)
+	case sw.step == sealing && !slices.ContainsFunc(sw.shards, unsealed):
+		sw.step, sw.commitPosition = querying, p.last()
 		p.log.Flush()
-		g.to.queryShards(func(epochs map[int]uint64, _ []int) {
-			if hasEpochs(epochs, g.shards) {
-				g.step = agreed
+		sw.to.queryShards(func(epochs map[int]uint64, _ []int) {
+			if hasEpochs(epochs, sw.shards) {
+				sw.step = agreed
 			}
 		})
-	case g.step == agreed && p.log.Committed() >= g.commitPosition:
-		g.step, g.until = proposing, 0
+	case sw.step == agreed && p.log.Committed() >= sw.commitPosition:
+		sw.step, sw.until = proposing, 0
 		p.stallReplicas(maxSwitchoverStall)
-		g.tick(p)
-	case g.step == proposing && w.now >= g.until && g.until != 0:
+		sw.tick(p)
+	case sw.step == proposing && w.now >= sw.until && sw.until != 0:
 		// The proposal was rejected or its outcome is unknown.
-		g.step = cancelling
-		g.to.broken = true
-	case g.step == proposing && g.until == 0:
-		g.until = w.now + reproposeAfter
-		c.propose(p, catalog.NewSwitchover(c.memberSeenBy(p, p.number), g.to.incarnation(), g.shards, g.temporary),
+		sw.step = cancelling
+		sw.to.broken = true
+	case sw.step == proposing && sw.until == 0:
+		sw.until = w.now + reproposeAfter
+		c.propose(p, catalog.NewSwitchover(c.memberSeenBy(p, p.number), sw.to.incarnation(), sw.shards, sw.temporary),
 			func(r catalog.Result) {
 				switch {
 				case r.Refused == catalog.Accepted:
-					g.decidedEpoch, g.until = r.Epoch, w.now+forever
-				case r.Refused == catalog.StaleEpoch && g.step == proposing && g.decidedEpoch == 0:
-					g.until = 0 // Propose again.
+					sw.decidedEpoch, sw.until = r.Epoch, w.now+forever
+				case r.Refused == catalog.StaleEpoch && sw.step == proposing && sw.decidedEpoch == 0:
+					sw.until = 0 // Propose again.
 				}
 			})
-	case g.step == cancelling && w.now >= g.until: // After this entry, a delayed switchover entry has no effect.
-		g.until = w.now + reproposeAfter
-		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), g.to.incarnation(), false),
+	case sw.step == cancelling && w.now >= sw.until: // After this entry, a delayed switchover entry has no effect.
+		sw.until = w.now + reproposeAfter
+		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), sw.to.incarnation(), false),
 			func(r catalog.Result) {
 				if r.Refused == catalog.Accepted {
-					g.decidedEpoch, g.until = r.Epoch, w.now+forever
+					sw.decidedEpoch, sw.until = r.Epoch, w.now+forever
 				}
 			})
 	}
@@ -242,11 +242,11 @@ func (g *switchover) tick(p *process) {
 
 // applySwitchovers handles the switchovers in a new topology. It closes outgoing shards but keeps their data, and
 // detaches incoming shards from their replicas.
-func (p *process) applySwitchovers(before, d *topology.Topology) {
-	for i, a := range d.Assignments {
+func (p *process) applySwitchovers(before, topo *topology.Topology) {
+	for i, a := range topo.Assignments {
 		switch {
 		case !a.FromSwitchover() || before.Assignments[i].Epoch == a.Epoch:
-		case a.PromotedFrom == d.LocalMember().IncarnationID && before.IsLocal(i):
+		case a.PromotedFrom == topo.LocalMember().IncarnationID && before.IsLocal(i):
 			s := p.shard(i)
 			s.engine.Close()
 			if ks := s.engine.DetachKeyspace(); ks != nil {
@@ -273,35 +273,35 @@ func (p *process) applySwitchovers(before, d *topology.Topology) {
 }
 
 // replaceShard stores a shard's data in the map and frees the data that was there before.
-func replaceShard(in *map[int]replay.Shard, n int, s replay.Shard) {
-	if *in == nil {
-		*in = map[int]replay.Shard{}
+func replaceShard(shards *map[int]replay.Shard, n int, s replay.Shard) {
+	if *shards == nil {
+		*shards = map[int]replay.Shard{}
 	}
-	if was := (*in)[n].KS; was != nil {
-		was.Close()
+	if old := (*shards)[n].KS; old != nil {
+		old.Close()
 	}
-	(*in)[n] = s
+	(*shards)[n] = s
 }
 
 // handedOverData returns the PromotedData hook for a replay.Replay. Unlike the production hook, it does not wait for
 // the topology.
-func (l *switchoverState) formerData(w *World) func(int, uint64) *keyspace.Keyspace {
+func (s *switchoverState) handedOverData(w *World) func(int, uint64) *keyspace.Keyspace {
 	return func(n int, epoch uint64) *keyspace.Keyspace {
-		was := l.handedOver[n]
-		if was.KS == nil || was.Epoch != epoch {
+		data := s.handedOver[n]
+		if data.KS == nil || data.Epoch != epoch {
 			return nil
 		}
 		w.Stats.Adopted++
-		delete(l.handedOver, n)
-		return was.KS
+		delete(s.handedOver, n)
+		return data.KS
 	}
 }
 
 // free frees the shard data that was never claimed.
-func (l *switchoverState) free() {
-	for _, all := range []*map[int]replay.Shard{&l.received, &l.handedOver} {
-		for n := range *all { // Iteration order does not matter.
-			replaceShard(all, n, replay.Shard{})
+func (s *switchoverState) free() {
+	for _, shards := range []*map[int]replay.Shard{&s.received, &s.handedOver} {
+		for n := range *shards { // Iteration order does not matter.
+			replaceShard(shards, n, replay.Shard{})
 		}
 	}
 }

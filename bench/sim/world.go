@@ -22,7 +22,7 @@ type Faults struct {
 	Cut, Pause, Crash, Move, GracefulRestart float64
 	Skew                                     int64 // the largest clock offset, in milliseconds
 	// RewindClock resets a node's clock at each restart to the time that it showed at the previous start.
-	SetBack bool
+	RewindClock bool
 	MachineFaults
 	MemberFaults
 }
@@ -52,13 +52,13 @@ type MemberFaults struct {
 
 // Options configures a World.
 type Options struct {
-	Setup   *Setup
-	Seed    uint64
-	Nodes   int
-	Clients int
-	Calls   int   // per client
-	Think   int64 // the longest pause between two calls, in milliseconds
-	Faults  Faults
+	Setup     *Setup
+	Seed      uint64
+	Nodes     int
+	Clients   int
+	Calls     int   // per client
+	ThinkTime int64 // the longest pause between two calls, in milliseconds
+	Faults    Faults
 	// Disks makes nodes keep their data on disk. Any number of them may then crash at once.
 	Disks bool
 	// Replicated gives each node a replica of its whole log. Only one node fails at a time.
@@ -68,7 +68,7 @@ type Options struct {
 	// ExpiringKeys makes most calls use keys with a TTL.
 	ExpiringKeys bool
 	// Chunked makes commands that handle more than one element proceed in chunks of two.
-	Slices bool
+	Chunked bool
 	FaultPoint
 	// ReplyTimeout is how many milliseconds a client may wait for a reply while its node is running. Zero means
 	// defaultReplyTimeout.
@@ -127,7 +127,7 @@ const (
 // World is one simulation run.
 type World struct {
 	schedule
-	o       Options
+	opts    Options
 	net     network
 	control controlPlane
 	nodes   []*node // by member number, starting at 1
@@ -247,15 +247,15 @@ func add(into, from reflect.Value) {
 func NewWorld(o Options) *World {
 	w := &World{
 		schedule: schedule{rng: rand.New(rand.NewPCG(o.Seed, 0)), now: startTime},
-		o:        o, calls: map[engine.SagaID]*op{}, lastEpoch: make([]uint64, o.Setup.shards),
+		opts:     o, calls: map[engine.SagaID]*op{}, lastEpoch: make([]uint64, o.Setup.shards),
 		clockBounds: make([]clockBound, o.Setup.shards),
 		nodes:       make([]*node, o.Nodes+1),
 	}
 	w.net.w, w.control.w = w, w
 	if o.ReplyTimeout == 0 {
-		w.o.ReplyTimeout = defaultReplyTimeout
+		w.opts.ReplyTimeout = defaultReplyTimeout
 	}
-	if o.Faults.Blackout > 0 {
+	if o.Faults.ClusterPowerLoss > 0 {
 		w.ledger = newLedger(w)
 	}
 	for i := 1; i <= o.Nodes; i++ {
@@ -276,11 +276,11 @@ func NewWorld(o Options) *World {
 }
 
 func (w *World) skew() int64 {
-	if w.o.Faults.Skew == 0 {
+	if w.opts.Faults.Skew == 0 {
 		return 0
 	}
 	w.Stats.Skewed++
-	return w.between(-w.o.Faults.Skew, w.o.Faults.Skew)
+	return w.between(-w.opts.Faults.Skew, w.opts.Faults.Skew)
 }
 
 // Run runs the simulation to its end and returns the violations that it found.
@@ -298,7 +298,7 @@ func (w *World) Run() (errs []string) {
 		w.after(w.delay(), c.next)
 	}
 	for len(w.errs) == 0 && !w.ended() {
-		if w.step(); w.o.Faults.TightLimits {
+		if w.step(); w.opts.Faults.TightLimits {
 			w.checkLimits()
 		}
 	}
@@ -324,7 +324,7 @@ func (w *World) ended() bool {
 		w.convergedAt = w.now
 	}
 	switch {
-	case w.o.RealCatalog && w.now > w.awakeAt+healLimit && !w.healed():
+	case w.opts.RealCatalog && w.now > w.awakeAt+healLimit && !w.healed():
 		w.fail("not all shards are open and fully replicated: %+v", w.control.topo)
 	case w.convergedAt == 0:
 		if w.now > startTime+2*lifetime {
@@ -364,7 +364,7 @@ func (w *World) blocksOthers() bool {
 func (w *World) stopFaults() {
 	w.faultsStopped = true
 	w.net.heal()
-	for _, n := range w.machines()[w.o.Nodes:] {
+	for _, n := range w.machines()[w.opts.Nodes:] {
 		n.retire()
 	}
 	for _, n := range w.nodes[1:] {
@@ -376,7 +376,7 @@ func (w *World) stopFaults() {
 
 // healed reports whether all nodes are serving and all shards are fully replicated.
 func (w *World) healed() bool {
-	return (!w.o.Replicated || w.fullyReplicated()) &&
+	return (!w.opts.Replicated || w.fullyReplicated()) &&
 		!slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
 }
 
@@ -387,8 +387,8 @@ func (w *World) converged() bool {
 			n.p.env.Topology.Load().Epoch != w.control.topo.Epoch {
 			return false
 		}
-		for _, o := range w.nodes[1:] {
-			if o != n && n.p.connTo(o.number) == nil {
+		for _, other := range w.nodes[1:] {
+			if other != n && n.p.connTo(other.number) == nil {
 				return false
 			}
 		}
@@ -398,7 +398,7 @@ func (w *World) converged() bool {
 			return false
 		}
 	}
-	return !w.control.unsettled() && (!w.o.RealCatalog || w.healed())
+	return !w.control.unsettled() && (!w.opts.RealCatalog || w.healed())
 }
 
 func (w *World) close() {
@@ -417,8 +417,8 @@ func (w *World) fail(format string, args ...any) {
 }
 
 func (w *World) trace(format string, args ...any) {
-	if w.o.Trace != nil {
-		w.o.Trace(fmt.Sprintf("%7d ", w.now-startTime) + fmt.Sprintf(format, args...))
+	if w.opts.Trace != nil {
+		w.opts.Trace(fmt.Sprintf("%7d ", w.now-startTime) + fmt.Sprintf(format, args...))
 	}
 }
 
@@ -432,7 +432,7 @@ func (w *World) settled() bool {
 		return false
 	}
 	for _, n := range w.nodes[1:] {
-		if n.p.sagas.Live() > 0 || n.p.moving() || n.p.conns.waits() {
+		if n.p.sagas.Live() > 0 || n.p.moving() || n.p.conns.hasPending() {
 			return false
 		}
 		for _, s := range n.p.shards {
@@ -446,7 +446,7 @@ func (w *World) settled() bool {
 
 func (w *World) reportLeaks() {
 	for _, n := range w.nodes[1:] {
-		if n.p.conns.waits() {
+		if n.p.conns.hasPending() {
 			w.fail("node %d: held output or unread input remains; the log is committed up to %d of %d",
 				n.number, n.p.written, n.p.last())
 		}
@@ -466,10 +466,10 @@ func (w *World) reportLeaks() {
 	w.reportStuck("after faults have stopped")
 }
 
-func (w *World) reportStuck(how string) {
+func (w *World) reportStuck(when string) {
 	for _, c := range w.clients {
 		if c.op != nil && c.wait == nil {
-			w.fail("client %d waits %s for the reply to %v", c.index, how, c.op)
+			w.fail("client %d waits %s for the reply to %v", c.index, when, c.op)
 		}
 	}
 	if len(w.errs) == 0 {

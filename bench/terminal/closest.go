@@ -5,7 +5,7 @@ import "strings"
 // Closest returns the candidate that a mistyped word most likely means, or "" if none is close. A candidate is close if
 // its edit distance is at most a third of the word's length (one edit is always allowed), or if it contains the word.
 func Closest(word string, candidates []string) string {
-	const partFrom = 3 // minimum length for a substring match
+	const minSubstring = 3 // minimum length for a substring match
 	nearest, found := max(1, len(word)/3)+1, ""
 	for _, c := range candidates {
 		if d := distance(word, c); d < nearest && d < len(word) {
@@ -13,7 +13,7 @@ func Closest(word string, candidates []string) string {
 		}
 	}
 	for _, c := range candidates {
-		if found == "" && len(word) >= partFrom && strings.Contains(c, word) {
+		if found == "" && len(word) >= minSubstring && strings.Contains(c, word) {
 			found = c
 		}
 	}
@@ -32,11 +32,11 @@ func distance(a, b string) int {
 	}
 	for i := 1; i <= len(a); i++ {
 		for j := 1; j <= len(b); j++ {
-			wrong := 1
+			cost := 1
 			if a[i-1] == b[j-1] {
-				wrong = 0
+				cost = 0
 			}
-			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+wrong)
+			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+cost)
 			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
 				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
 			}

@@ -12,21 +12,21 @@ var unbreakable = regexp.MustCompile("(?:`(?:troupe|redis-cli|\\S*/troupe|go run
 // Wrap breaks text between words into lines of at most width characters. Every line after the first starts with indent.
 func Wrap(text string, width int, indent string) string {
 	var b strings.Builder
-	at := 0
+	column := 0
 	for i, word := range unbreakable.FindAllString(text, -1) {
 		word = strings.ReplaceAll(word, "\n", " ")
 		n := utf8.RuneCountInString(word)
 		switch {
 		case i == 0:
-		case at+1+n > width:
+		case column+1+n > width:
 			b.WriteString("\n" + indent)
-			at = utf8.RuneCountInString(indent)
+			column = utf8.RuneCountInString(indent)
 		default:
 			b.WriteByte(' ')
-			at++
+			column++
 		}
 		b.WriteString(word)
-		at += n
+		column += n
 	}
 	return b.String()
 }

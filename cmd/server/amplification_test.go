@@ -73,9 +73,9 @@ func TestPatternWorkIsLimited(t *testing.T) {
 }
 
 // TestLargeValueIsProcessedOnce sends requests that time out if a large value is processed again for each argument.
+// It does not run in parallel, because a node that is starved of CPU during such a request appears to be down.
 func TestLargeValueIsProcessedOnce(t *testing.T) {
 	skipLargeRequests(t)
-	t.Parallel()
 	const n = 20000
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	large, small := strings.Repeat("m", 4<<20), numbered("small%d", n/10)

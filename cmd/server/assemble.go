@@ -67,35 +67,35 @@ func (n *Node) assemble(cfg *Config) (err error) {
 }
 
 func storageOptions(cfg *Config, log *slog.Logger) lifecycle.StorageOptions {
-	o := lifecycle.StorageOptions{NoLog: cfg.Dump.NoLog, CommitDelay: cfg.Test.CommitDelay, Logger: log}
+	opts := lifecycle.StorageOptions{NoLog: cfg.Dump.NoLog, CommitDelay: cfg.Test.CommitDelay, Logger: log}
 	if c := cfg.Cluster; c != nil {
-		o.Clustered, o.Dir, o.Witness = true, c.Dir, c.Witness
-		o.RepairCommand = "troupe repair --dir " + suggest.Quote(c.Dir)
+		opts.Clustered, opts.Dir, opts.Witness = true, c.Dir, c.Witness
+		opts.RepairCommand = "troupe repair --dir " + suggest.Quote(c.Dir)
 	}
-	return o
+	return opts
 }
 
 // startCoordinators starts the actor system and the transaction coordinators. locals are the commands that sessions
 // execute themselves.
 func (n *Node) startCoordinators(cfg *Config, locals []session.Command, tracker *tracking.Tracker) (err error) {
-	o := coordinator.Options{
+	opts := coordinator.Options{
 		Seed: rand.Uint64(), Programs: slices.Concat(commands.Programs, snapshot.Programs, upstream.Programs),
 		Effects: n.hub, Config: engine.DefaultConfig(), Logger: n.log,
 		ColdKeys: cfg.ColdKeys, Log: n.storage.Log(), Tracking: &tracker.Tracking,
 	}
 	for i := range locals {
-		o.Locals = append(o.Locals, locals[i].Spec)
+		opts.Locals = append(opts.Locals, locals[i].Spec)
 	}
 	if n.storage.Durable() {
-		o.RecoverShard = n.storage.TakeShard
+		opts.RecoverShard = n.storage.TakeShard
 	}
-	if n.Coordinator, err = coordinator.Start(o); err != nil {
+	if n.Coordinator, err = coordinator.Start(opts); err != nil {
 		return err
 	}
 	env := n.Coordinator.Env
 	env.Liveness.Wall = func() int64 { return time.Now().UnixMilli() }
 	if size := cfg.Test.SliceSize; size != 0 {
-		env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: size}
+		env.Chunks = saga.ChunkLimits{MaxInline: 1, PerStep: size}
 	}
 	n.sagas, err = coordinator.NewCoordinators(n.Coordinator.System, env)
 	return err

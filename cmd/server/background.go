@@ -26,12 +26,12 @@ func (n *Node) tick(at time.Time, seq int) {
 	n.Coordinator.Env.Memory.EnforceLimit(&n.Coordinator.Env.Config.Load().Eviction, gateway.TickInterval/2)
 	n.Server.WatchScripts(now)
 	if n.member != nil {
-		p := n.member.replication
+		replicas := n.member.replication
 		if !n.Server.Fenced() {
-			p.Expire()
+			replicas.Expire()
 		}
-		p.Collect(gateway.TickInterval / 4)
-		n.Server.Memory.Backlog.Store(p.Tick())
+		replicas.Collect(gateway.TickInterval / 4)
+		n.Server.Memory.Backlog.Store(replicas.Tick())
 		n.memory.Observe(at)
 	}
 	if seq%ticksPerSecond == 0 {

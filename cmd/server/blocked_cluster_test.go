@@ -158,19 +158,19 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 	ctx := t.Context()
 	for round := range 12 {
 		first, second := fmt.Sprintf("a{%d}", round), fmt.Sprintf("b{%d}", round)
-		at, got := clients[round%3], [4]chan string{}
+		client, got := clients[round%3], [4]chan string{}
 		for i := range got {
 			got[i] = make(chan string, 1)
 			go func() {
-				key, v, err := at.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i],
+				key, v, err := client.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i],
 					first, second).Result()
 				got[i] <- fmt.Sprint(key[:min(len(key), 1)], v, err)
 			}()
-			for infoInt(t, at, "blocked_clients") != int64(i+1) {
+			for infoInt(t, client, "blocked_clients") != int64(i+1) {
 				time.Sleep(time.Millisecond)
 			}
 		}
-		if _, err := at.TxPipelined(ctx, func(p redis.Pipeliner) error {
+		if _, err := client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			p.LPush(ctx, first, "a", "b", "c", "d", "e")
 			p.LPush(ctx, second, 1, 2, 3, 4, 5)
 			return nil
@@ -179,7 +179,7 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 		}
 		for i, want := range []string{"a[e] <nil>", "a[a b c d] <nil>", "b[5 4 3 2 1] <nil>", "b[x] <nil>"} {
 			if i == 3 {
-				at.LPush(ctx, second, "x")
+				client.LPush(ctx, second, "x")
 			}
 			if v := <-got[i]; v != want {
 				t.Fatalf("round %d: client %d got %s, want %s", round, i, v, want)
@@ -195,12 +195,12 @@ func TestBlockedClientsRespectKeyOrder(t *testing.T) {
 	ctx := t.Context()
 	for round := range 24 {
 		keys := []string{fmt.Sprint("high", round), fmt.Sprint("usual", round), fmt.Sprint("low", round)}
-		at, got := clients[round%3], make(chan []string)
-		go func() { got <- at.BLPop(ctx, 20*time.Second, keys...).Val() }()
-		for infoInt(t, at, "blocked_clients") == 0 {
+		client, got := clients[round%3], make(chan []string)
+		go func() { got <- client.BLPop(ctx, 20*time.Second, keys...).Val() }()
+		for infoInt(t, client, "blocked_clients") == 0 {
 			time.Sleep(time.Millisecond)
 		}
-		if _, err := at.TxPipelined(ctx, func(p redis.Pipeliner) error {
+		if _, err := client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			for _, key := range keys {
 				p.LPush(ctx, key, "job")
 			}

@@ -27,8 +27,8 @@ type rawClient struct {
 	t *testing.T
 }
 
-func dialRaw(t *testing.T, g *server.Node) *rawClient {
-	c, err := net.Dial("tcp", g.Addr().String())
+func dialRaw(t *testing.T, node *server.Node) *rawClient {
+	c, err := net.Dial("tcp", node.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,9 +122,9 @@ func expandKeys(commands string) string {
 // observeGated makes a change on the first node while commits are blocked, sends probe to the selected node, and
 // returns the reply.
 func observeGated(
-	t *testing.T, nodes []*server.Node, at *server.Node, change, probe string, waits bool, want string,
+	t *testing.T, nodes []*server.Node, probeNode *server.Node, change, probe string, waits bool, want string,
 ) string {
-	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, at)
+	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, probeNode)
 	writer.send("FLUSHALL")
 	writer.read("", "+OK ", longTimeout)
 	awaitSagas(t, nodes) // otherwise their final records would be uncommitted
@@ -166,8 +166,8 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 	const values, limit = 160, 64 << 20
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 1, 1, portable, commitDelay(0))
-		g, c := nodes[0], dialRaw(t, nodes[0])
-		r := g.Log().AddReader(func(*changelog.Reader, []byte, uint64) {})
+		node, c := nodes[0], dialRaw(t, nodes[0])
+		r := node.Log().AddReader(func(*changelog.Reader, []byte, uint64) {})
 		defer r.Close()
 		go func() {
 			value := strings.Repeat("x", 1<<20)
@@ -178,13 +178,13 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 				}
 			}
 		}()
-		for end := time.Now().Add(longTimeout); g.Log().Last() < limit; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(longTimeout); node.Log().Last() < limit; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("timed out waiting for the log to reach the limit")
 			}
 		}
 		time.Sleep(quietPeriod)
-		if last := g.Log().Last(); last > limit+8<<20 {
+		if last := node.Log().Last(); last > limit+8<<20 {
 			t.Errorf("portable=%v: %d bytes of uncommitted records exceed the limit", portable, last)
 		}
 		r.Close()
@@ -204,8 +204,8 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		mu      sync.Mutex
 		records []byte
 	}, len(nodes))
-	for i, g := range nodes {
-		r := g.Log().AddReader(func(r *changelog.Reader, records []byte, end uint64) {
+	for i, node := range nodes {
+		r := node.Log().AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 			logs[i].mu.Lock()
 			defer logs[i].mu.Unlock()
 			logs[i].records = append(logs[i].records, records...)
@@ -221,10 +221,10 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 	}
 	commandCount.Wait()
 	awaitSagas(t, nodes)
-	for i, g := range nodes {
-		g.Log().Flush()
+	for i, node := range nodes {
+		node.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
-		for n, h := range g.Coordinator.Env.Shards {
+		for n, h := range node.Coordinator.Env.Shards {
 			h.Call(func(e *engine.Engine) {
 				_, _, seed := e.KS.Params()
 				copies[n] = e.KS.NewReplacement(seed)
@@ -256,30 +256,30 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for n, h := range g.Coordinator.Env.Shards {
+		for n, h := range node.Coordinator.Env.Shards {
 			done := make(chan string)
 			h.Send(shard.Func(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) }))
-			if how := <-done; how != "" {
-				t.Errorf("node %d, shard %d: %s", i+1, n, how)
+			if diff := <-done; diff != "" {
+				t.Errorf("node %d, shard %d: %s", i+1, n, diff)
 			}
 		}
 	}
 }
 
 // activeSagas returns the number of saga branches on a node's shards.
-func activeSagas(g *server.Node) (n int) {
-	for _, h := range g.Coordinator.Env.Shards {
-		has := make(chan int)
-		h.Send(shard.Func(func(e *engine.Engine) { has <- e.SagaCount() }))
-		n += <-has
+func activeSagas(node *server.Node) (n int) {
+	for _, h := range node.Coordinator.Env.Shards {
+		counts := make(chan int)
+		h.Send(shard.Func(func(e *engine.Engine) { counts <- e.SagaCount() }))
+		n += <-counts
 	}
 	return n
 }
 
 // awaitSagas waits until no shard takes part in a saga. Sagas commit after the client has its reply.
 func awaitSagas(t *testing.T, nodes []*server.Node) {
-	for _, g := range nodes {
-		for end := time.Now().Add(longTimeout); activeSagas(g) > 0; time.Sleep(time.Millisecond) {
+	for _, node := range nodes {
+		for end := time.Now().Add(longTimeout); activeSagas(node) > 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("timed out waiting for sagas to finish")
 			}

@@ -17,13 +17,13 @@ func startStaticCluster(
 	t testing.TB, n, shards int, portable bool, change ...func(*server.Config),
 ) (nodes []*server.Node, clients []*redis.Client) {
 	t.Helper()
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789",
 		ClusterName: "test",
 		Assignments: make([]topology.Assignment, shards),
 	}
-	for i := range d.Assignments {
-		d.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
+	for i := range topo.Assignments {
+		topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -37,30 +37,30 @@ func startStaticCluster(
 			f(&cfg)
 		}
 		port := l.Addr().(*net.TCPAddr).Port
-		g, err := server.Start(cfg)
+		node, err := server.Start(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(g.Stop)
-		nodes = append(nodes, g)
-		c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
+		t.Cleanup(node.Stop)
+		nodes = append(nodes, node)
+		c := redis.NewClient(&redis.Options{Addr: node.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
-		d.Members = append(d.Members, topology.Member{
+		topo.Members = append(topo.Members, topology.Member{
 			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
 			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, Endpoints: topology.Endpoints{ClusterModePort: g.ClusterModeAddr().Port},
+			ClientPort: node.Addr().Port, Endpoints: topology.Endpoints{ClusterModePort: node.ClusterModeAddr().Port},
 			PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
-	for i, g := range nodes {
-		mine := *d
-		mine.Self = topology.MemberNumber(i + 1)
-		g.ApplyTopology(&mine)
+	for i, node := range nodes {
+		local := *topo
+		local.Self = topology.MemberNumber(i + 1)
+		node.ApplyTopology(&local)
 	}
-	for _, g := range nodes {
-		for _, m := range d.Members {
-			for deadline := time.Now().Add(10 * time.Second); !g.Connected(m.Number); time.Sleep(time.Millisecond) {
+	for _, node := range nodes {
+		for _, m := range topo.Members {
+			for deadline := time.Now().Add(10 * time.Second); !node.Connected(m.Number); time.Sleep(time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatalf("timed out waiting for a connection to node %d", m.Number)
 				}

@@ -27,13 +27,13 @@ func TestCommandNumbers(t *testing.T) {
 	}
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Shards, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer g.Stop()
+	defer node.Stop()
 	next := last + 1
-	for _, info := range g.Coordinator.Table.All() {
+	for _, info := range node.Coordinator.Table.All() {
 		switch n := numbers[info.FullName]; {
 		case n == 0:
 			t.Errorf(`%s is new: set Number: %d in its spec, and append the line "%[2]d %[1]s" to testdata/numbers.txt`,

@@ -21,8 +21,8 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 		configs[i].Console = server.ConsoleConfig{Port: ports[i], Explicit: true}
 	}
 	nodes, clients := joinAll(t, configs)
-	for _, g := range nodes {
-		t.Cleanup(g.Stop)
+	for _, node := range nodes {
+		t.Cleanup(node.Stop)
 	}
 	for i, c := range clients {
 		eventually(t, "both nodes to join", func() bool {

@@ -16,16 +16,16 @@ import (
 )
 
 // startWithConsole starts a node with a console and returns the console's base URL.
-func startWithConsole(t *testing.T, pass string) (g *server.Node, base string) {
+func startWithConsole(t *testing.T, pass string) (node *server.Node, base string) {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.RequirePass, cfg.Logger = 0, 1, pass, slog.New(slog.DiscardHandler)
 	cfg.Console.Port = 9121
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(g.Stop)
-	return g, "http://" + g.ConsoleAddr().String()
+	t.Cleanup(node.Stop)
+	return node, "http://" + node.ConsoleAddr().String()
 }
 
 // fetch sends an HTTP request and returns the response's status code and body.
@@ -81,8 +81,8 @@ func TestConsoleCommands(t *testing.T) {
 
 // TestConsoleRefusesAllWrites verifies that a locked console runs no command that has the write flag.
 func TestConsoleRefusesAllWrites(t *testing.T) {
-	g, base := startWithConsole(t, "")
-	for _, info := range g.Server.Table.All() {
+	node, base := startWithConsole(t, "")
+	for _, info := range node.Server.Table.All() {
 		if info.Flags&command.Write == 0 || info.Flags&command.Internal != 0 {
 			continue
 		}
@@ -148,8 +148,8 @@ func TestConsoleAccessControl(t *testing.T) {
 // so is a key whose commands are slow.
 func TestHotKeys(t *testing.T) {
 	slowtest.Skip(t)
-	g, base := startWithConsole(t, "")
-	c := dialRaw(t, g)
+	node, base := startWithConsole(t, "")
+	c := dialRaw(t, node)
 	c.send("RPUSH long" + strings.Repeat(" x", 4000))
 	c.read("", ":4000 ", longTimeout)
 	look := func(name string, ask func(i int)) {
@@ -177,8 +177,8 @@ func TestHotKeys(t *testing.T) {
 
 // TestKeyPatterns verifies that one scan yields exact key counts for each name pattern.
 func TestKeyPatterns(t *testing.T) {
-	g, base := startWithConsole(t, "")
-	c := dialRaw(t, g)
+	node, base := startWithConsole(t, "")
+	c := dialRaw(t, node)
 	for i := range 1000 {
 		c.send(fmt.Sprintf("SET user:%d 1; RPUSH queue:%d a", i, i))
 		c.read("", "+OK :1 ", longTimeout)

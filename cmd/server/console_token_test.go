@@ -21,12 +21,12 @@ func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
 		}
 		cfg := bootstrapConfigs(t, 1)[0]
 		cfg.Cluster.Secret, cfg.RequirePass, cfg.Console.Port = secret, "password", 9121
-		g, err := server.Join(t.Context(), cfg)
+		node, err := server.Join(t.Context(), cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(g.Stop)
-		return "http://" + g.ConsoleAddr().String()
+		t.Cleanup(node.Stop)
+		return "http://" + node.ConsoleAddr().String()
 	}
 	secret := nodeauth.Generate()
 	var login struct{ Token string }

@@ -18,10 +18,10 @@ import (
 func TestCallsAreDelegated(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
-		at := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte("limiter")))
-		primary := at % len(nodes)
+		shardIndex := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte("limiter")))
+		primary := shardIndex % len(nodes)
 		commands := func() (n uint64) {
-			nodes[primary].Coordinator.Env.Shards[at].Call(func(e *engine.Engine) { n = e.Commands })
+			nodes[primary].Coordinator.Env.Shards[shardIndex].Call(func(e *engine.Engine) { n = e.Commands })
 			return n
 		}
 		other := 0

@@ -10,8 +10,8 @@ import (
 func (n *Node) Log() *changelog.Log { return n.storage.Log() }
 
 // PromoteReplica stops the node's replica of another incarnation and returns its state.
-func (n *Node) PromoteReplica(of topology.IncarnationID) (*replay.State, error) {
-	return n.member.replication.Promote(of)
+func (n *Node) PromoteReplica(primary topology.IncarnationID) (*replay.State, error) {
+	return n.member.replication.Promote(primary)
 }
 
 // RememberedOutcomes returns the number of finished transactions that a node remembers.

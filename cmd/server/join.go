@@ -135,11 +135,11 @@ func catalogSettings(cfg *Config) (pairs []string) {
 // recover without them.
 func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, string) {
 	known := false
-	return func(w cluster.PendingNode, status string) {
-		if !known && w.Topology() != nil {
+	return func(pending cluster.PendingNode, status string) {
+		if !known && pending.Topology() != nil {
 			known = true
-			_ = n.Server.Config.Adopt(w.Settings()) // rejected settings are logged once the node has joined
-			n.Server.SetRecoverer(member.Waiting{PendingNode: w})
+			_ = n.Server.Config.Adopt(pending.Settings()) // rejected settings are logged once the node has joined
+			n.Server.SetRecoverer(member.Waiting{PendingNode: pending})
 		}
 		report(status)
 	}

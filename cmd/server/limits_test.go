@@ -19,8 +19,8 @@ import (
 // configureAll changes a setting on every node, because the nodes of these tests share no catalog.
 func configureAll(t *testing.T, nodes []*server.Node, name, value string) {
 	t.Helper()
-	for _, g := range nodes {
-		if err := g.Server.Config.Set([][]byte{[]byte(name), []byte(value)}); err != "" {
+	for _, node := range nodes {
+		if err := node.Server.Config.Set([][]byte{[]byte(name), []byte(value)}); err != "" {
 			t.Fatal(err)
 		}
 	}
@@ -94,8 +94,8 @@ func TestReplyLimit(t *testing.T) {
 		expect(t, c, fmt.Sprint(len(value)), repeated([]any{"BITOP", "XOR", "{a}xor"}, n, "{a}string")...)
 		expect(t, c, "0", "BITCOUNT", "{a}xor")
 	}
-	for _, g := range nodes {
-		if n := g.Server.Stats.Recovered.Load(); n != 0 {
+	for _, node := range nodes {
+		if n := node.Server.Stats.RecoveredPanics.Load(); n != 0 {
 			t.Errorf("%d commands panicked", n)
 		}
 	}
@@ -255,23 +255,23 @@ func TestSentinelEventsCannotBeForged(t *testing.T) {
 // connected indefinitely.
 func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 	t.Parallel()
-	g, _ := startWithConsole(t, "secret")
-	configureAll(t, []*server.Node{g}, "maxclients", "4")
+	node, _ := startWithConsole(t, "secret")
+	configureAll(t, []*server.Node{node}, "maxclients", "4")
 	var strangers []net.Conn
 	for range 4 {
-		conn, err := net.Dial("tcp", g.Addr().String())
+		conn, err := net.Dial("tcp", node.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		strangers = append(strangers, conn)
 	}
-	eventually(t, "the unauthenticated clients to connect", func() bool { return g.Server.ClientCount() == 4 })
-	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Password: "secret", MaxRetries: -1, PoolSize: 1})
+	eventually(t, "the unauthenticated clients to connect", func() bool { return node.Server.ClientCount() == 4 })
+	c := redis.NewClient(&redis.Options{Addr: node.Addr().String(), Password: "secret", MaxRetries: -1, PoolSize: 1})
 	defer c.Close()
 	eventually(t, "an authenticated client to be admitted", func() bool { return c.Ping(t.Context()).Err() == nil })
 	id := resultOf(t, c, "CLIENT", "ID")
-	g.Server.ReapIdle(time.Now().Add(time.Minute).UnixMilli())
+	node.Server.ReapIdle(time.Now().Add(time.Minute).UnixMilli())
 	for _, conn := range strangers {
 		_ = conn.SetReadDeadline(time.Now().Add(clusterTimeout))
 		if _, err := io.ReadAll(conn); err != nil {

@@ -37,9 +37,9 @@ func listen(cfg *Config) (*gateway.Listeners, error) {
 func (c *Config) deriveInternalPorts(l *gateway.ListenInfo) (err error) {
 	ports := map[string]*int{"console-port": &c.Console.Port}
 	if c.Cluster != nil && !c.Cluster.Isolated { // No other node needs to know an isolated node's internal ports.
-		own := *c.Cluster // Do not modify the caller's ClusterConfig.
-		c.Cluster = &own
-		ports["gossip-port"], ports["actor-port"], ports["peer-port"] = &own.GossipPort, &own.ActorPort, &own.PeerPort
+		clusterCfg := *c.Cluster // Do not modify the caller's ClusterConfig.
+		c.Cluster = &clusterCfg
+		ports["gossip-port"], ports["actor-port"], ports["peer-port"] = &clusterCfg.GossipPort, &clusterCfg.ActorPort, &clusterCfg.PeerPort
 	}
 	for _, flag := range c.DerivedPorts {
 		if port := ports[flag]; port != nil {

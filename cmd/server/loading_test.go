@@ -28,11 +28,11 @@ func TestLoading(t *testing.T) {
 			join := func(cfg server.Config) {
 				ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout) // in case the other node fails to start
 				defer cancel()
-				g, err := server.Join(ctx, cfg)
+				node, err := server.Join(ctx, cfg)
 				if err != nil {
 					t.Error(err)
 				}
-				joined <- g
+				joined <- node
 			}
 			go join(configs[0])
 			var refused, served sync.WaitGroup
@@ -44,8 +44,8 @@ func TestLoading(t *testing.T) {
 			go join(configs[1])
 			served.Wait()
 			for range 2 {
-				if g := <-joined; g != nil {
-					defer g.Stop()
+				if node := <-joined; node != nil {
+					defer node.Stop()
 				}
 			}
 		})
@@ -89,11 +89,11 @@ func TestConsoleWhileLoading(t *testing.T) {
 		server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
 	joined := make(chan *server.Node, 2)
 	join := func(cfg server.Config) {
-		g, err := server.Join(t.Context(), cfg)
+		node, err := server.Join(t.Context(), cfg)
 		if err != nil {
 			t.Error(err)
 		}
-		joined <- g
+		joined <- node
 	}
 	status := func(path string) int {
 		r, err := http.Get(fmt.Sprint("http://127.0.0.1:", port, path))
@@ -123,8 +123,8 @@ func TestConsoleWhileLoading(t *testing.T) {
 	}
 	lookers.Wait()
 	for range 2 {
-		if g := <-joined; g != nil {
-			defer g.Stop()
+		if node := <-joined; node != nil {
+			defer node.Stop()
 		}
 	}
 }

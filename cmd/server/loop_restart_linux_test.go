@@ -40,7 +40,7 @@ func TestLoopRestartInCluster(t *testing.T) {
 		for _, s := range node.Server.Clients() {
 			s.Conn.Post(func() { panic("injected") })
 		}
-		eventually(t, "the loop to fail", func() bool { return node.Server.Stats.Recovered.Load() > 0 })
+		eventually(t, "the loop to fail", func() bool { return node.Server.Stats.RecoveredPanics.Load() > 0 })
 	}
 	readBoth()
 	eventually(t, "a write to both keys", func() bool { return clients[0].Del(ctx, keys...).Err() == nil })

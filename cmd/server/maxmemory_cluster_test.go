@@ -15,8 +15,8 @@ func keysOn(nodes []*server.Node, seed int) []string {
 	keys := make([]string, len(nodes))
 	for n, left := 0, len(nodes); left > 0; n++ {
 		key := fmt.Sprint("key", seed, ":", n)
-		if at := nodes[0].Coordinator.Env.ShardOf([]byte(key)) % len(nodes); keys[at] == "" {
-			keys[at] = key
+		if nodeIndex := nodes[0].Coordinator.Env.ShardOf([]byte(key)) % len(nodes); keys[nodeIndex] == "" {
+			keys[nodeIndex] = key
 			left--
 		}
 	}

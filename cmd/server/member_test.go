@@ -36,8 +36,8 @@ func gossipPorts(t testing.TB, n int) (ports []int) {
 func startCluster(t testing.TB, n int) (nodes []*server.Node, clients []*redis.Client) {
 	t.Helper()
 	nodes, clients = joinAll(t, bootstrapConfigs(t, n))
-	for _, g := range nodes {
-		t.Cleanup(g.Stop)
+	for _, node := range nodes {
+		t.Cleanup(node.Stop)
 	}
 	return nodes, clients
 }
@@ -55,13 +55,13 @@ func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Node, clien
 		wait.Go(func() { nodes[i], errs[i] = server.Join(ctx, configs[i]) })
 	}
 	wait.Wait()
-	for i, g := range nodes {
+	for i, node := range nodes {
 		if errs[i] != nil {
 			t.Errorf("node %d: %v", i+1, errs[i])
 			continue
 		}
 		clients[i] = redis.NewClient(&redis.Options{
-			Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
+			Addr: node.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
 		})
 		t.Cleanup(func() { clients[i].Close() })
 	}
@@ -104,11 +104,11 @@ func status(t testing.TB, c *redis.Client) *session.ClusterStatus {
 	return st
 }
 
-func eventually(t testing.TB, what string, ok func() bool) {
+func eventually(t testing.TB, desc string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(clusterTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("timed out waiting for " + what)
+			t.Fatal("timed out waiting for " + desc)
 		}
 	}
 }

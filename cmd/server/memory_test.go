@@ -138,13 +138,13 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 }
 
 // awaitBalanced waits until the shards are spread evenly across the given number of nodes and all are replicated.
-func awaitBalanced(t *testing.T, g *server.Node, nodes int) {
+func awaitBalanced(t *testing.T, node *server.Node, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
-		d, owned := g.Coordinator.Env.Topology.Load(), map[topology.MemberNumber]int{}
-		for _, a := range d.Assignments {
-			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(d.InSyncReplicas(a.Primary)) != 1 ||
-				owned[a.Primary] > len(d.Assignments)/nodes {
+		topo, owned := node.Coordinator.Env.Topology.Load(), map[topology.MemberNumber]int{}
+		for _, a := range topo.Assignments {
+			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(topo.InSyncReplicas(a.Primary)) != 1 ||
+				owned[a.Primary] > len(topo.Assignments)/nodes {
 				return false
 			}
 		}
@@ -164,33 +164,33 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	}
 	configs[3].Cluster.Expect = 0
 	nodes, clients := joinAll(t, configs[:3])
-	for _, g := range nodes {
-		t.Cleanup(g.Stop)
+	for _, node := range nodes {
+		t.Cleanup(node.Stop)
 	}
 	c := clients[0]
 	awaitBalanced(t, nodes[0], 3)
 	setKeys(t, c, keys, 1000)
-	var most int64
+	var peak int64
 	eventually(t, "the replicas to be counted", func() bool {
 		counted := []int64{countedMemory(t, clients[0]), countedMemory(t, clients[1]), countedMemory(t, clients[2])}
-		most = slices.Max(counted)
+		peak = slices.Max(counted)
 		return counted[0]+counted[1]+counted[2] > 2*keys*1024
 	})
-	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", most*100/85, "maxmemory-policy", "allkeys-lru")
+	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", peak*100/85, "maxmemory-policy", "allkeys-lru")
 
 	lastOwn := make([]int, len(nodes))
-	check := func(when string, hits int64) {
+	check := func(phase string, hits int64) {
 		t.Helper()
 		if got := infoInt(t, c, "keyspace_hits"); got != hits {
-			t.Errorf("%s: keyspace_hits is %d, want %d", when, got, hits)
+			t.Errorf("%s: keyspace_hits is %d, want %d", phase, got, hits)
 		}
-		for i, g := range nodes {
-			own := 0
-			fmt.Sscan(info.LocalFields(g.Server)["keyspace_hits"], &own)
-			if own < lastOwn[i] {
-				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", when, i+1, lastOwn[i], own)
+		for i, node := range nodes {
+			owned := 0
+			fmt.Sscan(info.LocalFields(node.Server)["keyspace_hits"], &owned)
+			if owned < lastOwn[i] {
+				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", phase, i+1, lastOwn[i], owned)
 			}
-			lastOwn[i] = own
+			lastOwn[i] = owned
 		}
 		expect(t, c, fmt.Sprint(keys), "DBSIZE")
 	}
@@ -235,11 +235,11 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 		cfg := server.DefaultConfig()
 		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 1, slog.New(slog.DiscardHandler)
 		cfg.ContainerMemory, cfg.MaxMemory = tc.container, tc.explicit
-		g, c := startNode(t, cfg)
+		node, c := startNode(t, cfg)
 		if got := fmt.Sprint(infoInt(t, c, "maxmemory")); got != tc.want {
 			t.Errorf("container %d, --maxmemory %q: maxmemory is %s, want %s", tc.container, tc.explicit, got, tc.want)
 		}
-		g.Stop()
+		node.Stop()
 	}
 }
 

@@ -52,7 +52,7 @@ func TestClusterWideMonitor(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all, one := startMonitor(t, nodes[0].Addr()), startMonitor(t, nodes[1].ClusterModeAddr())
+	all, singleNode := startMonitor(t, nodes[0].Addr()), startMonitor(t, nodes[1].ClusterModeAddr())
 	for i, c := range clients {
 		if err := c.Set(ctx, fmt.Sprint("k", i), "v", 0).Err(); err != nil {
 			t.Fatal(err)
@@ -62,7 +62,7 @@ func TestClusterWideMonitor(t *testing.T) {
 		all(3), "[0 ] \"set\" \"k0\" \"v\"\n[0 ] \"set\" \"k1\" \"v\"\n[0 ] \"set\" \"k2\" \"v\""; got != want {
 		t.Errorf("the client port shows\n%s\nwant\n%s", got, want)
 	}
-	if got, want := one(1), `[0 ] "set" "k1" "v"`; got != want {
+	if got, want := singleNode(1), `[0 ] "set" "k1" "v"`; got != want {
 		t.Errorf("the cluster-mode port shows\n%s\nwant\n%s", got, want)
 	}
 	for _, key := range []string{"a", "b", "c"} {

@@ -14,7 +14,7 @@ import (
 )
 
 // keyAt returns a key whose primary is the given node.
-func (s *moveRig) keyAt(node topology.MemberNumber, name string) string {
+func (s *moveFixture) keyAt(node topology.MemberNumber, name string) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint(name, i); s.assigned(s.shardOf(key)).Primary == node {
 			return key
@@ -23,7 +23,7 @@ func (s *moveRig) keyAt(node topology.MemberNumber, name string) string {
 }
 
 // awaitBlocked waits until n clients are blocked on c's node.
-func (s *moveRig) awaitBlocked(c *redis.Client, n int64) {
+func (s *moveFixture) awaitBlocked(c *redis.Client, n int64) {
 	s.t.Helper()
 	s.eventually(fmt.Sprint(n, " blocked clients"), func() bool { return infoInt(s.t, c, "blocked_clients") == n })
 }
@@ -46,7 +46,7 @@ func pop(ctx context.Context, c *redis.Client, timeout time.Duration, keys ...st
 	return got
 }
 
-func (s *moveRig) expectServed(got chan popped, key, value string) {
+func (s *moveFixture) expectServed(got chan popped, key, value string) {
 	s.t.Helper()
 	select {
 	case p := <-got:
@@ -62,7 +62,7 @@ func (s *moveRig) expectServed(got chan popped, key, value string) {
 // shard to the client's node, away from it, and between two other nodes, while the client's other key stays in place.
 func TestBlockedWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 3, 6)
+	s := newMoveFixture(t, 3, 6)
 	for from := topology.MemberNumber(1); from <= 3; from++ {
 		for step := topology.MemberNumber(1); step <= 2; step++ {
 			to := (from+step-1)%3 + 1
@@ -93,13 +93,13 @@ func TestBlockedWhileMoving(t *testing.T) {
 
 // Clients that are blocked on one key are served in arrival order, even if its shard moves.
 func TestBlockedInOrderWhileMoving(t *testing.T) {
-	s := newMoveRig(t, 2, 2)
+	s := newMoveFixture(t, 2, 2)
 	key, clients := s.keyAt(1, "key"), s.clients[0]
 	const n = 8
 	var waits []chan popped
 	for i := range n {
-		own := fmt.Sprintf("{%s}%d", key, i)
-		waits = append(waits, pop(t.Context(), clients, 0, key, own))
+		clientKey := fmt.Sprintf("{%s}%d", key, i)
+		waits = append(waits, pop(t.Context(), clients, 0, key, clientKey))
 		s.awaitBlocked(clients, int64(i+1))
 	}
 	for to := topology.MemberNumber(2); to > 0; to-- {
@@ -116,7 +116,7 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 
 // BLMOVE stays blocked and completes when both of its keys' shards move.
 func TestBlockedMoveWhileMoving(t *testing.T) {
-	s := newMoveRig(t, 3, 6)
+	s := newMoveFixture(t, 3, 6)
 	from, to := s.keyAt(2, "src"), s.keyAt(3, "dst")
 	moved := make(chan string, 1)
 	go func() { moved <- s.clients[0].BLMove(t.Context(), from, to, "LEFT", "RIGHT", 0).Val() }()
@@ -137,7 +137,7 @@ func TestBlockedMoveWhileMoving(t *testing.T) {
 // A blocking command keeps its original timeout when its shard moves.
 func TestTimeoutWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 2, 2)
+	s := newMoveFixture(t, 2, 2)
 	key := s.keyAt(1, "key")
 	began := time.Now()
 	got := pop(t.Context(), s.clients[0], 2*time.Second, key)
@@ -163,14 +163,14 @@ func TestTimeoutWhileMoving(t *testing.T) {
 
 // A client that is blocked on a key of a node that goes down gets an error. Other clients stay blocked.
 func TestBlockedOnNodeThatGoesDown(t *testing.T) {
-	s := newMoveRig(t, 3, 6)
+	s := newMoveFixture(t, 3, 6)
 	lost, kept := s.keyAt(3, "lost"), s.keyAt(2, "kept")
-	gone := pop(t.Context(), s.clients[0], 0, kept, lost)
+	result := pop(t.Context(), s.clients[0], 0, kept, lost)
 	stays := pop(t.Context(), s.clients[0], 0, kept)
 	s.awaitBlocked(s.clients[0], 2)
-	s.change(func(d *topology.Topology) { d.Members[2].State = topology.Down })
+	s.change(func(topo *topology.Topology) { topo.Members[2].State = topology.Down })
 	select {
-	case p := <-gone:
+	case p := <-result:
 		if p.err == nil || !strings.HasPrefix(p.err.Error(), "CLUSTERDOWN") {
 			t.Errorf("got %+v, want CLUSTERDOWN", p)
 		}

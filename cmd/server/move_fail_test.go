@@ -16,7 +16,7 @@ import (
 )
 
 // fill writes n keys across all shards and returns n.
-func (s *moveRig) fill(n int) int {
+func (s *moveFixture) fill(n int) int {
 	s.t.Helper()
 	ctx := s.t.Context()
 	for i := 0; i < n; i += 1000 {
@@ -32,7 +32,7 @@ func (s *moveRig) fill(n int) int {
 }
 
 // expectKeys checks that every node sees n keys.
-func (s *moveRig) expectKeys(n int) {
+func (s *moveFixture) expectKeys(n int) {
 	s.t.Helper()
 	for i, c := range s.clients {
 		if got := c.DBSize(s.t.Context()).Val(); got != int64(n) {
@@ -45,7 +45,7 @@ func (s *moveRig) expectKeys(n int) {
 // its source, with all its data.
 func TestMovesAborted(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 3, 16)
+	s := newMoveFixture(t, 3, 16)
 	n := s.fill(20_000)
 	l := newWorkload(s)
 	stop := make(chan struct{})
@@ -77,7 +77,7 @@ func TestMovesAborted(t *testing.T) {
 // unknown outcome, but no others may be lost or run twice.
 func TestMovesOverBrokenConnections(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 3, 16)
+	s := newMoveFixture(t, 3, 16)
 	n := s.fill(50_000)
 	stop := make(chan struct{})
 	var done sync.WaitGroup
@@ -125,7 +125,7 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 // If the catalog does not decide a move in time, no node serves the shard until it does.
 func TestMoveUndecided(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 2, 2)
+	s := newMoveFixture(t, 2, 2)
 	n := s.fill(2000)
 	key := s.keyAt(1, "key")
 	s.mu.Lock()
@@ -164,7 +164,7 @@ func TestMoveOfLostShard(t *testing.T) {
 	slowtest.Skip(t)
 	for _, successor := range []topology.MemberNumber{1, 2, 3} {
 		t.Run(fmt.Sprint(successor), func(t *testing.T) {
-			s := newMoveRig(t, 3, 3)
+			s := newMoveFixture(t, 3, 3)
 			s.fill(3000)
 			s.mu.Lock()
 			s.dropProposals = true // let the move run up to its commit
@@ -174,8 +174,8 @@ func TestMoveOfLostShard(t *testing.T) {
 				moves := s.nodes[0].Moves()
 				return len(moves) == 1 && moves[0].Phase == "deciding"
 			})
-			s.change(func(d *topology.Topology) {
-				p := &d.Assignments[0]
+			s.change(func(topo *topology.Topology) {
+				p := &topo.Assignments[0]
 				p.Primary, p.Epoch, p.LostAt, p.MoveTarget, p.MoveID = successor, p.Epoch+
 					1, time.Now().UnixMilli(), 0, 0
 			})
@@ -198,7 +198,7 @@ func TestMoveOfLostShard(t *testing.T) {
 // The reported status of a move is accurate.
 func TestMoveStatus(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 2, 1)
+	s := newMoveFixture(t, 2, 1)
 	s.fill(5000)
 	s.mu.Lock()
 	s.dropProposals = true
@@ -228,7 +228,7 @@ func TestMoveStatus(t *testing.T) {
 // keeping its clients waiting.
 func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 2, 16)
+	s := newMoveFixture(t, 2, 16)
 	s.fill(1000)
 	s.mu.Lock()
 	s.dropProposals = true // keeps the shard sealed

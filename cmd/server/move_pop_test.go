@@ -14,7 +14,7 @@ import (
 )
 
 // pop blocks on all queues and records the popped element.
-func (l *workload) pop(ctx context.Context, c *redis.Client, who, _ int) error {
+func (l *workload) pop(ctx context.Context, c *redis.Client, clientID, _ int) error {
 	v, err := c.BLPop(ctx, time.Second, "queue0", "queue1", "queue2", "queue3", "queue4").Result()
 	if errors.Is(err, redis.Nil) {
 		return nil
@@ -32,7 +32,7 @@ func (l *workload) pop(ctx context.Context, c *redis.Client, who, _ int) error {
 // then restores must move too.
 func TestPopsWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 3, 16)
+	s := newMoveFixture(t, 3, 16)
 	l := newWorkload(s)
 	for i, c := range s.clients {
 		l.client(i, c, l.pop)
@@ -43,7 +43,7 @@ func TestPopsWhileMoving(t *testing.T) {
 // When moves race with clients that block and with pushes, each client is served exactly once and no element is lost.
 func TestBlockedRaces(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 3, 6)
+	s := newMoveFixture(t, 3, 6)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup
 	moving.Go(func() { s.shuffle(40*time.Millisecond, stop) })

@@ -20,13 +20,13 @@ const moveTimeout = 30 * time.Second
 
 // moveFixture is a set of in-process nodes with a fake catalog that starts and ends moves. Nodes receive topology
 // changes with a delay, and may skip intermediate versions.
-type moveRig struct {
+type moveFixture struct {
 	t       testing.TB
 	nodes   []*server.Node
 	clients []*redis.Client
 
 	mu            sync.Mutex
-	d             *topology.Topology
+	topo          *topology.Topology
 	lag           time.Duration // maximum delay before a node receives a topology
 	updates       []chan struct{}
 	move          uint64
@@ -37,8 +37,8 @@ type moveRig struct {
 	ctx           context.Context
 }
 
-func newMoveRig(t testing.TB, n, shards int) *moveRig {
-	s := &moveRig{t: t}
+func newMoveFixture(t testing.TB, n, shards int) *moveFixture {
+	s := &moveFixture{t: t}
 	nodes, clients := startStaticCluster(t, n, shards, false, func(c *server.Config) { c.Test.MoveCommitter = s })
 	for i, c := range clients {
 		o := *c.Options()
@@ -46,9 +46,9 @@ func newMoveRig(t testing.TB, n, shards int) *moveRig {
 		clients[i] = redis.NewClient(&o)
 		t.Cleanup(func() { clients[i].Close() })
 	}
-	d := *nodes[0].Coordinator.Env.Topology.Load()
+	topo := *nodes[0].Coordinator.Env.Topology.Load()
 	ctx, cancel := context.WithCancel(context.Background())
-	s.nodes, s.clients, s.d, s.ctx = nodes, clients, &d, ctx
+	s.nodes, s.clients, s.topo, s.ctx = nodes, clients, &topo, ctx
 	for i := range nodes {
 		told := make(chan struct{}, 1)
 		s.updates = append(s.updates, told)
@@ -61,7 +61,7 @@ func newMoveRig(t testing.TB, n, shards int) *moveRig {
 	return s
 }
 
-func (s *moveRig) deliverTopology(i int, told chan struct{}) {
+func (s *moveFixture) deliverTopology(i int, told chan struct{}) {
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -75,28 +75,28 @@ func (s *moveRig) deliverTopology(i int, told chan struct{}) {
 			time.Sleep(rand.N(lag))
 		}
 		s.mu.Lock()
-		mine := *s.d
+		local := *s.topo
 		s.mu.Unlock()
-		mine.Self = topology.MemberNumber(i + 1)
-		s.nodes[i].ApplyTopology(&mine)
-		s.nodes[i].ApplyTopology(&mine) // applying the same topology twice must be harmless
+		local.Self = topology.MemberNumber(i + 1)
+		s.nodes[i].ApplyTopology(&local)
+		s.nodes[i].ApplyTopology(&local) // applying the same topology twice must be harmless
 	}
 }
 
 // change publishes a new topology, as modified by f.
-func (s *moveRig) change(f func(d *topology.Topology)) {
+func (s *moveFixture) change(f func(topo *topology.Topology)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.changeLocked(f)
 }
 
-func (s *moveRig) changeLocked(f func(d *topology.Topology)) {
-	d := *s.d
-	d.Members = append([]topology.Member(nil), d.Members...)
-	d.Assignments = append([]topology.Assignment(nil), d.Assignments...)
-	d.Epoch++
-	f(&d)
-	s.d = &d
+func (s *moveFixture) changeLocked(f func(topo *topology.Topology)) {
+	topo := *s.topo
+	topo.Members = append([]topology.Member(nil), topo.Members...)
+	topo.Assignments = append([]topology.Assignment(nil), topo.Assignments...)
+	topo.Epoch++
+	f(&topo)
+	s.topo = &topo
 	for _, told := range s.updates {
 		select {
 		case told <- struct{}{}:
@@ -106,15 +106,15 @@ func (s *moveRig) changeLocked(f func(d *topology.Topology)) {
 }
 
 // begin starts a move and returns its ID. It returns 0 if the shard is already on that node or is moving.
-func (s *moveRig) begin(shard int, to topology.MemberNumber) (move uint64) {
+func (s *moveFixture) begin(shard int, to topology.MemberNumber) (move uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.d.Assignments[shard]; p.MoveTarget != 0 || p.Primary == to {
+	if p := s.topo.Assignments[shard]; p.MoveTarget != 0 || p.Primary == to {
 		return 0
 	}
 	s.move++
-	s.changeLocked(func(d *topology.Topology) {
-		d.Assignments[shard].MoveTarget, d.Assignments[shard].MoveID = to, s.move
+	s.changeLocked(func(topo *topology.Topology) {
+		topo.Assignments[shard].MoveTarget, topo.Assignments[shard].MoveID = to, s.move
 	})
 	return s.move
 }
@@ -125,10 +125,10 @@ var (
 )
 
 // EndMove implements the catalog's side of ending a move.
-func (s *moveRig) EndMove(_ context.Context, shard int, move uint64, commit bool) error {
+func (s *moveFixture) EndMove(_ context.Context, shard int, move uint64, commit bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch p := s.d.Assignments[shard]; {
+	switch p := s.topo.Assignments[shard]; {
 	case s.dropProposals:
 		return errLost
 	case p.MoveID != move || move == 0:
@@ -138,9 +138,9 @@ func (s *moveRig) EndMove(_ context.Context, shard int, move uint64, commit bool
 	return nil
 }
 
-func (s *moveRig) end(shard int, commit bool) {
-	s.changeLocked(func(d *topology.Topology) {
-		p := &d.Assignments[shard]
+func (s *moveFixture) end(shard int, commit bool) {
+	s.changeLocked(func(topo *topology.Topology) {
+		p := &topo.Assignments[shard]
 		if commit {
 			s.commits++
 			p.Primary = p.MoveTarget
@@ -154,35 +154,35 @@ func (s *moveRig) end(shard int, commit bool) {
 }
 
 // abortAll aborts all moves, as the catalog does when a node goes down.
-func (s *moveRig) abortAll() {
+func (s *moveFixture) abortAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, p := range s.d.Assignments {
+	for i, p := range s.topo.Assignments {
 		if p.MoveTarget != 0 {
 			s.end(i, false)
 		}
 	}
 }
 
-func (s *moveRig) assigned(shard int) topology.Assignment {
+func (s *moveFixture) assigned(shard int) topology.Assignment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.d.Assignments[shard]
+	return s.topo.Assignments[shard]
 }
 
 // settle waits until no shard is moving and all nodes have the latest topology.
-func (s *moveRig) settle() {
+func (s *moveFixture) settle() {
 	s.t.Helper()
 	s.eventually("moves to finish", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		for _, p := range s.d.Assignments {
+		for _, p := range s.topo.Assignments {
 			if p.MoveTarget != 0 {
 				return false
 			}
 		}
-		for _, g := range s.nodes {
-			if g.ActiveMovers() > 0 || g.Coordinator.Env.Topology.Load().Epoch != s.d.Epoch {
+		for _, node := range s.nodes {
+			if node.ActiveMovers() > 0 || node.Coordinator.Env.Topology.Load().Epoch != s.topo.Epoch {
 				return false
 			}
 		}
@@ -190,29 +190,29 @@ func (s *moveRig) settle() {
 	})
 }
 
-func (s *moveRig) eventually(what string, f func() bool) {
+func (s *moveFixture) eventually(desc string, f func() bool) {
 	s.t.Helper()
 	for deadline := time.Now().Add(moveTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("timed out waiting for %s", what)
+			s.t.Fatalf("timed out waiting for %s", desc)
 		}
 	}
 }
 
 // moveShard moves a shard and waits for the move to finish.
-func (s *moveRig) moveShard(shard int, to topology.MemberNumber) {
+func (s *moveFixture) moveShard(shard int, to topology.MemberNumber) {
 	s.t.Helper()
 	if s.begin(shard, to) == 0 {
 		s.t.Fatalf("shard %d cannot move to %d", shard, to)
 	}
 	s.settle()
-	if at := s.assigned(shard).Primary; at != to {
-		s.t.Fatalf("shard %d is on node %d, want %d", shard, at, to)
+	if primary := s.assigned(shard).Primary; primary != to {
+		s.t.Fatalf("shard %d is on node %d, want %d", shard, primary, to)
 	}
 }
 
 // shuffle starts random moves, on average one per pause, until stop is closed.
-func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
+func (s *moveFixture) shuffle(pause time.Duration, stop chan struct{}) {
 	for {
 		select {
 		case <-stop:
@@ -225,10 +225,10 @@ func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 }
 
 // blockedKeys returns the number of keys in a shard on which clients are blocked.
-func (s *moveRig) blockedKeys(index int) (n int) {
-	g := s.nodes[s.assigned(index).Primary-1]
+func (s *moveFixture) blockedKeys(index int) (n int) {
+	node := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})
-	g.Coordinator.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
+	node.Coordinator.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
 		n = e.Waiting()
 		close(done)
 	}))
@@ -237,4 +237,4 @@ func (s *moveRig) blockedKeys(index int) (n int) {
 }
 
 // shardOf returns the shard of a key.
-func (s *moveRig) shardOf(key string) int { return s.nodes[0].Coordinator.Env.ShardOf([]byte(key)) }
+func (s *moveFixture) shardOf(key string) int { return s.nodes[0].Coordinator.Env.ShardOf([]byte(key)) }

@@ -16,7 +16,7 @@ import (
 
 // workload runs clients on all nodes that write as fast as they can, and tracks the expected final state.
 type workload struct {
-	s       *moveRig
+	s       *moveFixture
 	stop    chan struct{}
 	done    sync.WaitGroup
 	counted [loadKeys]atomic.Int64
@@ -27,7 +27,7 @@ type workload struct {
 
 const loadKeys = 40
 
-func newWorkload(s *moveRig) *workload {
+func newWorkload(s *moveFixture) *workload {
 	l := &workload{s: s, stop: make(chan struct{})}
 	ctx := s.t.Context()
 	for i := range loadKeys {
@@ -44,7 +44,7 @@ func newWorkload(s *moveRig) *workload {
 }
 
 // client calls f in a loop until the workload stops.
-func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, who, n int) error) {
+func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, clientID, n int) error) {
 	l.done.Go(func() {
 		for n := 0; ; n++ {
 			select {
@@ -61,8 +61,8 @@ func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c 
 	})
 }
 
-func (l *workload) count(ctx context.Context, c *redis.Client, who, n int) error {
-	i := (n*7 + who) % loadKeys
+func (l *workload) count(ctx context.Context, c *redis.Client, clientID, n int) error {
+	i := (n*7 + clientID) % loadKeys
 	l.counted[i].Add(1)
 	return c.Incr(ctx, fmt.Sprint("counter", i)).Err()
 }
@@ -74,43 +74,43 @@ redis.call('INCRBY', KEYS[2], ARGV[1])
 return have`)
 
 // transfer moves money between two accounts on arbitrary shards.
-func (l *workload) transfer(ctx context.Context, c *redis.Client, who, n int) error {
-	from, to := fmt.Sprint("account", (n*3+who)%loadKeys), fmt.Sprint("account", (n*5+1)%loadKeys)
+func (l *workload) transfer(ctx context.Context, c *redis.Client, clientID, n int) error {
+	from, to := fmt.Sprint("account", (n*3+clientID)%loadKeys), fmt.Sprint("account", (n*5+1)%loadKeys)
 	return transferScript.Run(ctx, c, []string{from, to}, n%10).Err()
 }
 
 // incrPair increments two keys atomically.
-func (l *workload) incrPair(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) incrPair(ctx context.Context, c *redis.Client, clientID, n int) error {
 	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		p.Incr(ctx, fmt.Sprint("left", (n+who)%loadKeys))
-		p.Incr(ctx, fmt.Sprint("right", (n+who)%loadKeys))
+		p.Incr(ctx, fmt.Sprint("left", (n+clientID)%loadKeys))
+		p.Incr(ctx, fmt.Sprint("right", (n+clientID)%loadKeys))
 		return nil
 	})
 	return err
 }
 
 // readOwnWrites sends a pipeline of writes and reads, and checks that each read sees the preceding write.
-func (l *workload) readOwnWrites(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) readOwnWrites(ctx context.Context, c *redis.Client, clientID, n int) error {
 	p := c.Pipeline()
 	gets := make([]*redis.StringCmd, 8)
 	for i := range gets {
-		key := fmt.Sprint("own", who, ":", i)
+		key := fmt.Sprint("own", clientID, ":", i)
 		p.SetEx(ctx, key, n, time.Hour)
 		gets[i] = p.Get(ctx, key)
 	}
 	if _, err := p.Exec(ctx); err != nil {
 		return err
 	}
-	for i, g := range gets {
-		if g.Val() != fmt.Sprint(n) {
-			return fmt.Errorf("own%d:%d is %s, want %d", who, i, g.Val(), n)
+	for i, node := range gets {
+		if node.Val() != fmt.Sprint(n) {
+			return fmt.Errorf("own%d:%d is %s, want %d", clientID, i, node.Val(), n)
 		}
 	}
 	return nil
 }
 
-func (l *workload) push(ctx context.Context, c *redis.Client, who, n int) error {
-	v := fmt.Sprint(who, "-", n)
+func (l *workload) push(ctx context.Context, c *redis.Client, clientID, n int) error {
+	v := fmt.Sprint(clientID, "-", n)
 	l.pushed.Store(v, true)
 	return c.RPush(ctx, fmt.Sprint("queue", n%5), v).Err()
 }
@@ -145,15 +145,15 @@ func (l *workload) stopAndVerify() {
 		}
 	}
 	l.pushed.Range(func(v, _ any) bool {
-		if _, there := l.popped.Load(v); !there {
+		if _, found := l.popped.Load(v); !found {
 			t.Errorf("%s was pushed but is lost", v)
 		}
 		return true
 	})
-	for who := range l.s.clients {
+	for clientID := range l.s.clients {
 		for i := range 8 {
-			if ttl := c.TTL(ctx, fmt.Sprint("own", who, ":", i)).Val(); ttl < 50*time.Minute || ttl > time.Hour {
-				t.Errorf("own%d:%d has TTL %v", who, i, ttl)
+			if ttl := c.TTL(ctx, fmt.Sprint("own", clientID, ":", i)).Val(); ttl < 50*time.Minute || ttl > time.Hour {
+				t.Errorf("own%d:%d has TTL %v", clientID, i, ttl)
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func TestMovesUnderLoad(t *testing.T) {
 	slowtest.Skip(t)
 	for _, lag := range []time.Duration{0, 30 * time.Millisecond} {
 		t.Run(fmt.Sprint("lag ", lag), func(t *testing.T) {
-			s := newMoveRig(t, 3, 16)
+			s := newMoveFixture(t, 3, 16)
 			s.lag = lag
 			l := newWorkload(s)
 			l.runWithMoves()
@@ -191,7 +191,7 @@ func TestMovesUnderLoad(t *testing.T) {
 // A move transfers all of a shard's data, including TTLs and large values that span several chunks.
 func TestMoveTransfersAllData(t *testing.T) {
 	slowtest.Skip(t)
-	s := newMoveRig(t, 2, 2)
+	s := newMoveFixture(t, 2, 2)
 	ctx, a, b := t.Context(), s.clients[0], s.clients[1]
 	key := "big"
 	const fields = 200_000

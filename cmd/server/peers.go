@@ -15,7 +15,7 @@ import (
 
 // newPeerNetwork creates the peer network. Connections are dialed once the topology lists other members.
 func (n *Node) newPeerNetwork(cfg *Config, piggybacker peer.Piggybacker) *peer.Network {
-	o := peer.Options{
+	opts := peer.Options{
 		Env: n.Coordinator.Env, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
 		CheckCommand: func(flags command.Flag) reply.Error { return n.Server.CheckForwarded(flags) },
 		User:         func(name string) *acl.User { return n.Server.Limits.Load().Users.Find(name) },
@@ -33,12 +33,12 @@ func (n *Node) newPeerNetwork(cfg *Config, piggybacker peer.Piggybacker) *peer.N
 		},
 	}
 	if cfg.Cluster != nil {
-		o.Secret = cfg.Cluster.Secret
+		opts.Secret = cfg.Cluster.Secret
 	}
 	if t := cfg.PeerTLS; t != nil {
-		o.ClientTLS, o.ServerTLS = t.Client, t.Server
+		opts.ClientTLS, opts.ServerTLS = t.Client, t.Server
 	}
-	peers := peer.New(o)
+	peers := peer.New(opts)
 	n.Server.AttachPeerNet(peers)
 	n.sagas.SetPeers(peers)
 	return peers

@@ -18,9 +18,9 @@ import (
 // clusterModeClients returns a plain client for the cluster-mode port of each node.
 func clusterModeClients(t *testing.T, nodes []*server.Node) (clients []*redis.Client) {
 	t.Helper()
-	for _, g := range nodes {
+	for _, node := range nodes {
 		c := redis.NewClient(&redis.Options{
-			Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
+			Addr: node.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
 		})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
@@ -178,10 +178,10 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 		}
 		return sub
 	}
-	one := listen(plain[0])
-	var each []*redis.PubSub
+	plainSub := listen(plain[0])
+	var nodeSubs []*redis.PubSub
 	for _, c := range clusterModeClients(t, nodes) {
-		each = append(each, listen(c))
+		nodeSubs = append(nodeSubs, listen(c))
 	}
 	var all []string
 	for i := range 50 {
@@ -204,7 +204,7 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 		}
 	}
 	var got []string
-	heard(one, func(key string) bool { got = append(got, key); return len(got) == len(all) })
+	heard(plainSub, func(key string) bool { got = append(got, key); return len(got) == len(all) })
 	if !slices.Equal(sorted(got), all) {
 		t.Errorf("events on the client port: %q", got)
 	}
@@ -214,7 +214,7 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 		}
 	}
 	got = nil
-	for _, sub := range each {
+	for _, sub := range nodeSubs {
 		ends := 0
 		heard(sub, func(key string) bool {
 			if key == "" {
@@ -250,7 +250,7 @@ func TestClientPortRejectsClusterCommands(t *testing.T) {
 // working while nodes join and leave.
 func TestClusterModeInfoIsLocal(t *testing.T) {
 	nodes, _ := startStaticCluster(t, 2, 4, false)
-	c, asked := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.Messages
+	c, asked := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.MessageSagas
 	for deadline := time.Now().Add(10 * time.Second); ; { // retry, because a local shard may be briefly busy
 		before := asked.Load()
 		if err := c.Info(t.Context()).Err(); err != nil {

@@ -59,31 +59,31 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 		cfg := server.DefaultConfig()
 		cfg.Port, cfg.Shards, cfg.Loops, cfg.PeerListener, cfg.Portable = 0, shards, c.loops, l, portable
 		cfg.Logger = slog.New(slog.DiscardHandler)
-		g, err := server.Start(cfg)
+		node, err := server.Start(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(g.Stop)
-		c.nodes = append(c.nodes, g)
+		t.Cleanup(node.Stop)
+		c.nodes = append(c.nodes, node)
 		client := redis.NewClient(&redis.Options{
-			Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: clusterTimeout,
+			Addr: node.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: clusterTimeout,
 		})
 		t.Cleanup(func() { client.Close() })
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, topology.Member{
 			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
 			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, PeerPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
+			ClientPort: node.Addr().Port, PeerPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}
-	c.applyTopology(func(d *topology.Topology) { d.Members = c.members[:members] })
+	c.applyTopology(func(topo *topology.Topology) { topo.Members = c.members[:members] })
 	c.awaitConnected(members)
 	t.Cleanup(func() {
-		for i, g := range c.nodes {
-			if n := g.Server.Stats.Recovered.Load(); n > 0 {
+		for i, node := range c.nodes {
+			if n := node.Server.Stats.RecoveredPanics.Load(); n > 0 {
 				t.Errorf("node %d recovered from %d panics", i+1, n)
 			}
-			if n := g.Server.PeerNet.Refused() - c.refused[i]; n > 0 {
+			if n := node.Server.PeerNet.Refused() - c.refused[i]; n > 0 {
 				t.Errorf("node %d refused %d frames or connections", i+1, n)
 			}
 		}
@@ -92,7 +92,7 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 }
 
 // applyTopology changes the topology on all members.
-func (c *pubsubCluster) applyTopology(change func(d *topology.Topology)) {
+func (c *pubsubCluster) applyTopology(change func(topo *topology.Topology)) {
 	c.topo.Epoch++
 	c.topo.Members = slices.Clone(c.topo.Members)
 	change(&c.topo)
@@ -102,34 +102,34 @@ func (c *pubsubCluster) applyTopology(change func(d *topology.Topology)) {
 }
 
 func (c *pubsubCluster) applyTopologyOn(node int) {
-	mine := c.topo
-	mine.Self = topology.MemberNumber(node + 1)
-	c.nodes[node].ApplyTopology(&mine)
+	local := c.topo
+	local.Self = topology.MemberNumber(node + 1)
+	c.nodes[node].ApplyTopology(&local)
 }
 
 // awaitConnected waits until the nodes in c.nodes[:members] are fully connected to each other.
 func (c *pubsubCluster) awaitConnected(members int) {
 	c.t.Helper()
-	for i, g := range c.nodes[:members] {
+	for i, node := range c.nodes[:members] {
 		loops := c.loops
 		c.until(fmt.Sprintf("the peer connections of node %d", i+1), func() bool {
 			up := 0
-			for _, l := range g.Server.PeerNet.Links() {
+			for _, l := range node.Server.PeerNet.Links() {
 				if l.Up {
 					up++
 				}
 			}
 			return up >= (members-1)*loops
 		})
-		c.refused[i] = g.Server.PeerNet.Refused()
+		c.refused[i] = node.Server.PeerNet.Refused()
 	}
 }
 
-func (c *pubsubCluster) until(what string, ok func() bool) {
+func (c *pubsubCluster) until(desc string, ok func() bool) {
 	c.t.Helper()
 	for end := time.Now().Add(pubsubTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			c.t.Fatalf("timed out waiting for %s", what)
+			c.t.Fatalf("timed out waiting for %s", desc)
 		}
 	}
 }
@@ -163,9 +163,9 @@ func (c *pubsubCluster) dial(node int) *respClient {
 	return dialRESP(c.t, c.nodes[node])
 }
 
-func dialRESP(t testing.TB, g *server.Node) *respClient {
+func dialRESP(t testing.TB, node *server.Node) *respClient {
 	t.Helper()
-	conn, err := net.Dial("tcp", g.Addr().String())
+	conn, err := net.Dial("tcp", node.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,8 +384,8 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 }
 
 // publishBursts publishes numbered messages in pipelines, some of which are transactions.
-func publishBursts(ctx context.Context, t *testing.T, g *server.Node, p, messages int) {
-	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
+func publishBursts(ctx context.Context, t *testing.T, node *server.Node, p, messages int) {
+	client := redis.NewClient(&redis.Options{Addr: node.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer client.Close()
 	conn := client.Conn()
 	defer conn.Close()
@@ -432,11 +432,11 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 				busy.readReply()
 			}
 		})
-		for at := range 3 {
+		for nodeIndex := range 3 {
 			all.Go(func() {
-				sub, pubs := c.dial(at), []*respClient{c.dial(0), c.dial(1), c.dial(2)}
+				sub, pubs := c.dial(nodeIndex), []*respClient{c.dial(0), c.dial(1), c.dial(2)}
 				for i := range 120 {
-					name := fmt.Sprintf("ch%d:%d", at, i%40)
+					name := fmt.Sprintf("ch%d:%d", nodeIndex, i%40)
 					kind := [...]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}[i%3]
 					publish, message := "PUBLISH", [...]string{"message", "pmessage " + name, "smessage"}[i%3]
 					if kind == "SSUBSCRIBE" {
@@ -493,18 +493,18 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for at, s := range subs {
-		seen, own := map[string]int{}, 0
+	for nodeIndex, s := range subs {
+		seen, localCount := map[string]int{}, 0
 		for range keys + 1 {
 			switch m := strings.Fields(s.readReply()); {
 			case m[0] == "message" && m[2] == "set":
-				own++
+				localCount++
 			case m[0] == "pmessage":
 				seen[m[3]]++
 			}
 		}
-		if len(seen) != keys || own != 1 {
-			t.Errorf("node %d: got events for %d keys, and %d keyspace events for k7", at+1, len(seen), own)
+		if len(seen) != keys || localCount != 1 {
+			t.Errorf("node %d: got events for %d keys, and %d keyspace events for k7", nodeIndex+1, len(seen), localCount)
 		}
 	}
 	// The events of one shard arrive in order.
@@ -589,7 +589,7 @@ func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 			sub.readReply()
 		}
 	}
-	c.applyTopology(func(d *topology.Topology) { d.Members = c.members })
+	c.applyTopology(func(topo *topology.Topology) { topo.Members = c.members })
 	c.awaitConnected(3)
 	p := c.dial(2)
 	p.send("PUBLISH " + name + "7 hi")
@@ -609,31 +609,31 @@ func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 // The subscriptions of a node that is down are forgotten, and are learned again when it returns.
 func TestSubscriptionsOfReturningPeer(t *testing.T) {
 	c := newPubsubCluster(t, 3, 3, false)
-	sub, own, p := c.dial(2), c.dial(0), c.dial(0)
+	sub, localSub, p := c.dial(2), c.dial(0), c.dial(0)
 	sub.do("SUBSCRIBE ch", "subscribe ch :1")
-	own.do("SUBSCRIBE ch", "subscribe ch :1")
+	localSub.do("SUBSCRIBE ch", "subscribe ch :1")
 	p.do("PUBLISH ch x", ":2")
-	own.expect("message ch x")
+	localSub.expect("message ch x")
 	sub.expect("message ch x") // read it now, because in-flight messages may be lost when a connection closes
 	for range 3 {
-		for _, at := range []int{0, 1} { // node 3 does not know that it is down
-			c.setState(at, 2, topology.Down)
+		for _, nodeIndex := range []int{0, 1} { // node 3 does not know that it is down
+			c.setState(nodeIndex, 2, topology.Down)
 		}
 		p.do("PUBLISH ch x", ":1")
-		own.expect("message ch x")
+		localSub.expect("message ch x")
 		p.do("PUBSUB NUMSUB ch", "ch :1")
 		// SUBSCRIBE does not wait for the node that is down.
-		own.do("SUBSCRIBE other", "subscribe other :2")
+		localSub.do("SUBSCRIBE other", "subscribe other :2")
 		c.dial(1).do("PUBLISH other x", ":1")
-		own.expect("message other x")
-		own.do("UNSUBSCRIBE other", "unsubscribe other :1")
-		for _, at := range []int{0, 1} {
-			c.setState(at, 2, topology.Up)
+		localSub.expect("message other x")
+		localSub.do("UNSUBSCRIBE other", "unsubscribe other :1")
+		for _, nodeIndex := range []int{0, 1} {
+			c.setState(nodeIndex, 2, topology.Up)
 		}
 		c.until("the subscriber on node 3", func() bool { p.send("PUBSUB NUMSUB ch"); return p.readReply() == "ch :2" })
 		c.awaitConnected(3)
 		p.do("PUBLISH ch again", ":2")
-		own.expect("message ch again")
+		localSub.expect("message ch again")
 		sub.expect("message ch again")
 	}
 }
@@ -702,8 +702,8 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 	all.Wait()
 	c.awaitConnected(3)
 	c.awaitSubscriptionSync()
-	for at := range 3 {
-		p := c.dial(at)
+	for nodeIndex := range 3 {
+		p := c.dial(nodeIndex)
 		for i := range 12 {
 			c.until("the subscriptions made in the meantime", func() bool {
 				p.send(fmt.Sprintf("PUBLISH churn%d x", i))
@@ -716,11 +716,11 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 }
 
 // setState changes the state that one node's topology records for another node.
-func (c *pubsubCluster) setState(at, of int, state topology.State) {
+func (c *pubsubCluster) setState(observer, subject int, state topology.State) {
 	c.topo.Epoch++
 	c.topo.Members = slices.Clone(c.topo.Members)
-	c.topo.Members[of].State = state
-	c.applyTopologyOn(at)
+	c.topo.Members[subject].State = state
+	c.applyTopologyOn(observer)
 }
 
 // A member that is marked up but does not respond delays SUBSCRIBE, but not indefinitely.

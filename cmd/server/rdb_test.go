@@ -22,10 +22,10 @@ type messageLog struct {
 	lines []string
 }
 
-func (w *messageLog) add(what string) {
+func (w *messageLog) add(message string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lines = append(w.lines, what)
+	w.lines = append(w.lines, message)
 }
 
 func (w *messageLog) text() string {
@@ -42,26 +42,26 @@ func rdbConfig(dir string, output *messageLog) server.Config {
 	return cfg
 }
 
-func clientOf(t *testing.T, g *server.Node) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
+func clientOf(t *testing.T, node *server.Node) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: node.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 func startNode(t *testing.T, cfg server.Config) (*server.Node, *redis.Client) {
 	t.Helper()
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return g, clientOf(t, g)
+	return node, clientOf(t, node)
 }
 
 // stopGracefully shuts a node down as Ctrl-C would.
-func stopGracefully(g *server.Node) {
-	g.Shutdown(false)
-	<-g.Done()
-	g.Stop()
+func stopGracefully(node *server.Node) {
+	node.Shutdown(false)
+	<-node.Done()
+	node.Stop()
 }
 
 // TestKeysSurviveRestart verifies that a standalone node's keys are loaded by the next node in the same directory, even
@@ -70,16 +70,16 @@ func TestKeysSurviveRestart(t *testing.T) {
 	slowtest.Skip(t)
 	dir, output := t.TempDir(), &messageLog{}
 	cfg := rdbConfig(dir, output)
-	g, c := startNode(t, cfg)
+	node, c := startNode(t, cfg)
 	const keys = 500
 	for i := range keys {
 		c.Set(t.Context(), fmt.Sprint("k", i), i, 0)
 	}
 	c.HSet(t.Context(), "h", "f", "v")
-	stopGracefully(g)
+	stopGracefully(node)
 	cfg.Shards = 5
-	g, c = startNode(t, cfg)
-	defer stopGracefully(g)
+	node, c = startNode(t, cfg)
+	defer stopGracefully(node)
 	for i := range keys {
 		if got := c.Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
 			t.Fatalf("k%d is %q", i, got)
@@ -109,14 +109,14 @@ func TestForeignFileIsPreserved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir, output := t.TempDir(), &messageLog{}
 			path := filepath.Join(dir, "dump.rdb")
-			g, c := startNode(t, rdbConfig(dir, output))
+			node, c := startNode(t, rdbConfig(dir, output))
 			c.Set(t.Context(), "a", 1, 0)
 			if name == "changed" {
-				stopGracefully(g)
-				g, _ = startNode(t, rdbConfig(dir, output))
+				stopGracefully(node)
+				node, _ = startNode(t, rdbConfig(dir, output))
 			}
 			appears(path)
-			stopGracefully(g)
+			stopGracefully(node)
 			if text, err := os.ReadFile(path); string(text) != "mine" {
 				t.Errorf("the file now contains %q (error %v)", text, err)
 			}
@@ -126,8 +126,8 @@ func TestForeignFileIsPreserved(t *testing.T) {
 			if err := os.Rename(filepath.Join(dir, "dump-1.rdb"), path); err != nil {
 				t.Fatal(err)
 			}
-			g, c = startNode(t, rdbConfig(dir, output))
-			defer stopGracefully(g)
+			node, c = startNode(t, rdbConfig(dir, output))
+			defer stopGracefully(node)
 			if got := c.Get(t.Context(), "a").Val(); got != "1" {
 				t.Errorf("a is %q", got)
 			}
@@ -149,9 +149,9 @@ func TestUnreadableDataPreventsStart(t *testing.T) {
 			if err := put(dir); err != nil {
 				t.Fatal(err)
 			}
-			g, err := server.Start(rdbConfig(dir, &messageLog{}))
+			node, err := server.Start(rdbConfig(dir, &messageLog{}))
 			if err == nil {
-				g.Stop()
+				node.Stop()
 				t.Fatal("the node started")
 			}
 			if !strings.Contains(err.Error(), "Start in another directory") || !strings.Contains(err.Error(), dir) {
@@ -159,10 +159,10 @@ func TestUnreadableDataPreventsStart(t *testing.T) {
 			}
 			cfg := rdbConfig(dir, &messageLog{})
 			cfg.Dump.Save, cfg.Dump.Load = "", false
-			if g, err = server.Start(cfg); err != nil {
+			if node, err = server.Start(cfg); err != nil {
 				t.Fatal(err)
 			}
-			stopGracefully(g)
+			stopGracefully(node)
 			if files, _ := os.ReadDir(dir); len(files) != 1 {
 				t.Errorf("got %d files, want 1", len(files))
 			}
@@ -177,7 +177,7 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	g, c := startNode(t, rdbConfig(dir, output))
+	node, c := startNode(t, rdbConfig(dir, output))
 	c.Set(t.Context(), "a", 1, 0)
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
@@ -192,13 +192,13 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	if !strings.Contains(output.text(), "Shutdown cancelled") {
 		t.Errorf("unexpected output: %s", output.text())
 	}
-	if g.ShutdownElapsed() == 0 {
+	if node.ShutdownElapsed() == 0 {
 		t.Error("a second Ctrl-C would not force the shutdown")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	stopGracefully(g)
+	stopGracefully(node)
 	if !strings.Contains(output.text(), "Saved 1 key to dump.rdb.") {
 		t.Errorf("unexpected output: %s", output.text())
 	}
@@ -229,8 +229,8 @@ func TestLastNodeSaves(t *testing.T) {
 		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
 	})
 	var ended sync.WaitGroup
-	for _, g := range nodes {
-		ended.Go(func() { stopGracefully(g) })
+	for _, node := range nodes {
+		ended.Go(func() { stopGracefully(node) })
 	}
 	ended.Wait()
 	if !strings.Contains(output.text(), "Saved 300 keys to dump.rdb.") {
@@ -242,8 +242,8 @@ func TestLastNodeSaves(t *testing.T) {
 			t.Errorf("got %d keys after the restart", n)
 		}
 	}
-	for _, g := range nodes { // this time one at a time
-		stopGracefully(g)
+	for _, node := range nodes { // this time one at a time
+		stopGracefully(node)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 1 {
 		t.Errorf("got %d files, want 1: %s", len(files), output.text())
@@ -253,8 +253,8 @@ func TestLastNodeSaves(t *testing.T) {
 // savedKeys starts a node from the file in dir and returns its string keys and values.
 func savedKeys(t *testing.T, dir string) map[string]string {
 	t.Helper()
-	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
-	defer g.Stop()
+	node, c := startNode(t, rdbConfig(dir, &messageLog{}))
+	defer node.Stop()
 	all := map[string]string{}
 	for iter := c.Scan(t.Context(), 0, "*", 1000).Iterator(); iter.Next(t.Context()); {
 		all[iter.Val()] = c.Get(t.Context(), iter.Val()).Val()
@@ -269,8 +269,8 @@ func TestClusterSave(t *testing.T) {
 	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
 	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := joinAll(t, configs)
-	for _, g := range nodes {
-		defer g.Stop()
+	for _, node := range nodes {
+		defer node.Stop()
 	}
 	eventually(t, "the shards to be balanced", func() bool {
 		st := status(t, clients[0])
@@ -324,8 +324,8 @@ func TestClusterSave(t *testing.T) {
 	background("OK", func(c redis.Cmdable) *redis.StatusCmd { return c.Save(t.Context()) })
 	close(over)
 	writers.Wait()
-	if at := clients[2].LastSave(t.Context()).Val(); time.Since(time.Unix(at, 0)) > time.Minute {
-		t.Errorf("LASTSAVE on another node is outdated: %d", at)
+	if lastSave := clients[2].LastSave(t.Context()).Val(); time.Since(time.Unix(lastSave, 0)) > time.Minute {
+		t.Errorf("LASTSAVE on another node is outdated: %d", lastSave)
 	}
 	all := savedKeys(t, dir)
 	for i := range keys {
@@ -349,8 +349,8 @@ func TestSavePoints(t *testing.T) {
 	}
 	cfg := rdbConfig(dir, &messageLog{})
 	cfg.Dump.Save = "1 3"
-	g, c := startNode(t, cfg)
-	defer g.Stop()
+	node, c := startNode(t, cfg)
+	defer node.Stop()
 	info := func(field string) string {
 		_, text, _ := strings.Cut(c.Info(t.Context(), "persistence").Val(), field+":")
 		text, _, _ = strings.Cut(text, "\r\n")

@@ -31,24 +31,24 @@ func randomValues(r *rand.Rand) (all [][]any) {
 		return fmt.Sprint("element ", r.IntN(1000))
 	}
 	all = [][]any{{"SET", "string", text()}, {"SET", "long", strings.Repeat(text()+" ", r.IntN(20000))}}
-	add := func(key, command string, most int, element func() []any) {
+	add := func(key, command string, maxLen int, element func() []any) {
 		args := []any{command, key}
-		for range 1 + r.IntN(most) {
+		for range 1 + r.IntN(maxLen) {
 			args = append(args, element()...)
 		}
 		all = append(all, args)
 	}
-	one := func() []any { return []any{text()} }
+	singleValue := func() []any { return []any{text()} }
 	number := func() []any { return []any{r.IntN(1 << (1 + r.IntN(40)))} }
 	pair := func() []any { return []any{text(), text()} }
 	scored := func() []any { return []any{float64(r.IntN(1000)) / float64(1+r.IntN(8)), text()} }
-	for _, most := range []int{10, 700, 5000} {
-		size := fmt.Sprint(most)
-		add("list of "+size, "RPUSH", most, one)
-		add("set of "+size, "SADD", most, one)
-		add("integers "+size, "SADD", most, number)
-		add("hash of "+size, "HSET", most, pair)
-		add("zset of "+size, "ZADD", most, scored)
+	for _, maxLen := range []int{10, 700, 5000} {
+		size := fmt.Sprint(maxLen)
+		add("list of "+size, "RPUSH", maxLen, singleValue)
+		add("set of "+size, "SADD", maxLen, singleValue)
+		add("integers "+size, "SADD", maxLen, number)
+		add("hash of "+size, "HSET", maxLen, pair)
+		add("zset of "+size, "ZADD", maxLen, scored)
 	}
 	add("stream", "XADD", 40, pair)
 	stream := &all[len(all)-1]
@@ -72,22 +72,22 @@ func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 // same values and encodings.
 func TestDumpPayloadsAreCompatible(t *testing.T) {
 	slowtest.Skip(t)
-	ours, theirs := startWithRedis(t)
+	troupeClient, redisClient := startWithRedis(t)
 	ctx := t.Context()
-	restore := func(from *redis.Client, key string, to *redis.Client, as string) {
+	restore := func(from *redis.Client, key string, to *redis.Client, newKey string) {
 		t.Helper()
 		payload, err := from.Dump(ctx, key).Result()
 		if err != nil {
 			t.Fatal(key, err)
 		}
-		if err := to.RestoreReplace(ctx, as, 0, payload).Err(); err != nil {
+		if err := to.RestoreReplace(ctx, newKey, 0, payload).Err(); err != nil {
 			t.Errorf("%s: %v\n%.300q", key, err, payload)
 		}
 	}
 	for seed := range uint64(8) {
 		for _, command := range randomValues(rand.New(rand.NewPCG(seed, 1))) {
 			key := command[1].(string)
-			for _, c := range []*redis.Client{ours, theirs} {
+			for _, c := range []*redis.Client{troupeClient, redisClient} {
 				if err := c.Do(ctx, "DEL", key).Err(); err != nil {
 					t.Fatal(err)
 				}
@@ -95,15 +95,15 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			restore(ours, key, theirs, "ours")
-			restore(theirs, key, ours, "theirs")
-			restore(ours, "theirs", theirs, "back")
-			digests, err := theirs.Do(ctx, "DEBUG", "DIGEST-VALUE", key, "ours", "back").StringSlice()
+			restore(troupeClient, key, redisClient, "ours")
+			restore(redisClient, key, troupeClient, "theirs")
+			restore(troupeClient, "theirs", redisClient, "back")
+			digests, err := redisClient.Do(ctx, "DEBUG", "DIGEST-VALUE", key, "ours", "back").StringSlice()
 			if err != nil || digests[0] != digests[1] || digests[0] != digests[2] {
 				t.Errorf("seed %d, %s: the values differ: %v, %v", seed, key, digests, err)
 			}
-			want := theirs.ObjectEncoding(ctx, key).Val()
-			if a, b := theirs.ObjectEncoding(ctx, "ours").Val(), ours.ObjectEncoding(ctx, "theirs").Val(); a != want ||
+			want := redisClient.ObjectEncoding(ctx, key).Val()
+			if a, b := redisClient.ObjectEncoding(ctx, "ours").Val(), troupeClient.ObjectEncoding(ctx, "theirs").Val(); a != want ||
 				b != want {
 				t.Errorf("seed %d, %s: want encoding %s, got %s from Troupe's payload and %s from Redis's",
 					seed, key, want, a, b)
@@ -115,17 +115,17 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 // TestMigrate moves keys to a redis-server and back, and verifies their values and TTLs.
 func TestMigrate(t *testing.T) {
 	slowtest.Skip(t)
-	ours, theirs := startWithRedis(t)
+	troupeClient, redisClient := startWithRedis(t)
 	ctx := t.Context()
 	all := randomValues(rand.New(rand.NewPCG(7, 7)))
 	keys := []any{}
 	for _, command := range all {
-		if err := ours.Do(ctx, command...).Err(); err != nil {
+		if err := troupeClient.Do(ctx, command...).Err(); err != nil {
 			t.Fatal(err)
 		}
 		keys = append(keys, command[1])
 	}
-	ours.PExpire(ctx, "string", time.Hour)
+	troupeClient.PExpire(ctx, "string", time.Hour)
 	move := func(from, to *redis.Client, options ...any) error {
 		host, port, _ := net.SplitHostPort(to.Options().Addr)
 		return from.Do(ctx, append(append([]any{"MIGRATE", host, port, "", 0, 5000}, options...),
@@ -137,37 +137,37 @@ func TestMigrate(t *testing.T) {
 			t.Errorf("%d keys, want %d", n, want)
 		}
 	}
-	if err := move(ours, theirs, "COPY"); err != nil {
+	if err := move(troupeClient, redisClient, "COPY"); err != nil {
 		t.Fatal(err)
 	}
-	count(ours, len(all))
-	count(theirs, len(all))
-	if err := move(ours, theirs); err == nil ||
+	count(troupeClient, len(all))
+	count(redisClient, len(all))
+	if err := move(troupeClient, redisClient); err == nil ||
 		!strings.Contains(err.Error(), "Target instance replied with error: BUSYKEY") {
 		t.Error(err)
 	}
-	count(ours, len(all))
-	if err := move(ours, theirs, "AUTH", "secret", "REPLACE"); err == nil ||
+	count(troupeClient, len(all))
+	if err := move(troupeClient, redisClient, "AUTH", "secret", "REPLACE"); err == nil ||
 		!strings.Contains(err.Error(), "Target instance replied with error") {
 		t.Error(err)
 	}
-	count(ours, len(all))
-	if err := move(ours, theirs, "REPLACE"); err != nil {
+	count(troupeClient, len(all))
+	if err := move(troupeClient, redisClient, "REPLACE"); err != nil {
 		t.Error(err)
 	}
-	count(ours, 0)
-	before := theirs.Do(ctx, append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...).String()
-	if err := move(theirs, ours); err != nil {
+	count(troupeClient, 0)
+	before := redisClient.Do(ctx, append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...).String()
+	if err := move(redisClient, troupeClient); err != nil {
 		t.Fatal(err)
 	}
-	count(theirs, 0)
-	if ttl := ours.PTTL(ctx, "string").Val(); ttl < 59*time.Minute || ttl > time.Hour {
+	count(redisClient, 0)
+	if ttl := troupeClient.PTTL(ctx, "string").Val(); ttl < 59*time.Minute || ttl > time.Hour {
 		t.Errorf("TTL is %v, want about an hour", ttl)
 	}
-	if err := move(ours, theirs); err != nil {
+	if err := move(troupeClient, redisClient); err != nil {
 		t.Fatal(err)
 	}
-	if after := theirs.Do(ctx, append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...).String(); after != before {
+	if after := redisClient.Do(ctx, append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...).String(); after != before {
 		t.Errorf("the values have changed:\n%s\n%s", before, after)
 	}
 }

@@ -28,9 +28,9 @@ func setReplicationFactor(t testing.TB, nodes []*server.Node, n int) {
 		t.Fatal(err)
 	}
 	eventually(t, "all replicas to be in sync", func() bool {
-		d := nodes[0].Coordinator.Env.Topology.Load()
-		for i := range d.Members {
-			if d.Members[i].InSync[n-2].Member == 0 {
+		topo := nodes[0].Coordinator.Env.Topology.Load()
+		for i := range topo.Members {
+			if topo.Members[i].InSync[n-2].Member == 0 {
 				return false
 			}
 		}
@@ -39,21 +39,21 @@ func setReplicationFactor(t testing.TB, nodes []*server.Node, n int) {
 }
 
 // awaitStableTopology waits until a node has its share of the shards and its topology has not changed for a second.
-func awaitStableTopology(t testing.TB, g *server.Node) {
+func awaitStableTopology(t testing.TB, node *server.Node) {
 	t.Helper()
 	var last *topology.Topology
 	var since time.Time
 	eventually(t, "the shards to be balanced", func() bool {
-		d, own := g.Coordinator.Env.Topology.Load(), 0
-		if d != last {
-			last, since = d, time.Now()
+		topo, owned := node.Coordinator.Env.Topology.Load(), 0
+		if topo != last {
+			last, since = topo, time.Now()
 		}
-		for i := range d.Assignments {
-			if d.IsLocal(i) {
-				own++
+		for i := range topo.Assignments {
+			if topo.IsLocal(i) {
+				owned++
 			}
 		}
-		return own == len(d.Assignments)/len(d.Members) && time.Since(since) > time.Second
+		return owned == len(topo.Assignments)/len(topo.Members) && time.Since(since) > time.Second
 	})
 }
 
@@ -87,8 +87,8 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 		}
 	}
 	all := func() (n int64) {
-		for _, g := range nodes {
-			m := g.Coordinator.Env.Memory
+		for _, node := range nodes {
+			m := node.Coordinator.Env.Memory
 			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
 				t.Error("replica memory is not included in used memory")
 			}
@@ -106,56 +106,58 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
-	c, d := clients[0], nodes[0].Coordinator.Env.Topology.Load()
+	c, topo := clients[0], nodes[0].Coordinator.Env.Topology.Load()
 	eventually(t, "the shards to be balanced", func() bool {
 		var owned [4]int
-		d = nodes[0].Coordinator.Env.Topology.Load()
-		for _, a := range d.Assignments {
+		topo = nodes[0].Coordinator.Env.Topology.Load()
+		for _, a := range topo.Assignments {
 			owned[a.Primary]++
 		}
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
-	next := placement.Replicas(d.Members, d.Self, 1)[0]
-	replicaMemory := nodes[slices.IndexFunc(nodes, func(g *server.Node) bool {
-		return g.Coordinator.Env.Topology.Load().Self == next
+	next := placement.Replicas(topo.Members, topo.Self, 1)[0]
+	replicaMemory := nodes[slices.IndexFunc(nodes, func(node *server.Node) bool {
+		return node.Coordinator.Env.Topology.Load().Self == next
 	})].Coordinator.Env.Memory
-	key := func(of topology.MemberNumber, i int) string {
+	key := func(primary topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
 			if k := fmt.Sprint("{", tag, "}",
-				i); d.Assignments[nodes[0].Coordinator.Env.ShardOf([]byte(k))].Primary == of {
+				i); topo.Assignments[nodes[0].Coordinator.Env.ShardOf([]byte(k))].Primary == primary {
 				return k
 			}
 		}
 	}
-	write := func(of topology.MemberNumber, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
+	write := func(primary topology.MemberNumber, i int) {
+		expect(t, c, "1048576", "SETRANGE", key(primary, i), mb-1, "x")
+	}
 	replicated := func(n topology.MemberNumber) bool {
 		return nodes[0].Coordinator.Env.Topology.Load().Member(n).InSync[0].Member != 0
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", replicaMemory.Used()+160*mb)
-	eventually(t, "the replicas to be removed", func() bool { return !replicated(d.Self) && !replicated(next) })
+	eventually(t, "the replicas to be removed", func() bool { return !replicated(topo.Self) && !replicated(next) })
 	for i := range 100 {
-		write(d.Self, i)
+		write(topo.Self, i)
 		write(next, i)
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 2)
 	eventually(t, "the replica's node to be replicated itself", func() bool { return replicated(next) })
-	if replicated(d.Self) || replicaMemory.Replicas.Load() > mb {
+	if replicated(topo.Self) || replicaMemory.Replicas.Load() > mb {
 		t.Fatalf("a replica of %d bytes was created without enough memory", replicaMemory.Replicas.Load())
 	}
 	keys := 100
 	for ; keys > 10; keys-- {
-		expect(t, c, "1", "DEL", key(d.Self, keys-1))
+		expect(t, c, "1", "DEL", key(topo.Self, keys-1))
 	}
-	eventually(t, "the replica to be created once it fits", func() bool { return replicated(d.Self) })
+	eventually(t, "the replica to be created once it fits", func() bool { return replicated(topo.Self) })
 	eventually(t, "the replica to be dropped", func() bool {
 		if keys < 140 {
-			write(d.Self, keys)
+			write(topo.Self, keys)
 			keys++
 		}
-		return !replicated(d.Self)
+		return !replicated(topo.Self)
 	})
 	eventually(t, "the replica to be freed", func() bool { return replicaMemory.Replicas.Load() < mb })
-	write(d.Self, 0)
+	write(topo.Self, 0)
 	write(next, 0)
 }
 
@@ -168,24 +170,24 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	primary, successor := nodes[0], nodes[1]
 	awaitStableTopology(t, primary) // calls to ApplyTopology must not overlap
 	before := primary.Coordinator.Env.Topology.Load()
-	d := *before
-	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
-	d.LocalMember().IncarnationID, d.LocalMember().Incarnation = d.LastIncarnationID+1, 0
-	for i := range d.Assignments {
-		d.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self
+	topo := *before
+	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+1000, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	topo.LocalMember().IncarnationID, topo.LocalMember().Incarnation = topo.LastIncarnationID+1, 0
+	for i := range topo.Assignments {
+		topo.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self
 	}
-	primary.ApplyTopology(&d)
+	primary.ApplyTopology(&topo)
 	for _, h := range primary.Coordinator.Env.Shards {
 		h.Call(func(*engine.Engine) {})
 	}
 	primary.Log().Flush()
 	time.Sleep(100 * time.Millisecond) // give the records time to arrive, if they were sent
-	has, err := successor.PromoteReplica(before.LocalMember().IncarnationID)
-	if err != nil || has == nil {
+	promoted, err := successor.PromoteReplica(before.LocalMember().IncarnationID)
+	if err != nil || promoted == nil {
 		t.Fatal("no replica to promote: ", err)
 	}
-	defer has.Close()
-	if len(has.Shards) == 0 {
+	defer promoted.Close()
+	if len(promoted.Shards) == 0 {
 		t.Error("the replica has no shards")
 	}
 }
@@ -202,26 +204,26 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 	}
 	all.Wait()
 	time.Sleep(200 * time.Millisecond) // let the remaining keys expire
-	d := nodes[0].Coordinator.Env.Topology.Load()
-	for i, g := range nodes {
+	topo := nodes[0].Coordinator.Env.Topology.Load()
+	for i, node := range nodes {
 		eventually(t, "the log to be committed", func() bool {
-			g.Log().Flush()
-			return g.Log().Committed() == g.Log().Last()
+			node.Log().Flush()
+			return node.Log().Committed() == node.Log().Last()
 		})
-		has, err := nodes[1-i].PromoteReplica(d.Members[i].IncarnationID)
-		if err != nil || has == nil {
+		promoted, err := nodes[1-i].PromoteReplica(topo.Members[i].IncarnationID)
+		if err != nil || promoted == nil {
 			t.Fatal("no replica to promote: ", err)
 		}
-		for n, h := range g.Coordinator.Env.Shards {
-			if d.Assignments[n].Primary != d.Members[i].Number {
+		for n, h := range node.Coordinator.Env.Shards {
+			if topo.Assignments[n].Primary != topo.Members[i].Number {
 				continue
 			}
 			h.Call(func(e *engine.Engine) {
-				if how := e.KS.Differences(has.Shards[n].KS, math.MaxInt); how != "" || e.KS.Len(0) == 0 {
-					t.Errorf("node %d, shard %d: %s", i+1, n, how)
+				if diff := e.KS.Differences(promoted.Shards[n].KS, math.MaxInt); diff != "" || e.KS.Len(0) == 0 {
+					t.Errorf("node %d, shard %d: %s", i+1, n, diff)
 				}
 			})
 		}
-		has.Close()
+		promoted.Close()
 	}
 }

@@ -51,12 +51,12 @@ func startInOrder(t *testing.T, log *messageLog, dirs ...string) (clients []*red
 		if cfg.Cluster.Expect = 0; i == 0 {
 			cfg.Cluster.Expect = 1
 		}
-		g, c := joinAll(t, []server.Config{cfg})
-		nodes, clients = append(nodes, g...), append(clients, c...)
+		node, c := joinAll(t, []server.Config{cfg})
+		nodes, clients = append(nodes, node...), append(clients, c...)
 	}
 	return clients, func() {
-		for _, g := range nodes {
-			g.Stop()
+		for _, node := range nodes {
+			node.Stop()
 		}
 	}
 }
@@ -128,8 +128,8 @@ func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
 	if err := os.WriteFile(abandoned, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
-	defer g.Stop()
+	node, c := startNode(t, rdbConfig(dir, &messageLog{}))
+	defer node.Stop()
 	if reason := unloadedSnapshot(t, c); !strings.Contains(reason, "dump-1.rdb") {
 		t.Errorf("health says %q", reason)
 	}
@@ -189,8 +189,8 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 	}
 	t.Run("standalone", func(t *testing.T) {
 		dir := t.TempDir()
-		g, c := startNode(t, rdbConfig(dir, &messageLog{}))
-		defer g.Stop()
+		node, c := startNode(t, rdbConfig(dir, &messageLog{}))
+		defer node.Stop()
 		check(t, []*redis.Client{c}, []string{dir})
 
 		mustDo(t, c, "CONFIG", "SET", "save", "")
@@ -239,8 +239,8 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	mustDo(t, clients[0], "SAVE")
 	mustDo(t, clients[0], "SET", "k", "v")
 	stopGracefully(nodes[0])
-	if g, err := server.Start(rdbConfig(dir, &messageLog{})); err == nil {
-		g.Stop()
+	if node, err := server.Start(rdbConfig(dir, &messageLog{})); err == nil {
+		node.Stop()
 		t.Fatal("the node started despite a log in its working directory")
 	} else if !strings.Contains(err.Error(), "--appendonly yes") {
 		t.Error(err)

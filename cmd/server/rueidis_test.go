@@ -18,12 +18,12 @@ func TestRueidis(t *testing.T) {
 	slowtest.Skip(t)
 	for _, count := range []int{1, 3} {
 		nodes, _ := startStaticCluster(t, count, 16, false)
-		for _, g := range nodes {
+		for _, node := range nodes {
 			for _, port := range []struct {
 				addr string
 				mode rueidis.ClientMode
-			}{{g.Addr().String(), rueidis.ClientModeStandalone},
-				{g.ClusterModeAddr().String(), rueidis.ClientModeCluster}} {
+			}{{node.Addr().String(), rueidis.ClientModeStandalone},
+				{node.ClusterModeAddr().String(), rueidis.ClientModeCluster}} {
 				t.Run(fmt.Sprintf("%d nodes, %s", count, port.mode), func(t *testing.T) {
 					useRueidis(t, port.addr, port.mode)
 				})
@@ -74,8 +74,8 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 func TestRueidisCaches(t *testing.T) {
 	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
-		for i, g := range nodes {
-			for _, addr := range []string{g.Addr().String(), g.ClusterModeAddr().String()} {
+		for i, node := range nodes {
+			for _, addr := range []string{node.Addr().String(), node.ClusterModeAddr().String()} {
 				c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableRetry: true})
 				if err != nil {
 					t.Fatal(err)

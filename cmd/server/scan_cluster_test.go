@@ -21,8 +21,8 @@ func TestScanIsDelegated(t *testing.T) {
 			}
 		}
 		served := func() (n uint64) {
-			for _, g := range nodes {
-				n += g.Server.PeerNet.Served()
+			for _, node := range nodes {
+				n += node.Server.PeerNet.Served()
 			}
 			return n
 		}
@@ -50,17 +50,17 @@ func TestScanIsDelegated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for at, r := range replies {
+			for nodeIndex, r := range replies {
 				scan, ok := r.(*redis.ScanCmd)
 				if !ok {
 					continue
 				}
 				want := 1000 - i
-				if at > 20 {
+				if nodeIndex > 20 {
 					want--
 				}
 				if keys, _ := scan.Val(); len(keys) != want {
-					t.Errorf("SCAN %d on node %d: got %d keys, want %d", at, i+1, len(keys), want)
+					t.Errorf("SCAN %d on node %d: got %d keys, want %d", nodeIndex, i+1, len(keys), want)
 				}
 			}
 			if size := replies[len(replies)-1].(*redis.IntCmd).Val(); size != int64(1000-i-1) {

@@ -33,7 +33,7 @@ func TestPipelinedScripts(t *testing.T) {
 		shared := keysOn(nodes, 100)
 		var all sync.WaitGroup
 		for i := range each * len(nodes) {
-			own, r := keysOn(nodes, i)[i%len(nodes)], rand.New(rand.NewPCG(uint64(i), 0))
+			clientKey, r := keysOn(nodes, i)[i%len(nodes)], rand.New(rand.NewPCG(uint64(i), 0))
 			all.Go(func() {
 				for round := range rounds {
 					pipe := clients[i/each].Pipeline()
@@ -43,8 +43,8 @@ func TestPipelinedScripts(t *testing.T) {
 						if r.IntN(30) == 0 {
 							script = fmt.Sprint(counterScripts[r.IntN(len(counterScripts))], " --", i, round, n)
 						}
-						if pipe.Eval(t.Context(), script, []string{own, shared[n%len(shared)]}); r.IntN(15) == 0 {
-							pipe.Do(t.Context(), "INCRBY", own, 0)
+						if pipe.Eval(t.Context(), script, []string{clientKey, shared[n%len(shared)]}); r.IntN(15) == 0 {
+							pipe.Do(t.Context(), "INCRBY", clientKey, 0)
 						}
 					}
 					replies, err := pipe.Exec(t.Context())

@@ -32,9 +32,9 @@ const catalogLag = 20 * time.Millisecond
 func useSharedCatalog(t *testing.T, nodes []*server.Node) *sharedCatalog {
 	t.Helper()
 	c := &sharedCatalog{nodes: nodes, scripts: map[string]string{}}
-	for _, g := range nodes {
-		g.Server.Cluster = c
-		g.Server.ClientCount() // takes the lock under which sessions open, so that they see the assignment
+	for _, node := range nodes {
+		node.Server.Cluster = c
+		node.Server.ClientCount() // takes the lock under which sessions open, so that they see the assignment
 	}
 	return c
 }
@@ -47,8 +47,8 @@ func (c *sharedCatalog) SetSettings(_ context.Context, pairs ...string) error {
 	}
 	c.settings = append(c.settings, pairs...)
 	all := slices.Clone(c.settings)
-	for i, g := range c.nodes {
-		time.AfterFunc(time.Duration(i)*catalogLag, func() { g.Server.Config.Adopt(all) })
+	for i, node := range c.nodes {
+		time.AfterFunc(time.Duration(i)*catalogLag, func() { node.Server.Config.Adopt(all) })
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func TestClusterWideSettings(t *testing.T) {
 	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		c := useSharedCatalog(t, nodes)
-		get := func(at int, name string) string { return nodes[at].Server.Config.Value(name) }
+		get := func(nodeIndex int, name string) string { return nodes[nodeIndex].Server.Config.Value(name) }
 		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1,
 			"client-output-buffer-limit", "pubsub 1mb 1k 5")
 		for i := range nodes { // the settings are in effect everywhere once the reply arrives
@@ -155,8 +155,8 @@ func TestScriptsInTheCatalog(t *testing.T) {
 	if _, ok := c.Script(sha(body)); !ok {
 		t.Error("the script is not in the catalog")
 	}
-	for _, g := range nodes { // simulates a restart of all nodes
-		g.Coordinator.Env.Scripts.Flush()
+	for _, node := range nodes { // simulates a restart of all nodes
+		node.Coordinator.Env.Scripts.Flush()
 	}
 	expect(t, clients[1], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[2], "7", "EVALSHA", sha(body), 0)
@@ -233,16 +233,16 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
-	where := nodes[0].Server.Env.Topology
-	follow := func(change func(d *topology.Topology)) {
-		d := *where.Load()
-		d.Epoch++
-		d.Members = slices.Clone(d.Members)
-		change(&d)
-		nodes[0].ApplyTopology(&d)
+	topoStore := nodes[0].Server.Env.Topology
+	follow := func(change func(topo *topology.Topology)) {
+		topo := *topoStore.Load()
+		topo.Epoch++
+		topo.Members = slices.Clone(topo.Members)
+		change(&topo)
+		nodes[0].ApplyTopology(&topo)
 	}
-	follow(func(d *topology.Topology) { // a member that is marked up, but has no listener
-		d.Members = append(d.Members, topology.Member{
+	follow(func(topo *topology.Topology) { // a member that is marked up, but has no listener
+		topo.Members = append(topo.Members, topology.Member{
 			Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1,
 		})
 	})
@@ -266,8 +266,8 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 		"cluster_nodes_counted:3\r\ncluster_nodes_unresponsive:1\r\n") {
 		t.Error(got)
 	}
-	follow(func(d *topology.Topology) {
-		d.Members[2].State, d.Members[3].State = topology.Down, topology.Down
+	follow(func(topo *topology.Topology) {
+		topo.Members[2].State, topo.Members[3].State = topology.Down, topology.Down
 	})
 	for _, args := range [][]any{
 		{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"SCRIPT", "FLUSH"}, {"CONFIG", "RESETSTAT"},

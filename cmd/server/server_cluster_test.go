@@ -21,11 +21,11 @@ import (
 // waitTimeout bounds waits for events that must happen.
 const waitTimeout = 20 * time.Second
 
-func until(t *testing.T, what string, holds func() bool) {
+func until(t *testing.T, desc string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("never: ", what)
+			t.Fatal("never: ", desc)
 		}
 	}
 }
@@ -72,8 +72,8 @@ func TestScriptsAreClusterWide(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const loaded, evaluated = "return {KEYS[1], ARGV[1]}", "return redis.call('GET', KEYS[1])"
 		expect(t, clients[0], sha(loaded), "SCRIPT", "LOAD", loaded)
-		for i, g := range nodes {
-			if !g.Coordinator.Env.Scripts.Exists(sha(loaded)) {
+		for i, node := range nodes {
+			if !node.Coordinator.Env.Scripts.Exists(sha(loaded)) {
 				t.Errorf("SCRIPT LOAD answered before node %d had the script", i+1)
 			}
 			expect(t, clients[i], "[k a]", "EVALSHA", sha(loaded), 1, "k", "a")
@@ -84,8 +84,8 @@ func TestScriptsAreClusterWide(t *testing.T) {
 			expect(t, c, "[1 0 1]", "SCRIPT", "EXISTS", sha(evaluated), sha("nothing"), sha(loaded))
 		}
 		know := 0 // only the key's primary, which ran the script, should have it
-		for _, g := range nodes {
-			if g.Coordinator.Env.Scripts.Exists(sha(evaluated)) {
+		for _, node := range nodes {
+			if node.Coordinator.Env.Scripts.Exists(sha(evaluated)) {
 				know++
 			}
 		}
@@ -145,9 +145,9 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	const endless = "while true do end"
 	const notBusy = "NOTBUSY No scripts in execution right now."
 	expect(t, clients[0], notBusy, "SCRIPT", "KILL")
-	for _, at := range []int{1, 2, 0} {
+	for _, nodeIndex := range []int{1, 2, 0} {
 		ended := make(chan error)
-		go func() { ended <- clients[at].Eval(context.Background(), endless, nil).Err() }()
+		go func() { ended <- clients[nodeIndex].Eval(context.Background(), endless, nil).Err() }()
 		until(t, "killed", func() bool { return do(t, clients[0], "SCRIPT", "KILL") == "OK" })
 		if err := <-ended; err == nil || !strings.Contains(err.Error(), "Script killed by user") {
 			t.Errorf("got %v, want the error for a killed script", err)
@@ -209,9 +209,9 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		var others []*redis.Client
-		for i, g := range nodes {
+		for i, node := range nodes {
 			c := redis.NewClient(&redis.Options{
-				Addr: g.Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: fmt.Sprint("client", i),
+				Addr: node.Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: fmt.Sprint("client", i),
 				ReadTimeout: -1,
 			})
 			t.Cleanup(func() { c.Close() })
@@ -233,18 +233,18 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 			!strings.HasPrefix(lines[1], "id="+ids[0]+" ") {
 			t.Errorf("CLIENT LIST ID: %q", lines)
 		}
-		for at := range others {
-			for _, how := range []struct{ word, want string }{
+		for nodeIndex := range others {
+			for _, tc := range []struct{ word, want string }{
 				{"TIMEOUT", "<nil>"}, {"ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK"},
 			} {
-				got := doAsync(t, others[at], "BLPOP", "nothing", 0)
+				got := doAsync(t, others[nodeIndex], "BLPOP", "nothing", 0)
 				until(t, "unblocked", func() bool {
-					return do(t, clients[1], "CLIENT", "UNBLOCK", ids[at], how.word) == "1"
+					return do(t, clients[1], "CLIENT", "UNBLOCK", ids[nodeIndex], tc.word) == "1"
 				})
-				if v := <-got; v != how.want {
-					t.Errorf("unblocked by %s: %s", how.word, v)
+				if v := <-got; v != tc.want {
+					t.Errorf("unblocked by %s: %s", tc.word, v)
 				}
-				expect(t, clients[1], "0", "CLIENT", "UNBLOCK", ids[at])
+				expect(t, clients[1], "0", "CLIENT", "UNBLOCK", ids[nodeIndex])
 			}
 		}
 		// Kill by ID, by address and by type.
@@ -253,11 +253,11 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 		addr := strings.TrimPrefix(strings.Fields(do(t, others[2], "CLIENT", "INFO"))[1], "addr=")
 		expect(t, clients[0], "OK", "CLIENT", "KILL", addr)
 		expect(t, clients[0], "ERR No such client", "CLIENT", "KILL", addr)
-		if again := do(t, others[2], "CLIENT", "ID"); again == ids[2] {
+		if newID := do(t, others[2], "CLIENT", "ID"); newID == ids[2] {
 			t.Error("the killed client is still connected")
 		}
-		for _, g := range nodes {
-			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: clusterTimeout}).Subscribe(
+		for _, node := range nodes {
+			sub := redis.NewClient(&redis.Options{Addr: node.Addr().String(), ReadTimeout: clusterTimeout}).Subscribe(
 				t.Context(), "news")
 			if _, err := sub.Receive(t.Context()); err != nil {
 				t.Fatal(err)
@@ -313,10 +313,10 @@ func TestClusterWideInfo(t *testing.T) {
 				t.Errorf("db0: %s", got)
 			}
 			got := section(c, "INFO")
-			if _, there := got["cluster_keys"]; there || got["connected_clients"] != "1" ||
+			if _, found := got["cluster_keys"]; found || got["connected_clients"] != "1" ||
 				got["tcp_port"] != fmt.Sprint(nodes[i].Addr().Port) {
 				t.Errorf("INFO by default: clients %s, port %s, totals %v",
-					got["connected_clients"], got["tcp_port"], there)
+					got["connected_clients"], got["tcp_port"], found)
 			}
 		}
 		expect(t, clients[1], "OK", "CONFIG", "RESETSTAT")
@@ -334,10 +334,10 @@ func TestClusterWideInfo(t *testing.T) {
 // DEBUG subcommands work on the keys and shards of other nodes.
 func TestClusterWideDebug(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
-	for _, g := range nodes {
-		limits := *g.Server.Limits.Load()
+	for _, node := range nodes {
+		limits := *node.Server.Limits.Load()
 		limits.Debug = session.DebugAll
-		g.Server.Limits.Store(&limits)
+		node.Server.Limits.Store(&limits)
 	}
 	for i := range 10 {
 		expect(t, clients[0], "OK", "SET", fmt.Sprint("key", i), i)
@@ -347,8 +347,8 @@ func TestClusterWideDebug(t *testing.T) {
 	}
 	for word, off := range map[string]bool{"0": true, "1": false} {
 		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", word)
-		for i, g := range nodes {
-			for _, h := range g.Coordinator.Env.Shards {
+		for i, node := range nodes {
+			for _, h := range node.Coordinator.Env.Shards {
 				h.Call(func(e *engine.Engine) {
 					if e.KS.ActiveExpiryOff != off {
 						t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)
@@ -370,12 +370,12 @@ func TestShutdownStopsOnlyOneNode(t *testing.T) {
 	case <-time.After(waitTimeout):
 		t.Error("the node did not shut down")
 	}
-	for _, at := range []int{0, 2} {
+	for _, nodeIndex := range []int{0, 2} {
 		select {
-		case <-nodes[at].Done():
-			t.Errorf("node %d also shut down", at+1)
+		case <-nodes[nodeIndex].Done():
+			t.Errorf("node %d also shut down", nodeIndex+1)
 		default:
 		}
-		expect(t, clients[at], "PONG", "PING")
+		expect(t, clients[nodeIndex], "PONG", "PING")
 	}
 }

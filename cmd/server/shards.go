@@ -58,9 +58,9 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 
 // assembleMember creates the components that need both the cluster and the shards.
 func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) {
-	c, env, d := cfg.Cluster, n.Coordinator.Env, n.cluster.Topology()
+	c, env, topo := cfg.Cluster, n.Coordinator.Env, n.cluster.Topology()
 	m := &memberParts{isolated: c.Isolated}
-	if me := d.LocalMember(); me != nil {
+	if me := topo.LocalMember(); me != nil {
 		m.incarnation = me.Incarnation
 	}
 	m.recovery = n.storage.RecoveryNode().Drive(recovery.DriverOptions{
@@ -91,7 +91,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) {
 	joinCommand := ""
 	if !c.Isolated {
 		gossipPort, _ := n.cluster.Ports()
-		joinCommand = suggest.Join(d.ClusterName, c.Host, gossipPort, c.JoinOptions)
+		joinCommand = suggest.Join(topo.ClusterName, c.Host, gossipPort, c.JoinOptions)
 	}
 	m.view = member.New(n.cluster, n.Server, member.Options{
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
@@ -106,7 +106,7 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 	}
 	noKeepAlive := func() int { return 0 }
-	d, err := eventloop.New(eventloop.Options{
+	driver, err := eventloop.New(eventloop.Options{
 		Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: n.driver,
 		// With appendfsync always, sessions block on fsync.
 		NonBlocking: func() bool { return !n.storage.Durable() || n.storage.Policy() != persist.Always },
@@ -115,14 +115,14 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 		n.log.Warn("cannot start the replication event loop; using the slower portable driver", "error", err)
 		return eventloop.NewPortable(eventloop.Options{}, h, noKeepAlive)
 	}
-	return d
+	return driver
 }
 
 // unreachable reports whether this node has no open connection to any other member.
 func (n *Node) unreachable() bool {
-	d := n.Coordinator.Env.Topology.Load()
-	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
-		return m.Number != d.Self && n.peers.Reachable(m.Number)
+	topo := n.Coordinator.Env.Topology.Load()
+	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
+		return m.Number != topo.Self && n.peers.Reachable(m.Number)
 	})
 }
 
@@ -146,38 +146,38 @@ func (n *Node) followCatalog(libraries *functions.Store) {
 
 // warnIgnoredReplicationFactor logs a warning if the node was started with a replication factor that the cluster does
 // not have.
-func (n *Node) warnIgnoredReplicationFactor(given int) {
-	if actual := n.Server.Config.Value("replication-factor"); given != 0 && strconv.Itoa(given) != actual {
+func (n *Node) warnIgnoredReplicationFactor(requested int) {
+	if actual := n.Server.Config.Value("replication-factor"); requested != 0 && strconv.Itoa(requested) != actual {
 		n.log.Warn("--replication-factor only applies when bootstrapping a cluster; "+
 			"use CONFIG SET replication-factor to change it", "replication_factor", actual)
 	}
 }
 
 // ApplyTopology applies a newer topology to all components of the node. Calls must not overlap.
-func (n *Node) ApplyTopology(d *topology.Topology) {
+func (n *Node) ApplyTopology(topo *topology.Topology) {
 	m, before := n.member, n.Coordinator.Env.Topology.Load()
 	var replicas coordinator.Replicas
 	if m != nil {
 		replicas = m.promoter
-		prev, cur := before.LocalMember(), d.LocalMember()
-		if d.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
+		prev, cur := before.LocalMember(), topo.LocalMember()
+		if topo.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
 			m.replication.CloseLinks()
 		}
 	}
-	if !n.Coordinator.ApplyTopology(d, replicas) {
+	if !n.Coordinator.ApplyTopology(topo, replicas) {
 		return
 	}
 	if m != nil {
-		m.recovery.ApplyTopology(before, d)
+		m.recovery.ApplyTopology(before, topo)
 	}
-	n.hub.ApplyTopology(d)
-	n.Server.Tracker.ApplyTopology(d)
-	n.peers.Update(d)
-	n.movers.ApplyTopology(d)
-	n.Server.TopologyChanged(before, d)
+	n.hub.ApplyTopology(topo)
+	n.Server.Tracker.ApplyTopology(topo)
+	n.peers.Update(topo)
+	n.movers.ApplyTopology(topo)
+	n.Server.TopologyChanged(before, topo)
 	n.sagas.Resend()
 	if m != nil {
-		m.replication.ApplyTopology(d)
+		m.replication.ApplyTopology(topo)
 	}
 }
 

@@ -20,9 +20,11 @@ func (n *Node) Shutdown(now bool) {
 // ShutdownOnSignal is like Shutdown, but takes its options from the named setting, shutdown-on-sigint or
 // shutdown-on-sigterm.
 func (n *Node) ShutdownOnSignal(setting string) {
-	has := func(word string) bool { return slices.Contains(strings.Fields(n.Server.Config.Value(setting)), word) }
+	hasOption := func(option string) bool {
+		return slices.Contains(strings.Fields(n.Server.Config.Value(setting)), option)
+	}
 	n.shutdown.Begin(lifecycle.ShutdownOptions{
-		Now: has("now"), Save: has("save"), NoSave: has("nosave"), Force: true, IgnoreSaveError: has("force"),
+		Now: hasOption("now"), Save: hasOption("save"), NoSave: hasOption("nosave"), Force: true, IgnoreSaveError: hasOption("force"),
 	}, nil)
 }
 
@@ -71,13 +73,13 @@ func (n *Node) RejoinConfig(cfg Config) (Config, bool) {
 		cfg.ClusterModePort = 0
 	}
 	c := *cfg.Cluster
-	d := n.cluster.Topology()
-	if me := d.LocalMember(); me != nil {
+	topo := n.cluster.Topology()
+	if me := topo.LocalMember(); me != nil {
 		c.PeerPort, c.GossipPort, c.ActorPort = me.PeerPort, me.GossipPort, me.ActorPort
 	}
 	c.Join = slices.Clone(c.Join)
-	for i := range d.Members {
-		if m := &d.Members[i]; m.Number != d.Self {
+	for i := range topo.Members {
+		if m := &topo.Members[i]; m.Number != topo.Self {
 			c.Join = append(c.Join, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 		}
 	}

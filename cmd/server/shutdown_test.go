@@ -11,9 +11,9 @@ import (
 
 // busyShard locks the mailbox of one of the node's shards, so that the shard cannot be handed off, and returns the
 // function that unlocks it.
-func busyShard(t *testing.T, g *server.Node) (release func()) {
+func busyShard(t *testing.T, node *server.Node) (release func()) {
 	t.Helper()
-	for _, h := range g.Coordinator.Env.Shards {
+	for _, h := range node.Coordinator.Env.Shards {
 		if h.RemotePrimary() == 0 {
 			eventually(t, "an idle shard", h.TryLock)
 			return h.Unlock

@@ -122,12 +122,12 @@ func TestCopyInSlices(t *testing.T) {
 		for i := 0; i < n; i += 1000 {
 			for _, add := range []string{"SADD", "ZADD", "HSET", "RPUSH"} {
 				args := []any{add, add}
-				for at := i; at < i+1000; at++ {
+				for j := i; j < i+1000; j++ {
 					if add == "ZADD" {
-						args = append(args, at%77)
+						args = append(args, j%77)
 					}
-					if args = append(args, fmt.Sprint(at, long)); add == "HSET" {
-						args = append(args, at)
+					if args = append(args, fmt.Sprint(j, long)); add == "HSET" {
+						args = append(args, j)
 					}
 				}
 				do(args...)

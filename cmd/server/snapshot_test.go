@@ -79,8 +79,8 @@ func checkPointInTime(t *testing.T, writer string, file []byte) {
 	if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
-	defer g.Stop()
+	node, c := startNode(t, rdbConfig(dir, &messageLog{}))
+	defer node.Stop()
 	sum := 0
 	for i := range accounts {
 		balance, _ := c.Get(t.Context(), fmt.Sprint("account", i)).Int()
@@ -96,9 +96,9 @@ func checkPointInTime(t *testing.T, writer string, file []byte) {
 }
 
 // fullSync returns the RDB file that a node sends in response to SYNC, as it does for backups and `redis-cli --rdb`.
-func fullSync(t *testing.T, g *server.Node) []byte {
+func fullSync(t *testing.T, node *server.Node) []byte {
 	t.Helper()
-	conn, err := net.Dial("tcp", g.Addr().String())
+	conn, err := net.Dial("tcp", node.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,8 +135,8 @@ func TestEverySnapshotIsOnePointInTime(t *testing.T) {
 			configs, dir := bootstrapConfigs(t, size), t.TempDir()
 			configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 			nodes, clients := joinAll(t, configs)
-			for _, g := range nodes {
-				defer g.Stop()
+			for _, node := range nodes {
+				defer node.Stop()
 			}
 			eventually(t, "balanced shards", func() bool {
 				st := status(t, clients[0])

@@ -63,8 +63,8 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 		cfg.Cluster.ReplicationFactor = replicationFactor
 	}
 	c.nodes, c.clients = joinAll(t, c.configs)
-	for _, g := range c.nodes {
-		c.stops = append(c.stops, sync.OnceFunc(g.Stop))
+	for _, node := range c.nodes {
+		c.stops = append(c.stops, sync.OnceFunc(node.Stop))
 		t.Cleanup(c.stops[len(c.stops)-1])
 	}
 	eventually(t, "the shards to be spread and replicated", func() bool {
@@ -85,7 +85,7 @@ func (c *observedCluster) topologyOf(i int) *topology.Topology {
 
 // index returns the position of a member in nodes.
 func (c *observedCluster) index(n topology.MemberNumber) int {
-	return slices.IndexFunc(c.nodes, func(g *server.Node) bool { return g.Coordinator.Env.Topology.Load().Self == n })
+	return slices.IndexFunc(c.nodes, func(node *server.Node) bool { return node.Coordinator.Env.Topology.Load().Self == n })
 }
 
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.
@@ -119,8 +119,8 @@ func (c *observedCluster) get(i int, path string) (int, string) {
 // finding returns the health finding with this name, as node i sees it, or nil.
 func (c *observedCluster) finding(i int, name string) *health.Finding {
 	found := health.Evaluate(&health.Cluster{Status: status(c.t, c.clients[i])})
-	if at := slices.IndexFunc(found, func(f health.Finding) bool { return f.Name == name }); at >= 0 {
-		return &found[at]
+	if i := slices.IndexFunc(found, func(f health.Finding) bool { return f.Name == name }); i >= 0 {
+		return &found[i]
 	}
 	return nil
 }
@@ -158,8 +158,8 @@ func (c *observedCluster) removeNode(i, dead int) {
 // The stale replica must be promoted.
 func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"restart", "forget"} {
-		t.Run(how, func(t *testing.T) {
+	for _, mode := range []string{"restart", "forget"} {
+		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			c := startObserved(t, 3, 2)
 			const primary = 1
@@ -172,7 +172,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			c.stops[primary]()
 			resume()
 
-			if how == "restart" {
+			if mode == "restart" {
 				restarted, _ := joinAll(t, c.configs[primary:primary+1])
 				t.Cleanup(restarted[0].Stop)
 			} else {

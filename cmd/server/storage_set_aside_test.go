@@ -102,9 +102,9 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 	configs[0].Cluster.Dir = dir
 	aside := func(i int) string { return filepath.Join(dir, fmt.Sprint("data-set-aside-", i)) }
 	for i := range 4 {
-		identity, at := filepath.Join(aside(i), "identity"), time.Unix(int64(1+i), 0)
+		identity, created := filepath.Join(aside(i), "identity"), time.Unix(int64(1+i), 0)
 		if err := errors.Join(os.Mkdir(aside(i), 0o700), os.WriteFile(identity, nil, 0o600),
-			os.Chtimes(identity, at, at)); err != nil {
+			os.Chtimes(identity, created, created)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -17,9 +17,9 @@ import (
 )
 
 // dialRESP3 opens a RESP3 connection to a node.
-func dialRESP3(t *testing.T, g *server.Node) *respClient {
+func dialRESP3(t *testing.T, node *server.Node) *respClient {
 	t.Helper()
-	w := dialRESP(t, g)
+	w := dialRESP(t, node)
 	w.send("HELLO 3")
 	w.readReply()
 	return w
@@ -40,8 +40,8 @@ func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Node,
 func TestTracking(t *testing.T) {
 	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
-		for i, g := range nodes {
-			w, other := dialRESP3(t, g), clients[(i+1)%len(clients)]
+		for i, node := range nodes {
+			w, other := dialRESP3(t, node), clients[(i+1)%len(clients)]
 			w.do("CLIENT TRACKING ON", "+OK")
 			for k := range 12 {
 				key := fmt.Sprint("k", i, ":", k)
@@ -122,8 +122,8 @@ type cachingClient struct {
 	invalidations int         // number of invalidations received
 }
 
-func newCachingClient(t *testing.T, g *server.Node, mode string) *cachingClient {
-	c := &cachingClient{respClient: dialRESP3(t, g), cache: map[string]string{}, pending: make(chan string, 1000)}
+func newCachingClient(t *testing.T, node *server.Node, mode string) *cachingClient {
+	c := &cachingClient{respClient: dialRESP3(t, node), cache: map[string]string{}, pending: make(chan string, 1000)}
 	c.do("CLIENT TRACKING ON "+mode, "+OK")
 	c.SetDeadline(time.Time{})
 	return c
@@ -193,13 +193,13 @@ func (c *cachingClient) outdated(other *redis.Client) string {
 func TestClientCachesConverge(t *testing.T) {
 	slowtest.Skip(t)
 	const keys = 300
-	s := newMoveRig(t, 3, 16)
+	s := newMoveFixture(t, 3, 16)
 	var caches []*cachingClient
 	var listening, reading, writing sync.WaitGroup
 	stop := make(chan struct{})
-	for i, g := range s.nodes {
+	for i, node := range s.nodes {
 		for _, mode := range []string{"", "BCAST PREFIX k", "NOLOOP"} {
-			c := newCachingClient(t, g, mode)
+			c := newCachingClient(t, node, mode)
 			caches = append(caches, c)
 			listening.Go(c.listen)
 			reading.Go(func() {

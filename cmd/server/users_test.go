@@ -25,9 +25,9 @@ type textClient struct {
 }
 
 // dialAs connects to a node, and authenticates if AUTH arguments are given.
-func dialAs(t *testing.T, g *server.Node, auth ...string) textClient {
+func dialAs(t *testing.T, node *server.Node, auth ...string) textClient {
 	t.Helper()
-	c, err := resp.Dial(g.Addr().String(), longTimeout)
+	c, err := resp.Dial(node.Addr().String(), longTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,8 +124,8 @@ func TestClusterWideUsers(t *testing.T) {
 // checkConcurrentACLChanges verifies that no update is lost when all nodes change the same user concurrently.
 func checkConcurrentACLChanges(t *testing.T, nodes []*server.Node) {
 	var all sync.WaitGroup
-	for n, g := range nodes {
-		c := dialAs(t, g, "admin", "a")
+	for n, node := range nodes {
+		c := dialAs(t, node, "admin", "a")
 		all.Go(func() {
 			for i := range 5 {
 				c.expect(fmt.Sprintf("ACL SETUSER many (~key%d%d)", n, i), "OK")
@@ -177,12 +177,12 @@ func standaloneConfig() server.Config {
 
 func startStandalone(t *testing.T, cfg server.Config) *server.Node {
 	t.Helper()
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(g.Stop)
-	return g
+	t.Cleanup(node.Stop)
+	return node
 }
 
 // TestUsersSurviveRestart verifies that users persist in the on-disk catalog, and that a single node prefers its
@@ -247,24 +247,24 @@ func TestACLChecksAllKeys(t *testing.T) {
 func TestPasswordGuessingIsLimited(t *testing.T) {
 	cfg := standaloneConfig()
 	cfg.RequirePass, cfg.Settings = "secret", map[string]string{"auth-max-failures": "3"}
-	g := startStandalone(t, cfg)
+	node := startStandalone(t, cfg)
 	for range 5 {
-		dialAs(t, g).expect("AUTH old", "WRONGPASS")
+		dialAs(t, node).expect("AUTH old", "WRONGPASS")
 	}
-	admin := dialAs(t, g, "secret")
-	dialAs(t, g).expect("AUTH a", "WRONGPASS")
-	dialAs(t, g).expect("HELLO 3 AUTH default b", "WRONGPASS")
-	dialAs(t, g).expect("AUTH secret", "too many wrong passwords")
+	admin := dialAs(t, node, "secret")
+	dialAs(t, node).expect("AUTH a", "WRONGPASS")
+	dialAs(t, node).expect("HELLO 3 AUTH default b", "WRONGPASS")
+	dialAs(t, node).expect("AUTH secret", "too many wrong passwords")
 	admin.expect("CONFIG SET auth-max-failures 0", "OK")
-	dialAs(t, g, "secret")
+	dialAs(t, node, "secret")
 }
 
 // TestConsoleUsers verifies that a console user sees only the keys that its ACL allows, including among hot keys and
 // slow commands.
 func TestConsoleUsers(t *testing.T) {
 	slowtest.Skip(t)
-	g, base := startWithConsole(t, "secret")
-	admin := dialAs(t, g, "secret")
+	node, base := startWithConsole(t, "secret")
+	admin := dialAs(t, node, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
 	var in struct{ Token string }
@@ -310,8 +310,8 @@ func TestConsoleUsers(t *testing.T) {
 
 // TestConsoleHidesForeignKeys tries the commands that can reveal a key without taking it as an argument.
 func TestConsoleHidesForeignKeys(t *testing.T) {
-	g, base := startWithConsole(t, "secret")
-	admin := dialAs(t, g, "secret")
+	node, base := startWithConsole(t, "secret")
+	admin := dialAs(t, node, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
 	admin.expect("ACL SETUSER other on >p ~bank:1 +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")

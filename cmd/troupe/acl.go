@@ -18,8 +18,8 @@ func (s settingFlag) String() string { return s.cfg.Settings[s.name] }
 func (settingFlag) Type() string     { return "string" }
 
 func (s settingFlag) Set(text string) error {
-	if why := config.Validate(s.name, text); why != "" {
-		return errors.New(why)
+	if problem := config.Validate(s.name, text); problem != "" {
+		return errors.New(problem)
 	}
 	if s.cfg.Settings == nil {
 		s.cfg.Settings = map[string]string{}

@@ -34,7 +34,7 @@ func backupCommand() *cobra.Command {
 		Example: "  troupe backup /backups\n  troupe backup /backups --every 1h --keep 24",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			if b.every < 0 || b.keep < 0 {
+			if b.interval < 0 || b.keep < 0 {
 				return errors.New("--every and --keep cannot be negative")
 			}
 			if err := requireLocalPath(args[0]); err != nil {
@@ -48,7 +48,7 @@ func backupCommand() *cobra.Command {
 			return b.run()
 		},
 	}
-	cmd.Flags().DurationVar(&b.every, "every", 0, "keep running and take a backup at this `interval`, such as 15m")
+	cmd.Flags().DurationVar(&b.interval, "every", 0, "keep running and take a backup at this `interval`, such as 15m")
 	cmd.Flags().IntVar(&b.keep, "keep", 0,
 		"keep only this `number` of the newest backups in DIR; by default all are kept")
 	node.addFlags(cmd.Flags())
@@ -58,27 +58,27 @@ func backupCommand() *cobra.Command {
 // backupRun holds the state of `troupe backup`.
 type backupRun struct {
 	*importRun
-	dir   string
-	store *backup.Store
-	every time.Duration
-	keep  int
+	dir      string
+	store    *backup.Store
+	interval time.Duration
+	keep     int
 }
 
 // run takes one backup, or periodic ones with --every. Only a failure of the first backup is fatal, because that
 // usually indicates a wrong flag.
 func (b *backupRun) run() error {
-	if err := b.backUpOnce(); err != nil || b.every == 0 {
+	if err := b.backUpOnce(); err != nil || b.interval == 0 {
 		return err
 	}
-	for next := b.began.Add(b.every); ; {
+	for next := b.began.Add(b.interval); ; {
 		select {
 		case <-b.ctx.Done():
 			return nil
 		case <-time.After(time.Until(next)):
 		}
 		err := b.backUpOnce()
-		if next = b.began.Add(b.every); err != nil && b.ctx.Err() == nil {
-			next = time.Now().Add(min(b.every, backupRetryDelay))
+		if next = b.began.Add(b.interval); err != nil && b.ctx.Err() == nil {
+			next = time.Now().Add(min(b.interval, backupRetryDelay))
 			b.printf("Backup FAILED, retrying at %s: %v", next.Format(time.TimeOnly), err)
 		}
 	}
@@ -163,29 +163,29 @@ func restoreCommand() *cobra.Command {
 	return cmd
 }
 
-func restore(m *importRun, path string) error {
+func restore(run *importRun, path string) error {
 	if err := requireLocalPath(path); err != nil {
 		return err
 	}
 	dir, name := path, ""
-	if about, err := os.Stat(path); err != nil {
+	if info, err := os.Stat(path); err != nil {
 		return err
-	} else if !about.IsDir() {
+	} else if !info.IsDir() {
 		dir, name = filepath.Split(path)
 	}
-	all, err := backup.List(dir)
-	if all = slices.DeleteFunc(all, func(e backup.Entry) bool { return name != "" && e.File != name }); len(all) == 0 {
+	entries, err := backup.List(dir)
+	if entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return name != "" && e.File != name }); len(entries) == 0 {
 		return cmp.Or(err, fmt.Errorf("%s is not a backup created by `troupe backup`; use `troupe import FILE` to "+
 			"load any other RDB file", path))
 	}
-	e := all[len(all)-1]
-	m.printf("The backup taken at %s contains %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
+	e := entries[len(entries)-1]
+	run.printf("The backup taken at %s contains %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
 	if err := e.Verify(dir); err != nil {
 		return fmt.Errorf("%w; pass the file of an earlier backup instead", err)
 	}
 	path = filepath.Join(dir, e.File)
-	return m.fromFiles([]string{path}, func() error {
-		if has, err := hasKeys(m.node); err != nil || !has {
+	return run.fromFiles([]string{path}, func() error {
+		if nonEmpty, err := hasKeys(run.node); err != nil || !nonEmpty {
 			return err
 		}
 		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace its keys, run `troupe "+
@@ -196,8 +196,8 @@ func restore(m *importRun, path string) error {
 // hasKeys reports whether any node may hold keys.
 func hasKeys(node *nodeClient) (bool, error) {
 	text, err := node.call("INFO", "keyspace", "cluster")
-	if has := strings.Contains(text, ":keys="); has || !strings.Contains(text, "cluster_enabled:1") {
-		return has, err
+	if found := strings.Contains(text, ":keys="); found || !strings.Contains(text, "cluster_enabled:1") {
+		return found, err
 	}
 	st, err := node.status() // on a cluster-mode port, INFO counts only the node's own keys
 	return err == nil && len(st.Nodes) > 1 && totalKeys(st) != 0, err

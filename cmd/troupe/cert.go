@@ -101,8 +101,8 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	for _, list := range hosts {
 		names := strings.Split(list, ",")
 		hostDirs = append(hostDirs, names[0])
-		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, nodeauth.FileName: a.secret}
-		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), more); err != nil {
+		extraFiles := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, nodeauth.FileName: a.secret}
+		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), extraFiles); err != nil {
 			return err
 		}
 	}
@@ -129,14 +129,14 @@ func openAuthority(out string, create bool) (a authority, err error) {
 		"clients-ca-key.pem": &a.clients.Key, nodeauth.FileName: &a.secret,
 	}
 	if !create {
-		for name, into := range files {
-			if *into, err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+		for name, contents := range files {
+			if *contents, err = os.ReadFile(filepath.Join(dir, name)); err != nil {
 				break
 			}
 		}
 		return a, err
 	}
-	if earlier, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(earlier) > 0 {
+	if existing, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(existing) > 0 {
 		return a, fmt.Errorf("%s is missing; restore it, or use a different --out for a new cluster", dir)
 	}
 	a.secret = []byte(nodeauth.Generate() + "\n")
@@ -152,8 +152,8 @@ func openAuthority(out string, create bool) (a authority, err error) {
 }
 
 // issue writes a certificate for names, its key, and the additional files into a directory named after the first name.
-func issue(out string, by transport.KeyPair, names []string, files map[string][]byte) error {
-	pair, err := transport.NewCertificate(by, names...)
+func issue(out string, signer transport.KeyPair, names []string, files map[string][]byte) error {
+	pair, err := transport.NewCertificate(signer, names...)
 	files[certFile], files[keyFile] = pair.Cert, pair.Key
 	for name, text := range files {
 		if err == nil {
@@ -175,7 +175,7 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	show := func(format string, args ...any) {
 		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Bold(fmt.Sprintf(format, args...)))
 	}
-	in := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
+	quotedPath := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
 	join, node := "", "HOST"
 	if first && len(hosts) > 1 {
 		join = fmt.Sprintf(" --join %s --bootstrap-expect %d", strings.Join(hosts, ","), len(hosts))
@@ -185,13 +185,13 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 		fmt.Fprintln(w, "Copy each node's directory to its machine and start the node there:")
 	}
 	for _, host := range hosts {
-		show("%s --tls-dir %s --bind %s%s", terminal.Program(), in(host), host, join)
+		show("%s --tls-dir %s --bind %s%s", terminal.Program(), quotedPath(host), host, join)
 	}
 	if len(hosts) > 0 && !first {
 		fmt.Fprintln(w, "A new node also needs --join. A running node reloads its files without a restart.")
 	}
 	for _, name := range clients {
-		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
+		fmt.Fprintf(w, "Clients connect with the files in %s:\n", quotedPath(name))
 		target := suggest.Target{
 			Host: node, Port: server.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name)),
 		}
@@ -200,6 +200,6 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	}
 	if first {
 		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew "+
-			"certificates.\n", in(authorityDir))
+			"certificates.\n", quotedPath(authorityDir))
 	}
 }

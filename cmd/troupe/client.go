@@ -36,134 +36,134 @@ type nodeClient struct {
 }
 
 // addFlags adds the connection and authentication flags.
-func (r *nodeClient) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&r.host, "host", "127.0.0.1", "`address` of a node")
-	f.IntVar(&r.port, "port", 6379, "`port` of the node")
-	f.StringVar(&r.socket, "socket", "", "`path` of the node's Unix socket, instead of --host and --port")
-	f.StringVar(&r.user, "user", "", "user `name` to authenticate as (default: the default user)")
-	f.StringVar(&r.pass, "pass", "", "`password` of --user, or the cluster's requirepass")
+func (n *nodeClient) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&n.host, "host", "127.0.0.1", "`address` of a node")
+	f.IntVar(&n.port, "port", 6379, "`port` of the node")
+	f.StringVar(&n.socket, "socket", "", "`path` of the node's Unix socket, instead of --host and --port")
+	f.StringVar(&n.user, "user", "", "user `name` to authenticate as (default: the default user)")
+	f.StringVar(&n.pass, "pass", "", "`password` of --user, or the cluster's requirepass")
 	addAskPass(f)
 	setSection(f, "Connection", "host", "port", "socket", "user", "pass", "askpass")
-	r.tls.addFlags(f)
+	n.tls.addFlags(f)
 }
 
-func (r *nodeClient) addr() string {
-	return cmp.Or(r.socket, net.JoinHostPort(r.host, strconv.Itoa(r.port)))
+func (n *nodeClient) addr() string {
+	return cmp.Or(n.socket, net.JoinHostPort(n.host, strconv.Itoa(n.port)))
 }
 
-func (r *nodeClient) close() {
-	if r.conn != nil {
-		_ = r.conn.Close() // no writes are pending
-		r.conn = nil
+func (n *nodeClient) close() {
+	if n.conn != nil {
+		_ = n.conn.Close() // no writes are pending
+		n.conn = nil
 	}
 }
 
 // call sends a command, connecting first if necessary, and returns the text of the reply.
-func (r *nodeClient) call(args ...string) (string, error) {
-	if r.conn == nil {
-		if err := r.connect(); err != nil {
+func (n *nodeClient) call(args ...string) (string, error) {
+	if n.conn == nil {
+		if err := n.connect(); err != nil {
 			return "", err
 		}
 	}
-	return r.do(args...)
+	return n.do(args...)
 }
 
 // dial opens an unauthenticated connection to the node.
-func (r *nodeClient) dial() (c net.Conn, err error) {
-	config, err := r.tls.config()
+func (n *nodeClient) dial() (c net.Conn, err error) {
+	config, err := n.tls.config()
 	switch d := (&net.Dialer{Timeout: dialTimeout}); {
 	case err != nil:
 		return nil, err
-	case r.socket != "":
-		c, err = d.Dial("unix", r.socket)
+	case n.socket != "":
+		c, err = d.Dial("unix", n.socket)
 	case config != nil:
-		c, err = tls.DialWithDialer(d, "tcp", r.addr(), config)
+		c, err = tls.DialWithDialer(d, "tcp", n.addr(), config)
 	default:
-		c, err = d.Dial("tcp", r.addr())
+		c, err = d.Dial("tcp", n.addr())
 	}
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &untrusted):
 		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, "+
-			"and --host", r.addr(), untrusted.Err)
+			"and --host", n.addr(), untrusted.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fmt.Errorf("no node is listening at %s; start one with `troupe`, or select another with --host "+
-			"and --port", r.addr())
+			"and --port", n.addr())
 	case err != nil:
-		return nil, fmt.Errorf("cannot connect to %s (%w); check --host and the network", r.addr(), err)
+		return nil, fmt.Errorf("cannot connect to %s (%w); check --host and the network", n.addr(), err)
 	}
 	return c, nil
 }
 
-func (r *nodeClient) connect() error {
-	c, err := r.dial()
+func (n *nodeClient) connect() error {
+	c, err := n.dial()
 	if err != nil {
 		return err
 	}
-	r.conn = client.NewConn(c)
+	n.conn = client.NewConn(c)
 	switch {
-	case r.user != "":
-		_, err = r.do("AUTH", r.user, r.pass)
-	case r.pass != "":
-		_, err = r.do("AUTH", r.pass)
+	case n.user != "":
+		_, err = n.do("AUTH", n.user, n.pass)
+	case n.pass != "":
+		_, err = n.do("AUTH", n.pass)
 	}
 	if err != nil {
-		r.close()
+		n.close()
 	}
 	return err
 }
 
-func (r *nodeClient) do(args ...string) (string, error) {
-	v, err := r.conn.Do(replyTimeout, args...)
+func (n *nodeClient) do(args ...string) (string, error) {
+	v, err := n.conn.Do(replyTimeout, args...)
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
-		r.close()
+		n.close()
 		return "", fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port",
-			r.addr(), replyTimeout)
+			n.addr(), replyTimeout)
 	case err != nil && strings.Contains(err.Error(), "remote error: tls"):
-		r.close()
+		n.close()
 		return "", fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key",
-			r.addr(), err)
+			n.addr(), err)
 	case err != nil:
-		r.close()
+		n.close()
 		return "",
-			fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", r.addr(), err)
+			fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", n.addr(), err)
 	case v.Kind == client.Error:
-		return "", r.explainError(suggest.Strip(string(v.Text)))
+		return "", n.explainError(suggest.Strip(string(v.Text)))
 	}
 	return string(v.Text), nil
 }
 
 // explainError translates an error reply into advice for the command-line user.
-func (r *nodeClient) explainError(text string) error {
+func (n *nodeClient) explainError(text string) error {
 	code, rest, _ := strings.Cut(text, " ")
 	switch {
 	case code == "NOAUTH":
-		return fmt.Errorf("the node at %s requires a password; set --pass or TROUPE_PASS", r.addr())
+		return fmt.Errorf("the node at %s requires a password; set --pass or TROUPE_PASS", n.addr())
 	case code == "WRONGPASS", strings.Contains(text, "AUTH <password> called without any password"):
-		return fmt.Errorf("the node at %s rejected the password: %s", r.addr(), rest)
+		return fmt.Errorf("the node at %s rejected the password: %s", n.addr(), rest)
 	case strings.Contains(rest, "port requires TLS"):
-		return fmt.Errorf("the node at %s requires TLS; set --tls-dir, or --tls and the certificate flags", r.addr())
+		return fmt.Errorf("the node at %s requires TLS; set --tls-dir, or --tls and the certificate flags", n.addr())
 	case code == "NOPERM":
 		return fmt.Errorf("%s; log in as another user with --user and --pass", rest)
 	case strings.HasPrefix(rest, "unknown command"):
-		return fmt.Errorf("the server at %s is not a Troupe node; check --host and --port", r.addr())
+		return fmt.Errorf("the server at %s is not a Troupe node; check --host and --port", n.addr())
 	case code == "ERR":
 		return errors.New(rest)
 	}
 	return errors.New(text)
 }
 
-func (r *nodeClient) status() (*session.ClusterStatus, error) {
-	text, err := r.call("TROUPE", "STATUS")
+func (n *nodeClient) status() (*session.ClusterStatus, error) {
+	text, err := n.call("TROUPE", "STATUS")
 	if err != nil {
 		return nil, err
 	}
 	st := &session.ClusterStatus{}
 	if err := json.Unmarshal([]byte(text), st); err != nil {
 		return nil, fmt.Errorf("cannot parse the status from the node at %s (%w); check that this program and the "+
-			"node are the same version", r.addr(), err)
+			"node are the same version", n.addr(), err)
 	}
 	return st, nil
 }

@@ -45,10 +45,10 @@ func statusCommand(node *nodeClient) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
-			p := statusView{
+			view := statusView{
 				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards,
 			}
-			show := p.show
+			show := view.show
 			if asJSON {
 				show = showJSON
 			}
@@ -334,8 +334,8 @@ func (p *progressLine) finish(err error, messages ...string) error {
 	if p.isTerminal && p.last != "" {
 		fmt.Fprintln(p.w)
 	}
-	for _, w := range messages {
-		fmt.Fprintln(p.w, w)
+	for _, message := range messages {
+		fmt.Fprintln(p.w, message)
 	}
 	return err
 }

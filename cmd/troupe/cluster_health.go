@@ -41,30 +41,30 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []s
 }
 
 // printHealth writes the health findings, which are the same ones that the console and alerts show.
-func (p *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []stats.Node, now time.Time) {
+func (v *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []stats.Node, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{
-		Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target,
+		Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: v.target,
 	}) {
 		switch f.Level {
 		case health.Critical:
-			f.Summary = p.style.Bad(f.Summary)
+			f.Summary = v.style.Bad(f.Summary)
 		case health.Warn:
-			f.Summary = p.style.Warn(f.Summary)
+			f.Summary = v.style.Warn(f.Summary)
 		case health.Silenced:
 			f.Summary = "Silenced: " + f.Summary
 		default:
-			f.Summary = p.style.Good(f.Summary)
+			f.Summary = v.style.Good(f.Summary)
 		}
 		if f.Action != "" {
 			f.Detail += fmt.Sprintf("\n%s: `%s`.", f.ActionLabel, f.Command)
 		}
-		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Detail, p.out))
+		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Detail, v.out))
 	}
 }
 
-func plural(n int, what string) string {
+func plural(n int, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -17,8 +17,8 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 			"Witnesses are not counted.\nThe Helm chart runs this command before it removes pods.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			stay, err := strconv.Atoi(args[0])
-			if err != nil || stay < 1 {
+			keep, err := strconv.Atoi(args[0])
+			if err != nil || keep < 1 {
 				return fmt.Errorf("%q: expected the number of nodes to keep, at least 1", args[0])
 			}
 			defer node.close()
@@ -27,17 +27,17 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 				return err
 			}
 			nodes := slices.DeleteFunc(sortedNodes(st.Nodes), func(n *session.NodeStatus) bool { return n.Witness })
-			if len(nodes) <= stay {
+			if len(nodes) <= keep {
 				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", plural(len(nodes), "node"))
 				return nil
 			}
 			// Start all drains first, so that no shard moves to a node that is also leaving.
-			for _, n := range nodes[stay:] {
+			for _, n := range nodes[keep:] {
 				if _, err := node.call("TROUPE", "DRAIN", n.ID); err != nil {
 					return err
 				}
 			}
-			for _, n := range nodes[stay:] {
+			for _, n := range nodes[keep:] {
 				if err := drain(c.Context(), node, n.ID, c.OutOrStdout()); err != nil {
 					return err
 				}

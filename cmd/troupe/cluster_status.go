@@ -29,21 +29,21 @@ type statusView struct {
 }
 
 // show writes the health summary, followed by the nodes, moves and recent failovers.
-func (p *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
+func (v *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
 	var nodes []stats.Node
 	var err error
-	if p.node != nil {
-		nodes, err = fetchStats(p.node, now)
+	if v.node != nil {
+		nodes, err = fetchStats(v.node, now)
 	}
-	p.printHealth(w, st, nodes, now)
+	v.printHealth(w, st, nodes, now)
 	if err != nil {
 		fmt.Fprintf(w, "Memory, disk and client checks were skipped: %v\n", err)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	p.printNodes(t, st, now)
+	v.printNodes(t, st, now)
 	showMoves(t, st)
 	showFailovers(t, st, now)
-	if p.shards {
+	if v.shards {
 		showCatalog(t, st)
 		showShards(t, st, now)
 	}
@@ -68,7 +68,7 @@ func showCatalog(w io.Writer, st *session.ClusterStatus) {
 
 // printNodes writes the table of nodes. The state is the last column, because its color codes would distort the column
 // widths.
-func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
+func (v *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	zones := slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Zone != "" })
 	zone := func(text string) string {
 		if !zones {
@@ -86,10 +86,10 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(n, now)
 		if n.State == topology.Down.String() || n.State == session.Unreachable {
-			state = p.style.Bad(state)
+			state = v.style.Bad(state)
 		}
 		if n.Stall != "" {
-			state += ", " + p.style.Bad("stalled")
+			state += ", " + v.style.Bad("stalled")
 		}
 		if n.Restarting {
 			state += ", restart expected"
@@ -108,15 +108,15 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 // replicaList names a node's in-sync replicas and the replicas that are still syncing.
 func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 	var names []string
-	for _, at := range n.InSync {
-		names = append(names, nameOf(st, at))
+	for _, replica := range n.InSync {
+		names = append(names, nameOf(st, replica))
 	}
 	until := ""
 	if n.SyncETA != 0 {
 		until = " until about " + time.UnixMilli(n.SyncETA).Format(time.TimeOnly)
 	}
-	for _, at := range n.Syncing {
-		names = append(names, nameOf(st, at)+" (syncing"+until+")")
+	for _, replica := range n.Syncing {
+		names = append(names, nameOf(st, replica)+" (syncing"+until+")")
 	}
 	if n.StoredAt != 0 && n.State == topology.Down.String() {
 		names = append(names, nameOf(st, n.StoredAt)+" (on disk)")
@@ -129,33 +129,33 @@ const failoverDisplayPeriod = 24 * time.Hour
 
 func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	lines := 0
-	for _, t := range st.Failovers {
-		if now.Sub(time.UnixMilli(t.At)) > failoverDisplayPeriod {
+	for _, failover := range st.Failovers {
+		if now.Sub(time.UnixMilli(failover.At)) > failoverDisplayPeriod {
 			continue
 		}
 		if lines++; lines == 1 {
 			fmt.Fprintln(w)
 		}
-		silent := ""
-		if t.UnresponsiveMillis > 0 {
-			silent = ", which had been unresponsive for " +
-				formatDuration(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
+		suffix := ""
+		if failover.UnresponsiveMillis > 0 {
+			suffix = ", which had been unresponsive for " +
+				formatDuration(time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
 		}
-		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(t.At, now), nameOf(st, t.To),
-			plural(t.Shards, "shard"), nameOf(st, t.From), silent)
+		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(failover.At, now), nameOf(st, failover.To),
+			plural(failover.Shards, "shard"), nameOf(st, failover.From), suffix)
 	}
 }
 
 // sortedNodes returns the nodes sorted by name, with node-2 before node-10.
-func sortedNodes(nodes []session.NodeStatus) (all []*session.NodeStatus) {
+func sortedNodes(nodes []session.NodeStatus) (sorted []*session.NodeStatus) {
 	for i := range nodes {
-		all = append(all, &nodes[i])
+		sorted = append(sorted, &nodes[i])
 	}
-	slices.SortFunc(all, func(a, b *session.NodeStatus) int {
-		one, other := nodeName(a), nodeName(b)
-		return cmp.Or(cmp.Compare(len(one), len(other)), cmp.Compare(one, other))
+	slices.SortFunc(sorted, func(a, b *session.NodeStatus) int {
+		nameA, nameB := nodeName(a), nodeName(b)
+		return cmp.Or(cmp.Compare(len(nameA), len(nameB)), cmp.Compare(nameA, nameB))
 	})
-	return all
+	return sorted
 }
 
 // nodeState returns a node's state, with its duration unless the node is up.

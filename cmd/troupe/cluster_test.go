@@ -26,7 +26,7 @@ func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
 // threeNodes returns the status of a cluster with one node down and one shard moving.
 func threeNodes() *session.ClusterStatus {
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
 		Voters: []topology.MemberNumber{1, 2, 3},
 		Assignments: []topology.Assignment{
@@ -35,13 +35,13 @@ func threeNodes() *session.ClusterStatus {
 		},
 	}
 	for i := 1; i <= 3; i++ {
-		d.Members = append(d.Members, topology.Member{
+		topo.Members = append(topo.Members, topology.Member{
 			Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i), Zone: string(rune('a' + i)),
 			Host: fmt.Sprint("10.0.0.", i), ClientPort: 6378 + i, Status: topology.Status{Since: testTime - 3_600_000},
 		})
 	}
-	d.Members[1].State, d.Members[2].State = topology.Leaving, topology.Down
-	st := session.StatusOf(d)
+	topo.Members[1].State, topo.Members[2].State = topology.Leaving, topology.Down
+	st := session.StatusOf(topo)
 	st.Nodes[0].Keys, st.Nodes[0].LastHeartbeat = 1_234_567, testTime-200
 	st.Nodes[1].Keys, st.Nodes[1].LastHeartbeat = 10, testTime-100
 	st.Nodes[2].Keys, st.Nodes[2].LastHeartbeat = 187_497, testTime-300_000
@@ -72,10 +72,10 @@ SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
 func TestStatusTable(t *testing.T) {
 	for shards, want := range map[bool]string{false: statusOfThree, true: statusOfThree + shardsOfThree} {
 		var out strings.Builder
-		p := statusView{shards: shards}
+		view := statusView{shards: shards}
 		st := threeNodes()
 		slices.Reverse(st.Nodes) // nodes are sorted by name, regardless of input order
-		if err := p.show(&out, st, time.UnixMilli(testTime)); err != nil {
+		if err := view.show(&out, st, time.UnixMilli(testTime)); err != nil {
 			t.Fatal(err)
 		}
 		if got := out.String(); got != want {
@@ -128,19 +128,19 @@ func TestStatusShowsReplicas(t *testing.T) {
 
 // The first line of the status summarizes the cluster's health.
 func TestHealthSummary(t *testing.T) {
-	all := func(st *session.ClusterStatus) {
+	makeHealthy := func(st *session.ClusterStatus) {
 		st.Moves = nil
 		st.Nodes[2].State, st.Shards[3].Up = "up", true
 	}
 	for want, change := range map[string]func(*session.ClusterStatus){
-		"The cluster is healthy.": all,
+		"The cluster is healthy.": makeHealthy,
 		"The cluster is healthy. No action is needed.": func(st *session.ClusterStatus) {
 			moves := st.Moves
-			all(st)
+			makeHealthy(st)
 			st.Moves = moves
 		},
 		"This node has lost quorum.": func(st *session.ClusterStatus) {
-			all(st)
+			makeHealthy(st)
 			st.ApplyLocalView(false, func(topology.MemberNumber) bool { return true })
 		},
 		"2 of 4 shards are unavailable.": func(st *session.ClusterStatus) { // before the catalog marks the node as down
@@ -164,8 +164,8 @@ func TestManyShardsShareLines(t *testing.T) {
 	}
 	st.Shards[7].LostAt = testTime - 1000
 	var out strings.Builder
-	p := statusView{shards: true}
-	if err := p.show(&out, st, time.UnixMilli(testTime)); err != nil {
+	view := statusView{shards: true}
+	if err := view.show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
 	_, got, _ := strings.Cut(out.String(), "\nSHARD ")
@@ -244,24 +244,24 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)
 	for _, f := range change {
 		f(&cfg)
 	}
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(g.Stop)
+	t.Cleanup(node.Stop)
 	if c != nil {
-		g.Server.Cluster = c
-		g.Server.ClientCount() // acquires the lock under which sessions open, which publishes the write above
-		d := *g.Server.Env.Topology.Load()
-		d.Epoch, d.Members = 2, nil
+		node.Server.Cluster = c
+		node.Server.ClientCount() // acquires the lock under which sessions open, which publishes the write above
+		topo := *node.Server.Env.Topology.Load()
+		topo.Epoch, topo.Members = 2, nil
 		for i := 1; i <= 3; i++ {
-			d.Members = append(d.Members,
+			topo.Members = append(topo.Members,
 				topology.Member{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
 		}
-		d.Members[2].State = topology.Down
-		g.Server.Env.Topology.Advance(&d)
+		topo.Members[2].State = topology.Down
+		node.Server.Env.Topology.Advance(&topo)
 	}
-	return strconv.Itoa(g.Addr().Port)
+	return strconv.Itoa(node.Addr().Port)
 }
 
 func TestClusterCommands(t *testing.T) {
@@ -298,20 +298,20 @@ func TestClusterCommands(t *testing.T) {
 
 func TestClusterErrors(t *testing.T) {
 	f := &fakeCluster{st: threeNodes(), fail: errors.New("the catalog has no leader now")}
-	port, alone := clusterNode(t, f), clusterNode(t, nil)
+	port, isolated := clusterNode(t, f), clusterNode(t, nil)
 	locked := clusterNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+	unusedPort := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 	l.Close()
 	for _, c := range []struct{ words, port, want string }{
-		{"status", nobody, "no node is listening at 127.0.0.1:" + nobody +
+		{"status", unusedPort, "no node is listening at 127.0.0.1:" + unusedPort +
 			"; start one with `troupe`, or select another with --host and --port"},
 		{"status", locked, "the node at 127.0.0.1:" + locked + " requires a password; set --pass"},
 		{"status --pass wrong", locked, "rejected the password"},
-		{"status --pass x", alone, "rejected the password"},
+		{"status --pass x", isolated, "rejected the password"},
 		{"rebalance", port, "the catalog has no leader now"},
 		{"drain node-9", port, "unknown or ambiguous node 'node-9'"},
 		{"drain node-3", port, "node node-3 is down and cannot be drained"},
@@ -320,7 +320,7 @@ func TestClusterErrors(t *testing.T) {
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
-		{"rebalance", alone, "this node is isolated"},
+		{"rebalance", isolated, "this node is isolated"},
 		{"move 1", port, "move: expected SHARD NODE"},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", c.port)...)
@@ -350,8 +350,8 @@ func TestRecoverCommand(t *testing.T) {
 		!strings.Contains(err.Error(), want) {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if asked := f.takeCalls(); asked != "" {
-		t.Errorf("the cluster was called without confirmation: %s", asked)
+	if calls := f.takeCalls(); calls != "" {
+		t.Errorf("the cluster was called without confirmation: %s", calls)
 	}
 	out, err = runCommand(context.Background(), "cluster", "recover", "--yes", "--port", port)
 	if want := "Recovery complete: 1 node, 4 shards, all available."; err != nil || !strings.Contains(out, want) {

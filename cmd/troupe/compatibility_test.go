@@ -18,14 +18,14 @@ func TestCompatibilityPageCommandsExist(t *testing.T) {
 	}
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Logger = 0, true, slog.New(slog.DiscardHandler)
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer g.Stop()
+	defer node.Stop()
 	_, table, _ := strings.Cut(string(text), "## Supported features\n\n")
 	table, _, _ = strings.Cut(table, "\n\n")
-	looked := 0
+	checked := 0
 	for row := range strings.Lines(table) {
 		for cell := range strings.SplitSeq(row, "|") {
 			for _, words := range regexp.MustCompile("`[A-Z ]+`").FindAllString(cell, -1) {
@@ -33,18 +33,18 @@ func TestCompatibilityPageCommandsExist(t *testing.T) {
 				for _, w := range strings.Fields(strings.Trim(words, "`")) {
 					args = append(args, []byte(w))
 				}
-				info := g.Server.Table.Lookup(args[0])
+				info := node.Server.Table.Lookup(args[0])
 				if info != nil && len(args) > 1 {
 					info = info.Sub(args[1])
 				}
 				if info == nil {
 					t.Errorf("the page lists %s, which does not exist", words)
 				}
-				looked++
+				checked++
 			}
 		}
 	}
-	if looked < 20 {
-		t.Errorf("the table lists only %d commands", looked)
+	if checked < 20 {
+		t.Errorf("the table lists only %d commands", checked)
 	}
 }

@@ -102,8 +102,8 @@ func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []
 }
 
 func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
-	if why := unsafeToIgnore[d.Name]; why != "" {
-		return errors.New(why)
+	if advice := unsafeToIgnore[d.Name]; advice != "" {
+		return errors.New(advice)
 	}
 	f, value := flags.Lookup(d.Name), d.Value()
 	if f == nil {
@@ -184,15 +184,15 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 }
 
 // overriddenSettings returns a message for each specified setting for which the cluster has a different value.
-func overriddenSettings(flags *pflag.FlagSet, g *server.Node) (notes []string) {
-	for _, c := range g.Server.Config.Changes() {
+func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string) {
+	for _, c := range node.Server.Config.Changes() {
 		// The node reports a replication factor mismatch itself.
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" {
 			notes = append(notes,
 				flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}
 	}
-	if f, shards := flags.Lookup("shards"), len(g.Coordinator.Env.Shards); f.Changed &&
+	if f, shards := flags.Lookup("shards"), len(node.Coordinator.Env.Shards); f.Changed &&
 		f.Value.String() != strconv.Itoa(shards) {
 		notes = append(notes,
 			fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))

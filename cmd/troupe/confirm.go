@@ -15,22 +15,22 @@ import (
 // confirmation is the prompt before a destructive operation, and the --yes flag that skips it.
 type confirmation struct{ yes bool }
 
-func (q *confirmation) addFlag(c *cobra.Command) {
-	c.Flags().BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
+func (c *confirmation) addFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 }
 
 var errNotConfirmed = errors.New("cancelled; nothing was changed")
 
 // confirm returns nil if the user accepts the warning, either with --yes or by typing yes at a terminal.
-func (q *confirmation) confirm(c *cobra.Command, warning string) error {
-	if q.yes {
+func (c *confirmation) confirm(cmd *cobra.Command, warning string) error {
+	if c.yes {
 		return nil
 	}
-	in := c.InOrStdin()
+	in := cmd.InOrStdin()
 	if f, ok := in.(*os.File); !ok || !terminal.IsTerminal(f) {
 		return fmt.Errorf("%s\nPass --yes to confirm", warning)
 	}
-	out := c.OutOrStdout()
+	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "%s\nType yes to continue: ", wrapForTerminal(warning, out))
 	return readYes(in)
 }

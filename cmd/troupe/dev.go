@@ -41,12 +41,12 @@ func devCommand() *cobra.Command {
 				return fmt.Errorf("--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
 			}
 			if dir == "" {
-				made, err := os.MkdirTemp("", "troupe-dev-")
+				tempDir, err := os.MkdirTemp("", "troupe-dev-")
 				if err != nil {
 					return err
 				}
-				defer os.RemoveAll(made)
-				dir = made
+				defer os.RemoveAll(tempDir)
+				dir = tempDir
 			}
 			if !c.Flags().Changed("cluster-mode-port") {
 				clusterModePort = gateway.DerivedPort("cluster-mode-port", port)
@@ -124,14 +124,14 @@ func newDevCluster(
 	if err != nil {
 		return nil, fmt.Errorf("cannot locate this executable: %w", err)
 	}
-	var all, secretEnv []string // flags and environment variables for every node
+	var sharedArgs, secretEnv []string // flags and environment variables for every node
 	node.VisitAll(func(f *pflag.Flag) {
 		switch {
 		case !f.Changed || isDevFlag(f.Name):
 		case isSecretFlag(f.Name): // arguments are visible to all users of the machine
 			secretEnv = append(secretEnv, envName(f.Name)+"="+f.Value.String())
 		default:
-			all = append(all, "--"+f.Name+"="+f.Value.String())
+			sharedArgs = append(sharedArgs, "--"+f.Name+"="+f.Value.String())
 		}
 	})
 	var join []string
@@ -154,7 +154,7 @@ func newDevCluster(
 				args = append(args, "--"+devFlags[j]+"="+value)
 			}
 		}
-		cmd := exec.Command(program, append(args, all...)...)
+		cmd := exec.Command(program, append(args, sharedArgs...)...)
 		cmd.Args[0] = os.Args[0] // so that the child's suggested commands name the program as the user did
 		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
 		setProcessGroup(cmd)

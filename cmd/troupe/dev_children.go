@@ -60,14 +60,14 @@ func (d *devCluster) start(c *child) error {
 	}
 	out := &prefixWriter{d: d, prefix: c.name + " | "}
 	c.cmd.Stdout, c.cmd.Stderr = out, out
-	life, err := c.cmd.StdinPipe()
+	stdin, err := c.cmd.StdinPipe()
 	if err == nil {
 		err = c.cmd.Start()
 	}
 	if err != nil {
 		return fmt.Errorf("start %s: %w", c.name, err)
 	}
-	c.stdin = life
+	c.stdin = stdin
 	c.done = make(chan struct{})
 	go func() {
 		c.err = c.cmd.Wait()
@@ -96,19 +96,19 @@ func withParentLifetime(ctx context.Context, in io.Reader) context.Context {
 // awaitReady waits until every node responds, and then up to joinTimeout for the nodes to form one cluster.
 func (d *devCluster) awaitReady(ctx context.Context) error {
 	for _, c := range d.children {
-		r := &nodeClient{host: "127.0.0.1", port: c.port, pass: d.pass}
+		node := &nodeClient{host: "127.0.0.1", port: c.port, pass: d.pass}
 		err := d.await(ctx, readyTimeout, func() bool {
-			_, err := r.call("PING")
+			_, err := node.call("PING")
 			return err == nil
 		})
-		r.close()
+		node.close()
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	r := &nodeClient{host: "127.0.0.1", port: d.children[0].port, pass: d.pass}
-	defer r.close()
-	err := d.await(ctx, joinTimeout, func() bool { return d.joined(r) })
+	node := &nodeClient{host: "127.0.0.1", port: d.children[0].port, pass: d.pass}
+	defer node.close()
+	err := d.await(ctx, joinTimeout, func() bool { return d.joined(node) })
 	if errors.Is(err, errWaitTimeout) {
 		d.printf("The nodes are running but have not formed a cluster yet. See `%s`.",
 			d.target().Troupe("cluster status"))
@@ -137,8 +137,8 @@ func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func(
 }
 
 // joined reports whether node sees all nodes as up and all shards as available.
-func (d *devCluster) joined(r *nodeClient) bool {
-	st, err := r.status()
+func (d *devCluster) joined(node *nodeClient) bool {
+	st, err := node.status()
 	if err != nil || len(st.Nodes) < len(d.children) {
 		return false
 	}

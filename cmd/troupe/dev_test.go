@@ -51,14 +51,14 @@ func TestDev(t *testing.T) {
 	out.await(t, "node-1 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
 	out.await(t, "node-2 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
 	out.await(t, "Nodes running: 2.")
-	slots := regexp.MustCompile("port (\\d+) for cluster-mode clients").FindStringSubmatch(out.String())
-	if slots == nil {
+	match := regexp.MustCompile("port (\\d+) for cluster-mode clients").FindStringSubmatch(out.String())
+	if match == nil {
 		t.Fatalf("the banner has no cluster-mode port:\n%s", out.String())
 	}
-	number, _ := strconv.Atoi(slots[1])
-	of := &nodeClient{host: "127.0.0.1", port: number}
-	defer of.close()
-	if text, err := of.call("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
+	number, _ := strconv.Atoi(match[1])
+	clusterModeNode := &nodeClient{host: "127.0.0.1", port: number}
+	defer clusterModeNode.close()
+	if text, err := clusterModeNode.call("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
 		t.Errorf("CLUSTER INFO on the cluster-mode port: %q %v", text, err)
 	}
 	for i := range 2 {
@@ -67,9 +67,9 @@ func TestDev(t *testing.T) {
 			t.Errorf("node %d: %v\n%s", i+1, err, text)
 		}
 	}
-	r := &nodeClient{host: "127.0.0.1", port: port + 1}
-	defer r.close()
-	info, err := r.call("INFO", "server")
+	node := &nodeClient{host: "127.0.0.1", port: port + 1}
+	defer node.close()
+	info, err := node.call("INFO", "server")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,9 +211,9 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 		}
 	}
 	for _, c := range d.children {
-		if all := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(all, "a b") ||
+		if visible := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(visible, "a b") ||
 			!slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
-			t.Errorf("%s must receive the password only through its environment: %s", c.name, all)
+			t.Errorf("%s must receive the password only through its environment: %s", c.name, visible)
 		}
 	}
 	if len(joins) != 2 || joins[0] != joins[1] || d.pass != "a b" {

@@ -26,7 +26,7 @@ func TestRemoteLocationsAreRejected(t *testing.T) {
 
 func TestIneffectiveOptionsAreReported(t *testing.T) {
 	port := consecutivePorts(t, 1)
-	out, _ := background(t,
+	out, _ := startNodeInBackground(t,
 		"--isolated --console-port 0 --port %d --zone a --unixsocketperm 700 --tls-auth-clients no --lookahead 4", port)
 	out.await(t, "Connect:")
 	for _, name := range []string{"zone", "unixsocketperm", "tls-auth-clients", "lookahead"} {
@@ -41,9 +41,9 @@ func TestBootstrapOptions(t *testing.T) {
 	slowtest.Skip(t)
 	ports := findPorts(t, 4)
 	const node = "--cluster bootstrap-options --console-port 0 --port %d --gossip-port %d --join 127.0.0.1:%d "
-	first, _ := background(t, node+"--bootstrap-expect 1 --rebalance-min-ops 7", ports[0], ports[2], ports[2])
+	first, _ := startNodeInBackground(t, node+"--bootstrap-expect 1 --rebalance-min-ops 7", ports[0], ports[2], ports[2])
 	first.await(t, "Connect:")
-	second, _ := background(t, node+"--rebalance-min-ops 8 --replace-after 9 --shards 4", ports[1], ports[3], ports[2])
+	second, _ := startNodeInBackground(t, node+"--rebalance-min-ops 8 --replace-after 9 --shards 4", ports[1], ports[3], ports[2])
 	for _, name := range []string{"rebalance-min-ops", "replace-after", "shards"} {
 		second.await(t, "--"+name+" has no effect")
 	}
@@ -58,7 +58,7 @@ func TestForeignValuesAreReplacedAndReported(t *testing.T) {
 	if err := os.WriteFile("server.conf", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := background(t, "server.conf --isolated --console-port 0 --port %d", consecutivePorts(t, 1))
+	out, _ := startNodeInBackground(t, "server.conf --isolated --console-port 0 --port %d", consecutivePorts(t, 1))
 	for _, want := range []string{`using "allkeys-lru"`, `using "KEg"`, `using "default nosave"`, "Connect:"} {
 		out.await(t, want)
 	}

@@ -19,14 +19,14 @@ type usageError struct {
 	text string
 }
 
-func (m *usageError) Error() string { return m.text }
+func (e *usageError) Error() string { return e.text }
 
 // formatError formats an error for the command-line user.
 func formatError(err error) string {
 	text := "troupe: " + err.Error() + "\n"
-	var m *usageError
-	if errors.As(err, &m) {
-		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n", useLine(m.cmd), withProgramName(m.cmd.CommandPath()))
+	var usageErr *usageError
+	if errors.As(err, &usageErr) {
+		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n", useLine(usageErr.cmd), withProgramName(usageErr.cmd.CommandPath()))
 	}
 	return text
 }
@@ -58,20 +58,20 @@ func installUsageErrors(cmd *cobra.Command) {
 
 // argsError explains what is wrong with the positional arguments.
 func argsError(cmd *cobra.Command, args []string) error {
-	_, wants, _ := strings.Cut(cmd.Use, " ")
+	_, argSyntax, _ := strings.Cut(cmd.Use, " ")
 	switch {
-	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && optionalConfigFile(cmd, args[:1]) == nil:
+	case len(args) > 1 && (!cmd.HasParent() || argSyntax == "[FILE]") && optionalConfigFile(cmd, args[:1]) == nil:
 		return &usageError{
 			cmd, terminal.Quote(args[1]) + ": expected only one file; quote a flag value that contains spaces",
 		}
-	case wants == "[FILE]":
+	case argSyntax == "[FILE]":
 		return &usageError{cmd, terminal.Quote(args[0]) + ": node accepts only flags and a configuration file"}
 	case cmd.HasSubCommands():
 		return &usageError{cmd, "unknown command " + terminal.Quote(args[0]) + suggestCommand(cmd, args[0])}
-	case wants == "":
+	case argSyntax == "":
 		return &usageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " accepts only flags"}
 	}
-	return &usageError{cmd, cmd.Name() + ": expected " + wants}
+	return &usageError{cmd, cmd.Name() + ": expected " + argSyntax}
 }
 
 // suggestCommand returns a suggestion for a mistyped command. It also searches nested commands, so that `troupe status`
@@ -79,14 +79,14 @@ func argsError(cmd *cobra.Command, args []string) error {
 func suggestCommand(cmd *cobra.Command, word string) string {
 	for level := cmd.Commands(); len(level) > 0; {
 		var names []string
-		var below []*cobra.Command
+		var nextLevel []*cobra.Command
 		for _, c := range level {
-			names, below = append(names, c.Name()), append(below, c.Commands()...)
+			names, nextLevel = append(names, c.Name()), append(nextLevel, c.Commands()...)
 		}
 		if found := terminal.Closest(word, names); found != "" {
 			return ": did you mean `" + level[slices.Index(names, found)].CommandPath() + "`?"
 		}
-		level = below
+		level = nextLevel
 	}
 	return ""
 }
@@ -112,8 +112,8 @@ func flagError(cmd *cobra.Command, err error) error {
 				expectedValue(value.GetFlag(), value.Unwrap())),
 		}
 	case errors.As(err, &missing):
-		what, _ := pflag.UnquoteUsage(missing.GetFlag())
-		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missing.GetFlag().Name, what)}
+		placeholder, _ := pflag.UnquoteUsage(missing.GetFlag())
+		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missing.GetFlag().Name, placeholder)}
 	}
 	return &usageError{cmd, err.Error()}
 }
@@ -153,25 +153,25 @@ var servicePort = regexp.MustCompile(`^(tcp|udp|sctp)://.+:\d+$`)
 // fromEnvironment sets each unset flag from its TROUPE_ variable. An empty variable counts as unset, because
 // environment files often leave values blank.
 func fromEnvironment(flags *pflag.FlagSet) error {
-	var failed error
+	var firstErr error
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(envName(f.Name))
 		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
-		if _, none := f.Annotations[noEnvAnnotation]; none || f.Changed || value == "" || failed != nil || service ||
+		if _, noEnv := f.Annotations[noEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil || service ||
 			f.Name == "help" || f.Name == "version" {
 			return // container images may set TROUPE_VERSION
 		}
 		if err := flags.Set(f.Name, value); err != nil {
-			var wrong *pflag.InvalidValueError
-			if errors.As(err, &wrong) {
-				err = errors.New(expectedValue(f, wrong.Unwrap()))
+			var invalid *pflag.InvalidValueError
+			if errors.As(err, &invalid) {
+				err = errors.New(expectedValue(f, invalid.Unwrap()))
 			}
-			failed = fmt.Errorf("environment variable %s=%s: %w", envName(f.Name), terminal.Quote(value), err)
+			firstErr = fmt.Errorf("environment variable %s=%s: %w", envName(f.Name), terminal.Quote(value), err)
 			return
 		}
 		_ = flags.SetAnnotation(f.Name, fromEnvAnnotation, nil) // the flag exists
 	})
-	return failed
+	return firstErr
 }
 
 // withOrigins appends to an error the environment variables and file lines that set the flags that it mentions.

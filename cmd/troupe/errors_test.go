@@ -132,10 +132,10 @@ func TestVersion(t *testing.T) {
 // Every command's help fits the width of a terminal, and the top-level help fits on one screen.
 func TestHelp(t *testing.T) {
 	const columns, rows = 80, 24
-	var all func(c *cobra.Command)
-	all = func(c *cobra.Command) {
+	var checkHelp func(c *cobra.Command)
+	checkHelp = func(c *cobra.Command) {
 		for _, sub := range c.Commands() {
-			all(sub)
+			checkHelp(sub)
 		}
 		args := append(strings.Fields(c.CommandPath())[1:], "--help")
 		out, err := runCommand(t.Context(), args...)
@@ -152,9 +152,9 @@ func TestHelp(t *testing.T) {
 			t.Errorf("the top-level help has %d lines", n)
 		}
 	}
-	all(rootCommand())
-	same, _ := runCommand(t.Context(), "bench", "--help")
-	if out, err := runCommand(t.Context(), "help", "bench"); err != nil || out != same {
+	checkHelp(rootCommand())
+	want, _ := runCommand(t.Context(), "bench", "--help")
+	if out, err := runCommand(t.Context(), "help", "bench"); err != nil || out != want {
 		t.Errorf("troupe help bench: %v\n%s", err, out)
 	}
 	if _, err := runCommand(t.Context(), "help", "staus"); err == nil ||

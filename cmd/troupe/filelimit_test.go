@@ -36,7 +36,7 @@ func TestLowOpenFileLimit(t *testing.T) {
 		node.Wait()
 	})
 	out.await(t, "Connect:")
-	most := 0
+	maxClients := 0
 	for i := range clients {
 		c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 		if err != nil {
@@ -48,18 +48,18 @@ func TestLowOpenFileLimit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if most, err = strconv.Atoi(string(v.Elems[1].Text)); err != nil {
+			if maxClients, err = strconv.Atoi(string(v.Elems[1].Text)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		v, err := c.Do(testTimeout, "PING")
-		if served := string(v.Text) == "PONG"; err != nil || served != (i < most) ||
+		if served := string(v.Text) == "PONG"; err != nil || served != (i < maxClients) ||
 			!served && string(v.Text) != "ERR max number of clients reached" {
-			t.Fatalf("client %d of %d: %q %v\n%s", i+1, most, v.Text, err, out.String())
+			t.Fatalf("client %d of %d: %q %v\n%s", i+1, maxClients, v.Text, err, out.String())
 		}
 	}
-	if low := most < 10000; low != strings.Contains(out.String(), "maxclients reduced to fit the open file limit") {
-		t.Errorf("maxclients is %d:\n%s", most, out.String())
+	if low := maxClients < 10000; low != strings.Contains(out.String(), "maxclients reduced to fit the open file limit") {
+		t.Errorf("maxclients is %d:\n%s", maxClients, out.String())
 	}
 }
 

@@ -35,14 +35,14 @@ func importCommand() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
-			m := newImportRun(c, node)
+			imp := newImportRun(c, node)
 			switch {
 			case len(args) == 0:
 				return errors.New("missing source; run `troupe import redis://HOST:PORT` or `troupe import dump.rdb`")
 			case len(args) == 1 && strings.Contains(args[0], "://"):
-				return m.fromServer(args[0], func() error { return m.confirmReplace(c, &confirmer) })
+				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer) })
 			}
-			return m.fromFiles(args, func() error { return m.confirmReplace(c, &confirmer) })
+			return imp.fromFiles(args, func() error { return imp.confirmReplace(c, &confirmer) })
 		},
 	}
 	confirmer.addFlag(cmd)
@@ -85,44 +85,44 @@ func newImportRun(c *cobra.Command, node *nodeClient) *importRun {
 }
 
 // call sends TROUPE IMPORT with the given arguments.
-func (m *importRun) call(args ...string) (st upstream.Status, err error) {
-	text, err := m.node.call(append([]string{"TROUPE", "IMPORT"}, args...)...)
+func (r *importRun) call(args ...string) (st upstream.Status, err error) {
+	text, err := r.node.call(append([]string{"TROUPE", "IMPORT"}, args...)...)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &st)
 	}
 	return st, err
 }
 
-func (m *importRun) printf(format string, args ...any) {
-	m.clearProgress()
-	fmt.Fprintln(m.out, wrapForTerminal(fmt.Sprintf(format, args...), m.out))
+func (r *importRun) printf(format string, args ...any) {
+	r.clearProgress()
+	fmt.Fprintln(r.out, wrapForTerminal(fmt.Sprintf(format, args...), r.out))
 }
 
 // progress shows a progress line. On a terminal each line replaces the previous one; otherwise it prints one every few
 // seconds.
-func (m *importRun) progress(line string) {
-	const every = 5 * time.Second
-	if m.clearProgress(); terminal.IsTerminal(m.out) {
-		fmt.Fprintf(m.out, "%.*s", terminal.Width(m.out)-1, line)
-		m.progressVisible = true
-	} else if time.Since(m.lastProgress) >= every {
-		fmt.Fprintln(m.out, line)
-		m.lastProgress = time.Now()
+func (r *importRun) progress(line string) {
+	const interval = 5 * time.Second
+	if r.clearProgress(); terminal.IsTerminal(r.out) {
+		fmt.Fprintf(r.out, "%.*s", terminal.Width(r.out)-1, line)
+		r.progressVisible = true
+	} else if time.Since(r.lastProgress) >= interval {
+		fmt.Fprintln(r.out, line)
+		r.lastProgress = time.Now()
 	}
 }
 
-func (m *importRun) clearProgress() {
-	if m.progressVisible {
-		fmt.Fprint(m.out, "\r\x1b[K")
-		m.progressVisible = false
+func (r *importRun) clearProgress() {
+	if r.progressVisible {
+		fmt.Fprint(r.out, "\r\x1b[K")
+		r.progressVisible = false
 	}
 }
 
 // await polls the status and shows the line that describe returns for it, until that line is empty.
-func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Status, error) {
-	defer m.clearProgress()
+func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Status, error) {
+	defer r.clearProgress()
 	for {
-		st, err := m.call("STATUS")
+		st, err := r.call("STATUS")
 		if err != nil {
 			return st, err
 		}
@@ -133,10 +133,10 @@ func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 		if line == "" {
 			return st, nil
 		}
-		m.progress(line)
+		r.progress(line)
 		select {
 		case <-time.After(importPollInterval):
-		case <-m.ctx.Done():
+		case <-r.ctx.Done():
 			return st, errors.New("the import continues in the background; check it with `troupe import status`, or " +
 				"stop it with `troupe import stop`")
 		}
@@ -144,8 +144,8 @@ func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 }
 
 // confirmReplace asks for confirmation if the import would delete existing keys.
-func (m *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) error {
-	text, err := m.node.call("INFO", "keyspace", "cluster")
+func (r *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) error {
+	text, err := r.node.call("INFO", "keyspace", "cluster")
 	switch {
 	case err != nil:
 		return err
@@ -157,65 +157,65 @@ func (m *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) er
 	return nil
 }
 
-func (m *importRun) fromServer(source string, confirm func() error) error {
-	st, err := m.call("INSPECT", source)
+func (r *importRun) fromServer(source string, confirm func() error) error {
+	st, err := r.call("INSPECT", source)
 	if err != nil {
 		return err
 	}
-	s, what := &st.Source, st.Source.Product+" "+st.Source.Version
+	s, description := &st.Source, st.Source.Product+" "+st.Source.Version
 	if len(s.Masters) > 1 {
-		what = fmt.Sprintf("a %s cluster with %d masters", what, len(s.Masters))
+		description = fmt.Sprintf("a %s cluster with %d masters", description, len(s.Masters))
 	}
 	if s.Version != "" {
-		m.printf("%s is %s: %s keys in %s MB.", s.Address, what, formatCount(s.Keys), formatCount(s.Memory>>20+1))
+		r.printf("%s is %s: %s keys in %s MB.", s.Address, description, formatCount(s.Keys), formatCount(s.Memory>>20+1))
 	}
 	if len(s.UnsupportedCommands) > 0 {
-		m.printf("Its clients have used commands that Troupe does not support: %s.",
+		r.printf("Its clients have used commands that Troupe does not support: %s.",
 			strings.Join(s.UnsupportedCommands, ", "))
 	}
 	if err := confirm(); err != nil {
 		return err
 	}
-	if _, err := m.call("START", source); err != nil {
+	if _, err := r.call("START", source); err != nil {
 		return err
 	}
-	m.began = time.Now()
-	copying := m.began
-	st, err = m.await(func(st *upstream.Status) string {
+	r.began = time.Now()
+	copyStart := r.began
+	st, err = r.await(func(st *upstream.Status) string {
 		switch st.Phase {
 		case upstream.Following:
 			return ""
 		case upstream.Copying:
-			return describeImport(st) + timeLeft(copying, st.Keys, st.Source.Keys)
+			return describeImport(st) + timeLeft(copyStart, st.Keys, st.Source.Keys)
 		}
-		copying = time.Now()
+		copyStart = time.Now()
 		return describeImport(st)
 	})
 	if st.Phase == upstream.Failed && st.Unchanged {
-		m.printWarnings(&st)
-		if _, stopErr := m.call("STOP"); stopErr == nil {
+		r.printWarnings(&st)
+		if _, stopErr := r.call("STOP"); stopErr == nil {
 			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it "+
 				"accepts writes",
 				st.Source.Address, st.Problem)
 		}
 	}
 	if err == nil {
-		m.printWarnings(&st)
-		m.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.",
-			formatCount(st.Keys), time.Since(m.began).Seconds())
-		m.printf("Next: run `troupe import check` to compare the data, then `troupe import switch` to move writes to " +
+		r.printWarnings(&st)
+		r.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.",
+			formatCount(st.Keys), time.Since(r.began).Seconds())
+		r.printf("Next: run `troupe import check` to compare the data, then `troupe import switch` to move writes to " +
 			"the cluster.")
 	}
 	return err
 }
 
 // printWarnings reports any source data that was skipped or may not work.
-func (m *importRun) printWarnings(st *upstream.Status) {
+func (r *importRun) printWarnings(st *upstream.Status) {
 	if st.Skipped != "" {
-		m.printf("%s", st.Skipped)
+		r.printf("%s", st.Skipped)
 	}
 	if st.Warning != "" {
-		m.printf("%s", st.Warning)
+		r.printf("%s", st.Warning)
 	}
 }
 
@@ -252,26 +252,26 @@ func describeImport(st *upstream.Status) string {
 		from, formatCount(st.Keys), formatCount(max(st.Source.Keys, st.Keys)))
 }
 
-func (m *importRun) status() error {
-	st, err := m.call("STATUS")
+func (r *importRun) status() error {
+	st, err := r.call("STATUS")
 	if err != nil {
 		return err
 	}
 	if st.Phase == upstream.Failed {
 		return errors.New(describeImport(&st))
 	}
-	m.printWarnings(&st)
-	if m.printf("%s", describeImport(&st)); st.Syncs > 1 || st.Resumes > 0 {
-		m.printf("Partial resyncs: %d. Full syncs: %d.", st.Resumes, st.Syncs)
+	r.printWarnings(&st)
+	if r.printf("%s", describeImport(&st)); st.Syncs > 1 || st.Resumes > 0 {
+		r.printf("Partial resyncs: %d. Full syncs: %d.", st.Resumes, st.Syncs)
 	}
 	return nil
 }
 
-func (m *importRun) check() error {
-	if _, err := m.call("CHECK"); err != nil {
+func (r *importRun) check() error {
+	if _, err := r.call("CHECK"); err != nil {
 		return err
 	}
-	st, err := m.await(func(st *upstream.Status) string {
+	st, err := r.await(func(st *upstream.Status) string {
 		switch {
 		case st.Check == nil || st.Check.Done:
 			return ""
@@ -294,30 +294,30 @@ func (m *importRun) check() error {
 		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s",
 			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
 	}
-	m.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
+	r.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
 	return nil
 }
 
-func (m *importRun) switchOver() error {
+func (r *importRun) switchOver() error {
 	const tries = 20
-	defer m.clearProgress()
-	st, err := m.call("SWITCH")
-	for try := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && try < tries && m.ctx.Err() == nil; try++ {
-		m.progress("Catching up with the source.")
-		st, err = m.call("SWITCH")
+	defer r.clearProgress()
+	st, err := r.call("SWITCH")
+	for try := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && try < tries && r.ctx.Err() == nil; try++ {
+		r.progress("Catching up with the source.")
+		st, err = r.call("SWITCH")
 	}
 	if err == nil {
-		m.printf("Switched. Writes were paused for %.0f ms. The cluster has every write that %s accepted; point its "+
+		r.printf("Switched. Writes were paused for %.0f ms. The cluster has every write that %s accepted; point its "+
 			"clients at the cluster now.", math.Ceil(st.PauseMillis), st.Source.Address)
-		m.printf("%s", st.Note)
+		r.printf("%s", st.Note)
 	}
 	return err
 }
 
-func (m *importRun) stop() error {
-	_, err := m.call("STOP")
+func (r *importRun) stop() error {
+	_, err := r.call("STOP")
 	if err == nil {
-		m.printf("The import is stopped. The cluster accepts writes.")
+		r.printf("The import is stopped. The cluster accepts writes.")
 	}
 	return err
 }

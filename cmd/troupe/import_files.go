@@ -23,7 +23,7 @@ import (
 const uploadChunk = 256 << 10
 
 // fromFiles replaces the cluster's keys with those in the files. It calls confirm once the files have been opened.
-func (m *importRun) fromFiles(paths []string, confirm func() error) error {
+func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 	files, err := listFiles(paths)
 	if err != nil {
 		return err
@@ -46,42 +46,42 @@ func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 	if err := confirm(); err != nil {
 		return err
 	}
-	st, err := m.upload(io.MultiReader(bytes.NewReader(append(list, '\n')), io.MultiReader(contents...)), size)
+	st, err := r.upload(io.MultiReader(bytes.NewReader(append(list, '\n')), io.MultiReader(contents...)), size)
 	if err != nil {
 		return err
 	}
-	m.printWarnings(&st)
-	what := formatCount(st.Keys) + " keys"
+	r.printWarnings(&st)
+	summary := formatCount(st.Keys) + " keys"
 	if st.Applied > 0 {
-		what += " and " + formatCount(st.Applied) + " commands"
+		summary += " and " + formatCount(st.Applied) + " commands"
 	}
-	m.printf("%s",
-		strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", what, time.Since(m.began).Seconds(), st.Note)))
+	r.printf("%s",
+		strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", summary, time.Since(r.began).Seconds(), st.Note)))
 	return nil
 }
 
 // upload sends size bytes of files to the node, and returns when the cluster has loaded them.
-func (m *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
-	defer m.clearProgress()
-	if st, err = m.call("FILES"); err != nil {
+func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
+	defer r.clearProgress()
+	if st, err = r.call("FILES"); err != nil {
 		return st, err
 	}
-	m.began = time.Now()
+	r.began = time.Now()
 	chunk := make([]byte, uploadChunk)
 	for sent := int64(0); ; {
 		n, err := in.Read(chunk)
-		if err = cmp.Or(context.Cause(m.ctx), err); err != nil && err != io.EOF {
-			_, stopErr := m.call("STOP")
+		if err = cmp.Or(context.Cause(r.ctx), err); err != nil && err != io.EOF {
+			_, stopErr := r.call("STOP")
 			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stopErr)
 		}
-		if st, err = m.call("DATA", string(chunk[:n])); err != nil || st.Phase == upstream.Done {
+		if st, err = r.call("DATA", string(chunk[:n])); err != nil || st.Phase == upstream.Done {
 			return st, err
 		}
 		if sent += int64(n); n == 0 {
-			m.progress(fmt.Sprintf("Loaded %s keys and %s commands.", formatCount(st.Keys), formatCount(st.Applied)))
+			r.progress(fmt.Sprintf("Loaded %s keys and %s commands.", formatCount(st.Keys), formatCount(st.Applied)))
 			continue
 		}
-		m.progress(fmt.Sprintf("Sent and verified %d%%.%s", 100*sent/max(size, sent), timeLeft(m.began, sent, size)))
+		r.progress(fmt.Sprintf("Sent and verified %d%%.%s", 100*sent/max(size, sent), timeLeft(r.began, sent, size)))
 	}
 }
 
@@ -93,18 +93,18 @@ func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	}
 	head := make([]byte, len("VALKEY"))
 	n, _ := f.ReadAt(head, 0) // an AOF may be empty
-	about, err := f.Stat()
-	if err == nil && (!about.Mode().IsRegular() || n > 0 && !upstream.IsRDB(head) && head[0] != '*' && head[0] != '#') {
+	info, err := f.Stat()
+	if err == nil && (!info.Mode().IsRegular() || n > 0 && !upstream.IsRDB(head) && head[0] != '*' && head[0] != '#') {
 		err = fmt.Errorf("%s is neither an RDB file nor an AOF", path)
 	}
-	if err == nil && about.Size() == 0 && !file.MayBeEmpty {
+	if err == nil && info.Size() == 0 && !file.MayBeEmpty {
 		err = fmt.Errorf("%s is empty, so it is neither an RDB file nor an AOF", path)
 	}
 	if err != nil {
 		f.Close()
 		return nil, 0, err
 	}
-	return f, about.Size(), nil
+	return f, info.Size(), nil
 }
 
 // listFiles expands an AOF directory or manifest to its files, in order. Any other paths are returned as they are.
@@ -143,16 +143,16 @@ func parseManifest(text, dir string) ([]upstream.File, error) {
 		if line[0] == '#' {
 			continue
 		}
-		all, ok := argbuf.Split(line)
+		tokens, ok := argbuf.Split(line)
 		fields := map[string]string{}
-		for i := 0; i+1 < len(all); i += 2 {
-			fields[all[i]] = all[i+1]
+		for i := 0; i+1 < len(tokens); i += 2 {
+			fields[tokens[i]] = tokens[i+1]
 		}
 		name, kind := fields["file"], fields["type"]
 		seq, err := strconv.Atoi(fields["seq"])
 		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
 		switch {
-		case !ok || len(all)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
+		case !ok || len(tokens)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
 			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)
 		case kind == "h": // A rewrite has replaced this file.
 			continue

@@ -86,14 +86,14 @@ func helpCommand() *cobra.Command {
 		Short:  "Show help for a command",
 		Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error {
-			about, rest, err := c.Root().Find(args)
+			topic, rest, err := c.Root().Find(args)
 			if err != nil {
 				return err
 			}
 			if len(rest) > 0 {
-				return argsError(about, rest)
+				return argsError(topic, rest)
 			}
-			return about.Help()
+			return topic.Help()
 		},
 	}
 }

@@ -159,16 +159,16 @@ func startupReporter(w io.Writer, now func() time.Time) func(string) {
 	began := now()
 	var last, since time.Time
 	lastMessage := ""
-	return func(what string) {
+	return func(message string) {
 		at := now()
 		switch {
 		case at.Sub(began) < startupQuietPeriod || at.Sub(last) < startupMinInterval:
-		case what != lastMessage:
-			lastMessage, since, last = what, at, at
-			fmt.Fprintf(w, "Starting: %s\n", what)
+		case message != lastMessage:
+			lastMessage, since, last = message, at, at
+			fmt.Fprintf(w, "Starting: %s\n", message)
 		case at.Sub(last) >= startupRepeatInterval:
 			last = at
-			fmt.Fprintf(w, "Still starting after %.0f s: %s\n", at.Sub(since).Seconds(), what)
+			fmt.Fprintf(w, "Still starting after %.0f s: %s\n", at.Sub(since).Seconds(), message)
 		}
 	}
 }

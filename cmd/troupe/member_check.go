@@ -61,9 +61,9 @@ func (m *memberFlags) checkTLSFiles() error {
 			return fmt.Errorf("--%s is missing; --tls-cert, --tls-key and --tls-ca must be set together", f.flag)
 		}
 		if _, err := os.ReadFile(f.name); err != nil {
-			var why *fs.PathError
-			if errors.As(err, &why) {
-				err = why.Err // drop the path, which the message already includes
+			var pathErr *fs.PathError
+			if errors.As(err, &pathErr) {
+				err = pathErr.Err // drop the path, which the message already includes
 			}
 			return fmt.Errorf("--%s %s: %w", f.flag, f.name, err)
 		}

@@ -15,8 +15,8 @@ import (
 // Startup progress is quiet at first, then shows what the node is waiting for, and repeats that periodically.
 func TestStartupProgress(t *testing.T) {
 	var out buffer
-	at := time.Unix(1000, 0)
-	say := startupReporter(&out, func() time.Time { return at })
+	now := time.Unix(1000, 0)
+	report := startupReporter(&out, func() time.Time { return now })
 	for _, c := range []struct {
 		after time.Duration
 		what  string
@@ -33,9 +33,9 @@ func TestStartupProgress(t *testing.T) {
 		{1 * time.Second, "b", "Still starting after 31 s: b\n"},
 		{1 * time.Second, "a", "Starting: a\n"},
 	} {
-		at = at.Add(c.after)
+		now = now.Add(c.after)
 		before := out.String()
-		say(c.what)
+		report(c.what)
 		if got := strings.TrimPrefix(out.String(), before); got != c.want {
 			t.Errorf("after %v, %s: %q, want %q", c.after, c.what, got, c.want)
 		}

@@ -136,30 +136,30 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
 	}
-	before := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
-	defer runtime.GOMAXPROCS(before) // tests run many nodes in one process
-	cfg.Notify = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
+	previousProcs := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
+	defer runtime.GOMAXPROCS(previousProcs) // tests run many nodes in one process
+	cfg.Notify = func(message string) { fmt.Fprintln(cmd.OutOrStdout(), message) }
 	cfg.Notify, cfg.Progress = withSystemdStatus(cfg.Notify), withSystemdStatus(cfg.Progress)
 	for restart := true; restart; {
-		g, err := server.Join(cmd.Context(), cfg)
+		node, err := server.Join(cmd.Context(), cfg)
 		if errors.Is(err, context.Canceled) { // shutdown was requested during startup
 			break
 		}
 		if err != nil {
 			return err
 		}
-		started(&cfg, g)
+		started(&cfg, node)
 		notifySystemd("READY=1\nSTATUS=Serving clients.")
-		gc := gcpolicy.Start(g.CommandCount, cfg.Cluster != nil && cfg.Cluster.Witness)
-		waitForShutdown(cmd.Context(), g)
+		gc := gcpolicy.Start(node.CommandCount, cfg.Cluster != nil && cfg.Cluster.Witness)
+		waitForShutdown(cmd.Context(), node)
 		gc.Stop()
-		if err := stopNode(g); err != nil {
+		if err := stopNode(node); err != nil {
 			return err
 		}
-		if err := g.Err(); err != nil {
+		if err := node.Err(); err != nil {
 			return err
 		}
-		if cfg, restart = g.RejoinConfig(cfg); restart {
+		if cfg, restart = node.RejoinConfig(cfg); restart {
 			cfg.Notify(restartReason(&cfg))
 		}
 	}
@@ -172,15 +172,15 @@ const stalledStopTimeout = 30 * time.Second
 
 // stopNode stops a node. It gives up on one that is stalled, because Stop waits for the event loops, and a process that
 // neither serves nor exits is not restarted by its supervisor.
-func stopNode(g *server.Node) error {
-	stall := g.Server.Stall()
+func stopNode(node *server.Node) error {
+	stall := node.Server.Stall()
 	if stall.Description == "" {
-		g.Stop()
+		node.Stop()
 		return nil
 	}
 	stopped := make(chan struct{})
 	go func() {
-		g.Stop()
+		node.Stop()
 		close(stopped)
 	}()
 	select {
@@ -201,28 +201,28 @@ func restartReason(cfg *server.Config) string {
 }
 
 // printStarted prints the node's addresses, followed by the banner unless the node is a child of `troupe dev`.
-func printStarted(cmd *cobra.Command, cfg *server.Config, g *server.Node, child bool) {
-	at := strings.Join(listenAddresses(g.ListenInfo()), ", ")
-	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n", at, len(g.Coordinator.Env.Shards))
+func printStarted(cmd *cobra.Command, cfg *server.Config, node *server.Node, child bool) {
+	addrs := strings.Join(listenAddresses(node.ListenInfo()), ", ")
+	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n", addrs, len(node.Coordinator.Env.Shards))
 	if !child {
-		printBanner(cmd.OutOrStdout(), g, cfg)
+		printBanner(cmd.OutOrStdout(), node, cfg)
 	}
 }
 
 // listenAddresses returns the addresses on which the node accepts standalone (not cluster-mode) clients.
-func listenAddresses(l gateway.ListenInfo) (all []string) {
+func listenAddresses(l gateway.ListenInfo) (addrs []string) {
 	for _, host := range l.Hosts {
 		if l.Port != 0 {
-			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.Port)))
+			addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(l.Port)))
 		}
 		if l.TLSPort != 0 {
-			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.TLSPort))+" (TLS)")
+			addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(l.TLSPort))+" (TLS)")
 		}
 	}
 	if l.Socket != "" {
-		all = append(all, l.Socket)
+		addrs = append(addrs, l.Socket)
 	}
-	return all
+	return addrs
 }
 
 // forceShutdownDelay is the period after the first Ctrl-C during which a second one is ignored, because some shells and
@@ -231,7 +231,7 @@ const forceShutdownDelay = time.Second
 
 // waitForShutdown returns when the node is ready to stop. A signal or SHUTDOWN first makes the node hand off its
 // shards. A second Ctrl-C, but no other signal, cuts the handoff short.
-func waitForShutdown(ctx context.Context, g *server.Node) {
+func waitForShutdown(ctx context.Context, node *server.Node) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, shutdownSignals()...)
 	defer signal.Stop(signals)
@@ -239,31 +239,31 @@ func waitForShutdown(ctx context.Context, g *server.Node) {
 		notifySystemd("STOPPING=1")
 		switch {
 		case now:
-			g.Shutdown(true)
+			node.Shutdown(true)
 		case interrupt:
-			g.ShutdownOnSignal("shutdown-on-sigint")
+			node.ShutdownOnSignal("shutdown-on-sigint")
 		default:
-			g.ShutdownOnSignal("shutdown-on-sigterm")
+			node.ShutdownOnSignal("shutdown-on-sigterm")
 		}
 	}
 	cancelled := ctx.Done()
 	for {
 		select {
-		case <-g.Done():
+		case <-node.Done():
 			return
 		case <-cancelled:
 			cancelled = nil
-			why := context.Cause(ctx) // the cause identifies the signal only in its text
-			shutdown(errors.Is(why, errDevExited), strings.Contains(why.Error(), os.Interrupt.String()))
+			cause := context.Cause(ctx) // the cause identifies the signal only in its text
+			shutdown(errors.Is(cause, errDevExited), strings.Contains(cause.Error(), os.Interrupt.String()))
 		case s := <-signals:
-			shutdown(s == os.Interrupt && g.ShutdownElapsed() > forceShutdownDelay, s == os.Interrupt)
+			shutdown(s == os.Interrupt && node.ShutdownElapsed() > forceShutdownDelay, s == os.Interrupt)
 		}
 	}
 }
 
 // printBanner prints how to connect to, monitor and stop a node that has just started.
-func printBanner(w io.Writer, g *server.Node, cfg *server.Config) {
-	addr := g.Addr()
+func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
+	addr := node.Addr()
 	host := addr.IP.String()
 	if addr.IP.IsUnspecified() {
 		host = "127.0.0.1"
@@ -271,28 +271,28 @@ func printBanner(w io.Writer, g *server.Node, cfg *server.Config) {
 	if !cfg.PortExplicit && addr.Port != cfg.Port {
 		fmt.Fprintf(w, "  Port %d is in use, so this node took the next free port.\n", cfg.Port)
 	}
-	command := terminal.StyleOf(w).Bold
-	target, l := g.Target(), g.ListenInfo()
-	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
-	fmt.Fprintf(w, "  Connect:  %s\n", command(target.RedisCLI()))
-	if slots := g.ClusterModeAddr().Port; slots != addr.Port {
-		fmt.Fprintf(w, "            %s\n", clusterModeHint(slots))
+	bold := terminal.StyleOf(w).Bold
+	target, l := node.Target(), node.ListenInfo()
+	byCertificate := l.Port == 0 && node.Server.Config.Value("tls-auth-clients") == "yes"
+	fmt.Fprintf(w, "  Connect:  %s\n", bold(target.RedisCLI()))
+	if clusterModePort := node.ClusterModeAddr().Port; clusterModePort != addr.Port {
+		fmt.Fprintf(w, "            %s\n", clusterModeHint(clusterModePort))
 	}
-	if consoleAddr := g.ConsoleAddr(); consoleAddr != nil {
-		at := host
+	if consoleAddr := node.ConsoleAddr(); consoleAddr != nil {
+		consoleHost := host
 		if !consoleAddr.IP.IsUnspecified() {
-			at = consoleAddr.IP.String()
+			consoleHost = consoleAddr.IP.String()
 		}
 		fmt.Fprintf(w, "  Console:  %s\n",
-			command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(consoleAddr.Port))))
+			bold(node.Server.Ports.ConsoleScheme()+net.JoinHostPort(consoleHost, strconv.Itoa(consoleAddr.Port))))
 	}
 	if l.Port != 0 {
-		fmt.Fprintf(w, "  Bench:    %s\n", command(withProgramName(target.Troupe("bench --peer"))))
+		fmt.Fprintf(w, "  Bench:    %s\n", bold(withProgramName(target.Troupe("bench --peer"))))
 	}
-	if about := g.Membership(); about != "" {
-		fmt.Fprintf(w, "  Cluster:  %s\n", about)
-		fmt.Fprintf(w, "            %s\n", command(withProgramName(target.Troupe("cluster status"))))
-		if warning := g.QuorumWarning(); warning != "" {
+	if membership := node.Membership(); membership != "" {
+		fmt.Fprintf(w, "  Cluster:  %s\n", membership)
+		fmt.Fprintf(w, "            %s\n", bold(withProgramName(target.Troupe("cluster status"))))
+		if warning := node.QuorumWarning(); warning != "" {
 			fmt.Fprintf(w, "  %s\n", wrapForTerminal(warning, w))
 		}
 	}
@@ -302,7 +302,7 @@ func printBanner(w io.Writer, g *server.Node, cfg *server.Config) {
 			"SET requirepass.")
 	}
 	stop := "Ctrl-C"
-	if g.Server.Config.Value("daemonize") == "yes" {
+	if node.Server.Config.Value("daemonize") == "yes" {
 		stop = fmt.Sprint("kill ", os.Getpid())
 	}
 	fmt.Fprintf(w, "  Stop:     %s\n", stop)

@@ -14,7 +14,7 @@ import (
 func TestKeysSurviveRestart(t *testing.T) {
 	t.Chdir(t.TempDir())
 	port := strconv.Itoa(consecutivePorts(t, 1))
-	run := func(args ...string) (said string) {
+	run := func(args ...string) (output string) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		var out buffer
@@ -36,9 +36,9 @@ func TestKeysSurviveRestart(t *testing.T) {
 		return out.String()
 	}
 	run("--save", "60 1")
-	if said := run("--save", "60 1"); !strings.Contains(said, "Loaded 1 key from dump.rdb.") ||
-		!strings.Contains(said, "Saved 1 key to dump.rdb.") {
-		t.Error(said)
+	if output := run("--save", "60 1"); !strings.Contains(output, "Loaded 1 key from dump.rdb.") ||
+		!strings.Contains(output, "Saved 1 key to dump.rdb.") {
+		t.Error(output)
 	}
 	before, err := os.Stat(dumpName)
 	if err != nil {

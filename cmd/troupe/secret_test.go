@@ -50,9 +50,9 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
 	out.await(t, "secrets differ")
 	out.await(t, otherFile)
-	stranger, out := startProcess(t, other, "%s--port 0 --dir d", node)
+	otherNode, out := startProcess(t, other, "%s--port 0 --dir d", node)
 	out.await(t, ", 1 node;")
-	_ = stranger.Process.Kill()
+	_ = otherNode.Process.Kill()
 
 	secret, err := os.ReadFile(filepath.Join(owner, ".troupe", "cluster.secret"))
 	if err == nil {

@@ -97,7 +97,7 @@ var portFlags = []string{"cluster-mode-port", "gossip-port", "actor-port", "peer
 // configure completes the node's configuration.
 func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
-	at, ok := config.LogLevel(strings.ToLower(n.level))
+	level, ok := config.LogLevel(strings.ToLower(n.level))
 	if !ok {
 		return fmt.Errorf("--log-level %s: expected debug, info or warn, or a Redis level: verbose, notice or warning",
 			terminal.Quote(n.level))
@@ -108,7 +108,7 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 			cfg.Settings["replicaof"])
 	}
 	cfg.Level = new(slog.LevelVar)
-	cfg.Level.Set(at)
+	cfg.Level.Set(level)
 	if err := openLog(cmd, cfg, n.child); err != nil {
 		return err
 	}
@@ -135,12 +135,12 @@ func (n *nodeOptions) serve(cmd *cobra.Command) error {
 		pid.write()
 		progress(message)
 	}
-	return runNode(cmd, *n.cfg, func(cfg *server.Config, g *server.Node) {
+	return runNode(cmd, *n.cfg, func(cfg *server.Config, node *server.Node) {
 		pid.write()
-		for _, note := range overriddenSettings(cmd.Flags(), g) {
+		for _, note := range overriddenSettings(cmd.Flags(), node) {
 			cfg.Notify(note)
 		}
-		if printStarted(cmd, cfg, g, n.child); n.daemon {
+		if printStarted(cmd, cfg, node, n.child); n.daemon {
 			fmt.Print(readySignal)
 		}
 	})

@@ -51,8 +51,8 @@ func targetOf(flags *pflag.FlagSet) suggest.Target {
 
 // filesIn returns the files in a client's directory, as `troupe cert` creates it.
 func filesIn(dir string) suggest.Files {
-	in := func(name string) string { return filepath.Join(dir, name) }
-	return suggest.Files{Dir: dir, CACert: in(caFile), Cert: in(certFile), Key: in(keyFile)}
+	path := func(name string) string { return filepath.Join(dir, name) }
+	return suggest.Files{Dir: dir, CACert: path(caFile), Cert: path(certFile), Key: path(keyFile)}
 }
 
 // clientFiles returns the files with which a client on this machine connects to a node's TLS port. The paths are

@@ -34,10 +34,10 @@ const suggestPassword = "never-printed"
 // Ctrl-C after their first output.
 func paste(t *testing.T, line string) (string, error) {
 	t.Helper()
-	typing := strings.NewReader(suggestPassword + "\n")
+	stdin := strings.NewReader(suggestPassword + "\n")
 	if strings.HasPrefix(line, "redis-cli") || strings.HasPrefix(line, "kill ") {
 		shell := exec.CommandContext(t.Context(), "sh", "-c", line)
-		shell.Stdin = typing
+		shell.Stdin = stdin
 		out, err := shell.CombinedOutput()
 		return string(out), err
 	}
@@ -54,7 +54,7 @@ func paste(t *testing.T, line string) (string, error) {
 	}
 	cmd := rootCommand()
 	cmd.SetArgs(shellWords(line)[1:])
-	cmd.SetIn(typing)
+	cmd.SetIn(stdin)
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
 	err := cmd.ExecuteContext(ctx)
@@ -104,7 +104,7 @@ func TestSuggestedCommands(t *testing.T) {
 	var outs [3]*buffer
 	var stops [3]func()
 	for i := range outs {
-		outs[i], stops[i] = background(t,
+		outs[i], stops[i] = startNodeInBackground(t,
 			"--name n%d --tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port 0 "+
 				"--requirepass %s --shards 3 --cluster suggestions --join 127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d "+
 				"--bootstrap-expect 3",
@@ -156,7 +156,7 @@ func TestSuggestedCommands(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &st); err != nil {
 		t.Fatal(err)
 	}
-	background(t, "%s --witness --name joined --port %d --gossip-port %d --console-port 0",
+	startNodeInBackground(t, "%s --witness --name joined --port %d --gossip-port %d --console-port 0",
 		strings.TrimPrefix(st.JoinCommand, "troupe"), ports[7], ports[8])
 	awaitOutput(t, status, "\njoined ")
 }

@@ -18,10 +18,10 @@ func notifySystemd(state string) {
 // withSystemdStatus wraps print so that each message also appears in `systemctl status`.
 func withSystemdStatus(print func(string)) func(string) {
 	var last atomic.Value // a waiting node repeats its message ten times per second
-	return func(what string) {
-		if print(what); last.Swap(what) == what {
+	return func(message string) {
+		if print(message); last.Swap(message) == message {
 			return
 		}
-		notifySystemd("STATUS=" + strings.ReplaceAll(what, "\n", " "))
+		notifySystemd("STATUS=" + strings.ReplaceAll(message, "\n", " "))
 	}
 }

@@ -15,11 +15,11 @@ func TestWrapForTerminal(t *testing.T) {
 	text := formatError(errors.New("--port 6379: this port is already in use; choose another port, or omit --port to " +
 		"use the next free one"))
 	tty, written := terminaltest.Open(t, columns)
-	broken := wrapForTerminal(text, terminal.NewScreen(tty))
-	if written() != "" || strings.Join(strings.Fields(broken), " ") != strings.TrimSpace(text) {
-		t.Errorf("%q", broken)
+	wrapped := wrapForTerminal(text, terminal.NewScreen(tty))
+	if written() != "" || strings.Join(strings.Fields(wrapped), " ") != strings.TrimSpace(text) {
+		t.Errorf("%q", wrapped)
 	}
-	for line := range strings.Lines(broken) {
+	for line := range strings.Lines(wrapped) {
 		if len(line) > columns+1 {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}

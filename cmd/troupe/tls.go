@@ -45,17 +45,17 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 		}
 		return nil
 	}
-	in := func(name string) string { return filepath.Join(m.tlsDir, name) }
-	_, err := os.Stat(in(nodeauth.FileName))
+	path := func(name string) string { return filepath.Join(m.tlsDir, name) }
+	_, err := os.Stat(path(nodeauth.FileName))
 	if err != nil {
 		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node",
 			m.tlsDir, nodeauth.FileName, errors.Unwrap(err))
 	}
-	m.cert, m.key, m.ca = cmp.Or(m.cert, in(certFile)), cmp.Or(m.key, in(keyFile)), cmp.Or(m.ca, in(caFile))
+	m.cert, m.key, m.ca = cmp.Or(m.cert, path(certFile)), cmp.Or(m.key, path(keyFile)), cmp.Or(m.ca, path(caFile))
 	for name, file := range map[string]string{
 		"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile,
 	} {
-		err = cmp.Or(err, settingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], in(file))))
+		err = cmp.Or(err, settingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], path(file))))
 	}
 	cfg.TLSOnly = cmp.Or(cfg.Settings["tls-port"], "0") == "0"
 	return err

@@ -31,7 +31,7 @@ func findPorts(t *testing.T, n int) []int {
 }
 
 // startNodeInBackground runs a node with the given flags until stop is called or the test ends.
-func background(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
+func startNodeInBackground(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	if !strings.Contains(format, "--isolated") { // Ports derived from a random one could belong to another test.
 		format = "--gossip-port=0 --actor-port=0 --peer-port=0 " + format
@@ -61,10 +61,10 @@ func expectOutput(t *testing.T, want, format string, args ...any) {
 }
 
 // expectReply sends a command on a new connection and checks that the reply or error contains want.
-func expectReply(t *testing.T, r nodeClient, line, want string) {
+func expectReply(t *testing.T, node nodeClient, line, want string) {
 	t.Helper()
-	defer r.close()
-	if got, err := r.call(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
+	defer node.close()
+	if got, err := node.call(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
 		t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
 	}
 }
@@ -77,7 +77,7 @@ func TestEncryptedCluster(t *testing.T) {
 	ports := findPorts(t, 8)
 	var outs []*buffer
 	for i := range 2 {
-		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d "+
+		out, _ := startNodeInBackground(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d "+
 			"--cluster-mode-port %d --cluster encrypted --join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2",
 			ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
 		outs = append(outs, out)
@@ -134,31 +134,31 @@ func TestTLSDirectives(t *testing.T) {
 	expectOutput(t, "--tls-cert-file: this file is required for TLS", "node %s", flags)
 	flags += " --tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem"
 	expectOutput(t, "or set tls-auth-clients to no", "node %s", flags)
-	out, _ := background(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
+	out, _ := startNodeInBackground(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
 	out.await(t, "Ctrl-C")
 
 	plain := nodeClient{host: "127.0.0.1", port: ports[0]}
-	with := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
-	old, anonymous := with(clientTLS{dir: "a/client"}), with(clientTLS{ca: "a/client/ca.pem"})
-	stranger := with(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
+	clientWith := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
+	old, anonymous := clientWith(clientTLS{dir: "a/client"}), clientWith(clientTLS{ca: "a/client/ca.pem"})
+	untrusted := clientWith(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
 	const refused = "the node at" // the client may see either the TLS alert or a closed connection
 	expectReply(t, old, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
 	expectReply(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
 	expectReply(t, anonymous, "PING", refused)
 	expectReply(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
 	expectReply(t, anonymous, "PING", "PONG")
-	expectReply(t, stranger, "PING", refused)
+	expectReply(t, untrusted, "PING", refused)
 	for _, wrong := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1",
 		"tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
 		expectReply(t, plain, "CONFIG SET "+wrong, "Unable to update TLS configuration")
 	}
 	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
-	before, err := old.dial()
+	existingConn, err := old.dial()
 	if err != nil ||
-		before.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
+		existingConn.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
 		t.Fatalf("the configured cipher was not used: %v", err)
 	}
-	defer before.Close()
+	defer existingConn.Close()
 
 	for _, file := range []string{certFile, clientCAFile, keyFile} {
 		expectReply(t, old, "PING", "PONG") // the old files stay in use until the new ones are consistent
@@ -169,9 +169,9 @@ func TestTLSDirectives(t *testing.T) {
 		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour))
 	}
 	expectReply(t, old, "PING", "is not trusted")
-	expectReply(t, with(clientTLS{dir: "b/client"}), "PING", "PONG")
-	fmt.Fprint(before, "QUIT\r\n")
-	if got, err := io.ReadAll(before); string(got) != "+OK\r\n" || err != nil {
+	expectReply(t, clientWith(clientTLS{dir: "b/client"}), "PING", "PONG")
+	fmt.Fprint(existingConn, "QUIT\r\n")
+	if got, err := io.ReadAll(existingConn); string(got) != "+OK\r\n" || err != nil {
 		t.Errorf("connection opened before the reload: %q, %v", got, err)
 	}
 	t.Run("redis-cli", func(t *testing.T) {
@@ -193,39 +193,39 @@ func TestTLSWithRedis(t *testing.T) {
 		"%[1]s/ca.pem --tls-replication yes", dir)
 	target.StartRedis(t,
 		strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
-	out, _ := background(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s", ports[1], files)
+	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s", ports[1], files)
 	out.await(t, "Ctrl-C")
-	theirs := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
-	ours := nodeClient{host: "127.0.0.1", port: ports[1], tls: theirs.tls}
-	arrives := func(at nodeClient, want string) {
-		defer at.close()
+	redisNode := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
+	troupeNode := nodeClient{host: "127.0.0.1", port: ports[1], tls: redisNode.tls}
+	awaitValue := func(node nodeClient, want string) {
+		defer node.close()
 		for end := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
-			if got, err := at.call("GET", "k"); got == want {
+			if got, err := node.call("GET", "k"); got == want {
 				return
 			} else if time.Now().After(end) {
 				t.Fatalf("got %q, %v, want %s", got, err, want)
 			}
 		}
 	}
-	expectReply(t, ours, "SET k migrated", "OK")
-	expectReply(t, ours, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", theirs.port), "OK")
-	expectReply(t, ours, fmt.Sprint("REPLICAOF 127.0.0.1 ", theirs.port), "OK")
-	arrives(ours, "migrated")
-	expectReply(t, ours, "REPLICAOF NO ONE", "OK")
-	expectReply(t, ours, "SET k exported", "OK")
-	expectReply(t, theirs, fmt.Sprint("REPLICAOF 127.0.0.1 ", ours.port), "OK")
-	arrives(theirs, "exported")
+	expectReply(t, troupeNode, "SET k migrated", "OK")
+	expectReply(t, troupeNode, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", redisNode.port), "OK")
+	expectReply(t, troupeNode, fmt.Sprint("REPLICAOF 127.0.0.1 ", redisNode.port), "OK")
+	awaitValue(troupeNode, "migrated")
+	expectReply(t, troupeNode, "REPLICAOF NO ONE", "OK")
+	expectReply(t, troupeNode, "SET k exported", "OK")
+	expectReply(t, redisNode, fmt.Sprint("REPLICAOF 127.0.0.1 ", troupeNode.port), "OK")
+	awaitValue(redisNode, "exported")
 }
 
 func TestUnixSocket(t *testing.T) {
 	t.Chdir(t.TempDir())
-	left, err := net.ListenUnix("unix", &net.UnixAddr{Name: "s"}) // leave a stale socket file, as kill -9 would
+	leftover, err := net.ListenUnix("unix", &net.UnixAddr{Name: "s"}) // leave a stale socket file, as kill -9 would
 	if err != nil {
 		t.Fatal(err)
 	}
-	left.SetUnlinkOnClose(false)
-	left.Close()
-	out, stop := background(t,
+	leftover.SetUnlinkOnClose(false)
+	leftover.Close()
+	out, stop := startNodeInBackground(t,
 		"--cluster socket%d --port 0 --unixsocket s --unixsocketperm 660 --enable-debug-command local", os.Getpid())
 	out.await(t, "listening on s with")
 	if info, err := os.Stat("s"); err != nil || info.Mode().Perm() != 0o660 {
@@ -244,8 +244,8 @@ func TestUnixSocket(t *testing.T) {
 		expectReply(t, node, "BLMOVE list done LEFT LEFT 0", "sent")
 	}
 	stop()
-	if left, _ := filepath.Glob("*"); len(left) > 0 {
-		t.Errorf("%q was not removed", left)
+	if leftover, _ := filepath.Glob("*"); len(leftover) > 0 {
+		t.Errorf("%q was not removed", leftover)
 	}
 }
 
@@ -254,7 +254,7 @@ func TestMultipleBindAddresses(t *testing.T) {
 		t.Skip("this system has only one loopback address")
 	}
 	ports := findPorts(t, 2)
-	out, _ := background(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind "+
+	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind "+
 		"127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
 	out.await(t, fmt.Sprintf("listening on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
 	for _, port := range ports {

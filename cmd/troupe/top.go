@@ -72,12 +72,12 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 // showLoad writes a line for each node that responded, and a total.
 func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
-	var all stats.Sample
-	line := func(name string, m *stats.Sample, processors int) {
+	var total stats.Sample
+	line := func(name string, sample *stats.Sample, processors int) {
 		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n",
-			name, m.Values[stats.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
-			formatBytes(float64(m.Values[stats.Memory])), 100*m.Values[stats.CPU]/float32(max(processors, 1)),
-			m.Values[stats.Clients])
+			name, sample.Values[stats.Commands], sample.Latency.Percentile(0.99).Round(time.Microsecond),
+			formatBytes(float64(sample.Values[stats.Memory])), 100*sample.Values[stats.CPU]/float32(max(processors, 1)),
+			sample.Values[stats.Clients])
 	}
 	slices.SortFunc(nodes, func(a, b stats.Node) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0
@@ -85,12 +85,12 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
 		n := &nodes[i]
 		if last := n.History.Last(); last != nil {
 			line(nameOf(st, topology.MemberNumber(n.Number)), last, n.Processors)
-			all.Add(last)
+			total.Add(last)
 			processors += n.Processors
 		}
 	}
 	if len(nodes) > 1 {
-		line("all", &all, processors)
+		line("all", &total, processors)
 	}
 }
 
@@ -112,9 +112,9 @@ func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
 	}
 	var list []stats.Command
 	for name, c := range total {
-		if was := before[name]; c.Calls > was.Calls {
+		if prev := before[name]; c.Calls > prev.Calls {
 			list = append(list,
-				stats.Command{Name: name, Calls: c.Calls - was.Calls, Nanos: c.Nanos - min(was.Nanos, c.Nanos)})
+				stats.Command{Name: name, Calls: c.Calls - prev.Calls, Nanos: c.Nanos - min(prev.Nanos, c.Nanos)})
 		}
 	}
 	slices.SortFunc(list, func(a, b stats.Command) int {

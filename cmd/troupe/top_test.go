@@ -18,15 +18,15 @@ func TestTop(t *testing.T) {
 	slowtest.Skip(t)
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer g.Stop()
+	defer node.Stop()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	go func() {
-		c, err := client.Dial(g.Addr().String(), time.Second)
+		c, err := client.Dial(node.Addr().String(), time.Second)
 		for err == nil && ctx.Err() == nil {
 			_, err = c.Do(time.Second, "GET", "busy")
 		}
@@ -34,7 +34,7 @@ func TestTop(t *testing.T) {
 	out := &triggerWriter{text: "GET ", found: cancel} // appears at the second refresh, because counters are cumulative
 	cmd := rootCommand()
 	cmd.SetOut(out)
-	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(g.Addr().Port)})
+	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(node.Addr().Port)})
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -52,10 +52,10 @@ type triggerWriter struct {
 	found func()
 }
 
-func (u *triggerWriter) Write(p []byte) (int, error) {
-	n, err := u.Builder.Write(p)
-	if strings.Contains(u.String(), u.text) {
-		u.found()
+func (w *triggerWriter) Write(p []byte) (int, error) {
+	n, err := w.Builder.Write(p)
+	if strings.Contains(w.String(), w.text) {
+		w.found()
 	}
 	return n, err
 }

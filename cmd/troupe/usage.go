@@ -56,9 +56,9 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 	fmt.Fprintf(out, "\n%s\n", style.Bold("Common node flags (or environment variables, such as TROUPE_PORT)"))
 	for _, name := range commonFlags {
 		if f := cmd.Flags().Lookup(name); f != nil {
-			what, usage := pflag.UnquoteUsage(f)
+			placeholder, usage := pflag.UnquoteUsage(f)
 			usage, _, _ = strings.Cut(usage, "\n")
-			fmt.Fprintf(out, "  %-*s%s\n", flagColumn-2, strings.TrimSpace("--"+name+" "+what), usage+defaultSuffix(f))
+			fmt.Fprintf(out, "  %-*s%s\n", flagColumn-2, strings.TrimSpace("--"+name+" "+placeholder), usage+defaultSuffix(f))
 		}
 	}
 	fmt.Fprintf(out, "\nAll flags and multi-machine setup: %s\n", style.Bold(program+" node --help"))
@@ -148,17 +148,17 @@ func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
 // flagLines formats a flag's name, value placeholder and description. The first line of a flag's usage string is the
 // short form that showRootHelp prints.
 func flagLines(f *pflag.Flag, width int) string {
-	what, usage := pflag.UnquoteUsage(f)
+	placeholder, usage := pflag.UnquoteUsage(f)
 	usage = terminal.ExpandHints(usage)
 	head := "  --" + f.Name
 	if f.Shorthand != "" {
 		head = "  -" + f.Shorthand + ", --" + f.Name
 	}
-	if word := typeLabels[what]; word != "" {
-		what = word
+	if word := typeLabels[placeholder]; word != "" {
+		placeholder = word
 	}
-	if what != "" {
-		head += " " + what
+	if placeholder != "" {
+		head += " " + placeholder
 	}
 	text := strings.Split(reflow(strings.Replace(usage, "\n", "; ", 1)+defaultSuffix(f), width-flagColumn), "\n")
 	if len(head) > flagColumn-2 {

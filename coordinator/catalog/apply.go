@@ -93,7 +93,7 @@ func (s *State) dispatch(e *Entry) Result {
 	case *troupev1.CatalogEntry_Failover:
 		return s.applyFailover(c.Failover)
 	case *troupev1.CatalogEntry_RaiseVersion:
-		return s.raise(c.RaiseVersion)
+		return s.applyRaiseVersion(c.RaiseVersion)
 	case *troupev1.CatalogEntry_GracefulRestart:
 		return s.applyGracefulRestart(c.GracefulRestart)
 	case *troupev1.CatalogEntry_Switchover:

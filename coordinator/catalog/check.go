@@ -55,11 +55,11 @@ func (s *State) checkMembers() error {
 	if err := s.checkReplicas(); err != nil {
 		return err
 	}
-	for _, f := range s.previous {
-		if s.ByNumber(f.Member) == nil || incarnations[f.IncarnationID] {
-			return fmt.Errorf("previous incarnation %d has no member or is still in use", f.IncarnationID)
+	for _, prev := range s.previous {
+		if s.ByNumber(prev.Member) == nil || incarnations[prev.IncarnationID] {
+			return fmt.Errorf("previous incarnation %d has no member or is still in use", prev.IncarnationID)
 		}
-		incarnations[f.IncarnationID] = true
+		incarnations[prev.IncarnationID] = true
 	}
 	return nil
 }
@@ -69,16 +69,16 @@ func (s *State) checkMembers() error {
 func (s *State) checkReplicas() error {
 	for i := range s.members {
 		m, ended := &s.members[i], false
-		for at, c := range m.InSync {
-			if c == (topology.Replica{}) {
+		for pos, ref := range m.InSync {
+			if ref == (topology.Replica{}) {
 				ended = true
 				continue
 			}
-			switch replica := s.ByNumber(c.Member); {
-			case ended || replica == nil || replica == m || replica.IncarnationID != c.IncarnationID ||
+			switch replica := s.ByNumber(ref.Member); {
+			case ended || replica == nil || replica == m || replica.IncarnationID != ref.IncarnationID ||
 				replica.Incarnation == 0 || replica.Witness ||
-				slices.Contains(m.InSync[:at], c):
-				return fmt.Errorf("member %d: invalid replica on member %d", m.Number, c.Member)
+				slices.Contains(m.InSync[:pos], ref):
+				return fmt.Errorf("member %d: invalid replica on member %d", m.Number, ref.Member)
 			}
 		}
 	}
@@ -88,29 +88,29 @@ func (s *State) checkReplicas() error {
 func (s *State) checkShards() error {
 	moves := map[uint64]bool{}
 	for i := range s.shards {
-		p := &s.shards[i]
+		sh := &s.shards[i]
 		switch {
-		case s.ByNumber(p.Primary) == nil:
-			return fmt.Errorf("shard %d: primary %d is not a member", i, p.Primary)
-		case s.ByNumber(p.Primary).Witness:
-			return fmt.Errorf("shard %d: primary %d is a witness", i, p.Primary)
-		case p.Epoch == 0 || p.keys < 0 || p.LostKeys < 0:
+		case s.ByNumber(sh.Primary) == nil:
+			return fmt.Errorf("shard %d: primary %d is not a member", i, sh.Primary)
+		case s.ByNumber(sh.Primary).Witness:
+			return fmt.Errorf("shard %d: primary %d is a witness", i, sh.Primary)
+		case sh.Epoch == 0 || sh.keys < 0 || sh.LostKeys < 0:
 			return fmt.Errorf("shard %d: invalid epoch or key count", i)
-		case p.PromotedFrom != 0 && !p.FromSwitchover() &&
-			s.find(func(m *Member) bool { return m.IncarnationID == p.PromotedFrom }) != nil:
-			return fmt.Errorf("shard %d: failed over from incarnation %d, which has not ended", i, p.PromotedFrom)
-		case p.PreferredPrimary == p.Primary || p.PreferredPrimary != 0 && s.ByNumber(p.PreferredPrimary) == nil:
-			return fmt.Errorf("shard %d: invalid preferred primary %d", i, p.PreferredPrimary)
-		case p.SinceEpoch > p.Epoch || p.SourceMoveID > s.applied:
+		case sh.PromotedFrom != 0 && !sh.FromSwitchover() &&
+			s.find(func(m *Member) bool { return m.IncarnationID == sh.PromotedFrom }) != nil:
+			return fmt.Errorf("shard %d: failed over from incarnation %d, which has not ended", i, sh.PromotedFrom)
+		case sh.PreferredPrimary == sh.Primary || sh.PreferredPrimary != 0 && s.ByNumber(sh.PreferredPrimary) == nil:
+			return fmt.Errorf("shard %d: invalid preferred primary %d", i, sh.PreferredPrimary)
+		case sh.SinceEpoch > sh.Epoch || sh.SourceMoveID > s.applied:
 			return fmt.Errorf("shard %d: starting epoch or source move is in the future", i)
-		case p.MoveTarget == 0 && p.MoveID == 0:
+		case sh.MoveTarget == 0 && sh.MoveID == 0:
 			continue
-		case p.MoveTarget == 0 || p.MoveID == 0 || p.MoveID > s.applied || moves[p.MoveID]:
+		case sh.MoveTarget == 0 || sh.MoveID == 0 || sh.MoveID > s.applied || moves[sh.MoveID]:
 			return fmt.Errorf("shard %d: invalid move", i)
-		case p.MoveTarget == p.Primary || s.ByNumber(p.MoveTarget) == nil || s.ByNumber(p.MoveTarget).Witness:
-			return fmt.Errorf("shard %d: invalid move target %d", i, p.MoveTarget)
+		case sh.MoveTarget == sh.Primary || s.ByNumber(sh.MoveTarget) == nil || s.ByNumber(sh.MoveTarget).Witness:
+			return fmt.Errorf("shard %d: invalid move target %d", i, sh.MoveTarget)
 		}
-		moves[p.MoveID] = true
+		moves[sh.MoveID] = true
 	}
 	return nil
 }

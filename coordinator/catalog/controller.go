@@ -160,7 +160,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, c.removeDrainedMembers(s, v)...)
 	actions = append(actions, failoverActions(s, v)...)
 	actions = append(actions, c.restartActions(s, v)...)
-	actions = append(actions, raises(s, v)...)
+	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortMoves(s, v)...)
 	actions = append(actions, c.beginMoves(s, v)...)
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.recentlyIssued(a, v.Now) })
@@ -192,18 +192,18 @@ func (c *Controller) observe(s *State, v View) {
 	trackSince(c.downSince, down, v.Now)
 	trackSince(c.nonMemberSince, nonMember, v.Now)
 	maps.DeleteFunc(c.issuedAt, func(_ string, at int64) bool { return v.Now-at >= reproposeInterval })
-	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(b proposedMove) bool {
-		return v.Now-b.at >= reproposeInterval || s.shards[b.shard].Epoch != b.epoch ||
-			s.shards[b.shard].MoveTarget != 0
+	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(move proposedMove) bool {
+		return v.Now-move.at >= reproposeInterval || s.shards[move.shard].Epoch != move.epoch ||
+			s.shards[move.shard].MoveTarget != 0
 	})
 }
 
 // trackSince updates since so that it holds, for each active key, the time at which the key became active.
-func trackSince(at map[uint64]int64, active map[uint64]bool, now int64) {
-	maps.DeleteFunc(at, func(id uint64, _ int64) bool { return !active[id] })
-	for id, yes := range active { // Iteration order does not affect the result.
-		if _, ok := at[id]; yes && !ok {
-			at[id] = now
+func trackSince(since map[uint64]int64, active map[uint64]bool, now int64) {
+	maps.DeleteFunc(since, func(id uint64, _ int64) bool { return !active[id] })
+	for id, isActive := range active { // Iteration order does not affect the result.
+		if _, ok := since[id]; isActive && !ok {
+			since[id] = now
 		}
 	}
 }

@@ -13,11 +13,11 @@ import (
 func formatActions(s *State, actions []Action) string {
 	var parts []string
 	for _, a := range actions {
-		w := a.String()
+		text := a.String()
 		if p, ok := a.(Propose); ok && p.Entry.GetLeft() != nil {
-			w = "left " + string(p.Entry.GetLeft().GetId()[:1])
+			text = "left " + string(p.Entry.GetLeft().GetId()[:1])
 		}
-		parts = append(parts, w)
+		parts = append(parts, text)
 	}
 	return strings.Join(parts, "; ")
 }
@@ -91,11 +91,11 @@ func TestVoters(t *testing.T) {
 	} {
 		s, apply := bootstrapped(t, 1, "a")
 		for i, m := range c.members[1:] {
-			joins := testMember(string(m), 1, uint64(m))
+			joiner := testMember(string(m), 1, uint64(m))
 			if c.zones != "" {
-				joins.Zone = c.zones[i+1 : i+2]
+				joiner.Zone = c.zones[i+1 : i+2]
 			}
-			if err := apply(NewJoin(joins, nil, 1)).Err(); err != nil {
+			if err := apply(NewJoin(joiner, nil, 1)).Err(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -113,11 +113,11 @@ func TestVoters(t *testing.T) {
 		// Pause balancing, so that only configuration changes are expected.
 		apply(NewBalance(true))
 		control, raft := NewController(0), group("a", c.raft)
-		present := func(who string) bool { return !strings.Contains(c.down, who[:1]) }
-		control.Decide(s, View{Raft: raft, Alive: present})
+		alive := func(memberID string) bool { return !strings.Contains(c.down, memberID[:1]) }
+		control.Decide(s, View{Raft: raft, Alive: alive})
 		now := int64(voterReplaceTimeout + learnerRemovalDelay)
 		control.issuedAt = map[string]int64{}
-		got := control.Decide(s, View{Now: now, Raft: raft, Alive: present})
+		got := control.Decide(s, View{Now: now, Raft: raft, Alive: alive})
 		for i, a := range got {
 			if p, ok := a.(Propose); ok && strings.HasPrefix(p.description, "move") {
 				got = got[:i] // Ignore the moves that drain the leaving member.
@@ -128,7 +128,7 @@ func TestVoters(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.name, text, c.want)
 		}
 		raft.Pending = true
-		for _, a := range control.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: present}) {
+		for _, a := range control.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: alive}) {
 			if _, ok := a.(Propose); !ok {
 				t.Errorf("%s: got %v while another change is pending", c.name, a)
 			}

@@ -53,69 +53,69 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		return
 	}
 	for i := range w.s.Shards() {
-		now := w.s.Assignment(i)
-		if now.Primary != number {
-			if now.MoveTarget != number {
+		a := w.s.Assignment(i)
+		if a.Primary != number {
+			if a.MoveTarget != number {
 				delete(p.stored, i)
 			}
 			delete(p.open, i)
 			continue
 		}
-		if p.open[i] != now.Epoch {
+		if p.open[i] != a.Epoch {
 			if w.rng.IntN(4) == 0 {
 				continue // It learns of the assignment later.
 			}
 			data := 0
-			if k, ok := p.stored[i]; ok && now.Matches(k.StoredShard) {
+			if k, ok := p.stored[i]; ok && a.Matches(k.StoredShard) {
 				data = k.data
 				w.fromDisk++
-			} else if now.FromSwitchover() {
-				data = p.replication.standby[now.PromotedFrom].get(i, &now)
+			} else if a.FromSwitchover() {
+				data = p.replication.standby[a.PromotedFrom].get(i, &a)
 				w.switchedOver++
-			} else if now.PromotedFrom != 0 && now.SinceEpoch < now.Epoch {
-				data = p.replication.standby[now.PromotedFrom].get(i, &now)
+			} else if a.PromotedFrom != 0 && a.SinceEpoch < a.Epoch {
+				data = p.replication.standby[a.PromotedFrom].get(i, &a)
 				w.failedOver++
-			} else if now.SourceMoveID != 0 && now.SinceEpoch == now.Epoch {
-				data = p.moved[now.SourceMoveID]
+			} else if a.SourceMoveID != 0 && a.SinceEpoch == a.Epoch {
+				data = p.moved[a.SourceMoveID]
 			}
 			if data != w.written[i] {
 				w.t.Fatalf("shard %d opened on node %d with data %d, want %d: %+v, %+v",
-					i, number, data, w.written[i], now, p.stored[i])
+					i, number, data, w.written[i], a, p.stored[i])
 			}
-			p.open[i] = now.Epoch
-			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, data)
-			w.replicateWrite(p, m.IncarnationID, i, &now, data)
+			p.open[i] = a.Epoch
+			p.store(topology.StoredShard{Shard: i, Epoch: a.Epoch}, data)
+			w.replicateWrite(p, m.IncarnationID, i, &a, data)
 		}
 		if w.stalled(p) {
 			continue
 		}
-		if p.sealed[i] == now.Epoch {
+		if p.sealed[i] == a.Epoch {
 			continue
 		}
-		if now.MoveTarget == 0 || w.now < w.moves[now.MoveID] { // Otherwise the shard is sealed.
+		if a.MoveTarget == 0 || w.now < w.moves[a.MoveID] { // Otherwise the shard is sealed.
 			w.written[i]++
-			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
-			w.replicateWrite(p, m.IncarnationID, i, &now, w.written[i])
+			p.store(topology.StoredShard{Shard: i, Epoch: a.Epoch}, w.written[i])
+			w.replicateWrite(p, m.IncarnationID, i, &a, w.written[i])
 		}
 	}
 }
 
 // transfer copies a shard's data to the target of its move, and reports whether the target has it.
 func (w *clusterWorld) transfer(shard int) bool {
-	now := w.s.Assignment(shard)
-	from, to := w.processOf(now.Primary), w.processOf(now.MoveTarget)
+	a := w.s.Assignment(shard)
+	from, to := w.processOf(a.Primary), w.processOf(a.MoveTarget)
 	if to == nil {
 		return false
 	}
-	if _, there := to.moved[now.MoveID]; there {
+	if _, received := to.moved[a.MoveID]; received {
 		return true
 	}
-	if from == nil || from.open[shard] != now.Epoch || w.stalled(to) {
+	if from == nil || from.open[shard] != a.Epoch || w.stalled(to) {
 		return false
 	}
-	w.replicateMove(to, w.s.ByNumber(now.MoveTarget).IncarnationID, now.MoveID, w.written[shard])
-	to.moved[now.MoveID] = w.written[shard]
-	to.store(topology.StoredShard{Shard: shard, MoveID: now.MoveID}, w.written[shard])
+	w.replicateMove(to, w.s.ByNumber(a.MoveTarget).IncarnationID, a.MoveID, w.written[shard])
+	to.moved[a.MoveID] = w.written[shard]
+	to.store(topology.StoredShard{Shard: shard, MoveID: a.MoveID}, w.written[shard])
 	return true
 }
 
@@ -130,16 +130,16 @@ func (w *clusterWorld) processOf(n topology.MemberNumber) *process {
 	return nil
 }
 
-func (w *clusterWorld) assignments() (all []topology.Assignment) {
+func (w *clusterWorld) assignments() (assignments []topology.Assignment) {
 	for i := range w.s.Shards() {
-		all = append(all, w.s.Assignment(i))
+		assignments = append(assignments, w.s.Assignment(i))
 	}
-	return all
+	return assignments
 }
 
 // checkLoss verifies that a shard loses its data only if the data was in memory alone, or an operator removed its
 // primary.
-func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *Entry, r Result) {
+func (w *clusterWorld) checkLoss(before []topology.Assignment, replicated []bool, e *Entry, r Result) {
 	join := e.GetJoin().GetMember()
 	if r.Refused == DataAbandoned {
 		for _, p := range w.nodes {
@@ -149,17 +149,17 @@ func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *E
 			}
 		}
 	}
-	for i, was := range before {
-		now := w.s.Assignment(i)
-		if now.Epoch == was.Epoch || now.SinceEpoch != now.Epoch || now.SourceMoveID != 0 {
+	for i, prev := range before {
+		current := w.s.Assignment(i)
+		if current.Epoch == prev.Epoch || current.SinceEpoch != current.Epoch || current.SourceMoveID != 0 {
 			continue
 		}
-		if safe[i] {
-			w.t.Fatalf("seed %d: %v lost shard %d even though it has a replica: %+v, then %+v", w.seed, e, i, was, now)
+		if replicated[i] {
+			w.t.Fatalf("seed %d: %v lost shard %d even though it has a replica: %+v, then %+v", w.seed, e, i, prev, current)
 		}
 		// After a promotion, the process may have ended before the shard reached its disk.
-		if join.GetDiskId() != 0 && w.written[i] > 0 && was.PromotedFrom == 0 {
-			w.t.Fatalf("%v lost shard %d even though it is on disk: %+v, then %+v", e, i, was, now)
+		if join.GetDiskId() != 0 && w.written[i] > 0 && prev.PromotedFrom == 0 {
+			w.t.Fatalf("%v lost shard %d even though it is on disk: %+v, then %+v", e, i, prev, current)
 		}
 		w.written[i] = 0
 	}

@@ -28,11 +28,11 @@ type standby struct {
 }
 
 // get returns the shard's data for the given assignment, or -1.
-func (s *standby) get(shard int, at *topology.Assignment) int {
+func (s *standby) get(shard int, a *topology.Assignment) int {
 	if s == nil {
 		return -1
 	}
-	if data, ok := s.arriving[at.SourceMoveID]; ok {
+	if data, ok := s.arriving[a.SourceMoveID]; ok {
 		return data
 	}
 	if data, ok := s.data[shard]; ok {
@@ -50,23 +50,23 @@ type replicaLink struct {
 	closing     bool           // the link is broken or no longer needed
 }
 
-func (t *replicaLink) connected(now int64) bool {
-	return t.to.up && !t.to.removed && t.to.m.Incarnation == t.incarnation && now >= t.to.pausedUntil
+func (l *replicaLink) connected(now int64) bool {
+	return l.to.up && !l.to.removed && l.to.m.Incarnation == l.incarnation && now >= l.to.pausedUntil
 }
 
-func (t *replicaLink) standby(of topology.IncarnationID) *standby {
-	s := t.to.replication.standby[of]
+func (l *replicaLink) standby(primary topology.IncarnationID) *standby {
+	s := l.to.replication.standby[primary]
 	if s == nil {
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
-		t.to.replication.standby[of] = s
+		l.to.replication.standby[primary] = s
 	}
 	return s
 }
 
 // stalled reports whether p cannot acknowledge writes because it is waiting for a replica that is not receiving them.
 func (w *clusterWorld) stalled(p *process) bool {
-	for _, t := range p.links {
-		if t.gating && (t.closing || !t.connected(w.now)) {
+	for _, link := range p.links {
+		if link.gating && (link.closing || !link.connected(w.now)) {
 			return true
 		}
 	}
@@ -75,43 +75,43 @@ func (w *clusterWorld) stalled(p *process) bool {
 
 // replicateWrite sends a shard's data to the replicas that hold the shard.
 func (w *clusterWorld) replicateWrite(
-	p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int,
+	p *process, primary topology.IncarnationID, shard int, a *topology.Assignment, data int,
 ) {
-	for _, t := range p.links {
-		if !t.connected(w.now) {
+	for _, link := range p.links {
+		if !link.connected(w.now) {
 			continue
 		}
-		s := t.standby(of)
-		if _, arrived := s.arriving[at.SourceMoveID]; arrived && p.open[shard] == at.Epoch {
-			t.shards[shard] = at.Epoch
-			delete(s.arriving, at.SourceMoveID)
+		s := link.standby(primary)
+		if _, arrived := s.arriving[a.SourceMoveID]; arrived && p.open[shard] == a.Epoch {
+			link.shards[shard] = a.Epoch
+			delete(s.arriving, a.SourceMoveID)
 		}
-		if t.shards[shard] == at.Epoch {
+		if link.shards[shard] == a.Epoch {
 			s.data[shard] = data
 		}
 	}
 }
 
 // replicateMove sends an incoming move's data to the replicas that are currently connected.
-func (w *clusterWorld) replicateMove(p *process, of topology.IncarnationID, move uint64, data int) {
-	for _, t := range p.links {
-		if t.connected(w.now) {
-			t.standby(of).arriving[move] = data
+func (w *clusterWorld) replicateMove(p *process, primary topology.IncarnationID, move uint64, data int) {
+	for _, link := range p.links {
+		if link.connected(w.now) {
+			link.standby(primary).arriving[move] = data
 		}
 	}
 }
 
 // adoptSurvivors moves the surviving replicas' data for newly promoted shards into their replicas of the new primary.
 func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
-	for i, was := range before {
-		now := w.s.Assignment(i)
-		promoted := w.s.ByNumber(now.Primary)
+	for i, prev := range before {
+		current := w.s.Assignment(i)
+		promoted := w.s.ByNumber(current.Primary)
 		for _, c := range promoted.InSync {
-			if to := w.processOf(c.Member); to != nil && now.Epoch != was.Epoch && now.ReplicatedOn(c.IncarnationID) {
+			if to := w.processOf(c.Member); to != nil && current.Epoch != prev.Epoch && current.ReplicatedOn(c.IncarnationID) {
 				(&replicaLink{to: to}).standby(
-					promoted.IncarnationID).data[i] = to.replication.standby[now.PromotedFrom].get(i, &was)
+					promoted.IncarnationID).data[i] = to.replication.standby[current.PromotedFrom].get(i, &prev)
 				if p := w.processOf(promoted.Number); p != nil && p.links[c] != nil {
-					p.links[c].shards[i] = now.Epoch
+					p.links[c].shards[i] = current.Epoch
 				}
 			}
 		}
@@ -120,71 +120,71 @@ func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 
 // manageReplicas adds, syncs and drops p's replicas, as the real replication layer does.
 func (w *clusterWorld) manageReplicas(p *process, m *Member) {
-	var all []topology.Member
+	var members []topology.Member
 	for _, m := range w.s.Members() {
-		all = append(all, m.Member)
+		members = append(members, m.Member)
 	}
 	wanted, ready := map[topology.Replica]bool{}, true
-	for _, n := range placement.Replicas(all, m.Number, w.s.ReplicationFactor()-1) {
+	for _, n := range placement.Replicas(members, m.Number, w.s.ReplicationFactor()-1) {
 		other, to := w.s.ByNumber(n), w.processOf(n)
-		at := topology.Replica{Member: n, IncarnationID: other.IncarnationID}
-		if wanted[at] = true; p.links[at] == nil && to != nil {
+		replica := topology.Replica{Member: n, IncarnationID: other.IncarnationID}
+		if wanted[replica] = true; p.links[replica] == nil && to != nil {
 			delete(to.replication.standby, m.IncarnationID) // left over from an earlier link
-			p.links[at] = &replicaLink{to: to, incarnation: to.m.Incarnation, shards: map[int]uint64{}}
+			p.links[replica] = &replicaLink{to: to, incarnation: to.m.Incarnation, shards: map[int]uint64{}}
 		}
 		ready = ready && m.HasInSyncReplica(&other.Member)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int {
+	for _, replica := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int {
 		return int(a.IncarnationID) - int(b.IncarnationID)
 	}) {
-		t := p.links[at]
-		now := w.s.ByNumber(at.Member)
-		if now == nil || now.IncarnationID != at.IncarnationID {
-			delete(p.links, at) // That incarnation has ended.
+		link := p.links[replica]
+		current := w.s.ByNumber(replica.Member)
+		if current == nil || current.IncarnationID != replica.IncarnationID {
+			delete(p.links, replica) // That incarnation has ended.
 			continue
 		}
-		switch t.closing = t.closing || !t.connected(w.now) || ready && !wanted[at]; {
-		case t.closing && !t.gating:
-			delete(p.links, at)
-		case t.closing:
-			w.submit(NewReplicaDrop(m, now.incarnationRef(), false), func(r Result) {
-				if r.Refused == Accepted && p.links[at] == t {
-					delete(p.links, at)
+		switch link.closing = link.closing || !link.connected(w.now) || ready && !wanted[replica]; {
+		case link.closing && !link.gating:
+			delete(p.links, replica)
+		case link.closing:
+			w.submit(NewReplicaDrop(m, current.incarnationRef(), false), func(r Result) {
+				if r.Refused == Accepted && p.links[replica] == link {
+					delete(p.links, replica)
 				}
 			})
 		default:
-			w.fullSync(p, m, now, t)
+			w.fullSync(p, m, current, link)
 		}
 	}
 }
 
 // fullSync sends a replica the shards that it lacks, and proposes the result to the catalog.
-func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
+func (w *clusterWorld) fullSync(p *process, m, to *Member, link *replicaLink) {
 	var present, underReplicated []topology.StoredShard
 	for i := range w.s.Shards() {
-		now := w.s.Assignment(i)
-		if _, came := p.moved[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
-			if _, complete := t.standby(m.IncarnationID).arriving[now.MoveID]; !complete {
+		a := w.s.Assignment(i)
+		if _, received := p.moved[a.MoveID]; received && a.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
+			if _, complete := link.standby(m.IncarnationID).arriving[a.MoveID]; !complete {
 				return // Wait for the move to finish.
 			}
 		}
-		if now.Primary != m.Number || p.open[i] != now.Epoch {
+		if a.Primary != m.Number || p.open[i] != a.Epoch {
 			continue
 		}
-		t.shards[i] = now.Epoch
-		t.standby(m.IncarnationID).data[i] = w.written[i]
-		k := topology.StoredShard{Shard: i, Epoch: now.Epoch}
+		link.shards[i] = a.Epoch
+		link.standby(m.IncarnationID).data[i] = w.written[i]
+		k := topology.StoredShard{Shard: i, Epoch: a.Epoch}
 		present = append(present, k)
-		everywhere := true // on every in-sync replica; others may be about to be added
-		for _, at := range m.InSync {
-			everywhere = everywhere && (at.Member == 0 || p.links[at] != nil && p.links[at].shards[i] == now.Epoch)
+		onAllReplicas := true // on every in-sync replica; others may be about to be added
+		for _, replica := range m.InSync {
+			onAllReplicas = onAllReplicas && (replica.Member == 0 || p.links[replica] != nil && p.links[replica].shards[i] == a.Epoch)
 		}
-		if now.UnderReplicated && everywhere {
+		if a.UnderReplicated && onAllReplicas {
 			underReplicated = append(underReplicated, k)
 		}
 	}
 	if !m.HasInSyncReplica(&to.Member) {
-		t.gating = true
+		link.gating = true
 		w.submit(NewReplicaAdd(m, to.incarnationRef(), present), nil)
 	} else if len(underReplicated) > 0 {
 		w.submit(NewMarkReplicated(m, underReplicated), nil)
@@ -192,9 +192,9 @@ func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
 }
 
 // submit proposes an entry, sometimes twice. callback, if not nil, receives each result.
-func (w *clusterWorld) submit(e *Entry, then func(Result)) {
-	if then != nil {
-		w.callbacks[e] = then
+func (w *clusterWorld) submit(e *Entry, callback func(Result)) {
+	if callback != nil {
+		w.callbacks[e] = callback
 	}
 	w.propose(e)
 	if w.rng.IntN(4) == 0 {
@@ -226,14 +226,14 @@ func (w *clusterWorld) view() View {
 // of which it is not a surviving replica.
 func (w *clusterWorld) checkReplicas() {
 	for i := range w.s.Shards() {
-		at := w.s.Assignment(i)
-		primary := w.s.ByNumber(at.Primary)
+		a := w.s.Assignment(i)
+		primary := w.s.ByNumber(a.Primary)
 		for _, c := range primary.InSync {
 			if to := w.processOf(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID &&
-				at.ReplicatedOn(c.IncarnationID) {
-				if data := to.replication.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
+				a.ReplicatedOn(c.IncarnationID) {
+				if data := to.replication.standby[primary.IncarnationID].get(i, &a); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d is an in-sync replica of %d, but its shard %d has data %d, "+
-						"want %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
+						"want %d: %+v", w.seed, w.now, c.Member, a.Primary, i, data, w.written[i], a)
 				}
 			}
 		}
@@ -241,7 +241,7 @@ func (w *clusterWorld) checkReplicas() {
 }
 
 // survivors reports, for each shard, whether a live replica holds it.
-func (w *clusterWorld) survivors() (all []bool) {
+func (w *clusterWorld) survivors() (replicated []bool) {
 	survives := map[topology.MemberNumber]bool{}
 	for i := range w.s.Members() {
 		m := &w.s.Members()[i]
@@ -252,8 +252,8 @@ func (w *clusterWorld) survivors() (all []bool) {
 		survives[m.Number] = promoted != nil
 	}
 	for i := range w.s.Shards() {
-		at := w.s.Assignment(i)
-		all = append(all, survives[at.Primary] && !at.UnderReplicated)
+		a := w.s.Assignment(i)
+		replicated = append(replicated, survives[a.Primary] && !a.UnderReplicated)
 	}
-	return all
+	return replicated
 }

@@ -18,10 +18,10 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 		return
 	}
 	for i := range w.s.Shards() { // Return shards to their preferred primaries.
-		now := w.s.Assignment(i)
-		preferred := w.s.ByNumber(now.PreferredPrimary)
-		if now.Primary == m.Number && preferred != nil && preferred.State == topology.Up {
-			if to := w.processOf(now.PreferredPrimary); to != nil && w.now >= to.pausedUntil {
+		a := w.s.Assignment(i)
+		preferred := w.s.ByNumber(a.PreferredPrimary)
+		if a.Primary == m.Number && preferred != nil && preferred.State == topology.Up {
+			if to := w.processOf(a.PreferredPrimary); to != nil && w.now >= to.pausedUntil {
 				w.switchover(p, m, to, []int{i}, false)
 			}
 		}
@@ -29,20 +29,20 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 	if !m.Restarting {
 		return
 	}
-	var own []int
+	var handoff []int
 	for i := range w.s.Shards() {
-		if now := w.s.Assignment(i); now.Primary == m.Number && now.PreferredPrimary == 0 {
-			own = append(own, i)
+		if a := w.s.Assignment(i); a.Primary == m.Number && a.PreferredPrimary == 0 {
+			handoff = append(handoff, i)
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int {
+	for _, replica := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int {
 		return int(a.IncarnationID) - int(b.IncarnationID)
 	}) {
-		t := p.links[at]
-		present := func(i int) bool { return t.shards[i] == w.s.Assignment(i).Epoch }
-		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.connected(w.now) &&
-			!t.closing && !slices.ContainsFunc(own, func(i int) bool { return !present(i) }) && len(own) > 0 {
-			w.switchover(p, m, t.to, own, true)
+		link := p.links[replica]
+		present := func(i int) bool { return link.shards[i] == w.s.Assignment(i).Epoch }
+		if to := w.s.ByNumber(replica.Member); to != nil && m.HasInSyncReplica(&to.Member) && link.connected(w.now) &&
+			!link.closing && !slices.ContainsFunc(handoff, func(i int) bool { return !present(i) }) && len(handoff) > 0 {
+			w.switchover(p, m, link.to, handoff, true)
 			return
 		}
 	}
@@ -53,11 +53,11 @@ func (w *clusterWorld) switchover(p *process, m *Member, to *process, shards []i
 	var stored []topology.StoredShard
 	other := w.s.ByID(to.m.ID)
 	for _, i := range shards {
-		now := w.s.Assignment(i)
-		if p.open[i] != now.Epoch || p.switchoverTarget != nil && p.switchoverTarget != to {
+		a := w.s.Assignment(i)
+		if p.open[i] != a.Epoch || p.switchoverTarget != nil && p.switchoverTarget != to {
 			return
 		}
-		stored = append(stored, topology.StoredShard{Shard: i, Epoch: now.Epoch})
+		stored = append(stored, topology.StoredShard{Shard: i, Epoch: a.Epoch})
 	}
 	if other == nil || other.Incarnation != to.m.Incarnation {
 		return
@@ -72,12 +72,12 @@ func (w *clusterWorld) switchover(p *process, m *Member, to *process, shards []i
 	}
 	p.switchoverTarget = to // until the outcome is certain
 	w.submit(NewSwitchover(m, other.incarnationRef(), stored, temporary), func(r Result) {
-		switch me := w.s.ByID(p.m.ID); {
-		case me == nil || me.Incarnation != p.m.Incarnation:
+		switch self := w.s.ByID(p.m.ID); {
+		case self == nil || self.Incarnation != p.m.Incarnation:
 		case r.Refused == Accepted:
 			p.switchoverTarget = nil
 		case r.Refused != StaleEpoch:
-			w.submit(NewReplicaDrop(me, other.incarnationRef(), false), func(r Result) {
+			w.submit(NewReplicaDrop(self, other.incarnationRef(), false), func(r Result) {
 				// A delayed switchover entry can no longer take effect.
 				if r.Refused == Accepted && p.switchoverTarget == to {
 					p.switchoverTarget = nil

@@ -80,20 +80,20 @@ func (w *clusterWorld) start() {
 
 func (w *clusterWorld) apply(e *Entry) {
 	var before []topology.Assignment
-	var safe []bool
+	var replicated []bool
 	if w.s.Shards() > 0 {
-		before, safe = w.assignments(), w.survivors()
+		before, replicated = w.assignments(), w.survivors()
 	}
 	r := w.s.Apply(w.s.Applied()+1, e.Encode())
 	if err := w.s.check(); err != nil {
 		w.t.Fatal(err)
 	}
-	w.checkLoss(before, safe, e, r)
+	w.checkLoss(before, replicated, e, r)
 	if e.GetFailover() != nil {
 		w.adoptSurvivors(before)
 	}
-	if then := w.callbacks[e]; then != nil {
-		then(r)
+	if callback := w.callbacks[e]; callback != nil {
+		callback(r)
 	}
 }
 
@@ -109,12 +109,12 @@ func (w *clusterWorld) node(raft uint64) *process {
 
 // canLoseLog reports whether a majority of voters would still have their logs without the given process, so that the
 // group can eventually recover.
-func (w *clusterWorld) canLoseLog(without *process) bool {
+func (w *clusterWorld) canLoseLog(excluded *process) bool {
 	voters, complete := 0, 0
 	for _, p := range w.peers {
 		if n := w.node(p.ID); p.Voter {
 			voters++
-			if n != nil && n != without {
+			if n != nil && n != excluded {
 				complete++
 			}
 		}
@@ -239,8 +239,8 @@ func (w *clusterWorld) runProcesses() {
 			if m != nil && w.rng.IntN(2) == 0 {
 				join.GetJoin().Ended = m.Incarnation
 			}
-			if first := w.s.Prerequisite(join, w.view()); first != nil {
-				w.propose(first)
+			if prerequisite := w.s.Prerequisite(join, w.view()); prerequisite != nil {
+				w.propose(prerequisite)
 			}
 			w.propose(join)
 		}
@@ -374,8 +374,8 @@ func (w *clusterWorld) randomEvent() {
 	case 8:
 		if !p.up && !p.removed && m != nil && w.leader != nil && w.canLoseLog(p) {
 			if e, err := w.s.NewRemove(p.m.ID, nil, w.now); err == nil {
-				if first := w.s.Prerequisite(e, w.view()); first != nil {
-					w.apply(first)
+				if prerequisite := w.s.Prerequisite(e, w.view()); prerequisite != nil {
+					w.apply(prerequisite)
 				}
 				w.apply(e)
 				if p.removed = w.rng.IntN(2) == 0; !p.removed { // It will return with its abandoned data.
@@ -406,7 +406,7 @@ const quietFrom = 60_000
 // correct and the controller goes idle.
 func TestClusterConverges(t *testing.T) {
 	slowtest.Skip(t)
-	acts, stored, failedOver, switchedOver := 0, 0, 0, 0
+	actions, stored, failedOver, switchedOver := 0, 0, 0, 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)
 		for w.now < quietFrom {
@@ -426,7 +426,7 @@ func TestClusterConverges(t *testing.T) {
 			}
 			w.tick()
 		}
-		acts, stored, failedOver, switchedOver = acts+w.actions, stored+w.fromDisk, failedOver+
+		actions, stored, failedOver, switchedOver = actions+w.actions, stored+w.fromDisk, failedOver+
 			w.failedOver, switchedOver+w.switchedOver
 		w.actions = 0
 		for w.now < 230_000 {
@@ -436,14 +436,14 @@ func TestClusterConverges(t *testing.T) {
 			return
 		}
 	}
-	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover", acts, stored, failedOver,
-		switchedOver); acts == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
+	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover", actions, stored, failedOver,
+		switchedOver); actions == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
 		t.Error("the simulation did not exercise every path")
 	}
 }
 
 func (w *clusterWorld) checkEnd(seed uint64) {
-	t, least, most := w.t, MaxShards, 0
+	t, minShards, maxShards := w.t, MaxShards, 0
 	if w.actions > 0 {
 		t.Errorf("seed %d: %d actions after the cluster should have converged", seed, w.actions)
 	}
@@ -463,7 +463,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 			continue
 		}
 		owned := w.s.ShardCount(m.Number)
-		least, most = min(least, owned), max(most, owned)
+		minShards, maxShards = min(minShards, owned), max(maxShards, owned)
 		replicas := 0
 		for _, c := range m.InSync {
 			replicas += boolToInt(c.Member != 0)
@@ -472,8 +472,8 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 			t.Errorf("seed %d: member %d has %d replicas", seed, m.Number, replicas)
 		}
 	}
-	if most-least > 1 {
-		t.Errorf("seed %d: members have between %d and %d shards", seed, least, most)
+	if maxShards-minShards > 1 {
+		t.Errorf("seed %d: members have between %d and %d shards", seed, minShards, maxShards)
 	}
 	for i := range w.s.Shards() {
 		if w.s.Assignment(i).MoveTarget != 0 {
@@ -483,9 +483,9 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 			t.Errorf("seed %d: shard %d is under-replicated", seed, i)
 		}
 	}
-	voters, zones, all := 0, map[string]int{}, map[string]bool{}
+	voters, zones, allZones := 0, map[string]int{}, map[string]bool{}
 	for i := range members {
-		all[members[i].Zone] = true
+		allZones[members[i].Zone] = true
 	}
 	for _, p := range w.peers {
 		m := w.s.ByRaftID(p.ID)
@@ -500,7 +500,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 	if want := min(5, (len(members)+1)/2*2-1); voters != want || len(w.peers) != len(members) {
 		t.Errorf("seed %d: %d voters, %d peers, %d members", seed, voters, len(w.peers), len(members))
 	}
-	if len(zones) != min(voters, len(all)) {
-		t.Errorf("seed %d: voters are in %d of %d zones", seed, len(zones), len(all))
+	if len(zones) != min(voters, len(allZones)) {
+		t.Errorf("seed %d: voters are in %d of %d zones", seed, len(zones), len(allZones))
 	}
 }

@@ -53,8 +53,8 @@ func AddStoredShards(join *Entry, stored []topology.StoredShard) {
 }
 
 func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogStoredShard) {
-	for _, k := range stored {
-		e = append(e, &troupev1.CatalogStoredShard{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.MoveID})
+	for _, sh := range stored {
+		e = append(e, &troupev1.CatalogStoredShard{Shard: uint32(sh.Shard), Epoch: sh.Epoch, Move: sh.MoveID})
 	}
 	return e
 }
@@ -144,9 +144,9 @@ func (s *State) placementMembers() []placement.Member {
 
 // NewMoveBegin returns an entry that starts moving a shard to the member targetID, provided that the shard is still at
 // the given epoch.
-func NewMoveBegin(shard int, epoch uint64, to string) *Entry {
+func NewMoveBegin(shard int, epoch uint64, targetID string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveBegin{MoveBegin: &troupev1.CatalogMoveBegin{
-		Shard: uint32(shard), Epoch: epoch, To: []byte(to),
+		Shard: uint32(shard), Epoch: epoch, To: []byte(targetID),
 	}}}
 }
 

@@ -17,8 +17,8 @@ func (v *View) lastHeartbeat(m *Member) HeartbeatInfo {
 	if v.LastHeartbeat == nil {
 		return HeartbeatInfo{MaxClusterVersion: ClusterVersion}
 	}
-	if s, ok := v.LastHeartbeat(m); ok {
-		return s
+	if info, ok := v.LastHeartbeat(m); ok {
+		return info
 	}
 	return HeartbeatInfo{Age: math.MaxInt64}
 }
@@ -53,8 +53,8 @@ func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member 
 // failoverEntry returns the entry that fails m over to promoted.
 func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	e := NewFailover(m, promoted, ended, v.Loads.Keys(s, m.Number), v.At)
-	if ago := v.lastHeartbeat(m).Age; ago < math.MaxInt64 {
-		e.GetFailover().UnresponsiveMillis = ago
+	if age := v.lastHeartbeat(m).Age; age < math.MaxInt64 {
+		e.GetFailover().UnresponsiveMillis = age
 	}
 	return e
 }
@@ -84,7 +84,7 @@ func failoverActions(s *State, v View) (actions []Action) {
 func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 	others := 0
 	for i := range s.members {
-		if o := &s.members[i]; o != m && o.State != topology.Down && v.responsive(o) {
+		if other := &s.members[i]; other != m && other.State != topology.Down && v.responsive(other) {
 			others++
 		}
 	}

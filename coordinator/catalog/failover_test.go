@@ -64,18 +64,18 @@ func TestFailoverActions(t *testing.T) {
 	} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, c.copies)
-		for _, who := range c.down {
-			apply(NewDown(s.ByID(id(string(who))), 0, nil, 1))
+		for _, letter := range c.down {
+			apply(NewDown(s.ByID(id(string(letter))), 0, nil, 1))
 		}
 		if c.change != nil {
 			c.change(s)
 		}
 		lastHeartbeat := func(m *Member) (HeartbeatInfo, bool) {
-			ago := int64(maxCandidateHeartbeatAge)
+			age := int64(maxCandidateHeartbeatAge)
 			if strings.Contains(c.silent, m.ID[:1]) {
-				ago++
+				age++
 			}
-			return HeartbeatInfo{Age: ago, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
+			return HeartbeatInfo{Age: age, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
 		actions := failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
 		if got := formatActions(s, actions); got != c.want {
@@ -133,9 +133,9 @@ func TestRemoveSkipsStoppingReplica(t *testing.T) {
 // shows that the replica is not the isolated one.
 func TestShouldFailOverIsolated(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
-	silent := ""
+	unresponsive := ""
 	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
-		return HeartbeatInfo{}, !strings.Contains(silent, m.ID[:1])
+		return HeartbeatInfo{}, !strings.Contains(unresponsive, m.ID[:1])
 	}}
 	failsOver := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
 	if failsOver() {
@@ -145,12 +145,12 @@ func TestShouldFailOverIsolated(t *testing.T) {
 	if !failsOver() {
 		t.Error("the isolated member was allowed to continue alone")
 	}
-	for _, silent = range []string{"b", "c"} {
+	for _, unresponsive = range []string{"b", "c"} {
 		if failsOver() {
-			t.Errorf("failover even though %s is unresponsive", silent)
+			t.Errorf("failover even though %s is unresponsive", unresponsive)
 		}
 	}
-	silent = ""
+	unresponsive = ""
 	s.shards[0].UnderReplicated = true
 	if failsOver() {
 		t.Error("failover even though a shard would be lost")

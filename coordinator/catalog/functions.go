@@ -16,7 +16,7 @@ const maxRememberedSwaps = 64
 type Functions = troupev1.CatalogFunctions
 
 // Functions returns the current function libraries.
-func (l *sharedConfig) Functions() *Functions { return l.functions }
+func (cfg *sharedConfig) Functions() *Functions { return cfg.functions }
 
 // NewFunctionSwap returns an entry that replaces all function libraries with the given ones, which must be sorted by
 // name. A library without code keeps its current definition. The entry is refused with StaleEpoch unless version is
@@ -28,7 +28,7 @@ func NewFunctionSwap(version, id uint64, libraries []*troupev1.CatalogLibrary) *
 }
 
 func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
-	was, swaps := s.functions.GetLibraries(), s.functions.GetSwaps()
+	current, swaps := s.functions.GetLibraries(), s.functions.GetSwaps()
 	switch {
 	case slices.Contains(swaps, e.GetId()):
 		return unchanged()
@@ -38,8 +38,8 @@ func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
 	next := &Functions{Version: e.GetVersion() + 1, Libraries: e.GetLibraries()}
 	next.Swaps = append(slices.Clone(swaps[max(0, len(swaps)+1-maxRememberedSwaps):]), e.GetId())
 	for i, l := range next.Libraries {
-		if at, ok := slices.BinarySearchFunc(was, l, compareLibraries); ok && len(l.GetCode()) == 0 {
-			next.Libraries[i] = was[at]
+		if pos, ok := slices.BinarySearchFunc(current, l, compareLibraries); ok && len(l.GetCode()) == 0 {
+			next.Libraries[i] = current[pos]
 		}
 	}
 	switch {
@@ -53,8 +53,8 @@ func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
 }
 
 // LibrariesFit reports whether the libraries fit within MaxLibraryBytes.
-func LibrariesFit(all []*troupev1.CatalogLibrary) bool {
-	return (&Functions{Libraries: all}).Size() <= MaxLibraryBytes
+func LibrariesFit(libraries []*troupev1.CatalogLibrary) bool {
+	return (&Functions{Libraries: libraries}).Size() <= MaxLibraryBytes
 }
 
 func compareLibraries(a, b *troupev1.CatalogLibrary) int {
@@ -62,9 +62,9 @@ func compareLibraries(a, b *troupev1.CatalogLibrary) int {
 }
 
 func checkFunctions(f *Functions) error {
-	all := f.GetLibraries()
-	for i, l := range all {
-		if len(l.GetCode()) == 0 || i > 0 && compareLibraries(all[i-1], l) >= 0 {
+	libraries := f.GetLibraries()
+	for i, l := range libraries {
+		if len(l.GetCode()) == 0 || i > 0 && compareLibraries(libraries[i-1], l) >= 0 {
 			return errors.New("function library is empty or out of order")
 		}
 	}

@@ -9,11 +9,11 @@ import (
 )
 
 // libraries builds function libraries from name-code pairs.
-func libraries(pairs ...string) (all []*troupev1.CatalogLibrary) {
+func libraries(pairs ...string) (libs []*troupev1.CatalogLibrary) {
 	for pair := range slices.Chunk(pairs, 2) {
-		all = append(all, &troupev1.CatalogLibrary{Name: []byte(pair[0]), Code: []byte(pair[1])})
+		libs = append(libs, &troupev1.CatalogLibrary{Name: []byte(pair[0]), Code: []byte(pair[1])})
 	}
-	return all
+	return libs
 }
 
 func TestFunctionSwaps(t *testing.T) {

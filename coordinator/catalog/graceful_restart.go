@@ -72,20 +72,20 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	to, refused := s.lookupRef(e.GetTo())
+	target, refused := s.lookupRef(e.GetTo())
 	if refused != Accepted {
 		return refuse(refused)
 	}
 	done := 0
-	for _, k := range e.GetShards() {
-		if int(k.GetShard()) >= len(s.shards) {
+	for _, stored := range e.GetShards() {
+		if int(stored.GetShard()) >= len(s.shards) {
 			return refuse(UnknownShard)
 		}
-		switch p := &s.shards[k.GetShard()]; {
-		case p.Primary == to.Number && p.FromSwitchover() && p.PromotedFrom == primary.IncarnationID &&
-			p.Epoch == k.GetEpoch()+1:
+		switch sh := &s.shards[stored.GetShard()]; {
+		case sh.Primary == target.Number && sh.FromSwitchover() && sh.PromotedFrom == primary.IncarnationID &&
+			sh.Epoch == stored.GetEpoch()+1:
 			done++ // duplicate entry
-		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
+		case sh.Primary != primary.Number || sh.Epoch != stored.GetEpoch():
 			return refuse(StalePlan)
 		}
 	}
@@ -96,19 +96,19 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		return refuse(StalePlan)
 	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == primary || !to.AcceptsShards() || primary.State == topology.Down ||
+	case target == primary || !target.AcceptsShards() || primary.State == topology.Down ||
 		e.GetTemporary() && !primary.Restarting:
 		return refuse(IneligibleTarget)
 	}
-	for _, k := range e.GetShards() {
-		p := &s.shards[k.GetShard()]
-		p.Epoch++
-		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas =
-			to.Number, 0, 0, 0, incarnationSet{}
-		p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated =
-			p.Epoch, s.applied, primary.IncarnationID, true
+	for _, stored := range e.GetShards() {
+		sh := &s.shards[stored.GetShard()]
+		sh.Epoch++
+		sh.Primary, sh.MoveTarget, sh.MoveID, sh.PreferredPrimary, sh.SurvivingReplicas =
+			target.Number, 0, 0, 0, incarnationSet{}
+		sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated =
+			sh.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetTemporary() {
-			p.PreferredPrimary = primary.Number
+			sh.PreferredPrimary = primary.Number
 		}
 	}
 	return changed()
@@ -129,18 +129,18 @@ func (s *State) replaceAfterSeconds() int64 {
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
 	restarting := func(n topology.MemberNumber) bool { return s.ByNumber(n).Restarting }
-	stuck := func(o topology.Member) bool {
-		if o.State != topology.Leaving || s.ShardCount(o.Number) == 0 {
+	stuck := func(other topology.Member) bool {
+		if other.State != topology.Leaving || s.ShardCount(other.Number) == 0 {
 			return false
 		}
-		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
-		return slices.ContainsFunc(s.shards, func(p shard) bool {
-			return p.Primary == o.Number && p.PreferredPrimary == m.Number
+		replicas := placement.Replicas(members, other.Number, s.ReplicationFactor()-1)
+		return slices.ContainsFunc(s.shards, func(sh shard) bool {
+			return sh.Primary == other.Number && sh.PreferredPrimary == m.Number
 		}) ||
-			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
+			other.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
 	}
 	return slices.ContainsFunc(members, stuck) &&
-		slices.ContainsFunc(members, func(o topology.Member) bool { return o.AcceptsShards() })
+		slices.ContainsFunc(members, func(other topology.Member) bool { return other.AcceptsShards() })
 }
 
 // restartActions stops waiting for restarting members that do not return in time, and transfers leadership away from a
@@ -169,14 +169,14 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 // reports a StoredShard with a zero Epoch and MoveID.
 func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 	present := matchingShards(s.shards, e.GetStoredShards())
-	for _, k := range e.GetStoredShards() {
-		if k.GetEpoch() == 0 && k.GetMove() == 0 {
-			present[int(k.GetShard())] = true
+	for _, stored := range e.GetStoredShards() {
+		if stored.GetEpoch() == 0 && stored.GetMove() == 0 {
+			present[int(stored.GetShard())] = true
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !present[i] &&
-			s.hasReplicaLog(e, p.PromotedFrom) {
+		if sh := &s.shards[i]; sh.Primary == m.Number && sh.FromSwitchover() && sh.UnderReplicated && !present[i] &&
+			s.hasReplicaLog(e, sh.PromotedFrom) {
 			return m.DiskID == e.GetMember().GetDiskId()
 		}
 	}

@@ -20,102 +20,102 @@ type incarnationHistory struct {
 }
 
 // recordFailover adds a failover to the history.
-func (p *incarnationHistory) recordFailover(t topology.Failover) {
-	all := append(slices.Clone(p.failovers), t)
-	p.failovers = all[max(0, len(all)-maxFailoverHistory):]
+func (h *incarnationHistory) recordFailover(failover topology.Failover) {
+	failovers := append(slices.Clone(h.failovers), failover)
+	h.failovers = failovers[max(0, len(failovers)-maxFailoverHistory):]
 }
 
 // recordRestart records that m's incarnation has been followed by a new one. dataKept is true if the new one has the
 // old one's data.
-func (p *incarnationHistory) recordRestart(m *Member, dataKept bool) {
+func (h *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	switch {
 	case m.Incarnation == 0: // It has already been failed over.
 		return
 	case !dataKept:
-		p.dropPrevious(m.Number)
+		h.dropPrevious(m.Number)
 		return
 	}
-	previous := append(slices.Clone(p.previous),
+	previous := append(slices.Clone(h.previous),
 		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
-	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
+	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // transferPrevious makes successor responsible for m's incarnation, and for every previous incarnation that m was
 // responsible for.
-func (p *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
-	previous := append(slices.Clone(p.previous),
+func (h *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
+	previous := append(slices.Clone(h.previous),
 		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
-		if f := &previous[i]; f.Member == m.Number {
-			f.Member, f.ResolvedAs, f.SourceLog = successor, cmp.Or(f.ResolvedAs, m.IncarnationID), m.IncarnationID
+		if prev := &previous[i]; prev.Member == m.Number {
+			prev.Member, prev.ResolvedAs, prev.SourceLog = successor, cmp.Or(prev.ResolvedAs, m.IncarnationID), m.IncarnationID
 		}
 	}
-	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
+	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // dropPrevious forgets the previous incarnations that member n was responsible for, because their prepare records are
 // lost.
-func (p *incarnationHistory) dropPrevious(n topology.MemberNumber) {
-	var left []topology.PreviousIncarnation // stays nil if empty, to match a state restored from a snapshot
-	for _, f := range p.previous {
-		if f.Member != n {
-			left = append(left, f)
+func (h *incarnationHistory) dropPrevious(n topology.MemberNumber) {
+	var remaining []topology.PreviousIncarnation // stays nil if empty, to match a state restored from a snapshot
+	for _, prev := range h.previous {
+		if prev.Member != n {
+			remaining = append(remaining, prev)
 		}
 	}
-	p.previous = left
+	h.previous = remaining
 }
 
-func (p *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
-	return slices.ContainsFunc(p.previous, func(f topology.PreviousIncarnation) bool { return f.IncarnationID == n })
+func (h *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
+	return slices.ContainsFunc(h.previous, func(prev topology.PreviousIncarnation) bool { return prev.IncarnationID == n })
 }
 
-func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
-	e.LastIncarnationId = uint32(p.lastIncarnationID)
-	if p.recoveryPoint.Number != 0 {
-		e.RecoveryPoint = p.recoveryPoint.encode()
+func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
+	e.LastIncarnationId = uint32(h.lastIncarnationID)
+	if h.recoveryPoint.Number != 0 {
+		e.RecoveryPoint = h.recoveryPoint.encode()
 	}
-	for _, t := range p.failovers {
+	for _, failover := range h.failovers {
 		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
-			From: uint32(t.From), To: uint32(t.To), At: t.At, UnresponsiveMillis: t.UnresponsiveMillis,
-			Shards: uint32(t.Shards),
+			From: uint32(failover.From), To: uint32(failover.To), At: failover.At, UnresponsiveMillis: failover.UnresponsiveMillis,
+			Shards: uint32(failover.Shards),
 		})
 	}
-	for _, f := range p.previous {
+	for _, prev := range h.previous {
 		e.PreviousIncarnations = append(e.PreviousIncarnations, &troupev1.CatalogPreviousIncarnation{
-			IncarnationId: uint32(f.IncarnationID), Member: uint32(f.Member), ResolvedAs: uint32(f.ResolvedAs),
-			SourceLog: uint32(f.SourceLog), TruncateAt: f.TruncateAt,
+			IncarnationId: uint32(prev.IncarnationID), Member: uint32(prev.Member), ResolvedAs: uint32(prev.ResolvedAs),
+			SourceLog: uint32(prev.SourceLog), TruncateAt: prev.TruncateAt,
 		})
 	}
 }
 
 // restore decodes the output of encode, and reports whether it is valid.
-func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
+func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok ||
+	if h.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok ||
 		e.GetLastIncarnationId() > topology.MaxIncarnationID ||
 		len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {
 		return false
 	}
-	p.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())
-	for _, t := range e.GetFailovers() {
-		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards ||
-			len(p.failovers) >= maxFailoverHistory {
+	h.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())
+	for _, failover := range e.GetFailovers() {
+		if failover.GetFrom() > MaxMembers || failover.GetTo() > MaxMembers || failover.GetShards() > MaxShards ||
+			len(h.failovers) >= maxFailoverHistory {
 			return false
 		}
-		p.failovers = append(p.failovers, topology.Failover{
-			From: topology.MemberNumber(t.GetFrom()), To: topology.MemberNumber(t.GetTo()), At: t.GetAt(),
-			UnresponsiveMillis: t.GetUnresponsiveMillis(), Shards: int(t.GetShards()),
+		h.failovers = append(h.failovers, topology.Failover{
+			From: topology.MemberNumber(failover.GetFrom()), To: topology.MemberNumber(failover.GetTo()), At: failover.GetAt(),
+			UnresponsiveMillis: failover.GetUnresponsiveMillis(), Shards: int(failover.GetShards()),
 		})
 	}
-	for _, f := range e.GetPreviousIncarnations() {
-		if f.GetIncarnationId() == 0 || max(f.GetIncarnationId(), f.GetResolvedAs(),
-			f.GetSourceLog()) > topology.MaxIncarnationID || f.GetMember() > MaxMembers {
+	for _, prev := range e.GetPreviousIncarnations() {
+		if prev.GetIncarnationId() == 0 || max(prev.GetIncarnationId(), prev.GetResolvedAs(),
+			prev.GetSourceLog()) > topology.MaxIncarnationID || prev.GetMember() > MaxMembers {
 			return false
 		}
-		p.previous = append(p.previous, topology.PreviousIncarnation{
-			IncarnationID: topology.IncarnationID(f.GetIncarnationId()), Member: topology.MemberNumber(f.GetMember()),
-			ResolvedAs: topology.IncarnationID(f.GetResolvedAs()), SourceLog: topology.IncarnationID(f.GetSourceLog()),
-			TruncateAt: f.GetTruncateAt(),
+		h.previous = append(h.previous, topology.PreviousIncarnation{
+			IncarnationID: topology.IncarnationID(prev.GetIncarnationId()), Member: topology.MemberNumber(prev.GetMember()),
+			ResolvedAs: topology.IncarnationID(prev.GetResolvedAs()), SourceLog: topology.IncarnationID(prev.GetSourceLog()),
+			TruncateAt: prev.GetTruncateAt(),
 		})
 	}
 	return true

@@ -49,77 +49,77 @@ type leaseState struct {
 }
 
 // BecomeLeader starts a term. It assumes that the previous leader has just renewed every member's lease.
-func (a *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
-	*a = LeaseManager{term: term, leases: map[string]*leaseState{}}
+func (lm *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
+	*lm = LeaseManager{term: term, leases: map[string]*leaseState{}}
 	for i := range s.members {
-		a.leaseOf(&s.members[i], now)
+		lm.leaseOf(&s.members[i], now)
 	}
 }
 
 // StepDown ends the term.
-func (a *LeaseManager) StepDown() { *a = LeaseManager{} }
+func (lm *LeaseManager) StepDown() { *lm = LeaseManager{} }
 
 // leaseOf returns m's leaseState, updated to match m's state in the catalog.
-func (a *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
-	b := a.leases[m.ID]
-	if b == nil || b.incarnation != m.Incarnation {
-		b = &leaseState{incarnation: m.Incarnation, ackedAt: now, heartbeatAt: now - maxHeartbeatAge}
-		a.leases[m.ID] = b
+func (lm *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
+	lease := lm.leases[m.ID]
+	if lease == nil || lease.incarnation != m.Incarnation {
+		lease = &leaseState{incarnation: m.Incarnation, ackedAt: now, heartbeatAt: now - maxHeartbeatAge}
+		lm.leases[m.ID] = lease
 	}
 	switch down := m.State == topology.Down; {
-	case down && !b.down:
-		b.down, b.downProposed, b.proposedAt = true, false, 0
-	case !down && b.down:
-		b.down, b.proposedAt, b.ackedAt = false, 0, now
+	case down && !lease.down:
+		lease.down, lease.downProposed, lease.proposedAt = true, false, 0
+	case !down && lease.down:
+		lease.down, lease.proposedAt, lease.ackedAt = false, 0, now
 	}
-	return b
+	return lease
 }
 
 // Heartbeat processes a heartbeat and returns the response. Between receiving the heartbeat and this call, the leader
 // must confirm its leadership and apply all committed entries (ReadIndex).
-func (a *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
-	if a.term == 0 || a.term != s.term {
+func (lm *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
+	if lm.term == 0 || lm.term != s.term {
 		return NoResponse
 	}
 	m := s.ByID(id)
 	if m == nil || m.Incarnation != incarnation {
 		return UnknownIncarnation
 	}
-	b := a.leaseOf(m, now)
-	b.heartbeatAt = now
-	if b.downProposed || b.down {
+	lease := lm.leaseOf(m, now)
+	lease.heartbeatAt = now
+	if lease.downProposed || lease.down {
 		return NoResponse
 	}
-	b.ackedAt = now
+	lease.ackedAt = now
 	return Ack
 }
 
 // Tick returns the entries to propose now. It must be called at least every HeartbeatInterval. now is monotonic time,
 // and at is the timestamp for the entries in Unix milliseconds.
-func (a *LeaseManager) Tick(s *State, loads *Loads, now, at int64) (propose []*Entry) {
+func (lm *LeaseManager) Tick(s *State, loads *Loads, now, at int64) (propose []*Entry) {
 	switch {
-	case a.term == 0 || a.term < s.term || s.clusterID == "":
+	case lm.term == 0 || lm.term < s.term || s.clusterID == "":
 		return nil
-	case a.term > s.term:
-		if a.leadProposedAt != 0 && now-a.leadProposedAt < reproposeInterval {
+	case lm.term > s.term:
+		if lm.leadProposedAt != 0 && now-lm.leadProposedAt < reproposeInterval {
 			return nil
 		}
-		a.leadProposedAt = now
-		return []*Entry{NewLead(a.term)}
+		lm.leadProposedAt = now
+		return []*Entry{NewLead(lm.term)}
 	}
 	for i := range s.members {
 		m := &s.members[i]
-		b := a.leaseOf(m, now)
-		if b.proposedAt != 0 && now-b.proposedAt < reproposeInterval {
+		lease := lm.leaseOf(m, now)
+		if lease.proposedAt != 0 && now-lease.proposedAt < reproposeInterval {
 			continue
 		}
 		switch {
-		case b.down && now-b.heartbeatAt < maxHeartbeatAge:
-			b.proposedAt = now
-			propose = append(propose, NewUp(m, a.term, at))
-		case !b.down && (b.downProposed || now-b.ackedAt >= DownAfter):
-			b.downProposed, b.proposedAt = true, now
-			propose = append(propose, NewDown(m, a.term, loads.Keys(s, m.Number), at))
+		case lease.down && now-lease.heartbeatAt < maxHeartbeatAge:
+			lease.proposedAt = now
+			propose = append(propose, NewUp(m, lm.term, at))
+		case !lease.down && (lease.downProposed || now-lease.ackedAt >= DownAfter):
+			lease.downProposed, lease.proposedAt = true, now
+			propose = append(propose, NewDown(m, lm.term, loads.Keys(s, m.Number), at))
 		}
 	}
 	return propose

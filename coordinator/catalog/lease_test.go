@@ -75,11 +75,11 @@ func TestLeaseWaitsForEpoch(t *testing.T) {
 
 func TestLeaseManager(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
-	var a LeaseManager
+	var lm LeaseManager
 	var loads Loads
 	tick := func(now int64, want string) []*Entry {
 		t.Helper()
-		entries := a.Tick(s, &loads, now, 1000+now)
+		entries := lm.Tick(s, &loads, now, 1000+now)
 		got := ""
 		for _, e := range entries {
 			got += fmt.Sprintf("%v ", e.GetChange())
@@ -88,8 +88,8 @@ func TestLeaseManager(t *testing.T) {
 			t.Fatalf("at %d: got %q, want %q", now, got, want)
 		}
 		for _, e := range entries {
-			if is := map[string]bool{"lead": e.GetLead() != nil, "down": e.GetDown() != nil,
-				"up": e.GetUp() != nil}; !is[want] {
+			if matches := map[string]bool{"lead": e.GetLead() != nil, "down": e.GetDown() != nil,
+				"up": e.GetUp() != nil}; !matches[want] {
 				t.Fatalf("at %d: got %q, want %q", now, got, want)
 			}
 		}
@@ -97,13 +97,13 @@ func TestLeaseManager(t *testing.T) {
 	}
 	heartbeat := func(l string, incarnation uint64, now int64, want HeartbeatResponse) {
 		t.Helper()
-		if got := a.Heartbeat(s, id(l), incarnation, now); got != want {
+		if got := lm.Heartbeat(s, id(l), incarnation, now); got != want {
 			t.Fatalf("at %d: response to %s is %d, want %d", now, l, got, want)
 		}
 	}
 	tick(1, "")
 	heartbeat("a", 1, 1, NoResponse)
-	a.BecomeLeader(s, 4, 10)
+	lm.BecomeLeader(s, 4, 10)
 	lead := tick(10, "lead")
 	heartbeat("a", 1, 11, NoResponse) // A Down entry from the previous leader may still be applied.
 	tick(12, "")
@@ -149,26 +149,26 @@ func TestLeaseManager(t *testing.T) {
 	apply(NewLead(5))
 	heartbeat("a", 2, 7306, NoResponse)
 	tick(99999, "")
-	a.StepDown()
+	lm.StepDown()
 	heartbeat("a", 2, 7307, NoResponse)
 }
 
 // TestOldHeartbeatsDoNotMarkUp verifies that a down member stays down without a recent heartbeat.
 func TestOldHeartbeatsDoNotMarkUp(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a")
-	var a LeaseManager
+	var lm LeaseManager
 	apply(NewLead(1))
 	apply(NewDown(s.ByID(id("a")), 1, nil, 0))
-	a.BecomeLeader(s, 1, 5000)
-	if e := a.Tick(s, nil, 5001, 0); len(e) != 0 {
+	lm.BecomeLeader(s, 1, 5000)
+	if e := lm.Tick(s, nil, 5001, 0); len(e) != 0 {
 		t.Errorf("%v", e)
 	}
-	a.Heartbeat(s, id("a"), 1, 5002)
-	if e := a.Tick(s, nil, 5002+maxHeartbeatAge, 0); len(e) != 0 {
+	lm.Heartbeat(s, id("a"), 1, 5002)
+	if e := lm.Tick(s, nil, 5002+maxHeartbeatAge, 0); len(e) != 0 {
 		t.Errorf("%v", e)
 	}
-	a.Heartbeat(s, id("a"), 1, 9000)
-	if e := a.Tick(s, nil, 9001, 0); len(e) != 1 || e[0].GetUp() == nil {
+	lm.Heartbeat(s, id("a"), 1, 9000)
+	if e := lm.Tick(s, nil, 9001, 0); len(e) != 1 || e[0].GetUp() == nil {
 		t.Errorf("%v", e)
 	}
 }
@@ -176,39 +176,39 @@ func TestOldHeartbeatsDoNotMarkUp(t *testing.T) {
 // leaseWorld simulates leases and changing leaders, in milliseconds of true time. Messages are delayed or lost, clocks
 // run at different rates, and a former leader's entry may be applied long after a new leader is elected.
 type leaseWorld struct {
-	t      *testing.T
-	rng    *rand.Rand
-	now    int64
-	s      *State
-	nodes  []*leaseNode // the latest incarnation of each of the three members, then older ones
-	leader int          // index into nodes, or -1
-	term   uint64
-	due    map[int64][]func()
-	calm   bool
-	joins  [3]*Entry // the join entries of the latest incarnations
+	t         *testing.T
+	rng       *rand.Rand
+	now       int64
+	s         *State
+	nodes     []*leaseNode // the latest incarnation of each of the three members, then older ones
+	leader    int          // index into nodes, or -1
+	term      uint64
+	due       map[int64][]func()
+	faultFree bool
+	joins     [3]*Entry // the join entries of the latest incarnations
 }
 
 type leaseNode struct {
-	member      string
-	incarnation uint64
-	ended       bool
-	applied     uint64 // the latest epoch that the node has applied
-	rate        float64
-	offset      int64
-	lease       Lease
-	seq         uint64
-	leases      LeaseManager
-	silent      bool
+	member       string
+	incarnation  uint64
+	ended        bool
+	applied      uint64 // the latest epoch that the node has applied
+	rate         float64
+	offset       int64
+	lease        Lease
+	seq          uint64
+	leases       LeaseManager
+	unresponsive bool
 }
 
 func (n *leaseNode) clock(now int64) int64 { return n.offset + int64(float64(now)*n.rate) }
 
 func (w *leaseWorld) after(f func()) {
-	if !w.calm && w.rng.IntN(10) == 0 {
+	if !w.faultFree && w.rng.IntN(10) == 0 {
 		return // lost
 	}
 	delay := 1 + w.rng.Int64N(40)
-	if !w.calm && w.rng.IntN(5) == 0 {
+	if !w.faultFree && w.rng.IntN(5) == 0 {
 		delay = 1 + w.rng.Int64N(3000)
 	}
 	w.due[w.now+delay] = append(w.due[w.now+delay], f)
@@ -224,7 +224,7 @@ func (w *leaseWorld) sendHeartbeat(i int) {
 	n.seq++
 	seq := n.seq
 	n.lease.Sent(seq, n.clock(w.now))
-	if leader < 0 || n.silent {
+	if leader < 0 || n.unresponsive {
 		return
 	}
 	leads := func() bool { return w.leader == leader && w.term == term }
@@ -277,11 +277,11 @@ func (w *leaseWorld) step() {
 // keeps running unnoticed.
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
-	now := *old
-	now.incarnation, now.lease, now.leases, now.silent, now.applied = old.incarnation+
+	next := *old
+	next.incarnation, next.lease, next.leases, next.unresponsive, next.applied = old.incarnation+
 		1, Lease{}, LeaseManager{}, false, 0
-	w.nodes[i] = &now
-	join := NewJoin(testMember(now.member[:1], now.incarnation, uint64(now.member[0])), nil, w.now)
+	w.nodes[i] = &next
+	join := NewJoin(testMember(next.member[:1], next.incarnation, uint64(next.member[0])), nil, w.now)
 	if old.ended = w.rng.IntN(2) == 0; old.ended {
 		join.GetJoin().Ended = old.incarnation * w.rng.Uint64N(2)
 	} else {
@@ -294,10 +294,10 @@ func (w *leaseWorld) restart(i int) {
 }
 
 func (w *leaseWorld) tick() {
-	if !w.calm && w.rng.IntN(400) == 0 {
+	if !w.faultFree && w.rng.IntN(400) == 0 {
 		w.elect(w.rng.IntN(3))
 	}
-	if !w.calm && w.rng.IntN(600) == 0 && len(w.nodes) < 8 {
+	if !w.faultFree && w.rng.IntN(600) == 0 && len(w.nodes) < 8 {
 		w.restart(w.rng.IntN(3))
 	}
 	for i, join := range w.joins {
@@ -309,8 +309,8 @@ func (w *leaseWorld) tick() {
 		if n.ended {
 			continue
 		}
-		if !w.calm && w.rng.IntN(300) == 0 {
-			n.silent = !n.silent
+		if !w.faultFree && w.rng.IntN(300) == 0 {
+			n.unresponsive = !n.unresponsive
 		}
 		if w.now/10%(HeartbeatInterval/10) == int64(i) {
 			w.sendHeartbeat(i)
@@ -325,9 +325,9 @@ func (w *leaseWorld) tick() {
 		for _, e := range l.leases.Tick(w.s, nil, l.clock(w.now), 0) {
 			w.propose(e)
 			// The next leader may receive heartbeats from the node that this one is marking down.
-			if e.GetDown() != nil && !w.calm && w.rng.IntN(3) == 0 {
+			if e.GetDown() != nil && !w.faultFree && w.rng.IntN(3) == 0 {
 				w.elect(w.rng.IntN(3))
-				w.nodes[w.rng.IntN(len(w.nodes))].silent = false
+				w.nodes[w.rng.IntN(len(w.nodes))].unresponsive = false
 			}
 		}
 	}
@@ -355,9 +355,9 @@ func TestDownNodeNeverServes(t *testing.T) {
 				}
 			}
 		}
-		w.calm = true
+		w.faultFree = true
 		for i, n := range w.nodes {
-			n.silent, n.ended = false, i >= len(w.joins)
+			n.unresponsive, n.ended = false, i >= len(w.joins)
 		}
 		for w.now < 50_000 {
 			w.step()

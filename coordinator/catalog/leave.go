@@ -54,12 +54,12 @@ func (s *State) applyLeft(e *troupev1.CatalogLeft) Result {
 func (s *State) remove(m *Member) {
 	n := m.Number
 	for i := range s.shards {
-		p := &s.shards[i]
-		if p.Primary == n {
+		sh := &s.shards[i]
+		if sh.Primary == n {
 			panic("catalog: removing a member that still has shards")
 		}
-		if p.MoveTarget == n {
-			p.MoveTarget, p.MoveID = 0, 0
+		if sh.MoveTarget == n {
+			sh.MoveTarget, sh.MoveID = 0, 0
 		}
 	}
 	s.clearPreferredPrimary(n)
@@ -80,12 +80,12 @@ func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 		return refuse(NotDown)
 	}
 	primaries := make([]topology.MemberNumber, len(s.shards))
-	for _, o := range e.GetPrimaries() {
-		to := s.ByID(string(o.GetTo()))
-		if int(o.GetShard()) >= len(primaries) || to == nil || !to.AcceptsShards() {
+	for _, primary := range e.GetPrimaries() {
+		target := s.ByID(string(primary.GetTo()))
+		if int(primary.GetShard()) >= len(primaries) || target == nil || !target.AcceptsShards() {
 			return refuse(StalePlan)
 		}
-		primaries[o.GetShard()] = to.Number
+		primaries[primary.GetShard()] = target.Number
 	}
 	for i := range s.shards {
 		if s.shards[i].Primary == m.Number && primaries[i] == 0 {

@@ -96,7 +96,7 @@ func TestSettingsSwap(t *testing.T) {
 	swap := func(before, after string) *Entry {
 		return NewSettingsSwap([]string{UsersSetting, before}, []string{UsersSetting, after})
 	}
-	most := strings.Repeat("x", MaxUsersBytes)
+	largest := strings.Repeat("x", MaxUsersBytes)
 	for i, c := range []struct {
 		want Refusal
 		e    *Entry
@@ -104,8 +104,8 @@ func TestSettingsSwap(t *testing.T) {
 		{Accepted, swap("", "1")},
 		{Accepted, swap("", "1")}, // proposed twice
 		{StaleEpoch, swap("", "2")},
-		{TooLarge, swap("1", most+"x")},
-		{Accepted, swap("1", most)},
+		{TooLarge, swap("1", largest+"x")},
+		{Accepted, swap("1", largest)},
 		{Accepted, NewSettings("other", "has room")},
 	} {
 		if got := apply(c.e).Refused; got != c.want {

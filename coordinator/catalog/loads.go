@@ -41,9 +41,9 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 	if len(l.shards) != len(s.shards) {
 		l.shards = make([]loadReport, len(s.shards))
 	}
-	for _, v := range loads {
-		if v.Shard >= 0 && v.Shard < len(s.shards) && s.shards[v.Shard].Primary == m.Number {
-			l.shards[v.Shard] = loadReport{v, m.Number, incarnation, s.shards[v.Shard].Assignment}
+	for _, load := range loads {
+		if load.Shard >= 0 && load.Shard < len(s.shards) && s.shards[load.Shard].Primary == m.Number {
+			l.shards[load.Shard] = loadReport{load, m.Number, incarnation, s.shards[load.Shard].Assignment}
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (l *Loads) opsPerSec(shard int) int64 {
 }
 
 // fits reports whether a shard would fit within a member's maxmemory, based on the known loads.
-func (l *Loads) fits(s *State, shard int, to *Member) bool {
+func (l *Loads) fits(s *State, shard int, target *Member) bool {
 	text, _ := s.Setting("maxmemory")
 	limit, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || limit <= 0 {
@@ -73,7 +73,7 @@ func (l *Loads) fits(s *State, shard int, to *Member) bool {
 	}
 	load := l.Load(shard)
 	for i := range s.shards {
-		if s.shards[i].Primary == to.Number || s.shards[i].MoveTarget == to.Number {
+		if s.shards[i].Primary == target.Number || s.shards[i].MoveTarget == target.Number {
 			load += l.Load(i)
 		}
 	}
@@ -88,13 +88,13 @@ func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 		return nil
 	}
 	for i := range l.shards {
-		v := &l.shards[i]
-		if i >= len(s.shards) || s.shards[i].Primary != n || v.reporter == 0 {
+		report := &l.shards[i]
+		if i >= len(s.shards) || s.shards[i].Primary != n || report.reporter == 0 {
 			continue
 		}
-		reported := v.reporter == n && v.incarnation == m.Incarnation && v.assignment.Epoch == s.shards[i].Epoch
-		if reported || v.reporter != n && v.onlyMovedSince(s) {
-			keys = append(keys, KeyCount{Shard: i, Keys: v.Keys})
+		reported := report.reporter == n && report.incarnation == m.Incarnation && report.assignment.Epoch == s.shards[i].Epoch
+		if reported || report.reporter != n && report.onlyMovedSince(s) {
+			keys = append(keys, KeyCount{Shard: i, Keys: report.Keys})
 		}
 	}
 	return keys
@@ -102,10 +102,10 @@ func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 
 // onlyMovedSince reports whether the only change to the shard since the report is a move to its current primary. Its
 // data must not have been lost, and the reporter must still be a member.
-func (v *loadReport) onlyMovedSince(s *State) bool {
-	current, reporter := &s.shards[v.Shard].Assignment, s.ByNumber(v.reporter)
+func (r *loadReport) onlyMovedSince(s *State) bool {
+	current, reporter := &s.shards[r.Shard].Assignment, s.ByNumber(r.reporter)
 	return reporter != nil &&
-		(reporter.Incarnation == v.incarnation || slices.Contains(reporter.pastIncarnations, v.incarnation)) &&
-		current.Epoch == v.assignment.Epoch+1 && current.LostAt == v.assignment.LostAt &&
-		current.LostKeys == v.assignment.LostKeys
+		(reporter.Incarnation == r.incarnation || slices.Contains(reporter.pastIncarnations, r.incarnation)) &&
+		current.Epoch == r.assignment.Epoch+1 && current.LostAt == r.assignment.LostAt &&
+		current.LostKeys == r.assignment.LostKeys
 }

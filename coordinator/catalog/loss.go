@@ -24,8 +24,8 @@ func (l *lossLog) recordLoss(loss topology.Loss) {
 	}
 	l.lastLoss++
 	loss.ID = l.lastLoss
-	all := append(slices.Clone(l.losses), loss)
-	l.losses = all[max(0, len(all)-maxLosses):]
+	losses := append(slices.Clone(l.losses), loss)
+	l.losses = losses[max(0, len(losses)-maxLosses):]
 }
 
 // NewAcknowledgeLoss returns an entry that acknowledges all losses up to and including the given ID. Naming the ID
@@ -65,14 +65,14 @@ func (l *lossLog) encodeLosses(e *troupev1.CatalogSnapshot) {
 // restoreLosses decodes the output of encodeLosses, and reports whether it is valid.
 func (l *lossLog) restoreLosses(e *troupev1.CatalogSnapshot) bool {
 	l.lastLoss = e.GetLastLoss()
-	for _, v := range e.GetLosses() {
-		if v.GetId() > l.lastLoss || v.GetKind() >= uint32(topology.LossKinds) || v.GetShards() > MaxShards ||
-			len(v.GetNode()) > MaxText || len(l.losses) == maxLosses {
+	for _, loss := range e.GetLosses() {
+		if loss.GetId() > l.lastLoss || loss.GetKind() >= uint32(topology.LossKinds) || loss.GetShards() > MaxShards ||
+			len(loss.GetNode()) > MaxText || len(l.losses) == maxLosses {
 			return false
 		}
 		l.losses = append(l.losses, topology.Loss{
-			ID: v.GetId(), Kind: topology.LossKind(v.GetKind()), At: v.GetAt(), Node: string(v.GetNode()),
-			Shards: int(v.GetShards()), Keys: v.GetKeys(),
+			ID: loss.GetId(), Kind: topology.LossKind(loss.GetKind()), At: loss.GetAt(), Node: string(loss.GetNode()),
+			Shards: int(loss.GetShards()), Keys: loss.GetKeys(),
 		})
 	}
 	return true

@@ -10,40 +10,40 @@ type memberList struct{ members []Member } // sorted by number
 
 // Members returns the members, sorted by number. The caller must not modify the slice or use it after the next entry is
 // applied.
-func (r *memberList) Members() []Member { return r.members }
+func (l *memberList) Members() []Member { return l.members }
 
 // ByID returns the member with the given node ID, or nil if there is none.
-func (r *memberList) ByID(id string) *Member {
-	return r.find(func(m *Member) bool { return m.ID == id })
+func (l *memberList) ByID(id string) *Member {
+	return l.find(func(m *Member) bool { return m.ID == id })
 }
 
 // ByNumber returns the member with the given number, or nil if there is none.
-func (r *memberList) ByNumber(n topology.MemberNumber) *Member {
-	return r.find(func(m *Member) bool { return m.Number == n })
+func (l *memberList) ByNumber(n topology.MemberNumber) *Member {
+	return l.find(func(m *Member) bool { return m.Number == n })
 }
 
 // ByName returns the member with the given name, or nil if there is none.
-func (r *memberList) ByName(name string) *Member {
-	return r.find(func(m *Member) bool { return m.Name == name && name != "" })
+func (l *memberList) ByName(name string) *Member {
+	return l.find(func(m *Member) bool { return m.Name == name && name != "" })
 }
 
 // ByRaftID returns the member with the given Raft ID, or nil if there is none.
-func (r *memberList) ByRaftID(id uint64) *Member {
-	return r.find(func(m *Member) bool { return m.RaftID == id })
+func (l *memberList) ByRaftID(id uint64) *Member {
+	return l.find(func(m *Member) bool { return m.RaftID == id })
 }
 
-func (r *memberList) find(match func(*Member) bool) *Member {
-	for i := range r.members {
-		if match(&r.members[i]) {
-			return &r.members[i]
+func (l *memberList) find(match func(*Member) bool) *Member {
+	for i := range l.members {
+		if match(&l.members[i]) {
+			return &l.members[i]
 		}
 	}
 	return nil
 }
 
 // lookupIncarnation returns the member with the given ID, or a refusal if incarnation is not its current one.
-func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, Refusal) {
-	m := r.ByID(string(id))
+func (l *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, Refusal) {
+	m := l.ByID(string(id))
 	switch {
 	case m == nil:
 		return nil, UnknownMember
@@ -54,13 +54,13 @@ func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, 
 }
 
 // lookupRef returns the member whose current incarnation is ref.
-func (r *memberList) lookupRef(p *troupev1.CatalogIncarnation) (*Member, Refusal) {
-	return r.lookupIncarnation(p.GetId(), p.GetIncarnation())
+func (l *memberList) lookupRef(ref *troupev1.CatalogIncarnation) (*Member, Refusal) {
+	return l.lookupIncarnation(ref.GetId(), ref.GetIncarnation())
 }
 
 // dropReplicasOn removes the given member from every member's replica lists.
-func (r *memberList) dropReplicasOn(member topology.MemberNumber) {
-	for i := range r.members {
-		r.members[i].dropReplicaOn(member)
+func (l *memberList) dropReplicasOn(member topology.MemberNumber) {
+	for i := range l.members {
+		l.members[i].dropReplicaOn(member)
 	}
 }

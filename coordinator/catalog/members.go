@@ -63,33 +63,33 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	if !supports(e.GetMember(), s.clusterVersion) {
 		return refuse(UnsupportedVersion)
 	}
-	known := s.ByID(m.ID)
-	if other := s.ByRaftID(m.RaftID); other != nil && other != known {
+	existing := s.ByID(m.ID)
+	if other := s.ByRaftID(m.RaftID); other != nil && other != existing {
 		return refuse(RaftIDTaken)
 	}
-	if other := s.ByName(m.Name); other != nil && other != known {
+	if other := s.ByName(m.Name); other != nil && other != existing {
 		return refuse(NameTaken)
 	}
-	if known == nil || known.Incarnation != m.Incarnation { // Each incarnation's settings are checked only once.
+	if existing == nil || existing.Incarnation != m.Incarnation { // Each incarnation's settings are checked only once.
 		if refused := s.checkClaims(m.ID, e.GetClaims()); refused != Accepted {
 			return refuse(refused)
 		}
 	}
-	if known != nil {
-		return s.rejoin(known, m, e)
+	if existing != nil {
+		return s.rejoin(existing, m, e)
 	}
 	if len(e.GetStoredShards()) > 0 {
 		return refuse(DataAbandoned)
 	}
-	at := 0 // Find the lowest unused number. Numbers start at 1.
-	for at < len(s.members) && s.members[at].Number == topology.MemberNumber(at+1) {
-		at++
+	pos := 0 // Find the lowest unused number. Numbers start at 1.
+	for pos < len(s.members) && s.members[pos].Number == topology.MemberNumber(pos+1) {
+		pos++
 	}
-	if at >= MaxMembers {
+	if pos >= MaxMembers {
 		return refuse(TooManyMembers)
 	}
-	m.Number, m.IncarnationID = topology.MemberNumber(at+1), s.nextIncarnationID()
-	s.members = slices.Insert(s.members, at, m)
+	m.Number, m.IncarnationID = topology.MemberNumber(pos+1), s.nextIncarnationID()
+	s.members = slices.Insert(s.members, pos, m)
 	return Result{Changed: true, Number: m.Number}
 }
 
@@ -100,7 +100,7 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
 		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil &&
 			!s.isPrevious(s.lastIncarnationID) &&
-			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.lastIncarnationID }) {
+			!slices.ContainsFunc(s.shards, func(sh shard) bool { return sh.PromotedFrom == s.lastIncarnationID }) {
 			return s.lastIncarnationID
 		}
 	}
@@ -132,14 +132,14 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if s.hasUnclaimedShards(m, e) {
 		return refuse(UnclaimedShards)
 	}
-	first := s.candidateBeforeJoin(m, e, nil)
-	if first == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
+	candidate := s.candidateBeforeJoin(m, e, nil)
+	if candidate == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
 	if m.State != topology.Down && e.GetEnded() != m.Incarnation {
 		return refuse(PreviousMayServe)
 	}
-	if first != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
+	if candidate != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
 	if m.TruncateAt != 0 && m.DiskID == next.DiskID && e.GetTruncatedAt() != m.TruncateAt {
@@ -162,8 +162,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	s.recordRestart(m, next.DiskID != 0 && next.DiskID == m.DiskID)
 	primaries := s.primariesReplicatedOnDisk(m, e)
 	s.retireIncarnation(m)
-	for _, o := range primaries {
-		o.DiskReplica = m.Number
+	for _, primary := range primaries {
+		primary.DiskReplica = m.Number
 	}
 	next.IncarnationID, next.pastIncarnations, next.inSyncVersion =
 		s.nextIncarnationID(), m.pastIncarnations, m.inSyncVersion
@@ -183,9 +183,9 @@ func (s *State) setKeyCounts(n topology.MemberNumber, keys []*troupev1.CatalogKe
 // matchingShards reports, for each stored shard, whether it is the shard's current data.
 func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
-	for _, k := range stored {
-		if i := int(k.GetShard()); i < len(shards) {
-			present[i] = shards[i].Matches(topology.StoredShard{Shard: i, Epoch: k.GetEpoch(), MoveID: k.GetMove()})
+	for _, sh := range stored {
+		if i := int(sh.GetShard()); i < len(shards) {
+			present[i] = shards[i].Matches(topology.StoredShard{Shard: i, Epoch: sh.GetEpoch(), MoveID: sh.GetMove()})
 		}
 	}
 	return present
@@ -198,43 +198,43 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
-		p := &s.shards[i]
-		if p.MoveTarget == n || p.Primary == n {
-			p.MoveTarget, p.MoveID = 0, 0
+		sh := &s.shards[i]
+		if sh.MoveTarget == n || sh.Primary == n {
+			sh.MoveTarget, sh.MoveID = 0, 0
 		}
-		if p.Primary != n {
+		if sh.Primary != n {
 			continue
 		}
-		resumePromotion := !present[i] && s.promotionInterrupted(e, p)
-		if resumePromotion && p.FromStaleReplica() {
-			p.StaleEpoch++
+		resumePromotion := !present[i] && s.promotionInterrupted(e, sh)
+		if resumePromotion && sh.FromStaleReplica() {
+			sh.StaleEpoch++
 		}
-		if p.Epoch++; resumePromotion { // The new incarnation completes the promotion from the replica on its disk.
-			p.UnderReplicated = true
+		if sh.Epoch++; resumePromotion { // The new incarnation completes the promotion from the replica on its disk.
+			sh.UnderReplicated = true
 			continue
 		}
-		if p.PromotedFrom, p.UnderReplicated = 0, false; !present[i] {
-			p.resetEmpty(&loss)
+		if sh.PromotedFrom, sh.UnderReplicated = 0, false; !present[i] {
+			sh.resetEmpty(&loss)
 		}
 	}
 	s.recordLoss(loss)
 }
 
 // resetEmpty restarts the shard empty at its current epoch, and adds it to loss.
-func (p *shard) resetEmpty(loss *topology.Loss) {
-	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
-	p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
-	p.SurvivingReplicas = incarnationSet{}
-	p.recordLostKeys(loss.At)
+func (sh *shard) resetEmpty(loss *topology.Loss) {
+	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+sh.keys
+	sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, 0, false, 0
+	sh.SurvivingReplicas = incarnationSet{}
+	sh.recordLostKeys(loss.At)
 }
 
 // recordLostKeys records that the shard lost its data. Losing an empty shard does not overwrite an earlier loss of
 // keys, because a node may crash repeatedly.
-func (p *shard) recordLostKeys(at int64) {
-	if p.keys > 0 || p.LostKeys == 0 {
-		p.LostAt, p.LostKeys = at, p.keys
+func (sh *shard) recordLostKeys(at int64) {
+	if sh.keys > 0 || sh.LostKeys == 0 {
+		sh.LostAt, sh.LostKeys = at, sh.keys
 	}
-	p.keys = 0
+	sh.keys = 0
 }
 
 func (s *State) applyDown(e *troupev1.CatalogDown) Result {

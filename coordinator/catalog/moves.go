@@ -11,23 +11,23 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	if int(e.GetShard()) >= len(s.shards) {
 		return refuse(UnknownShard)
 	}
-	p, to := &s.shards[e.GetShard()], s.ByID(string(e.GetTo()))
+	sh, target := &s.shards[e.GetShard()], s.ByID(string(e.GetTo()))
 	switch {
-	case p.Epoch != e.GetEpoch():
+	case sh.Epoch != e.GetEpoch():
 		return refuse(StaleEpoch)
-	case to == nil:
+	case target == nil:
 		return refuse(UnknownMember)
-	case p.MoveTarget == to.Number:
-		return Result{Move: p.MoveID}
-	case p.MoveTarget != 0:
+	case sh.MoveTarget == target.Number:
+		return Result{Move: sh.MoveID}
+	case sh.MoveTarget != 0:
 		return refuse(Moving)
-	case !to.AcceptsShards() || to.Number == p.Primary:
+	case !target.AcceptsShards() || target.Number == sh.Primary:
 		return refuse(IneligibleTarget)
-	case s.ByNumber(p.Primary).State == topology.Down:
+	case s.ByNumber(sh.Primary).State == topology.Down:
 		return refuse(SourceDown)
 	}
-	p.MoveTarget, p.MoveID, p.MoveReason = to.Number, s.applied, uint8(e.GetReason())
-	return Result{Changed: true, Move: p.MoveID}
+	sh.MoveTarget, sh.MoveID, sh.MoveReason = target.Number, s.applied, uint8(e.GetReason())
+	return Result{Changed: true, Move: sh.MoveID}
 }
 
 // findMove returns shard i if the given move is in progress on it.
@@ -44,30 +44,30 @@ func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
 // applyMoveCommit makes the move's target the shard's primary. The target holds all of the data, so the source does not
 // need to be up.
 func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
-	p, refused := s.findMove(e.GetShard(), e.GetMove())
+	sh, refused := s.findMove(e.GetShard(), e.GetMove())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.ByNumber(p.MoveTarget).State == topology.Down:
+	case s.ByNumber(sh.MoveTarget).State == topology.Down:
 		return refuse(IneligibleTarget)
 	}
 	// The shard is fully replicated, because the target's log contains all of its data and the target adds no replica
 	// that missed the start of the move.
-	p.PromotedFrom, p.PreferredPrimary, p.UnderReplicated = 0, 0, false
-	p.SurvivingReplicas = incarnationSet{}
-	p.Epoch++
-	p.SinceEpoch, p.SourceMoveID = p.Epoch, p.MoveID
-	p.Primary, p.MoveTarget, p.MoveID = p.MoveTarget, 0, 0
+	sh.PromotedFrom, sh.PreferredPrimary, sh.UnderReplicated = 0, 0, false
+	sh.SurvivingReplicas = incarnationSet{}
+	sh.Epoch++
+	sh.SinceEpoch, sh.SourceMoveID = sh.Epoch, sh.MoveID
+	sh.Primary, sh.MoveTarget, sh.MoveID = sh.MoveTarget, 0, 0
 	return changed()
 }
 
 // applyMoveAbort cancels a move. The shard's primary and epoch do not change.
 func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
-	p, refused := s.findMove(e.GetShard(), e.GetMove())
+	sh, refused := s.findMove(e.GetShard(), e.GetMove())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	p.MoveTarget, p.MoveID = 0, 0
+	sh.MoveTarget, sh.MoveID = 0, 0
 	return changed()
 }
 

@@ -20,14 +20,14 @@ type proposedMove struct {
 // abortMoves proposes to abort the moves that cannot finish.
 func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 	for i := range s.shards {
-		p := &s.shards[i]
-		if p.MoveTarget == 0 {
+		sh := &s.shards[i]
+		if sh.MoveTarget == 0 {
 			continue
 		}
-		from, to := s.ByNumber(p.Primary), s.ByNumber(p.MoveTarget)
+		from, to := s.ByNumber(sh.Primary), s.ByNumber(sh.MoveTarget)
 		if from.State == topology.Down || to.State != topology.Up {
 			actions = append(actions,
-				Propose{NewMoveAbort(i, p.MoveID), fmt.Sprint("abort move ", p.MoveID, " of shard ", i)})
+				Propose{NewMoveAbort(i, sh.MoveID), fmt.Sprint("abort move ", sh.MoveID, " of shard ", i)})
 		}
 	}
 	return actions
@@ -39,9 +39,9 @@ type activeMoves struct {
 	pairs map[[2]topology.MemberNumber]bool
 }
 
-func (t *activeMoves) add(from, to topology.MemberNumber) {
-	t.total++
-	t.pairs[[2]topology.MemberNumber{from, to}] = true
+func (a *activeMoves) add(from, to topology.MemberNumber) {
+	a.total++
+	a.pairs[[2]topology.MemberNumber{from, to}] = true
 }
 
 // beginMoves proposes new moves. Draining starts immediately. Moves that even out shard counts wait until membership
@@ -49,7 +49,7 @@ func (t *activeMoves) add(from, to topology.MemberNumber) {
 // progress.
 func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 	shards, active := c.placementShards(s, v)
-	quiet := active.total == 0
+	noActiveMoves := active.total == 0
 	plan := s.planMoves(shards)
 	c.trackImbalance(plan, v.Now)
 	for _, m := range plan {
@@ -63,7 +63,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
 			continue // The target's replicas should be in sync soon, unless no node has memory for them.
 		}
-		if !c.mayBegin(m.Reason, s, v, quiet) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] ||
+		if !c.mayBegin(m.Reason, s, v, noActiveMoves) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] ||
 			!v.alive(from) || !v.alive(to) {
 			continue
 		}
@@ -111,17 +111,17 @@ func (c *Controller) trackImbalance(plan []placement.Move, now int64) {
 }
 
 // mayBegin reports whether a move for the given reason may start now.
-func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, quiet bool) bool {
+func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, noActiveMoves bool) bool {
 	switch settled := !s.paused && v.Now-c.membersChangedAt >= settleTime; reason {
 	case placement.Evacuate:
 		return true
 	case placement.Even:
 		return settled
 	case placement.Load, placement.Busy:
-		lasting := v.Now-c.imbalancedSince >= opsImbalanceTime ||
+		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime ||
 			reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
 		// Load-balancing moves come in pairs and do not overlap with other moves. All moves of a round start together.
-		return settled && quiet && lasting &&
+		return settled && noActiveMoves && sustained &&
 			(!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
 	}
 	return false // placement.Orphan cannot occur, because every shard in the catalog has a primary.
@@ -132,25 +132,25 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, quiet b
 func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *activeMoves) {
 	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[[2]topology.MemberNumber]bool{}}
 	for i := range s.shards {
-		p := &s.shards[i]
-		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}
-		if p.PreferredPrimary != 0 { // The shard will return to its preferred primary by switchover, without a move.
-			shards[i].Primary, shards[i].Pinned = p.PreferredPrimary, true
+		sh := &s.shards[i]
+		shards[i] = placement.Shard{Primary: sh.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}
+		if sh.PreferredPrimary != 0 { // The shard will return to its preferred primary by switchover, without a move.
+			shards[i].Primary, shards[i].Pinned = sh.PreferredPrimary, true
 		}
-		if p.MoveTarget == 0 {
+		if sh.MoveTarget == 0 {
 			continue
 		}
-		active.add(p.Primary, p.MoveTarget)
+		active.add(sh.Primary, sh.MoveTarget)
 		shards[i].Pinned = true
-		if s.ByNumber(p.MoveTarget).State == topology.Up && s.ByNumber(p.Primary).State != topology.Down {
-			shards[i].Primary = p.MoveTarget
+		if s.ByNumber(sh.MoveTarget).State == topology.Up && s.ByNumber(sh.Primary).State != topology.Down {
+			shards[i].Primary = sh.MoveTarget
 		}
 	}
-	for _, b := range c.proposedMoves {
-		active.add(s.shards[b.shard].Primary, b.to)
-		shards[b.shard].Pinned = true
-		if s.ByNumber(b.to) != nil {
-			shards[b.shard].Primary = b.to
+	for _, move := range c.proposedMoves {
+		active.add(s.shards[move.shard].Primary, move.to)
+		shards[move.shard].Pinned = true
+		if s.ByNumber(move.to) != nil {
+			shards[move.shard].Primary = move.to
 		}
 	}
 	return shards, active

@@ -23,47 +23,47 @@ func newBalanceTest(t *testing.T) *balanceTest {
 }
 
 // report reports each shard's size, in MiB.
-func (r *balanceTest) report(of ...int64) {
-	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
+func (b *balanceTest) report(sizes ...int64) {
+	for i, n := range sizes {
+		b.loads.Report(b.s, b.s.ByNumber(b.s.Assignment(i).Primary).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
 	}
 }
 
 // expectActions runs the controller, checks its actions and applies them.
-func (r *balanceTest) at(now int64, want string) {
-	r.t.Helper()
-	actions := r.control.Decide(r.s, View{Now: now, Raft: r.raft, Loads: &r.loads})
-	if got := formatActions(r.s, actions); got != want {
-		r.t.Fatalf("at %d: got %s\nwant %s", now, got, want)
+func (b *balanceTest) expectActions(now int64, want string) {
+	b.t.Helper()
+	actions := b.control.Decide(b.s, View{Now: now, Raft: b.raft, Loads: &b.loads})
+	if got := formatActions(b.s, actions); got != want {
+		b.t.Fatalf("at %d: got %s\nwant %s", now, got, want)
 	}
 	for _, a := range actions {
-		r.apply(a.(Propose).Entry)
+		b.apply(a.(Propose).Entry)
 	}
 }
 
 // expectNoActions runs the controller every 100 ms and expects no actions.
-func (r *balanceTest) quiet(from, before int64) {
-	r.t.Helper()
-	for ; from < before; from += 100 {
-		r.at(from, "")
+func (b *balanceTest) expectNoActions(from, until int64) {
+	b.t.Helper()
+	for ; from < until; from += 100 {
+		b.expectActions(from, "")
 	}
 }
 
 func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
-	r.at(0, "")
-	r.at(sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from "+
+	r.expectActions(0, "")
+	r.expectActions(sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from "+
 		"member 2 to member 1: load")
-	r.at(sizeImbalanceTime+1, "")
+	r.expectActions(sizeImbalanceTime+1, "")
 	r.apply(NewMoveCommit(2, r.s.Assignment(2).MoveID))
-	r.at(sizeImbalanceTime+2, "")
+	r.expectActions(sizeImbalanceTime+2, "")
 	r.apply(NewMoveCommit(0, r.s.Assignment(0).MoveID))
 	r.report(900, 100, 100, 900)
-	r.at(sizeImbalanceTime+3, "")
-	r.at(sizeImbalanceTime+loadMoveInterval-1, "")
+	r.expectActions(sizeImbalanceTime+3, "")
+	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "")
 	r.control.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
-	r.at(sizeImbalanceTime+loadMoveInterval-1, "move shard 0 at epoch 3 from member 1 to member 2: load; move shard "+
+	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "move shard 0 at epoch 3 from member 1 to member 2: load; move shard "+
 		"1 at epoch 2 from member 2 to member 1: load")
 }
 
@@ -85,17 +85,17 @@ func TestLoadMovesRequireSustainedImbalance(t *testing.T) {
 		case 3:
 			r.report(900, 900, 0, 0)
 		}
-		r.quiet(now, now+1000)
+		r.expectNoActions(now, now+1000)
 	}
 	for range 2 {
 		r.report(500, 500, 500, 500)
-		r.at(now, "") // One balanced observation resets the timer.
+		r.expectActions(now, "") // One balanced observation resets the timer.
 		now += 100
 		r.report(100, 100, 900, 900)
-		r.quiet(now, now+sizeImbalanceTime)
+		r.expectNoActions(now, now+sizeImbalanceTime)
 		now += sizeImbalanceTime
 	}
-	r.at(now, moves)
+	r.expectActions(now, moves)
 }
 
 // TestRebalanceSkipsImbalanceDelay verifies that a requested rebalance acts immediately, but only if the load is
@@ -103,34 +103,34 @@ func TestLoadMovesRequireSustainedImbalance(t *testing.T) {
 func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
-	r.at(0, "")
+	r.expectActions(0, "")
 	r.control.Rebalance(1)
-	r.at(1, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to "+
+	r.expectActions(1, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to "+
 		"member 1: load")
 
 	r = newBalanceTest(t)
 	r.report(500, 500, 500, 500)
-	r.at(0, "")
+	r.expectActions(0, "")
 	r.control.Rebalance(1)
-	r.at(1, "")
+	r.expectActions(1, "")
 	r.report(100, 100, 900, 900)
-	r.quiet(2, 2+sizeImbalanceTime)
+	r.expectNoActions(2, 2+sizeImbalanceTime)
 }
 
 func TestSmallImbalanceIsTolerated(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(1, 1, 33, 33) // a difference of 64 MiB, nearly twice the mean
-	r.quiet(0, 2*loadMoveInterval)
+	r.expectNoActions(0, 2*loadMoveInterval)
 	r.report(1, 1, 33, 34)
-	r.at(2*loadMoveInterval, "")
-	r.at(2*loadMoveInterval+sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard "+
+	r.expectActions(2*loadMoveInterval, "")
+	r.expectActions(2*loadMoveInterval+sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard "+
 		"0 at epoch 2 from member 2 to member 1: load")
 }
 
 // reportOps reports equal-sized shards with the given rates, in thousands of commands per second.
-func (r *balanceTest) reportOps(of ...int64) {
-	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1,
+func (b *balanceTest) reportOps(rates ...int64) {
+	for i, n := range rates {
+		b.loads.Report(b.s, b.s.ByNumber(b.s.Assignment(i).Primary).ID, 1,
 			[]ShardLoad{{Shard: i, Load: 500, OpsPerSec: 1000 * n}})
 	}
 }
@@ -138,20 +138,20 @@ func (r *balanceTest) reportOps(of ...int64) {
 func TestMovesForCommandRate(t *testing.T) {
 	r := newBalanceTest(t)
 	r.reportOps(1, 1, 50, 50)
-	r.quiet(0, opsImbalanceTime)
-	r.at(opsImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
+	r.expectNoActions(0, opsImbalanceTime)
+	r.expectActions(opsImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
 		"member 2 to member 1: busy")
 
 	// None of these causes a move: a single hot shard, light traffic, or nearly balanced traffic.
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {
 		r = newBalanceTest(t)
 		r.reportOps(work...)
-		r.quiet(0, 2*loadMoveInterval)
+		r.expectNoActions(0, 2*loadMoveInterval)
 	}
 	r = newBalanceTest(t)
 	r.apply(NewSettings("rebalance-min-ops", "0"))
 	r.reportOps(1, 1, 50, 50)
-	r.quiet(0, 2*loadMoveInterval)
+	r.expectNoActions(0, 2*loadMoveInterval)
 }
 
 // TestMovesWaitForReplicas verifies that a shard does not move to a member whose replicas are not in sync yet, until

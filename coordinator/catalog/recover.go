@@ -31,13 +31,13 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 		return nil, r.Refused
 	}
 	next.origin, next.recoveries = origin, uint32(recoveries)+1
-	for _, k := range stored {
-		if k.Shard >= len(next.shards) {
+	for _, storedShard := range stored {
+		if storedShard.Shard >= len(next.shards) {
 			return nil, Malformed
 		}
-		p := &next.shards[k.Shard]
-		p.SinceEpoch, p.Epoch, p.SourceMoveID = max(k.Epoch, 1), max(k.Epoch, 1)+1, k.MoveID
-		next.applied = max(next.applied, k.MoveID)
+		sh := &next.shards[storedShard.Shard]
+		sh.SinceEpoch, sh.Epoch, sh.SourceMoveID = max(storedShard.Epoch, 1), max(storedShard.Epoch, 1)+1, storedShard.MoveID
+		next.applied = max(next.applied, storedShard.MoveID)
 	}
 	next.recordLoss(topology.Loss{
 		Kind: topology.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(stored),

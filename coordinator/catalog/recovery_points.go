@@ -29,9 +29,9 @@ type LogPosition struct {
 }
 
 // PositionOf returns the recovery point's position in the log of incarnation id, or the zero value if it has none.
-func (m *RecoveryPoint) PositionOf(p topology.IncarnationID) LogPosition {
-	if i := slices.IndexFunc(m.Positions, func(at LogPosition) bool { return at.IncarnationID == p }); i >= 0 {
-		return m.Positions[i]
+func (rp *RecoveryPoint) PositionOf(id topology.IncarnationID) LogPosition {
+	if i := slices.IndexFunc(rp.Positions, func(pos LogPosition) bool { return pos.IncarnationID == id }); i >= 0 {
+		return rp.Positions[i]
 	}
 	return LogPosition{}
 }
@@ -52,43 +52,43 @@ func (s *State) LastRecoveryPoint() RecoveryPoint {
 // NewRecoveryPoint returns an entry that makes point the latest recovery point. point.Number must equal the number of
 // the current recovery point, unless point has no positions. An entry without positions invalidates the current
 // recovery point and any that are in progress.
-func NewRecoveryPoint(m RecoveryPoint) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: m.encode()}}
+func NewRecoveryPoint(point RecoveryPoint) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: point.encode()}}
 }
 
-func (m *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
-	e := &troupev1.CatalogRecoveryPoint{Number: m.Number, Layout: m.LayoutVersion}
-	for _, p := range m.Positions {
+func (rp *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
+	e := &troupev1.CatalogRecoveryPoint{Number: rp.Number, Layout: rp.LayoutVersion}
+	for _, p := range rp.Positions {
 		e.Positions = append(e.Positions,
 			&troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position, BootId: p.BootID})
 	}
 	return e
 }
 
-func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (m RecoveryPoint, ok bool) {
-	m = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout()}
+func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint, ok bool) {
+	point = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout()}
 	for _, p := range e.GetPositions() {
-		if p.GetIncarnationId() > topology.MaxIncarnationID || len(m.Positions) >= MaxMembers {
-			return m, false
+		if p.GetIncarnationId() > topology.MaxIncarnationID || len(point.Positions) >= MaxMembers {
+			return point, false
 		}
-		m.Positions = append(m.Positions,
+		point.Positions = append(point.Positions,
 			LogPosition{topology.IncarnationID(p.GetIncarnationId()), p.GetPosition(), p.GetBootId()})
 	}
-	return m, true
+	return point, true
 }
 
 // applyRecoveryPoint does not increment the epoch, because recovery points are taken every second and do not affect
 // routing.
 func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
-	m, ok := decodeRecoveryPoint(e)
+	point, ok := decodeRecoveryPoint(e)
 	switch {
 	case !ok:
 		return refuse(Malformed)
-	case len(m.Positions) > 0 && m.Number != s.recoveryPoint.Number:
+	case len(point.Positions) > 0 && point.Number != s.recoveryPoint.Number:
 		return refuse(StaleEpoch)
 	}
-	m.Number = s.recoveryPoint.Number + 1
-	s.recoveryPoint = m
+	point.Number = s.recoveryPoint.Number + 1
+	s.recoveryPoint = point
 	return unchanged()
 }
 
@@ -104,8 +104,8 @@ type RestartInfo struct {
 func (r RestartInfo) AddTo(join *Entry) {
 	e := join.GetJoin()
 	e.BootId, e.CleanShutdown, e.TruncatedAt = r.BootID, r.CleanShutdown, r.TruncatedAt
-	for _, p := range r.ReplicaLogs {
-		e.ReplicaLogs = append(e.ReplicaLogs, uint32(p))
+	for _, id := range r.ReplicaLogs {
+		e.ReplicaLogs = append(e.ReplicaLogs, uint32(id))
 	}
 }
 
@@ -113,8 +113,8 @@ func (r RestartInfo) AddTo(join *Entry) {
 // a clean shutdown, so that the end of its log may be lost.
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
-	was := last.PositionOf(m.IncarnationID).BootID
-	return was != 0 && e.GetBootId() != 0 && e.GetBootId() != was && e.GetCleanShutdown() != m.Incarnation
+	previousBootID := last.PositionOf(m.IncarnationID).BootID
+	return previousBootID != 0 && e.GetBootId() != 0 && e.GetBootId() != previousBootID && e.GetCleanShutdown() != m.Incarnation
 }
 
 // allDataNodesDown reports whether every member other than the witnesses is down.
@@ -127,8 +127,8 @@ func (s *State) allDataNodesDown() bool {
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
 	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
-		s.find(func(o *Member) bool {
-			return o != m && !o.Witness && o.State != topology.Down && v.responsive(o)
+		s.find(func(other *Member) bool {
+			return other != m && !other.Witness && other.State != topology.Down && v.responsive(other)
 		}) == nil
 }
 
@@ -179,17 +179,17 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 }
 
 // hasReplicaLog reports whether a joining member's disk holds a replica of the given incarnation's log.
-func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of topology.IncarnationID) bool {
-	return slices.Contains(e.GetReplicaLogs(), uint32(of))
+func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, id topology.IncarnationID) bool {
+	return slices.Contains(e.GetReplicaLogs(), uint32(id))
 }
 
 // primariesReplicatedOnDisk returns the primaries for which m was an in-sync replica, and whose logs are on the disk
 // that m joins with.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
-		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.DiskReplica == m.Number) &&
-			s.hasReplicaLog(e, o.IncarnationID) {
-			primaries = append(primaries, o)
+		if primary := &s.members[i]; (primary.HasInSyncReplica(&m.Member) || primary.DiskReplica == m.Number) &&
+			s.hasReplicaLog(e, primary.IncarnationID) {
+			primaries = append(primaries, primary)
 		}
 	}
 	return primaries
@@ -197,6 +197,6 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 
 // promotionInterrupted reports whether a joining member's disk still holds the replica from which its previous
 // incarnation should have opened sh after a failover.
-func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, p *shard) bool {
-	return p.PromotedFrom != 0 && !p.FromSwitchover() && s.hasReplicaLog(e, p.PromotedFrom)
+func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, sh *shard) bool {
+	return sh.PromotedFrom != 0 && !sh.FromSwitchover() && s.hasReplicaLog(e, sh.PromotedFrom)
 }

@@ -34,22 +34,22 @@ func TestConsecutiveFailovers(t *testing.T) {
 func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
-	m := s.LastRecoveryPoint()
-	m.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
-	if first, twice := apply(NewRecoveryPoint(m)), apply(NewRecoveryPoint(m)); first.Err() != nil || first.Changed ||
+	point := s.LastRecoveryPoint()
+	point.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
+	if first, twice := apply(NewRecoveryPoint(point)), apply(NewRecoveryPoint(point)); first.Err() != nil || first.Changed ||
 		twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
 	}
 	for i := range s.members {
-		if m := &s.members[i]; !strings.Contains(up, m.ID[:1]) {
-			apply(NewDown(m, 0, nil, 1))
+		if point := &s.members[i]; !strings.Contains(up, point.ID[:1]) {
+			apply(NewDown(point, 0, nil, 1))
 		}
 	}
 	return s, apply
 }
 
-func restart(who string, r RestartInfo) *Entry {
-	e := NewJoin(testMember(who, 2, uint64(who[0])), nil, 2)
+func restart(letter string, r RestartInfo) *Entry {
+	e := NewJoin(testMember(letter, 2, uint64(letter[0])), nil, 2)
 	r.AddTo(e)
 	return e
 }
@@ -60,9 +60,9 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 	for _, c := range []struct {
 		name, up, heard string
 		RestartInfo
-		moved, cut, waits bool
+		moved, truncated, waits bool
 	}{
-		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, cut: true},
+		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, truncated: true},
 		{name: "all nodes were killed", RestartInfo: RestartInfo{BootID: 7}},
 		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
 		{name: "another node is still running", up: "c", heard: "c", RestartInfo: RestartInfo{BootID: 8}},
@@ -76,8 +76,8 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			return HeartbeatInfo{}, m.ID[:1] == c.heard
 		}}
-		if cut := s.Prerequisite(e, v).GetTruncate() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
-			t.Errorf("%s: truncate = %v, wait = %v", c.name, cut, s.MustAwaitPeers(e, v))
+		if truncated := s.Prerequisite(e, v).GetTruncate() != nil; truncated != c.truncated || !truncated && s.MustAwaitPeers(e, v) != c.waits {
+			t.Errorf("%s: truncate = %v, wait = %v", c.name, truncated, s.MustAwaitPeers(e, v))
 		}
 	}
 }

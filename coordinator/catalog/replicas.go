@@ -18,8 +18,8 @@ type IncarnationRef struct {
 // incarnationRef returns a reference to m's current incarnation.
 func (m *Member) incarnationRef() IncarnationRef { return IncarnationRef{m.ID, m.Incarnation} }
 
-func (p IncarnationRef) encode() *troupev1.CatalogIncarnation {
-	return &troupev1.CatalogIncarnation{Id: []byte(p.ID), Incarnation: p.Incarnation}
+func (r IncarnationRef) encode() *troupev1.CatalogIncarnation {
+	return &troupev1.CatalogIncarnation{Id: []byte(r.ID), Incarnation: r.Incarnation}
 }
 
 // NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must hold all of m's log, and the
@@ -78,9 +78,9 @@ func (s *State) ReplicationFactor() int {
 // own, and finally by ring order.
 func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
 	var best []int
-	for _, c := range m.InSync {
-		replica := s.ByNumber(c.Member)
-		if replica == nil || replica.IncarnationID != c.IncarnationID || replica.State == topology.Down ||
+	for _, ref := range m.InSync {
+		replica := s.ByNumber(ref.Member)
+		if replica == nil || replica.IncarnationID != ref.IncarnationID || replica.State == topology.Down ||
 			eligible != nil && !eligible(replica) {
 			continue
 		}
@@ -115,7 +115,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	}
 	present := s.currentShards(primary, e.GetShards())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == primary.Number && !p.UnderReplicated && !present[i] {
+		if sh := &s.shards[i]; sh.Primary == primary.Number && !sh.UnderReplicated && !present[i] {
 			return refuse(ShardMissing)
 		}
 	}
@@ -124,7 +124,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0
 	}
 	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
-	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, replica.Number)
+	primary.inSyncVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
 	s.releaseStale(primary)
 	s.addSurvivingReplica(primary, replica.IncarnationID, present)
 	return changed()
@@ -133,9 +133,9 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 // currentShards returns the subset of shards that are still assigned to primary at the given epochs.
 func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
-	for _, k := range shards {
-		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number &&
-			s.shards[i].Epoch == k.GetEpoch() {
+	for _, stored := range shards {
+		if i := int(stored.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number &&
+			s.shards[i].Epoch == stored.GetEpoch() {
 			present[i] = true
 		}
 	}
@@ -185,7 +185,7 @@ func (m *Member) dropReplicaOn(member topology.MemberNumber) {
 	if m.DiskReplica == member {
 		m.DiskReplica = 0
 	}
-	m.InSync, m.Stale = without(m.InSync, member), without(m.Stale, member)
+	m.InSync, m.Stale = withoutMember(m.InSync, member), withoutMember(m.Stale, member)
 }
 
 // applyMarkReplicated clears UnderReplicated for shards that all of the primary's replicas now hold.
@@ -226,33 +226,33 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	}
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
-	if owned := s.ShardCount(failed.Number); owned > 0 {
+	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
 		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(),
-			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: owned})
+			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount})
 	}
 	for i := range s.shards {
-		p := &s.shards[i]
-		if p.MoveTarget == failed.Number || p.Primary == failed.Number {
-			p.MoveTarget, p.MoveID = 0, 0
+		sh := &s.shards[i]
+		if sh.MoveTarget == failed.Number || sh.Primary == failed.Number {
+			sh.MoveTarget, sh.MoveID = 0, 0
 		}
-		if p.Primary != failed.Number {
+		if sh.Primary != failed.Number {
 			continue
 		}
-		if p.Primary = promoted.Number; p.PreferredPrimary == promoted.Number {
-			p.PreferredPrimary = 0
+		if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
+			sh.PreferredPrimary = 0
 		}
-		p.Epoch++
-		switch p.PromotedFrom = failed.IncarnationID; {
+		sh.Epoch++
+		switch sh.PromotedFrom = failed.IncarnationID; {
 		case stale:
-			p.SurvivingReplicas, p.StaleEpoch, p.LostAt, p.LostKeys = incarnationSet{}, p.Epoch, e.GetAt(), 0
+			sh.SurvivingReplicas, sh.StaleEpoch, sh.LostAt, sh.LostKeys = incarnationSet{}, sh.Epoch, e.GetAt(), 0
 			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
-		case p.ReplicatedOn(promoted.IncarnationID):
-			p.SurvivingReplicas = s.survivingReplicas(p, failed, promoted)
+		case sh.ReplicatedOn(promoted.IncarnationID):
+			sh.SurvivingReplicas = s.survivingReplicas(sh, failed, promoted)
 		default:
-			p.resetEmpty(&loss)
+			sh.resetEmpty(&loss)
 		}
 		// This applies to an emptied shard too, because the new primary's replicas do not know it yet.
-		p.UnderReplicated = true
+		sh.UnderReplicated = true
 	}
 	s.recordLoss(loss)
 	if stale {
@@ -278,8 +278,8 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	}
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(chosen.IncarnationID) && !present[i] &&
-			!s.promotionInterrupted(e, p) {
+		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.ReplicatedOn(chosen.IncarnationID) && !present[i] &&
+			!s.promotionInterrupted(e, sh) {
 			return chosen
 		}
 	}

@@ -24,14 +24,14 @@ func (s *State) Snapshot() []byte {
 	for i := range s.members {
 		e.Members = append(e.Members, s.members[i].encode())
 	}
-	for _, p := range s.shards {
+	for _, sh := range s.shards {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
-			Primary: uint32(p.Primary), Epoch: p.Epoch, MoveTarget: uint32(p.MoveTarget), Move: p.MoveID,
-			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.SinceEpoch, SourceMove: p.SourceMoveID,
-			PromotedFrom: uint32(p.PromotedFrom), UnderReplicated: p.UnderReplicated,
-			PreferredPrimary: uint32(p.PreferredPrimary), SurvivingReplicas: encodeIncarnationSet(p.SurvivingReplicas),
-			MoveReason: uint32(p.MoveReason),
-			StaleEpoch: p.StaleEpoch,
+			Primary: uint32(sh.Primary), Epoch: sh.Epoch, MoveTarget: uint32(sh.MoveTarget), Move: sh.MoveID,
+			Keys: sh.keys, LostAt: sh.LostAt, LostKeys: sh.LostKeys, Since: sh.SinceEpoch, SourceMove: sh.SourceMoveID,
+			PromotedFrom: uint32(sh.PromotedFrom), UnderReplicated: sh.UnderReplicated,
+			PreferredPrimary: uint32(sh.PreferredPrimary), SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
+			MoveReason: uint32(sh.MoveReason),
+			StaleEpoch: sh.StaleEpoch,
 		})
 	}
 	for _, v := range s.settings {
@@ -61,9 +61,9 @@ func (m *Member) encode() *troupev1.CatalogMember {
 }
 
 func encodeReplicas(set replicaSet) (e []*troupev1.CatalogReplica) {
-	for _, c := range set {
-		if c != (topology.Replica{}) {
-			e = append(e, &troupev1.CatalogReplica{Member: uint32(c.Member), IncarnationId: uint32(c.IncarnationID)})
+	for _, replica := range set {
+		if replica != (topology.Replica{}) {
+			e = append(e, &troupev1.CatalogReplica{Member: uint32(replica.Member), IncarnationId: uint32(replica.IncarnationID)})
 		}
 	}
 	return e
@@ -79,17 +79,17 @@ func (s *State) Restore(data []byte) error {
 	if err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
-	n := &State{
+	next := &State{
 		applied: e.GetApplied(), epoch: e.GetEpoch(), term: e.GetTerm(),
 		clusterID: string(e.GetClusterId()), clusterName: string(e.GetCluster()),
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(),
 		clusterVersion: e.GetClusterVersion(),
 	}
-	n.settingsEpoch, n.scriptsEpoch, n.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
-	if !n.incarnationHistory.restore(e) {
+	next.settingsEpoch, next.scriptsEpoch, next.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
+	if !next.incarnationHistory.restore(e) {
 		return errors.New("restore catalog: invalid incarnation history")
 	}
-	if !n.restoreLosses(e) {
+	if !next.restoreLosses(e) {
 		return errors.New("restore catalog: invalid data loss records")
 	}
 	for _, v := range e.GetMembers() {
@@ -107,23 +107,23 @@ func (s *State) Restore(data []byte) error {
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: invalid replica set")
 		}
-		n.members = append(n.members, m)
+		next.members = append(next.members, m)
 	}
-	if err := n.restoreShards(e.GetShards()); err != nil {
+	if err := next.restoreShards(e.GetShards()); err != nil {
 		return err
 	}
 	for _, v := range e.GetSettings() {
-		n.settings = append(n.settings, setting{string(v.GetName()), string(v.GetValue())})
+		next.settings = append(next.settings, setting{string(v.GetName()), string(v.GetValue())})
 	}
 	for _, body := range e.GetScripts() {
 		digest := sha1.Sum(body)
-		n.scripts = append(n.scripts, script{hex.EncodeToString(digest[:]), string(body)})
+		next.scripts = append(next.scripts, script{hex.EncodeToString(digest[:]), string(body)})
 	}
-	n.functions = e.GetFunctions()
-	if err := n.check(); err != nil {
+	next.functions = e.GetFunctions()
+	if err := next.check(); err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
-	*s = *n
+	*s = *next
 	return nil
 }
 
@@ -131,12 +131,12 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool 
 	if len(replicas) > len(set) {
 		return false
 	}
-	for i, c := range replicas {
-		if c.GetMember() > MaxMembers || c.GetIncarnationId() > topology.MaxIncarnationID {
+	for i, replica := range replicas {
+		if replica.GetMember() > MaxMembers || replica.GetIncarnationId() > topology.MaxIncarnationID {
 			return false
 		}
 		set[i] = topology.Replica{
-			Member: topology.MemberNumber(c.GetMember()), IncarnationID: topology.IncarnationID(c.GetIncarnationId()),
+			Member: topology.MemberNumber(replica.GetMember()), IncarnationID: topology.IncarnationID(replica.GetIncarnationId()),
 		}
 	}
 	return true
@@ -162,22 +162,22 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	return nil
 }
 
-func encodeIncarnationSet(all incarnationSet) (e []uint32) {
-	if all == (incarnationSet{}) {
+func encodeIncarnationSet(set incarnationSet) (e []uint32) {
+	if set == (incarnationSet{}) {
 		return nil
 	}
-	for _, p := range all {
-		e = append(e, uint32(p))
+	for _, id := range set {
+		e = append(e, uint32(id))
 	}
 	return e
 }
 
-func decodeIncarnationSet(e []uint32) (all incarnationSet, ok bool) {
-	for i, p := range e {
-		if i >= len(all) || p > topology.MaxIncarnationID {
-			return all, false
+func decodeIncarnationSet(e []uint32) (set incarnationSet, ok bool) {
+	for i, id := range e {
+		if i >= len(set) || id > topology.MaxIncarnationID {
+			return set, false
 		}
-		all[i] = topology.IncarnationID(p)
+		set[i] = topology.IncarnationID(id)
 	}
-	return all, true
+	return set, true
 }

@@ -16,8 +16,8 @@ import (
 type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
 
 // withoutMember returns set with the replica on the given member removed.
-func without(set replicaSet, member topology.MemberNumber) (rest replicaSet) {
-	copy(rest[:], slices.DeleteFunc(set[:], func(c topology.Replica) bool { return c.Member == member }))
+func withoutMember(set replicaSet, member topology.MemberNumber) (rest replicaSet) {
+	copy(rest[:], slices.DeleteFunc(set[:], func(replica topology.Replica) bool { return replica.Member == member }))
 	return rest
 }
 
@@ -41,9 +41,9 @@ func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
 		return nil
 	}
-	for _, c := range m.Stale {
-		replica := s.ByNumber(c.Member)
-		if replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != topology.Down &&
+	for _, ref := range m.Stale {
+		replica := s.ByNumber(ref.Member)
+		if replica != nil && replica.IncarnationID == ref.IncarnationID && replica.State != topology.Down &&
 			!s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
 			return replica
 		}

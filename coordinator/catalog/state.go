@@ -92,7 +92,7 @@ func (s *State) Topology(slots *topology.Slots, self string, leader uint64, vote
 	if slots.Shards() != len(s.shards) {
 		panic("catalog: slot map has the wrong number of shards")
 	}
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
 		LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
@@ -102,20 +102,20 @@ func (s *State) Topology(slots *topology.Slots, self string, leader uint64, vote
 	running := s.find(func(m *Member) bool { return m.Incarnation != 0 })
 	for i := range s.members {
 		m := &s.members[i]
-		d.Members[i] = m.Member
-		d.MixedVersions = d.MixedVersions || m.Incarnation != 0 && m.Commands != running.Commands
+		topo.Members[i] = m.Member
+		topo.MixedVersions = topo.MixedVersions || m.Incarnation != 0 && m.Commands != running.Commands
 		if m.ID == self {
-			d.Self = m.Number
+			topo.Self = m.Number
 		}
 		if m.RaftID == leader {
-			d.Leader = m.Number
+			topo.Leader = m.Number
 		}
 		if slices.Contains(voters, m.RaftID) {
-			d.Voters = append(d.Voters, m.Number)
+			topo.Voters = append(topo.Voters, m.Number)
 		}
 	}
 	for i := range s.shards {
-		d.Assignments[i] = s.shards[i].Assignment
+		topo.Assignments[i] = s.shards[i].Assignment
 	}
-	return d
+	return topo
 }

@@ -23,15 +23,15 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	if shard < s.Shards() {
 		assigned = s.Assignment(shard)
 	}
-	who := s.ByID(letter("who"))
-	if who == nil {
-		who = &Member{Member: topology.Member{ID: id("e"), Incarnation: 1}}
+	member := s.ByID(letter("who"))
+	if member == nil {
+		member = &Member{Member: topology.Member{ID: id("e"), Incarnation: 1}}
 	}
 	late := func(n uint64, name string) uint64 { return n - uint64(rapid.IntRange(0, 4).Draw(t, name)/4) }
 	keys := []KeyCount{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
 	at := int64(rapid.IntRange(0, 1000).Draw(t, "at"))
 	if s.Shards() > 0 && rapid.Bool().Draw(t, "replication entry") {
-		return randomReplicationEntry(t, s, who)
+		return randomReplicationEntry(t, s, member)
 	}
 	switch rapid.IntRange(0, 15).Draw(t, "kind") {
 	case 0, 1:
@@ -48,20 +48,20 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	case 2:
 		return NewLead(late(s.Term()+1, "term"))
 	case 3:
-		return NewDown(who, late(s.Term(), "term"), keys, at)
+		return NewDown(member, late(s.Term(), "term"), keys, at)
 	case 4:
-		return NewUp(who, late(s.Term(), "term"), at)
+		return NewUp(member, late(s.Term(), "term"), at)
 	case 5:
-		return NewLeaving(who.ID, at)
+		return NewLeaving(member.ID, at)
 	case 6:
-		return NewStay(who.ID, at)
+		return NewStay(member.ID, at)
 	case 7:
-		return NewLeft(who.ID)
+		return NewLeft(member.ID)
 	case 8:
-		if e, err := s.NewRemove(who.ID, keys, at); err == nil {
+		if e, err := s.NewRemove(member.ID, keys, at); err == nil {
 			return e
 		}
-		return NewLeft(who.ID)
+		return NewLeft(member.ID)
 	case 9, 10, 11:
 		return NewMoveBegin(shard, late(assigned.Epoch, "epoch"), letter("to"))
 	case 12, 13:
@@ -76,7 +76,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 }
 
 // randomReplicationEntry generates an entry about a member's replicas.
-func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
+func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	other := s.ByID(id(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "other")))
 	if other == nil {
 		other = &s.Members()[0]
@@ -87,7 +87,7 @@ func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 			present = append(present, topology.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 	}
-	primary := *who
+	primary := *member
 	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "replication entry kind") {
 	case 0, 1, 2:
@@ -97,19 +97,19 @@ func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 	case 4:
 		return NewMarkReplicated(&primary, present[:len(present)/2])
 	case 5:
-		return NewDown(who, s.Term(), nil, 1)
+		return NewDown(member, s.Term(), nil, 1)
 	case 6, 7:
-		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
+		return NewGracefulRestart(member, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
 		present = slices.DeleteFunc(present, func(k topology.StoredShard) bool {
-			return s.Assignment(k.Shard).Primary != who.Number
+			return s.Assignment(k.Shard).Primary != member.Number
 		})
-		return NewSwitchover(who, other.incarnationRef(), present, rapid.Bool().Draw(t, "lent"))
+		return NewSwitchover(member, other.incarnationRef(), present, rapid.Bool().Draw(t, "lent"))
 	}
-	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
+	if promoted, _ := s.PromotionCandidate(member, nil); promoted != nil {
 		other = promoted
 	}
-	return NewFailover(who, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
+	return NewFailover(member, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
 }
 
 // TestRandomEntriesPreserveInvariants verifies that each shard has one primary per epoch, that epochs never decrease,
@@ -160,15 +160,15 @@ func TestRandomEntriesPreserveInvariants(t *testing.T) {
 
 // checkStep verifies that the epoch increased exactly if the state changed.
 func checkStep(t *rapid.T, s *State, before []byte, r Result) {
-	was := New()
-	if err := was.Restore(before); err != nil {
+	prev := New()
+	if err := prev.Restore(before); err != nil {
 		t.Fatal(err)
 	}
-	if want := was.Epoch(); r.Changed && s.Epoch() != want+1 || !r.Changed && s.Epoch() != want {
+	if want := prev.Epoch(); r.Changed && s.Epoch() != want+1 || !r.Changed && s.Epoch() != want {
 		t.Fatalf("%+v: epoch %d after %d", r, s.Epoch(), want)
 	}
-	was.applied = s.applied
-	if now := s.Snapshot(); r.Changed == bytes.Equal(was.Snapshot(), now) {
+	prev.applied = s.applied
+	if current := s.Snapshot(); r.Changed == bytes.Equal(prev.Snapshot(), current) {
 		t.Fatalf("result %+v does not match the change in state", r)
 	}
 	if r.Changed && r.Refused != Accepted {
@@ -188,12 +188,12 @@ func epochsAndPrimaries(s *State) (epochs []uint64, primaries []string) {
 
 // checkEpochs verifies that shard epochs never decrease, and that each belongs to a single incarnation.
 func checkEpochs(t *rapid.T, s *State, epochs []uint64, primaries []string) {
-	now, have := epochsAndPrimaries(s)
+	newEpochs, newPrimaries := epochsAndPrimaries(s)
 	for i := range epochs {
-		if now[i] < epochs[i] {
-			t.Fatalf("shard %d: epoch %d after %d", i, now[i], epochs[i])
+		if newEpochs[i] < epochs[i] {
+			t.Fatalf("shard %d: epoch %d after %d", i, newEpochs[i], epochs[i])
 		}
-		if have[i] != primaries[i] && now[i] == epochs[i] {
+		if newPrimaries[i] != primaries[i] && newEpochs[i] == epochs[i] {
 			t.Fatalf("shard %d changed primary within one epoch", i)
 		}
 	}

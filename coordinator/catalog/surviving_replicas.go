@@ -15,13 +15,13 @@ import (
 type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
 // survivingReplicas returns the replicas of promoted that already hold sh because they were also replicas of failed.
-func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incarnationSet) {
-	for i, c := range promoted.InSync {
-		if slices.Contains(failed.InSync[:], c) && p.ReplicatedOn(c.IncarnationID) {
-			all[i] = c.IncarnationID
+func (s *State) survivingReplicas(sh *shard, failed, promoted *Member) (surviving incarnationSet) {
+	for i, replica := range promoted.InSync {
+		if slices.Contains(failed.InSync[:], replica) && sh.ReplicatedOn(replica.IncarnationID) {
+			surviving[i] = replica.IncarnationID
 		}
 	}
-	return all
+	return surviving
 }
 
 // addSurvivingReplica records that a replica of primary holds the given shards, and reports whether that changed
@@ -30,13 +30,13 @@ func (s *State) addSurvivingReplica(
 	primary *Member, replica topology.IncarnationID, present map[int]bool,
 ) (added bool) {
 	for i := range present { // Iteration order does not affect the result.
-		p := &s.shards[i]
-		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(replica) && free >= 0 {
-			p.SurvivingReplicas[free], added = replica, true
+		sh := &s.shards[i]
+		if free := slices.Index(sh.SurvivingReplicas[:], 0); !sh.ReplicatedOn(replica) && free >= 0 {
+			sh.SurvivingReplicas[free], added = replica, true
 			// The shard stays under-replicated until the primary proposes NewMarkReplicated. An earlier surviving
 			// replica may hold the shard only in its replica of the failed incarnation, and it frees that data as soon
 			// as UnderReplicated is cleared.
-			p.UnderReplicated = true
+			sh.UnderReplicated = true
 		}
 	}
 	return added
@@ -46,11 +46,11 @@ func (s *State) addSurvivingReplica(
 // replicated.
 func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
-		p := &s.shards[i]
-		for at, replica := range p.SurvivingReplicas {
-			is := func(c topology.Replica) bool { return c.IncarnationID == replica }
-			if replica != 0 && (!p.UnderReplicated || !slices.ContainsFunc(s.ByNumber(p.Primary).InSync[:], is)) {
-				p.SurvivingReplicas[at] = 0
+		sh := &s.shards[i]
+		for pos, replica := range sh.SurvivingReplicas {
+			matches := func(ref topology.Replica) bool { return ref.IncarnationID == replica }
+			if replica != 0 && (!sh.UnderReplicated || !slices.ContainsFunc(s.ByNumber(sh.Primary).InSync[:], matches)) {
+				sh.SurvivingReplicas[pos] = 0
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func (s *State) pruneSurvivingReplicas() {
 // missingShards returns the number of m's shards that replica does not hold.
 func (s *State) missingShards(m, replica *Member) (count int) {
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(replica.IncarnationID) {
+		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.ReplicatedOn(replica.IncarnationID) {
 			count++
 		}
 	}
@@ -73,10 +73,10 @@ func (s *State) promotionCost(m, replica *Member) []int {
 	if replica.Leaving {
 		leaving = 1
 	}
-	for _, c := range m.InSync {
+	for _, ref := range m.InSync {
 		switch {
-		case c.Member == 0:
-		case slices.Contains(replica.InSync[:], c):
+		case ref.Member == 0:
+		case slices.Contains(replica.InSync[:], ref):
 			shared++
 		default:
 			unshared++

@@ -8,9 +8,9 @@ type LeaderTenure struct {
 
 // OutlastsLeases reports whether this node has led in term for long enough that every lease granted by another leader
 // has expired. It must be called only while the node is the leader.
-func (r *LeaderTenure) OutlastsLeases(term uint64, now int64) bool {
-	if r.term != term {
-		r.term, r.since = term, now
+func (t *LeaderTenure) OutlastsLeases(term uint64, now int64) bool {
+	if t.term != term {
+		t.term, t.since = term, now
 	}
-	return now-r.since >= DownAfter
+	return now-t.since >= DownAfter
 }

@@ -107,7 +107,7 @@ func (a args) storedShards() (stored []topology.StoredShard) {
 	return stored
 }
 
-func (p *transcript) member(a args) Member {
+func (tr *transcript) member(a args) Member {
 	letter := a.arg(0)
 	m := testMember(letter, a.number("inc", 1), a.number("raft", uint64(letter[0])))
 	m.DiskID, m.Witness = a.number("disk", 0), a.number("witness", 0) == 1
@@ -120,10 +120,10 @@ func (p *transcript) member(a args) Member {
 	return m
 }
 
-func (p *transcript) entry(command string, a args) *Entry {
+func (tr *transcript) entry(command string, a args) *Entry {
 	at := int64(a.number("at", 0))
 	shard := int(a.number("shard", 0))
-	current := p.s.ByID(id(a.arg(0)))
+	current := tr.s.ByID(id(a.arg(0)))
 	if current == nil {
 		current = &Member{Member: topology.Member{ID: id(a.arg(0))}}
 	}
@@ -133,18 +133,18 @@ func (p *transcript) entry(command string, a args) *Entry {
 	subject.inSyncVersion = a.number("in-sync-version", current.inSyncVersion)
 	switch command {
 	case "bootstrap":
-		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), p.member(a), at)
+		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), tr.member(a), at)
 	case "lead":
 		return NewLead(a.number("term", 0))
 	case "join":
-		join := NewJoin(p.member(a), a.keys(), at)
+		join := NewJoin(tr.member(a), a.keys(), at)
 		join.GetJoin().Ended = a.number("ended", current.Incarnation)
 		AddStoredShards(join, a.storedShards())
 		return join
 	case "down":
-		return NewDown(&subject, a.number("term", p.s.Term()), a.keys(), at)
+		return NewDown(&subject, a.number("term", tr.s.Term()), a.keys(), at)
 	case "up":
-		return NewUp(&subject, a.number("term", p.s.Term()), at)
+		return NewUp(&subject, a.number("term", tr.s.Term()), at)
 	case "leaving":
 		return NewLeaving(current.ID, at)
 	case "stay":
@@ -154,9 +154,9 @@ func (p *transcript) entry(command string, a args) *Entry {
 	case "begin-move":
 		return NewMoveBegin(shard, a.number("epoch", 1), current.ID)
 	case "commit-move":
-		return NewMoveCommit(shard, a.number("move", p.moves[shard]))
+		return NewMoveCommit(shard, a.number("move", tr.moves[shard]))
 	case "abort-move":
-		return NewMoveAbort(shard, a.number("move", p.moves[shard]))
+		return NewMoveAbort(shard, a.number("move", tr.moves[shard]))
 	case "set":
 		return NewSettings(a.positional...)
 	case "load-script":
@@ -166,18 +166,18 @@ func (p *transcript) entry(command string, a args) *Entry {
 	case "balance":
 		return NewBalance(a.arg(0) == "off")
 	case "add-replica":
-		return NewReplicaAdd(&subject, p.incarnationRef(a), a.storedShards())
+		return NewReplicaAdd(&subject, tr.incarnationRef(a), a.storedShards())
 	case "drop-replica":
-		return NewReplicaDrop(&subject, p.incarnationRef(a), false)
+		return NewReplicaDrop(&subject, tr.incarnationRef(a), false)
 	case "mark-replicated":
 		return NewMarkReplicated(&subject, a.storedShards())
 	case "failover":
-		promoted := p.s.ByID(id(a.arg(1)))
+		promoted := tr.s.ByID(id(a.arg(1)))
 		return NewFailover(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
 	case "restart":
 		return NewGracefulRestart(&subject, a.arg(1) == "cancel", at)
 	case "switchover":
-		return NewSwitchover(&subject, p.incarnationRef(a), a.storedShards(), a.arg(2) == "temporary")
+		return NewSwitchover(&subject, tr.incarnationRef(a), a.storedShards(), a.arg(2) == "temporary")
 	case "empty":
 		return &Entry{}
 	}
@@ -185,58 +185,58 @@ func (p *transcript) entry(command string, a args) *Entry {
 }
 
 // incarnationRef returns the incarnation that the second argument names.
-func (p *transcript) incarnationRef(a args) IncarnationRef {
-	replica := p.s.ByID(id(a.arg(1)))
+func (tr *transcript) incarnationRef(a args) IncarnationRef {
+	replica := tr.s.ByID(id(a.arg(1)))
 	return IncarnationRef{replica.ID, a.number("replica-inc", replica.Incarnation)}
 }
 
-func (p *transcript) run(line string) string {
+func (tr *transcript) run(line string) string {
 	command, a := parse(line)
 	switch command {
 	case "prerequisite": // of a join
-		v := View{At: int64(a.number("at", 0)), Loads: a.loads(p.s)}
+		v := View{At: int64(a.number("at", 0)), Loads: a.loads(tr.s)}
 		if a.arg(1) == "no-heartbeats" { // No member has sent a recent heartbeat.
 			v.LastHeartbeat = func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }
 		}
-		e := p.s.Prerequisite(p.entry("join", a), v)
+		e := tr.s.Prerequisite(tr.entry("join", a), v)
 		if e == nil {
 			return "none"
 		}
-		return p.apply(e)
+		return tr.apply(e)
 	case "show":
-		return show(p.s)
+		return show(tr.s)
 	case "replay":
-		return result(p.s.Apply(p.index, NewBalance(true).Encode()))
+		return result(tr.s.Apply(tr.index, NewBalance(true).Encode()))
 	case "garbage":
-		p.index++
-		return result(p.s.Apply(p.index, []byte{0xff, 1, 2}))
+		tr.index++
+		return result(tr.s.Apply(tr.index, []byte{0xff, 1, 2}))
 	case "remove":
-		e, err := p.s.NewRemove(id(a.arg(0)), a.keys(), int64(a.number("at", 0)))
+		e, err := tr.s.NewRemove(id(a.arg(0)), a.keys(), int64(a.number("at", 0)))
 		if err != nil {
 			// The entry itself must be refused for the same reason.
 			e = &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id(a.arg(0)))}}}
-			return err.Error() + "; " + p.apply(e)
+			return err.Error() + "; " + tr.apply(e)
 		}
 		if a.arg(1) == "incomplete" { // The plan omits a shard.
 			e.GetRemove().Primaries = e.GetRemove().Primaries[1:]
 		}
-		return p.apply(e)
+		return tr.apply(e)
 	}
-	return p.apply(p.entry(command, a))
+	return tr.apply(tr.entry(command, a))
 }
 
-func (p *transcript) apply(e *Entry) string {
-	p.index++
-	e.Request = p.index
-	r := p.s.Apply(p.index, e.Encode())
-	if r.Request != p.index {
+func (tr *transcript) apply(e *Entry) string {
+	tr.index++
+	e.Request = tr.index
+	r := tr.s.Apply(tr.index, e.Encode())
+	if r.Request != tr.index {
 		return "the result has the wrong request ID"
 	}
-	if err := p.s.check(); err != nil {
+	if err := tr.s.check(); err != nil {
 		return err.Error()
 	}
 	if r.Move != 0 {
-		p.moves[int(e.GetMoveBegin().GetShard())] = r.Move
+		tr.moves[int(e.GetMoveBegin().GetShard())] = r.Move
 	}
 	return result(r)
 }

@@ -28,7 +28,7 @@ func supports(m *troupev1.CatalogMember, version uint32) bool {
 
 // NewRaiseVersion returns an entry that puts a cluster version in force. The entry is refused if a member has joined,
 // left or restarted in the meantime, because a new process might not support that version.
-func NewRaise(members []Member, version uint32) *Entry {
+func NewRaiseVersion(members []Member, version uint32) *Entry {
 	e := &troupev1.CatalogRaiseVersion{ClusterVersion: version}
 	for i := range members {
 		e.Members = append(e.Members, members[i].incarnationRef().encode())
@@ -37,20 +37,20 @@ func NewRaise(members []Member, version uint32) *Entry {
 }
 
 // raiseVersionActions proposes the next cluster version once the heartbeats of all members declare support for it.
-func raises(s *State, v View) []Action {
+func raiseVersionActions(s *State, v View) []Action {
 	next := s.clusterVersion + 1
 	if slices.ContainsFunc(s.members, func(m Member) bool { return v.lastHeartbeat(&m).MaxClusterVersion < next }) {
 		return nil
 	}
-	return []Action{Propose{NewRaise(s.members, next), fmt.Sprint("all members support cluster version ", next)}}
+	return []Action{Propose{NewRaiseVersion(s.members, next), fmt.Sprint("all members support cluster version ", next)}}
 }
 
-func (s *State) raise(e *troupev1.CatalogRaiseVersion) Result {
+func (s *State) applyRaiseVersion(e *troupev1.CatalogRaiseVersion) Result {
 	if len(e.GetMembers()) != len(s.members) {
 		return refuse(StalePlan)
 	}
-	for _, p := range e.GetMembers() {
-		if _, refused := s.lookupRef(p); refused != Accepted {
+	for _, ref := range e.GetMembers() {
+		if _, refused := s.lookupRef(ref); refused != Accepted {
 			return refuse(refused)
 		}
 	}

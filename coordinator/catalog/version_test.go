@@ -31,25 +31,25 @@ func TestRollingUpgrade(t *testing.T) {
 
 	start("c", next, next, UnsupportedVersion)
 	start("a", current, next, Accepted)
-	if raises(s, view) != nil {
+	if raiseVersionActions(s, view) != nil {
 		t.Fatal("raise proposed without a heartbeat from b")
 	}
 	heartbeats[id("b")] = current
-	if raises(s, view) != nil {
+	if raiseVersionActions(s, view) != nil {
 		t.Fatal("raise proposed before b was upgraded")
 	}
 
 	start("b", current, next, Accepted)
-	stale := raises(s, view)[0].(Propose).Entry
+	stale := raiseVersionActions(s, view)[0].(Propose).Entry
 	start("b", current, current, Accepted) // A downgrade is possible until the version is raised.
 	if apply(stale).Refused == Accepted || s.clusterVersion != current {
 		t.Fatal("raise accepted after b was downgraded")
 	}
 
 	start("b", current, next, Accepted)
-	apply(raises(s, view)[0].(Propose).Entry)
-	apply(NewRaise(s.Members(), current))
-	if s.clusterVersion != next || raises(s, view) != nil {
+	apply(raiseVersionActions(s, view)[0].(Propose).Entry)
+	apply(NewRaiseVersion(s.Members(), current))
+	if s.clusterVersion != next || raiseVersionActions(s, view) != nil {
 		t.Fatalf("cluster version is %d, want it to stay at %d", s.clusterVersion, next)
 	}
 	restored := New()

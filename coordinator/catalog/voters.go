@@ -137,7 +137,7 @@ type voterCandidate struct {
 }
 
 // voterCandidates returns the members that are voters or are ready to become voters.
-func (c *Controller) voterCandidates(s *State, v View) (all []voterCandidate) {
+func (c *Controller) voterCandidates(s *State, v View) (candidates []voterCandidate) {
 	for i := range s.members {
 		m := &s.members[i]
 		p := v.Raft.peer(m.RaftID)
@@ -145,14 +145,14 @@ func (c *Controller) voterCandidates(s *State, v View) (all []voterCandidate) {
 			continue
 		}
 		if p.Voter {
-			down, failed := c.downSince[m.RaftID]
-			failed = failed && v.Now-down >= voterReplaceTimeout
-			all = append(all, voterCandidate{m, true, p.ID == v.Raft.Self, failed})
+			downSince, failed := c.downSince[m.RaftID]
+			failed = failed && v.Now-downSince >= voterReplaceTimeout
+			candidates = append(candidates, voterCandidate{m, true, p.ID == v.Raft.Self, failed})
 		} else if v.alive(m) && isCaughtUp(v, p) {
-			all = append(all, voterCandidate{m, false, false, false})
+			candidates = append(candidates, voterCandidate{m, false, false, false})
 		}
 	}
-	return all
+	return candidates
 }
 
 // desiredVoters returns the Raft IDs of the members that should be voters: one, three or five members that are not
@@ -166,24 +166,24 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 		}
 	}
 	size := min(MaxVoters, (members+1)/2*2-1) // the largest odd number that does not exceed members
-	all := c.voterCandidates(s, v)
-	for i := range all {
-		all[i].dead = all[i].dead || size == 1 && all[i].member.Restarting
+	candidates := c.voterCandidates(s, v)
+	for i := range candidates {
+		candidates[i].dead = candidates[i].dead || size == 1 && candidates[i].member.Restarting
 	}
-	chosen := spreadOverZones(all, size)
+	chosen := spreadOverZones(candidates, size)
 	if len(chosen)%2 == 0 {
 		// Some members are not ready to vote yet. An even number of voters tolerates no more failures than the odd
 		// number below it, so skip one promotion. A current voter is never demoted for this reason.
-		for i, k := range slices.Backward(chosen) {
-			if !k.voter {
+		for i, candidate := range slices.Backward(chosen) {
+			if !candidate.voter {
 				chosen = slices.Delete(chosen, i, i+1)
 				break
 			}
 		}
 	}
 	var ids []uint64
-	for _, k := range chosen {
-		ids = append(ids, k.member.RaftID)
+	for _, candidate := range chosen {
+		ids = append(ids, candidate.member.RaftID)
 	}
 	if len(ids) == 0 {
 		for _, p := range v.Raft.Peers {
@@ -198,24 +198,24 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 // spreadOverZones chooses size candidates, preferring live ones and then the zone with the fewest chosen so far. Within
 // a zone it prefers a witness, because voting is its purpose. If there is only one voter it avoids witnesses, so that
 // the data nodes do not depend on one.
-func spreadOverZones(all []voterCandidate, size int) (chosen []voterCandidate) {
+func spreadOverZones(candidates []voterCandidate, size int) (chosen []voterCandidate) {
 	zones := map[string]int{}
-	witness := func(k voterCandidate) int {
-		if k.member.Witness == (size > 1) {
+	witnessRank := func(c voterCandidate) int {
+		if c.member.Witness == (size > 1) {
 			return 0
 		}
 		return 1
 	}
-	for len(chosen) < size && len(all) > 0 {
-		best := slices.MinFunc(all, func(a, b voterCandidate) int {
+	for len(chosen) < size && len(candidates) > 0 {
+		best := slices.MinFunc(candidates, func(a, b voterCandidate) int {
 			return cmp.Or(boolToInt(a.dead)-boolToInt(b.dead), zones[a.member.Zone]-zones[b.member.Zone],
-				witness(a)-witness(b),
+				witnessRank(a)-witnessRank(b),
 				boolToInt(b.leader)-boolToInt(a.leader), boolToInt(b.voter)-boolToInt(a.voter),
 				cmp.Compare(a.member.Number, b.member.Number))
 		})
 		chosen = append(chosen, best)
 		zones[best.member.Zone]++
-		all = slices.DeleteFunc(all, func(k voterCandidate) bool { return k.member == best.member })
+		candidates = slices.DeleteFunc(candidates, func(c voterCandidate) bool { return c.member == best.member })
 	}
 	return chosen
 }

@@ -18,56 +18,56 @@ type addressBook struct {
 // maxAddrs limits the size of addressBook.addrs.
 const maxAddrs = 256
 
-func (p *addressBook) update(all []membership.Member) {
-	entries := make(map[string]membership.Member, len(all))
-	for _, m := range all {
+func (b *addressBook) update(members []membership.Member) {
+	entries := make(map[string]membership.Member, len(members))
+	for _, m := range members {
 		// If two nodes have the same ID, prefer the live one.
-		if was, ok := entries[m.ID]; !ok || was.Status != membership.Alive {
+		if existing, ok := entries[m.ID]; !ok || existing.Status != membership.Alive {
 			entries[m.ID] = m
 		}
 	}
-	p.mu.Lock()
-	p.entries = entries
-	p.mu.Unlock()
+	b.mu.Lock()
+	b.entries = entries
+	b.mu.Unlock()
 }
 
 // lookup returns the gossip record of a node.
-func (p *addressBook) lookup(id string) (m membership.Member, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	m, ok = p.entries[id]
+func (b *addressBook) lookup(id string) (m membership.Member, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	m, ok = b.entries[id]
 	return m, ok
 }
 
 // alive reports whether gossip considers a node alive.
-func (p *addressBook) alive(id string) bool {
-	m, ok := p.lookup(id)
+func (b *addressBook) alive(id string) bool {
+	m, ok := b.lookup(id)
 	return ok && m.Status == membership.Alive
 }
 
 // unresponsive reports whether a node has failed or left. It is false for an unknown node.
-func (p *addressBook) unresponsive(id string) bool {
-	m, ok := p.lookup(id)
+func (b *addressBook) unresponsive(id string) bool {
+	m, ok := b.lookup(id)
 	return ok && m.Status != membership.Alive
 }
 
 // left reports whether a node has announced its departure.
-func (p *addressBook) left(id string) bool {
-	m, ok := p.lookup(id)
+func (b *addressBook) left(id string) bool {
+	m, ok := b.lookup(id)
 	return ok && m.Status == membership.Left
 }
 
-func (p *addressBook) setRaftAddr(raftID uint64, addr string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if _, known := p.addrs[raftID]; p.addrs == nil || !known && len(p.addrs) >= maxAddrs {
-		p.addrs = map[uint64]string{}
+func (b *addressBook) setRaftAddr(raftID uint64, addr string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if _, known := b.addrs[raftID]; b.addrs == nil || !known && len(b.addrs) >= maxAddrs {
+		b.addrs = map[uint64]string{}
 	}
-	p.addrs[raftID] = addr
+	b.addrs[raftID] = addr
 }
 
-func (p *addressBook) raftAddr(raftID uint64) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.addrs[raftID]
+func (b *addressBook) raftAddr(raftID uint64) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.addrs[raftID]
 }

@@ -55,10 +55,10 @@ func (d *discovery) handleBootstrapVote(_ context.Context, from transport.From, 
 // runBootstrapElection requests votes from all visible nodes, and reports whether all of them voted for this node in
 // time.
 func (d *discovery) runBootstrapElection(ctx context.Context) bool {
-	began := time.Now()
-	ctx, cancel := context.WithDeadline(ctx, began.Add(electionTimeout))
+	start := time.Now()
+	ctx, cancel := context.WithDeadline(ctx, start.Add(electionTimeout))
 	defer cancel()
-	if d.election.vote(d.self.id.ID, began) != nil {
+	if d.election.vote(d.self.id.ID, start) != nil {
 		return false
 	}
 	for _, m := range d.net.gossip.Members() {
@@ -77,7 +77,7 @@ func (d *discovery) runBootstrapElection(ctx context.Context) bool {
 	}
 	d.election.mu.Lock()
 	defer d.election.mu.Unlock()
-	if time.Since(began) >= electionTimeout {
+	if time.Since(start) >= electionTimeout {
 		return false
 	}
 	d.election.won = true

@@ -55,20 +55,20 @@ func (t *taskGroup) start(f func()) { t.wg.Go(f) }
 
 // Start joins or bootstraps a cluster, and returns once the node is a member and holds a lease. If there is no node to
 // join, it waits until ctx is done.
-func Start(ctx context.Context, o Options) (*Cluster, error) {
-	if err := o.check(); err != nil {
+func Start(ctx context.Context, opts Options) (*Cluster, error) {
+	if err := opts.check(); err != nil {
 		return nil, err
 	}
-	id, dir, err := openNodeDir(&o)
+	id, dir, err := openNodeDir(&opts)
 	if err != nil {
 		return nil, err
 	}
-	c := newCluster(&o, &localNode{id: id, incarnation: uint64(time.Now().UnixNano()), dir: dir})
+	c := newCluster(&opts, &localNode{id: id, incarnation: uint64(time.Now().UnixNano()), dir: dir})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if err := c.start(ctx, cancel); err != nil {
-		if taken := (*nameTakenError)(nil); errors.As(context.Cause(ctx), &taken) {
-			err = taken
+		if nameErr := (*nameTakenError)(nil); errors.As(context.Cause(ctx), &nameErr) {
+			err = nameErr
 		}
 		cancel(nil) // Stop waits for watchName.
 		c.Stop()
@@ -81,9 +81,9 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 func newCluster(opts *Options, self *localNode) *Cluster {
 	c := &Cluster{opts: opts, self: self, tasks: &taskGroup{}, store: newStore(self.id.ID)}
 	c.tasks.ctx, c.tasks.cancel = context.WithCancel(context.Background())
-	progress := func(what string) {
-		if opts.Progress != nil && what != "" {
-			opts.Progress(PendingNode{c}, what)
+	progress := func(status string) {
+		if opts.Progress != nil && status != "" {
+			opts.Progress(PendingNode{c}, status)
 		}
 	}
 	c.net = &network{opts: c.opts, self: c.self, store: c.store}
@@ -194,16 +194,16 @@ func (c *Cluster) handleRequests() {
 // Run starts calling the hooks. They have received the current state by the time it returns.
 func (c *Cluster) Run(h Hooks) {
 	h.setDefaults()
-	f := &catalogWatcher{
+	watcher := &catalogWatcher{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, lease: c.lease,
 		joiner: c.joiner,
 		hooks:  &h, settingsEpoch: ^uint64(0),
 		suspected: map[topology.MemberNumber]bool{}, markedDown: map[string]bool{},
 	}
-	f.poll()
+	watcher.poll()
 	c.self.hooks.Store(&h)
 	c.lease.publish()
-	c.tasks.start(f.run)
+	c.tasks.start(watcher.run)
 	c.tasks.start(func() { recovery.RunLeader(c.tasks.ctx, RecoveryPoints{c}, c.opts.Logger) })
 	if c.opts.Witness {
 		w := &witness{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net}

@@ -27,8 +27,8 @@ func TestLeaderDies(t *testing.T) {
 	// An election normally takes less than a lease, so no other node has to stop serving, but it may take longer on a
 	// busy machine.
 	g.waitAll("a new leader", func(n *node) bool {
-		d := n.Topology()
-		return d.Leader != 0 && d.Leader != number && d.Member(number).State == topology.Down
+		topo := n.Topology()
+		return topo.Leader != 0 && topo.Leader != number && topo.Member(number).State == topology.Down
 	})
 	g.waitAll("a lease", (*node).serves)
 	g.waitAll("suspicion", func(n *node) bool {
@@ -101,21 +101,21 @@ func TestPartition(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 4)
 	g.waitVoters(3)
-	cut := g.nodes[3]
-	if cut.raft.status().Conf.IsVoter(cut.self.id.RaftID) {
-		cut = g.nodes[2]
+	partitioned := g.nodes[3]
+	if partitioned.raft.status().Conf.IsVoter(partitioned.self.id.RaftID) {
+		partitioned = g.nodes[2]
 	}
-	number := cut.Topology().Self
-	g.partition(cut, true)
-	g.wait("the lease to expire", func() bool { return !cut.serves() })
-	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == cut })
+	number := partitioned.Topology().Self
+	g.partition(partitioned, true)
+	g.wait("the lease to expire", func() bool { return !partitioned.serves() })
+	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == partitioned })
 	for _, n := range others {
 		g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 	}
-	if cut.serves() {
+	if partitioned.serves() {
 		t.Error("the node is serving while marked down")
 	}
-	g.partition(cut, false)
+	g.partition(partitioned, false)
 	g.waitAll("up", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
 	g.waitAll("a lease", (*node).serves)
 }
@@ -126,27 +126,27 @@ func TestSettingsReachAllNodes(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, n := range g.nodes {
 		for k := range 10 {
-			wait.Go(func() {
-				if err := n.SetSettings(testContext(t), fmt.Sprint("s", i, k), "x", "who", n.o.Name); err != nil {
+			wg.Go(func() {
+				if err := n.SetSettings(testContext(t), fmt.Sprint("s", i, k), "x", "who", n.opts.Name); err != nil {
 					t.Error(err)
 				}
 			})
 		}
 	}
-	wait.Wait()
+	wg.Wait()
 	g.waitAll("settings", func(n *node) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return len(n.settings) == 31
 	})
-	who := g.nodes[0].settings["who"]
+	lastWriter := g.nodes[0].settings["who"]
 	g.waitAll("identical settings", func(n *node) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		return n.settings["who"] == who
+		return n.settings["who"] == lastWriter
 	})
 	late := g.start(g.joiner())
 	if len(late.settings) != 31 {
@@ -171,8 +171,8 @@ func TestReport(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
-	to := g.nodes[1]
-	if err := to.Move(testContext(t), 3, to.Topology().Self); err != nil {
+	target := g.nodes[1]
+	if err := target.Move(testContext(t), 3, target.Topology().Self); err != nil {
 		t.Fatal(err)
 	}
 	var move uint64
@@ -192,14 +192,14 @@ func TestReport(t *testing.T) {
 			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 &&
 			r.Moves[0].KeysLeft == 3
 	})
-	if err := to.Move(testContext(t), 99, to.Topology().Self); err != catalog.UnknownShard {
+	if err := target.Move(testContext(t), 99, target.Topology().Self); err != catalog.UnknownShard {
 		t.Errorf("moving an unknown shard: %v", err)
 	}
 	if err := g.nodes[2].EndMove(testContext(t), 3, move, true); err != nil {
 		t.Fatal(err)
 	}
 	g.waitAll("the new primary", func(n *node) bool {
-		return n.Topology().Assignments[3].Primary == to.Topology().Self
+		return n.Topology().Assignments[3].Primary == target.Topology().Self
 	})
 	if _, err := g.nodes[2].Rebalance(testContext(t)); err != nil {
 		t.Error(err)

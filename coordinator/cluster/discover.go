@@ -53,14 +53,14 @@ func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err er
 		bootstrap bool
 		err       error
 	}
-	ended := make(chan outcome, 1)
+	done := make(chan outcome, 1)
 	go func() { // Stop does not wait for this goroutine, because a join attempt cannot be interrupted.
 		_, bootstrap, err := d.net.gossip.Discover(ctx)
-		ended <- outcome{bootstrap, err}
+		done <- outcome{bootstrap, err}
 	}()
 	for {
 		select {
-		case o := <-ended:
+		case o := <-done:
 			if o.err != nil {
 				return false, fmt.Errorf("discover local nodes: %w", o.err)
 			}
@@ -102,10 +102,10 @@ type joinAttempts struct {
 const firstRoundTimeout = time.Second
 
 // awaitFirstRound returns the error from the first round of attempts, or nil if the round takes too long.
-func (k *joinAttempts) awaitFirstRound(ctx context.Context) error {
+func (a *joinAttempts) awaitFirstRound(ctx context.Context) error {
 	select {
-	case <-k.firstRoundDone:
-		return k.err()
+	case <-a.firstRoundDone:
+		return a.err()
 	case <-ctx.Done():
 	case <-time.After(firstRoundTimeout):
 	}
@@ -115,22 +115,22 @@ func (k *joinAttempts) awaitFirstRound(ctx context.Context) error {
 // startJoinAttempts tries in the background to join the nodes at addrs. Until ctx is done, it retries whenever this
 // node sees no cluster. Stop does not wait for it, because an attempt cannot be interrupted.
 func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *joinAttempts {
-	k := &joinAttempts{firstRoundDone: make(chan struct{})}
+	attempts := &joinAttempts{firstRoundDone: make(chan struct{})}
 	if len(addrs) == 0 {
-		close(k.firstRoundDone)
-		return k
+		close(attempts.firstRoundDone)
+		return attempts
 	}
 	go func() {
-		backoff, once := minJoinBackoff, sync.OnceFunc(func() { close(k.firstRoundDone) })
-		defer once()
+		backoff, finishFirstRound := minJoinBackoff, sync.OnceFunc(func() { close(attempts.firstRoundDone) })
+		defer finishFirstRound()
 		for ctx.Err() == nil {
 			if names, hasCluster := d.net.aliveNodes(); len(names) < 2 || !hasCluster {
 				err := d.net.gossip.Join(addrs)
-				k.mu.Lock()
-				k.lastErr = err
-				k.mu.Unlock()
+				attempts.mu.Lock()
+				attempts.lastErr = err
+				attempts.mu.Unlock()
 			}
-			once()
+			finishFirstRound()
 			select {
 			case <-ctx.Done():
 			case <-time.After(backoff):
@@ -138,13 +138,13 @@ func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *join
 			backoff = min(2*backoff, maxJoinBackoff)
 		}
 	}()
-	return k
+	return attempts
 }
 
-func (k *joinAttempts) err() error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.lastErr
+func (a *joinAttempts) err() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.lastErr
 }
 
 // discoverViaSeeds contacts the --join addresses until one of the nodes knows a cluster, or until enough nodes are
@@ -177,18 +177,18 @@ func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err e
 
 // allRefused reports whether every contacted node has permanently refused this one.
 func allRefused(err error) bool {
-	some := false
+	anyRefused := false
 	for _, e := range flattenErrors(err) {
 		var refusal *membership.Refusal
 		switch {
 		case errors.As(e, &refusal), errors.Is(e, nodeauth.ErrMismatch):
-			some = true
+			anyRefused = true
 		case errors.Is(e, membership.ErrSelf):
 		default:
 			return false
 		}
 	}
-	return some
+	return anyRefused
 }
 
 // flattenErrors returns the individual errors that were combined with errors.Join.
@@ -200,22 +200,22 @@ func flattenErrors(err error) []error {
 		}
 		return []error{err}
 	}
-	var all []error
+	var errs []error
 	for _, e := range joined.Unwrap() {
-		all = append(all, flattenErrors(e)...)
+		errs = append(errs, flattenErrors(e)...)
 	}
-	return all
+	return errs
 }
 
 // oneLineError formats joined errors on one line, omitting those from this node's attempts to join itself.
 func oneLineError(err error) error {
-	var all []string
+	var messages []string
 	for _, e := range flattenErrors(err) {
 		if !errors.Is(e, membership.ErrSelf) {
-			all = append(all, e.Error())
+			messages = append(messages, e.Error())
 		}
 	}
-	return errors.New(strings.Join(all, "; "))
+	return errors.New(strings.Join(messages, "; "))
 }
 
 // seedProgress describes what discoverViaSeeds is waiting for.

@@ -18,10 +18,10 @@ func TestBootstrapAlone(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	n := g.bootstrap()
-	d := n.Topology()
-	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 ||
-		d.ClusterName != g.name {
-		t.Fatalf("%+v", d)
+	topo := n.Topology()
+	if len(topo.Members) != 1 || topo.Self != 1 || topo.Leader != 1 || len(topo.Voters) != 1 || topo.Shards() != 12 ||
+		topo.ClusterName != g.name {
+		t.Fatalf("%+v", topo)
 	}
 	if !n.serves() {
 		t.Error("the node has no lease")
@@ -33,25 +33,25 @@ func TestBootstrapAlone(t *testing.T) {
 
 // expecting returns options for nodes that know each other's addresses and bootstrap once expect of them are up.
 func (g *group) expecting(nodes, expect int) []Options {
-	var all []Options
+	var opts []Options
 	var join []string
 	for i := range nodes {
 		o := g.options()
 		o.Name, o.Expect = fmt.Sprint("n", i+1), expect
-		all, join = append(all, o), append(join, gossip(o))
+		opts, join = append(opts, o), append(join, gossip(o))
 	}
-	for i := range all {
-		all[i].Join = join
+	for i := range opts {
+		opts[i].Join = join
 	}
-	return all
+	return opts
 }
 
-func (g *group) oneCluster(members int) {
+func (g *group) waitOneCluster(members int) {
 	g.t.Helper()
 	id := g.nodes[0].Topology().ClusterID
 	g.waitAll(fmt.Sprint("one cluster of ", members), func(n *node) bool {
-		d := n.Topology()
-		return d.ClusterID == id && len(d.Members) == members
+		topo := n.Topology()
+		return topo.ClusterID == id && len(topo.Members) == members
 	})
 }
 
@@ -61,7 +61,7 @@ func TestExpectThree(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	g.startTogether(g.expecting(3, 3)...)
-	g.oneCluster(3)
+	g.waitOneCluster(3)
 	g.waitVoters(3)
 }
 
@@ -71,12 +71,12 @@ func TestMoreNodesThanExpected(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	all := g.expecting(5, 3)
-	for i := range all { // Each node knows itself and the next two.
-		all[i].Join = []string{gossip(all[i]), gossip(all[(i+1)%5]), gossip(all[(i+2)%5])}
+	opts := g.expecting(5, 3)
+	for i := range opts { // Each node knows itself and the next two.
+		opts[i].Join = []string{gossip(opts[i]), gossip(opts[(i+1)%5]), gossip(opts[(i+2)%5])}
 	}
-	g.startTogether(all...)
-	g.oneCluster(5)
+	g.startTogether(opts...)
+	g.waitOneCluster(5)
 	g.waitVoters(5)
 }
 
@@ -85,13 +85,13 @@ func TestExpectWaits(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	all := g.expecting(3, 3)
+	opts := g.expecting(3, 3)
 	started := make(chan *node, 2)
-	early := []*node{newNode(all[1]), newNode(all[2])}
+	early := []*node{newNode(opts[1]), newNode(opts[2])}
 	for _, n := range early {
 		go func() {
 			if err := n.boot(testContext(t)); err != nil {
-				t.Errorf("%s: %v", n.o.Name, err)
+				t.Errorf("%s: %v", n.opts.Name, err)
 			}
 			started <- n
 		}()
@@ -102,14 +102,14 @@ func TestExpectWaits(t *testing.T) {
 	if len(started) > 0 {
 		t.Fatal("two of three nodes formed a cluster")
 	}
-	g.start(all[0])
+	g.start(opts[0])
 	for range 2 {
 		g.add(<-started)
 	}
 	if t.Failed() {
 		t.FailNow()
 	}
-	g.oneCluster(3)
+	g.waitOneCluster(3)
 }
 
 // TestVotersFollowMembers verifies that the number of voters grows from one to three to five with the cluster.
@@ -123,7 +123,7 @@ func TestVotersFollowMembers(t *testing.T) {
 	g.startTogether(g.joinerAt(3), g.joinerAt(4))
 	g.waitVoters(5)
 	g.start(g.joiner())
-	g.oneCluster(6)
+	g.waitOneCluster(6)
 	g.waitVoters(5)
 }
 
@@ -140,14 +140,14 @@ func TestDiscover(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	base := freeSpan()
-	var all []Options
+	var opts []Options
 	for i := range 3 {
 		o := g.options()
 		o.Name, o.GossipPort, o.basePort = fmt.Sprint("n", i+1), 0, base
-		all = append(all, o)
+		opts = append(opts, o)
 	}
-	g.startTogether(all...)
-	g.oneCluster(3)
+	g.startTogether(opts...)
+	g.waitOneCluster(3)
 }
 
 // TestOtherCluster verifies that a node with a different cluster name or ID is refused with a clear message.
@@ -169,7 +169,7 @@ func TestOtherCluster(t *testing.T) {
 	o.Name, o.Dir, o.Join, o.Expect = "m1", t.TempDir(), []string{gossip(o)}, 1
 	m := other.start(o)
 	m.stop()
-	o.Join = []string{gossip(g.nodes[0].o)}
+	o.Join = []string{gossip(g.nodes[0].opts)}
 	if _, err := boot(testContext(t), t, o); err == nil ||
 		!strings.Contains(err.Error(), "different cluster than the nodes in --join") {
 		t.Errorf("--dir from a different cluster than --join: %v", err)
@@ -268,7 +268,7 @@ func TestDuplicateName(t *testing.T) {
 	g := startCluster(t, 2)
 	for i, n := range g.nodes {
 		for _, o := range []Options{g.joiner(), g.withDir(g.joiner())} {
-			o.Name, o.Join = n.o.Name, []string{gossip(g.nodes[1-i].o)}
+			o.Name, o.Join = n.opts.Name, []string{gossip(g.nodes[1-i].opts)}
 			second := newNode(o)
 			if err := second.boot(testContext(t)); err == nil ||
 				!strings.Contains(err.Error(), "node "+o.Name+" is already running at 127.0.0.1:600") {
@@ -279,10 +279,10 @@ func TestDuplicateName(t *testing.T) {
 			}
 		}
 	}
-	g.oneCluster(2)
+	g.waitOneCluster(2)
 	n := g.nodes[1]
 	o := g.withDir(g.joiner())
-	o.Name = n.o.Name
+	o.Name = n.opts.Name
 	n.stop()
 	second, ctx := newNode(o), testContext(t)
 	ctx, cancel := context.WithCancel(ctx)

@@ -27,22 +27,22 @@ type localData struct {
 
 // storedShards returns the shards that the node reports when it joins. Once the node is running, these are the shards
 // that the catalog last assigned to it.
-func (ld *localData) storedShards() (all []topology.StoredShard) {
-	switch runs := ld.self.hooks.Load() != nil; {
-	case ld.opts.Disk == nil && (runs || !ld.restored):
+func (ld *localData) storedShards() (stored []topology.StoredShard) {
+	switch running := ld.self.hooks.Load() != nil; {
+	case ld.opts.Disk == nil && (running || !ld.restored):
 		return nil
-	case ld.opts.Disk != nil && !runs:
+	case ld.opts.Disk != nil && !running:
 		return ld.opts.Disk.StoredShards()
 	}
 	ld.store.read(func(s *catalog.State) {
 		m := s.ByID(ld.self.id.ID)
 		for i := range s.Shards() {
-			if p := s.Assignment(i); m != nil && p.Primary == m.Number {
-				all = append(all, topology.StoredShard{Shard: i, Epoch: p.Epoch})
+			if a := s.Assignment(i); m != nil && a.Primary == m.Number {
+				stored = append(stored, topology.StoredShard{Shard: i, Epoch: a.Epoch})
 			}
 		}
 	})
-	return all
+	return stored
 }
 
 // claimSwitchoverShards recovers shards that the previous incarnation received by switchover but did not open before it
@@ -53,14 +53,14 @@ func (ld *localData) claimSwitchoverShards(ctx context.Context) (searched []int)
 		!ld.raft.catchUp(ctx) {
 		return nil
 	}
-	var all map[topology.IncarnationID]map[int]uint64
+	var unclaimed map[topology.IncarnationID]map[int]uint64
 	disk, stored := ld.opts.Disk.ID(), ld.opts.Disk.StoredShards()
 	ld.store.read(func(s *catalog.State) {
 		if m := s.ByID(ld.self.id.ID); m != nil && m.DiskID == disk && m.Incarnation != ld.self.incarnation {
-			all = unclaimedShards(s, m.Number, stored)
+			unclaimed = unclaimedShards(s, m.Number, stored)
 		}
 	})
-	for from, epochs := range all { // Iteration order does not affect the result.
+	for from, epochs := range unclaimed { // Iteration order does not affect the result.
 		if err := ld.opts.Disk.ClaimSwitchoverShards(from, epochs); err != nil {
 			ld.opts.Logger.Error("cannot read switchover shards from disk", "error", err)
 		}
@@ -72,17 +72,17 @@ func (ld *localData) claimSwitchoverShards(ctx context.Context) (searched []int)
 // storedShardsAfterSearch is like storedShards, but also marks the searched shards that claimSwitchoverShards did not
 // find.
 func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredShard {
-	all := ld.storedShards()
+	stored := ld.storedShards()
 	ld.store.read(func(s *catalog.State) {
 		for _, i := range searched {
 			a := s.Assignment(i)
-			all = slices.DeleteFunc(all, func(k topology.StoredShard) bool { return k.Shard == i && !a.Matches(k) })
-			if !slices.ContainsFunc(all, func(k topology.StoredShard) bool { return k.Shard == i }) {
-				all = append(all, topology.StoredShard{Shard: i})
+			stored = slices.DeleteFunc(stored, func(sh topology.StoredShard) bool { return sh.Shard == i && !a.Matches(sh) })
+			if !slices.ContainsFunc(stored, func(sh topology.StoredShard) bool { return sh.Shard == i }) {
+				stored = append(stored, topology.StoredShard{Shard: i})
 			}
 		}
 	})
-	return all
+	return stored
 }
 
 // unclaimedShards returns the epochs of the shards that member n has just received by switchover but does not have in
@@ -90,19 +90,19 @@ func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredSh
 func unclaimedShards(
 	s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard,
 ) map[topology.IncarnationID]map[int]uint64 {
-	all := map[topology.IncarnationID]map[int]uint64{}
+	unclaimed := map[topology.IncarnationID]map[int]uint64{}
 	for i := range s.Shards() {
 		a := s.Assignment(i)
-		is := func(k topology.StoredShard) bool { return k.Shard == i && a.Matches(k) }
-		if a.Primary != n || !a.FromSwitchover() || !a.UnderReplicated || slices.ContainsFunc(stored, is) {
+		matches := func(sh topology.StoredShard) bool { return sh.Shard == i && a.Matches(sh) }
+		if a.Primary != n || !a.FromSwitchover() || !a.UnderReplicated || slices.ContainsFunc(stored, matches) {
 			continue
 		}
-		if all[a.PromotedFrom] == nil {
-			all[a.PromotedFrom] = map[int]uint64{}
+		if unclaimed[a.PromotedFrom] == nil {
+			unclaimed[a.PromotedFrom] = map[int]uint64{}
 		}
-		all[a.PromotedFrom][i] = a.Epoch
+		unclaimed[a.PromotedFrom][i] = a.Epoch
 	}
-	return all
+	return unclaimed
 }
 
 // isOrphan reports whether this node has shard data but has lost its catalog log. Such a node neither bootstraps a new

@@ -28,12 +28,12 @@ func (g *group) durable(o Options) Options {
 func newDurableGroup(t testing.TB, n int) *group {
 	t.Helper()
 	g := newGroup(t)
-	all := g.expecting(n, n)
-	for i := range all {
-		all[i] = g.durable(all[i])
+	opts := g.expecting(n, n)
+	for i := range opts {
+		opts[i] = g.durable(opts[i])
 	}
-	g.startTogether(all...)
-	g.oneCluster(n)
+	g.startTogether(opts...)
+	g.waitOneCluster(n)
 	g.spread()
 	return g
 }
@@ -43,11 +43,11 @@ func (g *group) spread() {
 	g.t.Helper()
 	g.wait("shards on all nodes", func() bool {
 		n := g.up()[0]
-		d, moving := n.Topology(), false
-		for i, p := range d.Assignments {
+		topo, moving := n.Topology(), false
+		for i, p := range topo.Assignments {
 			if p.MoveTarget != 0 { // There is no real data to transfer.
 				moving = true
-				commitMove(testContext(g.t), n, d, i, g.up())
+				commitMove(testContext(g.t), n, topo, i, g.up())
 			}
 		}
 		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.ShardCount() < 12/len(g.up()) })
@@ -58,8 +58,8 @@ func (g *group) spread() {
 }
 
 // lostShards returns the shards that have lost their data.
-func lostShards(d *topology.Topology) (shards []int) {
-	for i, p := range d.Assignments {
+func lostShards(topo *topology.Topology) (shards []int) {
+	for i, p := range topo.Assignments {
 		if p.LostAt != 0 {
 			shards = append(shards, i)
 		}
@@ -74,31 +74,31 @@ func TestFullClusterRestart(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
-	was := g.nodes[0].Topology()
+	before := g.nodes[0].Topology()
 	old := g.nodes
 	for _, n := range old {
 		n.stop()
 	}
 	g.nodes = nil
-	first := newNode(old[2].o)
+	first := newNode(old[2].opts)
 	started := make(chan error, 1)
 	go func() { started <- first.boot(testContext(t)) }()
 	g.wait("a message about the missing nodes", func() bool { return first.log.contains("are missing: n1 at") })
-	second := g.start(old[0].o)
+	second := g.start(old[0].opts)
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
 	g.add(first)
 	g.wait("a message about the third node", func() bool { return second.log.contains("until it restarts from disk") })
-	g.start(old[1].o)
-	g.oneCluster(3)
+	g.start(old[1].opts)
+	g.waitOneCluster(3)
 	g.waitAll("a lease", (*node).serves)
-	now := g.nodes[0].Topology()
-	if gone := lostShards(now); len(gone) > 0 || now.ClusterID != was.ClusterID {
-		t.Errorf("shards %v were lost", gone)
+	after := g.nodes[0].Topology()
+	if emptied := lostShards(after); len(emptied) > 0 || after.ClusterID != before.ClusterID {
+		t.Errorf("shards %v were lost", emptied)
 	}
-	for i, p := range now.Assignments {
-		if w := was.Assignments[i]; p.Primary != w.Primary || p.SinceEpoch != w.SinceEpoch || p.Epoch <= w.Epoch {
+	for i, p := range after.Assignments {
+		if w := before.Assignments[i]; p.Primary != w.Primary || p.SinceEpoch != w.SinceEpoch || p.Epoch <= w.Epoch {
 			t.Errorf("shard %d was %+v, now %+v", i, w, p)
 		}
 	}
@@ -123,17 +123,17 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	g.waitVoters(3)
 	from := g.leader()
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
-	d, at := from.Topology(), to.Topology().LocalMember()
-	shard := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == d.Self })
+	topo, target := from.Topology(), to.Topology().LocalMember()
+	shard := slices.IndexFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == topo.Self })
 	to.stop()
-	to.o.Disk.(*fakeDisk).stored = []topology.IncarnationID{d.LocalMember().IncarnationID}
-	shards := []topology.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: at.Number,
-		IncarnationID: at.IncarnationID}, shards, false, func(uint64) {}); err != nil {
+	to.opts.Disk.(*fakeDisk).stored = []topology.IncarnationID{topo.LocalMember().IncarnationID}
+	shards := []topology.StoredShard{{Shard: shard, Epoch: topo.Assignments[shard].Epoch}}
+	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: target.Number,
+		IncarnationID: target.IncarnationID}, shards, false, func(uint64) {}); err != nil {
 		return err
 	}
-	if gone := lostShards(g.start(to.o).Topology()); len(gone) > 0 {
-		t.Errorf("shards %v were lost", gone)
+	if emptied := lostShards(g.start(to.opts).Topology()); len(emptied) > 0 {
+		t.Errorf("shards %v were lost", emptied)
 	}
 	return nil
 }
@@ -148,13 +148,13 @@ func TestRemovedNodeMovesDataAside(t *testing.T) {
 	n := g.nodes[2]
 	number := n.Topology().Self
 	n.stop()
-	by := g.nodes[0]
-	g.wait("down", func() bool { return by.Topology().Member(number).State == topology.Down })
-	g.wait("the node to be removed", func() bool { return by.Remove(testContext(t), number) == nil })
+	operator := g.nodes[0]
+	g.wait("down", func() bool { return operator.Topology().Member(number).State == topology.Down })
+	g.wait("the node to be removed", func() bool { return operator.Remove(testContext(t), number) == nil })
 	g.start(g.restartOptions(n, false))
-	g.oneCluster(3)
-	if disk := n.o.Disk.(*fakeDisk); disk.aside != 1 {
-		t.Errorf("the data was moved aside %d times, want 1", disk.aside)
+	g.waitOneCluster(3)
+	if disk := n.opts.Disk.(*fakeDisk); disk.movedAside != 1 {
+		t.Errorf("the data was moved aside %d times, want 1", disk.movedAside)
 	}
 	if !g.nodes[3].log.contains("dir=aside-1") {
 		t.Error("the new location was not logged")
@@ -175,9 +175,9 @@ func TestDiskMissing(t *testing.T) {
 		}
 	}
 	g.start(g.restartOptions(g.nodes[1], false))
-	g.oneCluster(2)
-	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
-		t.Errorf("shards %v were lost", gone)
+	g.waitOneCluster(2)
+	if emptied := lostShards(g.nodes[0].Topology()); len(emptied) > 0 {
+		t.Errorf("shards %v were lost", emptied)
 	}
 }
 
@@ -189,35 +189,35 @@ func TestSequentialShutdown(t *testing.T) {
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
 	g.autoCommitMoves()
-	was, old := g.nodes[0].Topology(), g.nodes
+	before, old := g.nodes[0].Topology(), g.nodes
 	for i, n := range old {
 		if err := n.Leave(testContext(t), false); (i == 2) != errors.Is(err, ErrShardsRetained) || err != nil && i < 2 {
-			t.Fatalf("%s: Leave returned %v", n.o.Name, err)
+			t.Fatalf("%s: Leave returned %v", n.opts.Name, err)
 		}
 		n.Stop()
 	}
-	if kept := old[2].o.Disk.StoredShards(); len(kept) != 12 {
+	if kept := old[2].opts.Disk.StoredShards(); len(kept) != 12 {
 		t.Errorf("the last node has %d shards, want 12", len(kept))
 	}
 	g.nodes = nil
-	early, started := []*node{newNode(old[0].o), newNode(old[1].o)}, make(chan error, 2)
+	early, started := []*node{newNode(old[0].opts), newNode(old[1].opts)}, make(chan error, 2)
 	for _, n := range early {
 		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range early {
 		g.wait("a message about the last node", func() bool { return n.log.contains("n3 at") })
 	}
-	g.start(old[2].o)
+	g.start(old[2].opts)
 	for _, n := range early {
 		if err := <-started; err != nil {
 			t.Fatal(err)
 		}
 		g.add(n)
 	}
-	g.oneCluster(3)
-	now := g.nodes[0].Topology()
-	if gone := lostShards(now); len(gone) > 0 || now.ClusterID != was.ClusterID {
-		t.Errorf("shards %v were lost; cluster ID is %s, was %s", gone, now.ClusterID, was.ClusterID)
+	g.waitOneCluster(3)
+	after := g.nodes[0].Topology()
+	if emptied := lostShards(after); len(emptied) > 0 || after.ClusterID != before.ClusterID {
+		t.Errorf("shards %v were lost; cluster ID is %s, was %s", emptied, after.ClusterID, before.ClusterID)
 	}
 }
 
@@ -229,30 +229,30 @@ func TestSimultaneousShutdown(t *testing.T) {
 	g.waitVoters(3)
 	g.autoCommitMoves()
 	old := g.nodes
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, n := range old {
-		wait.Go(func() {
+		wg.Go(func() {
 			time.Sleep(rand.N(300 * time.Millisecond)) // so that some moves have started when the last node stops
 			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
-				t.Errorf("%s: %v", n.o.Name, err)
+				t.Errorf("%s: %v", n.opts.Name, err)
 			}
 			n.Stop()
 		})
 	}
-	wait.Wait()
+	wg.Wait()
 	g.nodes = nil
-	var had []string
+	var storedBefore []string
 	for _, n := range old {
-		had = append(had, fmt.Sprintf("%s had %v", n.o.Name, n.o.Disk.StoredShards()))
+		storedBefore = append(storedBefore, fmt.Sprintf("%s had %v", n.opts.Name, n.opts.Disk.StoredShards()))
 	}
-	var all []Options
+	var opts []Options
 	for _, n := range old {
-		all = append(all, n.o)
+		opts = append(opts, n.opts)
 	}
-	g.startTogether(all...)
-	g.oneCluster(3)
-	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
-		t.Errorf("shards %v were lost, the first being %+v; %q", gone, g.nodes[0].Topology().Assignments[gone[0]], had)
+	g.startTogether(opts...)
+	g.waitOneCluster(3)
+	if emptied := lostShards(g.nodes[0].Topology()); len(emptied) > 0 {
+		t.Errorf("shards %v were lost, the first being %+v; %q", emptied, g.nodes[0].Topology().Assignments[emptied[0]], storedBefore)
 	}
 }
 
@@ -263,25 +263,25 @@ func TestRemovedWhilePartitioned(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
-	off := g.nodes[0]
-	if g.leader() == off {
-		off = g.nodes[1]
+	partitioned := g.nodes[0]
+	if g.leader() == partitioned {
+		partitioned = g.nodes[1]
 	}
-	number, disk := off.Topology().Self, off.o.Disk.(*fakeDisk)
-	g.partition(off, true)
+	number, disk := partitioned.Topology().Self, partitioned.opts.Disk.(*fakeDisk)
+	g.partition(partitioned, true)
 	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
 	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
-	g.partition(off, false)
+	g.partition(partitioned, false)
 	g.wait("instructions in the log", func() bool {
-		return off.log.contains("restart it to move its outdated data aside")
+		return partitioned.log.contains("restart it to move its outdated data aside")
 	})
-	if disk.aside > 0 || len(disk.StoredShards()) == 0 {
-		t.Errorf("data moved aside %d times, %d shards remain", disk.aside, len(disk.StoredShards()))
+	if disk.movedAside > 0 || len(disk.StoredShards()) == 0 {
+		t.Errorf("data moved aside %d times, %d shards remain", disk.movedAside, len(disk.StoredShards()))
 	}
-	g.start(g.restartOptions(off, false))
-	g.oneCluster(3)
-	if disk.aside != 1 {
-		t.Errorf("data moved aside %d times, want 1", disk.aside)
+	g.start(g.restartOptions(partitioned, false))
+	g.waitOneCluster(3)
+	if disk.movedAside != 1 {
+		t.Errorf("data moved aside %d times, want 1", disk.movedAside)
 	}
 }
 
@@ -299,7 +299,7 @@ func TestLogMissing(t *testing.T) {
 	if !old[0].store.raftStatus().Conf.IsVoter(old[0].self.id.RaftID) {
 		voter = 1
 	}
-	lost, other := old[1-voter].o, old[voter].o
+	lost, other := old[1-voter].opts, old[voter].opts
 	if err := os.RemoveAll(filepath.Join(lost.Dir, logDir)); err != nil {
 		t.Fatal(err)
 	}
@@ -316,9 +316,9 @@ func TestLogMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.add(n)
-	g.oneCluster(2)
-	if gone := len(lostShards(n.Topology())); gone > 0 {
-		t.Errorf("%d shards were lost", gone)
+	g.waitOneCluster(2)
+	if emptied := len(lostShards(n.Topology())); emptied > 0 {
+		t.Errorf("%d shards were lost", emptied)
 	}
 	n.stop()
 	if err := os.Remove(filepath.Join(lost.Dir, identityFile)); err != nil {
@@ -336,39 +336,39 @@ func TestRecoverAtStart(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 4)
 	g.waitVoters(3)
-	was := g.nodes[0].Topology()
+	before := g.nodes[0].Topology()
 	slices.SortFunc(g.nodes, func(a, b *node) int { // Put the non-voter first.
-		return slices.Index(was.Voters, a.Topology().Self) - slices.Index(was.Voters, b.Topology().Self)
+		return slices.Index(before.Voters, a.Topology().Self) - slices.Index(before.Voters, b.Topology().Self)
 	})
-	ours := []topology.MemberNumber{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
-	left := []*node{newNode(g.nodes[0].o), newNode(g.nodes[1].o)}
+	survivorNumbers := []topology.MemberNumber{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
+	survivors := []*node{newNode(g.nodes[0].opts), newNode(g.nodes[1].opts)}
 	for _, n := range g.nodes {
 		n.stop()
 	}
 	g.nodes = nil
 	started := make(chan error, 2)
-	for _, n := range left {
+	for _, n := range survivors {
 		go func() { started <- n.boot(testContext(t)) }()
 	}
-	for _, n := range left {
+	for _, n := range survivors {
 		g.wait("a message about the missing nodes", func() bool { return n.log.contains("needs 2 of its 3 voters") })
 	}
-	early := left[0].log.pending.Load()
+	early := survivors[0].log.pending.Load()
 	g.wait("the other survivor", func() bool { return len(early.Missing().Nodes) == 2 })
 	if err := early.Recover(testContext(t)); err != nil {
-		t.Fatal(err, left[0].log.text.String(), left[1].log.text.String())
+		t.Fatal(err, survivors[0].log.text.String(), survivors[1].log.text.String())
 	}
-	for range left {
+	for range survivors {
 		if err := <-started; err != nil {
-			t.Fatal(err, left[0].log.text.String(), left[1].log.text.String())
+			t.Fatal(err, survivors[0].log.text.String(), survivors[1].log.text.String())
 		}
 	}
-	g.add(left[0])
-	g.add(left[1])
+	g.add(survivors[0])
+	g.add(survivors[1])
 	g.waitAll("a lease", (*node).serves)
 	for i, p := range g.nodes[0].Topology().Assignments {
-		if kept := slices.Contains(ours, was.Assignments[i].Primary); kept == (p.LostAt != 0) {
-			t.Errorf("shard %d was %+v, now %+v", i, was.Assignments[i], p)
+		if kept := slices.Contains(survivorNumbers, before.Assignments[i].Primary); kept == (p.LostAt != 0) {
+			t.Errorf("shard %d was %+v, now %+v", i, before.Assignments[i], p)
 		}
 	}
 }
@@ -381,7 +381,7 @@ func TestRebuild(t *testing.T) {
 	o := g.durable(g.options())
 	o.Join, o.Expect = []string{gossip(o)}, 1
 	n := g.start(o)
-	was := n.Topology()
+	before := n.Topology()
 	n.stop()
 	g.nodes = nil
 	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
@@ -402,17 +402,17 @@ func TestRebuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.add(n)
-	now := n.Topology()
-	if id, r := n.store.origin(); id != was.ClusterID || r.Count != 1 || now.ClusterID == was.ClusterID {
-		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s", now.ClusterID, was.ClusterID, r.Count, id)
+	after := n.Topology()
+	if id, r := n.store.origin(); id != before.ClusterID || r.Count != 1 || after.ClusterID == before.ClusterID {
+		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s", after.ClusterID, before.ClusterID, r.Count, id)
 	}
-	for i, p := range now.Assignments {
-		if !p.Matches(topology.StoredShard{Epoch: was.Assignments[i].Epoch}) || p.Epoch <= was.Assignments[i].Epoch {
-			t.Errorf("shard %d was %+v, now %+v", i, was.Assignments[i], p)
+	for i, p := range after.Assignments {
+		if !p.Matches(topology.StoredShard{Epoch: before.Assignments[i].Epoch}) || p.Epoch <= before.Assignments[i].Epoch {
+			t.Errorf("shard %d was %+v, now %+v", i, before.Assignments[i], p)
 		}
 	}
 	g.start(g.restartOptions(n, false)) // The rebuilt cluster survives a restart.
-	g.oneCluster(1)
+	g.waitOneCluster(1)
 }
 
 // TestLeaveKeepsShardsThatDoNotFit verifies that a leaving node keeps the shards that would exceed the other nodes'

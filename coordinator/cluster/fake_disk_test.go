@@ -18,8 +18,8 @@ type fakeDisk struct {
 	id     uint64
 	shards map[int]topology.StoredShard
 	// arrived holds the moves whose data is on the disk, but whose commit the node has not seen yet.
-	arrived map[int]topology.Assignment
-	aside   int // number of calls to MoveAside
+	arrived    map[int]topology.Assignment
+	movedAside int // number of calls to MoveAside
 	// stored lists the incarnations of which the disk holds complete replicas.
 	stored []topology.IncarnationID
 }
@@ -28,78 +28,78 @@ func newFakeDisk() *fakeDisk {
 	return &fakeDisk{id: newRaftID(), shards: map[int]topology.StoredShard{}, arrived: map[int]topology.Assignment{}}
 }
 
-func (m *fakeDisk) ID() uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.id
+func (d *fakeDisk) ID() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.id
 }
 
-func (m *fakeDisk) StoredShards() []topology.StoredShard {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	all := maps.Clone(m.shards)
-	for i, begun := range m.arrived {
-		all[i] = topology.StoredShard{Shard: i, MoveID: begun.MoveID}
+func (d *fakeDisk) StoredShards() []topology.StoredShard {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	shards := maps.Clone(d.shards)
+	for i, begun := range d.arrived {
+		shards[i] = topology.StoredShard{Shard: i, MoveID: begun.MoveID}
 	}
-	return slices.Collect(maps.Values(all))
+	return slices.Collect(maps.Values(shards))
 }
 
-func (m *fakeDisk) MoveAside() (string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.aside++
-	m.id, m.shards = newRaftID(), map[int]topology.StoredShard{}
-	clear(m.arrived)
-	return fmt.Sprint("aside-", m.aside), nil
+func (d *fakeDisk) MoveAside() (string, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.movedAside++
+	d.id, d.shards = newRaftID(), map[int]topology.StoredShard{}
+	clear(d.arrived)
+	return fmt.Sprint("aside-", d.movedAside), nil
 }
 
-func (m *fakeDisk) RestartInfo() catalog.RestartInfo {
-	return catalog.RestartInfo{ReplicaLogs: m.stored}
+func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
+	return catalog.RestartInfo{ReplicaLogs: d.stored}
 }
 
-func (m *fakeDisk) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (d *fakeDisk) ClaimSwitchoverShards(source topology.IncarnationID, epochs map[int]uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for n, epoch := range epochs {
-		if slices.Contains(m.stored, by) {
-			m.shards[n] = topology.StoredShard{Shard: n, Epoch: epoch}
+		if slices.Contains(d.stored, source) {
+			d.shards[n] = topology.StoredShard{Shard: n, Epoch: epoch}
 		}
 	}
 	return nil
 }
 
-func (m *fakeDisk) Truncate(uint64) error { return errors.ErrUnsupported }
+func (d *fakeDisk) Truncate(uint64) error { return errors.ErrUnsupported }
 
 // applyTopology records the shards that the node has, as real shard engines would.
-func (m *fakeDisk) follow(d *topology.Topology) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if d.Self == 0 {
+func (d *fakeDisk) applyTopology(topo *topology.Topology) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if topo.Self == 0 {
 		return
 	}
-	clear(m.shards)
-	for i, p := range d.Assignments {
-		if p.Primary == d.Self {
-			m.shards[i] = topology.StoredShard{Shard: i, Epoch: p.Epoch}
+	clear(d.shards)
+	for i, p := range topo.Assignments {
+		if p.Primary == topo.Self {
+			d.shards[i] = topology.StoredShard{Shard: i, Epoch: p.Epoch}
 		}
-		if begun, ok := m.arrived[i]; ok && p.Epoch > begun.Epoch {
-			delete(m.arrived, i)
+		if begun, ok := d.arrived[i]; ok && p.Epoch > begun.Epoch {
+			delete(d.arrived, i)
 		}
 	}
 }
 
 // commitMove commits the move of a shard that is listed in topo, after putting the data on the target's disk if it has
 // one. The target may stop before it sees the commit. Errors are ignored, because callers retry.
-func commitMove(ctx context.Context, by *node, d *topology.Topology, shard int, nodes []*node) {
-	begun := d.Assignments[shard]
+func commitMove(ctx context.Context, proposer *node, topo *topology.Topology, shard int, nodes []*node) {
+	begun := topo.Assignments[shard]
 	for _, n := range nodes {
-		if m, ok := n.o.Disk.(*fakeDisk); ok && n.o.Name == d.Member(begun.MoveTarget).Name {
-			m.mu.Lock()
-			if m.shards[shard].Epoch <= begun.Epoch { // Otherwise topo is outdated, and the shard has already arrived.
-				m.arrived[shard] = begun
+		if disk, ok := n.opts.Disk.(*fakeDisk); ok && n.opts.Name == topo.Member(begun.MoveTarget).Name {
+			disk.mu.Lock()
+			if disk.shards[shard].Epoch <= begun.Epoch { // Otherwise topo is outdated, and the shard has already arrived.
+				disk.arrived[shard] = begun
 			}
-			m.mu.Unlock()
+			disk.mu.Unlock()
 		}
 	}
-	_ = by.EndMove(ctx, shard, begun.MoveID, true)
+	_ = proposer.EndMove(ctx, shard, begun.MoveID, true)
 }

@@ -99,8 +99,8 @@ type group struct {
 // node is a Cluster together with the values that its hooks have received.
 type node struct {
 	*Cluster
-	o   Options
-	log *logs
+	opts Options
+	log  *logs
 
 	mu         sync.Mutex
 	epochs     []uint64
@@ -134,11 +134,11 @@ func boot(ctx context.Context, t testing.TB, o Options) (*node, error) {
 }
 
 func newNode(o Options) *node {
-	return &node{o: o, log: &logs{}, settings: map[string]string{}, suspected: map[topology.MemberNumber]bool{}}
+	return &node{opts: o, log: &logs{}, settings: map[string]string{}, suspected: map[topology.MemberNumber]bool{}}
 }
 
 func (n *node) boot(ctx context.Context) (err error) {
-	o := n.o
+	o := n.opts
 	o.Logger = slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelInfo}))
 	o.System = system.New(o.Logger)
 	o.Progress = n.log.progress
@@ -151,13 +151,13 @@ func (n *node) boot(ctx context.Context) (err error) {
 // recordingHooks returns hooks that record their arguments.
 func (n *node) recordingHooks() Hooks {
 	return Hooks{
-		TopologyChanged: func(d *topology.Topology) {
-			if disk, ok := n.o.Disk.(*fakeDisk); ok {
-				disk.follow(d)
+		TopologyChanged: func(topo *topology.Topology) {
+			if disk, ok := n.opts.Disk.(*fakeDisk); ok {
+				disk.applyTopology(topo)
 			}
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			n.epochs = append(n.epochs, d.Epoch)
+			n.epochs = append(n.epochs, topo.Epoch)
 		},
 		Suspect: func(m topology.MemberNumber, suspected bool) {
 			n.mu.Lock()
@@ -249,25 +249,25 @@ func (g *group) bootstrap() *node {
 // joiner returns the options for a node that joins the first one.
 func (g *group) joiner() Options {
 	o := g.options()
-	o.Join = []string{gossip(g.nodes[0].o)}
+	o.Join = []string{gossip(g.nodes[0].opts)}
 	return o
 }
 
 // startTogether starts nodes concurrently, and fails the test unless all become members.
-func (g *group) startTogether(all ...Options) {
+func (g *group) startTogether(opts ...Options) {
 	g.t.Helper()
-	started := make([]*node, len(all))
-	errs := make([]error, len(all))
-	var wait sync.WaitGroup
-	for i, o := range all {
-		wait.Go(func() { started[i], errs[i] = boot(testContext(g.t), g.t, o) })
+	started := make([]*node, len(opts))
+	errs := make([]error, len(opts))
+	var wg sync.WaitGroup
+	for i, o := range opts {
+		wg.Go(func() { started[i], errs[i] = boot(testContext(g.t), g.t, o) })
 	}
-	wait.Wait()
+	wg.Wait()
 	for i, n := range started {
 		if errs[i] == nil {
 			g.add(n)
 		} else {
-			g.t.Errorf("%s: %v\n%s", all[i].Name, errs[i], n.log.text.String())
+			g.t.Errorf("%s: %v\n%s", opts[i].Name, errs[i], n.log.text.String())
 		}
 	}
 	if g.t.Failed() {
@@ -292,11 +292,11 @@ func (g *group) wait(what string, ok func() bool) {
 		if time.Now().After(end) {
 			for _, n := range g.nodes {
 				if n.tasks.ctx.Err() == nil {
-					d := n.Topology()
+					topo := n.Topology()
 					g.t.Logf("%s: %+v\nleader %d, voters %v, members %+v",
-						n.o.Name, n.raft.status(), d.Leader, d.Voters, d.Members)
+						n.opts.Name, n.raft.status(), topo.Leader, topo.Voters, topo.Members)
 				}
-				g.t.Logf("%s\n%s", n.o.Name, n.log.text.String())
+				g.t.Logf("%s\n%s", n.opts.Name, n.log.text.String())
 			}
 			g.t.Fatal("timed out waiting for " + what)
 		}
@@ -304,12 +304,12 @@ func (g *group) wait(what string, ok func() bool) {
 }
 
 // partition blocks or unblocks control messages between one node and all others.
-func (g *group) partition(one *node, off bool) {
+func (g *group) partition(target *node, blocked bool) {
 	for _, n := range g.nodes {
-		for _, ends := range [][2]*node{{n, one}, {one, n}} {
-			if addr := ends[1].net.transport.Addr(); n != one && off {
+		for _, ends := range [][2]*node{{n, target}, {target, n}} {
+			if addr := ends[1].net.transport.Addr(); n != target && blocked {
 				ends[0].net.transport.MarkDown(addr)
-			} else if n != one {
+			} else if n != target {
 				ends[0].net.transport.MarkUp(addr)
 			}
 		}
@@ -329,7 +329,7 @@ func (g *group) up() (up []*node) {
 func (g *group) waitAll(what string, ok func(n *node) bool) {
 	g.t.Helper()
 	for _, n := range g.up() {
-		g.wait(what+" at "+n.o.Name, func() bool { return ok(n) })
+		g.wait(what+" at "+n.opts.Name, func() bool { return ok(n) })
 	}
 }
 
@@ -337,8 +337,8 @@ func (g *group) waitAll(what string, ok func(n *node) bool) {
 func (g *group) waitVoters(count int) {
 	g.t.Helper()
 	g.waitAll(fmt.Sprint(count, " voters"), func(n *node) bool {
-		d := n.Topology()
-		return d.Leader != 0 && len(d.Voters) == count
+		topo := n.Topology()
+		return topo.Leader != 0 && len(topo.Voters) == count
 	})
 }
 

@@ -65,96 +65,96 @@ type nodeDir struct {
 
 // openNodeDir returns the node's identity and its log. A log is continued only under the Raft ID that wrote it, because
 // it contains that ID's votes and acknowledgements.
-func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
-	if o.Dir == "" {
-		h = &nodeDir{}
-		h.log, err = wal.Open(vfs.NewMemory(), wal.Options{})
-		return ephemeralIdentity(o.Cluster, o.Name), h, err
+func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
+	if opts.Dir == "" {
+		nd = &nodeDir{}
+		nd.log, err = wal.Open(vfs.NewMemory(), wal.Options{})
+		return ephemeralIdentity(opts.Cluster, opts.Name), nd, err
 	}
-	h = &nodeDir{dir: o.Dir}
-	h.lock, err = vfs.OpenOS(filepath.Join(o.Dir, logDir))
+	nd = &nodeDir{dir: opts.Dir}
+	nd.lock, err = vfs.OpenOS(filepath.Join(opts.Dir, logDir))
 	if errors.Is(err, vfs.ErrInUse) {
-		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", o.Dir)
+		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", opts.Dir)
 	}
 	if err != nil {
-		return id, nil, fmt.Errorf("--dir %s: %w", o.Dir, err)
+		return id, nil, fmt.Errorf("--dir %s: %w", opts.Dir, err)
 	}
-	if h.log, err = wal.Open(h.lock, wal.Options{}); err != nil {
-		h.close()
+	if nd.log, err = wal.Open(nd.lock, wal.Options{}); err != nil {
+		nd.close()
 		return id, nil,
 			fmt.Errorf("cannot read the catalog log in %s (%w): move that directory away to rejoin with a new log",
-				filepath.Join(o.Dir, logDir), err)
+				filepath.Join(opts.Dir, logDir), err)
 	}
-	if id, err = h.loadIdentity(o.Disk != nil && len(o.Disk.StoredShards()) > 0); err != nil {
-		h.close()
+	if id, err = nd.loadIdentity(opts.Disk != nil && len(opts.Disk.StoredShards()) > 0); err != nil {
+		nd.close()
 		return id, nil, err
 	}
-	return id, h, nil
+	return id, nd, nil
 }
 
 // loadIdentity reads the node's identity, or creates one. It refuses to create one if there is shard data, because that
 // data belongs to an existing identity.
-func (h *nodeDir) loadIdentity(hasData bool) (identity, error) {
-	id, err := readIdentity(h.dir)
+func (nd *nodeDir) loadIdentity(hasData bool) (identity, error) {
+	id, err := readIdentity(nd.dir)
 	if err != nil {
 		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node",
-			filepath.Join(h.dir, identityFile),
+			filepath.Join(nd.dir, identityFile),
 			err)
 	}
 	if id.ID == "" && hasData {
 		return id, fmt.Errorf("--dir %s contains data, but its identity file %s is missing: restore the file, or use "+
 			"a different --dir",
-			h.dir, identityFile)
+			nd.dir, identityFile)
 	}
 	if id.ID == "" {
 		id.ID, id.RaftID = newID(), 0
 	}
-	if id.RaftID != 0 && len(h.log.Groups()) > 0 {
+	if id.RaftID != 0 && len(nd.log.Groups()) > 0 {
 		return id, nil
 	}
-	return h.resetLog(id)
+	return nd.resetLog(id)
 }
 
 // resetLog gives the node a new Raft ID and an empty log, because the votes cast under the old ID are unknown or
 // obsolete. It removes the log first, so that a crash can never leave the old log with the new ID.
-func (h *nodeDir) resetLog(id identity) (identity, error) {
-	for _, group := range h.log.Groups() {
-		if err := h.log.Drop(group); err != nil {
+func (nd *nodeDir) resetLog(id identity) (identity, error) {
+	for _, group := range nd.log.Groups() {
+		if err := nd.log.Drop(group); err != nil {
 			return id, fmt.Errorf("reset catalog log: %w", err)
 		}
 	}
 	id.RaftID = newRaftID()
-	if h.dir == "" {
+	if nd.dir == "" {
 		return id, nil
 	}
-	if err := writeIdentity(h.dir, id); err != nil {
-		return id, fmt.Errorf("--dir %s: %w", h.dir, err)
+	if err := writeIdentity(nd.dir, id); err != nil {
+		return id, fmt.Errorf("--dir %s: %w", nd.dir, err)
 	}
 	return id, nil
 }
 
 // recordCluster saves which cluster the node belongs to.
-func (h *nodeDir) recordCluster(id *identity, cluster string, recoveries, shards int) error {
-	if h.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries {
+func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries, shards int) error {
+	if nd.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries {
 		return nil
 	}
 	id.Cluster, id.Recoveries, id.Shards = cluster, recoveries, shards
-	return writeIdentity(h.dir, *id)
+	return writeIdentity(nd.dir, *id)
 }
 
-func (h *nodeDir) close() (err error) {
-	if h.log != nil {
-		for _, group := range h.log.Groups() {
-			if h.dropLogOnClose.Load() {
-				err = errors.Join(err, h.log.Drop(group))
+func (nd *nodeDir) close() (err error) {
+	if nd.log != nil {
+		for _, group := range nd.log.Groups() {
+			if nd.dropLogOnClose.Load() {
+				err = errors.Join(err, nd.log.Drop(group))
 			}
 		}
-		if closed := h.log.Close(); !errors.Is(closed, wal.ErrClosed) {
-			err = errors.Join(err, closed)
+		if closeErr := nd.log.Close(); !errors.Is(closeErr, wal.ErrClosed) {
+			err = errors.Join(err, closeErr)
 		}
 	}
-	if h.lock != nil {
-		err = errors.Join(err, h.lock.Close())
+	if nd.lock != nil {
+		err = errors.Join(err, nd.lock.Close())
 	}
 	return err
 }

@@ -161,9 +161,9 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 		if j.net.clusterID() != "" {
 			return nil // An earlier attempt has succeeded.
 		}
-		all := slices.Concat(settings, j.opts.extraSettings())
+		initialSettings := slices.Concat(settings, j.opts.extraSettings())
 		r, err := j.proposer.proposeLocally(ctx,
-			catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, all...))
+			catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, initialSettings...))
 		return errors.Join(err, r.Err())
 	}
 	select {
@@ -180,7 +180,7 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 	if r, err := j.proposer.proposeOnce(ctx, join); err == nil {
 		return j.data.handleJoinResult(r)
 	}
-	last := errNoMemberReachable
+	lastErr := errNoMemberReachable
 	members := j.net.gossip.Members()
 	newest := 0 // Skip nodes with fewer recoveries; they missed the latest one or are not part of it.
 	for _, m := range members {
@@ -196,9 +196,9 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 		if err == nil {
 			return j.data.handleJoinResult(r)
 		}
-		last = err
+		lastErr = err
 	}
-	return last
+	return lastErr
 }
 
 // joinProgress explains why the node is not a member yet.
@@ -258,8 +258,8 @@ func (j *joiner) rejoin() {
 		return
 	}
 	err := error(nil)
-	if to := j.net.recoveredClusterNode(); to != nil {
-		err = j.recoverer.joinRecoveredCluster(j.tasks.ctx, to)
+	if node := j.net.recoveredClusterNode(); node != nil {
+		err = j.recoverer.joinRecoveredCluster(j.tasks.ctx, node)
 	} else {
 		err = j.tryRegister(j.tasks.ctx, false, nil)
 	}

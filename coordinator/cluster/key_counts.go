@@ -46,12 +46,12 @@ func (ld *localData) recordKeyCounts() {
 	}
 }
 
-func (h *nodeDir) writeKeys(keys []catalog.KeyCount) error {
+func (nd *nodeDir) writeKeys(keys []catalog.KeyCount) error {
 	b, err := json.Marshal(keys)
 	if err != nil {
 		return err
 	}
-	name := filepath.Join(h.dir, keysFile)
+	name := filepath.Join(nd.dir, keysFile)
 	if err := os.WriteFile(name+".new", b, 0o600); err != nil {
 		return err
 	}
@@ -59,8 +59,8 @@ func (h *nodeDir) writeKeys(keys []catalog.KeyCount) error {
 }
 
 // readKeys returns the key counts that the previous incarnation saved, or nil if they cannot be read.
-func (h *nodeDir) readKeys() (keys []catalog.KeyCount) {
-	b, err := os.ReadFile(filepath.Join(h.dir, keysFile))
+func (nd *nodeDir) readKeys() (keys []catalog.KeyCount) {
+	b, err := os.ReadFile(filepath.Join(nd.dir, keysFile))
 	if err != nil || json.Unmarshal(b, &keys) != nil || len(keys) > catalog.MaxShards {
 		return nil
 	}

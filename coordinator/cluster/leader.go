@@ -72,8 +72,8 @@ func (l *leader) run() {
 			return
 		case <-ticker.C:
 			l.tick()
-		case b := <-l.inbox:
-			l.enqueue(b)
+		case hb := <-l.inbox:
+			l.enqueue(hb)
 		case <-l.batchDue:
 			l.batchDue = nil
 			l.confirm()
@@ -89,9 +89,9 @@ func (l *leader) run() {
 
 // enqueue adds a heartbeat to the next batch. It drops the heartbeat if this node is not the leader or the batch is
 // full.
-func (l *leader) enqueue(b pendingHeartbeat) {
+func (l *leader) enqueue(hb pendingHeartbeat) {
 	if l.term != 0 && len(l.pending) < maxPendingHeartbeats {
-		l.pending = append(l.pending, b)
+		l.pending = append(l.pending, hb)
 		l.scheduleBatch()
 	}
 }
@@ -118,8 +118,8 @@ func (l *leader) confirm() {
 		ctx, cancel := context.WithTimeout(l.tasks.ctx, confirmTimeout)
 		defer cancel()
 		err := errNoLeader
-		if l.leads(term) {
-			if err = l.raft.runner().ReadIndex(ctx); err == nil && !l.leads(term) {
+		if l.isLeaderInTerm(term) {
+			if err = l.raft.runner().ReadIndex(ctx); err == nil && !l.isLeaderInTerm(term) {
 				err = errNoLeader
 			}
 		}
@@ -127,7 +127,7 @@ func (l *leader) confirm() {
 	})
 }
 
-func (l *leader) leads(term uint64) bool {
+func (l *leader) isLeaderInTerm(term uint64) bool {
 	st := l.raft.status()
 	return st.IsLeader && st.Settled && st.Term == term
 }
@@ -140,15 +140,15 @@ func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 	var epoch uint64
 	l.store.read(func(s *catalog.State) {
 		epoch = s.Epoch()
-		for i, b := range heartbeats {
-			if !l.reports.withholdsLease(s, b) {
-				responses[i] = l.leases.Heartbeat(s, b.id, b.incarnation, leaseNow())
+		for i, hb := range heartbeats {
+			if !l.reports.withholdsLease(s, hb) {
+				responses[i] = l.leases.Heartbeat(s, hb.id, hb.incarnation, leaseNow())
 			}
 		}
 	})
-	for i, b := range heartbeats {
+	for i, hb := range heartbeats {
 		if responses[i] != catalog.NoResponse {
-			l.respond(b, responses[i], epoch)
+			l.respond(hb, responses[i], epoch)
 		}
 	}
 }
@@ -281,13 +281,13 @@ func (l *leader) acceptHeartbeat(from transport.From, h heartbeat) {
 }
 
 // respond sends the response to a heartbeat, along with the current catalog epoch.
-func (l *leader) respond(b pendingHeartbeat, response catalog.HeartbeatResponse, epoch uint64) {
-	a := heartbeatAck{b.seq, response, epoch}
-	if b.id == l.self.id.ID && b.incarnation == l.self.incarnation {
-		l.lease.applyAck(a)
+func (l *leader) respond(hb pendingHeartbeat, response catalog.HeartbeatResponse, epoch uint64) {
+	ack := heartbeatAck{hb.seq, response, epoch}
+	if hb.id == l.self.id.ID && hb.incarnation == l.self.incarnation {
+		l.lease.applyAck(ack)
 		return
 	}
-	l.net.transport.Send(b.addr, kindHeartbeatAck, a.encode())
+	l.net.transport.Send(hb.addr, kindHeartbeatAck, ack.encode())
 }
 
 // handleRebalance receives a request to balance the shards immediately.

@@ -102,19 +102,19 @@ func (l leaver) markLeaving(ctx context.Context) error {
 
 // mustStay reports whether no member accepts shards and no lower-numbered leaving member still has any.
 func (l leaver) mustStay() bool {
-	d := l.c.store.topology()
-	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
-		return m.AcceptsShards() || m.State == topology.Leaving && m.Number < d.Self && shardCount(d, m.Number) > 0
+	topo := l.c.store.topology()
+	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
+		return m.AcceptsShards() || m.State == topology.Leaving && m.Number < topo.Self && shardCount(topo, m.Number) > 0
 	})
 }
 
 // cancelIfStuck cancels a Leave that cannot succeed.
 func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFunc) {
-	began, timeout := time.Now(), leaveTimeout
+	start, timeout := time.Now(), leaveTimeout
 	if l.c.opts.Disk != nil {
 		timeout = leaveTimeoutWithDisk
 	}
-	leasedAt, movedAt := began, began
+	leasedAt, movedAt := start, start
 	for {
 		select {
 		case <-ctx.Done():
@@ -133,7 +133,7 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 		switch {
 		case l.c.opts.Disk != nil && time.Since(movedAt) > timeout: // The other members probably lack the memory.
 			cancel(catalog.NoEligibleMember)
-		case l.noMemberRemains(time.Since(began) < timeout):
+		case l.noMemberRemains(time.Since(start) < timeout):
 			cancel(catalog.NoEligibleMember)
 		case time.Since(leasedAt) > timeout:
 			cancel(errNoLeader)
@@ -145,17 +145,17 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 // pointless. If this node has a disk, only members that are up and responsive count as remaining. Otherwise members
 // that are down also count if includeDown is set, and leaving members with shards count if this node saves the
 // cluster's data.
-func (l leaver) noMemberRemains(countDown bool) bool {
-	d := l.c.store.topology()
-	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
+func (l leaver) noMemberRemains(includeDown bool) bool {
+	topo := l.c.store.topology()
+	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
 		switch {
-		case m.Number == d.Self || m.Witness || l.c.net.nodes.left(m.ID):
+		case m.Number == topo.Self || m.Witness || l.c.net.nodes.left(m.ID):
 			return false
 		case l.c.opts.Disk != nil:
 			return m.State == topology.Up && l.c.net.nodes.alive(m.ID)
 		}
-		return m.State == topology.Up || m.State == topology.Down && countDown ||
-			m.State == topology.Leaving && l.savesData && shardCount(d, m.Number) > 0
+		return m.State == topology.Up || m.State == topology.Down && includeDown ||
+			m.State == topology.Leaving && l.savesData && shardCount(topo, m.Number) > 0
 	})
 }
 

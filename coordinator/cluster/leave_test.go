@@ -16,17 +16,17 @@ import (
 // autoCommitMoves commits every move as soon as it starts, as if the data had been transferred instantly.
 func (g *group) autoCommitMoves() {
 	done := make(chan struct{})
-	var wait sync.WaitGroup
-	g.t.Cleanup(wait.Wait)
+	var wg sync.WaitGroup
+	g.t.Cleanup(wg.Wait)
 	g.t.Cleanup(func() { close(done) })
 	nodes := slices.Clone(g.nodes)
 	for _, n := range nodes {
-		wait.Go(func() {
+		wg.Go(func() {
 			for {
-				d := n.Topology()
-				for i, p := range d.Assignments {
-					if p.MoveTarget != 0 && p.Primary == d.Self {
-						commitMove(testContext(g.t), n, d, i, nodes)
+				topo := n.Topology()
+				for i, p := range topo.Assignments {
+					if p.MoveTarget != 0 && p.Primary == topo.Self {
+						commitMove(testContext(g.t), n, topo, i, nodes)
 					}
 				}
 				select {
@@ -56,7 +56,7 @@ func TestLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.stop()
-	g.oneCluster(2)
+	g.waitOneCluster(2)
 	g.waitVoters(1)
 	for _, n := range g.up() {
 		for i, p := range n.Topology().Assignments {
@@ -71,7 +71,7 @@ func TestLeave(t *testing.T) {
 	}
 	g.waitAll("a lease", (*node).serves)
 	g.start(g.restartOptions(n, false)) // It can join again.
-	g.oneCluster(3)
+	g.waitOneCluster(3)
 }
 
 func TestLastNodeCannotLeave(t *testing.T) {
@@ -90,16 +90,16 @@ func TestAllLeave(t *testing.T) {
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	g.autoCommitMoves()
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, n := range g.nodes {
-		wait.Go(func() {
+		wg.Go(func() {
 			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, catalog.NoEligibleMember) {
-				t.Errorf("%s: %v", n.o.Name, err)
+				t.Errorf("%s: %v", n.opts.Name, err)
 			}
 			n.Stop()
 		})
 	}
-	wait.Wait()
+	wg.Wait()
 }
 
 // TestLeaveWithoutQuorum verifies that Leave gives up when too many nodes have crashed.
@@ -125,8 +125,8 @@ func TestDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.waitAll("the drain to finish", func(n *node) bool {
-		d := n.Topology()
-		return shardCount(d, 1) == 0 && d.Member(1).State == topology.Leaving && !slices.Contains(d.Voters, 1)
+		topo := n.Topology()
+		return shardCount(topo, 1) == 0 && topo.Member(1).State == topology.Leaving && !slices.Contains(topo.Voters, 1)
 	})
 	if !g.nodes[0].serves() {
 		t.Error("the drained node has stopped serving its clients")
@@ -141,28 +141,28 @@ func TestRemove(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
-	by := g.nodes[2]
-	if err := by.Remove(testContext(t), 1); !errors.Is(err, catalog.NotDown) {
+	operator := g.nodes[2]
+	if err := operator.Remove(testContext(t), 1); !errors.Is(err, catalog.NotDown) {
 		t.Fatalf("removing a member that is up: %v", err)
 	}
-	was := g.nodes[0].self.id
+	before := g.nodes[0].self.id
 	g.nodes[0].stop()
-	g.wait("down", func() bool { return by.Topology().Member(1).State == topology.Down })
+	g.wait("down", func() bool { return operator.Topology().Member(1).State == topology.Down })
 	g.wait("the node to be removed", func() bool { // The other members may briefly appear down during an election.
-		err := by.Remove(testContext(t), 1)
+		err := operator.Remove(testContext(t), 1)
 		if err != nil && !errors.Is(err, catalog.NoEligibleMember) {
 			t.Fatal(err)
 		}
 		return err == nil
 	})
 	g.waitAll("new primaries", func(n *node) bool {
-		d := n.Topology()
-		return len(d.Members) == 2 && shardCount(d, 1) == 0 && d.Assignments[0].LostAt != 0
+		topo := n.Topology()
+		return len(topo.Members) == 2 && shardCount(topo, 1) == 0 && topo.Assignments[0].LostAt != 0
 	})
 	g.waitAll("the node to leave the raft group", func(n *node) bool {
-		return !n.store.raftStatus().Conf.Contains(was.RaftID)
+		return !n.store.raftStatus().Conf.Contains(before.RaftID)
 	})
-	if err := by.Remove(testContext(t), 1); err == nil {
+	if err := operator.Remove(testContext(t), 1); err == nil {
 		t.Error("a member was removed twice")
 	}
 }
@@ -174,23 +174,23 @@ func TestRemovedNodeRejoins(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
-	cut := g.nodes[0]
-	if g.leader() == cut {
-		cut = g.nodes[1]
+	partitioned := g.nodes[0]
+	if g.leader() == partitioned {
+		partitioned = g.nodes[1]
 	}
-	number := cut.Topology().Self
-	g.partition(cut, true)
+	number := partitioned.Topology().Self
+	g.partition(partitioned, true)
 	for _, n := range g.nodes {
-		if n != cut {
+		if n != partitioned {
 			g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 		}
 	}
-	g.wait("the partitioned node to lose its leader", func() bool { return cut.raft.status().Leader == 0 })
+	g.wait("the partitioned node to lose its leader", func() bool { return partitioned.raft.status().Leader == 0 })
 	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
 	g.wait("the node to leave the raft group", func() bool {
-		return !g.leader().store.raftStatus().Conf.Contains(cut.self.id.RaftID)
+		return !g.leader().store.raftStatus().Conf.Contains(partitioned.self.id.RaftID)
 	})
-	g.partition(cut, false)
-	g.oneCluster(3)
+	g.partition(partitioned, false)
+	g.waitOneCluster(3)
 	g.waitAll("a lease", (*node).serves)
 }

@@ -35,8 +35,8 @@ type network struct {
 // clusterID returns the ID of the cluster that this node belongs to or is trying to join, or "" if there is none.
 func (n *network) clusterID() (id string) {
 	id, _ = n.store.cluster()
-	if to := n.joining.Load(); id == "" && to != nil {
-		return *to
+	if joiningID := n.joining.Load(); id == "" && joiningID != nil {
+		return *joiningID
 	}
 	return id
 }
@@ -82,8 +82,8 @@ func (n *network) startGossip(origin string) (err error) {
 		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
 		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone,
 		Witness: n.opts.Witness, Isolated: n.opts.Isolated,
-		Logger: n.opts.Logger, OnChange: func(all []membership.Member) {
-			n.nodes.update(all)
+		Logger: n.opts.Logger, OnChange: func(members []membership.Member) {
+			n.nodes.update(members)
 			n.store.wake()
 		},
 	})
@@ -129,10 +129,10 @@ func (n *network) raftAddr(id uint64) (addr string) {
 // memberAddrs returns the other members' gossip addresses according to the catalog, because gossip may have forgotten
 // some.
 func (n *network) memberAddrs() (addrs []string) {
-	if d := n.store.topology(); d != nil {
-		for i := range d.Members {
-			m := &d.Members[i]
-			if m.Number != d.Self {
+	if topo := n.store.topology(); topo != nil {
+		for i := range topo.Members {
+			m := &topo.Members[i]
+			if m.Number != topo.Self {
 				addrs = append(addrs, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 			}
 		}
@@ -173,7 +173,7 @@ func (n *network) unresponsiveMembers() string {
 	n.store.read(func(s *catalog.State) {
 		for _, m := range s.Members() {
 			if m.ID != n.self.id.ID && !n.nodes.alive(m.ID) {
-				names = append(names, describe(&m.Member))
+				names = append(names, describeMember(&m.Member))
 			}
 		}
 	})
@@ -234,6 +234,6 @@ func (n *network) handleCheckName(context.Context, transport.From, []byte) ([]by
 }
 
 // describeMember returns a member's name and gossip address, for messages.
-func describe(m *topology.Member) string {
+func describeMember(m *topology.Member) string {
 	return fmt.Sprintf("%s at %s", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 }

@@ -21,11 +21,11 @@ func (c *Cluster) Recover(ctx context.Context) error { return c.recoverer.run(ct
 
 // Drain starts moving all of member n's shards to other members.
 func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
-	m, err := c.store.memberID(n)
+	id, err := c.store.memberID(n)
 	if err != nil {
 		return err
 	}
-	_, err = c.Propose(ctx, catalog.NewLeaving(m, time.Now().UnixMilli()))
+	_, err = c.Propose(ctx, catalog.NewLeaving(id, time.Now().UnixMilli()))
 	return err
 }
 

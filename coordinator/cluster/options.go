@@ -100,11 +100,11 @@ type BootstrapOptions struct {
 }
 
 // extraSettings returns the result of InitialSettings, if that is set.
-func (f *BootstrapOptions) extraSettings() []string {
-	if f.InitialSettings == nil {
+func (o *BootstrapOptions) extraSettings() []string {
+	if o.InitialSettings == nil {
 		return nil
 	}
-	return f.InitialSettings()
+	return o.InitialSettings()
 }
 
 // Hooks connects the rest of the node to the cluster. Calls to one hook do not overlap unless noted. Any hook may be

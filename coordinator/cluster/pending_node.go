@@ -13,40 +13,40 @@ type PendingNode struct{ c *Cluster }
 
 // Topology returns the catalog as the previous incarnation last knew it, or nil if it knew none. If the catalog log is
 // lost, the result is reconstructed from the disk.
-func (w PendingNode) Topology() *topology.Topology {
-	if !w.c.data.isOrphan() {
-		return w.c.Topology()
+func (p PendingNode) Topology() *topology.Topology {
+	if !p.c.data.isOrphan() {
+		return p.c.Topology()
 	}
-	me := w.c.net.selfMember().Member
-	me.Number = 1
-	d := &topology.Topology{
-		Slots: topology.EvenSlots(w.c.self.id.Shards), ClusterID: w.c.self.id.Cluster, ClusterName: w.c.opts.Cluster,
-		Self: me.Number, Members: []topology.Member{me}, Assignments: make([]topology.Assignment, w.c.self.id.Shards),
+	self := p.c.net.selfMember().Member
+	self.Number = 1
+	topo := &topology.Topology{
+		Slots: topology.EvenSlots(p.c.self.id.Shards), ClusterID: p.c.self.id.Cluster, ClusterName: p.c.opts.Cluster,
+		Self: self.Number, Members: []topology.Member{self}, Assignments: make([]topology.Assignment, p.c.self.id.Shards),
 	}
-	for _, k := range w.c.data.storedShards() {
-		if k.Shard < len(d.Assignments) {
-			d.Assignments[k.Shard] = topology.Assignment{Primary: me.Number, Epoch: k.Epoch}
+	for _, stored := range p.c.data.storedShards() {
+		if stored.Shard < len(topo.Assignments) {
+			topo.Assignments[stored.Shard] = topology.Assignment{Primary: self.Number, Epoch: stored.Epoch}
 		}
 	}
-	return d
+	return topo
 }
 
 // Missing returns what Recover would abandon.
-func (w PendingNode) Missing() Missing {
-	if w.c.data.isOrphan() {
-		return Missing{Nodes: []string{"all other nodes"}, Shards: w.c.self.id.Shards - len(w.c.data.storedShards()),
+func (p PendingNode) Missing() Missing {
+	if p.c.data.isOrphan() {
+		return Missing{Nodes: []string{"all other nodes"}, Shards: p.c.self.id.Shards - len(p.c.data.storedShards()),
 			Keys: Unknown}
 	}
-	return w.c.Missing()
+	return p.c.Missing()
 }
 
 // Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
 // lost.
-func (w PendingNode) Recover(ctx context.Context) error { return w.c.Recover(ctx) }
+func (p PendingNode) Recover(ctx context.Context) error { return p.c.Recover(ctx) }
 
 // Settings returns the cluster's settings as name-value pairs.
-func (w PendingNode) Settings() (pairs []string) {
-	w.c.store.read(func(s *catalog.State) {
+func (p PendingNode) Settings() (pairs []string) {
+	p.c.store.read(func(s *catalog.State) {
 		s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
 	})
 	return pairs

@@ -16,7 +16,7 @@ import (
 // ended.
 
 // incarnationFile records the last incarnation that held the lock on the node's directory.
-const processFile = "incarnation.json"
+const incarnationFile = "incarnation.json"
 
 type incarnationRecord struct {
 	Incarnation uint64 `json:"incarnation"`
@@ -26,11 +26,11 @@ type incarnationRecord struct {
 
 // recordIncarnation records that this incarnation holds the directory. It returns the incarnation that held it before
 // if that one is known to have ended, and 0 otherwise.
-func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error) {
-	if h.dir == "" {
+func (nd *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error) {
+	if nd.dir == "" {
 		return 0, nil
 	}
-	name := filepath.Join(h.dir, processFile)
+	name := filepath.Join(nd.dir, incarnationFile)
 	current, previous := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
 	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &previous) == nil &&
 		previous.Boot == current.Boot && current.Boot != "" {
@@ -44,7 +44,7 @@ func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error
 		err = os.Rename(name+".new", name)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("--dir %s: %w", h.dir, err)
+		return 0, fmt.Errorf("--dir %s: %w", nd.dir, err)
 	}
 	return ended, nil
 }
@@ -61,13 +61,13 @@ type previousRun struct {
 func (j *joiner) endedIncarnation() uint64 {
 	st := j.raft.status()
 	m, ok := j.store.selfMember()
-	b := &j.previous
+	prev := &j.previous
 	switch {
-	case !ok || !st.IsLeader || b.ended == m.Incarnation:
-		return b.ended
+	case !ok || !st.IsLeader || prev.ended == m.Incarnation:
+		return prev.ended
 	case isSoleVoter(&st):
 		return m.Incarnation
-	case !b.tenure.OutlastsLeases(st.Term, leaseNow()):
+	case !prev.tenure.OutlastsLeases(st.Term, leaseNow()):
 		return 0
 	}
 	return m.Incarnation

@@ -81,10 +81,10 @@ func (p *proposer) proposeAt(
 
 // proposeLocally proposes an entry on this node, which must be the leader.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
-	if first, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
+	if prerequisite, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
-	} else if first != nil {
-		if r, err := p.proposeLocally(ctx, first); err != nil {
+	} else if prerequisite != nil {
+		if r, err := p.proposeLocally(ctx, prerequisite); err != nil {
 			return catalog.Result{}, err
 		} else if r.Refused == catalog.IneligibleTarget && e.GetRemove() != nil {
 			// The failover was refused. Removing the member now would restart its shards empty even though a replica

@@ -23,7 +23,7 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	g := newGroup(t)
 	g.bootstrap()
 	g.start(g.joiner())
-	g.oneCluster(2)
+	g.waitOneCluster(2)
 	logger := slog.New(slog.DiscardHandler)
 	outsider, err := transport.Start(system.New(logger), transport.Config{
 		Bind: "127.0.0.1", Logger: logger, ClusterID: g.nodes[0].net.clusterID, Epoch: func() uint64 { return 0 },
@@ -41,13 +41,13 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	} {
 		for _, n := range g.nodes {
 			for _, kind := range []transport.Kind{kindJoin, kindPropose, kindLeaderPropose} {
-				addr := fmt.Sprint("127.0.0.1:", n.o.ActorPort)
+				addr := fmt.Sprint("127.0.0.1:", n.opts.ActorPort)
 				reply, err := outsider.Request(testContext(t), addr, kind, entry.Encode())
 				if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
 					t.Fatal(err)
 				}
 				if result, _ := parseResult(reply); err == nil && result.Err() == nil {
-					t.Errorf("%s, kind %#x, at %s: accepted", name, kind, n.o.Name)
+					t.Errorf("%s, kind %#x, at %s: accepted", name, kind, n.opts.Name)
 				}
 			}
 		}

@@ -199,7 +199,7 @@ func (g *raftGroup) quorumProgress() string {
 			case m.ID == g.self.id.ID || g.net.nodes.alive(m.ID):
 				present = append(present, m.Name)
 			default:
-				absent = append(absent, describe(&m.Member))
+				absent = append(absent, describeMember(&m.Member))
 			}
 		}
 	})

@@ -131,8 +131,8 @@ func (rc *recoverer) longestLog(ctx context.Context) (addr string, err error) {
 	})
 	best := rc.raft.status()
 	for i := range others {
-		to := rc.net.actorAddr(&others[i].Member)
-		b, err := rc.net.transport.Request(ctx, to, kindLogPosition, nil)
+		peerAddr := rc.net.actorAddr(&others[i].Member)
+		b, err := rc.net.transport.Request(ctx, peerAddr, kindLogPosition, nil)
 		if err != nil {
 			return "", fmt.Errorf("node %s is up but did not report its log position (%w): try again, or stop that "+
 				"node to recover without it",
@@ -144,7 +144,7 @@ func (rc *recoverer) longestLog(ctx context.Context) (addr string, err error) {
 			return "", errMalformed
 		}
 		if term > best.LastTerm || term == best.LastTerm && last > best.Last {
-			best.LastTerm, best.Last, addr = term, last, to
+			best.LastTerm, best.Last, addr = term, last, peerAddr
 		}
 	}
 	return addr, nil
@@ -195,24 +195,24 @@ func (rc *recoverer) forceNewCluster() error {
 
 // joinRecoveredCluster asks a node of the recovered cluster whether this incarnation is a member, and if so switches to
 // that cluster. The node's shards are unaffected.
-func (rc *recoverer) joinRecoveredCluster(ctx context.Context, to *membership.Member) error {
+func (rc *recoverer) joinRecoveredCluster(ctx context.Context, node *membership.Member) error {
 	if !rc.raft.replacing.TryLock() {
 		return nil
 	}
 	defer rc.raft.replacing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
-	addr := net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort))
+	addr := net.JoinHostPort(node.Addr, strconv.Itoa(node.ActorPort))
 	b, err := rc.net.transport.Request(ctx, addr, kindCheckMembership, nil)
 	if err != nil {
 		return err
 	}
 	d := decoder{b: b}
-	belongs, id := d.below(2), d.text(len(to.ID))
+	isMember, id := d.below(2), d.text(len(node.ID))
 	switch {
 	case d.bad:
 		return errMalformed
-	case belongs == 0:
+	case isMember == 0:
 		return errors.New("the cluster was recovered without this node and has abandoned its data: restart the node " +
 			"to rejoin empty")
 	}
@@ -235,11 +235,11 @@ func (rc *recoverer) handleCheckMembership(_ context.Context, from transport.Fro
 	rc.store.read(func(s *catalog.State) {
 		m := s.ByID(from.ID)
 		id, _ := s.Cluster()
-		yes := 0
+		isMember := 0
 		if m != nil && m.Incarnation == from.Incarnation {
-			yes = 1
+			isMember = 1
 		}
-		b = append(binary.AppendUvarint([]byte{byte(yes)}, uint64(len(id))), id...)
+		b = append(binary.AppendUvarint([]byte{byte(isMember)}, uint64(len(id))), id...)
 	})
 	return b, nil
 }
@@ -250,13 +250,13 @@ func (rc *recoverer) rebuildCatalog() error {
 	if rc.raft.runner() == nil {
 		return errNoCatalog
 	}
-	data, at := rc.data.storedShards(), time.Now().UnixMilli()
+	stored, at := rc.data.storedShards(), time.Now().UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at,
 		slices.Concat(rc.opts.Settings, rc.opts.extraSettings())...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
 		rc.store.mutate(func(s *catalog.State) {
 			var next *catalog.State
-			if next, err = catalog.Rebuild(bootstrap, rc.self.id.Cluster, rc.self.id.Recoveries, data); err == nil {
+			if next, err = catalog.Rebuild(bootstrap, rc.self.id.Cluster, rc.self.id.Recoveries, stored); err == nil {
 				*s, applied = *next, next.Applied()
 			}
 		})
@@ -266,7 +266,7 @@ func (rc *recoverer) rebuildCatalog() error {
 		return fmt.Errorf("cannot rebuild the catalog (%w): restart this node", err)
 	}
 	rc.raft.replace(r)
-	rc.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(data),
+	rc.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(stored),
 		"total_shards", rc.self.id.Shards)
 	return nil
 }

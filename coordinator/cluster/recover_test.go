@@ -12,18 +12,18 @@ import (
 
 // hasExactMembers reports whether n sees exactly the given members, all of them up, and every shard assigned to one of
 // them.
-func ownsAll(n *node, members ...string) bool {
-	d := n.Topology()
-	if len(d.Members) != len(members) {
+func hasExactMembers(n *node, members ...string) bool {
+	topo := n.Topology()
+	if len(topo.Members) != len(members) {
 		return false
 	}
-	for _, m := range d.Members {
+	for _, m := range topo.Members {
 		if !slices.Contains(members, m.Name) || m.State != topology.Up {
 			return false
 		}
 	}
-	for _, p := range d.Assignments {
-		if d.Member(p.Primary) == nil {
+	for _, p := range topo.Assignments {
+		if topo.Member(p.Primary) == nil {
 			return false
 		}
 	}
@@ -60,20 +60,20 @@ func TestRecover(t *testing.T) {
 	for _, n := range g.nodes[:3] {
 		n.stop()
 	}
-	left := g.nodes[3:]
+	survivors := g.nodes[3:]
 	g.wait("quorum to be lost", func() bool {
-		return left[0].recoverer.checkQuorumLost() == nil && left[1].recoverer.checkQuorumLost() == nil &&
-			len(left[0].Missing().Nodes) == 3
+		return survivors[0].recoverer.checkQuorumLost() == nil && survivors[1].recoverer.checkQuorumLost() == nil &&
+			len(survivors[0].Missing().Nodes) == 3
 	})
-	if m := left[0].Missing(); m.Shards+left[0].ShardCount()+left[1].ShardCount() != 12 {
+	if m := survivors[0].Missing(); m.Shards+survivors[0].ShardCount()+survivors[1].ShardCount() != 12 {
 		t.Errorf("missing: %+v", m)
 	}
-	if err := left[0].Recover(testContext(t)); err != nil {
+	if err := survivors[0].Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	g.waitAll("a two-node cluster", func(n *node) bool { return ownsAll(n, "n4", "n5") && n.serves() })
-	after := left[1].Topology()
-	if after.ClusterID == before.ClusterID || after.ClusterID != left[0].Topology().ClusterID {
+	g.waitAll("a two-node cluster", func(n *node) bool { return hasExactMembers(n, "n4", "n5") && n.serves() })
+	after := survivors[1].Topology()
+	if after.ClusterID == before.ClusterID || after.ClusterID != survivors[0].Topology().ClusterID {
 		t.Errorf("cluster ID was %s, now %s", before.ClusterID, after.ClusterID)
 	}
 	for i, p := range before.Assignments { // The survivor keeps its shards.
@@ -81,18 +81,18 @@ func TestRecover(t *testing.T) {
 			t.Errorf("shard %d was %+v, now %+v", i, p, after.Assignments[i])
 		}
 	}
-	if _, err := left[1].Propose(testContext(t), catalog.NewSettings("a", "b")); err != nil {
+	if _, err := survivors[1].Propose(testContext(t), catalog.NewSettings("a", "b")); err != nil {
 		t.Error(err)
 	}
 
 	o = g.options()
-	o.Join = []string{gossip(left[1].o)}
+	o.Join = []string{gossip(survivors[1].opts)}
 	g.start(o)
-	g.waitAll("the new node to join", func(n *node) bool { return ownsAll(n, "n4", "n5", "n6") })
+	g.waitAll("the new node to join", func(n *node) bool { return hasExactMembers(n, "n4", "n5", "n6") })
 
-	g.start(g.nodes[0].o)
+	g.start(g.nodes[0].opts)
 	g.wait("the lost node to rejoin", func() bool {
-		return ownsAll(g.nodes[6], "n1", "n4", "n5", "n6") && g.nodes[6].serves()
+		return hasExactMembers(g.nodes[6], "n1", "n4", "n5", "n6") && g.nodes[6].serves()
 	})
 	if id := g.nodes[6].Topology().ClusterID; id != after.ClusterID {
 		t.Errorf("the returning node is in cluster %s", id)
@@ -105,23 +105,23 @@ func TestRecoverLearner(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 2)
-	g.waitAll("both nodes", func(n *node) bool { return ownsAll(n, "n1", "n2") })
-	if d := g.nodes[1].Topology(); len(d.Voters) != 1 {
-		t.Fatalf("%d voters", len(d.Voters))
+	g.waitAll("both nodes", func(n *node) bool { return hasExactMembers(n, "n1", "n2") })
+	if topo := g.nodes[1].Topology(); len(topo.Voters) != 1 {
+		t.Fatalf("%d voters", len(topo.Voters))
 	}
 	g.leader().stop()
-	left := g.up()[0]
+	survivor := g.up()[0]
 	g.wait("quorum to be lost", func() bool {
-		return left.recoverer.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1
+		return survivor.recoverer.checkQuorumLost() == nil && len(survivor.Missing().Nodes) == 1
 	})
-	if err := left.Leave(testContext(t), false); err == nil {
+	if err := survivor.Leave(testContext(t), false); err == nil {
 		t.Error("Leave succeeded without a quorum")
 	}
-	left.joiner.leaving.Store(false)
-	if err := left.Recover(testContext(t)); err != nil {
+	survivor.joiner.leaving.Store(false)
+	if err := survivor.Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	g.waitAll("a single-node cluster", func(n *node) bool {
-		return ownsAll(n, left.o.Name) && n.serves() && n.ShardCount() == 12
+		return hasExactMembers(n, survivor.opts.Name) && n.serves() && n.ShardCount() == 12
 	})
 }

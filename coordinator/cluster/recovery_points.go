@@ -17,58 +17,58 @@ type RecoveryPoints struct{ Cluster *Cluster }
 var errNoRecoveryPoints = errors.New("the node does not take part in recovery points")
 
 // LastPoint implements recovery.Catalog.
-func (m RecoveryPoints) LastPoint() (last catalog.RecoveryPoint) {
-	m.Cluster.store.read(func(s *catalog.State) { last = s.LastRecoveryPoint() })
+func (rp RecoveryPoints) LastPoint() (last catalog.RecoveryPoint) {
+	rp.Cluster.store.read(func(s *catalog.State) { last = s.LastRecoveryPoint() })
 	return last
 }
 
 // SetPoint implements recovery.Catalog.
-func (m RecoveryPoints) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
-	_, err := m.Cluster.Propose(ctx, catalog.NewRecoveryPoint(next))
+func (rp RecoveryPoints) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
+	_, err := rp.Cluster.Propose(ctx, catalog.NewRecoveryPoint(next))
 	return err
 }
 
 // LeaderTopology implements recovery.Cluster.
-func (m RecoveryPoints) LeaderTopology() *topology.Topology {
-	if !m.Cluster.store.raftStatus().IsLeader {
+func (rp RecoveryPoints) LeaderTopology() *topology.Topology {
+	if !rp.Cluster.store.raftStatus().IsLeader {
 		return nil
 	}
-	return m.Cluster.store.topology()
+	return rp.Cluster.store.topology()
 }
 
 // Send implements recovery.Cluster.
-func (m RecoveryPoints) Send(
-	ctx context.Context, to *topology.Member, r recovery.Request,
-) (a recovery.Response, err error) {
-	if to.ID == m.Cluster.store.self {
-		return m.handleLocally(ctx, r)
+func (rp RecoveryPoints) Send(
+	ctx context.Context, to *topology.Member, req recovery.Request,
+) (resp recovery.Response, err error) {
+	if to.ID == rp.Cluster.store.self {
+		return rp.handleLocally(ctx, req)
 	}
-	b, err := json.Marshal(r)
+	b, err := json.Marshal(req)
 	if err == nil {
-		b, err = m.Cluster.net.transport.Request(ctx, m.Cluster.net.actorAddr(to), kindRecoveryPoint, b)
+		b, err = rp.Cluster.net.transport.Request(ctx, rp.Cluster.net.actorAddr(to), kindRecoveryPoint, b)
 	}
 	if err == nil {
-		err = json.Unmarshal(b, &a)
+		err = json.Unmarshal(b, &resp)
 	}
-	return a, err
+	return resp, err
 }
 
-func (m RecoveryPoints) handleLocally(ctx context.Context, r recovery.Request) (recovery.Response, error) {
-	if hooks := m.Cluster.self.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
-		return hooks.RecoveryPoint(ctx, r)
+func (rp RecoveryPoints) handleLocally(ctx context.Context, req recovery.Request) (recovery.Response, error) {
+	if hooks := rp.Cluster.self.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
+		return hooks.RecoveryPoint(ctx, req)
 	}
 	return recovery.Response{}, errNoRecoveryPoints
 }
 
 // handleRequest responds to a recovery point request from the leader.
-func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
-	var r recovery.Request
-	if err := json.Unmarshal(payload, &r); err != nil {
+func (rp RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
+	var req recovery.Request
+	if err := json.Unmarshal(payload, &req); err != nil {
 		return nil, errMalformed
 	}
-	a, err := m.handleLocally(ctx, r)
+	resp, err := rp.handleLocally(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(a)
+	return json.Marshal(resp)
 }

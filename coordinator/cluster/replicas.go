@@ -19,8 +19,8 @@ var errIncarnationEnded = errors.New("this node's incarnation is no longer curre
 // holds even if AddReplica fails, because the entry may still be applied later. catalog.ShardMissing means that this
 // node has since gained a shard, or that a shard's epoch has changed.
 func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stored []topology.StoredShard) error {
-	return c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
-		return catalog.NewReplicaAdd(me, ref, stored)
+	return c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
+		return catalog.NewReplicaAdd(self, ref, stored)
 	})
 }
 
@@ -29,8 +29,8 @@ func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stor
 // is about to be failed over. retained means that the replica keeps its data, so the catalog lists it as a stale
 // replica.
 func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, isolated, retained bool) error {
-	err := c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
-		e := catalog.NewReplicaDrop(me, ref, isolated)
+	err := c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
+		e := catalog.NewReplicaDrop(self, ref, isolated)
 		e.GetReplicaDrop().Retained = retained
 		return e
 	})
@@ -64,8 +64,8 @@ func (c *Cluster) Switchover(
 	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
 	awaitEpoch func(epoch uint64),
 ) error {
-	err := c.proposeReplicaChange(ctx, to, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
-		return catalog.NewSwitchover(me, ref, shards, temporary)
+	err := c.proposeReplicaChange(ctx, to, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
+		return catalog.NewSwitchover(self, ref, shards, temporary)
 	})
 	if err == nil {
 		return nil
@@ -88,22 +88,22 @@ var errReplicaEnded = errors.New("the replica's incarnation has ended")
 // Each entry names the version of the in-sync set that it is based on, so duplicate and late entries have no effect.
 func (c *Cluster) proposeReplicaChange(
 	ctx context.Context, replica topology.Replica,
-	entry func(me *catalog.Member, other catalog.IncarnationRef) *catalog.Entry,
+	newEntry func(self *catalog.Member, other catalog.IncarnationRef) *catalog.Entry,
 ) error {
 	for {
 		var e *catalog.Entry
 		err, ended := errIncarnationEnded, false
 		c.store.read(func(s *catalog.State) {
-			me, other := s.ByID(c.self.id.ID), s.ByNumber(replica.Member)
+			self, other := s.ByID(c.self.id.ID), s.ByNumber(replica.Member)
 			switch {
-			case me == nil || me.Incarnation != c.self.incarnation:
+			case self == nil || self.Incarnation != c.self.incarnation:
 			case other == nil || other.IncarnationID != replica.IncarnationID || other.Incarnation == 0:
 				// A replica on disk remains promotable until it is dropped.
-				if err = errReplicaEnded; me.DiskReplica != 0 {
-					e, err, ended = catalog.NewReplicaDrop(me, catalog.IncarnationRef{}, false), nil, true
+				if err = errReplicaEnded; self.DiskReplica != 0 {
+					e, err, ended = catalog.NewReplicaDrop(self, catalog.IncarnationRef{}, false), nil, true
 				}
 			default:
-				e, err = entry(me, catalog.IncarnationRef{ID: other.ID, Incarnation: other.Incarnation}), nil
+				e, err = newEntry(self, catalog.IncarnationRef{ID: other.ID, Incarnation: other.Incarnation}), nil
 			}
 		})
 		if err != nil {

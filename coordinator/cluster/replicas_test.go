@@ -11,25 +11,25 @@ import (
 )
 
 // shards returns the node's shards and their epochs, as a complete replica would hold them.
-func (n *node) shards() (all []topology.StoredShard) {
-	d := n.Topology()
-	for i, p := range d.Assignments {
-		if p.Primary == d.Self {
-			all = append(all, topology.StoredShard{Shard: i, Epoch: p.Epoch})
+func (n *node) shards() (stored []topology.StoredShard) {
+	topo := n.Topology()
+	for i, p := range topo.Assignments {
+		if p.Primary == topo.Self {
+			stored = append(stored, topology.StoredShard{Shard: i, Epoch: p.Epoch})
 		}
 	}
-	return all
+	return stored
 }
 
 func (n *node) asReplica() topology.Replica {
-	me := n.Topology().LocalMember()
-	return topology.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
+	self := n.Topology().LocalMember()
+	return topology.Replica{Member: self.Number, IncarnationID: self.IncarnationID}
 }
 
 // addReplica adds another node to n's in-sync set.
-func (g *group) addReplica(n, by *node) {
+func (g *group) addReplica(n, replica *node) {
 	g.t.Helper()
-	if err := n.AddReplica(testContext(g.t), by.asReplica(), n.shards()); err != nil {
+	if err := n.AddReplica(testContext(g.t), replica.asReplica(), n.shards()); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -70,17 +70,17 @@ func TestFailover(t *testing.T) {
 		catalog.ShardMissing) {
 		t.Error("adding a replica that lacks a shard:", err)
 	}
-	was := lost.Topology().LocalMember()
+	before := lost.Topology().LocalMember()
 	g.partition(lost, true)
 	failedOver := func(n *node) bool {
-		d := n.Topology()
-		return shardCount(d, was.Number) == 0 && shardCount(d, candidate.Topology().Self) == 8
+		topo := n.Topology()
+		return shardCount(topo, before.Number) == 0 && shardCount(topo, candidate.Topology().Self) == 8
 	}
 	g.wait("the failover", func() bool { return failedOver(candidate) && failedOver(other) })
-	d := candidate.Topology()
-	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID ||
-		d.Member(was.Number).State != topology.Down {
-		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
+	topo := candidate.Topology()
+	if successor, resolvedAs := topo.Successor(before.IncarnationID); successor.Number != topo.Self || resolvedAs != before.IncarnationID ||
+		topo.Member(before.Number).State != topology.Down {
+		t.Errorf("%+v, %+v", topo.PreviousIncarnations, topo.Members)
 	}
 	if err := candidate.MarkReplicated(testContext(t), candidate.shards()); err != nil {
 		t.Error(err)
@@ -97,11 +97,11 @@ func TestFailover(t *testing.T) {
 	o := g.restartOptions(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID ||
+	if after := n.Topology().LocalMember(); after.Number != before.Number || after.IncarnationID == before.IncarnationID ||
 		n.ShardCount() != 0 {
-		t.Errorf("member is %+v, was %+v", now, was)
+		t.Errorf("member is %+v, was %+v", after, before)
 	}
-	g.oneCluster(3)
+	g.waitOneCluster(3)
 	g.waitAll("a lease", (*node).serves)
 }
 
@@ -122,10 +122,10 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 	g.addReplica(n, g.nodes[0])
 	g.wait("the shards to reach the disk", func() bool { return len(disk.StoredShards()) == 6 })
 	n = g.start(g.restartOptions(n, true))
-	d := n.Topology()
-	if shardCount(d, d.Self) != 0 || shardCount(d, g.nodes[0].Topology().Self) != 12 ||
+	topo := n.Topology()
+	if shardCount(topo, topo.Self) != 0 || shardCount(topo, g.nodes[0].Topology().Self) != 12 ||
 		!n.log.contains("outdated data moved aside") {
-		t.Errorf("%+v\n%s", d.Assignments, n.log.text.String())
+		t.Errorf("%+v\n%s", topo.Assignments, n.log.text.String())
 	}
 }
 
@@ -135,19 +135,19 @@ func TestIsolatedNodeFailsOver(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
-	n, by := g.nodes[1], g.nodes[2]
+	n, replica := g.nodes[1], g.nodes[2]
 	number, refused := n.Topology().Self, false
 	g.wait("the failover", func() bool {
 		// On a slow machine the leader may have changed or missed heartbeats, in which case it allows the drop.
-		switch err := n.DropReplica(testContext(t), by.asReplica(), true, false); {
+		switch err := n.DropReplica(testContext(t), replica.asReplica(), true, false); {
 		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
 		case err == nil || errors.Is(err, errIncarnationEnded):
-			_ = n.AddReplica(testContext(t), by.asReplica(), n.shards())
+			_ = n.AddReplica(testContext(t), replica.asReplica(), n.shards())
 		default:
 			t.Fatal(err)
 		}
-		return by.Topology().Member(number).Incarnation == 0
+		return replica.Topology().Member(number).Incarnation == 0
 	})
 	if !refused {
 		t.Error("the isolated node was allowed to continue alone")

@@ -131,10 +131,10 @@ func (rs *reports) leaderReport() (r Report) {
 				continue
 			}
 			r.Heartbeats = append(r.Heartbeats, HeartbeatAge{m.Number, leaseNow() - last.at, last.stall.Description})
-			for _, v := range last.moves {
-				if v.Shard < s.Shards() && s.Assignment(v.Shard).MoveID == v.ID {
-					v.Age += leaseNow() - last.at
-					r.Moves = append(r.Moves, v)
+			for _, move := range last.moves {
+				if move.Shard < s.Shards() && s.Assignment(move.Shard).MoveID == move.ID {
+					move.Age += leaseNow() - last.at
+					r.Moves = append(r.Moves, move)
 				}
 			}
 		}
@@ -187,10 +187,10 @@ func (rs *reports) view(st *consensus.Status) catalog.View {
 		Now: leaseNow(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &rs.loads,
 		Alive: func(id string) bool { return id == rs.self.id.ID || rs.net.nodes.alive(id) },
 		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
-			s, ok := rs.heartbeats[m.ID]
+			last, ok := rs.heartbeats[m.ID]
 			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
-			ok = ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
-			return catalog.HeartbeatInfo{Age: leaseNow() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok
+			ok = ok && last.incarnation == m.Incarnation && !last.stall.TimedOut
+			return catalog.HeartbeatInfo{Age: leaseNow() - last.at, MaxClusterVersion: last.maxClusterVersion}, ok
 		},
 	}
 }
@@ -211,18 +211,18 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 }
 
 // screenProposal runs on the leader before it proposes e. It returns an entry that must be applied first, or a refusal.
-func (rs *reports) screenProposal(e *catalog.Entry) (first *catalog.Entry, refused catalog.Refusal) {
+func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry, refused catalog.Refusal) {
 	rs.store.read(func(s *catalog.State) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		v := rs.view(&consensus.Status{})
-		if first = s.Prerequisite(e, v); first.GetTruncate() != nil && rs.net.hasSurvivor(s) {
-			first = nil
+		if prerequisite = s.Prerequisite(e, v); prerequisite.GetTruncate() != nil && rs.net.hasSurvivor(s) {
+			prerequisite = nil
 		}
-		if first.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
+		if prerequisite.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
 			refused = catalog.AwaitingPeers
 		}
-		if first != nil || refused != catalog.Accepted {
+		if prerequisite != nil || refused != catalog.Accepted {
 			return
 		}
 		drop := e.GetReplicaDrop()
@@ -237,22 +237,22 @@ func (rs *reports) screenProposal(e *catalog.Entry) (first *catalog.Entry, refus
 			delete(rs.isolated, primary.ID)
 		}
 	})
-	return first, refused
+	return prerequisite, refused
 }
 
 // withholdsLease reports whether to ignore a heartbeat from an isolated node, so that its lease expires and its replica
 // is promoted.
-func (rs *reports) withholdsLease(s *catalog.State, b pendingHeartbeat) bool {
+func (rs *reports) withholdsLease(s *catalog.State, hb pendingHeartbeat) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if rs.isolated[b.id] != b.incarnation {
+	if rs.isolated[hb.id] != hb.incarnation {
 		return false
 	}
-	if m := s.ByID(b.id); m != nil {
+	if m := s.ByID(hb.id); m != nil {
 		if candidate, complete := s.PromotionCandidate(m, nil); candidate != nil && complete {
 			return true
 		}
 	}
-	delete(rs.isolated, b.id)
+	delete(rs.isolated, hb.id)
 	return false
 }

@@ -22,9 +22,9 @@ func (g *group) withDir(o Options) Options {
 // are up, it will join them instead of bootstrapping.
 func (g *group) restartOptions(n *node, moved bool) Options {
 	n.stop()
-	o := n.o
+	o := n.opts
 	if up := g.up(); len(up) > 0 {
-		o.Join, o.Expect = []string{gossip(up[0].o)}, 0
+		o.Join, o.Expect = []string{gossip(up[0].opts)}, 0
 	}
 	if moved {
 		o.GossipPort, o.ActorPort = freePort(g.t), freePort(g.t)
@@ -35,7 +35,7 @@ func (g *group) restartOptions(n *node, moved bool) Options {
 // reboot removes the record of the last incarnation that held the node's directory, which has the same effect as a
 // reboot.
 func (g *group) reboot(o Options) {
-	if err := os.Remove(filepath.Join(o.Dir, processFile)); err != nil {
+	if err := os.Remove(filepath.Join(o.Dir, incarnationFile)); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -51,25 +51,25 @@ func TestRestartWithDirectory(t *testing.T) {
 	if err := n.SetSettings(testContext(t), "maxmemory", "7"); err != nil {
 		t.Fatal(err)
 	}
-	was, before := n.self.id, n.Topology()
+	originalID, before := n.self.id, n.Topology()
 	for i := range 2 {
 		o := g.restartOptions(n, true)
 		if i == 1 { // As the only voter, it knows that no other leader can have renewed its old lease.
 			g.reboot(o)
 		}
 		n = g.start(o)
-		now := n.Topology()
-		if n.self.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
-			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.self.id, was, now.Epoch, before.Epoch)
+		after := n.Topology()
+		if n.self.id != originalID || after.ClusterID != before.ClusterID || after.Epoch <= before.Epoch {
+			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.self.id, originalID, after.Epoch, before.Epoch)
 		}
-		if now.LocalMember().Incarnation == before.LocalMember().Incarnation ||
-			now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
+		if after.LocalMember().Incarnation == before.LocalMember().Incarnation ||
+			after.Assignments[0].Epoch <= before.Assignments[0].Epoch {
 			t.Error("the catalog did not record the new incarnation")
 		}
 		if n.settings["maxmemory"] != "7" {
 			t.Errorf("settings %v", n.settings)
 		}
-		before = now
+		before = after
 	}
 }
 
@@ -78,11 +78,11 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	all := g.expecting(3, 3)
-	for i := range all {
-		all[i] = g.withDir(all[i])
+	opts := g.expecting(3, 3)
+	for i := range opts {
+		opts[i] = g.withDir(opts[i])
 	}
-	g.startTogether(all...)
+	g.startTogether(opts...)
 	g.waitVoters(3)
 	g.pauseMoves()
 	for i, n := range g.nodes { // Each node will wait for a failover to a replica whose incarnation has also ended.
@@ -94,14 +94,14 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	}
 	old := g.nodes
 	g.nodes = nil
-	for i := range all { // Each node takes the next one's ports.
-		next := old[(i+1)%3].o
-		all[i].GossipPort, all[i].ActorPort = next.GossipPort, next.ActorPort
-		all[i].Expect = 0
-		g.reboot(all[i])
+	for i := range opts { // Each node takes the next one's ports.
+		next := old[(i+1)%3].opts
+		opts[i].GossipPort, opts[i].ActorPort = next.GossipPort, next.ActorPort
+		opts[i].Expect = 0
+		g.reboot(opts[i])
 	}
-	g.startTogether(all...)
-	g.oneCluster(3)
+	g.startTogether(opts...)
+	g.waitOneCluster(3)
 	g.waitVoters(3)
 	g.waitAll("a lease", (*node).serves)
 	if now := g.nodes[0].Topology().ClusterID; now != id {
@@ -117,22 +117,22 @@ func TestRestartWithoutDirectory(t *testing.T) {
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	n := g.nodes[2]
-	was, number := n.self.id, n.Topology().Self
+	before, number := n.self.id, n.Topology().Self
 	o := g.restartOptions(n, true)
 	n = g.start(o)
-	if n.self.id.ID != was.ID || n.self.id.RaftID == was.RaftID || n.Topology().Self != number {
-		t.Errorf("identity is %+v, was %+v; number is %d, was %d", n.self.id, was, n.Topology().Self, number)
+	if n.self.id.ID != before.ID || n.self.id.RaftID == before.RaftID || n.Topology().Self != number {
+		t.Errorf("identity is %+v, was %+v; number is %d, was %d", n.self.id, before, n.Topology().Self, number)
 	}
-	g.oneCluster(3)
-	g.awaitReplacement(was, n.self.id)
+	g.waitOneCluster(3)
+	g.awaitReplacement(before, n.self.id)
 }
 
 // awaitReplacement waits until a new Raft ID has replaced an old one in a group of three voters.
-func (g *group) awaitReplacement(old, now identity) {
+func (g *group) awaitReplacement(old, current identity) {
 	g.t.Helper()
 	g.waitAll("the new raft ID to replace the old one", func(m *node) bool {
 		conf := m.store.raftStatus().Conf
-		return !conf.Contains(old.RaftID) && conf.IsVoter(now.RaftID) && len(conf.Voters) == 3
+		return !conf.Contains(old.RaftID) && conf.IsVoter(current.RaftID) && len(conf.Voters) == 3
 	})
 }
 
@@ -145,27 +145,27 @@ func TestLostLog(t *testing.T) {
 	o := g.withDir(g.joiner())
 	n := g.start(o)
 	g.waitVoters(3)
-	was := n.self.id
+	before := n.self.id
 	n.stop()
 	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
 		t.Fatal(err)
 	}
 	n = g.start(g.restartOptions(n, false))
-	if n.self.id.ID != was.ID || n.self.id.RaftID == was.RaftID {
-		t.Errorf("identity is %+v, was %+v", n.self.id, was)
+	if n.self.id.ID != before.ID || n.self.id.RaftID == before.RaftID {
+		t.Errorf("identity is %+v, was %+v", n.self.id, before)
 	}
-	g.awaitReplacement(was, n.self.id)
-	was = n.self.id
+	g.awaitReplacement(before, n.self.id)
+	before = n.self.id
 	n.stop()
 	if err := os.Remove(filepath.Join(o.Dir, identityFile)); err != nil {
 		t.Fatal(err)
 	}
 	o.Name = "n3b" // The old name belongs to a different node, which is down.
 	n = g.start(o)
-	if n.self.id.ID == was.ID || n.self.id.RaftID == was.RaftID {
-		t.Errorf("identity is %+v, was %+v", n.self.id, was)
+	if n.self.id.ID == before.ID || n.self.id.RaftID == before.RaftID {
+		t.Errorf("identity is %+v, was %+v", n.self.id, before)
 	}
-	g.oneCluster(4)
+	g.waitOneCluster(4)
 }
 
 // TestInterruptedBootstrap verifies that a node that created a Raft group, but stopped before bootstrapping a cluster
@@ -176,23 +176,23 @@ func TestInterruptedBootstrap(t *testing.T) {
 	g := newGroup(t)
 	g.bootstrap()
 	o := g.withDir(g.joiner())
-	id, h, err := openNodeDir(&o)
+	id, dir, err := openNodeDir(&o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newCluster(&o, &localNode{id: id, dir: h})
+	c := newCluster(&o, &localNode{id: id, dir: dir})
 	if err := c.raft.start(true); err != nil {
 		t.Fatal(err)
 	}
 	c.raft.runner().Stop()
-	if err := h.close(); err != nil {
+	if err := dir.close(); err != nil {
 		t.Fatal(err)
 	}
 	n := g.start(o)
 	if n.self.id.ID != id.ID || n.self.id.RaftID == id.RaftID {
 		t.Errorf("identity is %+v, was %+v", n.self.id, id)
 	}
-	g.oneCluster(2)
+	g.waitOneCluster(2)
 }
 
 // TestLostData verifies that the catalog records when data was lost and how much, and that every node logs it.
@@ -219,12 +219,12 @@ func TestLostData(t *testing.T) {
 		})
 	}
 	g.start(g.restartOptions(n, false))
-	primary := func(d *topology.Topology, lost bool) bool {
-		return slices.IndexFunc(d.Assignments, func(p topology.Assignment) bool {
+	allLost := func(topo *topology.Topology, lost bool) bool {
+		return slices.IndexFunc(topo.Assignments, func(p topology.Assignment) bool {
 			return (p.LostKeys > 0 && p.LostAt > 0) != lost
 		}) < 0
 	}
-	g.waitAll("the loss", func(m *node) bool { return primary(m.Topology(), true) })
+	g.waitAll("the loss", func(m *node) bool { return allLost(m.Topology(), true) })
 	for _, m := range g.up() {
 		g.wait("a message about the loss", func() bool {
 			return m.log.contains("data lost") && m.log.contains("keys=1266")
@@ -258,7 +258,7 @@ func TestLostDataAfterFullRestart(t *testing.T) {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n = g.start(n.o)
+		n = g.start(n.opts)
 		n.stop()
 	}
 }
@@ -269,14 +269,14 @@ func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	all := g.expecting(3, 3)
-	g.startTogether(all...)
+	opts := g.expecting(3, 3)
+	g.startTogether(opts...)
 	g.waitVoters(3)
-	was := g.nodes[0].Topology().ClusterID
+	before := g.nodes[0].Topology().ClusterID
 	for _, n := range g.nodes[:2] {
 		n.stop()
 	}
-	early, started := []*node{newNode(all[0]), newNode(all[1])}, make(chan error, 2)
+	early, started := []*node{newNode(opts[0]), newNode(opts[1])}, make(chan error, 2)
 	for _, n := range early {
 		go func() { started <- n.boot(testContext(t)) }()
 	}
@@ -288,15 +288,15 @@ func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 	}
 	g.nodes[2].stop()
 	g.nodes = nil
-	g.start(all[2])
+	g.start(opts[2])
 	for _, n := range early {
 		if err := <-started; err != nil {
 			t.Fatalf("%v\n%s\n%s", err, early[0].log.text.String(), early[1].log.text.String())
 		}
 		g.add(n)
 	}
-	g.oneCluster(3)
-	if now := g.nodes[0].Topology().ClusterID; now == was {
+	g.waitOneCluster(3)
+	if now := g.nodes[0].Topology().ClusterID; now == before {
 		t.Error("the cluster ID did not change")
 	}
 }
@@ -307,35 +307,35 @@ func TestRecoverFromOnlyLog(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	all := g.expecting(3, 3)
-	all[0] = g.withDir(all[0])
-	g.startTogether(all...)
+	opts := g.expecting(3, 3)
+	opts[0] = g.withDir(opts[0])
+	g.startTogether(opts...)
 	g.waitVoters(3)
 	for _, n := range g.nodes {
 		n.stop()
 	}
 	ended := make(chan error, 3)
-	var again []*node
-	for _, o := range all {
+	var restarted []*node
+	for _, o := range opts {
 		n := newNode(o)
-		again = append(again, n)
+		restarted = append(restarted, n)
 		go func() { ended <- n.boot(testContext(t)) }()
 	}
-	g.wait("instructions in the log", func() bool { return again[0].log.contains("troupe cluster recover") })
+	g.wait("instructions in the log", func() bool { return restarted[0].log.contains("troupe cluster recover") })
 	if len(ended) > 0 {
 		t.Error("a node started before the recovery")
 	}
-	if err := again[0].log.pending.Load().Recover(testContext(t)); err != nil {
+	if err := restarted[0].log.pending.Load().Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	for range all {
+	for range opts {
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}
 	}
 	g.nodes = nil
-	for _, n := range again {
+	for _, n := range restarted {
 		g.add(n)
 	}
-	g.oneCluster(3)
+	g.waitOneCluster(3)
 }

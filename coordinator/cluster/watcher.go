@@ -34,208 +34,208 @@ type catalogWatcher struct {
 	superseded bool // the Superseded hook has been called
 }
 
-func (f *catalogWatcher) run() {
+func (w *catalogWatcher) run() {
 	reminder := time.NewTicker(lossReminderInterval)
 	defer reminder.Stop()
 	for {
 		select {
 		case <-reminder.C:
-			if f.last != nil {
-				f.logLosses(nil, f.last.Losses)
+			if w.last != nil {
+				w.logLosses(nil, w.last.Losses)
 			}
-		case <-f.tasks.ctx.Done():
+		case <-w.tasks.ctx.Done():
 			return
-		case <-f.store.changed:
-			f.poll()
+		case <-w.store.changed:
+			w.poll()
 		}
 	}
 }
 
 // poll calls the hooks for everything that has changed.
-func (f *catalogWatcher) poll() {
-	d := f.store.topology()
-	if d == nil {
+func (w *catalogWatcher) poll() {
+	topo := w.store.topology()
+	if topo == nil {
 		return
 	}
-	f.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
-	if f.last == nil || d.Epoch > f.last.Epoch {
-		if f.last == nil || d.ClusterID != f.last.ClusterID {
-			origin, r := f.store.origin()
+	w.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
+	if w.last == nil || topo.Epoch > w.last.Epoch {
+		if w.last == nil || topo.ClusterID != w.last.ClusterID {
+			origin, r := w.store.origin()
 			if r.Count > 0 {
-				f.net.gossip.SetRecovery(r)
+				w.net.gossip.SetRecovery(r)
 			}
-			if err := f.self.dir.recordCluster(&f.self.id, origin, r.Count, d.Shards()); err != nil {
-				f.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
+			if err := w.self.dir.recordCluster(&w.self.id, origin, r.Count, topo.Shards()); err != nil {
+				w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
 			}
 		}
-		if f.wasRemoved(d) {
-			f.opts.Logger.Error(errRemoved.Error())
+		if w.wasRemoved(topo) {
+			w.opts.Logger.Error(errRemoved.Error())
 		}
-		f.hooks.Functions(f.store.functions())
-		f.hooks.TopologyChanged(d)
-		f.lease.setAppliedEpoch(d.Epoch)
-		f.logChanges(d)
-		f.last = d
+		w.hooks.Functions(w.store.functions())
+		w.hooks.TopologyChanged(topo)
+		w.lease.setAppliedEpoch(topo.Epoch)
+		w.logChanges(topo)
+		w.last = topo
 	}
-	f.updateSuspicion(d)
-	if !f.superseded && f.store.superseded(f.self.incarnation) {
-		f.superseded = true
-		f.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
-		f.hooks.Superseded()
+	w.updateSuspicion(topo)
+	if !w.superseded && w.store.superseded(w.self.incarnation) {
+		w.superseded = true
+		w.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
+		w.hooks.Superseded()
 	}
-	f.syncScriptFlush()
+	w.syncScriptFlush()
 }
 
 // syncSettings calls the Settings hook if the settings have changed.
-func (f *catalogWatcher) syncSettings() {
+func (w *catalogWatcher) syncSettings() {
 	var pairs []string
 	var epoch uint64
-	f.store.read(func(s *catalog.State) {
-		if epoch = s.SettingsEpoch(); epoch != f.settingsEpoch {
+	w.store.read(func(s *catalog.State) {
+		if epoch = s.SettingsEpoch(); epoch != w.settingsEpoch {
 			s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
 		}
 	})
-	if epoch != f.settingsEpoch {
-		f.settingsEpoch = epoch
-		f.hooks.Settings(pairs)
+	if epoch != w.settingsEpoch {
+		w.settingsEpoch = epoch
+		w.hooks.Settings(pairs)
 	}
 }
 
 // syncScriptFlush calls the ScriptsFlushed hook if the script cache has been flushed since the previous poll.
-func (f *catalogWatcher) syncScriptFlush() {
+func (w *catalogWatcher) syncScriptFlush() {
 	var epoch uint64
-	f.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
-	if f.flushEpoch != nil && *f.flushEpoch != epoch {
-		f.hooks.ScriptsFlushed()
+	w.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
+	if w.flushEpoch != nil && *w.flushEpoch != epoch {
+		w.hooks.ScriptsFlushed()
 	}
-	f.flushEpoch = &epoch
+	w.flushEpoch = &epoch
 }
 
 // updateSuspicion decides which members are suspected of being down. On the data path, a member is suspected if either
 // gossip or the catalog considers it down. For control messages only gossip counts, because a member that the catalog
 // has marked down needs those messages to recover. A member that has left gossip and has no shards is not suspected,
 // because it still responds to outstanding requests and receives no new ones.
-func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
+func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
-	for i := range d.Members {
-		if m := &d.Members[i]; m.Number != d.Self {
-			down := f.net.nodes.unresponsive(m.ID)
-			drained := f.net.nodes.left(m.ID) && shardCount(d, m.Number) == 0
+	for i := range topo.Members {
+		if m := &topo.Members[i]; m.Number != topo.Self {
+			down := w.net.nodes.unresponsive(m.ID)
+			drained := w.net.nodes.left(m.ID) && shardCount(topo, m.Number) == 0
 			suspected[m.Number] = down && !drained || m.State == topology.Down
-			unresponsive[f.net.actorAddr(m)] = down
+			unresponsive[w.net.actorAddr(m)] = down
 		}
 	}
-	for i := range d.Members { // A live member may have reused the address.
-		if m := &d.Members[i]; m.Number == d.Self || !f.net.nodes.unresponsive(m.ID) {
-			unresponsive[f.net.actorAddr(m)] = false
+	for i := range topo.Members { // A live member may have reused the address.
+		if m := &topo.Members[i]; m.Number == topo.Self || !w.net.nodes.unresponsive(m.ID) {
+			unresponsive[w.net.actorAddr(m)] = false
 		}
 	}
-	for addr := range f.markedDown {
+	for addr := range w.markedDown {
 		if !unresponsive[addr] {
-			f.net.transport.MarkUp(addr)
-			delete(f.markedDown, addr)
+			w.net.transport.MarkUp(addr)
+			delete(w.markedDown, addr)
 		}
 	}
-	for addr, yes := range unresponsive {
-		if yes && !f.markedDown[addr] {
-			f.net.transport.MarkDown(addr)
-			f.markedDown[addr] = true
+	for addr, down := range unresponsive {
+		if down && !w.markedDown[addr] {
+			w.net.transport.MarkDown(addr)
+			w.markedDown[addr] = true
 		}
 	}
-	for i := range d.Members {
-		n := d.Members[i].Number
-		if was, known := f.suspected[n]; n != d.Self && (!known || was != suspected[n]) {
-			f.hooks.Suspect(n, suspected[n])
+	for i := range topo.Members {
+		n := topo.Members[i].Number
+		if wasSuspected, known := w.suspected[n]; n != topo.Self && (!known || wasSuspected != suspected[n]) {
+			w.hooks.Suspect(n, suspected[n])
 		}
 	}
-	f.suspected = suspected
+	w.suspected = suspected
 }
 
 // logChanges logs changes in the members' states, as well as failovers and data losses.
-func (f *catalogWatcher) logChanges(d *topology.Topology) {
-	log := f.opts.Logger
-	for i := range d.Members {
-		m := &d.Members[i]
-		was := topology.Up
-		if f.last != nil {
-			if before := f.last.Member(m.Number); before != nil && before.ID == m.ID {
-				was = before.State
+func (w *catalogWatcher) logChanges(topo *topology.Topology) {
+	log := w.opts.Logger
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		prevState := topology.Up
+		if w.last != nil {
+			if before := w.last.Member(m.Number); before != nil && before.ID == m.ID {
+				prevState = before.State
 			}
 		}
 		switch down := m.State == topology.Down; {
-		case down && was != topology.Down && shardCount(d, m.Number) == 0 && f.last != nil &&
-			shardCount(f.last, m.Number) > 0:
+		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0 && w.last != nil &&
+			shardCount(w.last, m.Number) > 0:
 			log.Warn("node down: its shards have been reassigned", "node", m.Name,
-				"shards", shardCount(f.last, m.Number))
-		case down && was != topology.Down && shardCount(d, m.Number) == 0:
+				"shards", shardCount(w.last, m.Number))
+		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0:
 			log.Warn("node down: no shards affected", "node", m.Name)
-		case down && was != topology.Down && d.CanFailOver(m.Number):
-			log.Warn("node down: failing over to a replica", "node", m.Name, "shards", shardCount(d, m.Number))
-		case down && was != topology.Down && m.DiskID != 0:
+		case down && prevState != topology.Down && topo.CanFailOver(m.Number):
+			log.Warn("node down: failing over to a replica", "node", m.Name, "shards", shardCount(topo, m.Number))
+		case down && prevState != topology.Down && m.DiskID != 0:
 			log.Warn("node down: its shards are unavailable until it restarts from disk",
-				"node", m.Name, "shards", shardCount(d, m.Number))
-		case down && was != topology.Down:
+				"node", m.Name, "shards", shardCount(topo, m.Number))
+		case down && prevState != topology.Down:
 			log.Warn("node down: its shards are unavailable until it returns or is removed",
-				"node", m.Name, "shards", shardCount(d, m.Number),
+				"node", m.Name, "shards", shardCount(topo, m.Number),
 				"action", fmt.Sprintf("`troupe cluster remove %s`", m.Name))
-		case !down && was == topology.Down:
+		case !down && prevState == topology.Down:
 			log.Warn("node up", "node", m.Name)
 		}
 	}
-	f.logMembershipChanges(d)
-	f.logFailovers(d)
+	w.logMembershipChanges(topo)
+	w.logFailovers(topo)
 	var known []topology.Loss
-	if f.last != nil {
-		known = f.last.Losses
+	if w.last != nil {
+		known = w.last.Losses
 	}
-	f.logLosses(known, d.Losses)
+	w.logLosses(known, topo.Losses)
 }
 
 // logFailovers logs the failovers that have occurred since the last topology.
-func (f *catalogWatcher) logFailovers(d *topology.Topology) {
+func (w *catalogWatcher) logFailovers(topo *topology.Topology) {
 	name := func(n topology.MemberNumber) string {
-		if m := d.Member(n); m != nil {
+		if m := topo.Member(n); m != nil {
 			return m.Name
 		}
 		return "" // The member has since been removed.
 	}
-	for _, t := range d.Failovers {
-		if f.last != nil && !slices.Contains(f.last.Failovers, t) {
-			f.opts.Logger.Warn("failover complete", "node", name(t.To), "from", name(t.From),
-				"shards", t.Shards, "unresponsive_for", time.Duration(t.UnresponsiveMillis)*time.Millisecond)
+	for _, failover := range topo.Failovers {
+		if w.last != nil && !slices.Contains(w.last.Failovers, failover) {
+			w.opts.Logger.Warn("failover complete", "node", name(failover.To), "from", name(failover.From),
+				"shards", failover.Shards, "unresponsive_for", time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
 		}
 	}
 }
 
 // logMembershipChanges logs the members that have joined or left since the last topology.
-func (f *catalogWatcher) logMembershipChanges(d *topology.Topology) {
-	if f.last == nil {
+func (w *catalogWatcher) logMembershipChanges(topo *topology.Topology) {
+	if w.last == nil {
 		return
 	}
-	log := f.opts.Logger
-	same := func(d *topology.Topology, m *topology.Member) bool {
-		o := d.Member(m.Number)
-		return o != nil && o.ID == m.ID
+	log := w.opts.Logger
+	hasMember := func(topo *topology.Topology, m *topology.Member) bool {
+		other := topo.Member(m.Number)
+		return other != nil && other.ID == m.ID
 	}
-	for i := range f.last.Members {
-		switch m := &f.last.Members[i]; {
-		case same(d, m) || m.Number == f.last.Self:
-		case m.State == topology.Down || f.last.ClusterID != d.ClusterID: // A recovery changes the cluster ID.
+	for i := range w.last.Members {
+		switch m := &w.last.Members[i]; {
+		case hasMember(topo, m) || m.Number == w.last.Self:
+		case m.State == topology.Down || w.last.ClusterID != topo.ClusterID: // A recovery changes the cluster ID.
 			log.Warn("node removed from the cluster", "node", m.Name)
 		default:
 			log.Warn("node left the cluster after draining", "node", m.Name)
 		}
 	}
-	for i := range d.Members {
-		if m := &d.Members[i]; !same(f.last, m) {
+	for i := range topo.Members {
+		if m := &topo.Members[i]; !hasMember(w.last, m) {
 			log.Info("node joined the cluster", "node", m.Name)
 		}
 	}
 }
 
-func shardCount(d *topology.Topology, n topology.MemberNumber) (shards int) {
-	for _, p := range d.Assignments {
-		if p.Primary == n {
+func shardCount(topo *topology.Topology, n topology.MemberNumber) (shards int) {
+	for _, a := range topo.Assignments {
+		if a.Primary == n {
 			shards++
 		}
 	}
@@ -248,16 +248,16 @@ var errRemoved = errors.New("this node was removed from the cluster: restart it 
 
 // wasRemoved reports whether a running node with shards on its disk has just been removed from the catalog. It also
 // stops the node from rejoining automatically, which would discard those shards.
-func (f *catalogWatcher) wasRemoved(d *topology.Topology) bool {
-	return f.opts.Disk != nil && f.last != nil && d.Self == 0 && shardCount(f.last, f.last.Self) > 0 &&
-		!f.joiner.leaving.Swap(true)
+func (w *catalogWatcher) wasRemoved(topo *topology.Topology) bool {
+	return w.opts.Disk != nil && w.last != nil && topo.Self == 0 && shardCount(w.last, w.last.Self) > 0 &&
+		!w.joiner.leaving.Swap(true)
 }
 
 // logLosses logs the losses that have been added or acknowledged between before and current.
-func (f *catalogWatcher) logLosses(before, current []topology.Loss) {
+func (w *catalogWatcher) logLosses(before, current []topology.Loss) {
 	for _, loss := range current {
 		if !slices.Contains(before, loss) {
-			f.opts.Logger.Error("data lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
+			w.opts.Logger.Error("data lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
 				"shards", loss.Shards, "keys", loss.Keys, "at", time.UnixMilli(loss.At).Format(time.RFC3339),
 				"action", fmt.Sprintf(
 					"check or restore the data, then run `troupe cluster acknowledge-loss %d`", loss.ID))
@@ -265,7 +265,7 @@ func (f *catalogWatcher) logLosses(before, current []topology.Loss) {
 	}
 	for _, loss := range before {
 		if !slices.Contains(current, loss) {
-			f.opts.Logger.Warn("data loss acknowledged", "id", loss.ID)
+			w.opts.Logger.Warn("data loss acknowledged", "id", loss.ID)
 		}
 	}
 }

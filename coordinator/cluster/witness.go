@@ -61,9 +61,9 @@ func (w *witness) dataNodeStatus() (alive, left bool) {
 }
 
 // HasWitness reports whether the cluster has a witness.
-func HasWitness(d *topology.Topology) bool {
-	for i := range d.Members {
-		if d.Members[i].Witness {
+func HasWitness(topo *topology.Topology) bool {
+	for i := range topo.Members {
+		if topo.Members[i].Witness {
 			return true
 		}
 	}

@@ -32,21 +32,21 @@ func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update,
 
 // Salvage applies the log entries that are not known to be committed, because a lost quorum may have committed them. It
 // returns an index and a term greater than any that this node knows. The node must not be used afterwards.
-func (r *Node) Salvage() (index, term uint64, err error) {
-	last, err := r.store.LastIndex()
+func (n *Node) Salvage() (index, term uint64, err error) {
+	last, err := n.store.LastIndex()
 	if err != nil {
 		return 0, 0, fmt.Errorf("consensus: %w", err)
 	}
-	if last > r.applied {
-		rest, err := r.store.Entries(r.applied+1, last+1, math.MaxUint64)
+	if last > n.applied {
+		unapplied, err := n.store.Entries(n.applied+1, last+1, math.MaxUint64)
 		if err != nil {
 			return 0, 0, fmt.Errorf("consensus: %w", err)
 		}
-		for _, e := range rest {
+		for _, e := range unapplied {
 			if e.GetType() == pb.EntryNormal && len(e.GetData()) > 0 {
-				r.cfg.Machine.Apply(e.GetIndex(), e.GetData())
+				n.cfg.Machine.Apply(e.GetIndex(), e.GetData())
 			}
 		}
 	}
-	return last + 1, r.term + 1, nil
+	return last + 1, n.term + 1, nil
 }

@@ -62,19 +62,19 @@ func (c Conf) isSoleVoter(id uint64) bool {
 
 // check returns an error if the configuration is invalid.
 func (c Conf) check() error {
-	both := slices.Concat(c.Voters, c.Learners)
-	slices.Sort(both)
+	ids := slices.Concat(c.Voters, c.Learners)
+	slices.Sort(ids)
 	switch {
-	case len(c.Voters) == 0 || len(both) > MaxMembers || len(c.Outgoing) > MaxMembers:
-		return invalidMessage("invalid group size: %d voters among %d nodes", len(c.Voters), len(both))
-	case both[0] == 0 || len(slices.Compact(both)) != len(c.Voters)+len(c.Learners):
+	case len(c.Voters) == 0 || len(ids) > MaxMembers || len(c.Outgoing) > MaxMembers:
+		return invalidMessage("invalid group size: %d voters among %d nodes", len(c.Voters), len(ids))
+	case ids[0] == 0 || len(slices.Compact(ids)) != len(c.Voters)+len(c.Learners):
 		return invalidMessage("duplicate or zero node ID")
 	case len(slices.Compact(slices.Clone(c.Outgoing))) != len(c.Outgoing) ||
 		len(slices.Compact(slices.Clone(c.LearnersNext))) != len(c.LearnersNext):
 		return invalidMessage("duplicate node ID")
 	}
 	for _, id := range c.LearnersNext {
-		if !slices.Contains(c.Outgoing, id) || slices.Contains(both, id) {
+		if !slices.Contains(c.Outgoing, id) || slices.Contains(ids, id) {
 			return invalidMessage("pending learner is not an outgoing voter")
 		}
 	}
@@ -110,20 +110,20 @@ type Change struct {
 
 // ProposeConf proposes configuration changes, which take effect together. The ticket's Outcome is delivered when the
 // change is complete.
-func (r *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
+func (n *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	switch {
-	case !r.isLeader():
-		return 0, &NotLeaderError{r.lead}
-	case !r.settled() || r.change != nil || r.conf.Joint():
+	case !n.isLeader():
+		return 0, &NotLeaderError{n.lead}
+	case !n.settled() || n.change != nil || n.conf.Joint():
 		// raft would silently replace the change with an empty entry.
 		return 0, ErrChangeInProgress
 	}
-	next, cc := r.conf, &pb.ConfChangeV2{}
+	next, cc := n.conf, &pb.ConfChangeV2{}
 	for i, c := range changes {
 		if slices.ContainsFunc(changes[:i], func(o Change) bool { return o.ID == c.ID }) {
 			return 0, fmt.Errorf("%w: node %d appears twice", ErrInvalidChange, c.ID)
 		}
-		single, err := r.toRaftChange(c)
+		single, err := n.toRaftChange(c)
 		if err != nil {
 			return 0, err
 		}
@@ -133,17 +133,17 @@ func (r *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	if err := next.check(); err != nil || len(changes) == 0 {
 		return 0, fmt.Errorf("%w: result would be voters %v, learners %v", ErrInvalidChange, next.Voters, next.Learners)
 	}
-	if err := r.node.ProposeConfChange(cc); err != nil {
+	if err := n.node.ProposeConfChange(cc); err != nil {
 		return 0, ErrOverloaded
 	}
-	r.lastTicket++
-	r.change = &pendingChange{proposal: proposal{r.term, r.lastTicket}}
-	return r.lastTicket, nil
+	n.lastTicket++
+	n.change = &pendingChange{proposal: proposal{n.term, n.lastTicket}}
+	return n.lastTicket, nil
 }
 
 // toRaftChange validates c against the current configuration and converts it to raft's representation.
-func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
-	voter, learner := slices.Contains(r.conf.Voters, c.ID), slices.Contains(r.conf.Learners, c.ID)
+func (n *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
+	voter, learner := slices.Contains(n.conf.Voters, c.ID), slices.Contains(n.conf.Learners, c.ID)
 	var kind pb.ConfChangeType
 	valid := true
 	switch c.Kind {
@@ -151,7 +151,7 @@ func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 		kind, valid = pb.ConfChangeAddLearnerNode, !voter && !learner
 	case Promote:
 		kind, valid = pb.ConfChangeAddNode, learner
-		if valid && !r.upToDate(c.ID) {
+		if valid && !n.upToDate(c.ID) {
 			return nil, ErrLearnerBehind
 		}
 	case AddVoter:
@@ -165,16 +165,16 @@ func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 	}
 	if !valid {
 		return nil, fmt.Errorf("%w: change kind %d for node %d, with voters %v and learners %v",
-			ErrInvalidChange, c.Kind, c.ID, r.conf.Voters, r.conf.Learners)
+			ErrInvalidChange, c.Kind, c.ID, n.conf.Voters, n.conf.Learners)
 	}
 	return &pb.ConfChangeSingle{Type: kind.Enum(), NodeId: &c.ID}, nil
 }
 
-func (r *Node) upToDate(id uint64) bool {
-	for _, p := range r.peers() {
+func (n *Node) upToDate(id uint64) bool {
+	for _, p := range n.peers() {
 		if p.ID == id {
 			// New peers start out as active, but Match is 0 until they respond.
-			return p.Active && p.Match > 0 && p.Match+maxPromoteLag >= r.applied
+			return p.Active && p.Match > 0 && p.Match+maxPromoteLag >= n.applied
 		}
 	}
 	return false

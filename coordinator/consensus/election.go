@@ -21,9 +21,9 @@ type electionTimer struct {
 	limit  int
 }
 
-func (r *Node) resetElection() {
-	e, n := &r.election, r.cfg.ElectionTicks
-	e.ticks, e.limit = 0, n+int(e.random.next()%uint64(n))
+func (n *Node) resetElection() {
+	e, minTicks := &n.election, n.cfg.ElectionTicks
+	e.ticks, e.limit = 0, minTicks+int(e.random.next()%uint64(minTicks))
 }
 
 // pendingSnapshot is a snapshot in flight to a follower, which receives no entries in the meantime.
@@ -33,61 +33,61 @@ type pendingSnapshot struct {
 }
 
 // Tick advances the node's logical clock by one tick.
-func (r *Node) Tick() {
-	if r.isLeader() {
-		r.node.Tick()
-		r.tickSnapshots()
+func (n *Node) Tick() {
+	if n.isLeader() {
+		n.node.Tick()
+		n.tickSnapshots()
 	} else {
 		// raft's Tick would start elections based on system randomness. TickQuiesced only advances its clock, and
 		// tickElection does the rest.
-		r.node.TickQuiesced()
-		r.tickElection()
+		n.node.TickQuiesced()
+		n.tickElection()
 	}
-	r.observe()
-	r.tickReads()
+	n.observe()
+	n.tickReads()
 }
 
-func (r *Node) tickElection() {
-	e := &r.election
+func (n *Node) tickElection() {
+	e := &n.election
 	e.ticks++
-	if !r.conf.IsVoter(r.cfg.ID) || e.ticks < e.limit && !r.conf.isSoleVoter(r.cfg.ID) {
+	if !n.conf.IsVoter(n.cfg.ID) || e.ticks < e.limit && !n.conf.isSoleVoter(n.cfg.ID) {
 		return
 	}
-	r.resetElection()
-	_ = r.node.Campaign() // refused while a configuration change is waiting to be applied
+	n.resetElection()
+	_ = n.node.Campaign() // refused while a configuration change is waiting to be applied
 }
 
 // tickSnapshots times out unacknowledged snapshots. They may have been lost, and raft would wait for them forever.
-func (r *Node) tickSnapshots() {
-	for i := 0; i < len(r.pendingSnapshots); i++ {
-		s := &r.pendingSnapshots[i]
-		if s.ticks++; s.ticks >= 2*r.cfg.ElectionTicks {
-			r.node.ReportSnapshot(s.to, raft.SnapshotFailure)
-			r.pendingSnapshots = append(r.pendingSnapshots[:i], r.pendingSnapshots[i+1:]...)
+func (n *Node) tickSnapshots() {
+	for i := 0; i < len(n.pendingSnapshots); i++ {
+		s := &n.pendingSnapshots[i]
+		if s.ticks++; s.ticks >= 2*n.cfg.ElectionTicks {
+			n.node.ReportSnapshot(s.to, raft.SnapshotFailure)
+			n.pendingSnapshots = append(n.pendingSnapshots[:i], n.pendingSnapshots[i+1:]...)
 			i--
 		}
 	}
 }
 
-func (r *Node) trackSnapshot(to uint64) {
-	for i := range r.pendingSnapshots {
-		if r.pendingSnapshots[i].to == to {
-			r.pendingSnapshots[i].ticks = 0
+func (n *Node) trackSnapshot(to uint64) {
+	for i := range n.pendingSnapshots {
+		if n.pendingSnapshots[i].to == to {
+			n.pendingSnapshots[i].ticks = 0
 			return
 		}
 	}
-	r.pendingSnapshots = append(r.pendingSnapshots, pendingSnapshot{to: to})
+	n.pendingSnapshots = append(n.pendingSnapshots, pendingSnapshot{to: to})
 }
 
 // ReportUnreachable records that a message to node id was not delivered.
-func (r *Node) ReportUnreachable(id uint64) { r.node.ReportUnreachable(id) }
+func (n *Node) ReportUnreachable(id uint64) { n.node.ReportUnreachable(id) }
 
 // ReportSnapshot records whether the last snapshot sent to node id was delivered. Calling it is optional, because the
 // follower's response or a timeout has the same effect.
-func (r *Node) ReportSnapshot(id uint64, delivered bool) {
+func (n *Node) ReportSnapshot(id uint64, delivered bool) {
 	status := raft.SnapshotFinish
 	if !delivered {
 		status = raft.SnapshotFailure
 	}
-	r.node.ReportSnapshot(id, status)
+	n.node.ReportSnapshot(id, status)
 }

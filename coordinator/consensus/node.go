@@ -99,9 +99,9 @@ func (c *Config) setDefaults() {
 	}
 }
 
-func setDefault[T int | uint64](v *T, d T) {
+func setDefault[T int | uint64](v *T, def T) {
 	if *v == 0 {
-		*v = d
+		*v = def
 	}
 }
 
@@ -143,31 +143,31 @@ type Node struct {
 // New returns a Node that resumes from cfg.State.
 func New(cfg Config) (*Node, error) {
 	cfg.setDefaults()
-	r := &Node{cfg: cfg}
+	n := &Node{cfg: cfg}
 	state := &cfg.State
-	r.cfg.State = wal.State{}
-	r.confState = &pb.ConfState{}
-	if err := proto.Unmarshal(state.Snapshot.Conf, r.confState); err != nil {
+	n.cfg.State = wal.State{}
+	n.confState = &pb.ConfState{}
+	if err := proto.Unmarshal(state.Snapshot.Conf, n.confState); err != nil {
 		return nil, fmt.Errorf("consensus: decode snapshot configuration: %w", err)
 	}
-	r.conf = confOf(r.confState)
-	store, err := newStorage(state, r.confState)
+	n.conf = confOf(n.confState)
+	store, err := newStorage(state, n.confState)
 	if err != nil {
 		return nil, err
 	}
-	r.store = store
-	store.fresh = r.freshSnapshot
+	n.store = store
+	store.fresh = n.freshSnapshot
 	if state.Snapshot.Index > 0 {
 		if err := cfg.Machine.Restore(state.Snapshot.Data); err != nil {
 			return nil, fmt.Errorf("consensus: restore snapshot at index %d: %w", state.Snapshot.Index, err)
 		}
 	}
-	r.applied, r.appliedTerm = state.Snapshot.Index, state.Snapshot.Term
-	r.snapshotIndex, r.snapshotAttemptIndex = r.applied, r.applied
-	_, r.keptBytes = store.suffix(r.applied, math.MaxUint64, math.MaxUint64)
-	r.node, err = raft.NewRawNode(&raft.Config{
+	n.applied, n.appliedTerm = state.Snapshot.Index, state.Snapshot.Term
+	n.snapshotIndex, n.snapshotAttemptIndex = n.applied, n.applied
+	_, n.keptBytes = store.suffix(n.applied, math.MaxUint64, math.MaxUint64)
+	n.node, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.ID, ElectionTick: cfg.ElectionTicks, HeartbeatTick: cfg.HeartbeatTicks,
-		Storage: store, Applied: r.applied,
+		Storage: store, Applied: n.applied,
 		MaxSizePerMsg: maxAppend, MaxCommittedSizePerReady: maxCommitted, MaxUncommittedEntriesSize: maxUncommitted,
 		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
 		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, DisableProposalForwarding: true,
@@ -176,32 +176,32 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)
 	}
-	r.election.random = splitMix64(cfg.Seed)
-	r.reads.random = splitMix64(^cfg.Seed)
-	r.observe()
-	return r, nil
+	n.election.random = splitMix64(cfg.Seed)
+	n.reads.random = splitMix64(^cfg.Seed)
+	n.observe()
+	return n, nil
 }
 
 // observe detects changes of term, leader and role.
-func (r *Node) observe() {
-	s := r.node.BasicStatus()
-	if s.GetTerm() != r.term || s.RaftState != r.role || r.election.limit == 0 {
-		r.resetElection()
+func (n *Node) observe() {
+	s := n.node.BasicStatus()
+	if s.GetTerm() != n.term || s.RaftState != n.role || n.election.limit == 0 {
+		n.resetElection()
 	}
-	if s.GetTerm() != r.term || s.RaftState != r.role || s.Lead != r.lead {
-		r.changed = true
-		r.term, r.role, r.lead = s.GetTerm(), s.RaftState, s.Lead
-		r.reads.requeue()
-		r.pendingSnapshots = nil
+	if s.GetTerm() != n.term || s.RaftState != n.role || s.Lead != n.lead {
+		n.changed = true
+		n.term, n.role, n.lead = s.GetTerm(), s.RaftState, s.Lead
+		n.reads.requeue()
+		n.pendingSnapshots = nil
 	}
 }
 
 // isLeader reports whether this node believes that it is the leader.
-func (r *Node) isLeader() bool { return r.role == raft.StateLeader }
+func (n *Node) isLeader() bool { return n.role == raft.StateLeader }
 
 // settled reports whether this node is the leader and has applied an entry from its own term, which implies that it has
 // applied everything committed in earlier terms.
-func (r *Node) settled() bool { return r.isLeader() && r.appliedTerm == r.term }
+func (n *Node) settled() bool { return n.isLeader() && n.appliedTerm == n.term }
 
 // Status is a snapshot of a Node's state.
 type Status struct {
@@ -229,27 +229,27 @@ type Peer struct {
 }
 
 // Status returns the node's current status. The node never modifies the returned slices.
-func (r *Node) Status() Status {
-	b := r.node.BasicStatus()
-	first, _ := r.store.FirstIndex()
-	last, _ := r.store.LastIndex()
-	lastTerm, _ := r.store.Term(last)
+func (n *Node) Status() Status {
+	b := n.node.BasicStatus()
+	first, _ := n.store.FirstIndex()
+	last, _ := n.store.LastIndex()
+	lastTerm, _ := n.store.Term(last)
 	return Status{
-		ID: r.cfg.ID, Term: r.term, Leader: r.lead, IsLeader: r.isLeader(), Settled: r.settled(),
-		Applied: r.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm,
-		Snapshot: r.snapshotIndex,
-		LogBytes: r.keptBytes + r.bytesSince, Oversize: r.oversize, Conf: r.conf, Peers: r.peers(),
+		ID: n.cfg.ID, Term: n.term, Leader: n.lead, IsLeader: n.isLeader(), Settled: n.settled(),
+		Applied: n.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm,
+		Snapshot: n.snapshotIndex,
+		LogBytes: n.keptBytes + n.bytesSince, Oversize: n.oversize, Conf: n.conf, Peers: n.peers(),
 	}
 }
 
 // peers returns the other nodes sorted by ID, which is the order in which raft visits them.
-func (r *Node) peers() []Peer {
-	if !r.isLeader() {
+func (n *Node) peers() []Peer {
+	if !n.isLeader() {
 		return nil
 	}
 	var peers []Peer
-	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
-		if id != r.cfg.ID {
+	n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
+		if id != n.cfg.ID {
 			peers = append(peers, Peer{id, p.Match, p.IsLearner, p.RecentActive})
 		}
 	})

@@ -14,9 +14,9 @@ import (
 )
 
 // newFaultFreeWorld returns a world without faults, with voters 1 to n.
-func quiet(t testing.TB, n int) *world {
+func newFaultFreeWorld(t testing.TB, n int) *world {
 	w := newWorld(t, 1, faults{})
-	w.until("a leader", func() bool { return w.leader() != nil && w.leader().r.Status().Settled })
+	w.until("a leader", func() bool { return w.leader() != nil && w.leader().raft.Status().Settled })
 	for id := uint64(2); id <= uint64(n); id++ {
 		w.add().start(false)
 		w.changeTo(Change{AddLearner, id})
@@ -32,8 +32,8 @@ func (w *world) until(what string, ok func() bool) {
 			w.fail("timed out waiting for %s", what)
 		}
 		w.deliver()
-		if n := w.pick(); n.r != nil && !n.paused && i%4 == 0 {
-			n.r.Tick()
+		if n := w.pick(); n.raft != nil && !n.paused && i%4 == 0 {
+			n.raft.Tick()
 			n.work()
 		}
 	}
@@ -44,7 +44,7 @@ func (w *world) changeTo(changes ...Change) {
 	done := w.stats.Changes
 	w.until("the change", func() bool {
 		if l := w.leader(); l != nil && w.stats.Changes == done {
-			if ticket, err := l.r.ProposeConf(changes...); err == nil {
+			if ticket, err := l.raft.ProposeConf(changes...); err == nil {
 				l.pending[ticket] = pending{data: "change"}
 			}
 			l.work()
@@ -69,30 +69,30 @@ func (w *world) put(n int) {
 
 // TestReplace replaces one of five voters in a single configuration change, and then demotes the new one.
 func TestReplace(t *testing.T) {
-	w := quiet(t, 5)
+	w := newFaultFreeWorld(t, 5)
 	w.put(3)
-	gone := w.leader().id%5 + 1
-	w.nodes[gone].crash()
+	replaced := w.leader().id%5 + 1
+	w.nodes[replaced].crash()
 	w.add().start(false)
 	w.changeTo(Change{AddLearner, 6})
 	w.until("the learner to catch up", func() bool { return w.nodes[6].m.last == w.highest })
-	if s := w.nodes[6].r.Status(); !slices.Equal(s.Conf.Learners, []uint64{6}) || s.Conf.IsVoter(6) {
+	if s := w.nodes[6].raft.Status(); !slices.Equal(s.Conf.Learners, []uint64{6}) || s.Conf.IsVoter(6) {
 		t.Fatalf("%+v", s.Conf)
 	}
-	w.changeTo(Change{Promote, 6}, Change{Remove, gone})
-	c := w.leader().r.Status().Conf
-	if len(c.Voters) != 5 || c.Joint() || c.Contains(gone) || !c.IsVoter(6) || len(c.Learners) > 0 {
+	w.changeTo(Change{Promote, 6}, Change{Remove, replaced})
+	c := w.leader().raft.Status().Conf
+	if len(c.Voters) != 5 || c.Joint() || c.Contains(replaced) || !c.IsVoter(6) || len(c.Learners) > 0 {
 		t.Fatalf("%+v", c)
 	}
 	w.changeTo(Change{Demote, 6})
-	if c := w.leader().r.Status().Conf; !slices.Equal(c.Learners, []uint64{6}) || len(c.Voters) != 4 {
+	if c := w.leader().raft.Status().Conf; !slices.Equal(c.Learners, []uint64{6}) || len(c.Voters) != 4 {
 		t.Fatalf("%+v", c)
 	}
 	w.settle()
 }
 
 func TestRefusedChanges(t *testing.T) {
-	w := quiet(t, 2)
+	w := newFaultFreeWorld(t, 2)
 	w.add().start(false)
 	w.nodes[3].paused = true
 	w.changeTo(Change{AddLearner, 3})
@@ -116,44 +116,44 @@ func TestRefusedChanges(t *testing.T) {
 		{l, []Change{{9, 1}}, ErrInvalidChange},
 		{follower, []Change{{AddLearner, 4}}, &NotLeaderError{l.id}},
 	} {
-		_, err := c.on.r.ProposeConf(c.changes...)
+		_, err := c.on.raft.ProposeConf(c.changes...)
 		var notLeader *NotLeaderError
 		if !errors.Is(err, c.err) && !(errors.As(err, &notLeader) && notLeader.Leader == l.id && c.on == follower) {
 			t.Errorf("%v: %v", c.changes, err)
 		}
 	}
-	if _, err := l.r.ProposeConf(Change{AddLearner, 4}); err != nil {
+	if _, err := l.raft.ProposeConf(Change{AddLearner, 4}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.r.ProposeConf(Change{AddLearner, 5}); !errors.Is(err, ErrChangeInProgress) {
+	if _, err := l.raft.ProposeConf(Change{AddLearner, 5}); !errors.Is(err, ErrChangeInProgress) {
 		t.Fatal(err)
 	}
 	for _, data := range [][]byte{nil, make([]byte, MaxProposal+1)} {
-		if _, err := l.r.Propose(data); err == nil {
+		if _, err := l.raft.Propose(data); err == nil {
 			t.Errorf("a proposal of %d bytes was accepted", len(data))
 		}
 	}
-	if err := l.r.TransferLeader(3); !errors.Is(err, ErrInvalidChange) {
+	if err := l.raft.TransferLeader(3); !errors.Is(err, ErrInvalidChange) {
 		t.Error(err)
 	}
 }
 
 // TestLostSnapshot verifies that a snapshot that is silently lost is sent again.
 func TestLostSnapshot(t *testing.T) {
-	w := quiet(t, 1)
+	w := newFaultFreeWorld(t, 1)
 	w.put(60) // The start of the log is compacted away.
 	w.add().start(false)
 	w.cut[[2]uint64{1, 2}] = true
 	w.changeTo(Change{AddLearner, 2})
 	l := w.nodes[1]
 	for range 100 {
-		l.r.Tick()
+		l.raft.Tick()
 		l.work()
 	}
 	clear(w.cut)
 	w.until("the snapshot", func() bool { return w.nodes[2].m.last == w.highest })
-	if w.stats.Restored == 0 || w.nodes[2].r.Status().Snapshot == 0 {
-		t.Fatalf("%+v", w.nodes[2].r.Status())
+	if w.stats.Restored == 0 || w.nodes[2].raft.Status().Snapshot == 0 {
+		t.Fatalf("%+v", w.nodes[2].raft.Status())
 	}
 }
 
@@ -161,7 +161,7 @@ func TestLostSnapshot(t *testing.T) {
 // learner, until it has applied everything that it acknowledged before the restart.
 func TestReadAfterRestart(t *testing.T) {
 	for seed := range uint64(20) {
-		w := quiet(t, 1)
+		w := newFaultFreeWorld(t, 1)
 		w.add().start(false)
 		w.changeTo(Change{AddLearner, 2})
 		w.put(5)
@@ -171,10 +171,10 @@ func TestReadAfterRestart(t *testing.T) {
 		for range 3 { // Read at each stage of the restart.
 			w.nodes[1].read()
 			w.nodes[2].read()
-			if w.nodes[1].r.HasReady() {
+			if w.nodes[1].raft.HasReady() {
 				break
 			}
-			w.nodes[1].r.Tick()
+			w.nodes[1].raft.Tick()
 		}
 		reads := w.stats.Reads
 		w.until("the reads", func() bool {
@@ -185,7 +185,7 @@ func TestReadAfterRestart(t *testing.T) {
 
 // TestLearnerReadAfterRestart is like TestReadAfterRestart, for a learner's request that arrives at the worst time.
 func TestLearnerReadAfterRestart(t *testing.T) {
-	w := quiet(t, 1)
+	w := newFaultFreeWorld(t, 1)
 	w.add().start(false)
 	w.changeTo(Change{AddLearner, 2})
 	w.put(5)
@@ -199,11 +199,11 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 	}
 	responses := 0
 	for i := 0; i < 100 && responses == 0; i++ {
-		if !n.r.HasReady() {
-			n.r.Tick()
+		if !n.raft.HasReady() {
+			n.raft.Tick()
 			continue
 		}
-		rd := n.r.Ready()
+		rd := n.raft.Ready()
 		for _, msg := range slices.Concat(rd.BeforeSave, rd.AfterSave) {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg.Data, m) == nil && m.GetType() == pb.MsgReadIndexResp {
@@ -215,10 +215,10 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 		if rd.NeedsSave && !n.save(&rd.Save) {
 			t.Fatal("save failed")
 		}
-		if _, err := n.r.Advance(); err != nil {
+		if _, err := n.raft.Advance(); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.r.Step(request); err != nil {
+		if err := n.raft.Step(request); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -315,10 +315,10 @@ func TestDeterminism(t *testing.T) {
 
 // messages returns one sample of each message type that nodes send.
 func messages(f *testing.F) [][]byte {
-	w := quiet(f, 3)
+	w := newFaultFreeWorld(f, 3)
 	w.put(70)
 	seen := map[pb.MessageType]bool{}
-	var all [][]byte
+	var samples [][]byte
 	w.f = faults{drop: 0.05, change: 0.02, crash: 0.002}
 	for range 3000 {
 		w.step()
@@ -326,11 +326,11 @@ func messages(f *testing.F) [][]byte {
 			m := &pb.Message{}
 			if proto.Unmarshal(e.data, m) == nil && !seen[m.GetType()] {
 				seen[m.GetType()] = true
-				all = append(all, e.data)
+				samples = append(samples, e.data)
 			}
 		}
 	}
-	return all
+	return samples
 }
 
 // FuzzValidate verifies that validate never panics. Well-formed messages with false contents are out of scope, because
@@ -339,14 +339,14 @@ func FuzzValidate(f *testing.F) {
 	for _, m := range messages(f) {
 		f.Add(m)
 	}
-	w := quiet(f, 3)
+	w := newFaultFreeWorld(f, 3)
 	w.put(10)
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		for id := range uint64(3) {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg, m) == nil {
 				m.To = proto.Uint64(id + 1)
-				_ = w.nodes[id+1].r.validate(m)
+				_ = w.nodes[id+1].raft.validate(m)
 			}
 		}
 	})

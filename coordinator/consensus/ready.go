@@ -34,17 +34,17 @@ type Result struct {
 }
 
 // HasReady reports whether there is work for Ready to return.
-func (r *Node) HasReady() bool {
-	return r.unsavedSnapshot != nil || len(r.outcomes) > 0 || r.changed || r.node.HasReady()
+func (n *Node) HasReady() bool {
+	return n.unsavedSnapshot != nil || len(n.outcomes) > 0 || n.changed || n.node.HasReady()
 }
 
 // Ready returns the pending work. It must be followed by a call to Advance.
-func (r *Node) Ready() Ready {
-	if r.ready != nil {
+func (n *Node) Ready() Ready {
+	if n.ready != nil {
 		panic("consensus: Ready called twice without Advance")
 	}
-	rd := r.node.Ready()
-	r.ready = &rd
+	rd := n.node.Ready()
+	n.ready = &rd
 	var out Ready
 	for _, m := range rd.Messages {
 		data, err := proto.Marshal(m)
@@ -52,7 +52,7 @@ func (r *Node) Ready() Ready {
 			panic(fmt.Sprintf("consensus: cannot marshal %s: %v", m.GetType(), err))
 		}
 		if m.GetType() == pb.MsgSnap {
-			r.trackSnapshot(m.GetTo())
+			n.trackSnapshot(m.GetTo())
 		}
 		if requiresDurability(m.GetType()) {
 			out.AfterSave = append(out.AfterSave, Message{m.GetTo(), data})
@@ -60,7 +60,7 @@ func (r *Node) Ready() Ready {
 			out.BeforeSave = append(out.BeforeSave, Message{m.GetTo(), data})
 		}
 	}
-	out.Save = r.buildUpdate(&rd)
+	out.Save = n.buildUpdate(&rd)
 	out.NeedsSave = out.Save.Snapshot != nil || len(out.Save.Entries) > 0 || out.Save.HardState != wal.HardState{}
 	return out
 }
@@ -77,17 +77,17 @@ func requiresDurability(t pb.MessageType) bool {
 }
 
 // buildUpdate returns what must be saved: raft's output, and any snapshot that was taken locally.
-func (r *Node) buildUpdate(rd *raft.Ready) wal.Update {
+func (n *Node) buildUpdate(rd *raft.Ready) wal.Update {
 	u := wal.Update{Entries: fromRaft(rd.Entries), Sync: rd.MustSync}
 	if h := rd.HardState; !raft.IsEmptyHardState(h) {
 		u.HardState = wal.HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
 	}
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		u.Snapshot, u.Reset, u.Sync = fromSnapshot(s), true, true
-	} else if r.unsavedSnapshot != nil {
-		u.Snapshot, u.First, u.Sync = r.unsavedSnapshot, r.unsavedFirst, true
+	} else if n.unsavedSnapshot != nil {
+		u.Snapshot, u.First, u.Sync = n.unsavedSnapshot, n.unsavedFirst, true
 	}
-	r.unsavedSnapshot = nil
+	n.unsavedSnapshot = nil
 	return u
 }
 
@@ -102,70 +102,70 @@ func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
 
 // Advance must be called once the last Ready has been handled. It applies committed entries and takes a snapshot if one
 // is due. After an error the node must not be used.
-func (r *Node) Advance() (Result, error) {
-	rd := r.ready
-	r.ready = nil
-	if err := r.applySaved(rd); err != nil {
+func (n *Node) Advance() (Result, error) {
+	rd := n.ready
+	n.ready = nil
+	if err := n.applySaved(rd); err != nil {
 		return Result{}, err
 	}
 	for _, e := range rd.CommittedEntries {
-		if err := r.apply(e); err != nil {
+		if err := n.apply(e); err != nil {
 			return Result{}, err
 		}
 	}
 	for _, s := range rd.ReadStates {
-		r.handleReadState(s.RequestCtx, s.Index)
+		n.handleReadState(s.RequestCtx, s.Index)
 	}
-	r.node.Advance(*rd)
-	r.observe()
-	if err := r.compact(); err != nil {
+	n.node.Advance(*rd)
+	n.observe()
+	if err := n.compact(); err != nil {
 		return Result{}, err
 	}
-	r.resolveReads()
-	d := Result{r.outcomes, r.changed}
-	r.outcomes, r.changed = nil, false
-	return d, nil
+	n.resolveReads()
+	result := Result{n.outcomes, n.changed}
+	n.outcomes, n.changed = nil, false
+	return result, nil
 }
 
 // applySaved updates the in-memory state to match what the caller has just saved.
-func (r *Node) applySaved(rd *raft.Ready) error {
+func (n *Node) applySaved(rd *raft.Ready) error {
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		meta := s.GetMetadata()
-		if err := r.cfg.Machine.Restore(s.GetData()); err != nil {
+		if err := n.cfg.Machine.Restore(s.GetData()); err != nil {
 			return fmt.Errorf("consensus: restore snapshot at index %d: %w", meta.GetIndex(), err)
 		}
-		if err := r.store.ApplySnapshot(&pb.Snapshot{Metadata: meta}); err != nil {
+		if err := n.store.ApplySnapshot(&pb.Snapshot{Metadata: meta}); err != nil {
 			return fmt.Errorf("consensus: %w", err)
 		}
-		r.applied, r.appliedTerm = meta.GetIndex(), meta.GetTerm()
-		r.snapshotIndex, r.snapshotAttemptIndex, r.bytesSince, r.keptBytes = r.applied, r.applied, 0, 0
-		r.setConf(meta.GetConfState())
-		r.abandonProposals()
+		n.applied, n.appliedTerm = meta.GetIndex(), meta.GetTerm()
+		n.snapshotIndex, n.snapshotAttemptIndex, n.bytesSince, n.keptBytes = n.applied, n.applied, 0, 0
+		n.setConf(meta.GetConfState())
+		n.abandonProposals()
 	}
-	if err := r.store.Append(rd.Entries); err != nil {
+	if err := n.store.Append(rd.Entries); err != nil {
 		return fmt.Errorf("consensus: %w", err)
 	}
 	if raft.IsEmptyHardState(rd.HardState) {
 		return nil
 	}
-	return r.store.SetHardState(rd.HardState)
+	return n.store.SetHardState(rd.HardState)
 }
 
-func (r *Node) setConf(c *pb.ConfState) {
-	r.confState, r.conf, r.changed = pb.EnsureConfState(c), confOf(c), true
+func (n *Node) setConf(c *pb.ConfState) {
+	n.confState, n.conf, n.changed = pb.EnsureConfState(c), confOf(c), true
 }
 
 // apply applies one committed entry.
-func (r *Node) apply(e *pb.Entry) error {
+func (n *Node) apply(e *pb.Entry) error {
 	data := e.GetData()
-	r.bytesSince += uint64(len(data))
+	n.bytesSince += uint64(len(data))
 	if e.GetType() == pb.EntryNormal {
 		if len(data) > 0 {
-			r.cfg.Machine.Apply(e.GetIndex(), data)
+			n.cfg.Machine.Apply(e.GetIndex(), data)
 		}
-		r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
-		r.resolveProposals(e.GetTerm(), len(data) > 0)
-		r.resolveChange(e.GetTerm(), false)
+		n.applied, n.appliedTerm = e.GetIndex(), e.GetTerm()
+		n.resolveProposals(e.GetTerm(), len(data) > 0)
+		n.resolveChange(e.GetTerm(), false)
 		return nil
 	}
 	cc := &pb.ConfChangeV2{}
@@ -173,46 +173,46 @@ func (r *Node) apply(e *pb.Entry) error {
 		return fmt.Errorf("consensus: entry %d is not a valid configuration change: %v", e.GetIndex(), err)
 	}
 	// raft may request a snapshot during this call, so applied must not be advanced yet.
-	next := r.node.ApplyConfChange(cc)
-	r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
-	r.setConf(next)
-	r.resolveProposals(e.GetTerm(), false)
-	r.resolveChange(e.GetTerm(), true)
+	next := n.node.ApplyConfChange(cc)
+	n.applied, n.appliedTerm = e.GetIndex(), e.GetTerm()
+	n.setConf(next)
+	n.resolveProposals(e.GetTerm(), false)
+	n.resolveChange(e.GetTerm(), true)
 	return nil
 }
 
 // freshSnapshot takes a snapshot of the current state, which raft sends to a follower that is too far behind.
-func (r *Node) freshSnapshot() (*pb.Snapshot, error) {
-	data := r.cfg.Machine.Snapshot()
+func (n *Node) freshSnapshot() (*pb.Snapshot, error) {
+	data := n.cfg.Machine.Snapshot()
 	if len(data) > MaxSnapshot {
-		r.cfg.Warn("consensus: snapshot of %d bytes is too large to send", len(data))
+		n.cfg.Warn("consensus: snapshot of %d bytes is too large to send", len(data))
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	index, term := r.applied, r.appliedTerm
-	return &pb.Snapshot{Data: data, Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: r.confState}},
+	index, term := n.applied, n.appliedTerm
+	return &pb.Snapshot{Data: data, Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: n.confState}},
 		nil
 }
 
 // compact snapshots the machine if that is due, and trims the log. The snapshot is saved with the next Ready.
-func (r *Node) compact() error {
-	if r.applied-r.snapshotAttemptIndex < r.cfg.SnapshotEvery &&
-		(r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.snapshotAttemptIndex) {
+func (n *Node) compact() error {
+	if n.applied-n.snapshotAttemptIndex < n.cfg.SnapshotEvery &&
+		(n.bytesSince < n.cfg.SnapshotBytes || n.applied == n.snapshotAttemptIndex) {
 		return nil
 	}
-	r.snapshotAttemptIndex, r.bytesSince, r.keptBytes = r.applied, 0, r.keptBytes+r.bytesSince
-	s, err := r.freshSnapshot()
+	n.snapshotAttemptIndex, n.bytesSince, n.keptBytes = n.applied, 0, n.keptBytes+n.bytesSince
+	s, err := n.freshSnapshot()
 	if err != nil {
-		r.oversize++
+		n.oversize++
 		return nil
 	}
-	r.unsavedSnapshot, r.snapshotIndex = fromSnapshot(s), r.applied
-	r.unsavedFirst = 0
+	n.unsavedSnapshot, n.snapshotIndex = fromSnapshot(s), n.applied
+	n.unsavedFirst = 0
 	var keep uint64
-	keep, r.keptBytes = r.store.suffix(r.applied, r.cfg.KeepEntries, r.cfg.KeepBytes)
+	keep, n.keptBytes = n.store.suffix(n.applied, n.cfg.KeepEntries, n.cfg.KeepBytes)
 	// The entry at index keep is retained only for its term.
-	if first, _ := r.store.FirstIndex(); keep >= first {
-		r.unsavedFirst = keep
-		if err := r.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
+	if first, _ := n.store.FirstIndex(); keep >= first {
+		n.unsavedFirst = keep
+		if err := n.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
 			return fmt.Errorf("consensus: %w", err)
 		}
 	}

@@ -22,86 +22,86 @@ type pendingChange struct {
 	applied bool // the entry has been applied, but the configuration may still be joint
 }
 
-func (r *Node) finish(ticket uint64, err error) {
-	r.outcomes = append(r.outcomes, Outcome{ticket, err})
+func (n *Node) finish(ticket uint64, err error) {
+	n.outcomes = append(n.outcomes, Outcome{ticket, err})
 }
 
 // Propose appends an entry to the log, and must be called on the leader. A later Advance delivers the ticket's Outcome,
 // though none may arrive while the group has no leader.
-func (r *Node) Propose(data []byte) (ticket uint64, err error) {
+func (n *Node) Propose(data []byte) (ticket uint64, err error) {
 	switch {
-	case !r.isLeader():
-		return 0, &NotLeaderError{r.lead}
+	case !n.isLeader():
+		return 0, &NotLeaderError{n.lead}
 	case len(data) > MaxProposal:
 		return 0, fmt.Errorf("%w: proposal of %d bytes", ErrTooLarge, len(data))
 	case len(data) == 0:
 		return 0, fmt.Errorf("consensus: empty proposal")
-	case len(r.proposals) >= MaxWaiting:
+	case len(n.proposals) >= MaxWaiting:
 		return 0, ErrOverloaded
 	}
-	if err := r.node.Propose(data); err != nil {
+	if err := n.node.Propose(data); err != nil {
 		return 0, ErrOverloaded // This also happens during a leadership transfer.
 	}
-	r.lastTicket++
-	r.proposals = append(r.proposals, proposal{r.term, r.lastTicket})
-	return r.lastTicket, nil
+	n.lastTicket++
+	n.proposals = append(n.proposals, proposal{n.term, n.lastTicket})
+	return n.lastTicket, nil
 }
 
 // resolveProposals matches an applied entry to its proposal. Only a term's leader appends entries in that term, and it
 // appends proposals in order, so an entry with data belongs to the term's oldest pending proposal. Terms never decrease
 // within a log, so pending proposals from earlier terms have been dropped.
-func (r *Node) resolveProposals(term uint64, hasData bool) {
-	for len(r.proposals) > 0 && r.proposals[0].term < term {
-		r.finish(r.proposals[0].ticket, ErrDropped)
-		r.proposals = r.proposals[1:]
+func (n *Node) resolveProposals(term uint64, hasData bool) {
+	for len(n.proposals) > 0 && n.proposals[0].term < term {
+		n.finish(n.proposals[0].ticket, ErrDropped)
+		n.proposals = n.proposals[1:]
 	}
-	if hasData && len(r.proposals) > 0 && r.proposals[0].term == term {
-		r.finish(r.proposals[0].ticket, nil)
-		r.proposals = r.proposals[1:]
+	if hasData && len(n.proposals) > 0 && n.proposals[0].term == term {
+		n.finish(n.proposals[0].ticket, nil)
+		n.proposals = n.proposals[1:]
 	}
 }
 
 // resolveChange completes the pending configuration change when its entry is applied. If that entry starts a joint
 // configuration, the change completes with the entry that leaves it, whichever leader appends that.
-func (r *Node) resolveChange(term uint64, isConfChange bool) {
-	c := r.change
+func (n *Node) resolveChange(term uint64, isConfChange bool) {
+	c := n.change
 	if c == nil {
 		return
 	}
 	c.applied = c.applied || isConfChange && c.term == term
 	switch {
-	case c.applied && !r.conf.Joint():
-		r.finish(c.ticket, nil)
+	case c.applied && !n.conf.Joint():
+		n.finish(c.ticket, nil)
 	case !c.applied && c.term < term:
-		r.finish(c.ticket, ErrDropped)
+		n.finish(c.ticket, ErrDropped)
 	default:
 		return
 	}
-	r.change = nil
+	n.change = nil
 }
 
 // abandonProposals fails all pending proposals with ErrUnknown. It is called when a snapshot replaces the log, because
 // the snapshot may or may not include them.
-func (r *Node) abandonProposals() {
-	for _, p := range r.proposals {
-		r.finish(p.ticket, ErrUnknown)
+func (n *Node) abandonProposals() {
+	for _, p := range n.proposals {
+		n.finish(p.ticket, ErrUnknown)
 	}
-	r.proposals = nil
-	if r.change != nil {
-		r.finish(r.change.ticket, ErrUnknown)
-		r.change = nil
+	n.proposals = nil
+	if n.change != nil {
+		n.finish(n.change.ticket, ErrUnknown)
+		n.change = nil
 	}
 }
 
 // TransferLeader starts transferring leadership to another voter. Status shows whether the transfer succeeds.
-func (r *Node) TransferLeader(to uint64) error {
+func (n *Node) TransferLeader(to uint64) error {
 	switch {
-	case !r.isLeader():
-		return &NotLeaderError{r.lead}
-	case !r.conf.IsVoter(to) || to == r.cfg.ID:
+	case !n.isLeader():
+		return &NotLeaderError{n.lead}
+	case !n.conf.IsVoter(to) || to == n.cfg.ID:
 		return fmt.Errorf("%w: cannot transfer leadership to node %d", ErrInvalidChange, to)
 	}
-	r.node.TransferLeader(to)
+	n.node.TransferLeader(to)
 	return nil
 }
 
@@ -124,32 +124,32 @@ type confirmedReads struct {
 
 // ReadIndex starts a linearizable read. When the Outcome is delivered, the machine has applied every entry that was
 // committed before the call. It also works on followers and learners, and waits while there is no leader.
-func (r *Node) ReadIndex() (ticket uint64, err error) {
-	q := &r.reads
-	n := len(q.waiting) + len(q.inFlight)
+func (n *Node) ReadIndex() (ticket uint64, err error) {
+	q := &n.reads
+	pending := len(q.waiting) + len(q.inFlight)
 	for i := range q.confirmed {
-		n += len(q.confirmed[i].tickets)
+		pending += len(q.confirmed[i].tickets)
 	}
-	if n >= MaxWaiting {
+	if pending >= MaxWaiting {
 		return 0, ErrOverloaded
 	}
-	r.lastTicket++
-	q.waiting = append(q.waiting, r.lastTicket)
-	r.requestReadIndex()
-	return r.lastTicket, nil
+	n.lastTicket++
+	q.waiting = append(q.waiting, n.lastTicket)
+	n.requestReadIndex()
+	return n.lastTicket, nil
 }
 
 // requestReadIndex sends a ReadIndex request if reads are waiting and none is in flight. A leader must be settled
 // first, because as a sole voter, raft would respond immediately with a commit index that may predate what the node
 // acknowledged before a restart.
-func (r *Node) requestReadIndex() {
-	q := &r.reads
-	if len(q.waiting) == 0 || len(q.inFlight) > 0 || r.lead == 0 || r.isLeader() && !r.settled() {
+func (n *Node) requestReadIndex() {
+	q := &n.reads
+	if len(q.waiting) == 0 || len(q.inFlight) > 0 || n.lead == 0 || n.isLeader() && !n.settled() {
 		return
 	}
 	q.inFlight, q.waiting = q.waiting, nil
 	q.requestID, q.ticks = q.random.next(), 0
-	r.node.ReadIndex(binary.LittleEndian.AppendUint64(nil, q.requestID))
+	n.node.ReadIndex(binary.LittleEndian.AppendUint64(nil, q.requestID))
 }
 
 // requeue abandons the request in flight, which may have been lost, and queues its reads again.
@@ -159,16 +159,16 @@ func (q *readQueue) requeue() {
 	}
 }
 
-func (r *Node) tickReads() {
-	if r.reads.ticks++; r.reads.ticks >= r.cfg.ElectionTicks {
-		r.reads.requeue()
+func (n *Node) tickReads() {
+	if n.reads.ticks++; n.reads.ticks >= n.cfg.ElectionTicks {
+		n.reads.requeue()
 	}
-	r.requestReadIndex()
+	n.requestReadIndex()
 }
 
 // handleReadState processes the response to a ReadIndex request.
-func (r *Node) handleReadState(requestID []byte, index uint64) {
-	q := &r.reads
+func (n *Node) handleReadState(requestID []byte, index uint64) {
+	q := &n.reads
 	if len(q.inFlight) > 0 && len(requestID) == 8 && binary.LittleEndian.Uint64(requestID) == q.requestID {
 		q.confirmed = append(q.confirmed, confirmedReads{index, q.inFlight})
 		q.inFlight = nil
@@ -176,16 +176,16 @@ func (r *Node) handleReadState(requestID []byte, index uint64) {
 }
 
 // resolveReads completes the reads whose index has been applied.
-func (r *Node) resolveReads() {
-	q := &r.reads
+func (n *Node) resolveReads() {
+	q := &n.reads
 	q.confirmed = slices.DeleteFunc(q.confirmed, func(c confirmedReads) bool {
-		if c.index > r.applied {
+		if c.index > n.applied {
 			return false
 		}
 		for _, t := range c.tickets {
-			r.finish(t, nil)
+			n.finish(t, nil)
 		}
 		return true
 	})
-	r.requestReadIndex()
+	n.requestReadIndex()
 }

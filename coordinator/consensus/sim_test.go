@@ -20,11 +20,11 @@ func faultsOf(seed uint64) faults {
 	case 0:
 		return faults{change: 0.02}
 	case 1:
-		return faults{drop: 0.05, double: 0.1, change: 0.02}
+		return faults{drop: 0.05, duplicate: 0.1, change: 0.02}
 	case 2:
-		return faults{crash: 0.004, part: 0.005, pause: 0.003, change: 0.02}
+		return faults{crash: 0.004, partition: 0.005, pause: 0.003, change: 0.02}
 	}
-	return faults{drop: 0.1, double: 0.1, crash: 0.003, part: 0.01, pause: 0.005, change: 0.03}
+	return faults{drop: 0.1, duplicate: 0.1, crash: 0.003, partition: 0.01, pause: 0.005, change: 0.03}
 }
 
 // step simulates one random event.
@@ -32,7 +32,7 @@ func (w *world) step() {
 	w.deliver()
 	w.deliver()
 	n := w.pick()
-	if n.r == nil {
+	if n.raft == nil {
 		if w.chance(0.03) {
 			n.start(false)
 		}
@@ -44,7 +44,7 @@ func (w *world) step() {
 	}
 	switch k := w.rnd.IntN(10); {
 	case k < 4:
-		n.r.Tick()
+		n.raft.Tick()
 	case k < 6:
 		n.propose()
 	case k < 7:
@@ -59,7 +59,7 @@ func (w *world) step() {
 
 func (n *node) propose() {
 	data := fmt.Sprintf("p%d", n.w.proposed)
-	ticket, err := n.r.Propose([]byte(data))
+	ticket, err := n.raft.Propose([]byte(data))
 	var notLeader *NotLeaderError
 	switch {
 	case err == nil:
@@ -71,33 +71,33 @@ func (n *node) propose() {
 }
 
 func (n *node) read() {
-	if ticket, err := n.r.ReadIndex(); err == nil {
+	if ticket, err := n.raft.ReadIndex(); err == nil {
 		n.pending[ticket] = pending{"read", n.w.highest}
 	}
 }
 
 // injectFaults randomly crashes, pauses and partitions nodes.
 func (w *world) injectFaults() {
-	if n := w.pick(); n.r != nil && w.chance(w.f.crash) {
+	if n := w.pick(); n.raft != nil && w.chance(w.f.crash) {
 		n.crash()
 	}
 	if n := w.pick(); w.chance(w.f.pause) {
 		n.paused = true
 	}
-	if w.chance(w.f.part) {
+	if w.chance(w.f.partition) {
 		clear(w.cut)
 		if w.rnd.IntN(2) == 0 {
 			return
 		}
-		alone := w.pick().id
+		isolated := w.pick().id
 		oneWay := w.rnd.IntN(3) == 0
 		for _, id := range w.ids {
-			w.cut[[2]uint64{alone, id}] = true
-			w.cut[[2]uint64{id, alone}] = !oneWay
+			w.cut[[2]uint64{isolated, id}] = true
+			w.cut[[2]uint64{id, isolated}] = !oneWay
 		}
 	}
-	if n := w.pick(); n.r != nil && w.chance(0.002) && n.r.Status().IsLeader {
-		_ = n.r.TransferLeader(w.pick().id)
+	if n := w.pick(); n.raft != nil && w.chance(0.002) && n.raft.Status().IsLeader {
+		_ = n.raft.TransferLeader(w.pick().id)
 		n.work()
 	}
 }
@@ -108,7 +108,7 @@ func (w *world) change() {
 	if n == nil {
 		return
 	}
-	c := n.r.Status().Conf
+	c := n.raft.Status().Conf
 	voter := func() uint64 { return c.Voters[w.rnd.IntN(len(c.Voters))] }
 	var changes []Change
 	switch {
@@ -125,7 +125,7 @@ func (w *world) change() {
 	default:
 		changes = []Change{{Promote, c.Learners[0]}}
 	}
-	ticket, err := n.r.ProposeConf(changes...)
+	ticket, err := n.raft.ProposeConf(changes...)
 	switch {
 	case err == nil:
 		n.pending[ticket] = pending{data: "change"}
@@ -142,8 +142,8 @@ func (w *world) leader() *node {
 	var best *node
 	var term uint64
 	for _, id := range w.ids {
-		if n := w.nodes[id]; n.r != nil {
-			if s := n.r.Status(); s.IsLeader && s.Term > term {
+		if n := w.nodes[id]; n.raft != nil {
+			if s := n.raft.Status(); s.IsLeader && s.Term > term {
 				best, term = n, s.Term
 			}
 		}
@@ -156,7 +156,7 @@ func (w *world) settle() {
 	w.f = faults{}
 	clear(w.cut)
 	for _, id := range w.ids {
-		if n := w.nodes[id]; n.r == nil {
+		if n := w.nodes[id]; n.raft == nil {
 			n.start(false)
 		} else {
 			n.paused = false
@@ -168,7 +168,7 @@ func (w *world) settle() {
 		w.deliver()
 		if i%2 == 0 {
 			n := w.pick()
-			n.r.Tick()
+			n.raft.Tick()
 			n.work()
 		}
 		if i%200 != 0 {
@@ -187,20 +187,20 @@ func (w *world) settle() {
 		}
 	}
 	for _, id := range w.ids {
-		w.t.Logf("%d: %+v", id, w.nodes[id].r.Status())
+		w.t.Logf("%d: %+v", id, w.nodes[id].raft.Status())
 	}
 	w.fail("the group did not converge")
 }
 
 // settled reports whether every member of the leader's group has caught up with it.
 func (w *world) settled(l *node) bool {
-	s := l.r.Status()
+	s := l.raft.Status()
 	if s.Conf.Joint() {
 		return false
 	}
 	for _, id := range slices.Concat(s.Conf.Voters, s.Conf.Learners) {
 		n := w.nodes[id]
-		if n.m.last != w.highest || n.m.chain != w.chain[w.highest] || n.r.Status().Leader != l.id {
+		if n.m.last != w.highest || n.m.chain != w.chain[w.highest] || n.raft.Status().Leader != l.id {
 			return false
 		}
 		for _, p := range n.pending {
@@ -218,7 +218,7 @@ func (w *world) run(steps int) stats {
 	}
 	w.settle()
 	for data := range w.acked {
-		if at := w.at[data]; at == 0 || at > w.highest {
+		if at := w.appliedAt[data]; at == 0 || at > w.highest {
 			w.fail("%s was acknowledged but lost", data)
 		}
 	}
@@ -229,26 +229,26 @@ func (w *world) run(steps int) stats {
 // duplication and reordering, partitions, pauses, and crashes that tear the log.
 func TestSeeds(t *testing.T) {
 	slowtest.Skip(t)
-	var all stats
+	var total stats
 	for i := range uint64(*seeds) {
 		seed := *first + i
 		s := newWorld(t, seed, faultsOf(seed)).run(2500)
-		all.Crashes += s.Crashes
-		all.Torn += s.Torn
-		all.Restored += s.Restored
-		all.Changes += s.Changes
-		all.Joint += s.Joint
-		all.Acked += s.Acked
-		all.Dropped += s.Dropped
-		all.Unknown += s.Unknown
-		all.Reads += s.Reads
-		all.Terms += s.Terms
-		all.Most = max(all.Most, s.Most)
+		total.Crashes += s.Crashes
+		total.Torn += s.Torn
+		total.Restored += s.Restored
+		total.Changes += s.Changes
+		total.Joint += s.Joint
+		total.Acked += s.Acked
+		total.Dropped += s.Dropped
+		total.Unknown += s.Unknown
+		total.Reads += s.Reads
+		total.Terms += s.Terms
+		total.MaxVoters = max(total.MaxVoters, s.MaxVoters)
 	}
-	t.Logf("%+v", all)
+	t.Logf("%+v", total)
 	if *seeds >= 200 &&
-		(all.Crashes < 200 || all.Torn == 0 || all.Restored < 500 || all.Changes < 1000 || all.Joint == 0 ||
-			all.Dropped == 0 || all.Reads < 1000 || all.Terms < 500 || all.Most < 5) {
+		(total.Crashes < 200 || total.Torn == 0 || total.Restored < 500 || total.Changes < 1000 || total.Joint == 0 ||
+			total.Dropped == 0 || total.Reads < 1000 || total.Terms < 500 || total.MaxVoters < 5) {
 		t.Error("the seeds did not cover all scenarios")
 	}
 }

@@ -18,7 +18,7 @@ func invalidMessage(format string, args ...any) error {
 
 // Step processes a message from another node. If it returns an error, the message was rejected and nothing has changed.
 // It does not retain msg.
-func (r *Node) Step(msg []byte) error {
+func (n *Node) Step(msg []byte) error {
 	if len(msg) > MaxMessage {
 		return fmt.Errorf("%w: message of %d bytes", ErrTooLarge, len(msg))
 	}
@@ -26,43 +26,43 @@ func (r *Node) Step(msg []byte) error {
 	if err := proto.Unmarshal(msg, m); err != nil {
 		return invalidMessage("%v", err)
 	}
-	if err := r.validate(m); err != nil {
+	if err := n.validate(m); err != nil {
 		return err
 	}
-	if m.GetType() == pb.MsgReadIndex && !r.settled() {
+	if m.GetType() == pb.MsgReadIndex && !n.settled() {
 		return nil // See requestReadIndex. The sender will retry.
 	}
-	if err := r.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) &&
+	if err := n.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) &&
 		!errors.Is(err, raft.ErrProposalDropped) {
 		return fmt.Errorf("consensus: %w", err)
 	}
-	r.observe()
+	n.observe()
 	switch m.GetType() {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
-		if m.GetTerm() == r.term && m.GetFrom() == r.lead {
-			r.election.ticks = 0
+		if m.GetTerm() == n.term && m.GetFrom() == n.lead {
+			n.election.ticks = 0
 		}
 	case pb.MsgVote:
-		if s := r.node.BasicStatus(); m.GetTerm() == s.GetTerm() && m.GetFrom() == s.GetVote() {
-			r.election.ticks = 0
+		if s := n.node.BasicStatus(); m.GetTerm() == s.GetTerm() && m.GetFrom() == s.GetVote() {
+			n.election.ticks = 0
 		}
 	}
 	return nil
 }
 
 // validate rejects messages that raft does not expect and that would make it panic.
-func (r *Node) validate(m *pb.Message) error {
+func (n *Node) validate(m *pb.Message) error {
 	from := m.GetFrom()
-	if m.GetTo() != r.cfg.ID || from == r.cfg.ID || from == raft.None || raft.IsLocalMsgTarget(from) {
-		return invalidMessage("message from %d to %d received by node %d", from, m.GetTo(), r.cfg.ID)
+	if m.GetTo() != n.cfg.ID || from == n.cfg.ID || from == raft.None || raft.IsLocalMsgTarget(from) {
+		return invalidMessage("message from %d to %d received by node %d", from, m.GetTo(), n.cfg.ID)
 	}
 	if (m.GetTerm() == 0) != (m.GetType() == pb.MsgReadIndex) || len(m.GetResponses()) > 0 {
 		return invalidMessage("%s with term %d", m.GetType(), m.GetTerm())
 	}
-	if n := len(m.GetContext()); n != 0 && n != 8 && m.GetType() != pb.MsgVote {
-		return invalidMessage("context of %d bytes", n)
+	if size := len(m.GetContext()); size != 0 && size != 8 && m.GetType() != pb.MsgVote {
+		return invalidMessage("context of %d bytes", size)
 	}
-	last, _ := r.store.LastIndex()
+	last, _ := n.store.LastIndex()
 	switch m.GetType() {
 	case pb.MsgApp:
 		return validateEntries(m)
@@ -75,7 +75,7 @@ func (r *Node) validate(m *pb.Message) error {
 				m.GetCommit(), last)
 		}
 	case pb.MsgAppResp:
-		if r.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == r.term {
+		if n.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == n.term {
 			return invalidMessage("acknowledged index %d is beyond the last log index %d", m.GetIndex(), last)
 		}
 	case pb.MsgReadIndex, pb.MsgReadIndexResp:

@@ -70,20 +70,20 @@ func newStorage(state *wal.State, conf *pb.ConfState) (*storage, error) {
 }
 
 func toRaft(entries []wal.Entry) []*pb.Entry {
-	all := make([]*pb.Entry, len(entries))
+	out := make([]*pb.Entry, len(entries))
 	for i := range entries {
 		e := entries[i]
-		all[i] = &pb.Entry{Term: &e.Term, Index: &e.Index, Type: pb.EntryType(e.Type).Enum(), Data: e.Data}
+		out[i] = &pb.Entry{Term: &e.Term, Index: &e.Index, Type: pb.EntryType(e.Type).Enum(), Data: e.Data}
 	}
-	return all
+	return out
 }
 
 func fromRaft(entries []*pb.Entry) []wal.Entry {
-	all := make([]wal.Entry, len(entries))
+	out := make([]wal.Entry, len(entries))
 	for i, e := range entries {
-		all[i] = wal.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: uint8(e.GetType()), Data: e.GetData()}
+		out[i] = wal.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: uint8(e.GetType()), Data: e.GetData()}
 	}
-	return all
+	return out
 }
 
 // logger forwards raft's warnings and errors, and discards its other messages.

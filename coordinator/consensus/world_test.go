@@ -26,21 +26,21 @@ type world struct {
 	cut   map[[2]uint64]bool // one-way links that drop all messages
 
 	// The history against which invariants are checked.
-	chain    map[uint64]uint64 // digest of everything applied, by index
-	highest  uint64            // the highest index applied by any node
-	at       map[string]uint64 // the index at which each proposal was applied
-	leaders  map[uint64]uint64 // by term
-	acked    map[string]bool
-	dropped  map[string]bool
-	proposed int
-	stats    stats
+	chain     map[uint64]uint64 // digest of everything applied, by index
+	highest   uint64            // the highest index applied by any node
+	appliedAt map[string]uint64 // the index at which each proposal was applied
+	leaders   map[uint64]uint64 // by term
+	acked     map[string]bool
+	dropped   map[string]bool
+	proposed  int
+	stats     stats
 }
 
 // faults holds the probability of each fault, per message or per step.
-type faults struct{ drop, double, crash, part, pause, change float64 }
+type faults struct{ drop, duplicate, crash, partition, pause, change float64 }
 
 type stats struct {
-	Crashes, Torn, Restored, Changes, Joint, Acked, Dropped, Unknown, Reads, Terms, Most int
+	Crashes, Torn, Restored, Changes, Joint, Acked, Dropped, Unknown, Reads, Terms, MaxVoters int
 }
 
 type envelope struct {
@@ -53,7 +53,7 @@ type node struct {
 	id      uint64
 	fs      *vfs.Memory
 	log     *wal.Log
-	r       *Node // nil while the node is down
+	raft    *Node // nil while the node is down
 	m       *machine
 	paused  bool
 	pending map[uint64]pending // by ticket
@@ -83,7 +83,7 @@ func (m *machine) Apply(index uint64, data []byte) {
 	if index <= m.last {
 		w.fail("entry %d applied after %d", index, m.last)
 	}
-	if at, again := w.at[string(data)]; again && at != index {
+	if at, seen := w.appliedAt[string(data)]; seen && at != index {
 		w.fail("%s applied at %d and at %d", data, at, index)
 	}
 	if w.dropped[string(data)] {
@@ -93,7 +93,7 @@ func (m *machine) Apply(index uint64, data []byte) {
 	if c, ok := w.chain[index]; ok && c != m.chain {
 		w.fail("histories differ at %d", index)
 	}
-	w.chain[index], w.at[string(data)] = m.chain, index
+	w.chain[index], w.appliedAt[string(data)] = m.chain, index
 	w.highest = max(w.highest, index)
 }
 
@@ -115,7 +115,7 @@ func (m *machine) Restore(data []byte) error {
 
 func newWorld(t testing.TB, seed uint64, f faults) *world {
 	w := &world{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 7)), f: f,
-		nodes: map[uint64]*node{}, cut: map[[2]uint64]bool{}, chain: map[uint64]uint64{}, at: map[string]uint64{},
+		nodes: map[uint64]*node{}, cut: map[[2]uint64]bool{}, chain: map[uint64]uint64{}, appliedAt: map[string]uint64{},
 		leaders: map[uint64]uint64{}, acked: map[string]bool{}, dropped: map[string]bool{}}
 	w.add().start(true)
 	return w
@@ -154,7 +154,7 @@ func (n *node) start(bootstrap bool) {
 		}
 	}
 	if err == nil {
-		n.r, err = New(Config{
+		n.raft, err = New(Config{
 			ID: n.id, Machine: n.m, State: state, Seed: w.rnd.Uint64(), SnapshotEvery: 25, KeepEntries: 6,
 		})
 	}
@@ -168,14 +168,14 @@ func (n *node) start(bootstrap bool) {
 func (n *node) crash() {
 	n.w.stats.Crashes++
 	n.fs = n.fs.AfterPowerLoss(n.w.rnd.Uint64())
-	n.r, n.log, n.m = nil, nil, nil
+	n.raft, n.log, n.m = nil, nil, nil
 }
 
 // work processes everything that is ready, and may crash between any two steps.
 func (n *node) work() {
 	w := n.w
-	for n.r != nil && n.r.HasReady() {
-		rd := n.r.Ready()
+	for n.raft != nil && n.raft.HasReady() {
+		rd := n.raft.Ready()
 		w.send(n.id, rd.BeforeSave)
 		if w.chance(w.f.crash) {
 			n.crash()
@@ -189,11 +189,11 @@ func (n *node) work() {
 			return
 		}
 		w.send(n.id, rd.AfterSave)
-		done, err := n.r.Advance()
+		result, err := n.raft.Advance()
 		if err != nil {
 			w.fail("node %d: %v", n.id, err)
 		}
-		n.outcomes(done.Outcomes)
+		n.outcomes(result.Outcomes)
 		n.observe()
 	}
 }
@@ -220,9 +220,9 @@ func (n *node) save(u *wal.Update) bool {
 
 var errCrash = errors.New("crash")
 
-func (n *node) outcomes(all []Outcome) {
+func (n *node) outcomes(outcomes []Outcome) {
 	w := n.w
-	for _, o := range all {
+	for _, o := range outcomes {
 		p, ok := n.pending[o.Ticket]
 		if !ok {
 			w.fail("node %d: outcome for an unknown ticket", n.id)
@@ -242,14 +242,14 @@ func (n *node) outcomes(all []Outcome) {
 		case o.Err == nil:
 			w.stats.Acked++
 			w.acked[p.data] = true
-			if at := w.at[p.data]; at == 0 || at > n.m.last {
+			if at := w.appliedAt[p.data]; at == 0 || at > n.m.last {
 				w.fail("node %d acknowledged %s, which was applied at %d", n.id, p.data, at)
 			}
 		case errors.Is(o.Err, ErrDropped):
 			w.stats.Dropped++
 			w.dropped[p.data] = true
-			if w.at[p.data] != 0 {
-				w.fail("node %d: %s was reported as dropped but was applied at %d", n.id, p.data, w.at[p.data])
+			if w.appliedAt[p.data] != 0 {
+				w.fail("node %d: %s was reported as dropped but was applied at %d", n.id, p.data, w.appliedAt[p.data])
 			}
 		default:
 			w.stats.Unknown++
@@ -258,7 +258,7 @@ func (n *node) outcomes(all []Outcome) {
 }
 
 func (n *node) observe() {
-	s, w := n.r.Status(), n.w
+	s, w := n.raft.Status(), n.w
 	if !s.IsLeader {
 		return
 	}
@@ -270,7 +270,7 @@ func (n *node) observe() {
 	if s.Conf.Joint() {
 		w.stats.Joint++
 	}
-	w.stats.Most = max(w.stats.Most, len(s.Conf.Voters))
+	w.stats.MaxVoters = max(w.stats.MaxVoters, len(s.Conf.Voters))
 }
 
 func (w *world) send(from uint64, msgs []Message) {
@@ -292,14 +292,14 @@ func (w *world) deliver() {
 		i = w.rnd.IntN(min(len(w.net), 8))
 	}
 	e := w.net[i]
-	if !w.chance(w.f.double) {
+	if !w.chance(w.f.duplicate) {
 		w.net = slices.Delete(w.net, i, i+1)
 	}
 	n := w.nodes[e.to]
-	if n == nil || n.r == nil || n.paused || w.cut[[2]uint64{e.from, e.to}] || w.chance(w.f.drop) {
+	if n == nil || n.raft == nil || n.paused || w.cut[[2]uint64{e.from, e.to}] || w.chance(w.f.drop) {
 		return
 	}
-	if err := n.r.Step(e.data); err != nil {
+	if err := n.raft.Step(e.data); err != nil {
 		w.fail("node %d: from %d: %v", n.id, e.from, err)
 	}
 	n.work()

@@ -48,10 +48,10 @@ func (s *Store) SwapFunctions(ctx context.Context, prev, next *script.Functions)
 }
 
 // encodeLibraries encodes the libraries of next. Libraries that are unchanged since prev are encoded by name only.
-func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibrary) {
+func encodeLibraries(prev, next *script.Functions) (encoded []*troupev1.CatalogLibrary) {
 	for _, l := range next.Libraries {
 		e := &troupev1.CatalogLibrary{Name: []byte(l.Name)}
-		if all = append(all, e); prev.Matching(l.Name, l.Code) != nil {
+		if encoded = append(encoded, e); prev.Matching(l.Name, l.Code) != nil {
 			continue
 		}
 		e.Code = []byte(l.Code)
@@ -63,7 +63,7 @@ func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibra
 			e.Functions = append(e.Functions, function)
 		}
 	}
-	return all
+	return encoded
 }
 
 // Install installs the catalog's function libraries on this node. It must be fast, because the node's lease is not
@@ -88,9 +88,9 @@ func (s *Store) Install(e *catalog.Functions) {
 	s.scripts.SetFunctions(e.GetVersion(), next)
 }
 
-func decodeFunctions(all []*troupev1.CatalogFunction) []script.Function {
-	functions := make([]script.Function, len(all))
-	for i, f := range all {
+func decodeFunctions(encoded []*troupev1.CatalogFunction) []script.Function {
+	functions := make([]script.Function, len(encoded))
+	for i, f := range encoded {
 		functions[i] = script.Function{Name: string(f.GetName()), Flags: script.Flags(f.GetFlags())}
 		if f.GetHasDescription() {
 			functions[i].Description = new(string(f.GetDescription()))

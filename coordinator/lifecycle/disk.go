@@ -27,13 +27,13 @@ func (s *Storage) ID() uint64 {
 }
 
 // StoredShards implements cluster.Disk.
-func (s *Storage) StoredShards() (all []topology.StoredShard) {
+func (s *Storage) StoredShards() (shards []topology.StoredShard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, d := range s.restored.Shards { // iteration order does not matter
-		all = append(all, topology.StoredShard{Shard: i, Epoch: d.Epoch, MoveID: d.Move})
+	for i, restored := range s.restored.Shards { // iteration order does not matter
+		shards = append(shards, topology.StoredShard{Shard: i, Epoch: restored.Epoch, MoveID: restored.Move})
 	}
-	return all
+	return shards
 }
 
 // MoveAside implements cluster.Disk.
@@ -76,16 +76,16 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 }
 
 // ClaimSwitchoverShards implements cluster.Disk.
-func (s *Storage) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error {
-	all, err := replication.LoadSwitchedOver(filepath.Join(s.dir, replicasDir), by, epochs)
+func (s *Storage) ClaimSwitchoverShards(oldPrimary topology.IncarnationID, epochs map[int]uint64) error {
+	shards, err := replication.LoadSwitchedOver(filepath.Join(s.dir, replicasDir), oldPrimary, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, d := range all { // iteration order does not matter
+	for i, loaded := range shards { // iteration order does not matter
 		if old, ok := s.restored.Shards[i]; ok {
 			old.KS.Close()
 		}
-		s.log.LogShardData(i, d.Epoch, d.KS)
-		s.restored.Shards[i] = d
+		s.log.LogShardData(i, loaded.Epoch, loaded.KS)
+		s.restored.Shards[i] = loaded
 	}
 	return errors.Join(err, s.Sync())
 }
@@ -137,15 +137,15 @@ func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
 
 // RetainHandedOff gives the replication manager the on-disk data of the shards that this node handed off for a graceful
 // restart, so that only the changes made since then have to be sent back.
-func (s *Storage) RetainHandedOff(d *topology.Topology, replicas *replication.Manager) {
+func (s *Storage) RetainHandedOff(topo *topology.Topology, replicas *replication.Manager) {
 	if !s.Durable() {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, a := range d.Assignments {
+	for i, a := range topo.Assignments {
 		prev, ok := s.restored.HandedOff[i]
-		if ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == prev.Epoch+1 {
+		if ok && a.PreferredPrimary == topo.Self && a.FromSwitchover() && a.Epoch == prev.Epoch+1 {
 			replicas.Retain(i, prev.Epoch, prev.KS)
 			delete(s.restored.HandedOff, i)
 		}

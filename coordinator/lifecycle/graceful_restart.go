@@ -28,8 +28,8 @@ const (
 // up, the shards are retained instead. After an error the node keeps running, without the shards that it has already
 // switched over.
 func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, error) {
-	p := m.Replication
-	if d := m.Topology(); !s.storage.Durable() || d.ReplicationFactor < 2 || len(d.Members) < 2 {
+	replicas := m.Replication
+	if topo := m.Topology(); !s.storage.Durable() || topo.ReplicationFactor < 2 || len(topo.Members) < 2 {
 		return nothingHandedOff, errors.New("graceful restart requires an on-disk log and a replica")
 	}
 	if me := m.Topology().LocalMember(); me != nil && me.State == topology.Leaving && !me.Restarting {
@@ -45,19 +45,19 @@ func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, erro
 		return nothingHandedOff, err
 	}
 	for began := time.Now(); ; {
-		own, borrowed := localShards(m.Topology())
-		if len(own)+borrowed == 0 {
+		owned, borrowed := localShards(m.Topology())
+		if len(owned)+borrowed == 0 {
 			break
 		}
 		if m.IsLastMember() {
 			return announce(m, retained)
 		}
 		err := errors.New("waiting to return shards to their preferred primaries")
-		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
+		if replicas.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
 			timeout.Reset(switchoverTimeout)
 			err = errors.New("waiting to be promoted for a failed node that has no other replica")
-		} else if len(own) > 0 {
-			if err = p.Switchover(ctx, 0, own, true); err == nil {
+		} else if len(owned) > 0 {
+			if err = replicas.Switchover(ctx, 0, owned, true); err == nil {
 				continue
 			}
 		}
@@ -80,15 +80,15 @@ func announce(m *Member, result outcome) (outcome, error) {
 
 // localShards returns the shards that belong on this node, and the number of shards that it serves temporarily for
 // their preferred primaries.
-func localShards(d *topology.Topology) (own []int, borrowed int) {
-	for i, a := range d.Assignments {
+func localShards(topo *topology.Topology) (owned []int, borrowed int) {
+	for i, a := range topo.Assignments {
 		switch {
-		case a.Primary != d.Self:
+		case a.Primary != topo.Self:
 		case a.PreferredPrimary != 0:
 			borrowed++
 		default:
-			own = append(own, i)
+			owned = append(owned, i)
 		}
 	}
-	return own, borrowed
+	return owned, borrowed
 }

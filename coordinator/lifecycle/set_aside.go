@@ -28,7 +28,7 @@ type setAsideDirectory struct {
 }
 
 // listSetAside returns the directories in the order in which they may be removed: redundant ones first, then by age.
-func listSetAside(dir string, d *topology.Topology) (all []setAsideDirectory) {
+func listSetAside(dir string, topo *topology.Topology) (dirs []setAsideDirectory) {
 	entries, _ := os.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
@@ -37,12 +37,12 @@ func listSetAside(dir string, d *topology.Topology) (all []setAsideDirectory) {
 			continue
 		}
 		since := created.UnixMilli()
-		failover := func(t topology.Failover) bool { return t.From == d.Self && t.At >= since }
+		failover := func(f topology.Failover) bool { return f.From == topo.Self && f.At >= since }
 		loss := func(a topology.Assignment) bool { return a.LostAt >= since }
-		redundant := slices.ContainsFunc(d.Failovers, failover) && !slices.ContainsFunc(d.Assignments, loss)
-		all = append(all, setAsideDirectory{path, created, redundant})
+		redundant := slices.ContainsFunc(topo.Failovers, failover) && !slices.ContainsFunc(topo.Assignments, loss)
+		dirs = append(dirs, setAsideDirectory{path, created, redundant})
 	}
-	slices.SortFunc(all, func(a, b setAsideDirectory) int {
+	slices.SortFunc(dirs, func(a, b setAsideDirectory) int {
 		switch {
 		case a.redundant == b.redundant:
 			return cmp.Or(a.created.Compare(b.created), cmp.Compare(a.path, b.path))
@@ -51,19 +51,19 @@ func listSetAside(dir string, d *topology.Topology) (all []setAsideDirectory) {
 		}
 		return 1
 	})
-	return all
+	return dirs
 }
 
 // pruneSetAside removes, in the background, the redundant directories once every shard has a replica again, and any
 // directories beyond maxSetAside. It is called about once a second.
-func (s *Storage) pruneSetAside(d *topology.Topology) {
-	if s.dir == "" || d.LocalMember() == nil || !s.pruning.CompareAndSwap(false, true) {
+func (s *Storage) pruneSetAside(topo *topology.Topology) {
+	if s.dir == "" || topo.LocalMember() == nil || !s.pruning.CompareAndSwap(false, true) {
 		return
 	}
 	s.wg.Go(func() {
-		all, waiting := listSetAside(s.dir, d), false
-		for i, old := range all {
-			if len(all)-i <= maxSetAside && (!old.redundant || d.ReplicationFactor > 1 && d.FaultTolerance() == 0) {
+		dirs, waiting := listSetAside(s.dir, topo), false
+		for i, old := range dirs {
+			if len(dirs)-i <= maxSetAside && (!old.redundant || topo.ReplicationFactor > 1 && topo.FaultTolerance() == 0) {
 				waiting = waiting || old.redundant
 			} else if err := persist.Remove(old.path); err != nil {
 				s.logger.Warn("cannot remove an outdated data directory", "directory", old.path, "error", err)

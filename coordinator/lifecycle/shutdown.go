@@ -181,7 +181,7 @@ func (s *Shutdown) Joined(m *Member) {
 
 // Begin starts a shutdown, or adds its options to the one in progress, and returns immediately. If the shutdown is
 // cancelled, it calls onCancel, which may be nil, on another goroutine.
-func (s *Shutdown) Begin(o ShutdownOptions, failed func(reply.Error)) {
+func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch h := s.current; {
@@ -197,13 +197,13 @@ func (s *Shutdown) Begin(o ShutdownOptions, failed func(reply.Error)) {
 	case h.cancelled:
 		go func() {
 			<-h.done
-			s.Begin(o, failed)
+			s.Begin(o, onCancel)
 		}()
 		return
 	}
 	s.current.mergeOptions(o)
-	if failed != nil {
-		s.current.onFailure = append(s.current.onFailure, failed)
+	if onCancel != nil {
+		s.current.onFailure = append(s.current.onFailure, onCancel)
 	}
 }
 
@@ -268,8 +268,8 @@ func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (re
 		result, err = s.leaveAsWitness(ctx, m)
 		return result, 0, err
 	}
-	others := m != nil && len(m.Topology().Members) > 1
-	if s.options(h).Save && others {
+	hasPeers := m != nil && len(m.Topology().Members) > 1
+	if s.options(h).Save && hasPeers {
 		if err := s.saver.SaveAndWait(ctx); err != nil && s.options(h).IgnoreSaveError {
 			s.notices.Printf("Could not save the keys to %s (%v). Continuing, because the shutdown is forced.",
 				s.saver.Path(), err)
@@ -278,11 +278,11 @@ func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (re
 		}
 	}
 	opts := s.options(h)
-	if opts.Now && others {
+	if opts.Now && hasPeers {
 		return nothingHandedOff, 0, nil
 	}
 	save := !opts.NoSave && (opts.Save || s.saver.HasSavePoints())
-	if save && !others && s.storage.Durable() { // Like Redis, update the RDB file even if there is a log.
+	if save && !hasPeers && s.storage.Durable() { // Like Redis, update the RDB file even if there is a log.
 		if err := s.finalSave(ctx, m); err != nil && !opts.IgnoreSaveError {
 			return nothingHandedOff, 0, saveError{err}
 		} else if err != nil {
@@ -318,8 +318,8 @@ const openTimeout = 10 * time.Second
 // open, because some may have only just arrived.
 func (s *Shutdown) finalSave(ctx context.Context, m *Member) error {
 	for began := time.Now(); m != nil && ctx.Err() == nil && time.Since(began) < openTimeout; {
-		d := m.Topology()
-		closed := func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }
+		topo := m.Topology()
+		closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 		if !slices.ContainsFunc(s.env.Shards, closed) {
 			break
 		}

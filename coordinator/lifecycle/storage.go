@@ -101,7 +101,7 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 	case s.dir != "":
 		s.log = changelog.New()
 	case o.Clustered:
-		s.log = changelog.NewAsleep() // The log stays disabled until replication needs it.
+		s.log = changelog.NewDisabled() // The log stays disabled until replication needs it.
 	}
 	if s.dir != "" {
 		s.points.Log, s.points.Boot = s.log, recovery.BootID()
@@ -154,7 +154,7 @@ func errLogIgnored(dir string) error {
 
 // Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
 // human-readable status messages. outcomes and onDiskFull are passed on in persist.Options.
-func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Saga, full func(bool)) error {
+func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Saga, onDiskFull func(bool)) error {
 	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(data) {
 		return fmt.Errorf(
 			"%s contains files that do not belong to Troupe: give the node its own directory with --dir", data)
@@ -168,7 +168,7 @@ func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Sag
 	}
 	s.fs = fs
 	s.options = persist.Options{
-		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full,
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: onDiskFull,
 		AwaitRecoveryPoint: s.points.AwaitNewPoint, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
@@ -178,9 +178,9 @@ func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Sag
 // load reads the node's data from disk and starts appending to the on-disk log.
 func (s *Storage) load() error {
 	o := s.options
-	origins := replication.BaseLoader{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
-	defer origins.Close()
-	o.FS, o.Policy, o.PromotedData = s.fs, s.Policy(), origins.Base
+	baseLoader := replication.BaseLoader{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
+	defer baseLoader.Close()
+	o.FS, o.Policy, o.PromotedData = s.fs, s.Policy(), baseLoader.Base
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
@@ -227,13 +227,13 @@ func (s *Storage) TakeShard(shard int) coordinator.RecoveredShard {
 	if s.restored == nil {
 		return coordinator.RecoveredShard{}
 	}
-	d, ok := s.restored.Shards[shard]
+	restored, ok := s.restored.Shards[shard]
 	if !ok {
 		return coordinator.RecoveredShard{}
 	}
 	delete(s.restored.Shards, shard)
-	stored := topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}
-	return coordinator.RecoveredShard{StoredShard: stored, Data: d.KS, Txns: s.recoveredTxns}
+	stored := topology.StoredShard{Shard: shard, Epoch: restored.Epoch, MoveID: restored.Move}
+	return coordinator.RecoveredShard{StoredShard: stored, Data: restored.KS, Txns: s.recoveredTxns}
 }
 
 // Sync makes everything in the log durable. It does nothing if the node has no on-disk log.

@@ -29,7 +29,7 @@ func (s *Shutdown) leaveAsWitness(parent context.Context, m *Member) (outcome, e
 }
 
 // isWitness reports whether this node is a witness.
-func isWitness(d *topology.Topology) bool {
-	me := d.LocalMember()
+func isWitness(topo *topology.Topology) bool {
+	me := topo.LocalMember()
 	return me != nil && me.Witness
 }

@@ -77,20 +77,20 @@ func frame(kind FrameKind, seq uint64) *Frame {
 	return &Frame{Kind: kind, Move: 7, Seq: seq, Body: []byte("x")}
 }
 
-func left(n int) engine.Progress { return engine.Progress{Remaining: n} }
+func remaining(n int) engine.Progress { return engine.Progress{Remaining: n} }
 
-const plenty = 100_000 // a large amount left to export
+const manyKeys = 100_000 // a large amount left to export
 
 func TestSourceCompletesMove(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	expect(t, "begin", s.Begin(0), "BeginExport, ExportChunk")
-	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, left(plenty), 1), "chunk 0, ExportChunk")
-	expect(t, "no chunk available", s.Chunk(nil, false, nil, left(plenty), 2), "")
+	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, remaining(manyKeys), 1), "chunk 0, ExportChunk")
+	expect(t, "no chunk available", s.Chunk(nil, false, nil, remaining(manyKeys), 2), "")
 	expect(t, "too early", s.Tick(3, 0), "")
 	expect(t, "poll again", s.Tick(2+PollInterval, 0), "ExportChunk")
-	expect(t, "little left", s.Chunk([]byte("1"), false, nil, left(0), 10), "chunk 1, Seal, ExportChunk")
+	expect(t, "little left", s.Chunk([]byte("1"), false, nil, remaining(0), 10), "chunk 1, Seal, ExportChunk")
 	expect(t, "acknowledged", s.Frame(frame(FrameAck, 1), 11), "")
-	expect(t, "last chunk", s.Chunk([]byte("2"), true, nil, left(0), 12), "chunk 2")
+	expect(t, "last chunk", s.Chunk([]byte("2"), true, nil, remaining(0), 12), "chunk 2")
 	expect(t, "late ack", s.Frame(frame(FrameAck, 1), 13), "")
 	expect(t, "ack of an unsent chunk", s.Frame(frame(FrameAck, 9), 13), "")
 	expect(t, "ack for another move", s.Frame(&Frame{Kind: FrameAck, Move: 8, Seq: 3}, 13), "")
@@ -107,8 +107,8 @@ func TestSourceCompletesMove(t *testing.T) {
 func TestSourceResends(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
-	s.Chunk([]byte("0"), false, nil, left(plenty), 0)
-	s.Chunk([]byte("1"), false, nil, left(plenty), 100)
+	s.Chunk([]byte("0"), false, nil, remaining(manyKeys), 0)
+	s.Chunk([]byte("1"), false, nil, remaining(manyKeys), 100)
 	expect(t, "too early", s.Tick(ResendAfter-1, 0), "")
 	expect(t, "resend timeout", s.Tick(ResendAfter, 0), "chunk 0, chunk 1")
 	expect(t, "once", s.Tick(ResendAfter+1, 0), "")
@@ -121,7 +121,7 @@ func TestSourceWindow(t *testing.T) {
 	actions := s.Begin(0)
 	n := 0
 	for strings.HasSuffix(describe(actions), "ExportChunk") {
-		actions = s.Chunk(make([]byte, 100), false, nil, left(plenty), 1)
+		actions = s.Chunk(make([]byte, 100), false, nil, remaining(manyKeys), 1)
 		n++
 	}
 	if n != Window {
@@ -130,18 +130,18 @@ func TestSourceWindow(t *testing.T) {
 	expect(t, "room", s.Frame(frame(FrameAck, 1), 2), "ExportChunk")
 	s = NewSource(0, moving, 0)
 	s.Begin(0)
-	expect(t, "large", s.Chunk(make([]byte, WindowBytes), false, nil, left(plenty), 1), "chunk 0")
+	expect(t, "large", s.Chunk(make([]byte, WindowBytes), false, nil, remaining(manyKeys), 1), "chunk 0")
 }
 
 func TestSourceAborts(t *testing.T) {
 	begin := func() *Source {
 		s := NewSource(0, moving, 0)
 		s.Begin(0)
-		s.Chunk([]byte("0"), false, nil, left(plenty), 1)
+		s.Chunk([]byte("0"), false, nil, remaining(manyKeys), 1)
 		return s
 	}
 	s := begin()
-	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), left(plenty), 2), "abort: why")
+	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), remaining(manyKeys), 2), "abort: why")
 	expect(t, "again", s.Tick(2+ProposeInterval, 0), "abort: why")
 	expect(t, "ack after abort", s.Frame(frame(FrameAck, 1), 3), "")
 	expect(t, "aborted", s.Assigned(aborted, 4), "Unseal")
@@ -153,8 +153,8 @@ func TestSourceAborts(t *testing.T) {
 	expect(t, "refused", s.Frame(frame(FrameRefuse, 0), 2), `abort: the target refused: "x"`)
 
 	s = begin()
-	s.Chunk(nil, false, nil, left(0), 10)
-	s.Chunk([]byte("1"), true, nil, left(0), 20)
+	s.Chunk(nil, false, nil, remaining(0), 10)
+	s.Chunk([]byte("1"), true, nil, remaining(0), 20)
 	s.Frame(frame(FrameAck, 2), 30)
 	s.Tick(SealTimeout, 0)
 	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: the shard was sealed for too long")
@@ -164,9 +164,9 @@ func TestSourceAborts(t *testing.T) {
 	for _, done := range []bool{false, true} {
 		s = begin()
 		expect(t, "suspected while the shard serves", s.Suspected(9), "")
-		s.Chunk(nil, false, nil, left(0), 10)
+		s.Chunk(nil, false, nil, remaining(0), 10)
 		if done {
-			s.Chunk([]byte("1"), true, nil, left(0), 20)
+			s.Chunk([]byte("1"), true, nil, remaining(0), 20)
 			expect(t, "all chunks acknowledged", s.Frame(frame(FrameAck, 2), 30), "ProposeCommit")
 		}
 		expect(t, "suspected while sealed", s.Suspected(31), "abort: the target is suspected of being down")
@@ -184,15 +184,15 @@ func TestSourceAborts(t *testing.T) {
 func TestSourceThrottles(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
-	chunk := func(left, behind int, now int64) []Action {
-		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: behind}, now)
+	chunk := func(left, backlog int, now int64) []Action {
+		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: backlog}, now)
 	}
-	expect(t, "much", chunk(plenty, ThrottleBacklog, 1), "chunk 0, ExportChunk")
-	expect(t, "backlog over the limit", chunk(plenty, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
-	expect(t, "backlog above half", chunk(plenty, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
-	expect(t, "less", chunk(plenty, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
+	expect(t, "much", chunk(manyKeys, ThrottleBacklog, 1), "chunk 0, ExportChunk")
+	expect(t, "backlog over the limit", chunk(manyKeys, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
+	expect(t, "backlog above half", chunk(manyKeys, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
+	expect(t, "less", chunk(manyKeys, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
 	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
-	expect(t, "backlog over the limit again", chunk(plenty, ThrottleBacklog+1, 2+SealTimeout),
+	expect(t, "backlog over the limit again", chunk(manyKeys, ThrottleBacklog+1, 2+SealTimeout),
 		"chunk 4, Seal, ExportChunk")
 	expect(t, "seal timer restarts", s.Tick(3+SealTimeout, ThrottleBacklog), "")
 	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
@@ -205,7 +205,7 @@ func TestSourceThrottles(t *testing.T) {
 func TestSourceUnresponsiveTarget(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
-	s.Chunk([]byte("x"), false, nil, left(plenty), 1)
+	s.Chunk([]byte("x"), false, nil, remaining(manyKeys), 1)
 	expect(t, "backlog over the limit", s.Tick(2, ThrottleBacklog+1), "Seal")
 	expect(t, "silence", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Resume")
 	expect(t, "much", s.Tick(2+ResendAfter, MaxBacklog), "")
@@ -217,76 +217,76 @@ func TestSourceUnresponsiveTarget(t *testing.T) {
 func TestSourceLockedKeys(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
-	s.Chunk([]byte("x"), false, nil, left(1), 1)
+	s.Chunk([]byte("x"), false, nil, remaining(1), 1)
 	s.Frame(frame(FrameAck, 1), 2)
-	expect(t, "nothing to send", s.Chunk(nil, false, nil, left(1), 3), "")
-	expect(t, "progress resumes", s.Chunk([]byte("x"), false, nil, left(1), 900), "chunk 1, ExportChunk")
+	expect(t, "nothing to send", s.Chunk(nil, false, nil, remaining(1), 3), "")
+	expect(t, "progress resumes", s.Chunk([]byte("x"), false, nil, remaining(1), 900), "chunk 1, ExportChunk")
 	s.Frame(frame(FrameAck, 2), 901)
-	expect(t, "nothing to send", s.Chunk(nil, false, nil, left(1), 1000), "")
+	expect(t, "nothing to send", s.Chunk(nil, false, nil, remaining(1), 1000), "")
 	expect(t, "before the timeout", s.Tick(999+LockedKeysTimeout, 0), "ExportChunk")
 	expect(t, "at the timeout", s.Tick(1000+LockedKeysTimeout, 0), "Seal")
 }
 
 func TestTarget(t *testing.T) {
-	g := NewTarget(0, moving)
-	expect(t, "begin", g.Begin(), "BeginImport, ready 0")
-	expect(t, "out of order", g.Frame(frame(FrameChunk, 1)), "")
-	expect(t, "another move", g.Frame(&Frame{Kind: FrameChunk, Move: 8}), "")
-	expect(t, "first chunk", g.Frame(frame(FrameChunk, 0)), "ImportChunk")
-	expect(t, "second chunk is queued", g.Frame(frame(FrameChunk, 1)), "")
-	expect(t, "again", g.Frame(frame(FrameChunk, 1)), "")
-	expect(t, "done", g.Imported(false, nil), "ack 1, ImportChunk")
-	expect(t, "done", g.Imported(false, nil), "ack 2")
-	expect(t, "the acknowledgement was lost", g.Frame(frame(FrameChunk, 0)), "ack 2")
-	expect(t, "reconnected", g.Reconnected(), "ready 2")
-	expect(t, "last chunk", g.Frame(frame(FrameChunk, 2)), "ImportChunk")
-	expect(t, "done", g.Imported(true, nil), "ack 3")
-	expect(t, "undecided", g.Assigned(moving), "")
-	expect(t, "committed", g.Assigned(committed), "Open")
-	if !g.Done() || g.Err() != nil {
-		t.Error("over:", g.Done(), g.Err())
+	target := NewTarget(0, moving)
+	expect(t, "begin", target.Begin(), "BeginImport, ready 0")
+	expect(t, "out of order", target.Frame(frame(FrameChunk, 1)), "")
+	expect(t, "another move", target.Frame(&Frame{Kind: FrameChunk, Move: 8}), "")
+	expect(t, "first chunk", target.Frame(frame(FrameChunk, 0)), "ImportChunk")
+	expect(t, "second chunk is queued", target.Frame(frame(FrameChunk, 1)), "")
+	expect(t, "again", target.Frame(frame(FrameChunk, 1)), "")
+	expect(t, "done", target.Imported(false, nil), "ack 1, ImportChunk")
+	expect(t, "done", target.Imported(false, nil), "ack 2")
+	expect(t, "the acknowledgement was lost", target.Frame(frame(FrameChunk, 0)), "ack 2")
+	expect(t, "reconnected", target.Reconnected(), "ready 2")
+	expect(t, "last chunk", target.Frame(frame(FrameChunk, 2)), "ImportChunk")
+	expect(t, "done", target.Imported(true, nil), "ack 3")
+	expect(t, "undecided", target.Assigned(moving), "")
+	expect(t, "committed", target.Assigned(committed), "Open")
+	if !target.Done() || target.Err() != nil {
+		t.Error("over:", target.Done(), target.Err())
 	}
-	expect(t, "afterwards", g.Frame(frame(FrameChunk, 2)), "")
+	expect(t, "afterwards", target.Frame(frame(FrameChunk, 2)), "")
 }
 
 func TestTargetDiscards(t *testing.T) {
 	for _, p := range []topology.Assignment{aborted, {Primary: 2, Epoch: 6, LostAt: 99}, {Primary: 3, Epoch: 9}} {
-		g := NewTarget(0, moving)
-		g.Begin()
-		g.Frame(frame(FrameChunk, 0))
-		g.Imported(true, nil)
-		expect(t, "over", g.Assigned(p), "Discard")
+		target := NewTarget(0, moving)
+		target.Begin()
+		target.Frame(frame(FrameChunk, 0))
+		target.Imported(true, nil)
+		expect(t, "over", target.Assigned(p), "Discard")
 	}
-	g := NewTarget(0, moving)
-	g.Begin()
-	expect(t, "committed without data", g.Assigned(committed), "Discard")
-	if g.Err() != ErrIncomplete {
-		t.Error("want ErrIncomplete, got", g.Err())
+	target := NewTarget(0, moving)
+	target.Begin()
+	expect(t, "committed without data", target.Assigned(committed), "Discard")
+	if target.Err() != ErrIncomplete {
+		t.Error("want ErrIncomplete, got", target.Err())
 	}
 }
 
 func TestTargetRefuses(t *testing.T) {
-	g := NewTarget(0, moving)
-	g.Begin()
-	g.Frame(frame(FrameChunk, 0))
-	g.Frame(frame(FrameChunk, 1))
-	actions := g.Imported(false, errors.New(strings.Repeat("long ", 1000)))
+	target := NewTarget(0, moving)
+	target.Begin()
+	target.Frame(frame(FrameChunk, 0))
+	target.Frame(frame(FrameChunk, 1))
+	actions := target.Imported(false, errors.New(strings.Repeat("long ", 1000)))
 	expect(t, "invalid chunk", actions, "refuse 0")
 	if f := actions[0].(Send).Frame; len(f.Body) > MaxReason {
 		t.Errorf("the reason has %d bytes", len(f.Body))
 	}
-	expect(t, "refusal is permanent", g.Frame(frame(FrameChunk, 0)), "refuse 0")
-	expect(t, "aborted", g.Assigned(aborted), "Discard")
+	expect(t, "refusal is permanent", target.Frame(frame(FrameChunk, 0)), "refuse 0")
+	expect(t, "aborted", target.Assigned(aborted), "Discard")
 }
 
 func TestTargetWindow(t *testing.T) {
-	g := NewTarget(0, moving)
-	g.Begin()
+	target := NewTarget(0, moving)
+	target.Begin()
 	for i := range uint64(2 * Window) {
-		g.Frame(frame(FrameChunk, i))
+		target.Frame(frame(FrameChunk, i))
 	}
-	if len(g.queue) != Window {
-		t.Errorf("%d chunks are queued, want %d", len(g.queue), Window)
+	if len(target.queue) != Window {
+		t.Errorf("%d chunks are queued, want %d", len(target.queue), Window)
 	}
 }
 
@@ -300,8 +300,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again := frame.Append(nil); string(again) != string(b) {
-			t.Fatalf("%q is re-encoded as %q", b, again)
+		if encoded := frame.Append(nil); string(encoded) != string(b) {
+			t.Fatalf("%q is re-encoded as %q", b, encoded)
 		}
 	})
 }

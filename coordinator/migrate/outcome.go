@@ -22,7 +22,7 @@ const (
 
 var outcomeNames = [...]string{"undecided", "committed", "aborted", "exchanged", "void"}
 
-func (v Outcome) String() string { return outcomeNames[v] }
+func (o Outcome) String() string { return outcomeNames[o] }
 
 // OutcomeOf determines a move's outcome from the shard's assignment at the start of the move and its current one. This
 // works because the epoch increases by one with each change of primary or loss of data, and the assignment names the

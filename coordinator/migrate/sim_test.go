@@ -30,8 +30,8 @@ type world struct {
 	versions  []topology.Assignment // the history of assignments
 	proposals []func()
 	inFlight  []packet
-	calm      bool // no more faults are injected
-	cut       bool // the link is down
+	faultFree bool // no more faults are injected
+	linkDown  bool // the link is down
 
 	model   map[string]string // the acknowledged state of the keys
 	commits int
@@ -92,11 +92,11 @@ func (w *world) changed(p topology.Assignment) {
 }
 
 func (w *world) propose(f func()) {
-	if !w.calm && w.rand.Intn(3) == 0 {
+	if !w.faultFree && w.rand.Intn(3) == 0 {
 		return // lost
 	}
 	w.proposals = append(w.proposals, f)
-	if !w.calm && w.rand.Intn(5) == 0 {
+	if !w.faultFree && w.rand.Intn(5) == 0 {
 		w.proposals = append(w.proposals, f)
 	}
 }
@@ -206,11 +206,11 @@ func (w *world) dispatch(n *node, actions []Action) {
 }
 
 func (w *world) send(to topology.MemberNumber, bytes []byte) {
-	if w.cut || !w.calm && w.rand.Intn(8) == 0 {
+	if w.linkDown || !w.faultFree && w.rand.Intn(8) == 0 {
 		return
 	}
 	w.inFlight = append(w.inFlight, packet{to, bytes})
-	if !w.calm && w.rand.Intn(8) == 0 {
+	if !w.faultFree && w.rand.Intn(8) == 0 {
 		w.inFlight = append(w.inFlight, packet{to, bytes})
 	}
 }
@@ -221,7 +221,7 @@ func (w *world) deliver() {
 		return
 	}
 	i := 0
-	if !w.calm && w.rand.Intn(4) == 0 {
+	if !w.faultFree && w.rand.Intn(4) == 0 {
 		i = w.rand.Intn(len(w.inFlight))
 	}
 	f := w.inFlight[i]
@@ -327,7 +327,7 @@ func (w *world) checkReply(n *node, argv []string, got string) {
 	if w.assigned.Primary != n.number && n.seen == len(w.versions)-1 {
 		w.t.Fatalf("node %d replied although it knows that it is not the primary", n.number)
 	}
-	was, exists := w.model[argv[1]]
+	value, exists := w.model[argv[1]]
 	switch argv[0] {
 	case "SET":
 		w.model[argv[1]] = argv[2]
@@ -339,7 +339,7 @@ func (w *world) checkReply(n *node, argv []string, got string) {
 	default:
 		want := "$-1\r\n"
 		if exists {
-			want = fmt.Sprintf("$%d\r\n%s\r\n", len(was), was)
+			want = fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
 		}
 		if got != want {
 			w.t.Fatalf("node %d: %q returned %q, want %q", n.number, argv, got, want)
@@ -375,11 +375,11 @@ func (w *world) step() {
 		if n.seen < len(w.versions)-1 {
 			w.learn(n, n.seen+1+w.rand.Intn(len(w.versions)-1-n.seen))
 		}
-	case w.calm:
+	case w.faultFree:
 	case k < 97:
-		w.cut = !w.cut
+		w.linkDown = !w.linkDown
 		w.inFlight = nil
-		if !w.cut {
+		if !w.linkDown {
 			w.reconnect()
 		}
 	case k < 98:
@@ -410,9 +410,9 @@ func (w *world) reconnect() {
 
 // finish stops the faults, runs until the move has ended and checks the result.
 func (w *world) finish() {
-	w.calm = true
-	if w.cut {
-		w.cut = false
+	w.faultFree = true
+	if w.linkDown {
+		w.linkDown = false
 		w.reconnect()
 	}
 	for range 100_000 {

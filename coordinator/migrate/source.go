@@ -121,17 +121,17 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 // updateSeal seals the shard when little remains to be sent, or when changes arrive faster than they can be sent. In
 // the latter case it unseals the shard once the backlog has halved or the target stops responding.
 func (s *Source) updateSeal(now int64) {
-	left, behind, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
-	nearlyDone := left == 0 && (behind <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
+	remaining, backlog, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
+	nearlyDone := remaining == 0 && (backlog <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
 	unresponsive := len(s.unacked) > 0 && now-s.ackedAt >= ResendAfter
 	switch {
-	case s.phase == copying && (nearlyDone || behind > ThrottleBacklog && !unresponsive):
+	case s.phase == copying && (nearlyDone || backlog > ThrottleBacklog && !unresponsive):
 		s.phase, s.sealedAt, s.nextRequestAt = sealed, now, now
 		s.emit(Seal{})
-	case s.phase == sealed && !nearlyDone && left > 0 && (behind <= ThrottleBacklog/2 || unresponsive):
+	case s.phase == sealed && !nearlyDone && remaining > 0 && (backlog <= ThrottleBacklog/2 || unresponsive):
 		s.phase = copying
 		s.emit(Resume{})
-	case behind > MaxBacklog:
+	case backlog > MaxBacklog:
 		s.abort("the target cannot keep up with writes", now)
 	}
 }
@@ -219,8 +219,8 @@ func (s *Source) Suspected(now int64) []Action {
 }
 
 // Tick must be called every few milliseconds. backlog is the current value of engine.Progress.PendingBytes.
-func (s *Source) Tick(now int64, behind int) []Action {
-	s.progress.PendingBytes = behind
+func (s *Source) Tick(now int64, backlog int) []Action {
+	s.progress.PendingBytes = backlog
 	switch s.phase {
 	case copying, sealed:
 		if len(s.unacked) > 0 && now-s.ackedAt >= StallTimeout {
@@ -263,11 +263,11 @@ func (s *Source) propose(now int64) {
 }
 
 // Assigned receives the shard's latest assignment.
-func (s *Source) Assigned(p topology.Assignment, now int64) []Action {
+func (s *Source) Assigned(assignment topology.Assignment, now int64) []Action {
 	if s.phase == finished {
 		return nil
 	}
-	switch OutcomeOf(s.initial, p) {
+	switch OutcomeOf(s.initial, assignment) {
 	case Undecided:
 		return nil
 	case Aborted:

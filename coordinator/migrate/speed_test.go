@@ -18,19 +18,19 @@ import (
 // flood simulates a shard that moves over a slow link while clients write as fast as it allows. Time advances in steps
 // of one millisecond.
 type flood struct {
-	from, to *engine.Engine
-	set      *command.Info
-	value    []byte
-	keys     int
-	source   *Source
-	target   *Target
-	now      int64
-	todo     []Action // pending actions on the source's shard
-	inFlight [][]byte // chunks in flight
-	blocked  int      // number of blocked clients
-	writes   int
-	wrote    int64 // time of the last completed write
-	done     bool
+	from, to    *engine.Engine
+	set         *command.Info
+	value       []byte
+	keys        int
+	source      *Source
+	target      *Target
+	now         int64
+	todo        []Action // pending actions on the source's shard
+	inFlight    [][]byte // chunks in flight
+	blocked     int      // number of blocked clients
+	writes      int
+	lastWriteAt int64 // time of the last completed write
+	done        bool
 }
 
 const (
@@ -77,7 +77,7 @@ func (f *flood) write() {
 	}
 	r.Done = func() {
 		f.blocked--
-		f.wrote = f.now
+		f.lastWriteAt = f.now
 	}
 	if f.blocked++; !f.from.Handle(r) {
 		r.Done()
@@ -144,7 +144,7 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 				for range floodWrites {
 					f.write()
 				}
-				longest = max(longest, f.now-f.wrote)
+				longest = max(longest, f.now-f.lastWriteAt)
 				f.dispatch(f.source.Tick(f.now, int(f.from.Stats.ExportPendingBytes.Load())))
 				f.work(t)
 				for budget += floodLink; len(f.inFlight) > 0 && budget > len(f.inFlight[0]); {

@@ -107,16 +107,16 @@ func (t *Target) Reconnected() []Action {
 }
 
 // Assigned receives the shard's latest assignment.
-func (t *Target) Assigned(p topology.Assignment) []Action {
+func (t *Target) Assigned(assignment topology.Assignment) []Action {
 	if t.done {
 		return nil
 	}
-	switch OutcomeOf(t.initial, p) {
+	switch OutcomeOf(t.initial, assignment) {
 	case Undecided:
 		return nil
 	case Committed:
 		if t.complete {
-			t.emit(Open{p.Epoch})
+			t.emit(Open{assignment.Epoch})
 			break
 		}
 		t.err = ErrIncomplete

@@ -17,21 +17,21 @@ func (p Printer) Printf(format string, args ...any) {
 }
 
 // Count formats n with thousands separators, followed by the singular or plural noun, as in "1,200 keys".
-func Count(n int64, what string) string {
+func Count(n int64, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
 	text := strconv.FormatInt(n, 10)
 	for at := len(text) - 3; at > 0; at -= 3 {
 		text = text[:at] + "," + text[at:]
 	}
-	return text + " " + what + "s"
+	return text + " " + noun + "s"
 }
 
 // CountIs is like Count, but appends "is" or "are".
-func CountIs(n int64, what string) string {
+func CountIs(n int64, noun string) string {
 	if n == 1 {
-		return Count(n, what) + " is"
+		return Count(n, noun) + " is"
 	}
-	return Count(n, what) + " are"
+	return Count(n, noun) + " are"
 }

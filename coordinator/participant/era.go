@@ -12,8 +12,8 @@ import (
 // An era is one step of that clock. Each committing saga is counted in an era, and participants forget outcomes that
 // are two eras old. Eras is safe for concurrent use.
 type Eras struct {
-	current atomic.Uint32
-	ending  [2]atomic.Int64 // committing sagas, indexed by the parity of their era
+	current    atomic.Uint32
+	committing [2]atomic.Int64 // committing sagas, indexed by the parity of their era
 
 	hasHolds atomic.Bool // holds is not empty.
 	mu       sync.Mutex
@@ -35,14 +35,14 @@ func (e *Eras) Hold(to topology.IncarnationID, era uint32) { e.adjustHold(eraHol
 // Release undoes one call of Hold.
 func (e *Eras) Release(to topology.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, -1) }
 
-func (e *Eras) adjustHold(d eraHold, delta int) {
+func (e *Eras) adjustHold(hold eraHold, delta int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.holds == nil {
 		e.holds = map[eraHold]int{}
 	}
-	if e.holds[d] += delta; e.holds[d] == 0 {
-		delete(e.holds, d)
+	if e.holds[hold] += delta; e.holds[hold] == 0 {
+		delete(e.holds, hold)
 	}
 	e.hasHolds.Store(len(e.holds) > 0)
 }
@@ -55,8 +55,8 @@ func (e *Eras) MustWithhold(to topology.IncarnationID, era uint32) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for d := range e.holds { // Iteration order does not matter.
-		if d.to == to && d.era+1 < era {
+	for hold := range e.holds { // Iteration order does not matter.
+		if hold.to == to && hold.era+1 < era {
 			return true
 		}
 	}
@@ -69,22 +69,22 @@ func (e *Eras) Current() uint32 { return e.current.Load() }
 // Enter records that a saga starts to commit, and returns the era that it belongs to.
 func (e *Eras) Enter() uint32 {
 	for {
-		now := e.current.Load()
-		e.ending[now&1].Add(1)
-		if e.current.Load() == now {
-			return now
+		era := e.current.Load()
+		e.committing[era&1].Add(1)
+		if e.current.Load() == era {
+			return era
 		}
-		e.ending[now&1].Add(-1)
+		e.committing[era&1].Add(-1)
 	}
 }
 
 // Leave records that a saga has finished on all nodes. The argument is the era that Enter returned.
-func (e *Eras) Leave(era uint32) { e.ending[era&1].Add(-1) }
+func (e *Eras) Leave(era uint32) { e.committing[era&1].Add(-1) }
 
 // Tick starts the next era if no saga of the previous era is left.
 func (e *Eras) Tick() {
-	if now := e.current.Load(); e.ending[(now+1)&1].Load() == 0 {
-		e.current.Store(now + 1)
+	if era := e.current.Load(); e.committing[(era+1)&1].Load() == 0 {
+		e.current.Store(era + 1)
 	}
 }
 
@@ -95,16 +95,16 @@ type eraState struct {
 }
 
 // isStale reports whether a request is older than the outcomes that are still remembered.
-func (e *eraState) isStale(o *engine.SagaRequest) bool { return o.Era+1 < e.current }
+func (e *eraState) isStale(req *engine.SagaRequest) bool { return req.Era+1 < e.current }
 
 // advance moves to the era of a request and forgets the participants that ended two eras before it.
-func (e *eraState) advance(s *stripe, now uint32) {
-	if now <= e.current {
+func (e *eraState) advance(s *stripe, era uint32) {
+	if era <= e.current {
 		return
 	}
-	e.current = now
+	e.current = era
 	n := 0
-	for n < len(e.ended) && e.ended[n].era+1 < now {
+	for n < len(e.ended) && e.ended[n].era+1 < era {
 		p := e.ended[n]
 		if p.listed = false; !p.pinned {
 			s.forget(p)
@@ -125,9 +125,9 @@ func (e *eraState) addEnded(p *participant) {
 
 var participantPool = sync.Pool{New: func() any { return &participant{} }}
 
-func newParticipant(o *engine.SagaRequest) *participant {
+func newParticipant(req *engine.SagaRequest) *participant {
 	p := participantPool.Get().(*participant)
-	p.saga, p.attempt, p.lastContact = o.Saga, o.Attempt, o.Now
+	p.saga, p.attempt, p.lastContact = req.Saga, req.Attempt, req.Now
 	return p
 }
 

@@ -82,16 +82,16 @@ func (p *participant) ended() bool { return p.state >= committed }
 
 // beginRound starts a round and returns its work. A request without work makes the shards confirm that they still hold
 // the saga's branches.
-func (p *participant) beginRound(o *engine.SagaRequest) []engine.Work {
-	work := o.Work
+func (p *participant) beginRound(req *engine.SagaRequest) []engine.Work {
+	work := req.Work
 	if len(work) == 0 {
 		work = p.branches
 	}
-	p.state, p.number, p.lastContact = running, o.Round, o.Now
+	p.state, p.number, p.lastContact = running, req.Round, req.Now
 	p.dispatching, p.pending, p.delayed, p.offsets, p.result = true, len(work), nil, p.offsets[:0], engine.Ran
 	p.budget = reply.Budget{}
-	if p.wasPrepared = p.prepared; len(o.Participants) > 0 {
-		p.prepared, p.undecided = true, append(p.undecided[:0], o.Participants...)
+	if p.wasPrepared = p.prepared; len(req.Participants) > 0 {
+		p.prepared, p.undecided = true, append(p.undecided[:0], req.Participants...)
 	}
 	p.response = engine.SagaResponse{
 		Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.response.Out[:0], Ends: p.response.Ends[:0],
@@ -153,25 +153,25 @@ func (p *participant) mergeReplies() {
 		}
 		out = append(out, replies...)
 	}
-	late, last := p.delayed, replyOffset{}
-	for i, m := range p.offsets {
-		if len(late) > 0 && late[0].Index == i {
-			add(0, late[0].Out, late[0].Ends)
-			late = late[1:]
+	delayed, last := p.delayed, replyOffset{}
+	for i, offset := range p.offsets {
+		if len(delayed) > 0 && delayed[0].Index == i {
+			add(0, delayed[0].Out, delayed[0].Ends)
+			delayed = delayed[1:]
 			continue
 		}
-		add(last.out, p.response.Out[last.out:m.out], p.response.Ends[last.ends:m.ends])
-		last = m
+		add(last.out, p.response.Out[last.out:offset.out], p.response.Ends[last.ends:offset.ends])
+		last = offset
 	}
 	p.response.Out, p.response.Ends, p.delayed = out, ends, nil
 }
 
 // respondToDuplicate returns the response to a request that was received before, or nil if there is none.
-func (p *participant) respondToDuplicate(o *engine.SagaRequest) *engine.SagaResponse {
+func (p *participant) respondToDuplicate(req *engine.SagaRequest) *engine.SagaResponse {
 	switch {
-	case p.state == aborted, p.state == committed && o.Round != p.number:
+	case p.state == aborted, p.state == committed && req.Round != p.number:
 		return p.outcome()
-	case p.state == running, o.Round != p.number:
+	case p.state == running, req.Round != p.number:
 		return nil
 	}
 	return p.response.Clone() // The recipient of the first response may still be reading it.
@@ -179,9 +179,9 @@ func (p *participant) respondToDuplicate(o *engine.SagaRequest) *engine.SagaResp
 
 // outcome returns the response that reports whether the attempt committed or aborted.
 func (p *participant) outcome() *engine.SagaResponse {
-	a := &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: p.saga, Attempt: p.attempt}
+	resp := &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: p.saga, Attempt: p.attempt}
 	if p.state == committed {
-		a.Kind, a.OutcomeRetained = engine.ResponseCommitted, p.pinned
+		resp.Kind, resp.OutcomeRetained = engine.ResponseCommitted, p.pinned
 	}
-	return a
+	return resp
 }

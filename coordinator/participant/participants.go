@@ -74,52 +74,52 @@ type stripe struct {
 func New(
 	host Host, incarnation topology.IncarnationID, coordinatorOf func(engine.SagaID) topology.IncarnationID,
 ) *Participants {
-	n := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
-	n.onTaskDone = n.taskDone
-	for i := range n.stripes {
-		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[topology.IncarnationID]*eraState{}
+	ps := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
+	ps.onTaskDone = ps.taskDone
+	for i := range ps.stripes {
+		ps.stripes[i].live, ps.stripes[i].eras = map[engine.SagaID]*participant{}, map[topology.IncarnationID]*eraState{}
 	}
-	return n
+	return ps
 }
 
-func (n *Participants) stripe(id engine.SagaID) *stripe {
+func (ps *Participants) stripe(id engine.SagaID) *stripe {
 	const odd = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio, which spreads consecutive IDs
-	return &n.stripes[uint64(id)*odd>>60]
+	return &ps.stripes[uint64(id)*odd>>60]
 }
 
 // Handle executes a request. If the response is available immediately, Handle returns it, and it stays valid until the
 // coordinator's next request to this participant. Otherwise Handle returns nil, and any response is sent later through
 // the Host.
-func (n *Participants) Handle(o *engine.SagaRequest) *engine.SagaResponse {
-	if n.suspended.Load() {
+func (ps *Participants) Handle(req *engine.SagaRequest) *engine.SagaResponse {
+	if ps.suspended.Load() {
 		return nil
 	}
-	s := n.stripe(o.Saga)
-	switch o.Kind {
+	s := ps.stripe(req.Saga)
+	switch req.Kind {
 	case engine.RequestRun:
-		return n.run(s, o)
+		return ps.run(s, req)
 	case engine.RequestCommit, engine.RequestAbort:
-		end := n.commit
-		if o.Kind == engine.RequestAbort {
-			end = n.abort
+		end := ps.commit
+		if req.Kind == engine.RequestAbort {
+			end = ps.abort
 		}
-		if a := end(s, o); !o.NoResponse {
-			return a
+		if resp := end(s, req); !req.NoResponse {
+			return resp
 		}
 	case engine.RequestResolve:
 		s.mu.Lock()
-		if p := s.live[o.Saga]; p != nil && p.attempt == o.Attempt {
+		if p := s.live[req.Saga]; p != nil && p.attempt == req.Attempt {
 			p.coordinatorFailed = true
 		}
 		s.mu.Unlock()
 	case engine.RequestQueryVote:
-		n.handleVoteRequest(s, o)
+		ps.handleVoteRequest(s, req)
 	case engine.RequestVoteYes, engine.RequestVoteNo:
-		n.handleVote(s, o)
+		ps.handleVote(s, req)
 	case engine.RequestDecline:
-		for i := range o.Work {
-			n.host.Do(&engine.Task{
-				Kind: engine.TaskAbort, Saga: o.Saga, Now: o.Now, Work: engine.Work{Shard: o.Work[i].Shard},
+		for i := range req.Work {
+			ps.host.Do(&engine.Task{
+				Kind: engine.TaskAbort, Saga: req.Saga, Now: req.Now, Work: engine.Work{Shard: req.Work[i].Shard},
 			})
 		}
 	}
@@ -127,70 +127,70 @@ func (n *Participants) Handle(o *engine.SagaRequest) *engine.SagaResponse {
 }
 
 // run starts a round, or repeats the response if the round has already finished.
-func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
+func (ps *Participants) run(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
-	era := s.era(n.coordinatorOf(o.Saga))
-	era.advance(s, o.Era) // Do this first, because it may forget this saga's previous attempt.
-	p := s.live[o.Saga]
-	if era.isStale(o) || p != nil && (p.attempt > o.Attempt || p.attempt < o.Attempt && p.dispatching) {
+	era := s.era(ps.coordinatorOf(req.Saga))
+	era.advance(s, req.Era) // Do this first, because it may forget this saga's previous attempt.
+	p := s.live[req.Saga]
+	if era.isStale(req) || p != nil && (p.attempt > req.Attempt || p.attempt < req.Attempt && p.dispatching) {
 		s.mu.Unlock()
 		return nil
 	}
 	var previous *participant
-	if p != nil && p.attempt < o.Attempt {
+	if p != nil && p.attempt < req.Attempt {
 		if !p.ended() {
 			previous = p
 		}
 		p = nil
 	}
-	if p == nil && o.Round != 1 {
+	if p == nil && req.Round != 1 {
 		s.mu.Unlock()
-		return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
+		return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round}
 	}
 	if p == nil {
-		p = newParticipant(o)
-		p.logged = n.host.Log() != nil
-		s.live[o.Saga] = p
+		p = newParticipant(req)
+		p.logged = ps.host.Log() != nil
+		s.live[req.Saga] = p
 	}
 	// After a yes vote, the participants decide and the coordinator may not continue.
-	if p.state != idle || p.number+1 != o.Round || p.votedYes {
+	if p.state != idle || p.number+1 != req.Round || p.votedYes {
 		defer s.mu.Unlock()
-		return p.respondToDuplicate(o)
+		return p.respondToDuplicate(req)
 	}
-	work := p.beginRound(o)
+	work := p.beginRound(req)
 	// The response must not be written after the lock is released, because Tick copies it.
-	p.response.From = n.host.Self()
+	p.response.From = ps.host.Self()
 	if p.logged {
-		p.addLocks(o.Work)
+		p.addLocks(req.Work)
 	}
 	s.mu.Unlock()
 	if previous != nil {
-		n.endBranches(previous, engine.TaskRetry, o.Now)
+		ps.endBranches(previous, engine.TaskRetry, req.Now)
 	}
-	return n.dispatch(s, p, o, work)
+	return ps.dispatch(s, p, req, work)
 }
 
 // dispatch gives each shard its task.
-func (n *Participants) dispatch(
-	s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work,
+func (ps *Participants) dispatch(
+	s *stripe, p *participant, req *engine.SagaRequest, work []engine.Work,
 ) *engine.SagaResponse {
 	ended, prefetched := 0, 0
 	for i := range work {
 		if i == prefetched {
-			prefetched += n.host.Prefetch(o.Saga, work[i:])
+			prefetched += ps.host.Prefetch(req.Saga, work[i:])
 		}
 		w, t := &work[i], &p.task
 		*t = engine.Task{
-			Saga: o.Saga, Attempt: o.Attempt, Now: o.Now, Work: *w, Round: o.Round, Index: i,
-			First: o.Round == 1 || !p.hasBranch(w.Shard), Proto: o.Proto, ReadOnly: o.ReadOnly,
-			DiscardReplies: o.DiscardReplies,
-			Limits:         o.Limits, Done: n.onTaskDone,
+			Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Work: *w, Round: req.Round, Index: i,
+			First: req.Round == 1 || !p.hasBranch(w.Shard), Proto: req.Proto, ReadOnly: req.ReadOnly,
+			DiscardReplies: req.DiscardReplies,
+			Limits:         req.Limits, Done: ps.onTaskDone,
 			Outcome: engine.Outcome{Out: p.response.Out, Ends: p.response.Ends, Budget: p.budget},
 		}
 		if t.First {
 			p.branches = append(p.branches, engine.Work{Shard: w.Shard, Epoch: w.Epoch})
 		}
-		if n.host.Do(t); t.Result != engine.Waiting {
+		if ps.host.Do(t); t.Result != engine.Waiting {
 			ended++
 		}
 		p.collect(t)
@@ -200,34 +200,34 @@ func (n *Participants) dispatch(
 	p.dispatching = false
 	p.pending -= ended
 	if p.abortRequested {
-		s.finish(n, p, aborted, true)
+		s.finish(ps, p, aborted, true)
 		s.mu.Unlock()
-		n.endBranches(p, engine.TaskAbort, o.Now)
+		ps.endBranches(p, engine.TaskAbort, req.Now)
 		return p.outcome()
 	}
 	defer s.mu.Unlock()
 	if p.pending > 0 {
 		return nil
 	}
-	return n.completeRound(p)
+	return ps.completeRound(p)
 }
 
 // completeRound finishes a round, logs the prepare record if there is one, and returns the response. The output gate
 // holds the response until that record is committed.
-func (n *Participants) completeRound(p *participant) *engine.SagaResponse {
-	a := p.completeRound()
-	if p.logged && p.prepared && !p.prepareLogged && a.Kind == engine.ResponseRan {
-		n.host.Log().Prepare(n.logID(p), p.prepareMetadata())
+func (ps *Participants) completeRound(p *participant) *engine.SagaResponse {
+	resp := p.completeRound()
+	if p.logged && p.prepared && !p.prepareLogged && resp.Kind == engine.ResponseRan {
+		ps.host.Log().Prepare(ps.logID(p), p.prepareMetadata())
 		p.prepareLogged = true
 	}
-	return a
+	return resp
 }
 
 // logOutcome logs the outcome of a participant. It must be called before the outcome is revealed.
-func (n *Participants) logOutcome(p *participant, commit bool) {
-	if log := n.host.Log(); log != nil && (p.prepareLogged || p.wrote && commit) {
+func (ps *Participants) logOutcome(p *participant, commit bool) {
+	if log := ps.host.Log(); log != nil && (p.prepareLogged || p.wrote && commit) {
 		p.prepareLogged, p.wrote = false, false
-		log.Decide(n.logID(p), commit)
+		log.Decide(ps.logID(p), commit)
 	}
 }
 
@@ -236,8 +236,8 @@ func (p *participant) hasBranch(shard int) bool {
 }
 
 // taskDone handles the completion of a task that had to wait. It runs on the task's shard.
-func (n *Participants) taskDone(t *engine.Task) {
-	s := n.stripe(t.Saga)
+func (ps *Participants) taskDone(t *engine.Task) {
+	s := ps.stripe(t.Saga)
 	s.mu.Lock()
 	p := s.live[t.Saga]
 	if p == nil || p.attempt != t.Attempt || p.number != t.Round || p.state != running {
@@ -249,108 +249,108 @@ func (n *Participants) taskDone(t *engine.Task) {
 		s.mu.Unlock()
 		return
 	}
-	a := n.completeRound(p).Clone()
+	resp := ps.completeRound(p).Clone()
 	s.mu.Unlock()
-	n.host.SendResponse(a)
+	ps.host.SendResponse(resp)
 }
 
 // commit makes the attempt's changes final.
-func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
+func (ps *Participants) commit(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
-	s.era(n.coordinatorOf(o.Saga)).advance(s, o.Era)
-	p, kept := s.find(o), o.RetainOutcome
+	s.era(ps.coordinatorOf(req.Saga)).advance(s, req.Era)
+	p, retained := s.find(req), req.RetainOutcome
 	switch {
-	case p == nil || p.attempt != o.Attempt: // The participant was lost with the previous incarnation.
+	case p == nil || p.attempt != req.Attempt: // The participant was lost with the previous incarnation.
 	case p.ended():
-		if o.RetainOutcome {
+		if req.RetainOutcome {
 			p.pinned = true
-		} else if o.NoResponse {
+		} else if req.NoResponse {
 			// A commit that expects no response means that the saga has ended everywhere. Any other commit may be older
 			// than the request to retain the outcome, so it must not unpin.
-			s.unpin(n, p, o.Era)
+			s.unpin(ps, p, req.Era)
 		}
-		kept = p.pinned
+		retained = p.pinned
 	case p.state == running:
 		s.mu.Unlock()
 		return nil // This appears to be a duplicate from an older attempt.
-	case o.NoResponse && !p.prepared:
-		delete(s.live, o.Saga) // No one will ask for the outcome of a read-only saga.
+	case req.NoResponse && !p.prepared:
+		delete(s.live, req.Saga) // No one will ask for the outcome of a read-only saga.
 		s.mu.Unlock()
-		n.endBranches(p, engine.TaskCommit, o.Now)
+		ps.endBranches(p, engine.TaskCommit, req.Now)
 		p.recycle()
 		return nil
 	default:
-		p.era = o.Era
-		s.finish(n, p, committed, o.RetainOutcome)
+		p.era = req.Era
+		s.finish(ps, p, committed, req.RetainOutcome)
 		s.mu.Unlock()
-		n.endBranches(p, engine.TaskCommit, o.Now)
+		ps.endBranches(p, engine.TaskCommit, req.Now)
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
-	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: o.Saga, Attempt: o.Attempt, OutcomeRetained: kept}
+	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: req.Saga, Attempt: req.Attempt, OutcomeRetained: retained}
 }
 
 // abort rolls the attempt back, unless its participants are deciding among themselves.
-func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
-	how := engine.TaskAbort
-	if o.WillRetry {
-		how = engine.TaskRetry
+func (ps *Participants) abort(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
+	kind := engine.TaskAbort
+	if req.WillRetry {
+		kind = engine.TaskRetry
 	}
 	s.mu.Lock()
-	s.era(n.coordinatorOf(o.Saga)).advance(s, o.Era)
-	p := s.find(o)
+	s.era(ps.coordinatorOf(req.Saga)).advance(s, req.Era)
+	p := s.find(req)
 	switch {
-	case p != nil && p.attempt == o.Attempt && p.ended():
+	case p != nil && p.attempt == req.Attempt && p.ended():
 		if p.state == aborted { // A commit stays pinned until the coordinator confirms that it knows about it.
-			s.unpin(n, p, o.Era)
+			s.unpin(ps, p, req.Era)
 		}
 		defer s.mu.Unlock()
 		return p.outcome()
-	case p != nil && p.attempt == o.Attempt && p.votedYes:
+	case p != nil && p.attempt == req.Attempt && p.votedYes:
 		s.mu.Unlock()
 		return nil
-	case p != nil && p.attempt <= o.Attempt && p.dispatching:
+	case p != nil && p.attempt <= req.Attempt && p.dispatching:
 		p.abortRequested = true
 		s.mu.Unlock()
 		return nil
-	case p != nil && p.attempt > o.Attempt:
+	case p != nil && p.attempt > req.Attempt:
 		s.mu.Unlock()
-		return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
+		return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: req.Saga, Attempt: req.Attempt}
 	}
-	previous := s.refuse(n, o, false)
+	previous := s.refuse(ps, req, false)
 	s.mu.Unlock()
 	if previous != nil {
-		n.endBranches(previous, how, o.Now)
+		ps.endBranches(previous, kind, req.Now)
 	}
-	return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
+	return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: req.Saga, Attempt: req.Attempt}
 }
 
 // endBranches commits or rolls back the participant's branch on each shard.
-func (n *Participants) endBranches(p *participant, how engine.TaskKind, now int64) {
-	n.logOutcome(p, how == engine.TaskCommit)
+func (ps *Participants) endBranches(p *participant, kind engine.TaskKind, now int64) {
+	ps.logOutcome(p, kind == engine.TaskCommit)
 	t, prefetched := &p.task, 0
 	for i := range p.branches {
 		if i == prefetched {
-			prefetched += n.host.Prefetch(p.saga, p.branches[i:])
+			prefetched += ps.host.Prefetch(p.saga, p.branches[i:])
 		}
-		*t = engine.Task{Kind: how, Saga: p.saga, Attempt: p.attempt, Now: now, Work: p.branches[i]}
-		n.host.Do(t)
+		*t = engine.Task{Kind: kind, Saga: p.saga, Attempt: p.attempt, Now: now, Work: p.branches[i]}
+		ps.host.Do(t)
 	}
 	p.branches, p.task = p.branches[:0], engine.Task{}
 	p.ending.Store(false)
 }
 
 // Live returns the number of participants that have not ended.
-func (n *Participants) Live() int { return n.count(func(p *participant) bool { return !p.ended() }) }
+func (ps *Participants) Live() int { return ps.count(func(p *participant) bool { return !p.ended() }) }
 
 // HasUnlogged reports whether any live participant started while the node had no log.
-func (n *Participants) HasUnlogged() bool {
-	return n.count(func(p *participant) bool { return !p.ended() && !p.logged }) > 0
+func (ps *Participants) HasUnlogged() bool {
+	return ps.count(func(p *participant) bool { return !p.ended() && !p.logged }) > 0
 }
 
-func (n *Participants) count(match func(*participant) bool) (count int) {
-	for i := range n.stripes {
-		s := &n.stripes[i]
+func (ps *Participants) count(match func(*participant) bool) (count int) {
+	for i := range ps.stripes {
+		s := &ps.stripes[i]
 		s.mu.Lock()
 		for _, p := range s.live {
 			if match(p) {

@@ -32,24 +32,24 @@ type logState struct {
 }
 
 // addLocks encodes the locks that a round's work needs.
-func (r *logState) addLocks(work []engine.Work) {
+func (s *logState) addLocks(work []engine.Work) {
 	for i := range work {
 		work[i].EachLock(func(key locks.Key) {
 			db := uint64(key.DB)
 			if key.All {
 				db = allKeys
 			}
-			r.locks = binary.AppendUvarint(r.locks, uint64(work[i].Shard))
-			r.locks = binary.AppendUvarint(r.locks, db)
-			r.locks = binary.AppendUvarint(r.locks, uint64(len(key.Name)))
-			r.locks = append(r.locks, key.Name...)
+			s.locks = binary.AppendUvarint(s.locks, uint64(work[i].Shard))
+			s.locks = binary.AppendUvarint(s.locks, db)
+			s.locks = binary.AppendUvarint(s.locks, uint64(len(key.Name)))
+			s.locks = append(s.locks, key.Name...)
 		})
 	}
 }
 
 // logID returns the ID under which a participant appears in the log.
-func (n *Participants) logID(p *participant) changelog.Saga {
-	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, InheritedFrom: uint64(n.incarnation)}
+func (ps *Participants) logID(p *participant) changelog.Saga {
+	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, InheritedFrom: uint64(ps.incarnation)}
 }
 
 // prepareMetadata returns the metadata for the participant's prepare record.

@@ -16,15 +16,15 @@ type recoveredOutcomes struct {
 
 // Suspend drops all requests until Resume is called. It is used while the participants of a previous incarnation are
 // being restored.
-func (n *Participants) Suspend() { n.suspended.Store(true) }
+func (ps *Participants) Suspend() { ps.suspended.Store(true) }
 
 // Resume undoes Suspend.
-func (n *Participants) Resume() { n.suspended.Store(false) }
+func (ps *Participants) Resume() { ps.suspended.Store(false) }
 
 // Restore recreates a participant that was prepared when a previous incarnation died and whose outcome is not in the
 // log. Its branches must already be restored on the shards. Because it may have voted yes, it polls the other
 // participants for the outcome. The time now is in Unix milliseconds.
-func (n *Participants) Restore(record *PrepareRecord, now int64) {
+func (ps *Participants) Restore(record *PrepareRecord, now int64) {
 	p := &participant{saga: record.Saga, attempt: record.Attempt, lastContact: now, vote: vote{
 		prepared: true, votedYes: true, undecided: slices.Clone(record.Participants),
 	}}
@@ -32,15 +32,15 @@ func (n *Participants) Restore(record *PrepareRecord, now int64) {
 	for _, shard := range slices.Sorted(maps.Keys(record.Locks)) {
 		p.branches = append(p.branches, engine.Work{Shard: shard})
 	}
-	s := n.stripe(p.saga)
+	s := ps.stripe(p.saga)
 	s.mu.Lock()
 	s.live[p.saga] = p
 	s.mu.Unlock()
 }
 
 // RestoreCommitted records a saga that a previous incarnation committed, because other participants may ask about it.
-func (n *Participants) RestoreCommitted(id changelog.Saga, now int64) {
-	s := n.stripe(engine.SagaID(id.ID))
+func (ps *Participants) RestoreCommitted(id changelog.Saga, now int64) {
+	s := ps.stripe(engine.SagaID(id.ID))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.committed == nil {
@@ -50,34 +50,34 @@ func (n *Participants) RestoreCommitted(id changelog.Saga, now int64) {
 }
 
 // Outcomes returns the sagas that have committed on this node and that other participants may still ask about.
-func (n *Participants) Outcomes() (all []changelog.Saga) {
-	for i := range n.stripes {
-		s := &n.stripes[i]
+func (ps *Participants) Outcomes() (outcomes []changelog.Saga) {
+	for i := range ps.stripes {
+		s := &ps.stripes[i]
 		s.mu.Lock()
 		for _, p := range s.live { // Iteration order does not matter.
 			if p.state == committed {
-				all = append(all, n.logID(p))
+				outcomes = append(outcomes, ps.logID(p))
 			}
 		}
 		for id, attempt := range s.committed {
-			all = append(all, changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(n.incarnation)})
+			outcomes = append(outcomes, changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(ps.incarnation)})
 		}
 		s.mu.Unlock()
 	}
-	return all
+	return outcomes
 }
 
 // find returns the participant that a request addresses, including one that committed in a previous incarnation. It
 // returns nil if there is none.
-func (s *stripe) find(o *engine.SagaRequest) *participant {
-	p := s.live[o.Saga]
-	if p != nil || o.Attempt == 0 || s.committed[o.Saga] != o.Attempt {
+func (s *stripe) find(req *engine.SagaRequest) *participant {
+	p := s.live[req.Saga]
+	if p != nil || req.Attempt == 0 || s.committed[req.Saga] != req.Attempt {
 		return p
 	}
-	delete(s.committed, o.Saga)
-	p = newParticipant(o)
+	delete(s.committed, req.Saga)
+	p = newParticipant(req)
 	p.state, p.pinned = committed, true
-	s.live[o.Saga] = p
+	s.live[req.Saga] = p
 	return p
 }
 

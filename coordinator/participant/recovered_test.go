@@ -10,7 +10,7 @@ import (
 )
 
 // withLogs gives each process a log whose records commit immediately.
-func (n *net) withLogs() *net {
+func (n *testCluster) withLogs() *testCluster {
 	for _, m := range n.nodes {
 		m.log = changelog.New()
 		m.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
@@ -22,14 +22,14 @@ func (n *net) withLogs() *net {
 }
 
 // restart replaces incarnation p with incarnation p+10, which recovers from its log.
-func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
+func (n *testCluster) restart(p topology.IncarnationID) topology.IncarnationID {
 	n.t.Helper()
-	was, next := n.nodes[p], p+10
-	m := &node{net: n, self: next, busyShards: map[int]bool{}, log: changelog.New()}
+	prev, next := n.nodes[p], p+10
+	m := &node{cluster: n, self: next, busyShards: map[int]bool{}, log: changelog.New()}
 	m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
-	was.log.Flush()
+	prev.log.Flush()
 	prepared := map[changelog.Saga]*PrepareRecord{}
-	if err := changelog.Each(was.disk, func(r *changelog.Record) (err error) {
+	if err := changelog.Each(prev.disk, func(r *changelog.Record) (err error) {
 		switch r.Kind {
 		case changelog.Prepared:
 			prepared[r.Saga], err = ParsePrepareRecord(r.Saga, r.Metadata)
@@ -43,8 +43,8 @@ func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
 	}); err != nil {
 		n.t.Fatal(err)
 	}
-	for _, was := range prepared {
-		m.Restore(was, n.now)
+	for _, prev := range prepared {
+		m.Restore(prev, n.now)
 	}
 	delete(n.nodes, p)
 	for old, successor := range n.successors {
@@ -56,7 +56,7 @@ func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
 	return next
 }
 
-func (n *net) ticks() {
+func (n *testCluster) settle() {
 	for range 4 {
 		n.tick(resolveInterval)
 	}
@@ -65,26 +65,26 @@ func (n *net) ticks() {
 // Prepared participants commit after both have restarted, whatever the status of the coordinator.
 func TestPreparedSurvivesRestart(t *testing.T) {
 	for _, status := range []Status{Up, Unreachable, Down, Gone} {
-		n := newNet(t).withLogs()
+		n := newTestCluster(t).withLogs()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4, 5)
 		n.status[coordinator] = status
 		one, two := n.restart(1), n.restart(2)
-		n.ticks()
-		n.did(one, "commit 3")
-		n.did(two, "commit 4", "commit 5")
+		n.settle()
+		n.expectTasks(one, "commit 3")
+		n.expectTasks(two, "commit 4", "commit 5")
 	}
 }
 
 // An unprepared participant is lost in a restart, so no participant commits.
 func TestUnpreparedVotesNoAfterRestart(t *testing.T) {
-	n := newNet(t).withLogs()
+	n := newTestCluster(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, false, 4)
 	one, two := n.restart(1), n.restart(2)
-	n.ticks()
-	n.did(one, "abort 3")
-	n.did(two)
+	n.settle()
+	n.expectTasks(one, "abort 3")
+	n.expectTasks(two)
 	n.expect("the coordinator's abort", n.end(one, engine.RequestAbort, 1), "aborted")
 	n.expect("the coordinator's abort", n.end(two, engine.RequestAbort, 1), "aborted")
 }
@@ -92,28 +92,28 @@ func TestUnpreparedVotesNoAfterRestart(t *testing.T) {
 // A participant that is down with its log is waited for.
 func TestWaitsForDownParticipant(t *testing.T) {
 	for _, prepared := range []bool{true, false} {
-		n := newNet(t).withLogs()
+		n := newTestCluster(t).withLogs()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, prepared, 4)
 		n.status[coordinator], n.status[2], n.missing = Gone, Down, true
-		n.ticks()
-		n.did(1, "run 3")
+		n.settle()
+		n.expectTasks(1, "run 3")
 		two := n.restart(2)
 		n.missing = false
-		n.ticks()
+		n.settle()
 		if prepared {
-			n.did(1, "commit 3")
-			n.did(two, "commit 4")
+			n.expectTasks(1, "commit 3")
+			n.expectTasks(two, "commit 4")
 		} else {
-			n.did(1, "abort 3")
-			n.did(two)
+			n.expectTasks(1, "abort 3")
+			n.expectTasks(two)
 		}
 	}
 }
 
 // A participant that committed on the coordinator's request still knows the outcome after a restart.
 func TestOutcomeSurvivesRestart(t *testing.T) {
-	n := newNet(t).withLogs()
+	n := newTestCluster(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
@@ -124,9 +124,9 @@ func TestOutcomeSurvivesRestart(t *testing.T) {
 	n.expect("a late abort", n.end(one, engine.RequestAbort, 1), "committed")
 	two := n.restart(2)
 	n.missing = false
-	n.ticks()
-	n.did(one)
-	n.did(two, "commit 4")
+	n.settle()
+	n.expectTasks(one)
+	n.expectTasks(two, "commit 4")
 	n.tick(outcomeRetention)
 	n.tick(outcomeRetention)
 	for _, m := range n.nodes {
@@ -140,7 +140,7 @@ func TestOutcomeSurvivesRestart(t *testing.T) {
 // A forward clock jump does not expire an outcome, whether it is from this incarnation or a previous one.
 func TestOutcomeSurvivesClockJump(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		n := newNet(t).withLogs()
+		n := newTestCluster(t).withLogs()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4)
 		n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
@@ -150,14 +150,14 @@ func TestOutcomeSurvivesClockJump(t *testing.T) {
 		two := n.restart(2)
 		n.tick(1)
 		n.now += 2 * outcomeRetention
-		n.ticks()
-		n.did(two, "commit 4")
+		n.settle()
+		n.expectTasks(two, "commit 4")
 	}
 }
 
 // A participant that may have voted yes before a restart ignores the coordinator's abort.
 func TestYesVoteBindsSuccessor(t *testing.T) {
-	n := newNet(t).withLogs()
+	n := newTestCluster(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.status[coordinator] = Unreachable
@@ -166,13 +166,13 @@ func TestYesVoteBindsSuccessor(t *testing.T) {
 	n.status[coordinator] = Up
 	one := n.restart(1)
 	n.expect("abort", n.end(one, engine.RequestAbort, 1), "")
-	n.ticks()
-	n.did(one, "commit 3")
+	n.settle()
+	n.expectTasks(one, "commit 3")
 }
 
 // A prepare record is parsed completely or rejected.
 func TestParsePrepareRecord(t *testing.T) {
-	n := newNet(t).withLogs()
+	n := newTestCluster(t).withLogs()
 	n.run(1, 1, 1, true, 3, 400)
 	n.nodes[1].log.Flush()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
@@ -195,25 +195,25 @@ func TestParsePrepareRecord(t *testing.T) {
 
 // An outcome from before the first tick is retained like any other.
 func TestOutcomeBeforeTheFirstTick(t *testing.T) {
-	n := newNet(t)
+	n := newTestCluster(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.end(1, engine.RequestCommit, 1)
 	n.status[coordinator] = Gone
 	n.nodes[1].Tick(n.now)
-	n.ticks()
-	n.did(2, "run 4", "commit 4")
+	n.settle()
+	n.expectTasks(2, "run 4", "commit 4")
 }
 
 // While a participant whose vote is needed is down, the saga's keys are marked as in doubt so that commands do not wait
 // for them.
 func TestKeysAreInDoubtWhileVoterIsDown(t *testing.T) {
-	n := newNet(t)
+	n := newTestCluster(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.status[coordinator], n.status[2] = Gone, Down
 	for range pollsBeforeInDoubt + 5 {
 		n.tick(resolveInterval)
 	}
-	n.did(1, "run 3", "doubt 3")
+	n.expectTasks(1, "run 3", "doubt 3")
 }

@@ -45,97 +45,97 @@ func (s *stripe) forget(p *participant) {
 }
 
 // finish records the outcome of a participant. The caller pins it if the coordinator may not know the outcome.
-func (s *stripe) finish(n *Participants, p *participant, how state, pinned bool) {
-	p.state, p.pinned = how, pinned
+func (s *stripe) finish(ps *Participants, p *participant, outcome state, pinned bool) {
+	p.state, p.pinned = outcome, pinned
 	p.lastContact = max(p.lastContact, s.now) - reminderInterval // Report the outcome on the next Tick.
 	p.ending.Store(true)
-	n.logOutcome(p, how == committed)
+	ps.logOutcome(p, outcome == committed)
 	if !pinned {
-		s.era(n.coordinatorOf(p.saga)).addEnded(p)
+		s.era(ps.coordinatorOf(p.saga)).addEnded(p)
 	}
 }
 
 // unpin records that the coordinator knows the participant's outcome, so that it can be forgotten with the given era.
-func (s *stripe) unpin(n *Participants, p *participant, era uint32) {
+func (s *stripe) unpin(ps *Participants, p *participant, era uint32) {
 	if p.pinned {
 		p.era, p.pinned = era, false
-		s.era(n.coordinatorOf(p.saga)).addEnded(p)
+		s.era(ps.coordinatorOf(p.saga)).addEnded(p)
 	}
 }
 
 // refuse ensures that neither this attempt nor an earlier one will ever commit on this node. It returns the participant
 // whose branches must be ended as a result, or nil.
-func (s *stripe) refuse(n *Participants, o *engine.SagaRequest, pinned bool) (previous *participant) {
-	p := s.live[o.Saga]
+func (s *stripe) refuse(ps *Participants, req *engine.SagaRequest, pinned bool) (previous *participant) {
+	p := s.live[req.Saga]
 	if p != nil && !p.ended() {
 		previous = p
 	}
-	if p == nil || p.attempt != o.Attempt {
-		p = newParticipant(o)
-		s.live[o.Saga] = p
+	if p == nil || p.attempt != req.Attempt {
+		p = newParticipant(req)
+		s.live[req.Saga] = p
 	}
-	p.era = o.Era
-	s.finish(n, p, aborted, pinned)
+	p.era = req.Era
+	s.finish(ps, p, aborted, pinned)
 	p.ending.Store(previous == p)
 	return previous
 }
 
 // handleVoteRequest responds to another participant that has lost contact with the coordinator.
-func (n *Participants) handleVoteRequest(s *stripe, o *engine.SagaRequest) {
-	vote := engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: o.Saga, Attempt: o.Attempt, From: n.host.Self()}
+func (ps *Participants) handleVoteRequest(s *stripe, req *engine.SagaRequest) {
+	vote := engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: req.Saga, Attempt: req.Attempt, From: ps.host.Self()}
 	var previous *participant
 	s.mu.Lock()
-	switch p := s.find(o); {
-	case p != nil && p.attempt > o.Attempt:
-	case p != nil && p.attempt == o.Attempt && p.ended():
+	switch p := s.find(req); {
+	case p != nil && p.attempt > req.Attempt:
+	case p != nil && p.attempt == req.Attempt && p.ended():
 		if p.state == committed { // All participants must have prepared, so no further votes are needed.
 			vote.Kind, vote.NoResponse, vote.RetainOutcome = engine.RequestCommit, true, true
 		}
-	case p != nil && p.attempt == o.Attempt && p.state == idle && p.prepared:
+	case p != nil && p.attempt == req.Attempt && p.state == idle && p.prepared:
 		p.votedYes, vote.Kind = true, engine.RequestVoteYes
-	case p != nil && p.attempt == o.Attempt && p.confirming(): // The other participant will ask again.
+	case p != nil && p.attempt == req.Attempt && p.confirming(): // The other participant will ask again.
 		s.mu.Unlock()
 		return
 	case p != nil && p.dispatching:
 		p.abortRequested = true
 	default:
-		previous = s.refuse(n, o, true)
+		previous = s.refuse(ps, req, true)
 	}
 	s.mu.Unlock()
 	if previous != nil {
-		n.endBranches(previous, engine.TaskAbort, o.Now)
+		ps.endBranches(previous, engine.TaskAbort, req.Now)
 	}
-	n.host.SendQuery(o.From, &vote)
+	ps.host.SendQuery(req.From, &vote)
 }
 
 // handleVote processes the vote of another participant.
-func (n *Participants) handleVote(s *stripe, o *engine.SagaRequest) {
+func (ps *Participants) handleVote(s *stripe, req *engine.SagaRequest) {
 	s.mu.Lock()
-	p := s.live[o.Saga]
-	if p == nil || p.attempt != o.Attempt || p.ended() || !p.votedYes {
+	p := s.live[req.Saga]
+	if p == nil || p.attempt != req.Attempt || p.ended() || !p.votedYes {
 		s.mu.Unlock()
 		return
 	}
-	if o.Kind == engine.RequestVoteYes {
+	if req.Kind == engine.RequestVoteYes {
 		p.undecided = slices.DeleteFunc(p.undecided, func(q topology.IncarnationID) bool {
-			successor, _ := n.host.Successor(q)
-			return q == o.From || successor == o.From
+			successor, _ := ps.host.Successor(q)
+			return q == req.From || successor == req.From
 		})
 	}
-	how, decided := p.decide(o.Kind == engine.RequestVoteNo)
+	kind, decided := p.decide(req.Kind == engine.RequestVoteNo)
 	if decided {
-		s.finish(n, p, p.state, true)
+		s.finish(ps, p, p.state, true)
 	}
 	s.mu.Unlock()
 	if decided {
-		n.endBranches(p, how, o.Now)
+		ps.endBranches(p, kind, req.Now)
 	}
 }
 
 // decide determines the outcome from the votes so far, and reports whether they suffice.
-func (p *participant) decide(no bool) (how engine.TaskKind, decided bool) {
+func (p *participant) decide(votedNo bool) (kind engine.TaskKind, decided bool) {
 	switch {
-	case no:
+	case votedNo:
 		p.state = aborted
 		return engine.TaskAbort, true
 	case len(p.undecided) == 0:
@@ -147,15 +147,15 @@ func (p *participant) decide(no bool) (how engine.TaskKind, decided bool) {
 
 // Tick handles participants whose coordinators are unresponsive. It must be called about every 100 ms, with this node's
 // time in Unix milliseconds.
-func (n *Participants) Tick(now int64) {
-	if n.suspended.Load() {
+func (ps *Participants) Tick(now int64) {
+	if ps.suspended.Load() {
 		return
 	}
-	missing := n.host.AnyMemberMissing()
-	for i := range n.stripes {
-		s := &n.stripes[i]
+	missing := ps.host.AnyMemberMissing()
+	for i := range ps.stripes {
+		s := &ps.stripes[i]
 		for _, id := range s.overdue(now, missing) {
-			n.checkSilent(s, id, now)
+			ps.checkUnresponsive(s, id, now)
 		}
 		s.expireRecovered(now)
 	}
@@ -188,21 +188,21 @@ func (s *stripe) overdue(now int64, missing bool) (ids []engine.SagaID) {
 
 // checkUnresponsive handles a participant that has not heard from its coordinator for a while. It reminds the
 // coordinator, resolves the saga without it, or forgets the outcome.
-func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
+func (ps *Participants) checkUnresponsive(s *stripe, id engine.SagaID, now int64) {
 	s.mu.Lock()
 	p := s.live[id]
 	if p == nil || p.dispatching {
 		s.mu.Unlock()
 		return
 	}
-	silence, coordinator := now-p.lastContact, n.coordinatorOf(id)
-	status := n.host.Status(coordinator)
+	elapsed, coordinator := now-p.lastContact, ps.coordinatorOf(id)
+	status := ps.host.Status(coordinator)
 	gone := status == Gone
 	if p.coordinatorFailed && status < Down {
 		status = Unreachable
 	}
 	switch {
-	case p.ended() && silence >= outcomeRetention && (gone || p.coordinatorFailed && p.pinned):
+	case p.ended() && elapsed >= outcomeRetention && (gone || p.coordinatorFailed && p.pinned):
 		// Forget the outcome only if all members have been present for a while, because one that is missing or has just
 		// returned may still ask for it.
 		if p.lastContact = now; now-s.allPresentSince >= outcomeRetention {
@@ -212,17 +212,17 @@ func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 			delete(s.eras, coordinator) // That incarnation will start no further eras.
 		}
 	case p.votedYes && !p.ended(): // Once it has voted yes, only the participants can decide.
-		n.resolve(s, p, coordinator, now)
+		ps.resolve(s, p, coordinator, now)
 		return
-	case status == Up && silence >= reminderInterval:
+	case status == Up && elapsed >= reminderInterval:
 		p.lastContact = now
-		a := p.reminder()
+		resp := p.reminder()
 		s.mu.Unlock()
-		n.host.SendResponse(a)
+		ps.host.SendResponse(resp)
 		return
 	case p.ended(), status == Up, p.confirming():
-	case status >= Down, p.prepared && p.state == idle, silence >= coordinatorTimeout:
-		n.resolve(s, p, coordinator, now)
+	case status >= Down, p.prepared && p.state == idle, elapsed >= coordinatorTimeout:
+		ps.resolve(s, p, coordinator, now)
 		return
 	}
 	s.mu.Unlock()
@@ -241,58 +241,58 @@ func (p *participant) reminder() *engine.SagaResponse {
 
 // resolve decides without the coordinator: an unprepared participant aborts, and a prepared one polls the others. The
 // caller must hold s.mu, which resolve releases.
-func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.IncarnationID, now int64) {
+func (ps *Participants) resolve(s *stripe, p *participant, coordinator topology.IncarnationID, now int64) {
 	if !p.prepared || p.state == running {
-		s.finish(n, p, aborted, true)
+		s.finish(ps, p, aborted, true)
 		s.mu.Unlock()
-		n.endBranches(p, engine.TaskAbort, now)
+		ps.endBranches(p, engine.TaskAbort, now)
 		return
 	}
-	self := n.host.Self()
+	self := ps.host.Self()
 	p.votedYes, p.lastContact = true, now
 	p.undecided = slices.DeleteFunc(p.undecided, func(q topology.IncarnationID) bool {
-		successor, status := n.host.Successor(q)
+		successor, status := ps.host.Successor(q)
 		p.assumedYes = p.assumedYes || successor != self && status == Gone
 		return successor == self || status == Gone
 	})
 	// The participant on the coordinator's node prepared first, and aborts only if another one has voted no or is lost.
 	// Its vote is therefore known to be yes once all others have actually voted yes.
-	if !p.assumedYes && len(p.undecided) == 1 && p.undecided[0] == coordinator && n.anyHasStatus(Down, p.undecided) {
+	if !p.assumedYes && len(p.undecided) == 1 && p.undecided[0] == coordinator && ps.anyHasStatus(Down, p.undecided) {
 		p.undecided = p.undecided[:0]
 	}
-	how, decided := p.decide(false)
+	kind, decided := p.decide(false)
 	if decided {
-		s.finish(n, p, p.state, true)
+		s.finish(ps, p, p.state, true)
 	}
-	ask, o := slices.Clone(p.undecided),
+	voters, req := slices.Clone(p.undecided),
 		engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: p.saga, Attempt: p.attempt, From: self}
-	var doubt []engine.Work
-	if cut := n.anyHasStatus(Partitioned, ask); !decided && (cut || n.anyHasStatus(Down, ask)) {
-		if cut { // A node counts as partitioned only after a timeout, so do not wait for it again.
+	var inDoubt []engine.Work
+	if partitioned := ps.anyHasStatus(Partitioned, voters); !decided && (partitioned || ps.anyHasStatus(Down, voters)) {
+		if partitioned { // A node counts as partitioned only after a timeout, so do not wait for it again.
 			p.unansweredPolls = max(p.unansweredPolls, pollsBeforeInDoubt-1)
 		}
 		if p.unansweredPolls++; p.unansweredPolls == pollsBeforeInDoubt {
-			doubt = slices.Clone(p.branches)
+			inDoubt = slices.Clone(p.branches)
 		}
 	}
 	s.mu.Unlock()
 	if decided {
-		n.endBranches(p, how, now)
+		ps.endBranches(p, kind, now)
 		return
 	}
-	for _, w := range doubt {
-		n.host.Do(&engine.Task{Kind: engine.TaskInDoubt, Saga: o.Saga, Attempt: o.Attempt, Now: now, Work: w})
+	for _, w := range inDoubt {
+		ps.host.Do(&engine.Task{Kind: engine.TaskInDoubt, Saga: req.Saga, Attempt: req.Attempt, Now: now, Work: w})
 	}
-	for _, q := range ask {
-		own := o
-		n.host.SendQuery(q, &own)
+	for _, q := range voters {
+		reqCopy := req
+		ps.host.SendQuery(q, &reqCopy)
 	}
 }
 
 // anyHasStatus reports whether the successor of any of the incarnations has the given status.
-func (n *Participants) anyHasStatus(status Status, incarnations []topology.IncarnationID) bool {
+func (ps *Participants) anyHasStatus(status Status, incarnations []topology.IncarnationID) bool {
 	return slices.ContainsFunc(incarnations, func(p topology.IncarnationID) bool {
-		_, got := n.host.Successor(p)
+		_, got := ps.host.Successor(p)
 		return got == status
 	})
 }

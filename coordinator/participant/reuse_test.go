@@ -16,7 +16,7 @@ type concurrentHost struct{ *node }
 
 func (c concurrentHost) Do(t *engine.Task) {
 	if t.Kind == engine.TaskRetry {
-		c.net.t.Errorf("saga %d was rolled back unexpectedly", t.Saga)
+		c.cluster.t.Errorf("saga %d was rolled back unexpectedly", t.Saga)
 	}
 	completeTask(t)
 }
@@ -31,43 +31,43 @@ func (concurrentHost) Log() *changelog.Log {
 // then reused by another saga, which the request must not touch.
 func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	const coordinators, sagas = 8, 64
-	n := New(concurrentHost{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID {
+	n := New(concurrentHost{newTestCluster(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID {
 		return topology.IncarnationID(id / sagas)
 	})
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for c := range engine.SagaID(coordinators) {
-		all.Go(func() {
+		wg.Go(func() {
 			for attempt := range uint32(100) {
 				for i := range engine.SagaID(sagas) {
-					o := engine.SagaRequest{
+					req := engine.SagaRequest{
 						Saga: (c+1)*sagas + (i+engine.SagaID(attempt)*37)%sagas, Attempt: uint64(attempt + 1), Round: 1,
 						Era: 2 * attempt, Work: []engine.Work{{Shard: 1, Epoch: 1}},
 					}
-					for _, o.Kind = range []engine.RequestKind{engine.RequestRun, engine.RequestAbort} {
-						n.Handle(&o)
+					for _, req.Kind = range []engine.RequestKind{engine.RequestRun, engine.RequestAbort} {
+						n.Handle(&req)
 					}
 				}
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 // A participant that is forgotten by timeout is still listed in its era. It must not be reused, or the era would forget
 // another saga in its place.
 func TestListedParticipantIsNotReused(t *testing.T) {
-	n := newNet(t)
-	at := n.nodes[1]
+	n := newTestCluster(t)
+	host := n.nodes[1]
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	at.Handle(&engine.SagaRequest{
+	host.Handle(&engine.SagaRequest{
 		Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true},
 	})
-	at.Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
+	host.Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
 	n.tick(outcomeRetention)
 	n.run(1, 2, 1, true, 3)
-	at.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
-	if got := strings.Join(at.tasks, ", "); got != "run 3, commit 3, run 3, commit 3" {
+	host.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
+	if got := strings.Join(host.tasks, ", "); got != "run 3, commit 3, run 3, commit 3" {
 		t.Errorf("the prepared saga was forgotten: %s", got)
 	}
 }

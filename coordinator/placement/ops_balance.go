@@ -52,7 +52,7 @@ type swap struct {
 }
 
 // candidateSwaps returns swaps that reduce the difference in command rates by at least gain, best first.
-func (p *planner) candidateSwaps(busy, idle *node, gain int64) (all []swap) {
+func (p *planner) candidateSwaps(busy, idle *node, gain int64) (swaps []swap) {
 	byOps := func(a, b int) int { return cmp.Compare(p.shards[a].OpsPerSec, p.shards[b].OpsPerSec) }
 	gives, takes := p.byLoad(busy), p.byLoad(idle)
 	slices.SortStableFunc(gives, byOps)
@@ -60,11 +60,11 @@ func (p *planner) candidateSwaps(busy, idle *node, gain int64) (all []swap) {
 	gap := busy.opsPerSec - idle.opsPerSec
 	for _, give := range gives[max(0, len(gives)-maxCandidates):] {
 		for _, take := range takes[:min(len(takes), maxCandidates)] {
-			if left := distance(gap, 2*(p.shards[give].OpsPerSec-p.shards[take].OpsPerSec)); left <= gap-gain {
-				all = append(all, swap{give, take, left})
+			if newGap := distance(gap, 2*(p.shards[give].OpsPerSec-p.shards[take].OpsPerSec)); newGap <= gap-gain {
+				swaps = append(swaps, swap{give, take, newGap})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b swap) int { return cmp.Compare(a.gap, b.gap) })
-	return all[:min(len(all), maxTries)]
+	slices.SortStableFunc(swaps, func(a, b swap) int { return cmp.Compare(a.gap, b.gap) })
+	return swaps[:min(len(swaps), maxTries)]
 }

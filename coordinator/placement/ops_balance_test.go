@@ -25,13 +25,13 @@ func TestOpsBalanceTerminates(t *testing.T) {
 			}
 			return len(moves) > 0
 		}
-		busiest := func() (most int64) {
-			work := map[topology.MemberNumber]int64{}
+		busiest := func() (highest int64) {
+			rates := map[topology.MemberNumber]int64{}
 			for _, s := range shards {
-				work[s.Primary] += s.OpsPerSec
-				most = max(most, work[s.Primary])
+				rates[s.Primary] += s.OpsPerSec
+				highest = max(highest, rates[s.Primary])
 			}
-			return most
+			return highest
 		}
 		for apply(Plan(shards, members, 64)) {
 		}

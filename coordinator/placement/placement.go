@@ -181,14 +181,14 @@ func (p *planner) setQuotas(unassigned int) {
 	for _, n := range p.nodes {
 		total += len(n.shards)
 	}
-	each, extras := total/len(p.nodes), total%len(p.nodes)
+	baseQuota, extras := total/len(p.nodes), total%len(p.nodes)
 	for _, n := range p.nodes {
-		n.quota = each
+		n.quota = baseQuota
 	}
 	for range extras {
 		var best *node
 		for _, n := range p.nodes {
-			if n.quota == each && (best == nil || n.precedes(best, each)) {
+			if n.quota == baseQuota && (best == nil || n.precedes(best, baseQuota)) {
 				best = n
 			}
 		}
@@ -198,17 +198,17 @@ func (p *planner) setQuotas(unassigned int) {
 }
 
 // precedes reports whether n should receive an extra shard, beyond baseQuota, before other does.
-func (n *node) precedes(o *node, each int) bool {
-	if a, b := len(n.shards) > each, len(o.shards) > each; a != b {
+func (n *node) precedes(other *node, baseQuota int) bool {
+	if a, b := len(n.shards) > baseQuota, len(other.shards) > baseQuota; a != b {
 		return a
 	}
-	if a, b := (n.zone.extras+1)*o.zone.members, (o.zone.extras+1)*n.zone.members; a != b {
+	if a, b := (n.zone.extras+1)*other.zone.members, (other.zone.extras+1)*n.zone.members; a != b {
 		return a < b
 	}
-	if len(n.shards) != len(o.shards) {
-		return len(n.shards) > len(o.shards)
+	if len(n.shards) != len(other.shards) {
+		return len(n.shards) > len(other.shards)
 	}
-	return n.load < o.load
+	return n.load < other.load
 }
 
 // place assigns an unassigned shard to the least loaded node that is below its quota.
@@ -265,11 +265,11 @@ func (p *planner) balanceCounts() {
 
 // moreImbalanced reports whether n has a larger deficit than other, or a larger surplus if sign is -1. Load breaks
 // ties.
-func (n *node) moreImbalanced(o *node, sign int) bool {
-	if a, b := sign*n.deficit(), sign*o.deficit(); a != b {
+func (n *node) moreImbalanced(other *node, sign int) bool {
+	if a, b := sign*n.deficit(), sign*other.deficit(); a != b {
 		return a > b
 	}
-	return int64(sign)*n.load < int64(sign)*o.load
+	return int64(sign)*n.load < int64(sign)*other.load
 }
 
 func (p *planner) totalLoad() (load int64) {

@@ -37,14 +37,14 @@ func loads(shards []Shard) map[topology.MemberNumber]int64 {
 }
 
 // spread returns the difference between the largest and smallest value among the members that are up.
-func spread[N int | int64](of map[topology.MemberNumber]N, members []Member) N {
-	var all []N
+func spread[N int | int64](byMember map[topology.MemberNumber]N, members []Member) N {
+	var values []N
 	for _, m := range members {
 		if m.State == topology.Up {
-			all = append(all, of[m.Number])
+			values = append(values, byMember[m.Number])
 		}
 	}
-	return slices.Max(all) - slices.Min(all)
+	return slices.Max(values) - slices.Min(values)
 }
 
 func up(zones ...string) (members []Member) {
@@ -55,8 +55,8 @@ func up(zones ...string) (members []Member) {
 }
 
 func shardsOn(primaries ...int) (shards []Shard) {
-	for _, o := range primaries {
-		shards = append(shards, Shard{Primary: topology.MemberNumber(o)})
+	for _, primary := range primaries {
+		shards = append(shards, Shard{Primary: topology.MemberNumber(primary)})
 	}
 	return shards
 }
@@ -138,7 +138,7 @@ func drawMinDiff(t *rapid.T) int64 {
 	return rapid.SampledFrom([]int64{0, 0, 1, 100, 1000, 20_000}).Draw(t, "least")
 }
 
-func someUp(members []Member) bool {
+func anyUp(members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.State == topology.Up })
 }
 
@@ -156,7 +156,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 		shards, members := cluster(t, true)
 		minDiff := drawMinDiff(t)
 		moves := Plan(shards, members, minDiff)
-		if !someUp(members) {
+		if !anyUp(members) {
 			if moves != nil {
 				t.Fatalf("moves although no member is up: %v", moves)
 			}
@@ -192,8 +192,8 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 				t.Fatalf("shard %d remains on member %d", i, s.Primary)
 			}
 		}
-		if more := Plan(after, members, minDiff); len(more) > 0 {
-			t.Fatalf("a second plan found more moves: %v", more)
+		if extraMoves := Plan(after, members, minDiff); len(extraMoves) > 0 {
+			t.Fatalf("a second plan found more moves: %v", extraMoves)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 			members[i].State = topology.Up
 		}
 		shards = apply(shards, Plan(shards, members, 0))
-		due := func(moves []Move) (n int) {
+		countMoves := func(moves []Move) (n int) {
 			for _, m := range moves {
 				if m.Reason != Load {
 					n++
@@ -217,7 +217,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		joined := append(slices.Clone(members),
 			Member{Number: 2, Zone: rapid.SampledFrom([]string{"a", "b", "z"}).Draw(t, "new zone")})
 		share := (len(shards) + len(joined) - 1) / len(joined)
-		if moves := Plan(shards, joined, 0); due(moves) > share {
+		if moves := Plan(shards, joined, 0); countMoves(moves) > share {
 			t.Fatalf("a join causes moves %v, but its share is %d", moves, share)
 		}
 
@@ -227,8 +227,8 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		left := slices.Clone(members)
 		leaver := rapid.IntRange(0, len(left)-1).Draw(t, "leaver")
 		left[leaver].State = topology.Leaving
-		if moves, had := Plan(shards, left, 0), counts(shards)[left[leaver].Number]; due(moves) != had {
-			t.Fatalf("a leave causes moves %v, but the member had %d shards", moves, had)
+		if moves, shardCount := Plan(shards, left, 0), counts(shards)[left[leaver].Number]; countMoves(moves) != shardCount {
+			t.Fatalf("a leave causes moves %v, but the member had %d shards", moves, shardCount)
 		}
 	})
 }
@@ -242,17 +242,17 @@ func TestZonesShareInProportion(t *testing.T) {
 			members[i].State = topology.Up
 		}
 		shards := make([]Shard, rapid.IntRange(1, 100).Draw(t, "shards"))
-		size, has := map[string]int{}, map[string]int{}
+		size, zoneShards := map[string]int{}, map[string]int{}
 		for _, m := range members {
 			size[m.Zone]++
 		}
 		for n, c := range counts(apply(shards, Plan(shards, members, 0))) {
-			has[members[(n-1)/2].Zone] += c
+			zoneShards[members[(n-1)/2].Zone] += c
 		}
 		for z, n := range size {
 			// Require |zoneShards - shards*n/members| < 2, because rounding can occur twice.
-			if d := has[z]*len(members) - len(shards)*n; d >= 2*len(members) || -d >= 2*len(members) {
-				t.Fatalf("zone %s, with %d of %d members, has %d of %d shards", z, n, len(members), has[z], len(shards))
+			if d := zoneShards[z]*len(members) - len(shards)*n; d >= 2*len(members) || -d >= 2*len(members) {
+				t.Fatalf("zone %s, with %d of %d members, has %d of %d shards", z, n, len(members), zoneShards[z], len(shards))
 			}
 		}
 	})
@@ -280,10 +280,10 @@ func TestLoadIsBalanced(t *testing.T) {
 			total += s.Load
 		}
 		slack := max(minDiff, total/int64(len(members))/LoadSlack)
-		with, without := spread(loads(placed), members), spread(loads(unweighed), members)
-		if with > max(without, heaviest)+slack {
+		loadAware, loadBlind := spread(loads(placed), members), spread(loads(unweighed), members)
+		if loadAware > max(loadBlind, heaviest)+slack {
 			t.Fatalf("loads differ by %d, or by %d when planning ignores them; the heaviest shard is %d",
-				with, without, heaviest)
+				loadAware, loadBlind, heaviest)
 		}
 	})
 }
@@ -311,9 +311,9 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "new load"))
 		}
 		minDiff := drawMinDiff(t)
-		apart, moves := spread(loads(shards), members), Plan(shards, members, minDiff)
-		if apart <= minDiff && len(moves) > 0 {
-			t.Fatalf("loads differ by %d with minDiff %d: %v", apart, minDiff, moves)
+		diff, moves := spread(loads(shards), members), Plan(shards, members, minDiff)
+		if diff <= minDiff && len(moves) > 0 {
+			t.Fatalf("loads differ by %d with minDiff %d: %v", diff, minDiff, moves)
 		}
 	})
 }

@@ -12,12 +12,12 @@ import (
 // yet. Only members that are up or in a graceful restart are chosen, and never witnesses.
 func Replicas(members []topology.Member, self topology.MemberNumber, count int) (replicas []topology.MemberNumber) {
 	order := ring(slices.DeleteFunc(slices.Clone(members), func(m topology.Member) bool { return m.Witness }))
-	at := slices.IndexFunc(order, func(m *topology.Member) bool { return m.Number == self })
-	if at < 0 {
+	pos := slices.IndexFunc(order, func(m *topology.Member) bool { return m.Number == self })
+	if pos < 0 {
 		return nil
 	}
-	used := map[string]int{order[at].Zone: 1}
-	next := slices.DeleteFunc(slices.Concat(order[at+1:], order[:at]), func(m *topology.Member) bool {
+	used := map[string]int{order[pos].Zone: 1}
+	next := slices.DeleteFunc(slices.Concat(order[pos+1:], order[:pos]), func(m *topology.Member) bool {
 		return m.State != topology.Up && !m.Restarting
 	})
 	for len(replicas) < count && len(next) > 0 {
@@ -40,34 +40,34 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 // With a replication factor of three or more, each member needs two replicas of which one also replicates the other, so
 // that the data survives if the promoted replica fails immediately. An old replica is therefore kept until every member
 // that relies on it has such a pair among its selected replicas.
-func CanDropReplica(d *topology.Topology, replica *topology.Member, ready bool) bool {
-	me := d.LocalMember()
+func CanDropReplica(topo *topology.Topology, replica *topology.Member, ready bool) bool {
+	self := topo.LocalMember()
 	switch {
-	case d.ReplicationFactor <= 1:
+	case topo.ReplicationFactor <= 1:
 		return true
-	case me == nil || !me.HasInSyncReplica(replica):
+	case self == nil || !self.HasInSyncReplica(replica):
 		return ready
 	case !ready:
-		return replicaToEvict(d, me) == replica.Number
+		return replicaToEvict(topo, self) == replica.Number
 	}
-	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
-		relies := m.Number == me.Number ||
-			m.State == topology.Up && m.HasInSyncReplica(me) && m.HasInSyncReplica(replica)
-		return relies && !hasChainedReplicas(d, &m)
+	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
+		relies := m.Number == self.Number ||
+			m.State == topology.Up && m.HasInSyncReplica(self) && m.HasInSyncReplica(replica)
+		return relies && !hasChainedReplicas(topo, &m)
 	})
 }
 
 // replicaToEvict returns the old replica that must make way for a selected one because m's in-sync set is full, or 0 if
 // there is none.
-func replicaToEvict(d *topology.Topology, m *topology.Member) topology.MemberNumber {
-	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
+func replicaToEvict(topo *topology.Topology, m *topology.Member) topology.MemberNumber {
+	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
 	if slices.Contains(m.InSync[:], topology.Replica{}) ||
-		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
+		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(topo.Member(n)) }) {
 		return 0
 	}
-	for _, c := range m.InSync {
-		if !slices.Contains(wanted, c.Member) {
-			return c.Member
+	for _, replica := range m.InSync {
+		if !slices.Contains(wanted, replica.Member) {
+			return replica.Member
 		}
 	}
 	return 0
@@ -75,15 +75,15 @@ func replicaToEvict(d *topology.Topology, m *topology.Member) topology.MemberNum
 
 // hasChainedReplicas reports whether m has two selected, in-sync replicas of which one is also a selected, in-sync
 // replica of the other. It also returns true if m should have fewer than two replicas.
-func hasChainedReplicas(d *topology.Topology, m *topology.Member) bool {
-	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
+func hasChainedReplicas(topo *topology.Topology, m *topology.Member) bool {
+	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
 	for _, n := range wanted {
-		candidate := d.Member(n)
+		candidate := topo.Member(n)
 		holds := func(n topology.MemberNumber) bool {
-			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) &&
-				candidate.HasInSyncReplica(d.Member(n))
+			return slices.Contains(wanted, n) && m.HasInSyncReplica(topo.Member(n)) &&
+				candidate.HasInSyncReplica(topo.Member(n))
 		}
-		if m.HasInSyncReplica(candidate) && slices.ContainsFunc(Replicas(d.Members, n, d.ReplicationFactor-1), holds) {
+		if m.HasInSyncReplica(candidate) && slices.ContainsFunc(Replicas(topo.Members, n, topo.ReplicationFactor-1), holds) {
 			return true
 		}
 	}

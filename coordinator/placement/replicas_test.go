@@ -65,18 +65,18 @@ func TestReplicas(t *testing.T) {
 // replicas.
 func TestReplicasAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		each, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
+		perZone, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
 		replicaCount := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "replicas")
 		text := ""
-		for range each {
+		for range perZone {
 			text += "abcd"[:zones]
 		}
-		members, has := parseMembers(text), map[topology.MemberNumber]int{}
+		members, hosted := parseMembers(text), map[topology.MemberNumber]int{}
 		for i := range members {
 			replicas := Replicas(members, members[i].Number, replicaCount)
 			seen := map[string]bool{members[i].Zone: true}
 			for _, p := range replicas {
-				has[p]++
+				hosted[p]++
 				seen[members[p-1].Zone] = true
 			}
 			unique := slices.Compact(slices.Sorted(slices.Values(replicas)))
@@ -85,18 +85,18 @@ func TestReplicasAreSpread(t *testing.T) {
 				t.Fatalf("%s: the replicas of member %d are %v", text, i+1, replicas)
 			}
 		}
-		for n, count := range has {
+		for n, count := range hosted {
 			if count != min(replicaCount, len(members)-1) {
-				t.Fatalf("%s: member %d hosts %d replicas: %v", text, n, count, has)
+				t.Fatalf("%s: member %d hosts %d replicas: %v", text, n, count, hosted)
 			}
 		}
 		if zones > 1 {
 			return
 		}
-		more, changed := parseMembers(text+"a"), 0
+		grown, changed := parseMembers(text+"a"), 0
 		for i := range members {
 			if !slices.Equal(Replicas(members, members[i].Number, replicaCount),
-				Replicas(more, members[i].Number, replicaCount)) {
+				Replicas(grown, members[i].Number, replicaCount)) {
 				changed++
 			}
 		}

@@ -57,10 +57,10 @@ func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 		if oneWay {
 			try(g, -1, load)
 		}
-		at, _ := slices.BinarySearchFunc(takes, load-gap/2, func(t int, want int64) int {
+		pos, _ := slices.BinarySearchFunc(takes, load-gap/2, func(t int, want int64) int {
 			return cmp.Compare(p.shards[t].Load, want)
 		})
-		for _, t := range takes[max(0, at-1):min(len(takes), at+1)] {
+		for _, t := range takes[max(0, pos-1):min(len(takes), pos+1)] {
 			try(g, t, load-p.shards[t].Load)
 		}
 	}
@@ -69,9 +69,9 @@ func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 
 // byLoad returns n's movable shards, lightest first.
 func (p *planner) byLoad(n *node) []int {
-	free := slices.DeleteFunc(slices.Clone(n.shards), func(i int) bool { return p.shards[i].Pinned })
-	slices.SortFunc(free, func(a, b int) int {
+	movable := slices.DeleteFunc(slices.Clone(n.shards), func(i int) bool { return p.shards[i].Pinned })
+	slices.SortFunc(movable, func(a, b int) int {
 		return cmp.Or(cmp.Compare(p.shards[a].Load, p.shards[b].Load), cmp.Compare(a, b))
 	})
-	return free
+	return movable
 }

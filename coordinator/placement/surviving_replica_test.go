@@ -14,16 +14,16 @@ import (
 // other, for any distribution of members across zones. The data could not survive two consecutive failovers otherwise.
 func TestReplicasAreChained(t *testing.T) {
 	slowtest.Skip(t)
-	const zones, most = 5, 5 // up to 5 members in each of 5 zones
+	const zones, maxPerZone = 5, 5 // up to 5 members in each of 5 zones
 	layouts := 1
 	for range zones {
-		layouts *= most + 1
+		layouts *= maxPerZone + 1
 	}
 	for layout := range layouts {
 		var members []topology.Member
 		var sizes []int
-		for zone, rest := 0, layout; zone < zones; zone, rest = zone+1, rest/(most+1) {
-			sizes = append(sizes, rest%(most+1))
+		for zone, rest := 0, layout; zone < zones; zone, rest = zone+1, rest/(maxPerZone+1) {
+			sizes = append(sizes, rest%(maxPerZone+1))
 			for range sizes[zone] {
 				members = append(members, topology.Member{Number: topology.MemberNumber(len(members) + 1),
 					Zone: fmt.Sprint(zone), Status: topology.Status{State: topology.Up}})
@@ -46,16 +46,16 @@ type ringSim struct{ topology.Topology }
 // step makes a member add or drop one replica, and reports whether it did.
 func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	c.Self = self
-	me, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
-	at := topology.Replica{Member: other, IncarnationID: replica.IncarnationID}
+	local, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
+	ref := topology.Replica{Member: other, IncarnationID: replica.IncarnationID}
 	ready := !slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool {
-		return !me.HasInSyncReplica(c.Member(n))
+		return !local.HasInSyncReplica(c.Member(n))
 	})
-	switch free := slices.Index(me.InSync[:], topology.Replica{}); {
-	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
-		me.InSync[free] = at
-	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && CanDropReplica(&c.Topology, replica, ready):
-		me.InSync[slices.Index(me.InSync[:], at)] = topology.Replica{}
+	switch free := slices.Index(local.InSync[:], topology.Replica{}); {
+	case slices.Contains(wanted, other) && !local.HasInSyncReplica(replica) && free >= 0:
+		local.InSync[free] = ref
+	case !slices.Contains(wanted, other) && local.HasInSyncReplica(replica) && CanDropReplica(&c.Topology, replica, ready):
+		local.InSync[slices.Index(local.InSync[:], ref)] = topology.Replica{}
 	default:
 		return false
 	}
@@ -65,8 +65,8 @@ func (c *ringSim) step(self, other topology.MemberNumber) bool {
 // settle takes steps in random order until none is possible, and calls check after each.
 func (c *ringSim) settle(random *rand.Rand, check func()) {
 	n := len(c.Members)
-	for more := true; more; {
-		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool {
+	for progressed := true; progressed; {
+		progressed = slices.ContainsFunc(random.Perm(n*n), func(i int) bool {
 			return c.step(topology.MemberNumber(1+i/n), topology.MemberNumber(1+i%n))
 		})
 		check()

@@ -86,7 +86,7 @@ func bitop(t *saga.Tx) {
 	if !ok {
 		return
 	}
-	t.Mode().NeedsSlicing(longest * len(sources) / bytesPerElementCost)
+	t.Mode().NeedsChunking(longest * len(sources) / bytesPerElementCost)
 	if longest == 0 {
 		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
 		t.Out.Int(0)
@@ -122,12 +122,12 @@ func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok b
 	for i := range steps {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1
 	}
-	var lent [][]byte
-	t.DoIn(&reply.Writer{Proto: reply.RESP2, Borrowed: &lent}, steps)
+	var borrowed [][]byte
+	t.DoIn(&reply.Writer{Proto: reply.RESP2, Borrowed: &borrowed}, steps)
 	sources = make([][]byte, len(steps))
 	for i := range steps {
 		if len(steps[i].Reply) == 0 {
-			sources[i], lent = lent[0], lent[1:]
+			sources[i], borrowed = borrowed[0], borrowed[1:]
 			longest = max(longest, len(sources[i]))
 			continue
 		}

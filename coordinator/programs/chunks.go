@@ -23,9 +23,9 @@ func runTransient(t *saga.Tx, name string, args ...[]byte) []byte {
 // readChunks reads a list, set or sorted set in chunks. It calls f with each chunk of n elements, encoded as bulk
 // strings.
 func readChunks(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
-	limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep))
-	for next, all := uint64(0), []byte("-1"); ; {
-		resp := runTransient(t, sort.ElementsStep, nil, key, num.AppendInt(nil, int64(next)), limit, zero, all, zero)
+	limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
+	for next, noLimit := uint64(0), []byte("-1"); ; {
+		resp := runTransient(t, sort.ElementsStep, nil, key, num.AppendInt(nil, int64(next)), limit, zero, noLimit, zero)
 		if len(resp) == 0 {
 			return
 		}
@@ -41,25 +41,25 @@ var zero = []byte("0")
 
 // readSet reads a set of n members in chunks.
 func readSet(t *saga.Tx, key []byte, n int) set.Members {
-	all := set.NewBuilder(make([]byte, 0, n*typicalMemberBytes), n)
-	readChunks(t, key, func(n int, members []byte) { all.AddAll(n, members) })
-	return all.End('*')
+	b := set.NewBuilder(make([]byte, 0, n*typicalMemberBytes), n)
+	readChunks(t, key, func(n int, members []byte) { b.AddAll(n, members) })
+	return b.End('*')
 }
 
 // filterInChunks is the chunked form of setInput.filter for the set at key.
 func filterInChunks(t *saga.Tx, filter string, key []byte, members set.Members) set.Members {
-	left := set.NewBuilder(nil, members.Parse().Left)
-	members.EachChunk(t.Env().Slices.PerStep, maxChunkBytes, func(chunk set.Members) {
+	kept := set.NewBuilder(nil, members.Parse().Remaining)
+	members.EachChunk(t.Env().Chunks.PerStep, maxChunkBytes, func(chunk set.Members) {
 		r := set.Members(runTransient(t, filter, nil, key, chunk)).Parse()
-		left.AddAll(r.Left, r.Rest())
+		kept.AddAll(r.Remaining, r.Rest())
 	})
-	return left.End('*')
+	return kept.End('*')
 }
 
 // eachChunk calls f with the members of the set, one chunk at a time. f must not retain a chunk.
 func (in *setInput) eachChunk(t *saga.Tx, f func(set.Members)) {
 	if in.members != nil {
-		in.members.EachChunk(t.Env().Slices.PerStep, maxChunkBytes, f)
+		in.members.EachChunk(t.Env().Chunks.PerStep, maxChunkBytes, f)
 		return
 	}
 	var chunk []byte

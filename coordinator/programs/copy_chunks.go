@@ -12,7 +12,7 @@ import (
 // returns only the number of elements.
 func imageStep(t *saga.Tx, key []byte) saga.Step {
 	return saga.Step{
-		Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, Key: 1,
+		Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Chunks.MaxInline))}, Key: 1,
 	}
 }
 
@@ -25,22 +25,22 @@ type copySource struct {
 func parseCopySource(t *saga.Tx, resp []byte) copySource {
 	v, _ := reply.Parse(resp)
 	if resp[0] == ':' {
-		t.Mode().NeedsSlicing(int(v.Int))
+		t.Mode().NeedsChunking(int(v.Int))
 		return copySource{exists: true}
 	}
 	return copySource{exists: v.Bulk != nil, image: v.Bulk}
 }
 
 // copyInChunks copies the large value at src to the key dst in database db.
-func copyInChunks(t *saga.Tx, from []byte, db int, to []byte, event string) {
+func copyInChunks(t *saga.Tx, src []byte, db int, dst []byte, event string) {
 	selected := t.DB
 	defer func() { t.DB = selected }()
 	for cursor, targetDB := []byte{}, num.AppendInt(nil, int64(db)); ; {
-		_, rest := reply.Parse(runTransient(t, "~part", nil, from, cursor, targetDB, to))
+		_, rest := reply.Parse(runTransient(t, "~part", nil, src, cursor, targetDB, dst))
 		ops, rest := reply.Parse(rest)
 		next, _ := reply.Parse(rest)
 		cursor = append([]byte(nil), next.Bulk...)
-		args := [][]byte{nil, to, append([]byte(nil), ops.Bulk...)}
+		args := [][]byte{nil, dst, append([]byte(nil), ops.Bulk...)}
 		if len(cursor) == 0 {
 			args = append(args, []byte(event))
 		}

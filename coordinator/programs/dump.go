@@ -97,9 +97,9 @@ var restoreSpec = command.Spec{
 		{Name: "frequency", Type: command.ArgInteger, Token: "FREQ", Since: "5.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.0", What: "Takes `REPLACE`."},
-		{Since: "5.0.0", What: "Takes `ABSTTL`."},
-		{Since: "5.0.0", What: "Takes `IDLETIME` and `FREQ`."},
+		{Since: "3.0.0", Description: "Takes `REPLACE`."},
+		{Since: "5.0.0", Description: "Takes `ABSTTL`."},
+		{Since: "5.0.0", Description: "Takes `IDLETIME` and `FREQ`."},
 	},
 }
 
@@ -117,7 +117,7 @@ const (
 const maxInlinePayload = 128 << 10
 
 func restore(t *saga.Tx) {
-	o, errReply := parseRestore(t.Args)
+	opts, errReply := parseRestore(t.Args)
 	if errReply != "" {
 		t.Out.Error(errReply)
 		return
@@ -127,7 +127,7 @@ func restore(t *saga.Tx) {
 	}
 	key := t.Args[1]
 	exists := keyExists(t, key)
-	if exists && !o.replace {
+	if exists && !opts.replace {
 		t.Out.Error(errBusyKey)
 		return
 	}
@@ -141,7 +141,7 @@ func restore(t *saga.Tx) {
 		return
 	}
 	entry := keyspace.Entry{Name: key, DB: uint8(t.DB)}
-	if o.absolute {
+	if opts.absolute {
 		entry.Expiry, ttl = ttl, 0
 	}
 	first, parts, err := validatePayload(t, &entry)
@@ -160,16 +160,16 @@ func restore(t *saga.Tx) {
 		return
 	}
 	t.Out.OK()
-	last := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, o.accessInfo(t))}, t.Args[4:]...)
+	finalArgs := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, opts.accessInfo(t))}, t.Args[4:]...)
 	switch {
 	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Config.Load().NoExpiry:
 		if exists {
 			t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}
 	case parts == 1:
-		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, last...), Key: 1}})
+		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, finalArgs...), Key: 1}})
 	default:
-		loadParts(t, &entry, parts, last)
+		loadParts(t, &entry, parts, finalArgs)
 	}
 }
 
@@ -207,11 +207,11 @@ func restoreLimit(t *saga.Tx) int64 {
 }
 
 // loadParts stores a value that consists of several chunks. The payload must already have been validated.
-func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, last [][]byte) {
+func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, finalArgs [][]byte) {
 	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), 0, true, func(ops []byte) []byte {
 		args := [][]byte{nil, entry.Name, ops}
 		if parts--; parts == 0 {
-			args = append(args, last...)
+			args = append(args, finalArgs...)
 		}
 		t.DoOne(t.Find("~load"), args...)
 		return nil
@@ -231,32 +231,32 @@ func (o *restoreOptions) accessInfo(t *saga.Tx) int64 {
 	return o.idle
 }
 
-func parseRestore(args [][]byte) (o restoreOptions, errReply reply.Error) {
-	o.idle, o.frequency = -1, -1
+func parseRestore(args [][]byte) (opts restoreOptions, errReply reply.Error) {
+	opts.idle, opts.frequency = -1, -1
 	for i := 4; i < len(args); i++ {
-		is := func(arg string) bool { return engine.IsKeyword(args[i], arg) }
-		more, ok := i+1 < len(args), true
+		isOption := func(arg string) bool { return engine.IsKeyword(args[i], arg) }
+		hasNext, ok := i+1 < len(args), true
 		switch {
-		case is("REPLACE"):
-			o.replace = true
-		case is("ABSTTL"):
-			o.absolute = true
-		case is("IDLETIME") && more && o.frequency < 0:
+		case isOption("REPLACE"):
+			opts.replace = true
+		case isOption("ABSTTL"):
+			opts.absolute = true
+		case isOption("IDLETIME") && hasNext && opts.frequency < 0:
 			i++
-			if o.idle, ok = num.ParseInt(args[i]); ok && o.idle < 0 {
-				return o, errIdleTime
+			if opts.idle, ok = num.ParseInt(args[i]); ok && opts.idle < 0 {
+				return opts, errIdleTime
 			}
-		case is("FREQ") && more && o.idle < 0:
+		case isOption("FREQ") && hasNext && opts.idle < 0:
 			i++
-			if o.frequency, ok = num.ParseInt(args[i]); ok && (o.frequency < 0 || o.frequency > 255) {
-				return o, errFreq
+			if opts.frequency, ok = num.ParseInt(args[i]); ok && (opts.frequency < 0 || opts.frequency > 255) {
+				return opts, errFreq
 			}
 		default:
-			return o, reply.ErrSyntax
+			return opts, reply.ErrSyntax
 		}
 		if !ok {
-			return o, reply.ErrNotInteger
+			return opts, reply.ErrNotInteger
 		}
 	}
-	return o, ""
+	return opts, ""
 }

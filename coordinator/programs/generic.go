@@ -87,7 +87,7 @@ var existsSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.3", What: "Takes multiple keys."},
+		{Since: "3.0.3", Description: "Takes multiple keys."},
 	},
 }
 
@@ -171,12 +171,12 @@ var renamenxSpec = command.Spec{
 		{Name: "newkey", Type: command.ArgKey, KeySpec: 1},
 	},
 	History: []command.Change{
-		{Since: "3.2.0", What: "The source and the destination may be the same key."},
+		{Since: "3.2.0", Description: "The source and the destination may be the same key."},
 	},
 }
 
 func renameKey(t *saga.Tx, nx bool) {
-	from, to := t.Args[1], t.Args[2]
+	src, dst := t.Args[1], t.Args[2]
 	renamed := func(done bool) {
 		switch {
 		case !nx:
@@ -187,21 +187,21 @@ func renameKey(t *saga.Tx, nx bool) {
 			t.Out.Int(0)
 		}
 	}
-	if bytes.Equal(from, to) {
-		if !keyExists(t, from) {
+	if bytes.Equal(src, dst) {
+		if !keyExists(t, src) {
 			t.Out.Error(reply.ErrNoSuchKey)
 			return
 		}
 		renamed(false)
 		return
 	}
-	if t.Env().ShardOf(from) == t.Env().ShardOf(to) {
+	if t.Env().ShardOf(src) == t.Env().ShardOf(dst) {
 		args := t.Args
 		if nx {
 			args = append(args[:3:3], []byte("NX"))
 		}
 		steps := t.Steps(2)
-		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}
+		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1}
 		steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
 		// A script may not have declared the new name, so it needs the first step to add that key to the saga.
 		if !t.Nested {
@@ -216,7 +216,7 @@ func renameKey(t *saga.Tx, nx bool) {
 		renamed(v.Int == 1)
 		return
 	}
-	value, destExists := readCopySource(t, from, t.DB, to, nx)
+	value, destExists := readCopySource(t, src, t.DB, dst, nx)
 	if !value.exists {
 		t.Out.Error(reply.ErrNoSuchKey)
 		return
@@ -226,14 +226,14 @@ func renameKey(t *saga.Tx, nx bool) {
 		return
 	}
 	if value.image == nil {
-		copyInChunks(t, from, t.DB, to, "rename_to")
-		runTransient(t, "~drop", nil, from, []byte("rename_from"))
+		copyInChunks(t, src, t.DB, dst, "rename_to")
+		runTransient(t, "~drop", nil, src, []byte("rename_from"))
 		renamed(true)
 		return
 	}
 	t.DoAtPrepare([]saga.Step{
-		{Cmd: t.Find("~drop"), Args: [][]byte{nil, from, []byte("rename_from")}, Key: 1},
-		{Cmd: t.Find("~put"), Args: [][]byte{nil, to, value.image, []byte("rename_to")}, Key: 1},
+		{Cmd: t.Find("~drop"), Args: [][]byte{nil, src, []byte("rename_from")}, Key: 1},
+		{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("rename_to")}, Key: 1},
 	})
 	renamed(true)
 }
@@ -246,25 +246,25 @@ func keyExists(t *saga.Tx, key []byte) bool {
 
 // readCopySource returns the value at src. With checkDest it also reports whether dst exists in database db. If dst
 // exists, the returned value may have no image.
-func readCopySource(t *saga.Tx, from []byte, db int, to []byte, checkDest bool) (value copySource, destExists bool) {
+func readCopySource(t *saga.Tx, src []byte, db int, dst []byte, checkDest bool) (value copySource, destExists bool) {
 	// Reading the image up front is worth its cost only if it saves a round trip.
 	if db != t.DB || checkDest && !t.Mode().Coordinated() {
-		if !keyExists(t, from) {
+		if !keyExists(t, src) {
 			return copySource{}, false
 		}
-		if keyExistsIn(t, db, to) && checkDest {
+		if keyExistsIn(t, db, dst) && checkDest {
 			return copySource{exists: true}, true
 		}
 		checkDest = false
 	}
 	steps := t.Steps(2)
-	steps[0] = imageStep(t, from)
-	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}); !checkDest {
+	steps[0] = imageStep(t, src)
+	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1}); !checkDest {
 		steps = steps[:1]
 	}
 	t.Do(steps)
 	if checkDest {
-		if is, _ := reply.Parse(steps[1].Reply); is.Int == 1 {
+		if exists, _ := reply.Parse(steps[1].Reply); exists.Int == 1 {
 			return copySource{exists: steps[0].Reply[1] != '-'}, true
 		}
 	}
@@ -360,22 +360,22 @@ func copyKey(t *saga.Tx) {
 	if !ok {
 		return
 	}
-	from, to := t.Args[1], t.Args[2]
-	if db == t.DB && bytes.Equal(from, to) {
+	src, dst := t.Args[1], t.Args[2]
+	if db == t.DB && bytes.Equal(src, dst) {
 		t.Out.Error(reply.ErrSameObject)
 		return
 	}
-	value, destExists := readCopySource(t, from, db, to, !replace)
+	value, destExists := readCopySource(t, src, db, dst, !replace)
 	if !value.exists || destExists {
 		t.Out.Int(0)
 		return
 	}
 	if value.image == nil {
-		copyInChunks(t, from, db, to, "copy_to")
+		copyInChunks(t, src, db, dst, "copy_to")
 		t.Out.Int(1)
 		return
 	}
-	put := []saga.Step{{Cmd: t.Find("~put"), Args: [][]byte{nil, to, value.image, []byte("copy_to")}, Key: 1}}
+	put := []saga.Step{{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("copy_to")}, Key: 1}}
 	if selected := t.DB; db != selected {
 		t.DB = db
 		t.Do(put)

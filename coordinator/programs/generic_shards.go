@@ -59,7 +59,7 @@ var dbsizeSpec = command.Spec{
 // dbsizeFastPath answers DBSIZE without a saga. It succeeds only if this node holds all shards and no key is being
 // added or removed.
 func dbsizeFastPath(e *saga.Env, call *saga.Call) bool {
-	n, ok := e.Tally.Keys(call.DB, len(e.Shards))
+	n, ok := e.LiveKeyCounter.Keys(call.DB, len(e.Shards))
 	if ok {
 		call.Out.Int(n)
 	}
@@ -121,8 +121,8 @@ var flushdbSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes `ASYNC`."},
-		{Since: "6.2.0", What: "Takes `SYNC`."},
+		{Since: "4.0.0", Description: "Takes `ASYNC`."},
+		{Since: "6.2.0", Description: "Takes `SYNC`."},
 	},
 }
 
@@ -147,8 +147,8 @@ var flushallSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes `ASYNC`."},
-		{Since: "6.2.0", What: "Takes `SYNC`."},
+		{Since: "4.0.0", Description: "Takes `ASYNC`."},
+		{Since: "6.2.0", Description: "Takes `SYNC`."},
 	},
 }
 
@@ -353,7 +353,7 @@ var scanSpec = command.Spec{
 		{Name: "type", Type: command.ArgString, Token: "TYPE", Since: "6.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "Takes `TYPE`."},
+		{Since: "6.0.0", Description: "Takes `TYPE`."},
 	},
 }
 

@@ -36,8 +36,8 @@ var georadiusSpec = command.Spec{
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `ANY` with `COUNT`."},
-		{Since: "7.0.0", What: "Takes uppercase units."},
+		{Since: "6.2.0", Description: "Takes `ANY` with `COUNT`."},
+		{Since: "7.0.0", Description: "Takes uppercase units."},
 	},
 }
 
@@ -58,7 +58,7 @@ var georadiusbymemberSpec = command.Spec{
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes uppercase units."},
+		{Since: "7.0.0", Description: "Takes uppercase units."},
 	},
 }
 
@@ -68,10 +68,10 @@ var geoStoreArgs = []command.Arg{
 }
 
 // geoStoreKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER, whose options start at argument firstOption.
-func geoStoreKeys(options int) []command.KeySpec {
+func geoStoreKeys(firstOption int) []command.KeySpec {
 	stored := func(arg string) command.KeySpec {
 		return command.KeySpec{
-			Access: command.OW | command.Update, Begin: command.Begin{Keyword: arg, StartFrom: options},
+			Access: command.OW | command.Update, Begin: command.Begin{Keyword: arg, StartFrom: firstOption},
 			Find: command.Find{Step: 1},
 		}
 	}
@@ -80,22 +80,22 @@ func geoStoreKeys(options int) []command.KeySpec {
 
 // georadius runs the search on the source key's shard, which also validates the arguments. The options start at
 // argument firstOption.
-func georadius(t *saga.Tx, step string, options int) {
-	into := []byte(nil)
-	for i := options; i+1 < len(t.Args); i++ {
+func georadius(t *saga.Tx, step string, firstOption int) {
+	dst := []byte(nil)
+	for i := firstOption; i+1 < len(t.Args); i++ {
 		switch arg := t.Args[i]; {
 		case engine.IsKeyword(arg, "STORE"), engine.IsKeyword(arg, "STOREDIST"):
 			i++
-			into = t.Args[i] // the last occurrence wins
+			dst = t.Args[i] // the last occurrence wins
 		case engine.IsKeyword(arg, "COUNT"):
 			i++
 		}
 	}
-	if into == nil {
+	if dst == nil {
 		t.DoAndReply([]saga.Step{{Cmd: t.Find(step), Args: t.Args, Key: 1}})
 		return
 	}
-	storeGeoResults(t, into, "georadiusstore", step, t.Args)
+	storeGeoResults(t, dst, "georadiusstore", step, t.Args)
 }
 
 var geosearchstoreSpec = command.Spec{
@@ -121,7 +121,7 @@ var geosearchstoreSpec = command.Spec{
 		{Name: "storedist", Type: command.ArgPureToken, Token: "STOREDIST", Optional: true},
 	}),
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes uppercase units."},
+		{Since: "7.0.0", Description: "Takes uppercase units."},
 	},
 }
 

@@ -16,7 +16,7 @@ import (
 func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	var found []zsetElement
 	var distances []float64
-	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.PerStep)), nil, []byte(step)},
+	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Chunks.PerStep)), nil, []byte(step)},
 		args[2:]...)
 	for {
 		step := []saga.Step{{Cmd: t.Find(geo.ChunkStep), Args: stepArgs, Key: 1}}
@@ -40,7 +40,7 @@ func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElem
 			return found[:s.Count], true
 		}
 		if s.Next != nil {
-			t.Mode().NeedsSlicing(t.Env().Slices.MaxInline + 1)
+			t.Mode().NeedsChunking(t.Env().Chunks.MaxInline + 1)
 			stepArgs[3] = s.Next
 			continue
 		}

@@ -20,11 +20,11 @@ func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 // shard.
 func TestInlinePanicRollsBack(t *testing.T) {
 	n := newLocalNode(t, 8)
-	panics := func(what string, run func() string) {
+	panics := func(label string, run func() string) {
 		t.Helper()
 		defer func() {
 			if p := recover(); p != "stumbled" {
-				t.Errorf("%s: recovered %v, want the injected panic", what, p)
+				t.Errorf("%s: recovered %v, want the injected panic", label, p)
 			}
 		}()
 		n.expect("SET bad x PX 10", "+OK")

@@ -30,7 +30,7 @@ var (
 )
 
 // parseListEnd parses argument i as LEFT or RIGHT. On failure it writes the error reply.
-func parseListEnd(t *saga.Tx, i int) (at *listEnd, ok bool) {
+func parseListEnd(t *saga.Tx, i int) (end *listEnd, ok bool) {
 	switch {
 	case engine.IsKeyword(t.Args[i], "LEFT"):
 		return leftEnd, true

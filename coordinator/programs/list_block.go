@@ -30,7 +30,7 @@ var blpopSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may be fractional."},
+		{Since: "6.0.0", Description: "`timeout` may be fractional."},
 	},
 }
 
@@ -54,7 +54,7 @@ var brpopSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may be fractional."},
+		{Since: "6.0.0", Description: "`timeout` may be fractional."},
 	},
 }
 
@@ -111,7 +111,7 @@ var brpoplpushSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may be fractional."},
+		{Since: "6.0.0", Description: "`timeout` may be fractional."},
 	},
 	Deprecated: "6.2.0",
 	ReplacedBy: "`BLMOVE` from `RIGHT` to `LEFT`",
@@ -121,9 +121,9 @@ func blpop(t *saga.Tx) { blockingPop(t, leftEnd) }
 
 func brpop(t *saga.Tx) { blockingPop(t, rightEnd) }
 
-func blockingPop(t *saga.Tx, at *listEnd) {
+func blockingPop(t *saga.Tx, end *listEnd) {
 	last := len(t.Args) - 1
-	p := listPop{keys: t.Args[1:last], end: at}
+	p := listPop{keys: t.Args[1:last], end: end}
 	p.popOrBlock(t, last)
 }
 
@@ -198,7 +198,7 @@ func cloneDistinctKeys(keys [][]byte) [][]byte {
 	clones := make([][]byte, 0, len(keys))
 	seen := make(map[string]struct{}, len(keys))
 	for _, key := range keys {
-		if _, again := seen[string(key)]; again {
+		if _, dup := seen[string(key)]; dup {
 			continue
 		}
 		seen[string(key)] = struct{}{}

@@ -106,19 +106,19 @@ func (m *listMove) try(t *saga.Tx) bool {
 	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: [][]byte{engine.InternalLookup, src, m.from.index}, Key: 1}
 	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // checks the type
 	t.Do(steps)
-	outermost, _ := reply.Parse(steps[0].Reply)
+	element, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
 	switch {
-	case outermost.IsError() && t.Call.Resumed:
+	case element.IsError() && t.Call.Resumed:
 		return false
-	case outermost.IsError():
-		t.Out.Error(reply.Error(outermost.Bulk))
-	case outermost.Null():
+	case element.IsError():
+		t.Out.Error(reply.Error(element.Bulk))
+	case element.Null():
 		return false
 	case length.IsError():
 		t.Out.Error(reply.Error(length.Bulk))
 	default:
-		m.move(t, outermost.Bulk)
+		m.move(t, element.Bulk)
 	}
 	return true
 }
@@ -172,14 +172,14 @@ func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 	}
 	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // checks the type
 	t.Do(steps)
-	outermost, _ := reply.Parse(steps[0].Reply)
+	elements, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
 	var vals [][]byte
 	failed := reply.Error("")
 	switch {
-	case outermost.IsError():
-		failed = reply.Error(outermost.Bulk)
-	case outermost.Len > 0 && length.IsError():
+	case elements.IsError():
+		failed = reply.Error(elements.Bulk)
+	case elements.Len > 0 && length.IsError():
 		failed = reply.Error(length.Bulk)
 	default:
 		reply.Elements(steps[0].Reply, func(v reply.Value) { vals = append(vals, v.Bulk) })

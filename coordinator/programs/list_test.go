@@ -262,12 +262,12 @@ func BenchmarkMoveElement(b *testing.B) {
 	}
 	out := &reply.Writer{}
 	call := saga.Call{Cmd: n.env.Find("lmove"), Now: n.now, Out: out}
-	exists := [][]byte{nil, []byte("a"), []byte("b"), []byte("LEFT"), []byte("RIGHT")}
+	forward := [][]byte{nil, []byte("a"), []byte("b"), []byte("LEFT"), []byte("RIGHT")}
 	back := [][]byte{nil, []byte("b"), []byte("a"), []byte("LEFT"), []byte("RIGHT")}
 	b.ReportAllocs()
 	for b.Loop() {
 		out.Buf = out.Buf[:0]
-		call.Args = exists
+		call.Args = forward
 		n.runner.Inline(&call)
 		call.Args = back
 		n.runner.Inline(&call)

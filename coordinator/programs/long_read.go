@@ -25,7 +25,7 @@ var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, SharesLoc
 func longRead(t *saga.Tx) {
 	t.Mode().LeaveLoop()
 	part := reply.Writer{Proto: t.Out.Proto}
-	limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep))
+	limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
 	args := append([][]byte{nil, t.Args[1], zero, limit, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
 	for next := uint64(1); next != 0; {
 		part.Buf = nil

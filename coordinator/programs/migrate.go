@@ -53,10 +53,10 @@ var migrateSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "KEYS", Since: "3.0.6", Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.0", What: "Takes `COPY` and `REPLACE`."},
-		{Since: "3.0.6", What: "Takes `KEYS`."},
-		{Since: "4.0.7", What: "Takes `AUTH`."},
-		{Since: "6.0.0", What: "Takes `AUTH2`."},
+		{Since: "3.0.0", Description: "Takes `COPY` and `REPLACE`."},
+		{Since: "3.0.6", Description: "Takes `KEYS`."},
+		{Since: "4.0.7", Description: "Takes `AUTH`."},
+		{Since: "6.0.0", Description: "Takes `AUTH2`."},
 	},
 }
 
@@ -124,19 +124,19 @@ func (m *migration) parse() reply.Error {
 	args := m.t.Args
 	m.keys = args[3:4]
 	for i := 6; i < len(args); i++ {
-		is, more := func(arg string) bool { return engine.IsKeyword(args[i], arg) }, len(args)-1-i
+		isOption, remaining := func(arg string) bool { return engine.IsKeyword(args[i], arg) }, len(args)-1-i
 		switch {
-		case is("COPY"):
+		case isOption("COPY"):
 			m.copy = true
-		case is("REPLACE"):
+		case isOption("REPLACE"):
 			m.replace = true
-		case is("AUTH") && more >= 1:
+		case isOption("AUTH") && remaining >= 1:
 			m.auth = [][]byte{[]byte("AUTH"), args[i+1]}
 			i++
-		case is("AUTH2") && more >= 2:
+		case isOption("AUTH2") && remaining >= 2:
 			m.auth = [][]byte{[]byte("AUTH"), args[i+1], args[i+2]}
 			i += 2
-		case is("KEYS"):
+		case isOption("KEYS"):
 			if len(args[3]) > 0 {
 				return errMigrateKeys
 			}

@@ -26,34 +26,34 @@ type shardRead struct {
 }
 
 // shardReply records the offset of a shard's reply and the number of keys that it covers.
-type shardReply struct{ at, keys int }
+type shardReply struct{ offset, keys int }
 
 // newMultiKeyRead returns an empty read sized for n keys of about size bytes each. args are the arguments after the
 // key.
 func newMultiKeyRead(t *saga.Tx, name string, n, size int, args ...[]byte) *multiKeyRead {
-	b := &multiKeyRead{
+	r := &multiKeyRead{
 		cmd: t.Find(name), args: append([][]byte{nil, nil}, args...),
 		parts: make([]shardRead, t.Shards()), keyShards: make([]uint16, 0, n),
 	}
-	if share := n * (size + 1) / len(b.parts); share > 0 {
+	if share := n * (size + 1) / len(r.parts); share > 0 {
 		capacity := share + share/4 // some shards get more than the average
-		for i, all := 0, make([]byte, capacity*len(b.parts)); i < len(b.parts); i++ {
-			b.parts[i].keys = all[i*capacity : i*capacity : (i+1)*capacity]
+		for i, all := 0, make([]byte, capacity*len(r.parts)); i < len(r.parts); i++ {
+			r.parts[i].keys = all[i*capacity : i*capacity : (i+1)*capacity]
 		}
 	}
-	return b
+	return r
 }
 
 // add adds the key formed by concatenating parts. It builds the key in scratch and returns that buffer for reuse.
-func (b *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
+func (r *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	scratch = scratch[:0]
 	for _, part := range parts {
 		scratch = append(scratch, part...)
 	}
 	shard := t.Env().Slots.Shard(slot.Of(scratch))
-	p := &b.parts[shard]
+	p := &r.parts[shard]
 	p.keys = p.keys.Add(scratch)
-	b.keyShards = append(b.keyShards, uint16(shard))
+	r.keyShards = append(r.keyShards, uint16(shard))
 	return scratch
 }
 
@@ -63,10 +63,10 @@ func runMultiKeyReads(t *saga.Tx, w *reply.Writer, reads ...*multiKeyRead) {
 	for {
 		var steps []saga.Step
 		var stepParts []*shardRead
-		for _, b := range reads {
-			for i := range b.parts {
-				if p := &b.parts[i]; len(p.keys) > 0 {
-					steps = append(steps, saga.Step{Cmd: b.cmd, Args: b.args, Key: 1, Shard: i, Each: p.keys})
+		for _, r := range reads {
+			for i := range r.parts {
+				if p := &r.parts[i]; len(p.keys) > 0 {
+					steps = append(steps, saga.Step{Cmd: r.cmd, Args: r.args, Key: 1, Shard: i, Each: p.keys})
 					stepParts = append(stepParts, p)
 				}
 			}
@@ -86,18 +86,18 @@ func runMultiKeyReads(t *saga.Tx, w *reply.Writer, reads ...*multiKeyRead) {
 }
 
 // next returns the offset in w of the next key's reply, which consists of valuesPerKey bulk strings or nulls.
-func (b *multiKeyRead) next(w *reply.Writer, valuesPerKey int) (at int) {
-	p := &b.parts[b.keyShards[b.nextKey]]
-	b.nextKey++
+func (r *multiKeyRead) next(w *reply.Writer, valuesPerKey int) (at int) {
+	p := &r.parts[r.keyShards[r.nextKey]]
+	r.nextKey++
 	for p.replies[0].keys == 0 {
 		p.replies = p.replies[1:]
 	}
-	d := &p.replies[0]
-	d.keys--
-	at = d.at
+	cur := &p.replies[0]
+	cur.keys--
+	at = cur.offset
 	for ; valuesPerKey > 0; valuesPerKey-- {
-		_, size := reply.Bulk(w.Buf[d.at:])
-		d.at += size
+		_, size := reply.Bulk(w.Buf[cur.offset:])
+		cur.offset += size
 	}
 	return at
 }

@@ -102,12 +102,12 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 
 // topLevel returns the specs that are not subcommands of a shard command.
 func topLevel(specs []*command.Spec) (top []*command.Spec) {
-	for _, r := range specs {
+	for _, spec := range specs {
 		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool {
-			return slices.Contains(c.Spec.Subs, r)
+			return slices.Contains(c.Spec.Subs, spec)
 		})
 		if !contained {
-			top = append(top, r)
+			top = append(top, spec)
 		}
 	}
 	return top

@@ -94,7 +94,7 @@ type scoreLog struct {
 
 // loggedScore is an unweighted score and the position of its element in the result.
 type loggedScore struct {
-	at    int
+	index int
 	score float64
 }
 

@@ -45,13 +45,13 @@ func TestRoundTrips(t *testing.T) {
 		for _, w := range strings.Split(line, " ") {
 			args = append(args, []byte(w))
 		}
-		d := n.runCoordinated(engine.SagaID(i+1), args)
-		rounds, limit := slices.IndexFunc(d.kinds, func(k string) bool { return k == "reply" || k == "commit 0" }), 2
+		lb := n.runCoordinated(engine.SagaID(i+1), args)
+		rounds, limit := slices.IndexFunc(lb.kinds, func(k string) bool { return k == "reply" || k == "commit 0" }), 2
 		if n.env.Table.Lookup(args[0]).Flags&command.ReadOnly != 0 {
 			limit = 1
 		}
 		if rounds > limit {
-			t.Errorf("%s: too many rounds: %q, reply %s", line, d.kinds, d.reply)
+			t.Errorf("%s: too many rounds: %q, reply %s", line, lb.kinds, lb.reply)
 		}
 	}
 }

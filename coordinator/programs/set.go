@@ -56,12 +56,12 @@ func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 // readSets fetches the members of the sets that do not have them yet, in one round unless the sets are large. total is
 // their combined size.
 func readSets(t *saga.Tx, sets []setInput, total int) {
-	long := t.Mode().NeedsSlicing(total)
+	chunked := t.Mode().NeedsChunking(total)
 	var steps []saga.Step
 	for i := range sets {
 		switch in := &sets[i]; {
 		case in.members != nil:
-		case long:
+		case chunked:
 			in.members = readSet(t, in.key, int(in.size))
 		default:
 			steps = append(steps, saga.Step{Cmd: t.Find("smembers"), Args: [][]byte{nil, in.key}, Key: 1})
@@ -123,7 +123,7 @@ func (in *setInput) readAll(t *saga.Tx) set.Members {
 	if in.members != nil {
 		return in.members
 	}
-	if t.Mode().NeedsSlicing(int(in.size)) {
+	if t.Mode().NeedsChunking(int(in.size)) {
 		return readSet(t, in.key, int(in.size))
 	}
 	return t.DoOne(t.Find("smembers"), nil, in.key)
@@ -135,7 +135,7 @@ const typicalMemberBytes = 16
 // filter returns the members that pass the given step, set.InterStep or set.DiffStep, applied to this set.
 func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.Members {
 	if in.members == nil {
-		if t.Mode().NeedsSlicing(members.Parse().Left) {
+		if t.Mode().NeedsChunking(members.Parse().Remaining) {
 			return filterInChunks(t, filter, in.key, members)
 		}
 		return t.DoOne(t.Find(filter), nil, in.key, members)
@@ -143,30 +143,30 @@ func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.M
 	index := newMemberIndex(t, int(in.size))
 	index.indexInPlace(in.members)
 	r := members.Parse()
-	left := set.NewBuilder(make([]byte, 0, len(members)), r.Left)
-	for r.Left > 0 {
+	kept := set.NewBuilder(make([]byte, 0, len(members)), r.Remaining)
+	for r.Remaining > 0 {
 		member, encoded := r.Next()
 		if bucket, _ := index.find(in.members, member, encoded); (*bucket != 0) == (filter == set.InterStep) {
-			left.Add(encoded)
+			kept.Add(encoded)
 		}
 	}
-	return left.End('*')
+	return kept.End('*')
 }
 
 // writeMembers replies with the result of a set operation.
 func writeMembers(t *saga.Tx, members set.Members) {
 	r := members.Parse()
-	t.Out.Set(r.Left)
+	t.Out.Set(r.Remaining)
 	t.Out.Raw(r.Rest())
 }
 
 // storeMembers stores the result of a set operation in the destination key and replies with its size.
 func storeMembers(t *saga.Tx, members set.Members) {
-	n := members.Parse().Left
+	n := members.Parse().Remaining
 	t.Out.Int(int64(n))
-	if t.Mode().NeedsSlicing(n) {
-		to := chunkedSetWriter{t: t, key: t.Args[1]}
-		members.EachChunk(t.Env().Slices.PerStep, maxChunkBytes, to.add)
+	if t.Mode().NeedsChunking(n) {
+		writer := chunkedSetWriter{t: t, key: t.Args[1]}
+		members.EachChunk(t.Env().Chunks.PerStep, maxChunkBytes, writer.add)
 		return
 	}
 	steps := t.Steps(1)

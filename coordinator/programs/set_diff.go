@@ -97,7 +97,7 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 	// Larger sets go first, because they are likely to remove more members.
 	slices.SortStableFunc(others, func(a, b setInput) int { return cmp.Compare(b.size, a.size) })
 	for i := range others {
-		if r := members.Parse(); r.Left == 0 {
+		if r := members.Parse(); r.Remaining == 0 {
 			break
 		}
 		members = others[i].filter(t, set.DiffStep, members)
@@ -116,12 +116,12 @@ func subtractByReading(t *saga.Tx, members set.Members, others []setInput) set.M
 		index.addAll(&excluded, others[i].members)
 	}
 	r := members.Parse()
-	left := set.NewBuilder(nil, r.Left)
-	for r.Left > 0 {
+	kept := set.NewBuilder(nil, r.Remaining)
+	for r.Remaining > 0 {
 		member, encoded := r.Next()
 		if bucket, _ := index.find(excluded.Bytes(), member, encoded); *bucket == 0 {
-			left.Add(encoded)
+			kept.Add(encoded)
 		}
 	}
-	return left.End('*')
+	return kept.End('*')
 }

@@ -58,7 +58,7 @@ func (x *memberIndex) find(base, member, encoded []byte) (bucket *uint64, tag ui
 
 // addAll appends to b, and indexes, the members that b does not contain yet.
 func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
-	for r := members.Parse(); r.Left > 0; {
+	for r := members.Parse(); r.Remaining > 0; {
 		member, encoded := r.Next()
 		base := b.Bytes()
 		if bucket, tag := x.find(base, member, encoded); *bucket == 0 {
@@ -70,7 +70,7 @@ func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
 
 // indexInPlace indexes members without copying them. Pass the same array to find as its base.
 func (x *memberIndex) indexInPlace(members set.Members) {
-	for r := members.Parse(); r.Left > 0; {
+	for r := members.Parse(); r.Remaining > 0; {
 		at := len(members) - len(r.Rest())
 		member, encoded := r.Next()
 		if bucket, tag := x.find(members, member, encoded); *bucket == 0 {
@@ -84,10 +84,10 @@ func (x *memberIndex) indexInPlace(members set.Members) {
 func (x *memberIndex) appendMissing(b *set.Builder, members set.Members) {
 	r := members.Parse()
 	if b.Len == 0 {
-		b.AddAll(r.Left, r.Rest())
+		b.AddAll(r.Remaining, r.Rest())
 		return
 	}
-	for r.Left > 0 {
+	for r.Remaining > 0 {
 		member, encoded := r.Next()
 		if bucket, _ := x.find(b.Bytes(), member, encoded); *bucket == 0 {
 			b.Add(encoded)

@@ -114,7 +114,7 @@ func sintercard(t *saga.Tx) {
 	case limit > 0 && limit < sets[0].size && sets[0].members == nil:
 		n = limitedCard(t, sets, limit)
 	default:
-		n = int64(intersection(t, sets).Parse().Left)
+		n = int64(intersection(t, sets).Parse().Remaining)
 	}
 	if limit > 0 {
 		n = min(n, limit)
@@ -172,7 +172,7 @@ func intersection(t *saga.Tx, sets []setInput) set.Members {
 // filterAll returns the members that are in all of the given sets.
 func filterAll(t *saga.Tx, members set.Members, sets []setInput) set.Members {
 	for i := range sets {
-		if r := members.Parse(); r.Left == 0 {
+		if r := members.Parse(); r.Remaining == 0 {
 			break
 		}
 		members = sets[i].filter(t, set.InterStep, members)
@@ -192,7 +192,7 @@ func limitedCard(t *saga.Tx, sets []setInput, limit int64) (n int64) {
 		_, b = reply.Parse(b)
 		next, b := reply.Parse(b)
 		r := filterAll(t, b, sets[1:]).Parse()
-		n += int64(r.Left)
+		n += int64(r.Remaining)
 		cursor = next.Bulk
 		if n >= limit || string(cursor) == "0" {
 			return n

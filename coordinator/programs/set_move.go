@@ -38,19 +38,19 @@ func smove(t *saga.Tx) {
 	steps[0] = saga.Step{Cmd: t.Find("sismember"), Args: [][]byte{engine.InternalLookup, source, member}, Key: 1}
 	steps[1] = saga.Step{Cmd: t.Find("scard"), Args: [][]byte{engine.InternalLookup, destination}, Key: 1}
 	t.Do(steps)
-	has, other := steps[0].Reply, steps[1].Reply
-	if !checkStepReply(t, has) {
+	isMember, destSize := steps[0].Reply, steps[1].Reply
+	if !checkStepReply(t, isMember) {
 		return
 	}
-	if other[0] == '-' { // a destination of the wrong type is ignored if the source does not exist
+	if destSize[0] == '-' { // a destination of the wrong type is ignored if the source does not exist
 		if sets, ok := measureSets(t, t.Args[1:2]); ok && sets[0].size == 0 {
 			t.Out.Int(0)
 			return
 		}
-		checkStepReply(t, other)
+		checkStepReply(t, destSize)
 		return
 	}
-	v, _ := reply.Parse(has)
+	v, _ := reply.Parse(isMember)
 	if v.Int == 1 && !bytes.Equal(source, destination) {
 		steps = t.Steps(2)
 		steps[0] = saga.Step{Cmd: t.Find("srem"), Args: [][]byte{nil, source, member}, Key: 1}

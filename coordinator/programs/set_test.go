@@ -129,14 +129,14 @@ func algebraModel(op string, sets []map[string]bool) (outcome []string) {
 		}
 	}
 	for m := range all {
-		in := 0
+		count := 0
 		for _, s := range sets {
 			if s[m] {
-				in++
+				count++
 			}
 		}
 		switch {
-		case op == "SUNION", op == "SINTER" && in == len(sets), op == "SDIFF" && in == 1 && sets[0][m]:
+		case op == "SUNION", op == "SINTER" && count == len(sets), op == "SDIFF" && count == 1 && sets[0][m]:
 			outcome = append(outcome, m)
 		}
 	}

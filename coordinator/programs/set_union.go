@@ -63,13 +63,13 @@ func sunion(t *saga.Tx) {
 }
 
 func sunionstore(t *saga.Tx) {
-	to, keys := t.Args[1], t.Args[2:]
+	dst, keys := t.Args[1], t.Args[2:]
 	sets, ok := openSets(t, distinctKeys(keys))
 	switch {
 	case !ok:
-	case t.Mode().NeedsSlicing(totalMembers(sets)) &&
-		!slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
-		union := chunkedSetWriter{t: t, key: to} // the destination set removes duplicates
+	case t.Mode().NeedsChunking(totalMembers(sets)) &&
+		!slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, dst) }):
+		union := chunkedSetWriter{t: t, key: dst} // the destination set removes duplicates
 		for i := range sets {
 			sets[i].eachChunk(t, union.add)
 		}
@@ -88,20 +88,20 @@ const maxSortedUnion = 1024
 // writeUnion writes the union of the sets. A small union of integers is written in ascending order. Otherwise members
 // appear set by set, with the largest set last because the last set does not need to be indexed.
 func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
-	total, limit, largest := 0, 0, 0
+	total, largestSize, largest := 0, 0, 0
 	readSets(t, sets, totalMembers(sets))
 	for i := range sets {
 		r := sets[i].members.Parse()
-		total += r.Left
-		if r.Left > limit {
-			limit, largest = r.Left, i
+		total += r.Remaining
+		if r.Remaining > largestSize {
+			largestSize, largest = r.Remaining, i
 		}
 	}
 	if total <= maxSortedUnion && writeSortedUnion(w, sets, total) {
 		return
 	}
 	found := set.NewBuilder(slices.Grow(w.Buf, len(sets[largest].members)), total)
-	index := newMemberIndex(t, total-limit)
+	index := newMemberIndex(t, total-largestSize)
 	for i := range sets {
 		if i != largest {
 			index.addAll(&found, sets[i].members)
@@ -124,7 +124,7 @@ func setTypeByte(w *reply.Writer) byte {
 func writeSortedUnion(w *reply.Writer, sets []setInput, total int) bool {
 	var ints []int64
 	for i := range sets {
-		for r := sets[i].members.Parse(); r.Left > 0; {
+		for r := sets[i].members.Parse(); r.Remaining > 0; {
 			member, _ := r.Next()
 			n, ok := num.ParseInt(member)
 			if !ok {

@@ -46,12 +46,12 @@ func sortElements(t *saga.Tx) {
 	}
 	scratch := getSortScratch()
 	s := &sorter{
-		t: t, scratch: scratch, sortQuery: q, offsets: scratch.at[:0],
+		t: t, scratch: scratch, sortQuery: q, offsets: scratch.offsets[:0],
 		elements: reply.Writer{Proto: reply.RESP2, Buf: scratch.elements[:0]},
 		found:    reply.Writer{Proto: reply.RESP2, Buf: scratch.found[:0]},
 	}
 	s.run()
-	scratch.at, scratch.elements, scratch.found = s.offsets, s.elements.Buf, s.found.Buf
+	scratch.offsets, scratch.elements, scratch.found = s.offsets, s.elements.Buf, s.found.Buf
 	putSortScratch(scratch) // deliberately skipped after a panic
 }
 
@@ -175,7 +175,7 @@ func (s *sorter) text(element int) []byte {
 
 // write sends the results for positions [from, end) to out. valueIndex maps a position and its element to the index of
 // the element's values in a lookup.
-func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, at func(pos, element int) int) {
+func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, valueIndex func(pos, element int) int) {
 	if s.store == nil && len(plan) > 0 {
 		s.t.Out.Buf = slices.Grow(s.t.Out.Buf, len(s.found.Buf))
 	}
@@ -191,7 +191,7 @@ func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, at fun
 			case patternConstant:
 				out.add(nil, nil)
 			default:
-				out.add(get.lookup.value(&s.found, at(pos, element), get.fieldIndex))
+				out.add(get.lookup.value(&s.found, valueIndex(pos, element), get.fieldIndex))
 			}
 		}
 	}
@@ -233,8 +233,8 @@ type sortStore struct {
 }
 
 func (o *sortStore) begin(n int) {
-	const usual = 8 // typical element size in bytes
-	o.n, o.parts = n, []argbuf.Packed{make(argbuf.Packed, 0, min(n*usual, storeChunkBytes))}
+	const typicalBytes = 8 // typical element size in bytes
+	o.n, o.parts = n, []argbuf.Packed{make(argbuf.Packed, 0, min(n*typicalBytes, storeChunkBytes))}
 }
 
 func (o *sortStore) add(text, _ []byte) {

@@ -77,11 +77,11 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 		if l.fields != nil {
 			name = hash.FieldsStep
 		}
-		b := newMultiKeyRead(s.t, name, n, size, l.fields...)
+		read := newMultiKeyRead(s.t, name, n, size, l.fields...)
 		for j := range n {
-			scratch = b.add(s.t, scratch, l.prefix, s.text(element(j)), l.suffix)
+			scratch = read.add(s.t, scratch, l.prefix, s.text(element(j)), l.suffix)
 		}
-		reads[i] = b
+		reads[i] = read
 	}
 	if s.found.Buf = s.found.Buf[:0]; s.alpha {
 		s.found.Buf = nil // the weights from earlier rounds are still needed for comparisons

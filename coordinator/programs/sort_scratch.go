@@ -13,7 +13,7 @@ const (
 // megabyte, so a node with a small heap would otherwise run the garbage collector every few SORTs.
 type sortScratch struct {
 	elements, found []byte
-	at              []int
+	offsets         []int
 	order, spare    []sortItem // spare is scratch space for sortByKey
 }
 
@@ -22,26 +22,26 @@ var sortScratchPool = make(chan *sortScratch, maxPooledSortScratch)
 
 func getSortScratch() *sortScratch {
 	select {
-	case r := <-sortScratchPool:
-		return r
+	case s := <-sortScratchPool:
+		return s
 	default:
 		return &sortScratch{}
 	}
 }
 
-func putSortScratch(r *sortScratch) {
+func putSortScratch(s *sortScratch) {
 	const perElement = 8 + 2*16
-	if cap(r.elements)+cap(r.found)+max(cap(r.at), cap(r.order))*perElement > maxSortScratchBytes {
+	if cap(s.elements)+cap(s.found)+max(cap(s.offsets), cap(s.order))*perElement > maxSortScratchBytes {
 		return
 	}
 	select {
-	case sortScratchPool <- r:
+	case sortScratchPool <- s:
 	default:
 	}
 }
 
 // items returns order and spare, resized to n elements.
-func (r *sortScratch) items(n int) (order, spare []sortItem) {
-	r.order, r.spare = slices.Grow(r.order[:0], n), slices.Grow(r.spare[:0], n)
-	return r.order[:n], r.spare[:n]
+func (s *sortScratch) items(n int) (order, spare []sortItem) {
+	s.order, s.spare = slices.Grow(s.order[:0], n), slices.Grow(s.spare[:0], n)
+	return s.order[:n], s.spare[:n]
 }

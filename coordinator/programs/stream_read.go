@@ -307,9 +307,9 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
 	errReply := reply.Error(text)
 	if t.Call.Resumed && r.group != nil {
-		errReply = stream.ErrKeyGone
+		errReply = stream.ErrKeyDeleted
 		if v, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key)); string(v.Bulk) == keyspace.Stream.String() {
-			errReply = stream.ErrGroupGone
+			errReply = stream.ErrGroupDeleted
 		}
 	}
 	return errReply

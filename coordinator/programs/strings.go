@@ -170,7 +170,7 @@ func lcs(t *saga.Tx) {
 		return
 	}
 	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Config.Load().MaxBulkLen, t.Out); ok {
-		t.Mode().NeedsSlicing(l.Cost())
+		t.Mode().NeedsChunking(l.Cost())
 		l.Write(t.Out)
 	}
 }

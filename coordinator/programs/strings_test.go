@@ -99,13 +99,13 @@ func TestLCSModel(t *testing.T) {
 	})
 }
 
-func isSubsequence(part, whole string) bool {
+func isSubsequence(part, s string) bool {
 	for _, c := range part {
-		i := strings.IndexRune(whole, c)
+		i := strings.IndexRune(s, c)
 		if i < 0 {
 			return false
 		}
-		whole = whole[i+1:]
+		s = s[i+1:]
 	}
 	return true
 }

@@ -28,71 +28,73 @@ type loopback struct {
 	reply        string
 }
 
-func (d *loopback) SendRequest(
-	_ topology.MemberNumber, _ topology.IncarnationID, o *engine.SagaRequest,
+func (lb *loopback) SendRequest(
+	_ topology.MemberNumber, _ topology.IncarnationID, req *engine.SagaRequest,
 ) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit",
-		engine.RequestAbort: "abort"}[o.Kind], 0
-	if len(o.Participants) > 0 {
+		engine.RequestAbort: "abort"}[req.Kind], 0
+	if len(req.Participants) > 0 {
 		kind = "prepare"
 	}
-	for _, w := range o.Work {
+	for _, w := range req.Work {
 		steps += len(w.Steps)
 	}
-	d.kinds = append(d.kinds, fmt.Sprint(kind, " ", steps))
-	if d.n.onRequest != nil {
-		d.n.onRequest()
+	lb.kinds = append(lb.kinds, fmt.Sprint(kind, " ", steps))
+	if lb.n.onRequest != nil {
+		lb.n.onRequest()
 	}
-	return d.participants.Handle(o)
+	return lb.participants.Handle(req)
 }
 
 // Self implements participant.Host. In these tests, all shards belong to incarnation 1.
-func (d *loopback) Self() topology.IncarnationID { return 1 }
+func (lb *loopback) Self() topology.IncarnationID { return 1 }
 
 // Do implements participant.Host.
-func (d *loopback) Do(t *engine.Task) { d.n.engines[t.Shard].HandleTask(t) }
+func (lb *loopback) Do(t *engine.Task) { lb.n.engines[t.Shard].HandleTask(t) }
 
 // Prefetch implements participant.Host.
-func (d *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
+func (lb *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 // SendResponse implements participant.Host.
-func (d *loopback) SendResponse(a *engine.SagaResponse) { d.Respond(a) }
+func (lb *loopback) SendResponse(resp *engine.SagaResponse) { lb.Respond(resp) }
 
 // SendQuery implements participant.Host.
-func (d *loopback) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
+func (lb *loopback) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
 	panic("unexpected call to SendQuery")
 }
 
 // Status implements participant.Host.
-func (d *loopback) Status(topology.IncarnationID) participant.Status { return participant.Up }
+func (lb *loopback) Status(topology.IncarnationID) participant.Status { return participant.Up }
 
 // Successor implements participant.Host.
-func (d *loopback) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
+func (lb *loopback) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
 	return p, participant.Up
 }
 
 // AnyMemberMissing implements participant.Host.
-func (d *loopback) AnyMemberMissing() bool { return false }
+func (lb *loopback) AnyMemberMissing() bool { return false }
 
 // Log implements participant.Host.
-func (d *loopback) Log() *changelog.Log { return nil }
+func (lb *loopback) Log() *changelog.Log { return nil }
 
-func (d *loopback) Respond(a *engine.SagaResponse) { d.responses = append(d.responses, a.Clone()) }
-func (d *loopback) Post(func())                    { panic("unexpected call to Post") }
-func (d *loopback) Blocked(*saga.Blocked)          { panic("unexpected blocked command") }
-func (d *loopback) Reply(out *reply.Writer, _ []func()) {
-	d.kinds = append(d.kinds, "reply")
-	d.reply = flattenReply(out)
+func (lb *loopback) Respond(resp *engine.SagaResponse) {
+	lb.responses = append(lb.responses, resp.Clone())
+}
+func (lb *loopback) Post(func())           { panic("unexpected call to Post") }
+func (lb *loopback) Blocked(*saga.Blocked) { panic("unexpected blocked command") }
+func (lb *loopback) Reply(out *reply.Writer, _ []func()) {
+	lb.kinds = append(lb.kinds, "reply")
+	lb.reply = flattenReply(out)
 }
 
 // runCoordinated runs a command as a coordinated saga, with workspaces enabled for scripts. The returned loopback holds
 // the reply and the sequence of requests.
 func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
-	d := &loopback{n: n}
-	d.participants = participant.New(d, 0, saga.IncarnationOf)
+	lb := &loopback{n: n}
+	lb.participants = participant.New(lb, 0, saga.IncarnationOf)
 	for i, e := range n.engines {
-		e.SetCoordinators(i, d)
+		e.SetCoordinators(i, lb)
 	}
 	if n.env.NewWorkspace == nil {
 		n.env.NewWorkspace = func() *engine.Engine {
@@ -106,16 +108,16 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	if errReply != "" {
 		n.t.Fatal(errReply)
 	}
-	d.c = n.env.NewCoordinator(id,
-		&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, d, nil)
-	d.c.Start()
-	for len(d.responses) > 0 {
-		a := d.responses[0]
-		d.responses = d.responses[1:]
-		a.From = d.Self()
-		d.c.HandleResponse(a)
+	lb.c = n.env.NewCoordinator(id,
+		&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, lb, nil)
+	lb.c.Start()
+	for len(lb.responses) > 0 {
+		resp := lb.responses[0]
+		lb.responses = lb.responses[1:]
+		resp.From = lb.Self()
+		lb.c.HandleResponse(resp)
 	}
-	if !d.c.Ended() {
+	if !lb.c.Ended() {
 		n.t.Fatalf("%s did not finish", args)
 	}
 	for i, e := range n.engines {
@@ -123,7 +125,7 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 			n.t.Fatalf("%s: shard %d still holds saga state or locks", args, i)
 		}
 	}
-	return d
+	return lb
 }
 
 // isPrepare reports whether a recorded request prepared the changes made in a workspace.
@@ -176,9 +178,9 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		if test.name == "no-op writes" {
 			n.do("DEL to")
 		}
-		if d := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds,
+		if lb := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(lb.kinds,
 			test.kinds) {
-			t.Errorf("%s: got requests %q, reply %s", test.name, d.kinds, d.reply)
+			t.Errorf("%s: got requests %q, reply %s", test.name, lb.kinds, lb.reply)
 		}
 	}
 	n.expect("GET from", "$1 6")
@@ -192,16 +194,16 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 	n.do("SET soon 1 PX 9999")
 	n.do("SET late 1 PX 10000")
 	for i, name := range []string{"large", "soon", "late"} {
-		d := n.runCoordinated(engine.SagaID(i+1), evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
-		inWorkspace := slices.Contains(d.kinds, "prepare 1")
+		lb := n.runCoordinated(engine.SagaID(i+1), evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
+		inWorkspace := slices.Contains(lb.kinds, "prepare 1")
 		if want := name == "late"; inWorkspace != want {
-			t.Errorf("%s: %q", name, d.kinds)
+			t.Errorf("%s: %q", name, lb.kinds)
 		}
 	}
-	d := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much",
+	lb := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much",
 		strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
-	if last := d.kinds[len(d.kinds)-3]; last != "prepare 1" {
-		t.Errorf("large writes: got requests %q", d.kinds)
+	if last := lb.kinds[len(lb.kinds)-3]; last != "prepare 1" {
+		t.Errorf("large writes: got requests %q", lb.kinds)
 	}
 	n.expect("STRLEN much", fmt.Sprint(":", saga.MaxWorkspaceBytes/2*3))
 	for _, e := range n.engines { // move the shards' clocks ahead of the coordinator's
@@ -211,9 +213,9 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 	for _, e := range n.engines {
 		e.KS.Advance(n.now + 2)
 	}
-	if d := n.runCoordinated(5,
-		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, isPrepare) {
-		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", d.kinds)
+	if lb := n.runCoordinated(5,
+		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(lb.kinds, isPrepare) {
+		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", lb.kinds)
 	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
 	n.expect("GET soon", "$2 1y")
@@ -287,11 +289,11 @@ func compareWorkspaces(t *testing.T, shards int) {
 		}
 		args := randomScript(rng, keys)
 		a.events, b.events = nil, nil
-		d := a.runCoordinated(engine.SagaID(i+1), args)
-		if want := b.run(args); d.reply != want {
-			t.Fatalf("%d: %s\n got %s\nwant %s", i, args, d.reply, want)
+		lb := a.runCoordinated(engine.SagaID(i+1), args)
+		if want := b.run(args); lb.reply != want {
+			t.Fatalf("%d: %s\n got %s\nwant %s", i, args, lb.reply, want)
 		}
-		if slices.ContainsFunc(d.kinds, isPrepare) {
+		if slices.ContainsFunc(lb.kinds, isPrepare) {
 			inWorkspace++
 		}
 		if got, want := a.writeEvents(), b.writeEvents(); !slices.Equal(got, want) {

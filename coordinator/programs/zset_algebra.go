@@ -83,7 +83,7 @@ func writeZset(out *reply.Writer, elements []zsetElement, withScores bool) {
 // distinct.
 func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	t.Out.Int(int64(len(elements)))
-	if t.Mode().NeedsSlicing(len(elements)) {
+	if t.Mode().NeedsChunking(len(elements)) {
 		storeZsetInChunks(t, key, event, elements)
 		return
 	}
@@ -112,7 +112,7 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 			size += int(inputs[i].size)
 		}
 	}
-	if t.Mode().NeedsSlicing(size) {
+	if t.Mode().NeedsChunking(size) {
 		readZsetsInChunks(t, inputs)
 		return
 	}
@@ -171,9 +171,9 @@ type matchFunc func(in *zsetInput, at int, score float64)
 func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, found matchFunc) {
 	q.readSmall(t, inputs, elements)
 	// Every element is looked up in every input.
-	long := t.Mode().NeedsSlicing(len(elements) * max(1, len(inputs)/fewKeys))
+	chunked := t.Mode().NeedsChunking(len(elements) * max(1, len(inputs)/fewKeys))
 	var replies [][]byte
-	if !long {
+	if !chunked {
 		replies = q.lookUp(t, inputs, elements)
 	}
 	f := func(in *zsetInput, at int, score float64) {
@@ -185,14 +185,14 @@ func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement
 		in := &inputs[i]
 		if in.repeat {
 			for _, s := range in.log.scores {
-				found(in, s.at, s.score)
+				found(in, s.index, s.score)
 			}
 			continue
 		}
 		if in.size == 0 {
 			continue
 		}
-		if in.entries == nil && long {
+		if in.entries == nil && chunked {
 			in.lookUpInChunks(t, elements, f)
 			continue
 		}
@@ -266,7 +266,7 @@ func (in *zsetInput) weighted(score float64) float64 {
 // each calls f for every element that has been fetched.
 func (in *zsetInput) each(f func(member []byte, score float64)) {
 	r := set.Members(in.entries).Parse()
-	for r.Left > 0 {
+	for r.Remaining > 0 {
 		member, _ := r.Next()
 		score := 1.0
 		if !in.isSet {

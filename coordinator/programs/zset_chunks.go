@@ -12,13 +12,13 @@ import (
 
 // readZset returns n elements of a sorted set, starting at rank first, as an encoded array of members and scores.
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {
-	all := set.NewBuilder(make([]byte, 0, n*typicalEntryBytes), 2*n)
-	for limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep)); all.Len < 2*n; {
+	b := set.NewBuilder(make([]byte, 0, n*typicalEntryBytes), 2*n)
+	for limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep)); b.Len < 2*n; {
 		got, entries := zset.ParseChunk(
-			runTransient(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), limit))
-		all.AddAll(2*got, entries)
+			runTransient(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+b.Len/2)), limit))
+		b.AddAll(2*got, entries)
 	}
-	return all.End('*')
+	return b.End('*')
 }
 
 // typicalEntryBytes is the estimated size of a member and its score in a reply.
@@ -63,7 +63,7 @@ func storeZsetInChunks(t *saga.Tx, key []byte, event string, elements []zsetElem
 func eachChunk(t *saga.Tx, elements []zsetElement, f func(first int, chunk []zsetElement)) {
 	for first := 0; first < len(elements); {
 		end, bytes := first, 0
-		for end < min(first+t.Env().Slices.PerStep, len(elements)) && bytes < maxChunkBytes {
+		for end < min(first+t.Env().Chunks.PerStep, len(elements)) && bytes < maxChunkBytes {
 			bytes += len(elements[end].member)
 			end++
 		}
@@ -74,7 +74,7 @@ func eachChunk(t *saga.Tx, elements []zsetElement, f func(first int, chunk []zse
 
 // selectRangeEntries returns the encoded elements that ZRANGESTORE selects from its source, or an error reply.
 func selectRangeEntries(t *saga.Tx) []byte {
-	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, t.Args[3:]...)
+	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Chunks.MaxInline))}, t.Args[3:]...)
 	resp := t.DoOne(t.Find(zset.SelectSmallStep), args...)
 	v, rest := reply.Parse(resp)
 	if v.Len != 2 || rest[0] != ':' {
@@ -82,6 +82,6 @@ func selectRangeEntries(t *saga.Tx) []byte {
 	}
 	first, rest := reply.Parse(rest)
 	n, _ := reply.Parse(rest)
-	t.Mode().NeedsSlicing(int(n.Int))
+	t.Mode().NeedsChunking(int(n.Int))
 	return readZset(t, t.Args[2], int(first.Int), int(n.Int))
 }

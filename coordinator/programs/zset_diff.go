@@ -62,11 +62,11 @@ func (q *zsetQuery) diff(t *saga.Tx) []zsetElement {
 	}
 	q.readAll(t, q.inputs[:1])
 	elements := q.inputs[0].appendElements(nil)
-	elsewhere := make([]bool, len(elements))
-	q.match(t, q.inputs[1:], elements, func(_ *zsetInput, at int, _ float64) { elsewhere[at] = true })
+	excluded := make([]bool, len(elements))
+	q.match(t, q.inputs[1:], elements, func(_ *zsetInput, at int, _ float64) { excluded[at] = true })
 	kept := elements[:0]
 	for i, e := range elements {
-		if !elsewhere[i] {
+		if !excluded[i] {
 			kept = append(kept, e)
 		}
 	}

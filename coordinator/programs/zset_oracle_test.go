@@ -165,15 +165,15 @@ func (g *zsetGrammar) algebra() []string {
 }
 
 func (g *zsetGrammar) query() []string {
-	with := g.maybe("WITHSCORES")
+	withScores := g.maybe("WITHSCORES")
 	limit := g.maybe("LIMIT", g.int(), g.int())
 	switch g.IntN(14) {
 	case 0:
 		return cat([]string{"ZRANGE"}, g.selection(), g.maybe(pick(g, "WITHSCORES", "junk")))
 	case 1:
-		return cat([]string{"ZREVRANGE", g.input(), g.int(), g.int()}, with)
+		return cat([]string{"ZREVRANGE", g.input(), g.int(), g.int()}, withScores)
 	case 2:
-		return cat([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()}, with, limit)
+		return cat([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()}, withScores, limit)
 	case 3:
 		return cat([]string{pick(g, "ZRANGEBYLEX", "ZREVRANGEBYLEX"), "l", g.lexBound(), g.lexBound()}, limit)
 	case 4:
@@ -187,11 +187,11 @@ func (g *zsetGrammar) query() []string {
 	case 8:
 		return []string{"ZCARD", g.input()}
 	case 9:
-		return cat([]string{"ZRANDMEMBER", g.key(), "1000"}, with)
+		return cat([]string{"ZRANDMEMBER", g.key(), "1000"}, withScores)
 	case 10:
 		return cat([]string{"ZINTERCARD"}, g.algebra(), g.maybe("LIMIT", g.int()))
 	}
-	return cat([]string{pick(g, "ZUNION", "ZINTER", "ZDIFF")}, g.algebra(), with)
+	return cat([]string{pick(g, "ZUNION", "ZINTER", "ZDIFF")}, g.algebra(), withScores)
 }
 
 // scan returns a ZSCAN command. Only a listpack has a defined scan order, so for a skiplist the command uses an invalid
@@ -224,41 +224,41 @@ func unsignedZero(b []byte) string {
 // byte. It uses both protocol versions, and limits low enough that sorted sets often change encoding.
 func TestZsetAgainstRedis(t *testing.T) {
 	slowtest.Skip(t)
-	o := redistest.Dial(t, redistest.Start(t))
+	oracle := redistest.Dial(t, redistest.Start(t))
 	for seed := range uint64(12) {
 		proto := 2 + int(seed%2)
-		o.Raw("HELLO", strconv.Itoa(proto))
-		o.Raw("FLUSHALL")
+		oracle.Raw("HELLO", strconv.Itoa(proto))
+		oracle.Raw("FLUSHALL")
 		n := newZsetNode(t, 4)
 		n.proto = uint8(proto)
 		n.config.ZSetMaxEntries = 4 + int(seed)
-		o.Raw("CONFIG", "SET", "zset-max-listpack-entries", strconv.Itoa(n.config.ZSetMaxEntries))
+		oracle.Raw("CONFIG", "SET", "zset-max-listpack-entries", strconv.Itoa(n.config.ZSetMaxEntries))
 		g := &zsetGrammar{Rand: rand.New(rand.NewPCG(seed, 1))}
-		both := func(args ...string) {
-			want, got := o.Raw(args...), n.raw(args...)
+		compare := func(args ...string) {
+			want, got := oracle.Raw(args...), n.raw(args...)
 			if unsignedZero(got) != unsignedZero(want) {
 				t.Fatalf("seed %d: %q\n got %q\nwant %q", seed, args, got, want)
 			}
 		}
-		both("SET", "text", "x")
+		compare("SET", "text", "x")
 		if n.env.Table.Lookup([]byte("sadd")) != nil {
-			both("SADD", "set", "x", "y", "m1", "12")
-			both("SADD", "ints", "12", "-7", "5")
+			compare("SADD", "set", "x", "y", "m1", "12")
+			compare("SADD", "ints", "12", "-7", "5")
 		}
 		for range 1000 {
 			args := g.command()
-			both(args...)
-			both(g.scan(n.encoding("a"))...)
-			both("ZRANGE", args[1], "0", "-1", "WITHSCORES")
-			if want, got := encodingOf(o, args[1]), n.encoding(args[1]); got != want {
+			compare(args...)
+			compare(g.scan(n.encoding("a"))...)
+			compare("ZRANGE", args[1], "0", "-1", "WITHSCORES")
+			if want, got := encodingOf(oracle, args[1]), n.encoding(args[1]); got != want {
 				t.Fatalf("seed %d: after %q, %s has encoding %q, want %q", seed, args, args[1], got, want)
 			}
 		}
 	}
 }
 
-func encodingOf(o *redistest.Conn, key string) string {
-	text := string(o.Raw("OBJECT", "ENCODING", key))
+func encodingOf(oracle *redistest.Conn, key string) string {
+	text := string(oracle.Raw("OBJECT", "ENCODING", key))
 	if text[0] == '$' && text[1] != '-' {
 		return strings.Split(text, "\r\n")[1]
 	}

@@ -30,7 +30,7 @@ var bzpopminSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may be fractional."},
+		{Since: "6.0.0", Description: "`timeout` may be fractional."},
 	},
 }
 
@@ -54,7 +54,7 @@ var bzpopmaxSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may be fractional."},
+		{Since: "6.0.0", Description: "`timeout` may be fractional."},
 	},
 }
 

@@ -69,14 +69,14 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 // topLevelSpecs returns the specs that are not subcommands of another spec.
 func topLevelSpecs(specs []*command.Spec) (top []*command.Spec) {
 	sub := map[*command.Spec]bool{}
-	for _, r := range specs {
-		for _, s := range r.Subs {
+	for _, spec := range specs {
+		for _, s := range spec.Subs {
 			sub[s] = true
 		}
 	}
-	for _, r := range specs {
-		if !sub[r] {
-			top = append(top, r)
+	for _, spec := range specs {
+		if !sub[spec] {
+			top = append(top, spec)
 		}
 	}
 	return top

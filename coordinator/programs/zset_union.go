@@ -81,7 +81,7 @@ func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
 		in := &q.inputs[i]
 		if in.repeat {
 			for _, s := range in.log.scores {
-				merged[s.at].score = q.aggregate(merged[s.at].score, in.weighted(s.score))
+				merged[s.index].score = q.aggregate(merged[s.index].score, in.weighted(s.score))
 			}
 			continue
 		}

@@ -84,13 +84,13 @@ func (dr *Driver) Stop() {
 
 // ApplyTopology starts checkpointing the shards that were promoted on this node between before and topo. They need a
 // checkpoint because their data came from a replica, so the node's own log holds only later changes.
-func (dr *Driver) ApplyTopology(before, d *topology.Topology) {
+func (dr *Driver) ApplyTopology(before, topo *topology.Topology) {
 	if !dr.o.Storage.Durable() {
 		return
 	}
 	var promoted []*shard.Handle
-	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PromotedFrom != 0 &&
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self && a.PromotedFrom != 0 &&
 			(i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			promoted = append(promoted, dr.o.Env.Shards[i])
 		}
@@ -99,7 +99,7 @@ func (dr *Driver) ApplyTopology(before, d *topology.Topology) {
 		dr.checkpointing.Add(1)
 		dr.wg.Go(func() { dr.checkpointPromoted(promoted) })
 	}
-	dr.layout.Store(d.LayoutVersion())
+	dr.layout.Store(topo.LayoutVersion())
 }
 
 // checkpointRetryDelay is the delay before a failed checkpoint of promoted shards is retried.
@@ -132,8 +132,8 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 // ShardsDurable reports whether the node's own data directory holds every shard for which it is the primary in the
 // given layout version.
 func (dr *Driver) ShardsDurable(layout uint64) bool {
-	d := dr.o.Env.Topology.Load()
-	closed := func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }
+	topo := dr.o.Env.Topology.Load()
+	closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 	return dr.layout.Load() == layout && dr.checkpointing.Load() == 0 &&
 		!slices.ContainsFunc(dr.o.Env.Shards, closed)
 }
@@ -144,17 +144,17 @@ func (dr *Driver) RecoveryPointsEnabled() bool {
 }
 
 // Ready implements Disk.
-func (dr *Driver) Ready(process topology.IncarnationID, layout uint64) bool {
-	return dr.o.Storage.Durable() && dr.o.Env.Incarnation() == process && dr.ShardsDurable(layout)
+func (dr *Driver) Ready(incarnation topology.IncarnationID, layout uint64) bool {
+	return dr.o.Storage.Durable() && dr.o.Env.Incarnation() == incarnation && dr.ShardsDurable(layout)
 }
 
 // SyncTo implements Disk.
-func (dr *Driver) SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (replicas bool, err error) {
-	dr.o.Logger.Debug("syncing log for recovery point", "position", m.PositionOf(dr.o.Env.Incarnation()).Position)
+func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicas bool, err error) {
+	dr.o.Logger.Debug("syncing log for recovery point", "position", point.PositionOf(dr.o.Env.Incarnation()).Position)
 	if err := dr.o.Storage.Sync(); err != nil {
 		return false, err
 	}
-	return dr.o.SyncReplicas(ctx, m)
+	return dr.o.SyncReplicas(ctx, point)
 }
 
 // flush implements Flusher.Flush.

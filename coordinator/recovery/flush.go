@@ -21,13 +21,13 @@ const flushTimeout = 3 * maxAge
 
 // Flush makes all changes from before the call durable on every node that has a disk, and reports the durability that
 // was achieved.
-func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, error) {
+func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool {
+	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.DiskID == 0 || m.State == topology.Down
 	})
-	r := Request{Step: stepFlushAdvance, Point: catalog.RecoveryPoint{LayoutVersion: d.LayoutVersion()}}
+	r := Request{Step: stepFlushAdvance, Point: catalog.RecoveryPoint{LayoutVersion: topo.LayoutVersion()}}
 	responses, err := broadcast(ctx, c, nodes, r)
 	if err == nil {
 		r.Step, r.Point.Positions = stepFlushSync, positions(nodes, responses)
@@ -37,16 +37,16 @@ func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, er
 		return Durability{}, err
 	}
 	replicas := map[topology.MemberNumber]bool{}
-	for i, a := range responses {
-		replicas[nodes[i].Number] = a.ReplicasDurable
+	for i, resp := range responses {
+		replicas[nodes[i].Number] = resp.ReplicasDurable
 	}
 	durability := Durability{Primaries: true, Replicas: topology.MaxReplicationFactor - 1}
-	for i := range d.Members {
-		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
-			return a.Primary == n
+	for i := range topo.Members {
+		if n := topo.Members[i].Number; slices.ContainsFunc(topo.Assignments, func(resp topology.Assignment) bool {
+			return resp.Primary == n
 		}) {
 			_, synced := replicas[n]
-			durable := slices.DeleteFunc(d.InSyncReplicas(n), func(m *topology.Member) bool {
+			durable := slices.DeleteFunc(topo.InSyncReplicas(n), func(m *topology.Member) bool {
 				return !replicas[m.Number]
 			})
 			durability = Durability{durability.Primaries && synced, min(durability.Replicas, len(durable))}

@@ -64,12 +64,12 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 			return
 		case <-time.After(pause):
 		}
-		began, d := time.Now(), c.LeaderTopology()
-		if pause = pointInterval; d == nil {
+		began, topo := time.Now(), c.LeaderTopology()
+		if pause = pointInterval; topo == nil {
 			l.lastCurrent = began
 			continue
 		}
-		wanted, err := l.createPoint(ctx, d)
+		wanted, err := l.createPoint(ctx, topo)
 		disabled := errors.Is(err, errDisabled)
 		if err == nil {
 			l.lastCurrent = began
@@ -94,8 +94,8 @@ func (l *leader) invalidate(ctx context.Context) bool {
 
 // createPoint creates a recovery point unless nothing has changed. The result wanted reports whether a node is waiting
 // for one.
-func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted bool, err error) {
-	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool {
+func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (wanted bool, err error) {
+	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.Witness || m.State == topology.Down
 	})
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m topology.Member) bool { return m.DiskID == 0 }) {
@@ -105,12 +105,12 @@ func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted 
 	defer cancel()
 	last := l.LastPoint()
 	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold,
-		Point: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: d.LayoutVersion()}}
+		Point: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: topo.LayoutVersion()}}
 	responses, err := broadcast(ctx, l, nodes, r)
-	if slices.ContainsFunc(responses, func(a Response) bool { return a.Disabled }) {
+	if slices.ContainsFunc(responses, func(resp Response) bool { return resp.Disabled }) {
 		return false, errDisabled
 	}
-	wanted = slices.ContainsFunc(responses, func(a Response) bool { return a.Waiting })
+	wanted = slices.ContainsFunc(responses, func(resp Response) bool { return resp.Waiting })
 	if err != nil || !wanted && slices.Equal(positions(nodes, responses), last.Positions) {
 		return false, err
 	}
@@ -130,9 +130,9 @@ func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted 
 // broadcast sends a request to all nodes concurrently and collects their responses.
 func broadcast(ctx context.Context, c Cluster, nodes []topology.Member, r Request) ([]Response, error) {
 	responses, errs := make([]Response, len(nodes)), make([]error, len(nodes))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range nodes {
-		all.Go(func() {
+		wg.Go(func() {
 			request := r
 			request.To = nodes[i].IncarnationID
 			if responses[i], errs[i] = c.Send(ctx, &nodes[i], request); errs[i] != nil {
@@ -140,14 +140,14 @@ func broadcast(ctx context.Context, c Cluster, nodes []topology.Member, r Reques
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return responses, errors.Join(errs...)
 }
 
-func positions(nodes []topology.Member, responses []Response) (all []catalog.LogPosition) {
-	for i, a := range responses {
-		all = append(all,
-			catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: a.Position, BootID: a.Boot})
+func positions(nodes []topology.Member, responses []Response) (result []catalog.LogPosition) {
+	for i, resp := range responses {
+		result = append(result,
+			catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: resp.Position, BootID: resp.Boot})
 	}
-	return all
+	return result
 }

@@ -59,8 +59,8 @@ func (w *world) SetPoint(_ context.Context, next catalog.RecoveryPoint) error {
 }
 
 // write appends a record on a node, and returns its position once it may be acknowledged to a client.
-func (w *world) write(at int) uint64 {
-	log := w.nodes[at].Log
+func (w *world) write(nodeIndex int) uint64 {
+	log := w.nodes[nodeIndex].Log
 	for log.RewriteCommit(changelog.Saga{}); log.Committed() < log.Last(); {
 		time.Sleep(time.Millisecond)
 	}

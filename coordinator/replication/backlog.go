@@ -65,8 +65,8 @@ func (b *backlog) add(records []byte, end uint64, limit int) {
 		b.chunks = append(b.chunks, chunk{records: b.allocate(len(records))})
 		last++
 	}
-	p := &b.chunks[last]
-	p.records, p.end = bulk.Append(p.records, records), end
+	c := &b.chunks[last]
+	c.records, c.end = bulk.Append(c.records, records), end
 	for b.bytes += len(records); b.bytes > limit && len(b.chunks) > 0; {
 		b.dropOldest()
 	}
@@ -117,13 +117,13 @@ func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 	if position < b.start {
 		return nil, false
 	}
-	for _, p := range b.chunks {
-		if start := p.end - uint64(len(p.records)); start < position && p.end > position {
-			p.records = p.records[position-start:]
+	for _, c := range b.chunks {
+		if start := c.end - uint64(len(c.records)); start < position && c.end > position {
+			c.records = c.records[position-start:]
 		}
-		if p.end > position {
-			b.sharedUpTo = p.end
-			list = append(list, chunk{p.records[:len(p.records):len(p.records)], p.end})
+		if c.end > position {
+			b.sharedUpTo = c.end
+			list = append(list, chunk{c.records[:len(c.records):len(c.records)], c.end})
 		}
 	}
 	return list, true
@@ -132,8 +132,8 @@ func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 // bytesSince is like since, but returns a single slice, which is empty if some of the records have been dropped.
 func (b *backlog) bytesSince(position uint64) (records []byte) {
 	list, _ := b.since(position)
-	for _, p := range list {
-		records = append(records, p.records...)
+	for _, c := range list {
+		records = append(records, c.records...)
 	}
 	return records
 }
@@ -168,8 +168,8 @@ func (l *replicaLink) start(
 				missed = b.all()
 			}
 		}
-		for _, p := range missed {
-			l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), p.end), p.records, true)
+		for _, c := range missed {
+			l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), c.end), c.records, true)
 		}
 		// Tells the replica its position.
 		l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), position), nil, true)

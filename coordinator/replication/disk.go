@@ -56,11 +56,11 @@ type diskManager struct{ *Manager }
 
 // open opens a replica's files when its first link starts. If reload is set, the replica resumes from the existing
 // files instead of starting empty. It runs on the replica's apply goroutine.
-func (dm diskManager) open(c *localReplica, reload bool) {
-	c.mu.Lock()
-	done := dm.opts.Disk.Dir == "" || c.disk != diskState{}
-	c.mu.Unlock()
-	path := replicaDir(dm.opts.Disk.Dir, c.primary.IncarnationID)
+func (dm diskManager) open(replica *localReplica, reload bool) {
+	replica.mu.Lock()
+	done := dm.opts.Disk.Dir == "" || replica.disk != diskState{}
+	replica.mu.Unlock()
+	path := replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID)
 	if done {
 		return
 	}
@@ -78,69 +78,69 @@ func (dm diskManager) open(c *localReplica, reload bool) {
 	if f == nil {
 		f, err = newFiles(path)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.disk.files = f; l != nil {
-		c.standby.Close()
-		c.setStandby(l.Finish(dm.baseKeyspace, false))
-		c.resumePosition, c.position = l.Position(), l.Position()
+	replica.mu.Lock()
+	defer replica.mu.Unlock()
+	if replica.disk.files = f; l != nil {
+		replica.standby.Close()
+		replica.setStandby(l.Finish(dm.baseKeyspace, false))
+		replica.resumePosition, replica.position = l.Position(), l.Position()
 	}
-	dm.handleError(c, err)
+	dm.handleError(replica, err)
 }
 
 // write appends received frames to the replica's files. reset indicates that one of them is a frameReset. The caller
 // must hold replica.mu.
-func (dm diskManager) write(c *localReplica, frames []byte, reset bool) {
-	f := c.disk.files
+func (dm diskManager) write(replica *localReplica, frames []byte, reset bool) {
+	f := replica.disk.files
 	if f == nil || len(frames) == 0 {
 		return
 	}
-	if reset && c.resumePosition > 0 {
-		c.disk.obsoleteBefore, _ = f.Rotate() // Append returns the same error
-		c.disk.completeLayout = 0
+	if reset && replica.resumePosition > 0 {
+		replica.disk.obsoleteBefore, _ = f.Rotate() // Append returns the same error
+		replica.disk.completeLayout = 0
 	}
 	err := f.Append(frames)
 	if err == nil && dm.opts.Disk.Policy() == persist.Always {
 		err = f.Sync()
 	}
-	dm.handleError(c, err)
+	dm.handleError(replica, err)
 }
 
 // appendFrame writes a frame that did not come from the replica's link. The caller must hold replica.mu.
-func (dm diskManager) appendFrame(c *localReplica, frame []byte) {
-	if f := c.disk.files; f != nil {
-		dm.handleError(c, f.appendFrame(frame))
+func (dm diskManager) appendFrame(replica *localReplica, frame []byte) {
+	if f := replica.disk.files; f != nil {
+		dm.handleError(replica, f.appendFrame(frame))
 	}
 }
 
 // handleError deletes a replica's files if err is not nil, so that they cannot be mistaken for a complete replica. The
 // caller must hold replica.mu.
-func (dm diskManager) handleError(c *localReplica, err error) {
+func (dm diskManager) handleError(replica *localReplica, err error) {
 	if err == nil {
 		return
 	}
-	_ = c.disk.files.close() // would report the same error
-	c.disk = diskState{failedAt: time.Now()}
+	_ = replica.disk.files.close() // would report the same error
+	replica.disk = diskState{failedAt: time.Now()}
 	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "primary",
-		c.primary.Member,
-		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, c.primary.IncarnationID))))
+		replica.primary.Member,
+		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID))))
 }
 
 // run saves, rewrites, syncs and removes replica files until the node stops.
 func (dm diskManager) run() {
 	for synced := time.Now(); sleep(dm.ctx, maintenanceInterval); {
-		d := dm.opts.Topology.Load()
-		dm.saveForSwitchback(d)
-		for _, c := range dm.countedReplicas(d) {
-			c.mu.Lock()
-			due, prev := dm.rewriteDue(c), c.disk
-			c.mu.Unlock()
+		topo := dm.opts.Topology.Load()
+		dm.saveForSwitchback(topo)
+		for _, replica := range dm.countedReplicas(topo) {
+			replica.mu.Lock()
+			due, prev := dm.rewriteDue(replica), replica.disk
+			replica.mu.Unlock()
 			if due {
-				c.whenApplied(func() { dm.rewrite(c, d) })
+				replica.whenApplied(func() { dm.rewrite(replica, topo) })
 			}
 			if due || prev.obsoleteBefore != 0 ||
-				prev.files != nil && prev.completeLayout != d.LayoutVersion() && isInSync(d, c) {
-				dm.save(c, d)
+				prev.files != nil && prev.completeLayout != topo.LayoutVersion() && isInSync(topo, replica) {
+				dm.save(replica, topo)
 			}
 		}
 		if time.Since(synced) >= syncInterval {
@@ -163,32 +163,32 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // countedReplicas returns the local replicas that the catalog lists in their primary's in-sync set.
-func (dm diskManager) countedReplicas(d *topology.Topology) (all []*localReplica) {
-	for i := range d.Members {
-		if m, me := &d.Members[i], d.LocalMember(); me != nil && m.HasInSyncReplica(me) {
-			if c := dm.findLocal(m.IncarnationID); c != nil {
-				all = append(all, c)
+func (dm diskManager) countedReplicas(topo *topology.Topology) (replicas []*localReplica) {
+	for i := range topo.Members {
+		if m, me := &topo.Members[i], topo.LocalMember(); me != nil && m.HasInSyncReplica(me) {
+			if replica := dm.findLocal(m.IncarnationID); replica != nil {
+				replicas = append(replicas, replica)
 			}
 		}
 	}
-	return all
+	return replicas
 }
 
 // saveForSwitchback saves the replicas of the nodes that hold shards whose preferred primary is this node. Those nodes
 // do not switch the shards back until they are on disk here.
-func (dm diskManager) saveForSwitchback(d *topology.Topology) {
-	for i := range d.Members {
-		m := &d.Members[i]
+func (dm diskManager) saveForSwitchback(topo *topology.Topology) {
+	for i := range topo.Members {
+		m := &topo.Members[i]
 		returning := func(a topology.Assignment) bool {
-			return a.Primary == m.Number && a.PreferredPrimary != 0 && a.PreferredPrimary == d.Self
+			return a.Primary == m.Number && a.PreferredPrimary != 0 && a.PreferredPrimary == topo.Self
 		}
-		if c := dm.findLocal(m.IncarnationID); c != nil && slices.ContainsFunc(d.Assignments, returning) {
-			c.whenApplied(func() {
-				if c.disk.files == nil && dm.rewriteDue(c) {
-					dm.startRewrite(c)
+		if replica := dm.findLocal(m.IncarnationID); replica != nil && slices.ContainsFunc(topo.Assignments, returning) {
+			replica.whenApplied(func() {
+				if replica.disk.files == nil && dm.rewriteDue(replica) {
+					dm.startRewrite(replica)
 				}
 			})
-			dm.save(c, d)
+			dm.save(replica, topo)
 		}
 	}
 }
@@ -196,22 +196,22 @@ func (dm diskManager) saveForSwitchback(d *topology.Topology) {
 // unsavedShards returns how many of a replica's shards are missing from its files. The result is 0 if the node has no
 // disk, and at least 1 while the disk is failing. If no shard is missing, it syncs the files. It runs on the replica's
 // apply goroutine.
-func (dm diskManager) unsavedShards(c *localReplica) (count uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (dm diskManager) unsavedShards(replica *localReplica) (count uint64) {
+	replica.mu.Lock()
+	defer replica.mu.Unlock()
 	// During a rewrite, nothing counts as missing if the older files hold every shard of the current layout.
-	if c.disk.files != nil &&
-		(c.disk.obsoleteBefore == 0 || c.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) {
-		count = uint64(c.standby.UnsavedCount())
+	if replica.disk.files != nil &&
+		(replica.disk.obsoleteBefore == 0 || replica.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) {
+		count = uint64(replica.standby.UnsavedCount())
 	}
-	if f := c.disk.files; f != nil && count == 0 {
-		c.mu.Unlock()
+	if f := replica.disk.files; f != nil && count == 0 {
+		replica.mu.Unlock()
 		err := dm.flush(f)
-		if c.mu.Lock(); c.disk.files == f {
-			dm.handleError(c, err)
+		if replica.mu.Lock(); replica.disk.files == f {
+			dm.handleError(replica, err)
 		}
 	}
-	if c.disk.files == nil && !c.disk.failedAt.IsZero() {
+	if replica.disk.files == nil && !replica.disk.failedAt.IsZero() {
 		return 1
 	}
 	return count
@@ -228,11 +228,11 @@ func (dm diskManager) flush(f *replicaFiles) error {
 // appliedEpoch returns the epoch of the last topology that this node applied. It returns 0 while the replica's files
 // may be the only durable copy of shards that were switched over to this node. It runs on the replica's apply
 // goroutine.
-func (dm diskManager) appliedEpoch(c *localReplica) uint64 {
+func (dm diskManager) appliedEpoch(replica *localReplica) uint64 {
 	epoch := dm.topologyEpoch()
-	c.mu.Lock()
-	switchedOver := c.disk.switchedOver
-	c.mu.Unlock()
+	replica.mu.Lock()
+	switchedOver := replica.disk.switchedOver
+	replica.mu.Unlock()
 	if switchedOver && !dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) {
 		return 0
 	}
@@ -240,78 +240,78 @@ func (dm diskManager) appliedEpoch(c *localReplica) uint64 {
 }
 
 // isInSync reports whether the replica is in sync and holds all of its primary's shards.
-func isInSync(d *topology.Topology, c *localReplica) bool {
-	return slices.Contains(d.InSyncReplicas(c.primary.Member), d.LocalMember())
+func isInSync(topo *topology.Topology, replica *localReplica) bool {
+	return slices.Contains(topo.InSyncReplicas(replica.primary.Member), topo.LocalMember())
 }
 
 // rewriteDue reports whether a replica's files should be rewritten, because they have grown too large or a retry after
 // a disk error is due. The caller must hold replica.mu.
-func (dm diskManager) rewriteDue(c *localReplica) bool {
-	if f := c.disk.files; f != nil {
-		return f.Bytes() > max(dm.opts.Disk.MinRewriteSize(), 2*c.disk.savedBytes, 2*c.standbyRef.Load().Used())
+func (dm diskManager) rewriteDue(replica *localReplica) bool {
+	if f := replica.disk.files; f != nil {
+		return f.Bytes() > max(dm.opts.Disk.MinRewriteSize(), 2*replica.disk.savedBytes, 2*replica.standbyRef.Load().Used())
 	}
-	return !c.disk.failedAt.IsZero() && time.Since(c.disk.failedAt) > diskRetryDelay
+	return !replica.disk.failedAt.IsZero() && time.Since(replica.disk.failedAt) > diskRetryDelay
 }
 
 // rewrite is like startRewrite, but first records whether the current files hold all shards, so that a switchover need
 // not wait for the new files. It must be called from whenApplied.
-func (dm diskManager) rewrite(c *localReplica, d *topology.Topology) {
-	if c.disk.files != nil && isInSync(d, c) && c.standby.UnsavedCount() == 0 {
-		c.disk.completeLayout = d.LayoutVersion()
+func (dm diskManager) rewrite(replica *localReplica, topo *topology.Topology) {
+	if replica.disk.files != nil && isInSync(topo, replica) && replica.standby.UnsavedCount() == 0 {
+		replica.disk.completeLayout = topo.LayoutVersion()
 	}
-	dm.startRewrite(c)
+	dm.startRewrite(replica)
 }
 
 // startRewrite starts writing a replica to new files. It must be called from whenApplied.
-func (dm diskManager) startRewrite(c *localReplica) {
+func (dm diskManager) startRewrite(replica *localReplica) {
 	var err error
-	if c.disk.savedBytes = 0; c.disk.files == nil {
-		c.disk.files, err = newFiles(replicaDir(dm.opts.Disk.Dir, c.primary.IncarnationID))
+	if replica.disk.savedBytes = 0; replica.disk.files == nil {
+		replica.disk.files, err = newFiles(replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID))
 	} else {
-		c.disk.obsoleteBefore, err = c.disk.files.Rotate()
+		replica.disk.obsoleteBefore, err = replica.disk.files.Rotate()
 	}
-	dm.handleError(c, err)
-	c.standby.MarkUnsaved()
-	dm.appendFrame(c, c.standby.SagasFrame())
+	dm.handleError(replica, err)
+	replica.standby.MarkUnsaved()
+	dm.appendFrame(replica, replica.standby.SagasFrame())
 }
 
 // saveChunk writes the next chunk of the shards that are missing from a replica's files, and returns false if there is
 // none. It must be called from whenApplied.
-func (dm diskManager) saveChunk(c *localReplica) bool {
-	if c.disk.files == nil {
-		c.standby.MarkUnsaved() // cancels the snapshot scan
+func (dm diskManager) saveChunk(replica *localReplica) bool {
+	if replica.disk.files == nil {
+		replica.standby.MarkUnsaved() // cancels the snapshot scan
 		return false
 	}
-	frame, err := c.standby.Save()
-	if dm.handleError(c, err); frame != nil {
-		c.disk.savedBytes += int64(len(frame))
-		dm.appendFrame(c, frame)
+	frame, err := replica.standby.Save()
+	if dm.handleError(replica, err); frame != nil {
+		replica.disk.savedBytes += int64(len(frame))
+		dm.appendFrame(replica, frame)
 	}
 	return frame != nil
 }
 
 // save writes the shards that are missing from a replica's files, and then deletes the obsolete files.
-func (dm diskManager) save(c *localReplica, d *topology.Topology) {
+func (dm diskManager) save(replica *localReplica, topo *topology.Topology) {
 	var prev diskState
 	var pause time.Duration
-	more, seen := true, uint64(0)
+	hasMore, lastPosition := true, uint64(0)
 	step := func() {
 		began := time.Now()
-		switch more, pause = dm.saveChunk(c), 0; {
-		case more && c.position != seen:
-			seen, pause = c.position, savePauseFactor*time.Since(began)
-		case !more && c.disk.files != nil:
+		switch hasMore, pause = dm.saveChunk(replica), 0; {
+		case hasMore && replica.position != lastPosition:
+			lastPosition, pause = replica.position, savePauseFactor*time.Since(began)
+		case !hasMore && replica.disk.files != nil:
 			// Keep the old files until this node's shards are durable, because they may be the only copy of shards that
 			// were switched over to this node.
 			if dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) {
-				prev, c.disk.obsoleteBefore = c.disk, 0
+				prev, replica.disk.obsoleteBefore = replica.disk, 0
 			}
-			if isInSync(d, c) {
-				c.disk.completeLayout = d.LayoutVersion()
+			if isInSync(topo, replica) {
+				replica.disk.completeLayout = topo.LayoutVersion()
 			}
 		}
 	}
-	for more && dm.ctx.Err() == nil && c.whenApplied(step) {
+	for hasMore && dm.ctx.Err() == nil && replica.whenApplied(step) {
 		time.Sleep(pause)
 	}
 	if prev.obsoleteBefore != 0 && dm.opts.Disk.AwaitRecoveryPoint(dm.ctx) == nil {
@@ -325,12 +325,12 @@ func (dm diskManager) removeObsolete() {
 	trash := filepath.Join(dm.opts.Disk.Dir, "trash")
 	for _, primary := range StoredReplicas(dm.opts.Disk.Dir) {
 		dm.swapMu.Lock()
-		d := dm.opts.Topology.Load()
-		m := d.ByIncarnation(primary)
-		awaited := m != nil && (m.DiskReplica == d.Self || replicates(d, m.Number))
+		topo := dm.opts.Topology.Load()
+		m := topo.ByIncarnation(primary)
+		awaited := m != nil && (m.DiskReplica == topo.Self || replicates(topo, m.Number))
 		var err error
-		if !awaited && d.LocalMember() != nil && dm.findLocal(primary) == nil &&
-			dm.opts.Disk.ShardsDurable(d.LayoutVersion()) && dm.ctx.Err() == nil {
+		if !awaited && topo.LocalMember() != nil && dm.findLocal(primary) == nil &&
+			dm.opts.Disk.ShardsDurable(topo.LayoutVersion()) && dm.ctx.Err() == nil {
 			// Deleting can be slow, so it is done outside the lock.
 			err = os.Rename(replicaDir(dm.opts.Disk.Dir, primary), trash)
 		}
@@ -343,24 +343,24 @@ func (dm diskManager) removeObsolete() {
 
 // Sync waits until each local replica that the catalog lists as in sync has received its primary's log up to the
 // recovery point, and syncs its files. complete is false if any of those replicas is not completely on disk.
-func (mgr *Manager) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all bool, err error) {
-	all = true
-	d := mgr.opts.Topology.Load()
-	for _, c := range (diskManager{mgr}).countedReplicas(d) {
-		c.mu.Lock()
-		for c.position < at.PositionOf(c.primary.IncarnationID).Position {
-			c.mu.Unlock()
-			if c.disconnectedFor(0) || !sleep(ctx, time.Millisecond) {
+func (mgr *Manager) Sync(ctx context.Context, point *catalog.RecoveryPoint) (complete bool, err error) {
+	complete = true
+	topo := mgr.opts.Topology.Load()
+	for _, replica := range (diskManager{mgr}).countedReplicas(topo) {
+		replica.mu.Lock()
+		for replica.position < point.PositionOf(replica.primary.IncarnationID).Position {
+			replica.mu.Unlock()
+			if replica.disconnectedFor(0) || !sleep(ctx, time.Millisecond) {
 				return false, errors.Join(errClosed, ctx.Err())
 			}
-			c.mu.Lock()
+			replica.mu.Lock()
 		}
-		f := c.disk.files
-		all = all && f != nil && c.disk.completeLayout == d.LayoutVersion()
-		c.mu.Unlock()
+		f := replica.disk.files
+		complete = complete && f != nil && replica.disk.completeLayout == topo.LayoutVersion()
+		replica.mu.Unlock()
 		if f != nil {
 			err = errors.Join(err, f.Sync())
 		}
 	}
-	return all, err
+	return complete, err
 }

@@ -42,19 +42,19 @@ func TestReplicaOnDisk(t *testing.T) {
 		p.work(3000)
 		p.primary.ApplyTopology(p.topo.Load())
 		p.until("the replica to be in sync", p.synced)
-		k, c := diskManager{p.replica}, p.replica.findLocal(1)
+		k, replica := diskManager{p.replica}, p.replica.findLocal(1)
 		for round := range seed {
 			p.work(500)
-			c.whenApplied(func() {
+			replica.whenApplied(func() {
 				if round == 1 {
-					k.handleError(c, errors.New("the disk is full"))
+					k.handleError(replica, errors.New("the disk is full"))
 				}
-				k.startRewrite(c)
+				k.startRewrite(replica)
 			})
-			for more := true; more; p.work(100) {
-				c.whenApplied(func() { more = k.saveChunk(c) })
+			for hasMore := true; hasMore; p.work(100) {
+				replica.whenApplied(func() { hasMore = k.saveChunk(replica) })
 			}
-			k.save(c, p.topo.Load())
+			k.save(replica, p.topo.Load())
 		}
 		p.work(500)
 		p.awaitCommit()
@@ -106,12 +106,12 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 		t.Fatal("the shard was not switched over: ", err)
 	}
 	defer handed[0].KS.Close()
-	k, c := diskManager{p.replica}, p.replica.findLocal(1)
-	c.whenApplied(func() { k.startRewrite(c) })
-	k.save(c, p.topo.Load())
+	k, replica := diskManager{p.replica}, p.replica.findLocal(1)
+	replica.whenApplied(func() { k.startRewrite(replica) })
+	k.save(replica, p.topo.Load())
 
 	crashed := t.TempDir()
-	c.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
+	replica.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
 	o := BaseLoader{Dir: crashed, Logger: slog.Default()}
 	defer o.Close()
 	ks := o.Base(0, 1)
@@ -119,12 +119,12 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 		t.Fatal("the shard is missing after a restart: ", err)
 	}
 	defer ks.Close()
-	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
-		t.Error(d)
+	if diff := ks.Differences(handed[0].KS, math.MaxInt); diff != "" {
+		t.Error(diff)
 	}
 
 	durable.Store(true)
-	k.save(c, p.topo.Load())
+	k.save(replica, p.topo.Load())
 	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 		t.Errorf("after the checkpoint: got files %v, want one", names)
 	}
@@ -153,8 +153,8 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 		t.Fatal("the shard is missing after a restart")
 	}
 	defer ks.Close()
-	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
-		t.Error(d)
+	if diff := ks.Differences(handed[0].KS, math.MaxInt); diff != "" {
+		t.Error(diff)
 	}
 }
 
@@ -168,22 +168,22 @@ func TestSwitchoverIsDurable(t *testing.T) {
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
-	d := *p.topo.Load()
-	d.Epoch++
-	p.topo.Advance(&d)
-	k, c, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
-	c.whenApplied(func() {
-		_ = c.disk.files.Close()
-		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
-		c.standby.MarkUnsaved()
+	topo := *p.topo.Load()
+	topo.Epoch++
+	p.topo.Advance(&topo)
+	k, replica, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
+	replica.whenApplied(func() {
+		_ = replica.disk.files.Close()
+		replica.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
+		replica.standby.MarkUnsaved()
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
 	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("switchover should wait while the files lack the shard: ", err)
 	}
-	k.save(c, p.topo.Load())
-	if k.unsavedShards(c) != 0 || fs.Syncs() == 0 {
+	k.save(replica, p.topo.Load())
+	if k.unsavedShards(replica) != 0 || fs.Syncs() == 0 {
 		t.Error("the replica reported its files as saved before syncing them")
 	}
 	before := fs.Syncs()
@@ -203,21 +203,21 @@ func TestRewriteDoesNotDelaySwitchover(t *testing.T) {
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
-	d := *p.topo.Load()
-	d.Self, d.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
-	d.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
-	k, c := diskManager{p.replica}, p.replica.findLocal(1)
+	topo := *p.topo.Load()
+	topo.Self, topo.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
+	topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
+	k, replica := diskManager{p.replica}, p.replica.findLocal(1)
 	for _, lacks := range []uint64{shards, 0} {
-		c.whenApplied(func() {
-			if c.disk.completeLayout = 0; lacks > 0 {
-				c.standby.MarkUnsaved()
+		replica.whenApplied(func() {
+			if replica.disk.completeLayout = 0; lacks > 0 {
+				replica.standby.MarkUnsaved()
 			}
-			k.rewrite(c, &d)
+			k.rewrite(replica, &topo)
 		})
-		if got := k.unsavedShards(c); got != lacks {
+		if got := k.unsavedShards(replica); got != lacks {
 			t.Errorf("got %d unsaved shards, want %d", got, lacks)
 		}
-		k.save(c, &d)
+		k.save(replica, &topo)
 	}
 }
 
@@ -248,12 +248,12 @@ func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
 // TestBaseLoaderPrefersNewest verifies that the latest data is used if a shard is in the replicas of several successive
 // primaries.
 func TestBaseLoaderPrefersNewest(t *testing.T) {
-	at := func(epoch uint64) map[int]replay.Shard {
+	shardsAt := func(epoch uint64) map[int]replay.Shard {
 		return map[int]replay.Shard{0: {Epoch: epoch, KS: keyspace.New(0, 1, 0)}}
 	}
-	for _, newest := range []*replay.State{{Shards: at(2)}, {HandedOff: at(2)}} {
+	for _, newest := range []*replay.State{{Shards: shardsAt(2)}, {HandedOff: shardsAt(2)}} {
 		want := cmp.Or(newest.Shards[0].KS, newest.HandedOff[0].KS)
-		o := BaseLoader{loaded: true, replicas: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
+		o := BaseLoader{loaded: true, replicas: []*replay.State{{Shards: shardsAt(1)}, newest, {Shards: shardsAt(3)}}}
 		got := o.Base(0, 2)
 		if got != want {
 			t.Error("the shard was restored without its last primary's changes")
@@ -273,16 +273,16 @@ func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
-	d := *p.topo.Load()
-	d.Epoch++
-	p.topo.Advance(&d)
-	k, c, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
-	c.whenApplied(func() {
-		_ = c.disk.files.Close()
-		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
-		c.standby.MarkUnsaved()
+	topo := *p.topo.Load()
+	topo.Epoch++
+	p.topo.Advance(&topo)
+	k, replica, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
+	replica.whenApplied(func() {
+		_ = replica.disk.files.Close()
+		replica.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
+		replica.standby.MarkUnsaved()
 	})
-	k.save(c, &d)
+	k.save(replica, &topo)
 	fs.SetFail(func(op, _ string) error {
 		if op == "sync" {
 			return errors.New("input/output error")
@@ -294,14 +294,14 @@ func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("switchover should wait after a failed sync: ", err)
 	}
-	if k.unsavedShards(c) == 0 {
+	if k.unsavedShards(replica) == 0 {
 		t.Fatal("a replica without files counts as saved")
 	}
-	c.whenApplied(func() { c.disk.failedAt = c.disk.failedAt.Add(-diskRetryDelay) })
-	temporary := d
+	replica.whenApplied(func() { replica.disk.failedAt = replica.disk.failedAt.Add(-diskRetryDelay) })
+	temporary := topo
 	temporary.Self, temporary.Assignments = 2, []topology.Assignment{{Primary: 1, PreferredPrimary: 2}}
 	temporary.Members = []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
-	if k.saveForSwitchback(&temporary); k.unsavedShards(c) != 0 {
+	if k.saveForSwitchback(&temporary); k.unsavedShards(replica) != 0 {
 		t.Error("the replica was not saved for the switchback after the disk recovered")
 	}
 }

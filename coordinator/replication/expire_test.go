@@ -13,20 +13,20 @@ import (
 func TestExpire(t *testing.T) {
 	for _, counted := range []bool{false, true} {
 		p := newPair(t, 1)
-		d := *p.topo.Load()
-		d.Self, d.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
+		topo := *p.topo.Load()
+		topo.Self, topo.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 		if counted {
-			d.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
+			topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
 		}
 		sock, _ := net.Pipe()
-		c := newLocalReplica(topology.Replica{Member: 1, IncarnationID: 1}, sock, p.replica)
-		p.replica.register(c)
-		p.replica.releaseUnneeded(&d)
-		c.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
+		replica := newLocalReplica(topology.Replica{Member: 1, IncarnationID: 1}, sock, p.replica)
+		p.replica.register(replica)
+		p.replica.releaseUnneeded(&topo)
+		replica.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
 		if p.replica.Expire(); p.replica.findLocal(1) == nil {
 			t.Fatal("the replica was freed too early")
 		}
-		c.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
+		replica.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
 		if p.replica.Expire(); (p.replica.findLocal(1) != nil) != counted {
 			t.Errorf("in sync: %t, but kept: %t", counted, !counted)
 		}

@@ -38,14 +38,14 @@ func replicaDir(dir string, primary topology.IncarnationID) string {
 }
 
 // StoredReplicas returns the incarnations whose replicas are stored in dir, which is a DiskOptions.Dir.
-func StoredReplicas(dir string) (all []topology.IncarnationID) {
+func StoredReplicas(dir string) (primaries []topology.IncarnationID) {
 	entries, _ := os.ReadDir(dir) // an unreadable directory holds no usable replicas
 	for _, e := range entries {
 		if n, err := strconv.ParseUint(e.Name(), 10, 16); err == nil {
-			all = append(all, topology.IncarnationID(n))
+			primaries = append(primaries, topology.IncarnationID(n))
 		}
 	}
-	return all
+	return primaries
 }
 
 // loadFiles loads the replica in the directory at path, creating the directory if necessary. If until is not 0, loading
@@ -137,13 +137,13 @@ func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int
 	if err != nil {
 		return nil, err
 	}
-	all, err := l.Finish(nil, true).Finish()
+	state, err := l.Finish(nil, true).Finish()
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}
-	defer all.Close()
+	defer state.Close()
 	found := map[int]replay.Shard{}
-	for _, from := range []map[int]replay.Shard{all.HandedOff, all.Shards} {
+	for _, from := range []map[int]replay.Shard{state.HandedOff, state.Shards} {
 		for n, epoch := range epochs { // iteration order does not matter
 			if s, ok := from[n]; ok && s.Epoch != 0 && s.Epoch == epoch-1 && found[n].KS == nil {
 				found[n] = replay.Shard{Epoch: epoch, KS: s.KS}
@@ -175,14 +175,14 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 		}
 	}
 	var newest map[int]replay.Shard
-	for _, c := range b.replicas {
-		if s, ok := c.HandedOff[n]; ok && s.Epoch == epoch {
-			delete(c.HandedOff, n)
+	for _, state := range b.replicas {
+		if s, ok := state.HandedOff[n]; ok && s.Epoch == epoch {
+			delete(state.HandedOff, n)
 			return s.KS
 		}
 		// Accept an older epoch, because later primaries may have failed before they opened the shard.
-		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) {
-			newest = c.Shards
+		if s, ok := state.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) {
+			newest = state.Shards
 		}
 	}
 	ks := newest[n].KS
@@ -198,11 +198,11 @@ func (b *BaseLoader) load(path string) error {
 	if err != nil {
 		return err
 	}
-	all, err := l.Finish(nil, true).Finish()
+	state, err := l.Finish(nil, true).Finish()
 	if err == nil {
-		if b.replicas = append(b.replicas, all); !promoted {
-			(&replay.State{Shards: all.Shards}).Close()
-			all.Shards = nil
+		if b.replicas = append(b.replicas, state); !promoted {
+			(&replay.State{Shards: state.Shards}).Close()
+			state.Shards = nil
 		}
 	}
 	return errors.Join(err, f.close())
@@ -210,8 +210,8 @@ func (b *BaseLoader) load(path string) error {
 
 // Close frees the data that Base has not returned.
 func (b *BaseLoader) Close() {
-	for _, c := range b.replicas {
-		c.Close()
+	for _, state := range b.replicas {
+		state.Close()
 	}
 	b.replicas = nil
 }

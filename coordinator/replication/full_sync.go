@@ -23,29 +23,29 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 		if err != nil {
 			return shardInventory{}, err
 		}
-		h, err := parseInventory(b)
+		inventory, err := parseInventory(b)
 		if err != nil {
-			return h, err
+			return inventory, err
 		}
-		missing, wait := r.missingShards(h)
+		missing, wait := r.missingShards(inventory)
 		if !opened || r.mgr.opts.Topology.Load().LayoutVersion() != layout {
 			missing, wait = nil, true
 		}
 		if len(missing) == 0 && !wait {
-			return h, nil
+			return inventory, nil
 		}
 		if err := checkHeadroom(ctx, r, l, missing, true); err != nil {
-			return h, err
+			return inventory, err
 		}
 		if err := r.sendShards(ctx, l, missing); err != nil {
-			return h, err
+			return inventory, err
 		}
 		if len(missing) == 0 {
 			select {
 			case <-ctx.Done():
-				return h, context.Cause(ctx)
+				return inventory, context.Cause(ctx)
 			case <-l.done:
-				return h, l.cause()
+				return inventory, l.cause()
 			case <-time.After(pollInterval):
 			}
 		}
@@ -54,31 +54,31 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 
 // shardsOpen reports whether all shards that the topology assigns to this node are open.
 func (r *remoteReplica) shardsOpen() bool {
-	d := r.mgr.opts.Topology.Load()
+	topo := r.mgr.opts.Topology.Load()
 	return !slices.ContainsFunc(r.mgr.opts.Shards, func(s *shard.Handle) bool {
-		return d.IsLocal(s.Index) && s.RemotePrimary() != 0
+		return topo.IsLocal(s.Index) && s.RemotePrimary() != 0
 	})
 }
 
 // missingShards returns the local shards that the replica does not hold. wait is true if more shards are about to open
 // whose data the replica will not receive completely through the log.
-func (r *remoteReplica) missingShards(h shardInventory) (list []*shard.Handle, wait bool) {
-	d := r.mgr.opts.Topology.Load()
+func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.Handle, wait bool) {
+	topo := r.mgr.opts.Topology.Load()
 	for i, s := range r.mgr.opts.Shards {
-		a := &d.Assignments[i]
+		a := &topo.Assignments[i]
 		s.Call(func(e *engine.Engine) {
 			switch {
-			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !h.importing[i]:
+			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !inventory.importing[i]:
 				// The catalog assumes that in-sync replicas hold the shard once the move commits.
 				wait = true
 			case a.PreferredPrimary != r.id.Member &&
 				(a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
 				// The preferred primary still has its data from before the switchover.
 			case !e.Closed():
-				if h.epochs[i] != e.Epoch() {
+				if inventory.epochs[i] != e.Epoch() {
 					list = append(list, s)
 				}
-			case d.IsLocal(i):
+			case topo.IsLocal(i):
 				wait = true
 			}
 		})
@@ -112,7 +112,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 				st.keysLeft)
 		}
 		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil &&
-			!errors.Is(err, shard.ErrGone) {
+			!errors.Is(err, shard.ErrShardMoved) {
 			return err
 		}
 		r.mgr.counters.fullSyncs.Add(1)
@@ -123,17 +123,17 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 
 // SyncProgress returns the progress of the running full syncs. Progress within the current shard is estimated from the
 // speed of the previous shards.
-func (mgr *Manager) SyncProgress() (all []cluster.Move) {
+func (mgr *Manager) SyncProgress() (moves []cluster.Move) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		if st := replica.progress.Load(); st != nil && st.took > 0 {
 			age := time.Since(st.began)
-			more := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)
-			all = append(all, cluster.Move{
-				Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + more, KeysLeft: st.keysLeft - more,
+			estimated := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)
+			moves = append(moves, cluster.Move{
+				Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + estimated, KeysLeft: st.keysLeft - estimated,
 			})
 		}
 	}
-	return all
+	return moves
 }

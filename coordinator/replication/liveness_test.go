@@ -73,11 +73,11 @@ func TestUnresponsiveDuringRequest(t *testing.T) {
 	p.awaitCommit()
 	p.mute.Store(true)
 	defer p.mute.Store(false)
-	d := *p.topo.Load()
-	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[0].UnderReplicated = true
-	p.topo.Advance(&d)
-	p.primary.ApplyTopology(&d)
+	topo := *p.topo.Load()
+	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
+	topo.Assignments[0].UnderReplicated = true
+	p.topo.Advance(&topo)
+	p.primary.ApplyTopology(&topo)
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	p.until("a request to be in flight", func() bool {
 		idle := l.requestMu.TryLock()
@@ -96,15 +96,15 @@ func TestUnresponsiveDuringRequest(t *testing.T) {
 // still have to take shards from that data.
 func TestLinkWaitsForTopology(t *testing.T) {
 	p := newPair(t, 0)
-	d := *p.topo.Load()
-	d.Epoch++
-	p.topo.Advance(&d)
-	p.primary.ApplyTopology(&d)
+	topo := *p.topo.Load()
+	topo.Epoch++
+	p.topo.Advance(&topo)
+	p.primary.ApplyTopology(&topo)
 	p.until("a link to open", func() bool { return p.replica.findLocal(1) != nil })
 	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() !=
 		nil {
 		t.Fatal("the link started too early")
 	}
-	p.replica.releaseUnneeded(&d)
+	p.replica.releaseUnneeded(&topo)
 	p.until("the replica to be in sync", p.synced)
 }

@@ -64,10 +64,10 @@ type localReplica struct {
 	ackBuf   []byte
 }
 
-func (c *localReplica) setStandby(s *standby.Standby) {
-	c.standby = s
-	c.standbyRef.Store(s)
-	s.ChargeTo(c.accounts())
+func (r *localReplica) setStandby(s *standby.Standby) {
+	r.standby = s
+	r.standbyRef.Store(s)
+	s.ChargeTo(r.accounts())
 }
 
 func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *localReplica {
@@ -79,37 +79,37 @@ func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *loc
 
 // OnData implements LinkReader. It writes the complete frames to disk, acknowledges them, and then applies or queues
 // them.
-func (c *localReplica) OnData(flow FlowControl, in []byte) (used int, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed || c.frozen {
+func (r *localReplica) OnData(flow FlowControl, in []byte) (used int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed || r.frozen {
 		return 0, errClosed
 	}
-	reset, keepTail := false, c.mgr.opts.Topology.Load().ReplicationFactor > 2
+	reset, keepTail := false, r.mgr.opts.Topology.Load().ReplicationFactor > 2
 	for b := range splitFrames(in) {
 		used += lengthBytes + len(b)
 		records, end := standby.ParseRecords(b)
-		if c.position = max(c.position, end); keepTail && len(records) > 0 {
-			c.tail.add(records, end, maxTail)
+		if r.position = max(r.position, end); keepTail && len(records) > 0 {
+			r.tail.add(records, end, maxTail)
 		}
 		reset = reset || len(b) == 1 && b[0] == frameReset
 	}
-	diskManager{c.mgr}.write(c, in[:used], reset)
-	c.received += uint64(len(in) - c.partialBytes)
-	c.partialBytes = len(in) - used
-	ackErr := c.acknowledge()
+	diskManager{r.mgr}.write(r, in[:used], reset)
+	r.received += uint64(len(in) - r.partialBytes)
+	r.partialBytes = len(in) - used
+	ackErr := r.acknowledge()
 	for b := range splitFrames(in) { // even if the ack failed, because the next link resumes after these frames
-		if err := c.applyOrQueue(b); err != nil {
-			c.failed.Store(&err)
+		if err := r.applyOrQueue(b); err != nil {
+			r.failed.Store(&err)
 			return 0, err
 		}
 	}
 	if ackErr != nil {
 		return 0, ackErr
 	}
-	if c.queuedBytes > maxApplyQueue || c.applying && c.waiters > 0 && time.Since(c.waitingSince) > drainPauseDelay {
+	if r.queuedBytes > maxApplyQueue || r.applying && r.waiters > 0 && time.Since(r.waitingSince) > drainPauseDelay {
 		flow.Pause()
-		c.paused = flow
+		r.paused = flow
 	}
 	return used, nil
 }
@@ -128,67 +128,67 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 }
 
 // acknowledge sends the primary the number of bytes received and the replica's log position.
-func (c *localReplica) acknowledge() error {
-	b := binary.LittleEndian.AppendUint32(c.ackBuf[:0], ackBytes-lengthBytes)
-	b = binary.LittleEndian.AppendUint64(append(b, frameAck), c.received)
-	c.ackBuf = binary.LittleEndian.AppendUint64(b, c.position)
-	_, err := c.sock.Write(c.ackBuf)
+func (r *localReplica) acknowledge() error {
+	b := binary.LittleEndian.AppendUint32(r.ackBuf[:0], ackBytes-lengthBytes)
+	b = binary.LittleEndian.AppendUint64(append(b, frameAck), r.received)
+	r.ackBuf = binary.LittleEndian.AppendUint64(b, r.position)
+	_, err := r.sock.Write(r.ackBuf)
 	return err
 }
 
 // applyOrQueue applies a frame inline if possible, and otherwise queues it. The caller must hold r.mu.
-func (c *localReplica) applyOrQueue(b []byte) error {
-	if !c.applying {
-		if done, err := c.standby.TryApplyInline(b); done || err != nil {
+func (r *localReplica) applyOrQueue(b []byte) error {
+	if !r.applying {
+		if done, err := r.standby.TryApplyInline(b); done || err != nil {
 			return err
 		}
-		c.applying = true
-		go c.applyQueued()
+		r.applying = true
+		go r.applyQueued()
 	}
-	c.queue = append(c.queue, bulk.Append(nil, b))
-	c.queuedBytes += len(b)
+	r.queue = append(r.queue, bulk.Append(nil, b))
+	r.queuedBytes += len(b)
 	return nil
 }
 
 // applyQueued applies queued frames until the queue is empty. It runs on its own goroutine.
-func (c *localReplica) applyQueued() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for len(c.queue) > 0 {
-		frames, size := c.queue, 0
-		c.queue = nil
-		c.mu.Unlock()
+func (r *localReplica) applyQueued() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.queue) > 0 {
+		frames, size := r.queue, 0
+		r.queue = nil
+		r.mu.Unlock()
 		for _, b := range frames {
 			size += len(b)
-			if err := c.applyFrame(b); err != nil {
-				c.failed.Store(&err) // a failed standby rejects all further frames
-				c.sock.Disconnect()
+			if err := r.applyFrame(b); err != nil {
+				r.failed.Store(&err) // a failed standby rejects all further frames
+				r.sock.Disconnect()
 			}
 		}
-		c.mu.Lock()
-		if c.queuedBytes -= size; c.paused != nil && c.queuedBytes < maxApplyQueue/2 &&
-			(c.waiters == 0 || c.queuedBytes == 0) {
-			flow := c.paused
-			c.paused = nil
+		r.mu.Lock()
+		if r.queuedBytes -= size; r.paused != nil && r.queuedBytes < maxApplyQueue/2 &&
+			(r.waiters == 0 || r.queuedBytes == 0) {
+			flow := r.paused
+			r.paused = nil
 			flow.Post(flow.Resume)
 		}
 	}
-	c.applying = false
-	c.idle.Broadcast()
+	r.applying = false
+	r.idle.Broadcast()
 }
 
 // collect frees some of the values that the primary has deleted, and reports whether more remain. It does nothing if
 // the replica is in use.
-func (c *localReplica) collect() (more bool) {
-	if !c.mu.TryLock() {
+func (r *localReplica) collect() (hasMore bool) {
+	if !r.mu.TryLock() {
 		return false
 	}
-	defer c.mu.Unlock()
-	return !c.applying && !c.closed && c.standby.Collect()
+	defer r.mu.Unlock()
+	return !r.applying && !r.closed && r.standby.Collect()
 }
 
 // resumeFrom takes over the data, position and files of prev, the replica that was fed by an earlier link.
-func (c *localReplica) resumeFrom(prev *localReplica) {
+func (r *localReplica) resumeFrom(prev *localReplica) {
 	if !prev.stop() {
 		return // already promoted or dropped
 	}
@@ -196,158 +196,158 @@ func (c *localReplica) resumeFrom(prev *localReplica) {
 		prev.free()
 		return
 	}
-	c.standby.Close()
-	c.setStandby(prev.standby)
-	c.resumePosition, c.position = prev.position, prev.position
-	c.disk = prev.disk
+	r.standby.Close()
+	r.setStandby(prev.standby)
+	r.resumePosition, r.position = prev.position, prev.position
+	r.disk = prev.disk
 }
 
 // respond sends a frameResponse. If the write fails, it closes the link, but the replica stays usable.
-func (c *localReplica) respond(body []byte) {
+func (r *localReplica) respond(body []byte) {
 	out := binary.LittleEndian.AppendUint32(nil, uint32(len(body)+1))
-	if _, err := c.sock.Write(append(append(out, frameResponse), body...)); err != nil {
-		c.sock.Disconnect()
+	if _, err := r.sock.Write(append(append(out, frameResponse), body...)); err != nil {
+		r.sock.Disconnect()
 	}
 }
 
-func (c *localReplica) applyFrame(b []byte) error {
+func (r *localReplica) applyFrame(b []byte) error {
 	if len(b) > 0 {
 		switch b[0] {
 		case frameGetInventory:
-			c.respond(encodeInventory(c.standby))
+			r.respond(encodeInventory(r.standby))
 			return nil
 		case frameTail, frameMerge:
-			c.respond(promoter{c.mgr}.handleReconcile(c, b[0], b[1:]))
+			r.respond(promoter{r.mgr}.handleReconcile(r, b[0], b[1:]))
 			return nil
 		case frameGetHeadroom:
-			c.respond(binary.LittleEndian.AppendUint64(nil, uint64(c.mgr.opts.Memory.Headroom())))
+			r.respond(binary.LittleEndian.AppendUint64(nil, uint64(r.mgr.opts.Memory.Headroom())))
 			return nil
 		case frameGetEpoch:
-			c.respond(binary.LittleEndian.AppendUint64(nil, diskManager{c.mgr}.appliedEpoch(c)))
+			r.respond(binary.LittleEndian.AppendUint64(nil, diskManager{r.mgr}.appliedEpoch(r)))
 			return nil
 		case frameGetUnsaved:
-			c.respond(binary.LittleEndian.AppendUint64(nil, diskManager{c.mgr}.unsavedShards(c)))
+			r.respond(binary.LittleEndian.AppendUint64(nil, diskManager{r.mgr}.unsavedShards(r)))
 			return nil
 		case frameFree:
 			return errFull
 		case frameReload:
-			diskManager{c.mgr}.open(c, true)
+			diskManager{r.mgr}.open(r, true)
 			return nil
 		case frameGetPosition:
-			diskManager{c.mgr}.open(c, false)
-			c.respond(binary.LittleEndian.AppendUint64(nil, c.resumePosition))
+			diskManager{r.mgr}.open(r, false)
+			r.respond(binary.LittleEndian.AppendUint64(nil, r.resumePosition))
 			return nil
 		case frameReset:
-			c.standby.Close()
-			c.setStandby(standby.New(shard.Makers(), c.mgr.baseKeyspace))
+			r.standby.Close()
+			r.setStandby(standby.New(shard.Makers(), r.mgr.baseKeyspace))
 			return nil
 		}
 	}
-	done, err := c.standby.TryApplyInline(b) // avoids waking other goroutines for a few records
+	done, err := r.standby.TryApplyInline(b) // avoids waking other goroutines for a few records
 	if !done && err == nil {
-		err = c.standby.Apply(b)
+		err = r.standby.Apply(b)
 	}
 	if err != nil {
 		return err
 	}
-	if c.standby.Diverged.Load() { // the primary will perform a full sync
+	if r.standby.Diverged.Load() { // the primary will perform a full sync
 		return errDiverged
 	}
 	return nil
 }
 
 // OnClose implements LinkReader. The replica keeps its data.
-func (c *localReplica) OnClose(error) {
-	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
-		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", c.primary.Member, "error",
+func (r *localReplica) OnClose(error) {
+	if err := r.failed.Load(); err != nil && !errors.Is(*err, errFull) {
+		r.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", r.primary.Member, "error",
 			*err)
 	}
 	now := time.Now()
-	c.disconnectedAt.Store(&now)
-	c.sock.Disconnect()
+	r.disconnectedAt.Store(&now)
+	r.sock.Disconnect()
 }
 
 // disconnectedFor reports whether the link has been closed for at least d.
-func (c *localReplica) disconnectedFor(d time.Duration) bool {
-	t := c.disconnectedAt.Load()
+func (r *localReplica) disconnectedFor(d time.Duration) bool {
+	t := r.disconnectedAt.Load()
 	return t != nil && time.Since(*t) >= d
 }
 
 // stop closes the link and waits until all received frames have been applied. Nothing is acknowledged afterwards. It
 // returns false if the replica was already stopped.
-func (c *localReplica) stop() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	wasClosed := c.closed
-	c.closed = true
-	c.sock.Disconnect()
-	for c.applying {
-		c.idle.Wait()
+func (r *localReplica) stop() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	wasClosed := r.closed
+	r.closed = true
+	r.sock.Disconnect()
+	for r.applying {
+		r.idle.Wait()
 	}
 	return !wasClosed
 }
 
 // whenApplied waits until all received frames have been applied, and then calls f with r.mu held. If the replica has
 // been stopped, it returns false without calling f.
-func (c *localReplica) whenApplied(f func()) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.waiters++; c.waiters == 1 {
-		c.waitingSince = time.Now()
+func (r *localReplica) whenApplied(f func()) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.waiters++; r.waiters == 1 {
+		r.waitingSince = time.Now()
 	}
-	for c.applying {
-		c.idle.Wait()
+	for r.applying {
+		r.idle.Wait()
 	}
-	if c.waiters--; !c.closed {
+	if r.waiters--; !r.closed {
 		f()
 	}
-	return !c.closed
+	return !r.closed
 }
 
 // freeze closes the link to a primary that has been failed over. It returns false if the replica has been stopped.
-func (c *localReplica) freeze() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.frozen = true
-	c.sock.Disconnect()
-	return !c.closed
+func (r *localReplica) freeze() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.frozen = true
+	r.sock.Disconnect()
+	return !r.closed
 }
 
 // extractShards waits until all received frames have been applied, and then removes the given shards from the replica
 // and returns them. Replication of the other shards continues.
-func (c *localReplica) extractShards(shards []int) (all map[int]replay.Shard, err error) {
-	all = map[int]replay.Shard{}
-	c.whenApplied(func() {
-		var note []byte // the primary logs the switchover too, but that record may never arrive
-		defer func() { diskManager{c.mgr}.write(c, note, false) }()
+func (r *localReplica) extractShards(shards []int) (result map[int]replay.Shard, err error) {
+	result = map[int]replay.Shard{}
+	r.whenApplied(func() {
+		var frames []byte // the primary logs the switchover too, but that record may never arrive
+		defer func() { diskManager{r.mgr}.write(r, frames, false) }()
 		for _, n := range shards {
 			var extracted replay.Shard
-			if extracted, err = c.standby.Detach(n); err != nil {
+			if extracted, err = r.standby.Detach(n); err != nil {
 				return
 			}
 			if extracted.KS != nil {
-				all[n], c.disk.switchedOver = extracted, c.disk.files != nil
-				note = binary.LittleEndian.AppendUint32(note, switchedOverBytes)
-				note = binary.LittleEndian.AppendUint32(append(note, frameSwitchedOver), uint32(n))
+				result[n], r.disk.switchedOver = extracted, r.disk.files != nil
+				frames = binary.LittleEndian.AppendUint32(frames, switchedOverBytes)
+				frames = binary.LittleEndian.AppendUint32(append(frames, frameSwitchedOver), uint32(n))
 			}
 		}
 	})
-	return all, err
+	return result, err
 }
 
 // dropMovedShards frees the shards that topo no longer assigns to the primary. This node must already have extracted
 // the shards that topo assigns to it.
-func (c *localReplica) dropMovedShards(d *topology.Topology) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.applying { // not whenApplied, because this is not worth pausing the link for
-		c.idle.Wait()
+func (r *localReplica) dropMovedShards(topo *topology.Topology) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.applying { // not whenApplied, because this is not worth pausing the link for
+		r.idle.Wait()
 	}
-	if !c.closed {
-		c.standby.FreeHandedOff(func(n int) uint64 {
-			a := d.Assignments[n]
-			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == c.primary.IncarnationID &&
-				replicates(d, a.Primary) {
+	if !r.closed {
+		r.standby.FreeHandedOff(func(n int) uint64 {
+			a := topo.Assignments[n]
+			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == r.primary.IncarnationID &&
+				replicates(topo, a.Primary) {
 				return a.Epoch - 1 // see baseFromOtherReplica
 			}
 			return a.Epoch
@@ -356,18 +356,18 @@ func (c *localReplica) dropMovedShards(d *topology.Topology) {
 }
 
 // drop stops the replica and frees it.
-func (c *localReplica) drop() {
-	if c.stop() {
-		c.free()
+func (r *localReplica) drop() {
+	if r.stop() {
+		r.free()
 	}
 }
 
 // free releases the memory of a stopped replica. Its files stay on disk.
-func (c *localReplica) free() {
-	c.standby.Close()
-	if err := c.disk.files.close(); err != nil {
-		c.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "primary",
-			c.primary.Member, "error", err)
+func (r *localReplica) free() {
+	r.standby.Close()
+	if err := r.disk.files.close(); err != nil {
+		r.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "primary",
+			r.primary.Member, "error", err)
 	}
 }
 
@@ -392,17 +392,17 @@ func encodeInventory(s *standby.Standby) (b []byte) {
 }
 
 func parseInventory(b []byte) (shardInventory, error) {
-	h := shardInventory{map[int]uint64{}, map[int]bool{}}
+	inventory := shardInventory{map[int]uint64{}, map[int]bool{}}
 	if len(b)%16 != 0 {
-		return h, errFrame
+		return inventory, errFrame
 	}
 	for ; len(b) > 0; b = b[16:] {
 		n, epoch := int(binary.LittleEndian.Uint64(b)), binary.LittleEndian.Uint64(b[8:])
 		if epoch == 0 {
-			h.importing[n] = true
+			inventory.importing[n] = true
 		} else {
-			h.epochs[n] = epoch
+			inventory.epochs[n] = epoch
 		}
 	}
-	return h, nil
+	return inventory, nil
 }

@@ -15,34 +15,34 @@ func TestLongResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	here, err := net.Dial("tcp", listener.Addr().String())
+	primaryConn, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	there, err := listener.Accept()
+	replicaConn, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer there.Close()
-	p, l := newPair(t, 1), newLink(NewTestNetwork(t, true).NewWriter(here))
-	defer l.fail(errClosed)
-	if err := p.primary.opts.Network.Adopt(here, l); err != nil {
+	defer replicaConn.Close()
+	p, link := newPair(t, 1), newLink(NewTestNetwork(t, true).NewWriter(primaryConn))
+	defer link.fail(errClosed)
+	if err := p.primary.opts.Network.Adopt(primaryConn, link); err != nil {
 		t.Fatal(err)
 	}
-	c := newLocalReplica(topology.Replica{}, there, p.replica)
-	defer c.drop()
+	replica := newLocalReplica(topology.Replica{}, replicaConn, p.replica)
+	defer replica.drop()
 	go func() {
-		for c.acknowledge() == nil {
+		for replica.acknowledge() == nil {
 		}
 	}()
 	response := bytes.Repeat([]byte{'x'}, maxTail)
-	go c.respond(response)
+	go replica.respond(response)
 	select {
-	case got := <-l.responses:
+	case got := <-link.responses:
 		if !bytes.Equal(got, response) {
 			t.Error("acknowledgements were interleaved with the response")
 		}
-	case <-l.done:
-		t.Error(l.cause())
+	case <-link.done:
+		t.Error(link.cause())
 	}
 }

@@ -119,14 +119,14 @@ func (mgr *Manager) Stats() Stats {
 // New returns a Manager. It opens no links until ApplyTopology is called.
 func New(o Options) *Manager {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
-	p := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
+	mgr := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
 		local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
-	p.restarting = map[topology.MemberNumber]topology.IncarnationID{}
-	p.ctx, p.cancel = context.WithCancel(context.Background())
+	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
+	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
-		p.wg.Go(diskManager{p}.run)
+		mgr.wg.Go(diskManager{mgr}.run)
 	}
-	return p
+	return mgr
 }
 
 // Stop closes all links and frees the local replicas. The node must send no output after this, because commits no
@@ -150,9 +150,9 @@ func (mgr *Manager) Stop() {
 
 // ApplyTopology starts and stops replicating to other nodes as topo requires, and frees local replicas that are no
 // longer needed. Calls must not overlap.
-func (mgr *Manager) ApplyTopology(d *topology.Topology) {
-	mgr.selectReplicas(d)
-	mgr.releaseUnneeded(d)
+func (mgr *Manager) ApplyTopology(topo *topology.Topology) {
+	mgr.selectReplicas(topo)
+	mgr.releaseUnneeded(topo)
 }
 
 // CloseLinks closes the links to this node's replicas when its incarnation is no longer a member. Call it before
@@ -170,35 +170,35 @@ func (mgr *Manager) CloseLinks() {
 
 // selectReplicas starts replicating to the nodes that topo calls for. Replicas that are no longer wanted are kept until
 // their replacements are in sync.
-func (mgr *Manager) selectReplicas(d *topology.Topology) {
+func (mgr *Manager) selectReplicas(topo *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	if mgr.ctx.Err() != nil {
 		return
 	}
-	wanted, ready := wantedReplicas(d, mgr.remote), true
+	wanted, ready := wantedReplicas(topo, mgr.remote), true
 	maps.DeleteFunc(mgr.restarting, func(n topology.MemberNumber, prev topology.IncarnationID) bool {
-		m := d.Member(n)
+		m := topo.Member(n)
 		return m == nil || !m.Restarting && m.IncarnationID == prev ||
 			!wanted[topology.Replica{Member: n, IncarnationID: m.IncarnationID}]
 	})
-	for at, permanent := range wanted { // iteration order does not matter
-		m, replica := d.Member(at.Member), mgr.remote[at]
+	for id, permanent := range wanted { // iteration order does not matter
+		m, replica := topo.Member(id.Member), mgr.remote[id]
 		if m.Restarting {
-			mgr.restarting[at.Member] = at.IncarnationID
+			mgr.restarting[id.Member] = id.IncarnationID
 		}
 		if replica == nil && m.State != topology.Down {
-			replica = mgr.startReplica(*m, at, !permanent)
-			mgr.remote[at] = replica
+			replica = mgr.startReplica(*m, id, !permanent)
+			mgr.remote[id] = replica
 		}
 		ready = ready && (!permanent || replica != nil && replica.inState(stateInSync))
 	}
-	for at, replica := range mgr.remote {
-		m := d.Member(at.Member)
-		permanent, known := wanted[at]
-		obsolete := m == nil || m.IncarnationID != at.IncarnationID || m.State == topology.Down ||
+	for id, replica := range mgr.remote {
+		m := topo.Member(id.Member)
+		permanent, known := wanted[id]
+		obsolete := m == nil || m.IncarnationID != id.IncarnationID || m.State == topology.Down ||
 			replica.switchbackOnly && (permanent || !known)
-		if obsolete || !known && placement.CanDropReplica(d, m, ready) {
+		if obsolete || !known && placement.CanDropReplica(topo, m, ready) {
 			replica.cancel()
 		}
 		replica.wake()
@@ -207,25 +207,25 @@ func (mgr *Manager) selectReplicas(d *topology.Topology) {
 
 // wantedReplicas returns the nodes that should receive this node's log. The value is false for a node that only
 // receives it for a switchback. For each unreachable replica, the next node in the ring is included as well.
-func wantedReplicas(d *topology.Topology, remote map[topology.Replica]*remoteReplica) map[topology.Replica]bool {
+func wantedReplicas(topo *topology.Topology, remote map[topology.Replica]*remoteReplica) map[topology.Replica]bool {
 	wanted := map[topology.Replica]bool{}
-	if d.LocalMember() == nil {
+	if topo.LocalMember() == nil {
 		return wanted
 	}
-	for _, a := range d.Assignments {
-		if preferred := d.Member(a.PreferredPrimary); a.Primary == d.Self && preferred != nil &&
+	for _, a := range topo.Assignments {
+		if preferred := topo.Member(a.PreferredPrimary); a.Primary == topo.Self && preferred != nil &&
 			preferred.State == topology.Up {
 			wanted[topology.Replica{Member: preferred.Number, IncarnationID: preferred.IncarnationID}] = false
 		}
 	}
-	missing := d.ReplicationFactor - 1
-	for _, n := range placement.Replicas(d.Members, d.Self, len(d.Members)) {
+	missing := topo.ReplicationFactor - 1
+	for _, n := range placement.Replicas(topo.Members, topo.Self, len(topo.Members)) {
 		if missing <= 0 {
 			break
 		}
-		m := d.Member(n)
-		at := topology.Replica{Member: n, IncarnationID: m.IncarnationID}
-		if wanted[at] = true; remote[at] == nil || !remote[at].unreachable() || m.Restarting {
+		m := topo.Member(n)
+		id := topology.Replica{Member: n, IncarnationID: m.IncarnationID}
+		if wanted[id] = true; remote[id] == nil || !remote[id].unreachable() || m.Restarting {
 			missing--
 		}
 	}
@@ -251,16 +251,16 @@ const disconnectedRetention = 10 * time.Second
 const outcomeRetention = time.Minute
 
 // releaseUnneeded frees the replica data that is no longer needed in topo.
-func (mgr *Manager) releaseUnneeded(d *topology.Topology) {
+func (mgr *Manager) releaseUnneeded(topo *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if mgr.applied = d; d.LocalMember() == nil {
+	if mgr.applied = topo; topo.LocalMember() == nil {
 		return
 	}
-	for _, c := range mgr.local { // iteration order does not matter
-		mgr.wg.Go(func() { c.dropMovedShards(d) })
+	for _, replica := range mgr.local { // iteration order does not matter
+		mgr.wg.Go(func() { replica.dropMovedShards(topo) })
 	}
-	mgr.prune(d)
+	mgr.prune(topo)
 }
 
 // topologyEpoch returns the epoch of the last topology passed to ApplyTopology.
@@ -279,33 +279,33 @@ func (mgr *Manager) topologyEpoch() uint64 {
 func (mgr *Manager) Expire() {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if d := mgr.applied; d != nil && d.LocalMember() != nil {
-		mgr.prune(d)
+	if topo := mgr.applied; topo != nil && topo.LocalMember() != nil {
+		mgr.prune(topo)
 	}
 }
 
 // prune frees the local replicas that can no longer be promoted, and the retained shards that no replica will build on.
 // The caller must hold mgr.mu.
-func (mgr *Manager) prune(d *topology.Topology) {
-	me := d.LocalMember()
+func (mgr *Manager) prune(topo *topology.Topology) {
+	me := topo.LocalMember()
 	for n, prev := range mgr.retained {
-		if a := d.Assignments[n]; time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != d.Self ||
+		if a := topo.Assignments[n]; time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != topo.Self ||
 			a.Epoch > prev.epoch+1 {
 			delete(mgr.retained, n)
 			mgr.wg.Go(prev.ks.Close)
 		}
 	}
-	for process, c := range mgr.local {
-		m := d.Member(c.primary.Member)
+	for incarnation, replica := range mgr.local {
+		m := topo.Member(replica.primary.Member)
 		switch {
-		case failover.Needed(d, process), failover.HoldsOutcomes(d, process) && !c.disconnectedFor(outcomeRetention):
-		case m != nil && m.IncarnationID == process &&
-			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.disconnectedFor(disconnectedRetention)):
-		case m == nil && !c.disconnectedFor(disconnectedRetention),
-			!d.IncarnationEnded(process) && d.ByIncarnation(process) == nil:
+		case failover.Needed(topo, incarnation), failover.HoldsOutcomes(topo, incarnation) && !replica.disconnectedFor(outcomeRetention):
+		case m != nil && m.IncarnationID == incarnation &&
+			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !replica.disconnectedFor(disconnectedRetention)):
+		case m == nil && !replica.disconnectedFor(disconnectedRetention),
+			!topo.IncarnationEnded(incarnation) && topo.ByIncarnation(incarnation) == nil:
 		default:
-			delete(mgr.local, process)
-			mgr.wg.Go(c.drop)
+			delete(mgr.local, incarnation)
+			mgr.wg.Go(replica.drop)
 		}
 	}
 }
@@ -316,16 +316,16 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	mgr.updateAccounts()
-	for _, c := range mgr.local {
-		backlogBytes += c.tail.size()
+	for _, replica := range mgr.local {
+		backlogBytes += replica.tail.size()
 	}
 	needed := mgr.opts.Log.Last()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		replica.tick()
 		if l := replica.link.Load(); l != nil {
 			needed = min(needed, l.ackedPosition())
-		} else if had := replica.lastPosition.Load(); had > 0 {
-			needed = min(needed, had)
+		} else if lastPosition := replica.lastPosition.Load(); lastPosition > 0 {
+			needed = min(needed, lastPosition)
 		}
 	}
 	if len(mgr.restarting) == 0 && len(borrowedShards(mgr.opts.Topology.Load(), 0)) == 0 {
@@ -341,22 +341,22 @@ func (mgr *Manager) Collect(budget time.Duration) {
 	replicas := slices.Collect(maps.Values(mgr.local))
 	mgr.mu.Unlock()
 	for end := time.Now().Add(budget); len(replicas) > 0 && time.Now().Before(end); runtime.Gosched() {
-		replicas = slices.DeleteFunc(replicas, func(c *localReplica) bool { return !c.collect() })
+		replicas = slices.DeleteFunc(replicas, func(replica *localReplica) bool { return !replica.collect() })
 	}
 }
 
 // register installs replica as the local replica of its primary, carrying over the data received on an earlier link. It
 // returns false if the Manager has stopped.
-func (mgr *Manager) register(c *localReplica) bool {
+func (mgr *Manager) register(replica *localReplica) bool {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
-	if prev := mgr.findLocal(c.primary.IncarnationID); prev != nil {
-		c.resumeFrom(prev)
+	if prev := mgr.findLocal(replica.primary.IncarnationID); prev != nil {
+		replica.resumeFrom(prev)
 	}
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	if mgr.local != nil {
-		mgr.local[c.primary.IncarnationID] = c
+		mgr.local[replica.primary.IncarnationID] = replica
 	}
 	return mgr.local != nil
 }
@@ -365,36 +365,36 @@ func (mgr *Manager) register(c *localReplica) bool {
 // primary, if there is one. That is safe because a primary only opens a new link after the catalog has removed the
 // replica from the in-sync set.
 func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
-	c := newLocalReplica(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, mgr)
-	if !mgr.register(c) {
-		c.drop()
+	replica := newLocalReplica(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, mgr)
+	if !mgr.register(replica) {
+		replica.drop()
 		sock.Close()
 		return
 	}
 	err := mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
 	if err == nil {
-		err = mgr.opts.Network.Adopt(sock, c)
+		err = mgr.opts.Network.Adopt(sock, replica)
 	}
 	if err != nil {
 		mgr.opts.Logger.Debug("cannot accept replication link", "primary", from.Name, "error", err)
-		c.OnClose(err)
+		replica.OnClose(err)
 		sock.Close()
 	}
 }
 
 // AcceptSwitchover removes the given shards from the local replica of a primary that has switched them over to this
 // node, and returns them. The caller owns the result. Replication of the primary's other shards continues.
-func (mgr *Manager) AcceptSwitchover(process topology.IncarnationID, shards []int) (map[int]replay.Shard, error) {
+func (mgr *Manager) AcceptSwitchover(primary topology.IncarnationID, shards []int) (map[int]replay.Shard, error) {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
-	c := mgr.findLocal(process)
-	if c == nil {
+	replica := mgr.findLocal(primary)
+	if replica == nil {
 		return nil, nil
 	}
-	handed, err := c.extractShards(shards)
-	c.mu.Lock()
-	f := c.disk.files
-	c.mu.Unlock()
+	handed, err := replica.extractShards(shards)
+	replica.mu.Lock()
+	f := replica.disk.files
+	replica.mu.Unlock()
 	// The base data must be durable before this node's log changes it; the next write reports any error.
 	_ = diskManager{mgr}.flush(f)
 	return handed, err
@@ -403,21 +403,21 @@ func (mgr *Manager) AcceptSwitchover(process topology.IncarnationID, shards []in
 // Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and
 // returns false if the replica is busy or unavailable, or if f returns false. See session.ReplicaSource.
 func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
-	d := mgr.opts.Topology.Load()
-	a, me := &d.Assignments[shard], d.LocalMember()
-	primary := d.Member(a.Primary)
+	topo := mgr.opts.Topology.Load()
+	a, me := &topo.Assignments[shard], topo.LocalMember()
+	primary := topo.Member(a.Primary)
 	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
 		return false
 	}
-	c := mgr.findLocal(primary.IncarnationID)
-	if c == nil || !c.mu.TryLock() {
+	replica := mgr.findLocal(primary.IncarnationID)
+	if replica == nil || !replica.mu.TryLock() {
 		return false
 	}
-	defer c.mu.Unlock()
-	if c.applying || c.closed || c.disconnectedAt.Load() != nil {
+	defer replica.mu.Unlock()
+	if replica.applying || replica.closed || replica.disconnectedAt.Load() != nil {
 		return false
 	}
-	if ks := c.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
+	if ks := replica.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
 		return false
 	}
 	mgr.counters.reads.Add(1)
@@ -425,8 +425,8 @@ func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 }
 
 // findLocal returns this node's replica of the given incarnation, or nil if there is none.
-func (mgr *Manager) findLocal(process topology.IncarnationID) *localReplica {
+func (mgr *Manager) findLocal(primary topology.IncarnationID) *localReplica {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	return mgr.local[process]
+	return mgr.local[primary]
 }

@@ -33,14 +33,14 @@ type Memory struct {
 // accounts returns where the memory of a replica is charged. The replica counts as data if the topology places it on
 // this node. Otherwise it is in transit: it is only kept until its replacement is in sync or its shards have been
 // promoted, and evicting keys for it would be a permanent loss for a temporary need.
-func (c *localReplica) accounts() replay.Accounts {
-	node, d := c.mgr.opts.Memory.Node, c.mgr.opts.Topology.Load()
+func (r *localReplica) accounts() replay.Accounts {
+	node, topo := r.mgr.opts.Memory.Node, r.mgr.opts.Topology.Load()
 	if node == nil {
 		return replay.Accounts{}
 	}
-	m := d.Member(c.primary.Member)
-	if m == nil || m.IncarnationID != c.primary.IncarnationID || !replicates(d, m.Number) ||
-		c.disconnectedAt.Load() != nil && !isInSync(d, c) {
+	m := topo.Member(r.primary.Member)
+	if m == nil || m.IncarnationID != r.primary.IncarnationID || !replicates(topo, m.Number) ||
+		r.disconnectedAt.Load() != nil && !isInSync(topo, r) {
 		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit}
 	}
 	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
@@ -49,8 +49,8 @@ func (c *localReplica) accounts() replay.Accounts {
 // updateAccounts applies topology changes to the accounts of the local replicas, and charges the memory of the retained
 // shards. The caller must hold mgr.mu.
 func (mgr *Manager) updateAccounts() {
-	for _, c := range mgr.local {
-		c.standbyRef.Load().ChargeTo(c.accounts())
+	for _, replica := range mgr.local {
+		replica.standbyRef.Load().ChargeTo(replica.accounts())
 	}
 	retained := int64(0)
 	for _, prev := range mgr.retained {
@@ -64,7 +64,7 @@ func (mgr *Manager) updateAccounts() {
 
 // FreeDeleted frees a bounded part of the deleted values in this node's replicas, and reports whether calling it again
 // can free more. It does not block, so that an event loop can call it before it refuses a write or evicts a key.
-func (mgr *Manager) FreeDeleted() (more bool) {
+func (mgr *Manager) FreeDeleted() (hasMore bool) {
 	if !mgr.mu.TryLock() {
 		return true
 	}
@@ -72,13 +72,13 @@ func (mgr *Manager) FreeDeleted() (more bool) {
 	mgr.mu.Unlock()
 	for _, c := range replicas {
 		if !c.mu.TryLock() {
-			more = true
+			hasMore = true
 			continue
 		}
-		more = !c.applying && !c.closed && c.standby.Collect() || more
+		hasMore = !c.applying && !c.closed && c.standby.Collect() || hasMore
 		c.mu.Unlock()
 	}
-	return more
+	return hasMore
 }
 
 // checkHeadroom returns errFull unless the replica has enough memory for the given shards. If margin is set, it

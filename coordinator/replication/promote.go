@@ -30,29 +30,29 @@ type promoter struct{ *Manager }
 
 // Promote stops this node's replica of a failed primary, reconciles it with the surviving replicas, and returns the
 // recovered state, which the caller owns. It returns nil if there is no such replica.
-func (mgr *Manager) Promote(primary topology.IncarnationID) (all *replay.State, err error) {
+func (mgr *Manager) Promote(primary topology.IncarnationID) (state *replay.State, err error) {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
-	d, h := mgr.opts.Topology.Load(), promoter{mgr}
-	c := h.replicaOf(primary)
-	if c == nil || !c.Freeze() {
-		return h.promoteFromDisk(d, primary)
+	topo, p := mgr.opts.Topology.Load(), promoter{mgr}
+	replica := p.replicaOf(primary)
+	if replica == nil || !replica.Freeze() {
+		return p.promoteFromDisk(topo, primary)
 	}
-	return failover.Promote(d, primary, c, h.replicaOf, h.survivorLinks())
+	return failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks())
 }
 
 // promoteFromDisk is like Promote, for a replica that a previous incarnation of this node left on disk.
-func (p promoter) promoteFromDisk(d *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
-	epochs := failover.PromotedShards(d, primary, 0)
-	at := slices.IndexFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
+func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
+	epochs := failover.PromotedShards(topo, primary, 0)
+	i := slices.IndexFunc(topo.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
 		return f.IncarnationID == primary
 	})
-	if len(epochs) == 0 || at < 0 || !slices.Contains(StoredReplicas(p.opts.Disk.Dir), primary) {
+	if len(epochs) == 0 || i < 0 || !slices.Contains(StoredReplicas(p.opts.Disk.Dir), primary) {
 		return nil, nil
 	}
-	p.survivorLinks().CloseSurvivors(d, primary)
+	p.survivorLinks().CloseSurvivors(topo, primary)
 	p.opts.Logger.Warn("promoting replica from disk; node is unavailable until it is loaded", "shards", len(epochs))
-	f, l, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), d.PreviousIncarnations[at].TruncateAt)
+	f, l, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), topo.PreviousIncarnations[i].TruncateAt)
 	if err != nil {
 		return nil, err
 	}
@@ -69,8 +69,8 @@ func (p promoter) logDiskError(err error) {
 
 // replicaOf implements failover.ReplicaLookup.
 func (p promoter) replicaOf(primary topology.IncarnationID) failover.Replica {
-	if c := p.findLocal(primary); c != nil {
-		return frozenReplica{c}
+	if replica := p.findLocal(primary); replica != nil {
+		return frozenReplica{replica}
 	}
 	return nil
 }
@@ -80,23 +80,23 @@ func (p promoter) replicaOf(primary topology.IncarnationID) failover.Replica {
 func (p promoter) survivorLinks() failover.Links {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := failover.Links{}
-	for at, replica := range p.remote {
+	links := failover.Links{}
+	for id, replica := range p.remote {
 		if l := replica.link.Load(); l != nil {
-			all[at.IncarnationID] = survivorLink{p.Manager, l}
+			links[id.IncarnationID] = survivorLink{p.Manager, l}
 		}
 	}
-	return all
+	return links
 }
 
 // handleReconcile answers a promotion candidate's request on behalf of a surviving replica. replica is this node's
 // replica of the candidate, and the call runs on its apply goroutine.
-func (p promoter) handleReconcile(c *localReplica, kind byte, request []byte) []byte {
-	var s failover.Message
-	if json.Unmarshal(request, &s) != nil || s.Failed == c.primary.IncarnationID {
+func (p promoter) handleReconcile(replica *localReplica, kind byte, request []byte) []byte {
+	var msg failover.Message
+	if json.Unmarshal(request, &msg) != nil || msg.Failed == replica.primary.IncarnationID {
 		return nil
 	}
-	response, ok := failover.Respond(c.standby, p.replicaOf(s.Failed), &s, kind == frameMerge)
+	response, ok := failover.Respond(replica.standby, p.replicaOf(msg.Failed), &msg, kind == frameMerge)
 	if !ok {
 		return nil
 	}
@@ -111,20 +111,20 @@ type survivorLink struct {
 }
 
 // Request implements failover.Link.
-func (h survivorLink) Request(s *failover.Message, merge bool) (response failover.Message, ok bool) {
-	defer time.AfterFunc(reconcileTimeout, func() { h.link.fail(errUnresponsive) }).Stop()
+func (l survivorLink) Request(msg *failover.Message, merge bool) (response failover.Message, ok bool) {
+	defer time.AfterFunc(reconcileTimeout, func() { l.link.fail(errUnresponsive) }).Stop()
 	kind := byte(frameTail)
 	if merge {
 		kind = frameMerge
 	}
-	b, _ := json.Marshal(s) // cannot fail for numbers and bytes
-	b, err := h.link.request(h.mgr.ctx, append([]byte{kind}, b...)...)
+	b, _ := json.Marshal(msg) // cannot fail for numbers and bytes
+	b, err := l.link.request(l.mgr.ctx, append([]byte{kind}, b...)...)
 	ok = err == nil && json.Unmarshal(b, &response) == nil
 	return response, ok
 }
 
 // Close implements failover.Link.
-func (s survivorLink) Close() { s.link.fail(errReconcile) }
+func (l survivorLink) Close() { l.link.fail(errReconcile) }
 
 // frozenReplica adapts the replica of a failed primary to failover.Replica and failover.Log.
 type frozenReplica struct{ replica *localReplica }
@@ -133,19 +133,19 @@ type frozenReplica struct{ replica *localReplica }
 func (f frozenReplica) Freeze() bool { return f.replica.freeze() }
 
 // WithLog implements failover.Replica.
-func (e frozenReplica) WithLog(f func(failover.Log)) { e.replica.whenApplied(func() { f(e) }) }
+func (r frozenReplica) WithLog(f func(failover.Log)) { r.replica.whenApplied(func() { f(r) }) }
 
 // Finish implements failover.Replica.
 func (f frozenReplica) Finish() (*replay.State, error) {
-	c, h := f.replica, promoter{f.replica.mgr}
-	h.mu.Lock()
-	delete(h.local, c.primary.IncarnationID)
-	h.mu.Unlock()
-	if !c.stop() {
+	replica, p := f.replica, promoter{f.replica.mgr}
+	p.mu.Lock()
+	delete(p.local, replica.primary.IncarnationID)
+	p.mu.Unlock()
+	if !replica.stop() {
 		return nil, errClosed
 	}
-	h.logDiskError(c.disk.files.closePromoted(c.position))
-	return c.standby.Finish()
+	p.logDiskError(replica.disk.files.closePromoted(replica.position))
+	return replica.standby.Finish()
 }
 
 // Standby implements failover.Log.
@@ -159,11 +159,11 @@ func (f frozenReplica) After(position uint64) []byte { return f.replica.tail.byt
 
 // Append implements failover.Log.
 func (f frozenReplica) Append(records []byte) {
-	c := f.replica
-	end := c.position + uint64(len(records))
+	replica := f.replica
+	end := replica.position + uint64(len(records))
 	frame := append(standby.AppendRecordsHeader(nil, end), records...)
-	diskManager{c.mgr}.appendFrame(c, frame)
-	c.tail.add(records, end, maxTail)
-	c.position = end
-	_ = c.standby.Apply(frame) // the standby remembers the error and reports it on promotion
+	diskManager{replica.mgr}.appendFrame(replica, frame)
+	replica.tail.add(records, end, maxTail)
+	replica.position = end
+	_ = replica.standby.Apply(frame) // the standby remembers the error and reports it on promotion
 }

@@ -13,7 +13,7 @@ import (
 
 // failoverFixture has a primary that fails, a promotion candidate that holds its log, and a surviving replica that
 // holds the logs of both.
-type failoverRig struct {
+type failoverFixture struct {
 	*pair
 	candidate, survivor *Manager
 	link                *replicaLink // from the candidate to the survivor
@@ -21,12 +21,12 @@ type failoverRig struct {
 
 // connect streams an incarnation's log to a node.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
-	here, there := net.Pipe()
-	l := newLink(NewTestNetwork(t, true).NewWriter(here))
+	primaryConn, replicaConn := net.Pipe()
+	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn))
 	go l.writeLoop()
 	t.Cleanup(func() { l.fail(errClosed) })
-	to.Accept(&topology.Member{Number: topology.MemberNumber(primary), IncarnationID: primary}, there)
-	if err := to.opts.Network.Adopt(here, l); err != nil {
+	to.Accept(&topology.Member{Number: topology.MemberNumber(primary), IncarnationID: primary}, replicaConn)
+	if err := to.opts.Network.Adopt(primaryConn, l); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := l.start(t.Context(), log, &backlog{}, false); err != nil {
@@ -37,8 +37,8 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 
 // newFailoverFixture returns a fixture whose primary has failed before its last records reached one replica. behind
 // selects that replica: 0 for the candidate and 1 for the survivor.
-func newFailoverRig(t *testing.T, behind int) *failoverRig {
-	r := &failoverRig{pair: newPair(t, 0)}
+func newFailoverFixture(t *testing.T, behind int) *failoverFixture {
+	r := &failoverFixture{pair: newPair(t, 0)}
 	r.assign(1, 1, 0)
 	r.candidate, r.survivor = r.primary, r.replica
 	links := []*replicaLink{connect(t, 1, r.node.Log, r.candidate), connect(t, 1, r.node.Log, r.survivor)}
@@ -65,16 +65,16 @@ func newFailoverRig(t *testing.T, behind int) *failoverRig {
 }
 
 // assign makes a member the primary of all shards, and switches the topology to that member's view.
-func (r *failoverRig) assign(primary topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
-	d := *r.topo.Load()
-	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, primary, 3
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: primary, SourceLog: promoted}}
+func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
+	topo := *r.topo.Load()
+	topo.Epoch, topo.Self, topo.ReplicationFactor = topo.Epoch+1, primary, 3
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: primary, SourceLog: promoted}}
 	a := topology.Assignment{
 		Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true,
 	}
 	a.SurvivingReplicas[0] = 3
-	d.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
-	r.topo.Advance(&d)
+	topo.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
+	r.topo.Advance(&topo)
 }
 
 // TestSurvivorCanBePromoted verifies that a surviving replica can be promoted in place of the candidate without a full
@@ -86,7 +86,7 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 		shares bool
 	}{{"candidate is behind", 0, true}, {"survivor is behind", 1, true}, {"candidate fails immediately", 0, false}} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newFailoverRig(t, c.behind)
+			r := newFailoverFixture(t, c.behind)
 			if r.assign(2, 2, 1); c.shares {
 				all, err := r.candidate.Promote(1)
 				if errors.Is(r.link.cause(), errUnresponsive) {
@@ -116,18 +116,18 @@ func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	connect(t, 2, changelog.New(), r.replica)
-	d := *r.topo.Load()
-	d.Epoch, d.Self, d.LastIncarnationID = d.Epoch+1, 3, 4
-	d.Members = []topology.Member{
+	topo := *r.topo.Load()
+	topo.Epoch, topo.Self, topo.LastIncarnationID = topo.Epoch+1, 3, 4
+	topo.Members = []topology.Member{
 		{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3},
 	}
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
 	r.replica.mu.Lock()
-	r.replica.prune(&d)
+	r.replica.prune(&topo)
 	r.replica.mu.Unlock()
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2},
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2},
 		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
-	r.topo.Advance(&d)
+	r.topo.Advance(&topo)
 	all, err := r.replica.Promote(2)
 	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
 		t.Fatalf("%+v, %v", all, err)

@@ -61,9 +61,9 @@ const (
 )
 
 // startReplica starts the goroutine that replicates to m and reconnects after failures. The caller must hold mgr.mu.
-func (mgr *Manager) startReplica(m topology.Member, at topology.Replica, switchbackOnly bool) *remoteReplica {
+func (mgr *Manager) startReplica(m topology.Member, id topology.Replica, switchbackOnly bool) *remoteReplica {
 	ctx, cancel := context.WithCancel(mgr.ctx)
-	replica := &remoteReplica{mgr: mgr, id: at, member: m, switchbackOnly: switchbackOnly, cancel: cancel,
+	replica := &remoteReplica{mgr: mgr, id: id, member: m, switchbackOnly: switchbackOnly, cancel: cancel,
 		topologyChanged: make(chan struct{}, 1), switchovers: make(chan switchoverRequest)}
 	mgr.wg.Go(func() {
 		defer mgr.removeReplica(replica)
@@ -154,8 +154,8 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 		return false, err
 	}
 	for {
-		again, err := r.syncAndMaintain(ctx, l)
-		if synced = synced || again; errors.Is(err, errFull) {
+		added, err := r.syncAndMaintain(ctx, l)
+		if synced = synced || added; errors.Is(err, errFull) {
 			freeRemote(ctx, r, l)
 		}
 		if ctx.Err() != nil || !errors.Is(err, errUnresponsive) || l.cause() != nil {
@@ -175,14 +175,14 @@ func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
 	if err := awaitTopology(ctx, r, l); err != nil {
 		return err
 	}
-	d := r.mgr.opts.Topology.Load()
+	topo := r.mgr.opts.Topology.Load()
 	r.mgr.mu.Lock()
 	prev, restarted := r.mgr.restarting[r.id.Member]
 	r.mgr.mu.Unlock()
 	if restarted = restarted && prev != r.id.IncarnationID; restarted {
 		l.Enqueue([]byte{frameReload})
 	}
-	resumed, expired, err := l.start(ctx, r.mgr.opts.Log, &r.mgr.backlog, len(borrowedShards(d, r.id.Member)) > 0)
+	resumed, expired, err := l.start(ctx, r.mgr.opts.Log, &r.mgr.backlog, len(borrowedShards(topo, r.id.Member)) > 0)
 	if restarted && err == nil {
 		r.mgr.mu.Lock()
 		delete(r.mgr.restarting, r.id.Member)
@@ -264,14 +264,14 @@ func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (adde
 }
 
 // syncedShards returns the shards of this node that are in the replica's inventory, with their epochs.
-func (r *remoteReplica) syncedShards(h shardInventory) (all []topology.StoredShard) {
-	d := r.mgr.opts.Topology.Load()
-	for _, n := range slices.Sorted(maps.Keys(h.epochs)) {
-		if n < len(d.Assignments) && d.IsLocal(n) {
-			all = append(all, topology.StoredShard{Shard: n, Epoch: h.epochs[n]})
+func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topology.StoredShard) {
+	topo := r.mgr.opts.Topology.Load()
+	for _, n := range slices.Sorted(maps.Keys(inventory.epochs)) {
+		if n < len(topo.Assignments) && topo.IsLocal(n) {
+			shards = append(shards, topology.StoredShard{Shard: n, Epoch: inventory.epochs[n]})
 		}
 	}
-	return all
+	return shards
 }
 
 // maintain serves an in-sync replica until it fails or ctx is done. It handles topology changes and switchover
@@ -282,7 +282,7 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 	defer expiry.Stop()
 	compare := time.NewTicker(digestInterval)
 	defer compare.Stop()
-	slot, grown := rand.IntN(topology.SlotCount), growthBaseline(0)
+	slot, baseline := rand.IntN(topology.SlotCount), growthBaseline(0)
 	if err := r.switchBack(ctx, l); err != nil {
 		return err
 	}
@@ -298,17 +298,17 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 			if err := errors.Join(r.replicatePromoted(ctx, l), r.switchBack(ctx, l)); err != nil {
 				return err
 			}
-		case g := <-r.switchovers:
-			err := g.run(ctx, r, l)
-			if g.done <- err; l.cause() != nil {
+		case req := <-r.switchovers:
+			err := req.run(ctx, r, l)
+			if req.done <- err; l.cause() != nil {
 				return l.cause()
 			}
 		case <-compare.C:
-			if grown.exceeded(r) {
+			if baseline.exceeded(r) {
 				return errFull
 			}
-			if d := r.mgr.opts.Topology.Load(); d.IsLocal(d.Shard(uint16(slot))) {
-				standby.SendDigest(r.mgr.opts.Shards[d.Shard(uint16(slot))], slot, r.mgr.opts.Log, l)
+			if topo := r.mgr.opts.Topology.Load(); topo.IsLocal(topo.Shard(uint16(slot))) {
+				standby.SendDigest(r.mgr.opts.Shards[topo.Shard(uint16(slot))], slot, r.mgr.opts.Log, l)
 			}
 			slot = (slot + 1) % topology.SlotCount
 		case <-expiry.C:
@@ -329,44 +329,44 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 // replicatePromoted sends the replica the under-replicated shards that were promoted on this node. Once all replicas
 // hold them, it marks them as replicated in the catalog.
 func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) error {
-	d := r.mgr.opts.Topology.Load()
+	topo := r.mgr.opts.Topology.Load()
 	underReplicated := func(a topology.Assignment) bool {
-		return a.Primary == d.Self && a.UnderReplicated && (a.PreferredPrimary == 0 || d.ReplicationFactor > 2)
+		return a.Primary == topo.Self && a.UnderReplicated && (a.PreferredPrimary == 0 || topo.ReplicationFactor > 2)
 	}
-	if !slices.ContainsFunc(d.Assignments, underReplicated) {
+	if !slices.ContainsFunc(topo.Assignments, underReplicated) {
 		return nil
 	}
-	h, err := r.fullSync(ctx, l)
+	inventory, err := r.fullSync(ctx, l)
 	if errors.Is(err, errFull) { // the replica keeps the shards that it already holds
 		r.warnFull()
 		return nil
 	}
-	if err == nil && d.ReplicationFactor > 2 { // it counts as a surviving replica until the others hold the shards too
-		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(h))
+	if err == nil && topo.ReplicationFactor > 2 { // it counts as a surviving replica until the others hold the shards too
+		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 	}
 	if err != nil {
 		return err
 	}
-	r.inventory.Store(&h)
-	var all []topology.StoredShard
-	for i, a := range d.Assignments {
+	r.inventory.Store(&inventory)
+	var replicated []topology.StoredShard
+	for i, a := range topo.Assignments {
 		if underReplicated(a) && r.mgr.onAllReplicas(i, a.Epoch) {
-			all = append(all, topology.StoredShard{Shard: i, Epoch: a.Epoch})
+			replicated = append(replicated, topology.StoredShard{Shard: i, Epoch: a.Epoch})
 		}
 	}
-	if len(all) == 0 {
+	if len(replicated) == 0 {
 		return nil // the last replica to finish updates the catalog
 	}
-	return r.mgr.opts.Catalog.MarkReplicated(ctx, all)
+	return r.mgr.opts.Catalog.MarkReplicated(ctx, replicated)
 }
 
 // onAllReplicas reports whether every replica that may be in the in-sync set holds the shard at the given epoch.
 func (mgr *Manager) onAllReplicas(shard int, epoch uint64) bool {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	for _, o := range mgr.remote {
-		if h, l := o.inventory.Load(), o.link.Load(); l != nil && l.isSynchronous() &&
-			(h == nil || h.epochs[shard] != epoch) {
+	for _, replica := range mgr.remote {
+		if inventory, l := replica.inventory.Load(), replica.link.Load(); l != nil && l.isSynchronous() &&
+			(inventory == nil || inventory.epochs[shard] != epoch) {
 			return false
 		}
 	}

@@ -43,11 +43,11 @@ type pair struct {
 }
 
 // AddReplica implements Catalog.
-func (p *pair) AddReplica(_ context.Context, at topology.Replica, has []topology.StoredShard) error {
+func (p *pair) AddReplica(_ context.Context, id topology.Replica, synced []topology.StoredShard) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if at != (topology.Replica{Member: 2, IncarnationID: 2}) || len(has) != shards {
-		p.t.Errorf("unexpected replica %v with shards %v", at, has)
+	if id != (topology.Replica{Member: 2, IncarnationID: 2}) || len(synced) != shards {
+		p.t.Errorf("unexpected replica %v with shards %v", id, synced)
 	}
 	p.inSyncSet = true
 	return nil
@@ -96,15 +96,15 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
 	p := &pair{t: t, breaks: make(chan int64, 100),
 		node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
 		Members:     []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}},
 		Assignments: make([]topology.Assignment, shards),
 	}
-	for i := range d.Assignments {
-		d.Assignments[i] = topology.Assignment{Primary: 1, Epoch: 1}
+	for i := range topo.Assignments {
+		topo.Assignments[i] = topology.Assignment{Primary: 1, Epoch: 1}
 	}
-	p.topo = topology.NewStore(d)
+	p.topo = topology.NewStore(topo)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o.Network = NewTestNetwork(t, seed%2 == 0)
 	p.replica = New(o)
-	p.replica.releaseUnneeded(d) // A link starts only after the replica has applied the primary's topology.
+	p.replica.releaseUnneeded(topo) // A link starts only after the replica has applied the primary's topology.
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {
@@ -149,7 +149,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			if err != nil {
 				return
 			}
-			p.replica.Accept(&d.Members[0], c)
+			p.replica.Accept(&topo.Members[0], c)
 		}
 	})
 	t.Cleanup(func() {
@@ -161,8 +161,8 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	return p
 }
 
-func (p *pair) work(most int) {
-	for range p.node.Rand.IntN(most) {
+func (p *pair) work(limit int) {
+	for range p.node.Rand.IntN(limit) {
 		p.node.RandomOp()
 		if p.node.Rand.IntN(10) == 0 {
 			p.node.Log.Flush()
@@ -172,11 +172,11 @@ func (p *pair) work(most int) {
 }
 
 // until keeps running the workload until the condition holds.
-func (p *pair) until(what string, is func() bool) {
+func (p *pair) until(desc string, cond func() bool) {
 	p.t.Helper()
-	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			p.t.Fatal("timed out waiting for ", what)
+			p.t.Fatal("timed out waiting for ", desc)
 		}
 		p.work(20)
 		p.node.DecideAll(true) // otherwise a full sync could wait for open sagas forever
@@ -207,8 +207,8 @@ func (p *pair) compare(all *replay.State, err error) {
 	}
 	p.node.DecideAll(false)
 	for i, c := range p.node.Clients {
-		if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" {
-			p.t.Fatalf("shard %d: %s", i, d)
+		if diff := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); diff != "" {
+			p.t.Fatalf("shard %d: %s", i, diff)
 		}
 	}
 }
@@ -309,10 +309,10 @@ func TestLargeValue(t *testing.T) {
 		ticks = 0
 		for seen := uint64(0); p.node.Log.Committed() < p.node.Log.Last(); runtime.Gosched() {
 			l.mu.Lock()
-			more := l.received > seen
+			progressed := l.received > seen
 			seen = l.received
 			l.mu.Unlock()
-			if more {
+			if progressed {
 				p.primary.Tick()
 				ticks++
 			}

@@ -23,10 +23,10 @@ type retainedShard struct {
 // Retain takes ownership of the data of a shard that this node has switched over. epoch is the shard's last epoch on
 // this node. The data is freed if this node will not be replicating the shard.
 func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
-	d := mgr.opts.Topology.Load()
+	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if a := d.Assignments[shard]; mgr.retained == nil || !replicates(d, a.Primary) && a.PreferredPrimary != d.Self {
+	if a := topo.Assignments[shard]; mgr.retained == nil || !replicates(topo, a.Primary) && a.PreferredPrimary != topo.Self {
 		go ks.Close() // freeing a large keyspace is slow
 		return
 	}
@@ -45,8 +45,8 @@ const retainedShardTimeout = time.Second
 func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil &&
 		time.Now().Before(end); time.Sleep(time.Millisecond) {
-		here := false
-		mgr.opts.Shards[shard].Call(func(e *engine.Engine) { here = !e.Closed() && e.Epoch() == epoch })
+		stillOpen := false
+		mgr.opts.Shards[shard].Call(func(e *engine.Engine) { stillOpen = !e.Closed() && e.Epoch() == epoch })
 		mgr.mu.Lock()
 		prev, ok := mgr.retained[shard]
 		if ok = ok && prev.epoch == epoch; ok {
@@ -57,7 +57,7 @@ func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 			mgr.counters.reused.Add(1)
 			return prev.ks
 		}
-		if ks, wait := mgr.baseFromOtherReplica(shard, epoch); ks != nil || !wait && !here {
+		if ks, wait := mgr.baseFromOtherReplica(shard, epoch); ks != nil || !wait && !stillOpen {
 			return ks
 		}
 	}
@@ -67,22 +67,22 @@ func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 // baseFromOtherReplica is like baseKeyspace, for a switchover between two other nodes when this node is a replica of
 // both. It takes the shard from the replica of the old primary. wait is true if the data may become available soon.
 func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
-	d := mgr.opts.Topology.Load()
-	if d.ReplicationFactor <= 2 || d.LocalMember() == nil {
+	topo := mgr.opts.Topology.Load()
+	if topo.ReplicationFactor <= 2 || topo.LocalMember() == nil {
 		return nil, false
 	}
-	a := d.Assignments[shard]
-	from, c := d.ByIncarnation(a.PromotedFrom), mgr.findLocal(a.PromotedFrom)
-	if a.Epoch != epoch+1 || !a.FromSwitchover() || from == nil || !from.HasInSyncReplica(d.LocalMember()) || c == nil {
+	a := topo.Assignments[shard]
+	from, replica := topo.ByIncarnation(a.PromotedFrom), mgr.findLocal(a.PromotedFrom)
+	if a.Epoch != epoch+1 || !a.FromSwitchover() || from == nil || !from.HasInSyncReplica(topo.LocalMember()) || replica == nil {
 		return nil, a.Epoch <= epoch
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	replica.mu.Lock()
+	defer replica.mu.Unlock()
 	// Do not block, because this replica's apply goroutine may be waiting for the calling goroutine.
-	if c.applying || c.closed {
-		return nil, !c.closed
+	if replica.applying || replica.closed {
+		return nil, !replica.closed
 	}
-	s, err := c.standby.Detach(shard) // complete, because the log was committed before the switchover
+	s, err := replica.standby.Detach(shard) // complete, because the log was committed before the switchover
 	if s.KS == nil || err != nil {
 		return nil, false
 	}
@@ -95,6 +95,6 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 }
 
 // replicates reports whether the placement policy makes this node a replica of primary.
-func replicates(d *topology.Topology, primary topology.MemberNumber) bool {
-	return slices.Contains(placement.Replicas(d.Members, primary, d.ReplicationFactor-1), d.Self)
+func replicates(topo *topology.Topology, primary topology.MemberNumber) bool {
+	return slices.Contains(placement.Replicas(topo.Members, primary, topo.ReplicationFactor-1), topo.Self)
 }

@@ -9,13 +9,13 @@ import (
 // under-replicated, because the catalog accepts no replica without it.
 func TestBorrowedShardIsSynced(t *testing.T) {
 	p := newPair(t, 1)
-	d := *p.topo.Load()
-	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[0].PreferredPrimary = 3
-	p.topo.Advance(&d)
-	p.replica.releaseUnneeded(&d)
+	topo := *p.topo.Load()
+	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
+	topo.Assignments[0].PreferredPrimary = 3
+	p.topo.Advance(&topo)
+	p.replica.releaseUnneeded(&topo)
 	p.work(1000)
-	p.primary.ApplyTopology(&d)
+	p.primary.ApplyTopology(&topo)
 	p.until("the replica to be in sync", p.synced)
 	p.awaitCommit()
 	if !t.Failed() {

@@ -45,13 +45,13 @@ type switchoverRequest struct {
 // Clients of the shards are blocked only for the switch itself. If temporary is set, this node is restarting gracefully
 // and remains the shards' preferred primary.
 func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber, shards []int, temporary bool) error {
-	d := mgr.opts.Topology.Load()
+	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	var to *remoteReplica
-	for at, replica := range mgr.remote {
-		m := d.Member(at.Member)
+	for id, replica := range mgr.remote {
+		m := topo.Member(id.Member)
 		if replica.inState(stateInSync) && m != nil && m.State == topology.Up &&
-			(member == at.Member || member == 0 && (to == nil || at.Member < to.id.Member)) {
+			(member == id.Member || member == 0 && (to == nil || id.Member < to.id.Member)) {
 			to = replica
 		}
 	}
@@ -59,10 +59,10 @@ func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber
 	if to == nil {
 		return errNoReplica
 	}
-	g := switchoverRequest{ctx, shards, temporary, make(chan error, 1)}
+	req := switchoverRequest{ctx, shards, temporary, make(chan error, 1)}
 	select {
-	case to.switchovers <- g:
-		return <-g.done
+	case to.switchovers <- req:
+		return <-req.done
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -71,12 +71,12 @@ func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber
 // FailoverPending reports whether this node may be about to be promoted, because it is the only in-sync replica of a
 // member that appears to have failed.
 func (mgr *Manager) FailoverPending() bool {
-	d := mgr.opts.Topology.Load()
-	return slices.ContainsFunc(diskManager{mgr}.countedReplicas(d), func(c *localReplica) bool {
-		n := c.primary.Member
-		return isInSync(d, c) && len(d.InSyncReplicas(n)) == 1 &&
-			(c.disconnectedFor(0) || mgr.opts.Suspected(n) || d.Member(n).State == topology.Down) &&
-			slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == n })
+	topo := mgr.opts.Topology.Load()
+	return slices.ContainsFunc(diskManager{mgr}.countedReplicas(topo), func(replica *localReplica) bool {
+		n := replica.primary.Member
+		return isInSync(topo, replica) && len(topo.InSyncReplicas(n)) == 1 &&
+			(replica.disconnectedFor(0) || mgr.opts.Suspected(n) || topo.Member(n).State == topology.Down) &&
+			slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == n })
 	})
 }
 
@@ -99,9 +99,9 @@ func (r *remoteReplica) serveSwitchback(ctx context.Context, l *replicaLink) err
 
 // borrowedShards returns the shards that this node serves on behalf of the given preferred primary, or of any preferred
 // primary if that is 0.
-func borrowedShards(d *topology.Topology, preferred topology.MemberNumber) (shards []int) {
-	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
+func borrowedShards(topo *topology.Topology, preferred topology.MemberNumber) (shards []int) {
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
 			shards = append(shards, i)
 		}
 	}
@@ -110,13 +110,13 @@ func borrowedShards(d *topology.Topology, preferred topology.MemberNumber) (shar
 
 // switchBack returns the shards whose preferred primary is this replica, once the replica has caught up on them.
 func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
-	for tried, began := 0, time.Now(); ; tried++ {
-		d := r.mgr.opts.Topology.Load()
-		borrowed, m := borrowedShards(d, r.id.Member), d.Member(r.id.Member)
+	for attempts, began := 0, time.Now(); ; attempts++ {
+		topo := r.mgr.opts.Topology.Load()
+		borrowed, m := borrowedShards(topo, r.id.Member), topo.Member(r.id.Member)
 		if len(borrowed) == 0 || m == nil || m.IncarnationID != r.id.IncarnationID || m.State != topology.Up {
 			return nil
 		}
-		if me := d.LocalMember(); me != nil && replicates(d, m.Number) && !m.HasInSyncReplica(me) &&
+		if me := topo.LocalMember(); me != nil && replicates(topo, m.Number) && !m.HasInSyncReplica(me) &&
 			time.Since(began) < reverseLinkTimeout && sleep(ctx, pollInterval) {
 			continue
 		}
@@ -132,17 +132,17 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 			return errors.Join(err, l.cause())
 		} else if err != nil {
 			r.mgr.opts.Logger.Debug("cannot switch shards back yet", "to", r.member.Name, "error", err)
-			time.Sleep(min(time.Duration(tried+1)*pollInterval, time.Second))
+			time.Sleep(min(time.Duration(attempts+1)*pollInterval, time.Second))
 		}
 	}
 }
 
 // switchover makes the replica the primary of the listed shards, which it must already hold. It returns once this node
 // has applied the new topology.
-func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []int, temporary bool) error {
+func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes []int, temporary bool) error {
 	began := time.Now()
-	shards, epochs := make([]*shard.Handle, len(list)), make([]topology.StoredShard, len(list))
-	for i, n := range list {
+	shards, epochs := make([]*shard.Handle, len(indexes)), make([]topology.StoredShard, len(indexes))
+	for i, n := range indexes {
 		shards[i], epochs[i] =
 			r.mgr.opts.Shards[n], topology.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
 	}
@@ -161,12 +161,12 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 		}
 		return err
 	}
-	for r.mgr.ctx.Err() == nil && slices.ContainsFunc(epochs, func(k topology.StoredShard) bool {
-		return r.mgr.opts.Topology.Load().Assignments[k.Shard].Epoch == k.Epoch
+	for r.mgr.ctx.Err() == nil && slices.ContainsFunc(epochs, func(s topology.StoredShard) bool {
+		return r.mgr.opts.Topology.Load().Assignments[s.Shard].Epoch == s.Epoch
 	}) {
 		time.Sleep(time.Millisecond)
 	}
-	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(list), "duration",
+	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(indexes), "duration",
 		time.Since(began))
 	return err
 }
@@ -174,8 +174,8 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 // awaitTopology waits until the replica has applied this node's current topology and made the result durable. Until
 // then its replica data may be the only copy of shards that were switched over to it, and must not be reset or freed.
 func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error {
-	for d := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
-		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= d.Epoch {
+	for topo := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
+		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= topo.Epoch {
 			return err
 		}
 	}
@@ -187,8 +187,8 @@ func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error 
 func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted func() bool) error {
 	for wanted() {
 		reqCtx, cancel := context.WithTimeoutCause(ctx, flushTimeout, errUnresponsive)
-		left, err := l.requestUint64(reqCtx, frameGetUnsaved)
-		if cancel(); err != nil || left == 0 {
+		unsaved, err := l.requestUint64(reqCtx, frameGetUnsaved)
+		if cancel(); err != nil || unsaved == 0 {
 			return err
 		}
 		if !r.switchbackOnly { // a replica saves nothing until the catalog knows that it holds all shards
@@ -222,9 +222,9 @@ func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs
 	if err != nil {
 		return err
 	}
-	h, err := parseInventory(b)
+	inventory, err := parseInventory(b)
 	if err == nil &&
-		slices.ContainsFunc(epochs, func(k topology.StoredShard) bool { return h.epochs[k.Shard] != k.Epoch }) {
+		slices.ContainsFunc(epochs, func(s topology.StoredShard) bool { return inventory.epochs[s.Shard] != s.Epoch }) {
 		err = errIncomplete
 	}
 	for err == nil && r.mgr.opts.Log.Committed() < position {
@@ -242,9 +242,9 @@ const swapTimeout = 2 * time.Second
 // must be an in-sync replica of this node, and this node must be a replica of the target. Otherwise the shard would be
 // under-replicated until a full sync completes.
 func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool {
-	d := mgr.opts.Topology.Load()
-	if d.Assignments[shard].PreferredPrimary != 0 || !replicates(d, to) ||
-		!slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *topology.Member) bool { return m.Number == to }) {
+	topo := mgr.opts.Topology.Load()
+	if topo.Assignments[shard].PreferredPrimary != 0 || !replicates(topo, to) ||
+		!slices.ContainsFunc(topo.InSyncReplicas(topo.Self), func(m *topology.Member) bool { return m.Number == to }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, swapTimeout)

@@ -36,15 +36,15 @@ func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.
 	if user == nil {
 		return ""
 	}
-	d := user.Check(info, args, &c.t.script.keys)
+	denial := user.Check(info, args, &c.t.script.keys)
 	switch log := c.t.env.OnDenied; {
-	case d.Reason == acl.Allowed:
+	case denial.Reason == acl.Allowed:
 	case client == nil: // The client's own node runs the script again and logs the denial.
 		panic(script.Abort{Reason: &unwinding{escalate{}}})
 	case len(c.t.deferred) < maxDenials: // Defer logging, because the script may be rolled back and run again.
-		c.t.Defer(func() { log(client, user, d) })
+		c.t.Defer(func() { log(client, user, denial) })
 	}
-	return deniedInScript[d.Reason]
+	return deniedInScript[denial.Reason]
 }
 
 // CheckACL implements script.ACLChecker.

@@ -65,16 +65,16 @@ func isPlanBatch(call *Call) bool { return !call.Batch.interleave }
 
 // Reset empties the batch and returns the call that will execute it. All calls in a batch must use the same database
 // and RESP version.
-func (g *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
-	g.Calls, g.interleave = g.Calls[:0], false
-	return Call{Cmd: e.batchCmd, DB: db, Now: now, Out: out, Batch: g}
+func (b *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
+	b.Calls, b.interleave = b.Calls[:0], false
+	return Call{Cmd: e.batchCmd, DB: db, Now: now, Out: out, Batch: b}
 }
 
 // SetInterleaved makes the batch interleave the programs of its calls. See CanInterleave.
-func (g *Batch) SetInterleaved() { g.interleave = true }
+func (b *Batch) SetInterleaved() { b.interleave = true }
 
 // SetRepeated makes the call that Reset returned execute a batch of identical calls. See CanRepeat.
-func (g *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.repeatCmd }
+func (b *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.repeatCmd }
 
 // CanRepeat reports whether the call can join a batch of identical calls.
 func (r *registry) CanRepeat(call *Call) bool {
@@ -84,35 +84,35 @@ func (r *registry) CanRepeat(call *Call) bool {
 
 // runRepeated is the program of a batch of identical calls.
 func runRepeated(t *Tx) {
-	g := t.Call.Batch
-	g.Ends = g.Ends[:0]
-	first := &g.Calls[0]
+	batch := t.Call.Batch
+	batch.Ends = batch.Ends[:0]
+	first := &batch.Calls[0]
 	t.Args, t.Cmd = first.Args, first.Cmd
-	t.env.commands[first.Cmd.ID].Repeat(t, len(g.Calls), func() { g.Ends = append(g.Ends, len(t.Out.Buf)) })
+	t.env.commands[first.Cmd.ID].Repeat(t, len(batch.Calls), func() { batch.Ends = append(batch.Ends, len(t.Out.Buf)) })
 }
 
 // sharesLocks reports whether the call's program is read-only. All calls in a batch are alike in this respect.
 func (r *registry) sharesLocks(call *Call) bool {
-	if g := call.Batch; g != nil {
-		call = &g.Calls[0]
+	if batch := call.Batch; batch != nil {
+		call = &batch.Calls[0]
 	}
 	shares := r.commands[call.Cmd.ID].SharesLocks
 	return shares != nil && shares(call.Args)
 }
 
 // Release drops the references to the clients' calls in a finished batch.
-func (g *Batch) Release() {
-	for i := range g.Calls {
-		queue := g.Calls[i].Queue
+func (b *Batch) Release() {
+	for i := range b.Calls {
+		queue := b.Calls[i].Queue
 		clear(queue)
-		g.Calls[i] = Call{Queue: queue[:0]}
+		b.Calls[i] = Call{Queue: queue[:0]}
 	}
 }
 
 // Memory returns the approximate size of the batch's buffers in bytes.
-func (g *Batch) Memory() int {
-	n := cap(g.heads.Buf) + (cap(g.steps)+cap(g.stepScratch))*stepBytes
-	for _, p := range g.interleaved[:cap(g.interleaved)] {
+func (b *Batch) Memory() int {
+	n := cap(b.heads.Buf) + (cap(b.steps)+cap(b.stepScratch))*stepBytes
+	for _, p := range b.interleaved[:cap(b.interleaved)] {
 		if p.run != nil {
 			n += cap(p.run.out.Buf) + cap(p.run.tx.scratch.Buf) + 8*cap(p.run.tx.index)
 		}
@@ -137,51 +137,51 @@ func (e *Env) CanBatch(call *Call) (ok, reads bool) {
 
 // batchSteps returns the steps of all calls in a batch.
 func batchSteps(t *Tx) []Step {
-	g := t.Call.Batch
-	g.heads.Buf, g.heads.Proto = g.heads.Buf[:0], t.Out.Proto
-	g.steps, g.parts = g.steps[:0], g.parts[:0]
+	batch := t.Call.Batch
+	batch.heads.Buf, batch.heads.Proto = batch.heads.Buf[:0], t.Out.Proto
+	batch.steps, batch.parts = batch.steps[:0], batch.parts[:0]
 	t.scratch.Proto = t.Out.Proto // The replies that plans parse are the same in both RESP versions.
-	one := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: &g.heads, buffers: buffers{steps: g.stepScratch}}
-	for i := range g.Calls {
-		call := &g.Calls[i]
-		one.Args, one.Cmd, one.Call = call.Args, call.Cmd, call
+	callTx := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: &batch.heads, buffers: buffers{steps: batch.stepScratch}}
+	for i := range batch.Calls {
+		call := &batch.Calls[i]
+		callTx.Args, callTx.Cmd, callTx.Call = call.Args, call.Cmd, call
 		p := batchPart{plan: t.env.plan(call)}
-		steps := p.plan.Steps(&one)
+		steps := p.plan.Steps(&callTx)
 		if steps == nil {
 			p.plan = nil
 		}
-		g.steps = append(g.steps, steps...)
-		p.head, p.steps = len(g.heads.Buf), len(g.steps)
-		g.parts = append(g.parts, p)
+		batch.steps = append(batch.steps, steps...)
+		p.head, p.steps = len(batch.heads.Buf), len(batch.steps)
+		batch.parts = append(batch.parts, p)
 	}
-	g.stepScratch = one.steps
-	if len(g.steps) == 0 {
+	batch.stepScratch = callTx.steps
+	if len(batch.steps) == 0 {
 		batchReplies(t, nil)
 		return nil
 	}
-	return g.steps
+	return batch.steps
 }
 
 // batchReplies writes the replies of a batch's calls in order.
 func batchReplies(t *Tx, steps []Step) {
-	g := t.Call.Batch
-	one := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: t.Out}
+	batch := t.Call.Batch
+	callTx := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: t.Out}
 	head, from := 0, 0
-	g.Ends = g.Ends[:0]
-	for i, p := range g.parts {
-		call, own := &g.Calls[i], steps[from:p.steps]
-		t.Out.Raw(g.heads.Buf[head:p.head])
+	batch.Ends = batch.Ends[:0]
+	for i, p := range batch.parts {
+		call, callSteps := &batch.Calls[i], steps[from:p.steps]
+		t.Out.Raw(batch.heads.Buf[head:p.head])
 		if p.plan != nil && p.plan.AppendReplies {
-			for j := range own {
-				t.Out.Raw(own[j].Reply)
+			for j := range callSteps {
+				t.Out.Raw(callSteps[j].Reply)
 			}
 		}
 		if p.plan != nil && p.plan.Reply != nil {
-			one.Args, one.Cmd, one.Call = call.Args, call.Cmd, call
-			p.plan.Reply(&one, own)
+			callTx.Args, callTx.Cmd, callTx.Call = call.Args, call.Cmd, call
+			p.plan.Reply(&callTx, callSteps)
 		}
 		head, from = p.head, p.steps
-		g.Ends = append(g.Ends, len(t.Out.Buf))
+		batch.Ends = append(batch.Ends, len(t.Out.Buf))
 	}
 	t.Out.Errs += t.scratch.Errs
 }

@@ -27,22 +27,22 @@ func (r *registry) ScriptKeys(call *Call) int {
 }
 
 // SetScripts makes the call that Reset returned execute a batch of scripts. See ScriptKeys.
-func (g *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
+func (b *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
 
 // runScripts is the program of a batch of scripts. If a script stops the batch, Batch.Ends holds only the replies of
 // the scripts before it.
 func runScripts(t *Tx) {
 	outer := t.Call
-	g := outer.Batch
-	g.Ends = g.Ends[:0]
+	batch := outer.Batch
+	batch.Ends = batch.Ends[:0]
 	t.exec.(*run).confined = true
-	for i := range g.Calls {
-		call := &g.Calls[i]
+	for i := range batch.Calls {
+		call := &batch.Calls[i]
 		t.Call, t.Cmd, t.Args = call, call.Cmd, call.Args
 		if t.env.programs[call.Cmd.ID](t); len(t.deferred) > 0 { // Deferred functions need the client's connection.
 			panic(escalate{})
 		}
-		g.Ends = append(g.Ends, len(t.Out.Buf))
+		batch.Ends = append(batch.Ends, len(t.Out.Buf))
 	}
 	t.Call, t.Cmd, t.Args = outer, outer.Cmd, nil
 }

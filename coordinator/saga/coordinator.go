@@ -56,17 +56,17 @@ type Coordinator struct {
 	id      engine.SagaID
 	handoff *Handoff
 
-	phase       phase
-	attempt     uint64
-	run         *run
-	topo        *topology.Topology // the topology by which the attempt routes its steps
-	links       links              // the participants, in order of first use
-	waiting     int                // the number of participants that have not responded
-	posted      bool               // A posted function has not finished yet.
-	replied     bool               // The client has its reply.
-	noWorkspace bool               // A workspace diverged from the shards, so later attempts run without one.
-	failure     reply.Error        // if set, the call fails with this error instead of being retried
-	escalator   Escalator          // nil if the program may run for as long as it needs
+	phase        phase
+	attempt      uint64
+	run          *run
+	topo         *topology.Topology // the topology by which the attempt routes its steps
+	participants participantList    // the participants, in order of first use
+	waiting      int                // the number of participants that have not responded
+	posted       bool               // A posted function has not finished yet.
+	replied      bool               // The client has its reply.
+	noWorkspace  bool               // A workspace diverged from the shards, so later attempts run without one.
+	failure      reply.Error        // if set, the call fails with this error instead of being retried
+	escalator    Escalator          // nil if the program may run for as long as it needs
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched input. Later attempts
 	// exempt such rounds from the limit.
 	largeInput bool
@@ -94,10 +94,10 @@ type attemptState struct {
 }
 
 // InDoubt reports whether an ended coordinator has left the outcome to the participants.
-func (f *attemptState) InDoubt() bool { return f.inDoubt }
+func (s *attemptState) InDoubt() bool { return s.inDoubt }
 
 // Failed reports whether the reply is an error from the coordinator instead of the program's reply.
-func (f *attemptState) Failed() bool { return f.failed }
+func (s *attemptState) Failed() bool { return s.failed }
 
 // NewCoordinator returns a coordinator for a call, which must own its memory. The handoff is nil unless the call is
 // being resumed after blocking.
@@ -115,8 +115,8 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 	if escalator != nil && !escalator.OnEventLoop() {
 		escalator = nil
 	}
-	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, links: c.links[:0],
-		round: round{places: c.places[:0]}, coordinatorBuffers: c.coordinatorBuffers}
+	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, participants: c.participants[:0],
+		round: round{locations: c.locations[:0]}, coordinatorBuffers: c.coordinatorBuffers}
 }
 
 // UsesPlan reports whether the call runs as a Plan. Only such calls benefit from reusing an ended coordinator.
@@ -138,8 +138,8 @@ func (c *Coordinator) beginAttempt() {
 	c.phase.to(running)
 	c.noteFailedParticipants()
 	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.topology()
-	c.links, c.attemptState, c.round =
-		c.links[:0], attemptState{began: c.env.Liveness.now()}, round{places: c.places[:0]}
+	c.participants, c.attemptState, c.round =
+		c.participants[:0], attemptState{began: c.env.Liveness.now()}, round{locations: c.locations[:0]}
 	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
 		c.run = &c.planRun
 		c.run.resetForPlan(c.env, c.call, plan)
@@ -151,7 +151,7 @@ func (c *Coordinator) beginAttempt() {
 	c.sharedLocks = c.env.sharesLocks(c.call)
 	f := c.env.newFootprint()
 	f.collect(c.call)
-	c.known, c.whole = f.keys, f.whole
+	c.knownKeys, c.fullShards = f.keys, f.fullShards
 }
 
 // proceed advances the state machine until it has to wait for input.
@@ -162,12 +162,12 @@ func (c *Coordinator) proceed() {
 		}
 		// Abort locally too, or the local participant could vote yes to a participant that missed the no vote.
 		if c.phase == aborting && c.refused {
-			if i := c.links.indexToAbort(c.topo.Self); i >= 0 {
+			if i := c.participants.indexToAbort(c.topo.Self); i >= 0 {
 				c.sendDecision(i, engine.RequestAbort)
 			}
 		}
 		// Each participant has either confirmed that it retains the outcome or is protected by an era hold.
-		if c.retainOutcome && !c.links.awaitsReachable() {
+		if c.retainOutcome && !c.participants.awaitsReachable() {
 			c.leaveEra()
 		}
 		if c.waiting > 0 {
@@ -228,15 +228,15 @@ func (c *Coordinator) conclude() {
 	case writes && c.prepare():
 	case c.run.out.Exceeded():
 		c.failTooLarge()
-	case !c.confirmed && len(c.links) > 1 && c.env.Liveness.mayHaveLostLocks(c.began):
+	case !c.confirmed && len(c.participants) > 1 && c.env.Liveness.mayHaveLostLocks(c.began):
 		c.confirmed = true
-		c.steps, c.dest, c.places = nil, nil, c.places[:0]
-		for i := range c.links {
+		c.steps, c.dest, c.locations = nil, nil, c.locations[:0]
+		for i := range c.participants {
 			c.sendRun(i, false)
 		}
 	case writes:
 		c.commit()
-	case len(c.links) > 1 && c.env.Liveness.fenced():
+	case len(c.participants) > 1 && c.env.Liveness.fenced():
 		// Without a lease, its local reads may be older than its remote reads.
 		c.failure, c.mustAbort = ErrDown, true
 	default:
@@ -247,14 +247,14 @@ func (c *Coordinator) conclude() {
 
 func (c *Coordinator) writes() bool {
 	return len(c.run.finalSteps) > 0 || c.run.blocked != nil ||
-		slices.ContainsFunc(c.links, func(l link) bool { return l.wrote })
+		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.wrote })
 }
 
 // prepare sends prepare requests to the participants that have not had one, and reports whether there were any. The
 // local participant goes first; package participant explains why. A purely local saga needs no prepare phase, except to
 // run the steps that the program deferred.
 func (c *Coordinator) prepare() bool {
-	if !c.links.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
+	if !c.participants.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
 		return false
 	}
 	c.steps, c.dest = c.run.finalSteps, nil
@@ -265,13 +265,13 @@ func (c *Coordinator) prepare() bool {
 		return true
 	}
 	now := c.env.Liveness.now()
-	if i := c.links.indexOfMember(c.topo.Self); i >= 0 && !c.links[i].prepareSent {
+	if i := c.participants.indexOfMember(c.topo.Self); i >= 0 && !c.participants[i].prepareSent {
 		c.sendRun(i, true)
 		return true
 	}
 	asked := false
-	for i := range c.links {
-		if !c.links[i].prepareSent {
+	for i := range c.participants {
+		if !c.participants[i].prepareSent {
 			c.began = now // A response to this request proves that the locks are still held.
 			c.sendRun(i, true)
 			asked = true
@@ -294,11 +294,11 @@ func (c *Coordinator) commit() {
 }
 
 // broadcastDecision sends the outcome to all participants.
-func (c *Coordinator) broadcastDecision(how engine.RequestKind) {
+func (c *Coordinator) broadcastDecision(kind engine.RequestKind) {
 	c.enterEra()
-	for i := range c.links {
-		if c.links[i].mayHaveArrived {
-			c.sendDecision(i, how)
+	for i := range c.participants {
+		if c.participants[i].mayHaveArrived {
+			c.sendDecision(i, kind)
 		}
 	}
 }
@@ -306,11 +306,11 @@ func (c *Coordinator) broadcastDecision(how engine.RequestKind) {
 // release ends a read-only saga without waiting for responses. A participant that misses the request contacts the
 // coordinator later, and has nothing to roll back.
 func (c *Coordinator) release() {
-	for i := range c.links {
-		l := &c.links[i]
-		o := c.newRequest(engine.RequestCommit)
-		o.NoResponse = true
-		c.port.SendRequest(l.to, l.incarnation, o)
+	for i := range c.participants {
+		p := &c.participants[i]
+		req := c.newRequest(engine.RequestCommit)
+		req.NoResponse = true
+		c.port.SendRequest(p.member, p.incarnation, req)
 	}
 	c.phase.to(ended)
 }
@@ -354,7 +354,7 @@ func (c *Coordinator) PostDone() {
 // steps need.
 func (c *Coordinator) WaitsForLocks() bool {
 	return (c.phase == running || c.phase == concluding) &&
-		slices.ContainsFunc(c.links, func(l link) bool { return l.waiting && l.waitsForLocks })
+		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.waiting && p.waitsForLocks })
 }
 
 // Tick resends the requests that have gone unanswered since the previous tick, and retries an attempt that was waiting
@@ -363,11 +363,11 @@ func (c *Coordinator) Tick() {
 	if c.phase == awaitingTopology {
 		c.beginAttempt()
 	}
-	for i := range c.links {
-		if l := &c.links[i]; l.waiting && l.idleSinceTick {
+	for i := range c.participants {
+		if p := &c.participants[i]; p.waiting && p.idleSinceTick {
 			c.resend(i)
 		} else {
-			l.idleSinceTick = true
+			p.idleSinceTick = true
 		}
 	}
 	c.proceed()
@@ -377,8 +377,8 @@ func (c *Coordinator) Tick() {
 // that adds no information and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
 	c.leaveEra()
-	for i := range c.links {
-		c.links[i].releaseEraHold(c.env, c.era)
+	for i := range c.participants {
+		c.participants[i].releaseEraHold(c.env, c.era)
 	}
 	c.phase = ended
 	if c.run != nil {

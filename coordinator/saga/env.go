@@ -30,15 +30,15 @@ type Env struct {
 	Liveness Liveness
 
 	// What the shards of this node share.
-	Config      atomic.Pointer[engine.Config]
-	Log         *changelog.Log      // the node's change log, or nil
-	Memory      *shard.Memory       // keeps the node within its maxmemory
-	Tally       *engine.KeyCounter  // counts the keys in the shards; may be nil
-	KeyCounters engine.NodeCounters // accumulates the counters of the shards that this node has closed
-	Tracking    *engine.Tracking    // sends invalidations for client-side caching; nil if no client can cache keys
+	Config         atomic.Pointer[engine.Config]
+	Log            *changelog.Log      // the node's change log, or nil
+	Memory         *shard.Memory       // keeps the node within its maxmemory
+	LiveKeyCounter *engine.KeyCounter  // counts the keys in the shards; may be nil
+	KeyCounters    engine.NodeCounters // accumulates the counters of the shards that this node has closed
+	Tracking       *engine.Tracking    // sends invalidations for client-side caching; nil if no client can cache keys
 
 	// Chunks limits how much of a large value a command handles at a time.
-	Slices SliceLimits
+	Chunks ChunkLimits
 	// Cold is set when the node holds so many keys that prefetching pays off. See shard.PrefetchMinKeys.
 	Cold atomic.Bool
 
@@ -95,7 +95,7 @@ func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle,
 		Table:    table,
 		Topology: &topology.Store{},
 		Memory:   shard.NewMemory(),
-		Slices:   DefaultSliceLimits,
+		Chunks:   DefaultChunkLimits,
 		Scripts:  script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
 		registry: registry{
 			programs:      make([]Program, table.Len()),
@@ -158,9 +158,9 @@ const (
 // extent that their clocks agree. The time now is in Unix milliseconds.
 func (e *Env) NewID(now int64) engine.SagaID {
 	for {
-		was := e.lastID.Load()
-		id := max(was+1, uint64(max(now-idEpoch, 1))<<idSerialBits)
-		if e.lastID.CompareAndSwap(was, id) {
+		last := e.lastID.Load()
+		id := max(last+1, uint64(max(now-idEpoch, 1))<<idSerialBits)
+		if e.lastID.CompareAndSwap(last, id) {
 			return engine.SagaID(id<<idIncarnationBits | uint64(e.Incarnation()))
 		}
 	}
@@ -176,8 +176,8 @@ func (e *Env) topology() *topology.Topology {
 
 // Incarnation returns the incarnation ID of this process, or 0 until the node has joined a cluster.
 func (e *Env) Incarnation() topology.IncarnationID {
-	if me := e.topology().LocalMember(); me != nil {
-		return me.IncarnationID
+	if self := e.topology().LocalMember(); self != nil {
+		return self.IncarnationID
 	}
 	return 0
 }
@@ -205,13 +205,13 @@ func (e *Env) unsupportedSteps(steps []Step) bool {
 	if e.Topology == nil {
 		return false
 	}
-	d := e.Topology.Load()
-	return d.MixedVersions && slices.ContainsFunc(steps, func(s Step) bool {
-		at := s.Shard
+	topo := e.Topology.Load()
+	return topo.MixedVersions && slices.ContainsFunc(steps, func(s Step) bool {
+		shardIndex := s.Shard
 		if s.Key > 0 && s.Each == nil {
-			at = e.ShardOf(s.Args[s.Key])
+			shardIndex = e.ShardOf(s.Args[s.Key])
 		}
-		return s.Cmd != nil && d.LacksCommand(d.Assignments[at].Primary, s.Cmd.Number)
+		return s.Cmd != nil && topo.LacksCommand(topo.Assignments[shardIndex].Primary, s.Cmd.Number)
 	})
 }
 

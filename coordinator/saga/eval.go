@@ -98,24 +98,24 @@ func ParseScriptArgs(req *script.Request, cmd *command.Info, args [][]byte) repl
 }
 
 // beginScript prepares t to run a script and returns the script's flags.
-func (t *Tx) beginScript(what *script.Request) script.Flags {
+func (t *Tx) beginScript(request *script.Request) script.Flags {
 	if t.script == nil {
 		t.script = &scriptRun{}
 	}
 	req, caller := &t.script.req, &t.script.caller
-	*req = *what
+	*req = *request
 	flags := declaredFlags(t.env.Scripts, req)
 	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: req.ReadOnly || flags&script.NoWrites != 0,
 		allowOOM: flags&script.AllowOOM != 0}
 	return flags
 }
 
-func (t *Tx) runScript(what script.Request) {
-	if reason := ParseScriptArgs(&what, t.Cmd, t.Args); reason != "" {
+func (t *Tx) runScript(request script.Request) {
+	if reason := ParseScriptArgs(&request, t.Cmd, t.Args); reason != "" {
 		t.Out.Error(reason)
 		return
 	}
-	flags := t.beginScript(&what)
+	flags := t.beginScript(&request)
 	req, caller := &t.script.req, &t.script.caller
 	if t.Call.Admit != nil && !caller.readOnly {
 		if reason := t.Call.Admit(applyScriptFlags(0, flags) | command.Stale); reason != "" {
@@ -189,16 +189,16 @@ func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 }
 
 // applyScriptFlags adjusts a command's flags for the flags that its script declares.
-func applyScriptFlags(flags command.Flag, own script.Flags) command.Flag {
-	if own&script.AllowStale == 0 {
+func applyScriptFlags(flags command.Flag, scriptFlags script.Flags) command.Flag {
+	if scriptFlags&script.AllowStale == 0 {
 		flags &^= command.Stale
 	}
 	switch {
-	case own&script.Compat != 0, flags&command.ReadOnly != 0:
+	case scriptFlags&script.Compat != 0, flags&command.ReadOnly != 0:
 		return flags
-	case own&script.NoWrites != 0:
+	case scriptFlags&script.NoWrites != 0:
 		return flags &^ command.MayReplicate
-	case own&script.AllowOOM != 0:
+	case scriptFlags&script.AllowOOM != 0:
 		return flags | command.Write
 	}
 	return flags | command.Write | command.DenyOOM
@@ -276,12 +276,12 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	c.t.Run(info, args)
 	checkLimit(w)
 	c.recordCall(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.monitorArgs(args)}, w.Buf[from:])
-	r, byMessages := c.t.exec.(*run)
-	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || !byMessages) {
+	r, coordinated := c.t.exec.(*run)
+	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || !coordinated) {
 		c.read, c.t.scripted, c.t.replyUnused = true, false, false
 		c.t.trackKeys(c.t.script.req.Keys)
 	}
-	if byMessages {
+	if coordinated {
 		r.noteReply(info, w.Buf[from:])
 	}
 }
@@ -338,8 +338,8 @@ func (c *scriptCaller) monitorArgs(args [][]byte) [][]byte {
 	if !c.t.env.Monitored.Load() {
 		return nil
 	}
-	for _, word := range args {
-		c.monitorBytes += len(word) + sliceHeaderBytes
+	for _, arg := range args {
+		c.monitorBytes += len(arg) + sliceHeaderBytes
 	}
 	if c.monitorBytes > maxMonitorBytes {
 		args = args[:1]

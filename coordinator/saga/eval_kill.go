@@ -9,21 +9,21 @@ type KillResult struct {
 
 // KillSlow kills the slow scripts of a kind that have not written. Unlike Kill, it does not fall back to the oldest
 // script, because in a cluster that choice depends on all nodes.
-func (r *ScriptTracker) KillSlow(kind ScriptKind) (k KillResult) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, s := range r.ofKind(kind) {
-		k.Running++
-		if k.Oldest == 0 || s.since < k.Oldest {
-			k.Oldest = s.since
+func (st *ScriptTracker) KillSlow(kind ScriptKind) (result KillResult) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	for _, s := range st.ofKind(kind) {
+		result.Running++
+		if result.Oldest == 0 || s.since < result.Oldest {
+			result.Oldest = s.since
 		}
 		if !s.slow {
 			continue
 		}
-		if k.Slow++; !s.wrote {
+		if result.Slow++; !s.wrote {
 			s.kill.Store(true)
-			k.Killed++
+			result.Killed++
 		}
 	}
-	return k
+	return result
 }

@@ -11,17 +11,17 @@ import (
 
 // footprint holds the keys and shards that a call is known to use before it runs.
 type footprint struct {
-	env  *Env
-	keys []keyRef
-	need shard.Set
+	env    *Env
+	keys   []keyRef
+	shards shard.Set
 	// fullShards holds the shards in which the call needs every key.
-	whole      shard.Set
+	fullShards shard.Set
 	keyScratch []command.KeyPos
 }
 
 func (e *Env) newFootprint() footprint {
 	shards := e.Slots.Shards()
-	return footprint{env: e, need: shard.NewSet(shards), whole: shard.NewSet(shards)}
+	return footprint{env: e, shards: shard.NewSet(shards), fullShards: shard.NewSet(shards)}
 }
 
 // keyRef is a key of a call, along with its shard.
@@ -33,21 +33,21 @@ type keyRef struct {
 
 // collect computes the footprint of a call or a batch.
 func (f *footprint) collect(call *Call) {
-	clear(f.need)
-	clear(f.whole)
+	clear(f.shards)
+	clear(f.fullShards)
 	f.keys = f.keys[:0]
-	switch g := call.Batch; {
-	case g == nil:
+	switch batch := call.Batch; {
+	case batch == nil:
 		f.add(call)
 	case call.Cmd == f.env.repeatCmd:
-		f.add(&g.Calls[0])
+		f.add(&batch.Calls[0])
 	default:
-		for i := range g.Calls {
-			f.add(&g.Calls[i])
+		for i := range batch.Calls {
+			f.add(&batch.Calls[i])
 		}
 	}
-	for w := range f.whole {
-		f.need[w] |= f.whole[w]
+	for w := range f.fullShards {
+		f.shards[w] |= f.fullShards[w]
 	}
 }
 
@@ -66,29 +66,29 @@ func (f *footprint) add(call *Call) {
 	}
 	if f.mayUseAnyShard(call) {
 		for i := range f.env.Slots.Shards() {
-			f.need.Add(i)
+			f.shards.Add(i)
 		}
 	}
 }
 
 // StartSlot returns the first slot of a call that visits shards one at a time, as SCAN does. It returns false if the
 // call is not of that kind or is scoped to this node.
-func (r *registry) StartSlot(call *Call) (in uint16, ok bool) {
-	begins := r.commands[call.Cmd.ID].StartSlot
-	if begins == nil || call.NodeScope != nil {
+func (r *registry) StartSlot(call *Call) (start uint16, ok bool) {
+	startSlot := r.commands[call.Cmd.ID].StartSlot
+	if startSlot == nil || call.NodeScope != nil {
 		return 0, false
 	}
-	return begins(call.Args)
+	return startSlot(call.Args)
 }
 
 // mayUseAnyShard reports whether the call may discover keys on any shard.
 func (f *footprint) mayUseAnyShard(call *Call) bool {
-	finds := func(cmd *command.Info, args [][]byte) bool {
-		anywhere := f.env.commands[cmd.ID].AnyShard
-		return anywhere != nil && anywhere(args)
+	usesAnyShard := func(cmd *command.Info, args [][]byte) bool {
+		anyShard := f.env.commands[cmd.ID].AnyShard
+		return anyShard != nil && anyShard(args)
 	}
-	return finds(call.Cmd, call.Args) ||
-		slices.ContainsFunc(call.Queue, func(q Queued) bool { return finds(q.Cmd, q.Args) })
+	return usesAnyShard(call.Cmd, call.Args) ||
+		slices.ContainsFunc(call.Queue, func(q Queued) bool { return usesAnyShard(q.Cmd, q.Args) })
 }
 
 // selectName is the name of SELECT, which changes the database for the rest of a transaction.
@@ -105,15 +105,15 @@ func selectedDB(args [][]byte, db int) int {
 
 func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db int) {
 	if cmd == call.Cmd && f.env.commands[cmd.ID].StartSlot != nil {
-		if in, ok := f.env.StartSlot(call); ok {
-			f.need.Add(f.env.Slots.Shard(in))
+		if start, ok := f.env.StartSlot(call); ok {
+			f.shards.Add(f.env.Slots.Shard(start))
 		}
 		return
 	}
 	if cmd.Route == command.RouteBroadcast || cmd.Route == command.RouteCatalog {
 		for i := range f.env.Slots.Shards() {
 			if call.includesShard(cmd, i) {
-				f.whole.Add(i)
+				f.fullShards.Add(i)
 			}
 		}
 	}
@@ -136,6 +136,6 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 
 func (f *footprint) addKey(name []byte, db int) {
 	shard := f.env.ShardOf(name)
-	f.need.Add(shard)
+	f.shards.Add(shard)
 	f.keys = append(f.keys, keyRef{name, db, shard})
 }

@@ -46,7 +46,7 @@ func (r *Runner) RolledBack() bool { return !r.committed }
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed = false
 	if fastPath := r.env.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
-		call.Out.After = max(call.Out.After, r.logEnd())
+		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.logEnd())
 		return true
 	}
 	r.collect(call)
@@ -144,7 +144,7 @@ const lockAttempts = 16
 // begin locks all needed shards and reports whether it succeeded.
 func (r *Runner) begin(writes bool) bool {
 	for range lockAttempts {
-		if r.txn.TryBegin(r.need, writes) {
+		if r.txn.TryBegin(r.shards, writes) {
 			return true
 		}
 		runtime.Gosched()
@@ -154,7 +154,7 @@ func (r *Runner) begin(writes bool) bool {
 
 // needsRemoteShard reports whether any needed shard is on another node.
 func (r *Runner) needsRemoteShard() bool {
-	for w, set := range r.need {
+	for w, set := range r.shards {
 		for ; set != 0; set &= set - 1 {
 			if r.env.Shards[w*64+bits.TrailingZeros64(set)].RemotePrimary() != 0 {
 				return true
@@ -168,7 +168,7 @@ func (r *Runner) needsRemoteShard() bool {
 // node.
 func (r *Runner) mustWait(now int64) bool {
 	wait := r.txn.AnyClosed()
-	r.whole.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
+	r.fullShards.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
 	if wait {
 		return true
 	}
@@ -198,7 +198,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 			panic(escalate{})
 		}
 		s.to = len(w.Buf)
-		if w.Exceeded() && t.copiesData(steps, w) {
+		if w.Exceeded() && t.fetchesInput(steps, w) {
 			panic(escalate{}) // The coordinator exempts such a round from the limit.
 		}
 		checkLimit(w)
@@ -215,40 +215,40 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 		if s.Key == 0 || s.Each != nil {
 			continue
 		}
-		in := slot.Of(s.Args[s.Key])
-		r.txn.QueuePrefetch(r.env.Slots.Shard(in), t.DB, in, s.Args[s.Key])
+		keySlot := slot.Of(s.Args[s.Key])
+		r.txn.QueuePrefetch(r.env.Slots.Shard(keySlot), t.DB, keySlot, s.Args[s.Key])
 	}
 	r.txn.Prefetch()
 }
 
 // step runs one step. It returns false if the step cannot run inline.
 func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
-	at, in := s.Shard, uint16(0)
+	shardIndex, keySlot := s.Shard, uint16(0)
 	if s.Key > 0 && s.Each == nil {
-		in = slot.Of(s.Args[s.Key])
-		at = r.env.Slots.Shard(in)
+		keySlot = slot.Of(s.Args[s.Key])
+		shardIndex = r.env.Slots.Shard(keySlot)
 	}
-	if !r.txn.Holds(at) && !r.txn.TryAdd(at) { // A computed key can lead to a shard that is not locked yet.
+	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex) { // A computed key can lead to a shard that is not locked yet.
 		return false
 	}
 	if s.Wait != nil {
-		if r.txn.KeyBlocked(at, t.DB, s.Args[s.Key], t.Now) {
+		if r.txn.KeyBlocked(shardIndex, t.DB, s.Args[s.Key], t.Now) {
 			return false
 		}
-		r.txn.AddWaiter(at, t.DB, in, s.Args[s.Key], s.Wait)
+		r.txn.AddWaiter(shardIndex, t.DB, keySlot, s.Args[s.Key], s.Wait)
 		return true
 	}
 	r.request = engine.Request{
-		Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
+		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
 	}
 	if s.Each != nil {
-		return r.txn.StepEach(at, &r.request, s.Each)
+		return r.txn.StepEach(shardIndex, &r.request, s.Each)
 	}
-	if s.Key == 0 && !r.whole.Has(at) && r.txn.ShardBlocked(at) {
+	if s.Key == 0 && !r.fullShards.Has(shardIndex) && r.txn.ShardBlocked(shardIndex) {
 		return false
 	}
-	r.request.MaxElements = r.env.Slices.MaxInline
-	return r.txn.Step(at, &r.request)
+	r.request.MaxElements = r.env.Chunks.MaxInline
+	return r.txn.Step(shardIndex, &r.request)
 }
 
 // lockedShards implements executor.
@@ -258,7 +258,7 @@ func (r *Runner) lockedShards(t *Tx) []shard.View {
 	for i, h := range r.env.Shards {
 		switch {
 		case !t.Call.includesShard(t.Cmd, i):
-		case !r.whole.Has(i):
+		case !r.fullShards.Has(i):
 			return nil
 		default:
 			r.views = append(r.views, h.View())

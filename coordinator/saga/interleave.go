@@ -36,10 +36,10 @@ func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
 
 // runInterleaved is the program of an interleaved batch.
 func runInterleaved(t *Tx) {
-	g := t.Call.Batch
+	batch := t.Call.Batch
 	outer := t.exec.(*run)
-	g.startInterleaved(t, outer.onEventLoop)
-	list := g.interleaved
+	batch.startInterleaved(t, outer.onEventLoop)
+	list := batch.interleaved
 	defer func() {
 		for i := range list {
 			if list[i].duplicateOf < 0 {
@@ -50,14 +50,14 @@ func runInterleaved(t *Tx) {
 	for advanceInterleaved(list) {
 		runInterleavedRound(t, list)
 	}
-	g.Ends, g.heads.Buf = g.Ends[:0], g.heads.Buf[:0]
+	batch.Ends, batch.heads.Buf = batch.Ends[:0], batch.heads.Buf[:0]
 	for i := range list {
 		p := list[i]
 		if p.duplicateOf >= 0 {
 			p.run = list[p.duplicateOf].run
 		}
 		if p.run.escalated || p.run.tooLarge {
-			g.Ends = append(g.Ends, RunSeparately)
+			batch.Ends = append(batch.Ends, RunSeparately)
 			continue
 		}
 		if p.duplicateOf < 0 {
@@ -65,7 +65,7 @@ func runInterleaved(t *Tx) {
 		}
 		t.Out.Raw(p.run.out.Buf)
 		t.Out.Errs += p.run.out.Errs
-		g.Ends = append(g.Ends, len(t.Out.Buf))
+		batch.Ends = append(batch.Ends, len(t.Out.Buf))
 	}
 }
 
@@ -74,15 +74,15 @@ func runInterleaved(t *Tx) {
 const RunSeparately = -1
 
 // startInterleaved starts the programs of all calls, reusing the memory of earlier runs.
-func (g *Batch) startInterleaved(t *Tx, onEventLoop bool) {
-	g.interleaved = slices.Grow(g.interleaved[:0], len(g.Calls))[:len(g.Calls)]
-	for i := range g.Calls {
-		call, p := &g.Calls[i], &g.interleaved[i]
+func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
+	b.interleaved = slices.Grow(b.interleaved[:0], len(b.Calls))[:len(b.Calls)]
+	for i := range b.Calls {
+		call, p := &b.Calls[i], &b.interleaved[i]
 		call.Now = t.Now
 		if p.run == nil {
 			p.run = &run{}
 		}
-		if p.duplicateOf = findDuplicate(g.Calls[:i], call); p.duplicateOf >= 0 {
+		if p.duplicateOf = findDuplicate(b.Calls[:i], call); p.duplicateOf >= 0 {
 			p.done = true
 			continue
 		}
@@ -122,35 +122,35 @@ func advanceInterleaved(list []interleavedCall) (more bool) {
 // runInterleavedRound runs the pending steps of the programs as one round. All replies of a round use the same RESP
 // version, so programs that need the other version wait for the next round.
 func runInterleavedRound(t *Tx, list []interleavedCall) {
-	g := t.Call.Batch
-	g.steps = g.steps[:0]
-	w := reply.Writer{Buf: g.heads.Buf} // Append, because the replies of earlier rounds are still in use.
+	batch := t.Call.Batch
+	batch.steps = batch.steps[:0]
+	w := reply.Writer{Buf: batch.heads.Buf} // Append, because the replies of earlier rounds are still in use.
 	for i := range list {
 		if p := &list[i]; !p.done && (w.Proto == 0 || w.Proto == p.run.dest.Proto) {
 			w.Proto = p.run.dest.Proto
-			g.steps = append(g.steps, p.run.steps...)
+			batch.steps = append(batch.steps, p.run.steps...)
 		}
 	}
-	t.DoIn(&w, g.steps)
-	done := g.steps
+	t.DoIn(&w, batch.steps)
+	done := batch.steps
 	for i := range list {
 		p := &list[i]
 		if p.done || p.run.dest.Proto != w.Proto {
 			continue
 		}
-		to := p.run.dest
+		dest := p.run.dest
 		for j := range p.run.steps {
 			s := &p.run.steps[j]
-			if to == &p.run.tx.scratch {
+			if dest == &p.run.tx.scratch {
 				s.Reply, s.to = done[j].Reply, replySet
 				continue
 			}
-			s.from = len(to.Buf)
-			to.Buf = append(to.Buf, done[j].Reply...)
-			s.to = len(to.Buf)
+			s.from = len(dest.Buf)
+			dest.Buf = append(dest.Buf, done[j].Reply...)
+			s.to = len(dest.Buf)
 		}
 		done = done[len(p.run.steps):]
 		p.run.steps = nil
 	}
-	g.heads.Buf = w.Buf
+	batch.heads.Buf = w.Buf
 }

@@ -34,7 +34,7 @@ func checkLimit(w *reply.Writer) {
 
 // fetchesInput reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply
 // limit, because its replies are no larger than the stored data. BITOP of thirty large bitmaps is an example.
-func (t *Tx) copiesData(steps []Step, w *reply.Writer) bool {
+func (t *Tx) fetchesInput(steps []Step, w *reply.Writer) bool {
 	if w != &t.scratch && w.Borrowed == nil || t.Call.Allowance == engine.Probation {
 		return false
 	}
@@ -54,7 +54,7 @@ func (t *Tx) copiesData(steps []Step, w *reply.Writer) bool {
 
 // mayExceedLimit reports whether the current round is exempt from the reply limit.
 func (c *Coordinator) mayExceedLimit() bool {
-	return c.run.plan == nil && c.dest != nil && c.run.tx.copiesData(c.steps, c.dest)
+	return c.run.plan == nil && c.dest != nil && c.run.tx.fetchesInput(c.steps, c.dest)
 }
 
 // allowance returns the limit class for the current round. Rounds are examined for an exemption only after one has
@@ -84,22 +84,22 @@ func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance
 // attempt has failed since, because those steps may have caused the failure. The calls of a batch keep that class when
 // they run separately.
 func (c *Coordinator) noteFailedParticipants() {
-	if len(c.links) == 0 {
+	if len(c.participants) == 0 {
 		return
 	}
-	d := c.env.topology()
-	failed := func(l link) bool {
-		m := d.Member(l.to)
-		return l.stepsSent && l.to != d.Self &&
-			(l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == topology.Down)
+	topo := c.env.topology()
+	failed := func(p participantState) bool {
+		m := topo.Member(p.member)
+		return p.stepsSent && p.member != topo.Self &&
+			(p.lost || m == nil || m.IncarnationID != p.incarnation || m.State == topology.Down)
 	}
-	if !slices.ContainsFunc(c.links, failed) {
+	if !slices.ContainsFunc(c.participants, failed) {
 		return
 	}
 	c.call.Allowance = engine.Probation
-	if g := c.call.Batch; g != nil {
-		for i := range g.Calls {
-			g.Calls[i].Allowance = engine.Probation
+	if batch := c.call.Batch; batch != nil {
+		for i := range batch.Calls {
+			batch.Calls[i].Allowance = engine.Probation
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // participantState is a coordinator's state for one participant.
-type link struct {
-	to          topology.MemberNumber
+type participantState struct {
+	member      topology.MemberNumber
 	incarnation topology.IncarnationID
 	// The incarnation that must still acknowledge retaining the outcome, or 0; see participant.Eras.Hold.
 	heldFor        topology.IncarnationID
@@ -30,12 +30,12 @@ type link struct {
 }
 
 // participantList holds the participants of an attempt, in order of first use.
-type links []link
+type participantList []participantState
 
 // indexOfMember returns the index of the participant on a member, or -1 if there is none.
-func (list links) indexOfMember(n topology.MemberNumber) int {
+func (list participantList) indexOfMember(n topology.MemberNumber) int {
 	for i := range list {
-		if list[i].to == n {
+		if list[i].member == n {
 			return i
 		}
 	}
@@ -44,42 +44,42 @@ func (list links) indexOfMember(n topology.MemberNumber) int {
 
 // indexOfIncarnation returns the index of the participant on whose behalf incarnation p responds, or -1 if there is
 // none.
-func (list links) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
-	if i := slices.IndexFunc(list, func(l link) bool { return l.incarnation == p }); i >= 0 {
+func (list participantList) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
+	if i := slices.IndexFunc(list, func(part participantState) bool { return part.incarnation == p }); i >= 0 {
 		return i
 	}
-	d := e.topology()
-	return slices.IndexFunc(list, func(l link) bool {
-		m, as := d.Successor(l.incarnation)
-		return m != nil && as == p
+	topo := e.topology()
+	return slices.IndexFunc(list, func(part participantState) bool {
+		m, successor := topo.Successor(part.incarnation)
+		return m != nil && successor == p
 	})
 }
 
 // mayHaveVoted reports whether a participant on another node may have voted to commit and may still act on that. This
 // includes one that is down and has no disk, because its process may be alive behind a partition.
-func (list links) mayHaveVoted(d *topology.Topology) bool {
-	return slices.ContainsFunc(list, func(l link) bool {
-		m, _ := d.Successor(l.incarnation)
-		return l.prepareSent && l.mayHaveArrived && m != nil && m.Number != d.Self
+func (list participantList) mayHaveVoted(topo *topology.Topology) bool {
+	return slices.ContainsFunc(list, func(p participantState) bool {
+		m, _ := topo.Successor(p.incarnation)
+		return p.prepareSent && p.mayHaveArrived && m != nil && m.Number != topo.Self
 	})
 }
 
 // anyRemote reports whether any participant is on a member other than self.
-func (list links) anyRemote(self topology.MemberNumber) bool {
-	return slices.ContainsFunc(list, func(l link) bool { return l.to != self })
+func (list participantList) anyRemote(self topology.MemberNumber) bool {
+	return slices.ContainsFunc(list, func(p participantState) bool { return p.member != self })
 }
 
 // awaitsReachable reports whether a reachable participant has yet to respond.
-func (list links) awaitsReachable() bool {
-	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && l.heldFor == 0 })
+func (list participantList) awaitsReachable() bool {
+	return slices.ContainsFunc(list, func(p participantState) bool { return p.waiting && p.heldFor == 0 })
 }
 
 // releaseEraHold records that the participant no longer has to be told to retain the outcome of a saga from the given
 // era.
-func (l *link) releaseEraHold(e *Env, era uint32) {
-	if l.heldFor != 0 {
-		e.Eras.Release(l.heldFor, era)
-		l.heldFor = 0
+func (p *participantState) releaseEraHold(e *Env, era uint32) {
+	if p.heldFor != 0 {
+		e.Eras.Release(p.heldFor, era)
+		p.heldFor = 0
 	}
 }
 
@@ -94,20 +94,20 @@ type coordinatorBuffers struct {
 }
 
 // Memory returns the approximate capacity of the reply buffers in bytes.
-func (m *coordinatorBuffers) Memory() int {
-	return cap(m.replies) + cap(m.planRun.out.Buf) + cap(m.planRun.tx.scratch.Buf)
+func (b *coordinatorBuffers) Memory() int {
+	return cap(b.replies) + cap(b.planRun.out.Buf) + cap(b.planRun.tx.scratch.Buf)
 }
 
 // saveReplies copies the replies out of a response. The copies stay valid until the next round.
-func (m *coordinatorBuffers) saveReplies(a *engine.SagaResponse) (out []byte, ends []int) {
-	n, k := len(m.replies), len(m.ends)
-	m.replies, m.ends = append(m.replies, a.Out...), append(m.ends, a.Ends...)
-	return m.replies[n:len(m.replies):len(m.replies)], m.ends[k:len(m.ends):len(m.ends)]
+func (b *coordinatorBuffers) saveReplies(resp *engine.SagaResponse) (out []byte, ends []int) {
+	n, k := len(b.replies), len(b.ends)
+	b.replies, b.ends = append(b.replies, resp.Out...), append(b.ends, resp.Ends...)
+	return b.replies[n:len(b.replies):len(b.replies)], b.ends[k:len(b.ends):len(b.ends)]
 }
 
 // indexToAbort returns the index of the participant on a member if a request may have reached it and it has not been
 // told to abort. Otherwise it returns -1.
-func (list links) indexToAbort(to topology.MemberNumber) int {
+func (list participantList) indexToAbort(to topology.MemberNumber) int {
 	if i := list.indexOfMember(to); i >= 0 && list[i].mayHaveArrived && list[i].kind != engine.RequestAbort {
 		return i
 	}

@@ -33,26 +33,26 @@ type Liveness struct {
 }
 
 // LeaseRegained must be called when the node gets a lease after its previous one expired.
-func (p *Liveness) LeaseRegained() {
-	if p.Clock != nil {
-		p.confirmUntil.Store(p.Clock() + confirmAfterLapse)
+func (l *Liveness) LeaseRegained() {
+	if l.Clock != nil {
+		l.confirmUntil.Store(l.Clock() + confirmAfterLapse)
 	}
 }
 
-func (p *Liveness) now() int64 {
-	if p.Clock == nil {
+func (l *Liveness) now() int64 {
+	if l.Clock == nil {
 		return 0
 	}
-	return p.Clock()
+	return l.Clock()
 }
 
-func (p *Liveness) fenced() bool { return p.Fenced != nil && p.Fenced() }
+func (l *Liveness) fenced() bool { return l.Fenced != nil && l.Fenced() }
 
 // mayHaveLostLocks reports whether a lock may have been lost since the given time.
-func (p *Liveness) mayHaveLostLocks(since int64) bool {
-	if p.Clock == nil {
+func (l *Liveness) mayHaveLostLocks(since int64) bool {
+	if l.Clock == nil {
 		return false
 	}
-	now := p.Clock()
-	return now-since >= confirmAfter || now < p.confirmUntil.Load()
+	now := l.Clock()
+	return now-since >= confirmAfter || now < l.confirmUntil.Load()
 }

@@ -38,8 +38,8 @@ func (p *Plan) run(t *Tx) {
 // SingleKeyCommand returns the command to execute for a call of cmd with argc arguments. That is the equivalent engine
 // command if the call has a single key and there is one, and cmd otherwise.
 func (r *registry) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
-	if one := r.singleKey[cmd.ID]; one != nil && argc == 2 {
-		return one
+	if single := r.singleKey[cmd.ID]; single != nil && argc == 2 {
+		return single
 	}
 	return cmd
 }

@@ -35,44 +35,44 @@ func (r *run) noteReply(cmd *command.Info, reply []byte) {
 }
 
 // next returns the next name in the reply, or nil if there is none.
-func (h *readahead) next() []byte {
-	for h.offset < len(h.reply) {
-		line := h.reply[h.offset:]
+func (r *readahead) next() []byte {
+	for r.offset < len(r.reply) {
+		line := r.reply[r.offset:]
 		end := bytes.IndexByte(line, '\n') + 1
 		if line[0] != '$' || line[1] == '-' {
-			h.offset += end
+			r.offset += end
 			continue
 		}
 		text, size := reply.Bulk(line)
-		h.offset += size
+		r.offset += size
 		return text
 	}
 	return nil
 }
 
 // predict returns the keys that the script will probably access after key and that are not in the workspace yet.
-func (h *readahead) predict(key []byte, d *workspace) (names [][]byte) {
-	if h.window == 0 {
+func (r *readahead) predict(key []byte, ws *workspace) (names [][]byte) {
+	if r.window == 0 {
 		return nil
 	}
-	from := h.offset
-	name := h.next()
+	from := r.offset
+	name := r.next()
 	for name != nil && !bytes.Equal(name, key) {
-		name = h.next()
+		name = r.next()
 	}
 	if name == nil {
-		h.offset = from // The key is not named in the reply.
+		r.offset = from // The key is not named in the reply.
 		return nil
 	}
-	for len(names) < h.window-1 {
-		if name = h.next(); name == nil {
+	for len(names) < r.window-1 {
+		if name = r.next(); name == nil {
 			break
 		}
-		if !bytes.Equal(name, key) && (d == nil || !d.keys.has(name) && !d.shardOnly.has(name)) {
+		if !bytes.Equal(name, key) && (ws == nil || !ws.keys.contains(name) && !ws.shardOnly.contains(name)) {
 			names = append(names, name)
 		}
 	}
-	h.window = min(4*h.window, maxReadahead)
+	r.window = min(4*r.window, maxReadahead)
 	slices.SortFunc(names, bytes.Compare)
 	return slices.CompactFunc(names, bytes.Equal)
 }

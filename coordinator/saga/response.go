@@ -9,14 +9,14 @@ import (
 )
 
 // HandleResponse processes a participant's response.
-func (c *Coordinator) HandleResponse(a *engine.SagaResponse) {
-	if a.Attempt != c.attempt && a.Attempt != 0 || c.phase == ended {
+func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
+	if resp.Attempt != c.attempt && resp.Attempt != 0 || c.phase == ended {
 		return
 	}
-	if a.Kind == engine.ResponseWound {
+	if resp.Kind == engine.ResponseWound {
 		c.wounded = true
-	} else if i := c.links.indexOfIncarnation(a.From, c.env); i >= 0 {
-		c.recordResponse(i, a)
+	} else if i := c.participants.indexOfIncarnation(resp.From, c.env); i >= 0 {
+		c.recordResponse(i, resp)
 	}
 	c.abortIfWounded()
 	c.proceed()
@@ -31,38 +31,38 @@ func (c *Coordinator) abortIfWounded() {
 
 // recordResponse records a participant's response, or the reason why there will be none. It leaves the consequences to
 // proceed.
-func (c *Coordinator) recordResponse(i int, a *engine.SagaResponse) {
-	l := &c.links[i]
-	switch a.Kind {
+func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
+	p := &c.participants[i]
+	switch resp.Kind {
 	case engine.ResponseWaiting:
-		l.waitsForLocks = l.waiting && l.kind == engine.RequestRun
+		p.waitsForLocks = p.waiting && p.kind == engine.RequestRun
 	case engine.ResponseRan:
-		if a.Round == l.round && c.markResponded(l, engine.RequestRun) {
-			l.wrote, c.errs = l.wrote || a.Wrote, c.errs+a.Errs
-			l.out, l.ends = c.saveReplies(a)
+		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
+			p.wrote, c.errs = p.wrote || resp.Wrote, c.errs+resp.Errs
+			p.out, p.ends = c.saveReplies(resp)
 		}
 	case engine.ResponseFailed:
-		if a.Round == l.round && c.markResponded(l, engine.RequestRun) {
+		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
 			c.stepFailed()
 		}
 	case engine.ResponseWrongNode:
-		if a.Round == l.round && c.markResponded(l, engine.RequestRun) {
+		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
 			c.moved, c.mustAbort = true, true
 		}
 	case engine.ResponseInDoubt:
-		if a.Round == l.round && c.markResponded(l, engine.RequestRun) {
+		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
 			c.failure, c.mustAbort = ErrDown, true
 		}
 	case engine.ResponseTooLarge:
-		if a.Round == l.round && c.markResponded(l, engine.RequestRun) {
+		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
 			c.onRoundTooLarge()
 		}
 	case engine.ResponseAborted:
-		c.onAborted(l)
+		c.onAborted(p)
 	case engine.ResponseCommitted:
-		c.onCommitted(l, a.OutcomeRetained)
+		c.onCommitted(p, resp.OutcomeRetained)
 	case engine.ResponseLost, engine.ResponseDown, engine.ResponseUnreachable, engine.ResponsePartitioned:
-		c.onUndelivered(l, a.Kind)
+		c.onUndelivered(p, resp.Kind)
 	}
 }
 
@@ -79,48 +79,48 @@ func (c *Coordinator) stepFailed() {
 
 // markResponded ends the wait for the response to a request of the given kind. It returns false if no such response was
 // awaited.
-func (c *Coordinator) markResponded(l *link, kind engine.RequestKind) bool {
-	if !l.waiting || l.kind != kind {
+func (c *Coordinator) markResponded(p *participantState, kind engine.RequestKind) bool {
+	if !p.waiting || p.kind != kind {
 		return false
 	}
-	l.waiting, l.waitsForLocks = false, false
-	l.releaseEraHold(c.env, c.era)
+	p.waiting, p.waitsForLocks = false, false
+	p.releaseEraHold(c.env, c.era)
 	c.waiting--
 	return true
 }
 
 // onUndelivered handles a request that could not reach its participant.
-func (c *Coordinator) onUndelivered(l *link, reason engine.ResponseKind) {
+func (c *Coordinator) onUndelivered(p *participantState, reason engine.ResponseKind) {
 	switch {
 	case c.phase < committing:
-		c.markResponded(l, l.kind)
-		l.lost = true
+		c.markResponded(p, p.kind)
+		p.lost = true
 		if c.failure == "" {
 			c.failure = ErrDown
 		}
 		c.mustAbort = true
 	case reason != engine.ResponseLost && c.phase == committing:
-		c.retainOutcomeFor(l)
+		c.retainOutcomeFor(p)
 	case reason == engine.ResponseUnreachable:
 		// Wait until the participant responds or is declared down or partitioned.
 	default: // Stop waiting. The participant is gone, or will be told to abort when it returns and contacts this node.
-		c.markResponded(l, l.kind)
+		c.markResponded(p, p.kind)
 	}
 }
 
 // retainOutcomeFor handles a participant that cannot be told to commit. It may ask the other participants for the
 // outcome long after they would normally have forgotten it, so they are told to retain it. Once they have confirmed
 // that, the saga leaves its era (see participant.Eras), so that the outcomes of other sagas can be forgotten.
-func (c *Coordinator) retainOutcomeFor(unreachable *link) {
+func (c *Coordinator) retainOutcomeFor(unreachable *participantState) {
 	if unreachable.heldFor == 0 && unreachable.waiting {
-		_, as := c.env.topology().Successor(unreachable.incarnation)
-		unreachable.heldFor = cmp.Or(as, unreachable.incarnation)
+		_, successor := c.env.topology().Successor(unreachable.incarnation)
+		unreachable.heldFor = cmp.Or(successor, unreachable.incarnation)
 		c.env.Eras.Hold(unreachable.heldFor, c.era)
 	}
 	if !c.retainOutcome {
 		c.retainOutcome = true
-		for i := range c.links {
-			if l := &c.links[i]; l != unreachable && l.mayHaveArrived {
+		for i := range c.participants {
+			if p := &c.participants[i]; p != unreachable && p.mayHaveArrived {
 				c.sendDecision(i, engine.RequestCommit)
 			}
 		}
@@ -134,47 +134,47 @@ func (c *Coordinator) RetainOutcome() {
 	if c.phase != committing {
 		return
 	}
-	for i := range c.links {
+	for i := range c.participants {
 		func() {
 			defer func() { _ = recover() }()
-			o := c.newRequest(engine.RequestCommit)
-			o.RetainOutcome = true
-			c.port.SendRequest(c.links[i].to, c.links[i].incarnation, o)
+			req := c.newRequest(engine.RequestCommit)
+			req.RetainOutcome = true
+			c.port.SendRequest(c.participants[i].member, c.participants[i].incarnation, req)
 		}()
 	}
 }
 
 // onAborted handles a participant that will never prepare the attempt.
-func (c *Coordinator) onAborted(l *link) {
-	c.refused = c.refused || l.to != c.topo.Self
+func (c *Coordinator) onAborted(p *participantState) {
+	c.refused = c.refused || p.member != c.topo.Self
 	if c.phase < committing {
-		c.markResponded(l, l.kind)
+		c.markResponded(p, p.kind)
 		c.mustAbort = true
 		return
 	}
-	if c.phase == aborting && c.markResponded(l, engine.RequestAbort) && c.refused && c.failure != "" {
-		c.fail(c.failure)
+	if c.phase == aborting && c.markResponded(p, engine.RequestAbort) && c.refused && c.failure != "" {
+		c.replyWithError(c.failure)
 	}
 }
 
 // onCommitted handles a participant that has committed, either on request or because the participants decided so while
 // they could not reach this node. Once the participants have been asked to retain the outcome, a response with retained
 // set to false is ignored: it answers an earlier request, and the latest one may have been lost.
-func (c *Coordinator) onCommitted(l *link, retained bool) {
+func (c *Coordinator) onCommitted(p *participantState, retained bool) {
 	if c.phase == committing {
 		if retained || !c.retainOutcome {
-			c.markResponded(l, engine.RequestCommit)
+			c.markResponded(p, engine.RequestCommit)
 		}
 		return
 	}
 	c.run.stop()
-	c.fail(ErrUnknown) // The results of its steps are unknown.
+	c.replyWithError(ErrUnknown) // The results of its steps are unknown.
 	c.phase.to(committing)
 	c.broadcastDecision(engine.RequestCommit)
 }
 
 // replyWithError replies to the client with an error, unless it already has a reply.
-func (c *Coordinator) fail(reason reply.Error) {
+func (c *Coordinator) replyWithError(reason reply.Error) {
 	if c.replied {
 		return
 	}
@@ -194,19 +194,19 @@ func (c *Coordinator) abort() {
 	c.mustAbort = false
 	voting := c.mayBePreparedRemotely()
 	if c.failure != "" && !voting {
-		c.fail(c.failure)
+		c.replyWithError(c.failure)
 	}
-	for i := range c.links {
+	for i := range c.participants {
 		// A participant that failed over to this node may have reported a commit during the previous sendDecision.
 		if c.phase != aborting {
 			return
 		}
-		l := &c.links[i]
-		if l.waiting {
-			l.waiting = false
+		p := &c.participants[i]
+		if p.waiting {
+			p.waiting = false
 			c.waiting--
 		}
-		if l.mayHaveArrived && (!voting || l.to != c.topo.Self) {
+		if p.mayHaveArrived && (!voting || p.member != c.topo.Self) {
 			c.sendDecision(i, engine.RequestAbort)
 		}
 	}
@@ -214,31 +214,31 @@ func (c *Coordinator) abort() {
 
 // mayBePreparedRemotely reports whether a participant on another node may be prepared while none has refused.
 func (c *Coordinator) mayBePreparedRemotely() bool {
-	return !c.refused && slices.ContainsFunc(c.links, func(l link) bool {
-		return l.prepareSent && l.mayHaveArrived && l.to != c.topo.Self
+	return !c.refused && slices.ContainsFunc(c.participants, func(p participantState) bool {
+		return p.prepareSent && p.mayHaveArrived && p.member != c.topo.Self
 	})
 }
 
 // finishAbort runs once every participant that was told to abort has responded. It fails, escalates or retries the
 // call.
 func (c *Coordinator) finishAbort() {
-	if i := c.links.indexToAbort(c.topo.Self); i >= 0 {
-		if !c.mayBePreparedRemotely() || !c.links.mayHaveVoted(c.env.topology()) {
+	if i := c.participants.indexToAbort(c.topo.Self); i >= 0 {
+		if !c.mayBePreparedRemotely() || !c.participants.mayHaveVoted(c.env.topology()) {
 			c.sendDecision(i, engine.RequestAbort)
 			return
 		}
 		// All remote participants that were asked to prepare are down or partitioned, and some may return with their
 		// votes. The local participant keeps its locks until then.
-		c.port.SendRequest(c.links[i].to, c.links[i].incarnation, c.newRequest(engine.RequestResolve))
+		c.port.SendRequest(c.participants[i].member, c.participants[i].incarnation, c.newRequest(engine.RequestResolve))
 	}
 	switch {
 	case c.mayBePreparedRemotely():
 		// All remote participants that were asked are down or partitioned, and may have committed.
 		c.inDoubt = true
-		c.fail(ErrUnknown)
+		c.replyWithError(ErrUnknown)
 		c.phase.to(ended)
 	case c.failure != "":
-		c.fail(c.failure)
+		c.replyWithError(c.failure)
 		c.phase.to(ended)
 	case c.run.escalated, c.run.diverged && c.call.Batch != nil:
 		c.phase.to(ended)
@@ -257,7 +257,7 @@ func (c *Coordinator) finishAbort() {
 }
 
 // HandleLeaseLoss fails the call because the node may no longer serve and may never hear from the participants again.
-func (c *Coordinator) Fence() {
+func (c *Coordinator) HandleLeaseLoss() {
 	if c.phase >= committing && c.phase != aborting && c.phase != awaitingTopology {
 		return
 	}
@@ -265,9 +265,9 @@ func (c *Coordinator) Fence() {
 		c.failure, c.mustAbort = ErrDown, true
 	}
 	if c.mayBePreparedRemotely() {
-		c.fail(ErrUnknown)
+		c.replyWithError(ErrUnknown)
 	} else if c.phase >= committing {
-		c.fail(ErrDown)
+		c.replyWithError(ErrDown)
 	}
 	if c.phase == awaitingTopology {
 		c.phase.to(ended)
@@ -276,7 +276,7 @@ func (c *Coordinator) Fence() {
 }
 
 // HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it has already committed.
-func (c *Coordinator) Fail() {
+func (c *Coordinator) HandlePanic() {
 	c.posted = false
 	switch {
 	case c.phase == concluding && c.replied && !c.writes(): // Some participants have already been released.

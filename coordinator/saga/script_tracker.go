@@ -26,13 +26,13 @@ type ScriptTracker struct {
 	stopped   bool             // The node is shutting down.
 	announced bool             // The other nodes have been told about a slow script.
 	// busyPeers holds the other nodes that are running slow scripts.
-	others map[topology.MemberNumber]busyNode
+	busyPeers map[topology.MemberNumber]busyNode
 }
 
 // busyNode is another node's latest report of a slow script.
 type busyNode struct {
-	kind ScriptKind
-	at   int64
+	kind       ScriptKind
+	reportedAt int64
 }
 
 // ScriptKind distinguishes scripts from functions, which are killed by different commands. Its values are sent between
@@ -83,9 +83,9 @@ type runningScript struct {
 	slow   bool          // It has exceeded the busy threshold.
 	call   *FunctionCall // nil for EVAL
 
-	executed int64 // execution time in milliseconds, as of measuredAt
-	measured int64 // Unix milliseconds
-	waiting  bool  // The script is waiting for a lock, a shard, another node or its connection.
+	executed   int64 // execution time in milliseconds, as of measuredAt
+	measuredAt int64 // Unix milliseconds
+	waiting    bool  // The script is waiting for a lock, a shard, another node or its connection.
 }
 
 // maxExecutedPerTick limits how many milliseconds between two measurements count as execution time. Ticks come every
@@ -95,9 +95,9 @@ const maxExecutedPerTick = 500
 // measure brings the execution time up to now, in Unix milliseconds.
 func (s *runningScript) measure(now int64) {
 	if !s.waiting {
-		s.executed += min(max(now-s.measured, 0), maxExecutedPerTick)
+		s.executed += min(max(now-s.measuredAt, 0), maxExecutedPerTick)
 	}
-	s.measured = now
+	s.measuredAt = now
 }
 
 func (s *runningScript) kind() ScriptKind {
@@ -118,44 +118,44 @@ type SlowScript struct {
 const errScriptKilled reply.Error = "ERR Script killed by user with SCRIPT KILL..."
 
 // Busy reports whether a script on any node has exceeded the busy threshold.
-func (r *ScriptTracker) Busy() bool { return r.BusyWith() != NoScript }
+func (st *ScriptTracker) Busy() bool { return st.BusyWith() != NoScript }
 
 // BusyWith returns the kind of script that makes Busy true, or NoScript.
-func (r *ScriptTracker) BusyWith() ScriptKind { return ScriptKind(r.busy.Load()) }
+func (st *ScriptTracker) BusyWith() ScriptKind { return ScriptKind(st.busy.Load()) }
 
 // Tick sets the current time in Unix milliseconds, and marks scripts as slow once they have executed for threshold
 // milliseconds. Time spent waiting does not count, and a threshold of 0 disables the check. Tick returns the scripts
 // that have just become slow.
-func (r *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.ticks.Add(1)
-	r.now = now
-	for _, s := range r.list {
+func (st *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.ticks.Add(1)
+	st.now = now
+	for _, s := range st.list {
 		s.since = min(s.since, now) // The clock may have been set back.
 		s.measure(now)
-		was := s.slow
+		wasSlow := s.slow
 		s.slow = threshold > 0 && s.executed >= threshold
-		if s.slow && !was {
+		if s.slow && !wasSlow {
 			slow = append(slow, SlowScript{s.client, s.executed, s.kind()})
 		}
 	}
-	maps.DeleteFunc(r.others, func(_ topology.MemberNumber, n busyNode) bool { return now-n.at > peerBusyTimeout })
-	r.updateBusy()
+	maps.DeleteFunc(st.busyPeers, func(_ topology.MemberNumber, n busyNode) bool { return now-n.reportedAt > peerBusyTimeout })
+	st.updateBusy()
 	return slow
 }
 
-func (r *ScriptTracker) updateBusy() {
-	kind := r.slowKind()
-	for _, n := range r.others { // Iteration order does not matter.
+func (st *ScriptTracker) updateBusy() {
+	kind := st.slowKind()
+	for _, n := range st.busyPeers { // Iteration order does not matter.
 		kind = max(kind, n.kind)
 	}
-	r.busy.Store(uint32(kind))
+	st.busy.Store(uint32(kind))
 }
 
 // slowKind returns the kind of a slow script on this node, or NoScript.
-func (r *ScriptTracker) slowKind() (kind ScriptKind) {
-	for _, s := range r.list {
+func (st *ScriptTracker) slowKind() (kind ScriptKind) {
+	for _, s := range st.list {
 		if s.slow {
 			kind = max(kind, s.kind())
 		}
@@ -164,56 +164,56 @@ func (r *ScriptTracker) slowKind() (kind ScriptKind) {
 }
 
 // ofKind returns the running scripts of the given kind.
-func (r *ScriptTracker) ofKind(kind ScriptKind) []*runningScript {
-	return slices.DeleteFunc(slices.Clone(r.list), func(s *runningScript) bool { return s.kind() != kind })
+func (st *ScriptTracker) ofKind(kind ScriptKind) []*runningScript {
+	return slices.DeleteFunc(slices.Clone(st.list), func(s *runningScript) bool { return s.kind() != kind })
 }
 
 // Function returns a copy of the oldest running function call and its duration in milliseconds. It returns nil if no
 // function is running.
-func (r *ScriptTracker) Function() (call *FunctionCall, millis int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := r.ofKind(FunctionScript)
+func (st *ScriptTracker) Function() (call *FunctionCall, millis int64) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	list := st.ofKind(FunctionScript)
 	if len(list) == 0 {
 		return nil, 0
 	}
 	s := list[0]
-	return &FunctionCall{s.call.Name, argbuf.Clone(s.call.Args)}, max(0, r.now-s.since)
+	return &FunctionCall{s.call.Name, argbuf.Clone(s.call.Args)}, max(0, st.now-s.since)
 }
 
 // peerBusyTimeout is how many milliseconds another node counts as busy after its latest report.
 const peerBusyTimeout = 2000
 
 // SetPeerBusy records which kind of slow script another node is running, if any.
-func (r *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.others == nil {
-		r.others = map[topology.MemberNumber]busyNode{}
+func (st *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.busyPeers == nil {
+		st.busyPeers = map[topology.MemberNumber]busyNode{}
 	}
-	if r.others[node] = (busyNode{busy, r.now}); busy == NoScript {
-		delete(r.others, node)
+	if st.busyPeers[node] = (busyNode{busy, st.now}); busy == NoScript {
+		delete(st.busyPeers, node)
 	}
-	r.updateBusy()
+	st.updateBusy()
 }
 
 // Announcement returns the kind of slow script that this node is running, and whether to send that to the other nodes.
 // Call it after Tick.
-func (r *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	busy = r.slowKind()
-	announce = busy != NoScript || r.announced
-	r.announced = busy != NoScript
+func (st *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	busy = st.slowKind()
+	announce = busy != NoScript || st.announced
+	st.announced = busy != NoScript
 	return busy, announce
 }
 
 // Kill kills all slow scripts of a kind or, if there are none, the longest-running one. It spares scripts that have
 // written. It returns how many scripts were running and how many it killed.
-func (r *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := r.ofKind(kind)
+func (st *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	list := st.ofKind(kind)
 	if len(list) == 0 {
 		return 0, 0
 	}
@@ -229,48 +229,48 @@ func (r *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
 }
 
 // KillAll kills all scripts for a shutdown, including those that have written and those that start later.
-func (r *ScriptTracker) KillAll() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.stopped = true
-	for _, s := range r.list {
+func (st *ScriptTracker) KillAll() {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.stopped = true
+	for _, s := range st.list {
 		s.kill.Store(true)
 	}
 }
 
 // begin registers a script that starts at the time since, or at the last tick if that was later.
-func (r *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *runningScript {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s := &runningScript{client: client, since: max(since, r.now), call: call}
-	s.measured = s.since
-	s.kill.Store(r.stopped)
-	r.list = append(r.list, s)
+func (st *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *runningScript {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	s := &runningScript{client: client, since: max(since, st.now), call: call}
+	s.measuredAt = s.since
+	s.kill.Store(st.stopped)
+	st.list = append(st.list, s)
 	return s
 }
 
 // setWaiting records that a script starts or stops waiting at the time now, or at the last tick if that was later.
-func (r *ScriptTracker) setWaiting(s *runningScript, waiting bool, now int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s.measure(max(now, r.now))
+func (st *ScriptTracker) setWaiting(s *runningScript, waiting bool, now int64) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	s.measure(max(now, st.now))
 	s.waiting = waiting
 }
 
-func (r *ScriptTracker) end(s *runningScript) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.list = slices.DeleteFunc(r.list, func(other *runningScript) bool { return other == s })
+func (st *ScriptTracker) end(s *runningScript) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.list = slices.DeleteFunc(st.list, func(other *runningScript) bool { return other == s })
 	if s.slow {
-		r.updateBusy()
+		st.updateBusy()
 	}
 }
 
 // mayWrite protects a script from Kill because it is about to write. It returns false if the script has already been
 // killed.
-func (r *ScriptTracker) mayWrite(s *runningScript) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (st *ScriptTracker) mayWrite(s *runningScript) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	if !s.wrote && s.kill.Load() {
 		return false
 	}

@@ -3,9 +3,9 @@ package saga
 import "testing"
 
 // expectKill calls Kill and checks how many scripts it finds and kills.
-func (r *ScriptTracker) expectKill(t *testing.T, running, killed int) {
+func (st *ScriptTracker) expectKill(t *testing.T, running, killed int) {
 	t.Helper()
-	if n, k := r.Kill(EvalScript); n != running || k != killed {
+	if n, k := st.Kill(EvalScript); n != running || k != killed {
 		t.Errorf("got %d running and %d killed, want %d and %d", n, k, running, killed)
 	}
 }

@@ -71,43 +71,43 @@ const (
 
 // openWorkspace returns an empty workspace. The time now is in Unix milliseconds.
 func (e *Env) openWorkspace(now int64) *workspace {
-	d := e.idleWorkspace()
+	ws := e.idleWorkspace()
 	// The clock was set back, so keys could expire too early in this workspace.
-	if d != nil && d.engine.KS.Now() > now+workspaceMinTTL/2 {
-		d.engine.KS.Close()
-		d = nil
+	if ws != nil && ws.engine.KS.Now() > now+workspaceMinTTL/2 {
+		ws.engine.KS.Close()
+		ws = nil
 	}
-	if d == nil {
-		d = &workspace{engine: e.NewWorkspace()}
-		d.engine.KS.Arena.RetainPages = true
+	if ws == nil {
+		ws = &workspace{engine: e.NewWorkspace()}
+		ws.engine.KS.Arena.RetainPages = true
 	}
-	d.engine.SetConfig(e.Config.Load())
-	return d
+	ws.engine.SetConfig(e.Config.Load())
+	return ws
 }
 
 func (e *Env) idleWorkspace() *workspace {
 	select {
-	case d := <-e.workspaces:
-		return d
+	case ws := <-e.workspaces:
+		return ws
 	default:
 		return nil
 	}
 }
 
 // closeWorkspace empties a workspace and keeps it for the next script, unless a command has panicked in it.
-func (e *Env) closeWorkspace(d *workspace) {
-	if !d.executing {
-		d.engine.KS.Rollback(&d.journal)
-		if d.engine.KS.Arena.Resident() <= maxIdleWorkspaceBytes {
-			*d = workspace{engine: d.engine, journal: d.journal}
+func (e *Env) closeWorkspace(ws *workspace) {
+	if !ws.executing {
+		ws.engine.KS.Rollback(&ws.journal)
+		if ws.engine.KS.Arena.Resident() <= maxIdleWorkspaceBytes {
+			*ws = workspace{engine: ws.engine, journal: ws.journal}
 			select {
-			case e.workspaces <- d:
+			case e.workspaces <- ws:
 				return
 			default:
 			}
 		}
 	}
-	d.engine.KS.Close()
+	ws.engine.KS.Close()
 }
 
 // isWorkspaceSafe reports whether a command has the same result in a workspace as it will later on its shard.
@@ -127,7 +127,7 @@ func (n *keyNames) add(name []byte) {
 	}
 }
 
-func (n *keyNames) has(name []byte) bool {
+func (n *keyNames) contains(name []byte) bool {
 	if n.index != nil {
 		_, ok := n.index[string(name)]
 		return ok
@@ -136,27 +136,29 @@ func (n *keyNames) has(name []byte) bool {
 }
 
 // holds reports whether commands on the key can run in the workspace.
-func (d *workspace) holds(name []byte) bool { return d.keys.has(name) && !d.shardOnly.has(name) }
+func (ws *workspace) holds(name []byte) bool {
+	return ws.keys.contains(name) && !ws.shardOnly.contains(name)
+}
 
 // put copies a key into the workspace. Its TTL counts from t.Now.
-func (d *workspace) put(t *Tx, name, image []byte) {
+func (ws *workspace) put(t *Tx, name, image []byte) {
 	if ttl := generic.ImageExpiry(image); ttl != 0 {
 		generic.SetImageExpiry(image, t.Now+ttl)
 	}
 	put := Step{Cmd: t.Find("~put"), Args: [][]byte{nil, name, image, nil}, Key: 1}
-	d.step(t, &put, &reply.Writer{Proto: reply.RESP2})
-	d.keys.add(name)
+	ws.step(t, &put, &reply.Writer{Proto: reply.RESP2})
+	ws.keys.add(name)
 }
 
-func (d *workspace) step(t *Tx, s *Step, w *reply.Writer) {
-	d.executing = true
-	d.request = engine.Request{
+func (ws *workspace) step(t *Tx, s *Step, w *reply.Writer) {
+	ws.executing = true
+	ws.request = engine.Request{
 		Cmd: s.Cmd, DB: t.DB, Slot: slot.Of(s.Args[s.Key]), Key: s.Key, Args: s.Args, Out: w, Now: t.Now,
 	}
 	s.from = len(w.Buf)
-	d.engine.Step(&d.request, &d.journal)
+	ws.engine.Step(&ws.request, &ws.journal)
 	s.to = len(w.Buf)
-	d.executing = false
+	ws.executing = false
 }
 
 // isSingleKey reports whether a step uses exactly one key, in the script's database. Such a step affects a workspace
@@ -173,12 +175,12 @@ func (s *Step) fitsWorkspace(t *Tx) bool {
 }
 
 // canRun reports whether all steps can run in the workspace.
-func (d *workspace) canRun(t *Tx, steps []Step) bool {
-	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.fitsWorkspace(t) || !d.holds(s.Args[s.Key]) })
+func (ws *workspace) canRun(t *Tx, steps []Step) bool {
+	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.fitsWorkspace(t) || !ws.holds(s.Args[s.Key]) })
 }
 
 // canAdd reports whether the steps can be added to the pending writes without exceeding the limits.
-func (p *pendingWrites) hasRoomFor(steps []Step) bool {
+func (p *pendingWrites) canAdd(steps []Step) bool {
 	size := p.size
 	for i := range steps {
 		for _, w := range steps[i].Args {
@@ -189,20 +191,20 @@ func (p *pendingWrites) hasRoomFor(steps []Step) bool {
 }
 
 // do runs steps in the workspace and records the writes as pending.
-func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
+func (ws *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 	for i := range steps {
 		s := &steps[i]
 		errs := w.Errs
-		if d.step(t, s, w); w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
+		if ws.step(t, s, w); w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
 			panic(diverged{}) // Only the key's primary knows whether it has enough memory. See engine.Ctx.MayPad.
 		}
 		if s.Cmd.Flags&command.ReadOnly == 0 {
-			d.add(s)
-			d.mixedProtocols = d.mixedProtocols || len(d.replies.Buf) > 0 && d.replies.Proto != w.Proto
-			d.replies.Proto = w.Proto
-			d.replies.Raw(w.Buf[s.from:s.to])
-			d.replies.Errs += w.Errs - errs
-			d.ends = append(d.ends, len(d.replies.Buf))
+			ws.add(s)
+			ws.mixedProtocols = ws.mixedProtocols || len(ws.replies.Buf) > 0 && ws.replies.Proto != w.Proto
+			ws.replies.Proto = w.Proto
+			ws.replies.Raw(w.Buf[s.from:s.to])
+			ws.replies.Errs += w.Errs - errs
+			ws.ends = append(ws.ends, len(ws.replies.Buf))
 		}
 	}
 }
@@ -216,10 +218,10 @@ func (p *pendingWrites) add(s *Step) {
 }
 
 // markShardOnly stops using the workspace for the keys of steps that are about to write on the shards.
-func (d *workspace) markShardOnly(steps []Step) {
+func (ws *workspace) markShardOnly(steps []Step) {
 	for i := range steps {
-		if name := steps[i].Args[steps[i].Key]; !d.shardOnly.has(name) {
-			d.shardOnly.add(bytes.Clone(name))
+		if name := steps[i].Args[steps[i].Key]; !ws.shardOnly.contains(name) {
+			ws.shardOnly.add(bytes.Clone(name))
 		}
 	}
 }
@@ -243,14 +245,14 @@ func (p *pendingWrites) matchesReplies(done []Step, out []byte) bool {
 }
 
 // effectiveWrites returns the pending writes, or nil if they change nothing.
-func (d *workspace) effectiveWrites() []Step {
-	if d.postponed == 0 && d.journal.Len() == d.baseJournalLen && d.engine.Changes == d.baseChanges {
+func (ws *workspace) effectiveWrites() []Step {
+	if ws.postponed == 0 && ws.journal.Len() == ws.baseJournalLen && ws.engine.Changes == ws.baseChanges {
 		return nil
 	}
-	return d.steps
+	return ws.steps
 }
 
 // resetPending clears the pending writes.
-func (d *workspace) resetPending() {
-	d.pendingWrites = pendingWrites{baseJournalLen: d.journal.Len(), baseChanges: d.engine.Changes}
+func (ws *workspace) resetPending() {
+	ws.pendingWrites = pendingWrites{baseJournalLen: ws.journal.Len(), baseChanges: ws.engine.Changes}
 }

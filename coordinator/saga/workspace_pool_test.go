@@ -23,14 +23,14 @@ func TestIdleWorkspaces(t *testing.T) {
 		open = append(open, env.openWorkspace(enginetest.StartTime))
 	}
 	open[0].executing = true
-	for _, d := range open {
-		env.closeWorkspace(d)
+	for _, ws := range open {
+		env.closeWorkspace(ws)
 	}
 	if kept := len(env.workspaces); kept != maxIdleWorkspaces {
 		t.Errorf("%d workspaces are kept", kept)
 	}
 	for len(env.workspaces) > 0 {
-		if d := <-env.workspaces; d == open[0] {
+		if ws := <-env.workspaces; ws == open[0] {
 			t.Error("a workspace that was left in the middle of a command was kept")
 		}
 	}
@@ -39,10 +39,10 @@ func TestIdleWorkspaces(t *testing.T) {
 // A workspace from before the clock was set back is not reused.
 func TestWorkspaceIsDroppedAfterClockSetBack(t *testing.T) {
 	env := workspaceEnv()
-	d := env.openWorkspace(enginetest.StartTime)
-	d.engine.KS.Advance(enginetest.StartTime + workspaceMinTTL)
-	env.closeWorkspace(d)
-	if again := env.openWorkspace(enginetest.StartTime); again == d {
+	ws := env.openWorkspace(enginetest.StartTime)
+	ws.engine.KS.Advance(enginetest.StartTime + workspaceMinTTL)
+	env.closeWorkspace(ws)
+	if next := env.openWorkspace(enginetest.StartTime); next == ws {
 		t.Error("the workspace was reused")
 	}
 }

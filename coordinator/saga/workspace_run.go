@@ -17,13 +17,13 @@ type diverged struct{}
 // loadDeclaredKeys opens a workspace with the declared keys of the script, or of all scripts in a batch.
 func (r *run) loadDeclaredKeys() {
 	calls := []Call{r.call}
-	if g := r.call.Batch; g != nil {
-		calls = g.Calls
+	if batch := r.call.Batch; batch != nil {
+		calls = batch.Calls
 	}
 	var names keyNames
 	for i := range calls {
 		for _, name := range declaredKeys(&calls[i]) {
-			if !names.has(name) {
+			if !names.contains(name) {
 				names.add(name)
 			}
 		}
@@ -55,19 +55,19 @@ func (r *run) loadKeys(names [][]byte) {
 	w := reply.Writer{Proto: reply.RESP2}
 	r.steps, r.dest = steps, &w
 	r.await()
-	d := r.ensureWorkspace()
-	before, changes := d.journal.Len(), d.engine.Changes
+	ws := r.ensureWorkspace()
+	before, changes := ws.journal.Len(), ws.engine.Changes
 	for i := range steps {
 		switch v, _ := reply.Parse(w.Buf[steps[i].from:steps[i].to]); {
 		case v.Kind == ':': // The key is too large or expires soon.
-			d.shardOnly.add(steps[i].Args[1])
+			ws.shardOnly.add(steps[i].Args[1])
 		case v.Null():
-			d.keys.add(steps[i].Args[1])
+			ws.keys.add(steps[i].Args[1])
 		default:
-			d.put(t, steps[i].Args[1], v.Bulk)
+			ws.put(t, steps[i].Args[1], v.Bulk)
 		}
 	}
-	d.baseJournalLen, d.baseChanges = d.baseJournalLen+d.journal.Len()-before, d.baseChanges+d.engine.Changes-changes
+	ws.baseJournalLen, ws.baseChanges = ws.baseJournalLen+ws.journal.Len()-before, ws.baseChanges+ws.engine.Changes-changes
 }
 
 // ensureWorkspace returns the script's workspace, and opens an empty one if there is none.
@@ -93,9 +93,9 @@ func (r *run) tryInWorkspace(t *Tx, steps []Step, w *reply.Writer) bool {
 			return false
 		}
 	}
-	if !r.workspace.hasRoomFor(steps) {
+	if !r.workspace.canAdd(steps) {
 		r.flush()
-		if !r.workspace.hasRoomFor(steps) {
+		if !r.workspace.canAdd(steps) {
 			return false
 		}
 	}
@@ -109,18 +109,18 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	if len(steps) != 1 || !steps[0].ReplyUnused || steps[0].Cmd.Flags&command.Blocking != 0 {
 		return false
 	}
-	d, s := r.ensureWorkspace(), &steps[0]
-	if !d.hasRoomFor(steps) {
-		if r.flush(); !d.hasRoomFor(steps) {
+	ws, s := r.ensureWorkspace(), &steps[0]
+	if !ws.canAdd(steps) {
+		if r.flush(); !ws.canAdd(steps) {
 			return false
 		}
 	}
-	d.add(s)
-	d.ends = append(d.ends, len(d.replies.Buf))
-	d.postponed++
-	later := &d.steps[len(d.steps)-1]
-	if later.ReplyUnused = true; !d.shardOnly.has(later.Args[s.Key]) {
-		d.shardOnly.add(later.Args[s.Key])
+	ws.add(s)
+	ws.ends = append(ws.ends, len(ws.replies.Buf))
+	ws.postponed++
+	postponed := &ws.steps[len(ws.steps)-1]
+	if postponed.ReplyUnused = true; !ws.shardOnly.contains(postponed.Args[s.Key]) {
+		ws.shardOnly.add(postponed.Args[s.Key])
 	}
 	s.from = len(w.Buf)
 	w.OK()
@@ -134,10 +134,10 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	var names [][]byte
 	for i := range steps {
 		name := steps[i].Args[steps[i].Key]
-		switch d := r.workspace; {
-		case !steps[i].fitsWorkspace(t), d != nil && d.shardOnly.has(name):
+		switch ws := r.workspace; {
+		case !steps[i].fitsWorkspace(t), ws != nil && ws.shardOnly.contains(name):
 			return false
-		case d != nil && d.keys.has(name),
+		case ws != nil && ws.keys.contains(name),
 			slices.ContainsFunc(names, func(n []byte) bool { return bytes.Equal(n, name) }):
 		default:
 			names = append(names, bytes.Clone(name))
@@ -146,7 +146,7 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	if len(steps) == 1 {
 		names = append(names, r.readahead.predict(names[0], r.workspace)...)
 	}
-	if d := r.workspace; d != nil && len(d.keys.list)+len(names) > maxWorkspaceKeys {
+	if ws := r.workspace; ws != nil && len(ws.keys.list)+len(names) > maxWorkspaceKeys {
 		r.flushAndEndWorkspace()
 	}
 	if r.loadKeys(names); len(steps) == 1 && !r.workspace.holds(names[0]) {
@@ -157,18 +157,18 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 
 // runAtShards runs steps on their shards, after any pending writes to the same keys.
 func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
-	d := r.workspace
+	ws := r.workspace
 	switch {
-	case d == nil:
+	case ws == nil:
 	case slices.ContainsFunc(steps, func(s Step) bool { return !s.isSingleKey(t) }):
 		if r.flush(); !readOnlySteps(steps) {
 			r.endWorkspace()
 		}
 	default:
 		if !readOnlySteps(steps) {
-			d.markShardOnly(steps)
+			ws.markShardOnly(steps)
 		}
-		if slices.ContainsFunc(steps, func(s Step) bool { return d.writesKey(&s) }) {
+		if slices.ContainsFunc(steps, func(s Step) bool { return ws.writesKey(&s) }) {
 			r.flushWith(steps, w)
 			return
 		}
@@ -179,36 +179,36 @@ func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 
 // flush runs the pending writes on the shards.
 func (r *run) flush() {
-	d := r.workspace
-	if d.effectiveWrites() != nil {
-		w, db := reply.Writer{Proto: max(d.replies.Proto, reply.RESP2)}, r.tx.DB
+	ws := r.workspace
+	if ws.effectiveWrites() != nil {
+		w, db := reply.Writer{Proto: max(ws.replies.Proto, reply.RESP2)}, r.tx.DB
 		r.tx.DB = r.tx.Call.DB
 		r.flushWith(nil, &w)
 		r.tx.DB = db
 	}
-	d.resetPending()
+	ws.resetPending()
 }
 
 // flushWith runs the pending writes on the shards, followed by steps, whose replies go to w.
 func (r *run) flushWith(steps []Step, w *reply.Writer) {
-	d := r.workspace
-	if d.mixedProtocols || len(d.replies.Buf) > 0 && d.replies.Proto != w.Proto {
+	ws := r.workspace
+	if ws.mixedProtocols || len(ws.replies.Buf) > 0 && ws.replies.Proto != w.Proto {
 		panic(diverged{}) // One round cannot reproduce replies in both RESP versions.
 	}
-	n, all := len(d.steps), slices.Concat(d.steps, steps)
+	n, all := len(ws.steps), slices.Concat(ws.steps, steps)
 	out := reply.Writer{Proto: w.Proto}
 	r.steps, r.dest = all, &out
 	r.await()
-	if !d.matchesReplies(all[:n], out.Buf) {
+	if !ws.matchesReplies(all[:n], out.Buf) {
 		panic(diverged{})
 	}
-	w.Errs += out.Errs - d.replies.Errs
+	w.Errs += out.Errs - ws.replies.Errs
 	for i := range steps {
 		steps[i].from = len(w.Buf)
 		w.Raw(out.Buf[all[n+i].from:all[n+i].to])
 		steps[i].to = len(w.Buf)
 	}
-	d.resetPending()
+	ws.resetPending()
 }
 
 // flushAndEndWorkspace runs the pending writes on the shards and closes the workspace.
@@ -218,9 +218,9 @@ func (r *run) flushAndEndWorkspace() {
 }
 
 func (r *run) endWorkspace() {
-	if d := r.workspace; d != nil {
+	if ws := r.workspace; ws != nil {
 		r.workspace = nil
-		r.tx.env.closeWorkspace(d)
+		r.tx.env.closeWorkspace(ws)
 	}
 }
 
@@ -228,14 +228,14 @@ func (r *run) endWorkspace() {
 // step must succeed or fail there just as the script saw it. A postponed step has no reply yet, and the script
 // continued as if it had succeeded.
 func (r *run) deferPendingWrites() {
-	d := r.workspace
-	if d == nil {
+	ws := r.workspace
+	if ws == nil {
 		return
 	}
-	r.finalSteps = d.effectiveWrites()
+	r.finalSteps = ws.effectiveWrites()
 	from := 0
 	for i := range r.finalSteps {
-		r.finalSteps[i].expect = engine.ExpectationOf(d.replies.Buf[from:d.ends[i]])
-		from = d.ends[i]
+		r.finalSteps[i].expect = engine.ExpectationOf(ws.replies.Buf[from:ws.ends[i]])
+		from = ws.ends[i]
 	}
 }

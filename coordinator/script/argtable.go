@@ -20,12 +20,12 @@ type argTable struct {
 }
 
 func newArgTable(L *lua.LState) *argTable {
-	w := &argTable{blank: *L.CreateTable(retainedArgs, 0)}
-	w.table = w.blank
-	for i := range w.texts {
-		w.values[i] = valueAt(&w.texts[i])
+	t := &argTable{blank: *L.CreateTable(retainedArgs, 0)}
+	t.table = t.blank
+	for i := range t.texts {
+		t.values[i] = valueAt(&t.texts[i])
 	}
-	return w
+	return t
 }
 
 // valueAt returns a Lua value that aliases *s instead of copying it.
@@ -37,28 +37,28 @@ func valueAt(s *lua.LString) lua.LValue {
 }
 
 // fill fills the empty table with items. Its strings alias the memory of the items.
-func (w *argTable) fill(L *lua.LState, items [][]byte) {
+func (t *argTable) fill(L *lua.LState, items [][]byte) {
 	if len(items) > retainedArgs {
-		w.table = *L.CreateTable(len(items), 0)
+		t.table = *L.CreateTable(len(items), 0)
 	}
 	for i, b := range items {
 		if i < retainedArgs {
-			w.texts[i] = lua.LString(textOf(b))
-			w.table.RawSetInt(i+1, w.values[i])
+			t.texts[i] = lua.LString(textOf(b))
+			t.table.RawSetInt(i+1, t.values[i])
 			continue
 		}
-		w.table.RawSetInt(i+1, lua.LString(textOf(b)))
+		t.table.RawSetInt(i+1, lua.LString(textOf(b)))
 	}
 }
 
 // clear empties a table that was filled with the given number of items, and releases everything that its retained
 // capacity refers to.
-func (w *argTable) clear(filled int) {
-	used := min(max(filled, w.table.MaxN()), retainedArgs)
-	w.table = w.blank
+func (t *argTable) clear(filled int) {
+	used := min(max(filled, t.table.MaxN()), retainedArgs)
+	t.table = t.blank
 	for i := range used {
-		w.table.RawSetInt(i+1, lua.LNil)
+		t.table.RawSetInt(i+1, lua.LNil)
 	}
-	w.table = w.blank
-	clear(w.texts[:min(filled, retainedArgs)])
+	t.table = t.blank
+	clear(t.texts[:min(filled, retainedArgs)])
 }

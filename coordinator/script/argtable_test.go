@@ -10,13 +10,13 @@ import (
 // A script's changes to KEYS and ARGV are not visible to the next run on the same interpreter.
 func TestArgTablesAreReset(t *testing.T) {
 	e := New(Options{Idle: 1})
-	const look = `
+	const inspect = `
 		local n, extra = 0, 0
 		for k in pairs(KEYS) do n = n + 1 end
 		for k in pairs(ARGV) do n = n + 1 end
 		for i = 1, 64 do if KEYS[i] or ARGV[i] then extra = extra + 1 end end
 		return {#KEYS, #ARGV, n, extra, tostring(getmetatable(KEYS)), tostring(KEYS.x), tostring(rawget(ARGV, 1))}`
-	for _, harm := range []string{
+	for _, mutation := range []string{
 		"KEYS[1] = 'other' ARGV[3] = 'more'",
 		"for i = 1, 64 do KEYS[i] = i ARGV[i] = {} end",
 		"KEYS.x = 1 ARGV[0] = 2 ARGV[-1.5] = 3 KEYS[KEYS] = ARGV",
@@ -27,10 +27,10 @@ func TestArgTablesAreReset(t *testing.T) {
 		"KEYS.x = 1 error('stop')",
 	} {
 		keys := [][]byte{[]byte("a"), []byte("b")}
-		eval(t, e, "pcall(function() "+harm+" end)", Request{Keys: keys, Args: keys[:1]})
-		if got, want := eval(t, e, look, Request{Keys: keys[:1]}),
+		eval(t, e, "pcall(function() "+mutation+" end)", Request{Keys: keys, Args: keys[:1]})
+		if got, want := eval(t, e, inspect, Request{Keys: keys[:1]}),
 			"*7\r\n:1\r\n:0\r\n:1\r\n:1\r\n$3\r\nnil\r\n$3\r\nnil\r\n$3\r\nnil\r\n"; got != want {
-			t.Errorf("after %s: %q", harm, got)
+			t.Errorf("after %s: %q", mutation, got)
 		}
 	}
 }
@@ -62,7 +62,7 @@ func TestShortScriptsAllocateNothing(t *testing.T) {
 		"if redis.call('GET', KEYS[1]) == 1 then return ARGV[1] end",
 	} {
 		req := Request{
-			Body: []byte(body), Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("x")}, Caller: noop{},
+			Body: []byte(body), Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("x")}, Caller: noopCaller{},
 		}
 		var out reply.Writer
 		run := func() {

@@ -36,18 +36,18 @@ type entry struct {
 	sha, body string
 	flags     Flags
 	loaded    bool                     // from SCRIPT LOAD and never evicted; guarded by Cache.mu
-	used      atomic.Uint64            // Cache.clock at its last use
+	lastUsed  atomic.Uint64            // Cache.clock at its last use
 	code      atomic.Pointer[compiled] // nil until it first runs on this node; written under Cache.mu
 }
 
-func (s *entry) size() int { return len(s.body) + entryOverhead }
+func (e *entry) size() int { return len(e.body) + entryOverhead }
 
 // compiledCode returns the entry's code, or nil if e is nil or has not been compiled.
-func (s *entry) compiledCode() *compiled {
-	if s == nil {
+func (e *entry) compiledCode() *compiled {
+	if e == nil {
 		return nil
 	}
-	return s.code.Load()
+	return e.code.Load()
 }
 
 // Cache holds the scripts that a node knows. It is safe for concurrent use, and its zero value is empty.
@@ -97,18 +97,18 @@ func (c *Cache) ResetStats() {
 // called on an event loop if CompilesSlowly is true. The error is a reply.Error.
 func (c *Cache) Load(body []byte) (sha string, err error) {
 	var code *compiled
-	s := c.findBody(body)
-	if s == nil {
-		if s, err = newEntry(body); err != nil {
+	e := c.findBody(body)
+	if e == nil {
+		if e, err = newEntry(body); err != nil {
 			return "", err
 		}
-		if code, err = compileScript(s.sha, s.body, scriptChunk); err != nil {
+		if code, err = compileScript(e.sha, e.body, scriptChunk); err != nil {
 			return "", err
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return s.sha, c.add(s, code, true)
+	return e.sha, c.add(e, code, true)
 }
 
 // CompilesSlowly reports whether Load would take too long for an event loop.
@@ -120,10 +120,10 @@ func (c *Cache) CompilesSlowly(body []byte) bool {
 // argument generation is the result of Generation before the script was requested: if the cache has been flushed since
 // then, the script is not added. AddFromPeer reports whether the cache holds the script.
 func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
-	s := c.findBody(body)
-	if s == nil {
+	e := c.findBody(body)
+	if e == nil {
 		var err error
-		if s, err = newEntry(body); err != nil {
+		if e, err = newEntry(body); err != nil {
 			return false
 		}
 	}
@@ -133,7 +133,7 @@ func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
 		return false
 	}
 	// If the loaded scripts are at their limit, add it as evictable. It can be fetched again after eviction.
-	return c.add(s, nil, loaded) == nil || c.add(s, nil, false) == nil
+	return c.add(e, nil, loaded) == nil || c.add(e, nil, false) == nil
 }
 
 // Generation returns the number of times that the cache has been flushed.
@@ -158,11 +158,11 @@ func (c *Cache) Exists(sha string) bool { return c.findSHA(bytesOf(sha)) != nil 
 
 // Script returns the text and the flags of the cached script with this SHA1, in any letter case.
 func (c *Cache) Script(sha []byte) (body string, flags Flags, ok bool) {
-	s := c.findSHA(sha)
-	if s == nil {
+	e := c.findSHA(sha)
+	if e == nil {
 		return "", 0, false
 	}
-	return s.body, s.flags, true
+	return e.body, e.flags, true
 }
 
 // shaOf returns the SHA1 of a text in hexadecimal.
@@ -176,15 +176,15 @@ func newEntry(body []byte) (*entry, error) {
 	if len(body) > MaxScriptBytes {
 		return nil, scriptError(tooLargeError(scriptName))
 	}
-	s := &entry{sha: shaOf(body), body: string(body)}
+	e := &entry{sha: shaOf(body), body: string(body)}
 	var err error
-	s.flags, _, err = ReadShebang(s.body)
-	return s, err
+	e.flags, _, err = ReadShebang(e.body)
+	return e, err
 }
 
 func (c *Cache) findBody(body []byte) *entry {
-	if s := c.last.Load(); s != nil && s.body == string(body) {
-		return s
+	if e := c.last.Load(); e != nil && e.body == string(body) {
+		return e
 	}
 	if len(body) > MaxScriptBytes {
 		return nil
@@ -205,8 +205,8 @@ func (c *Cache) findSHA(sha []byte) *entry {
 			key[i] += 'a' - 'A'
 		}
 	}
-	if s := c.last.Load(); s != nil && s.sha == string(key[:]) {
-		return s
+	if e := c.last.Load(); e != nil && e.sha == string(key[:]) {
+		return e
 	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -214,52 +214,52 @@ func (c *Cache) findSHA(sha []byte) *entry {
 }
 
 // touch records the use of an entry, which may be nil, and returns it. The caller holds mu.
-func (c *Cache) touch(s *entry) *entry {
-	if s != nil {
-		if s.used.Load() != c.clock {
-			s.used.Store(c.clock)
+func (c *Cache) touch(e *entry) *entry {
+	if e != nil {
+		if e.lastUsed.Load() != c.clock {
+			e.lastUsed.Store(c.clock)
 		}
-		c.last.Store(s)
+		c.last.Store(e)
 	}
-	return s
+	return e
 }
 
 // add inserts a script unless it is present, and keeps its code unless that is nil. It fails only for a loaded script.
 // The caller holds mu.
-func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
-	present := c.bySHA[s.sha]
-	if present != nil {
-		s = present
+func (c *Cache) add(e *entry, code *compiled, loaded bool) error {
+	existing := c.bySHA[e.sha]
+	if existing != nil {
+		e = existing
 	} else {
 		// Copy the entry, because the caller's may have been removed from the cache and carry stale state.
-		s = &entry{sha: s.sha, body: s.body, flags: s.flags}
+		e = &entry{sha: e.sha, body: e.body, flags: e.flags}
 	}
 	switch {
-	case loaded && !s.loaded:
-		if c.loadedBytes+s.size() > MaxLoadedBytes {
+	case loaded && !e.loaded:
+		if c.loadedBytes+e.size() > MaxLoadedBytes {
 			return errCacheFull
 		}
-		if present != nil {
-			c.removeEvictable(slices.Index(c.evictable, s))
+		if existing != nil {
+			c.removeEvictable(slices.Index(c.evictable, e))
 		}
-		s.loaded, c.loadedBytes = true, c.loadedBytes+s.size()
-	case present == nil:
-		for len(c.evictable) >= MaxEvalScripts || c.evalBytes+s.size() > MaxEvalBytes {
+		e.loaded, c.loadedBytes = true, c.loadedBytes+e.size()
+	case existing == nil:
+		for len(c.evictable) >= MaxEvalScripts || c.evalBytes+e.size() > MaxEvalBytes {
 			c.evict()
 		}
-		c.evictable, c.evalBytes = append(c.evictable, s), c.evalBytes+s.size()
+		c.evictable, c.evalBytes = append(c.evictable, e), c.evalBytes+e.size()
 	}
-	if present == nil {
+	if existing == nil {
 		if c.bySHA == nil {
 			c.bySHA, c.byBody = map[string]*entry{}, map[string]*entry{}
 		}
-		c.bySHA[s.sha], c.byBody[s.body] = s, s
+		c.bySHA[e.sha], c.byBody[e.body] = e, e
 		// Any script that is used after this point counts as more recent than the new entry.
-		s.used.Store(c.clock + 1)
+		e.lastUsed.Store(c.clock + 1)
 		c.clock += 2
 		c.last.Store(nil)
 	}
-	c.attachCode(s, code)
+	c.attachCode(e, code)
 	return nil
 }
 
@@ -272,22 +272,22 @@ func (c *Cache) removeEvictable(i int) {
 // evict removes the least recently used script that is not loaded.
 func (c *Cache) evict() {
 	oldest := 0
-	for i, s := range c.evictable {
-		if s.used.Load() < c.evictable[oldest].used.Load() {
+	for i, e := range c.evictable {
+		if e.lastUsed.Load() < c.evictable[oldest].lastUsed.Load() {
 			oldest = i
 		}
 	}
-	s := c.evictable[oldest]
+	e := c.evictable[oldest]
 	c.removeEvictable(oldest)
-	c.dropCode(s)
-	delete(c.bySHA, s.sha)
-	delete(c.byBody, s.body)
+	c.dropCode(e)
+	delete(c.bySHA, e.sha)
+	delete(c.byBody, e.body)
 	c.evicted++
 }
 
 // attachCode attaches compiled code to an entry that is in the cache. The caller holds mu.
-func (c *Cache) attachCode(s *entry, code *compiled) {
-	if code == nil || s.code.Load() != nil {
+func (c *Cache) attachCode(e *entry, code *compiled) {
+	if code == nil || e.code.Load() != nil {
 		return
 	}
 	if c.codeBytes+code.size > MaxCodeBytes {
@@ -295,12 +295,12 @@ func (c *Cache) attachCode(s *entry, code *compiled) {
 			c.dropCode(other)
 		}
 	}
-	s.code.Store(code)
+	e.code.Store(code)
 	c.codeBytes += code.size
 }
 
-func (c *Cache) dropCode(s *entry) {
-	if code := s.code.Swap(nil); code != nil {
+func (c *Cache) dropCode(e *entry) {
+	if code := e.code.Swap(nil); code != nil {
 		c.codeBytes -= code.size
 	}
 }
@@ -308,18 +308,18 @@ func (c *Cache) dropCode(s *entry) {
 // codeOf returns the code of an EVAL or EVALSHA request, and compiles it if necessary. The error is a reply.Error, or
 // an Abort if the request runs on an event loop and compiling would take too long.
 func (c *Cache) codeOf(req *Request) (*compiled, error) {
-	var s *entry
+	var e *entry
 	if req.Body != nil {
-		s = c.findBody(req.Body)
-	} else if s = c.findSHA(req.SHA); s == nil {
+		e = c.findBody(req.Body)
+	} else if e = c.findSHA(req.SHA); e == nil {
 		return nil, reply.ErrNoScript
 	}
-	if code := s.compiledCode(); code != nil {
+	if code := e.compiledCode(); code != nil {
 		return code, nil
 	}
 	size := len(req.Body)
-	if s != nil {
-		size = len(s.body)
+	if e != nil {
+		size = len(e.body)
 	}
 	if err := req.mayCompile(size); err != nil {
 		return nil, err
@@ -327,28 +327,28 @@ func (c *Cache) codeOf(req *Request) (*compiled, error) {
 	if size > maxInlineCompile {
 		c.compiling.Lock()
 		defer c.compiling.Unlock()
-		if s == nil {
-			s = c.findBody(req.Body)
+		if e == nil {
+			e = c.findBody(req.Body)
 		}
-		if code := s.compiledCode(); code != nil {
+		if code := e.compiledCode(); code != nil {
 			return code, nil
 		}
 	}
 	generation := c.Generation()
-	if s == nil {
+	if e == nil {
 		var err error
-		if s, err = newEntry(req.Body); err != nil {
+		if e, err = newEntry(req.Body); err != nil {
 			return nil, err
 		}
 	}
-	code, err := compileScript(s.sha, s.body, scriptChunk)
+	code, err := compileScript(e.sha, e.body, scriptChunk)
 	if err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.flushes == generation && (req.Body != nil || c.bySHA[s.sha] != nil) {
-		err = c.add(s, code, false)
+	if c.flushes == generation && (req.Body != nil || c.bySHA[e.sha] != nil) {
+		err = c.add(e, code, false)
 	}
 	return code, err
 }

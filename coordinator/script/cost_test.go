@@ -16,7 +16,7 @@ var errLeaveLoop = errors.New("leave the event loop")
 func runOnLoop(e *Engine, req Request) (left bool) {
 	req.MaxSteps, req.OutOfSteps, req.OnEventLoop = 200_000, errLeaveLoop, true
 	if req.Caller == nil {
-		req.Caller = noop{}
+		req.Caller = noopCaller{}
 	}
 	return errors.Is(e.Run(&req, &reply.Writer{}), errLeaveLoop)
 }
@@ -64,13 +64,13 @@ func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 }
 
 // overdueCaller is a Caller that always reports that its time on the event loop has run out.
-type overdue struct{ noop }
+type overdueCaller struct{ noopCaller }
 
-func (overdue) Overdue() bool { return true }
+func (overdueCaller) Overdue() bool { return true }
 
 func TestChecksAreFrequentWithLargeOperands(t *testing.T) {
 	e, large := New(Options{}), make([]byte, 8<<20)
-	req := Request{Body: []byte("for i = 1, 20 do local _ = ARGV[1] < ARGV[2] end"), Caller: overdue{}}
+	req := Request{Body: []byte("for i = 1, 20 do local _ = ARGV[1] < ARGV[2] end"), Caller: overdueCaller{}}
 	if req.Args = [][]byte{large[:1], large[:1]}; runOnLoop(e, req) {
 		t.Error("a short script was checked")
 	}
@@ -81,19 +81,19 @@ func TestChecksAreFrequentWithLargeOperands(t *testing.T) {
 
 func TestHiddenMemoryIsCounted(t *testing.T) {
 	e := New(Options{MemoryLimit: 4 << 20})
-	const each = "local all = {} for i = 1, 100 do "
+	const loopPrefix = "local all = {} for i = 1, 100 do "
 	for _, body := range []string{
 		"local t = {} t[1e6] = 1",
-		each + "local t = {} t[50000] = 1 t[50000] = nil all[i] = t end",
+		loopPrefix + "local t = {} t[50000] = 1 t[50000] = nil all[i] = t end",
 		"local t = {} for i = 1, 5e5 do if i == 5e5 then t[i] = 1 end end",
-		each + "all[i] = string.gmatch(string.rep('x', 1e6), 'x') end",
-		each + "all[i] = loadstring('return {' .. string.rep('1,', 5000) .. '}') end",
-		each + "all[i] = {unpack(all, 1, 7000)} end",
-		each + "all[i] = (function(...) return arg end)(unpack(all, 1, 7000)) end",
-		each + "all[i] = coroutine.wrap(function() unpack({}, 1, 7000) coroutine.yield() end) all[i]() end",
-		"local s = string.rep('x', 1e6) " + each + "all[i] = select(2, pcall(function() error(s) end)) end",
-		"local s = string.rep('x', 1e6) " + each + "all[i] = struct.unpack('c1000000', s) end",
-		"local s = string.rep('x', 1e6) " + each + "all[i] = s end redis.call('set', unpack(all))",
+		loopPrefix + "all[i] = string.gmatch(string.rep('x', 1e6), 'x') end",
+		loopPrefix + "all[i] = loadstring('return {' .. string.rep('1,', 5000) .. '}') end",
+		loopPrefix + "all[i] = {unpack(all, 1, 7000)} end",
+		loopPrefix + "all[i] = (function(...) return arg end)(unpack(all, 1, 7000)) end",
+		loopPrefix + "all[i] = coroutine.wrap(function() unpack({}, 1, 7000) coroutine.yield() end) all[i]() end",
+		"local s = string.rep('x', 1e6) " + loopPrefix + "all[i] = select(2, pcall(function() error(s) end)) end",
+		"local s = string.rep('x', 1e6) " + loopPrefix + "all[i] = struct.unpack('c1000000', s) end",
+		"local s = string.rep('x', 1e6) " + loopPrefix + "all[i] = s end redis.call('set', unpack(all))",
 	} {
 		if got := eval(t, e, body, Request{}); !strings.Contains(got, errMemory.Error()) {
 			t.Errorf("%s: %.200q", body, got)

@@ -27,7 +27,7 @@ type debugger struct {
 	req            *Request // the original request
 	console        Console
 	source         []string
-	breaks         []int   // line numbers
+	breakpoints    []int   // line numbers
 	frames         []frame // by stack depth, each as of its current statement
 	step           bool    // Stop at the next line, and show command calls until then.
 	breakRequested bool    // The script has called redis.breakpoint.
@@ -52,9 +52,9 @@ func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Write
 	d := &debugger{Log: log, m: newVM(e), req: req, console: console, step: true}
 	defer d.m.L.Close()
 	d.source = strings.Split(strings.TrimRight(string(req.Body), "\r\n"), "\n")
-	own := *req
-	own.Caller = d
-	return d.m.runRequest(&own, c, out)
+	debugReq := *req
+	debugReq.Caller = d
+	return d.m.runRequest(&debugReq, c, out)
 }
 
 // Call implements Caller.
@@ -92,9 +92,9 @@ func (d *debugger) currentFrame() *frame { return &d.frames[len(d.frames)-1] }
 
 // statement is called before each statement, with the arguments that rewriter.stop generated.
 func (d *debugger) statement(L *lua.LState) {
-	at, _ := positionAt(L, 1)
-	before := d.enter(L, at.line)
-	sameLine := before.line == at.line && before.stop < d.currentFrame().stop
+	pos, _ := positionAt(L, 1)
+	prev := d.enter(L, pos.line)
+	sameLine := prev.line == pos.line && prev.stop < d.currentFrame().stop
 	reason := ""
 	switch d.sinceStop++; {
 	case d.breakRequested:
@@ -103,7 +103,7 @@ func (d *debugger) statement(L *lua.LState) {
 		reason = "timeout reached, infinite loop?"
 	case sameLine:
 		return
-	case slices.Contains(d.breaks, at.line):
+	case slices.Contains(d.breakpoints, pos.line):
 		reason = "break point"
 	case d.step:
 		reason = "step over"
@@ -111,8 +111,8 @@ func (d *debugger) statement(L *lua.LState) {
 		return
 	}
 	d.step, d.breakRequested, d.sinceStop = false, false, 0
-	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", at.line, reason))
-	d.showLine(at.line)
+	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", pos.line, reason))
+	d.showLine(pos.line)
 	if aborted := d.promptLoop(); d.m.stopReason != nil {
 		d.m.stop(L)
 	} else if aborted {
@@ -121,7 +121,7 @@ func (d *debugger) statement(L *lua.LState) {
 }
 
 // enter records the script's position and returns the previous state of the current frame.
-func (d *debugger) enter(L *lua.LState, line int) (before frame) {
+func (d *debugger) enter(L *lua.LState, line int) (prev frame) {
 	depth := max(len(d.frames), 1)
 	for depth > 1 && !hasLevel(L, depth) {
 		depth--
@@ -134,7 +134,7 @@ func (d *debugger) enter(L *lua.LState, line int) (before frame) {
 	}
 	d.frames = d.frames[:depth]
 	f := d.currentFrame()
-	before, f.line, f.stop, f.locals = *f, line, int(L.CheckNumber(1)), f.locals[:0]
+	prev, f.line, f.stop, f.locals = *f, line, int(L.CheckNumber(1)), f.locals[:0]
 	for i := 2; i <= L.GetTop(); i++ {
 		f.locals = append(f.locals, L.Get(i))
 	}
@@ -142,7 +142,7 @@ func (d *debugger) enter(L *lua.LState, line int) (before frame) {
 		_, _ = L.GetInfo("n", info, lua.LNil) // GetInfo fails only for invalid options.
 		f.name = info.Name
 	}
-	return before
+	return prev
 }
 
 func hasLevel(L *lua.LState, level int) bool {

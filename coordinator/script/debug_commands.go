@@ -13,7 +13,7 @@ import (
 const (
 	maxBreakpoints = 64
 	// defaultListContext is the default number of context lines for the list command.
-	listAround = 5
+	defaultListContext = 5
 	// evalName is the chunk name of code that the eval command runs.
 	evalName = "ldb_eval"
 )
@@ -41,29 +41,29 @@ var debugHelp = []string{
 
 // command executes a debugger command that does not resume the script.
 func (d *debugger) command(name string, args []string) {
-	is := func(whole string) bool { return name == whole || name == whole[:1] }
+	matches := func(fullName string) bool { return name == fullName || name == fullName[:1] }
 	switch {
-	case is("help"):
+	case matches("help"):
 		d.Add(debugHelp...)
-	case is("trace"):
+	case matches("trace"):
 		d.trace()
-	case is("maxlen"):
+	case matches("maxlen"):
 		d.setMaxLen(args)
-	case is("break"):
+	case matches("break"):
 		d.setBreakpoints(args)
-	case is("eval"):
+	case matches("eval"):
 		d.eval(strings.Join(args, " "))
-	case is("redis") && len(args) > 0:
+	case matches("redis") && len(args) > 0:
 		d.redis(args)
-	case is("print"):
+	case matches("print"):
 		d.print(args)
-	case is("list"):
-		around, context := intArg(args, 0, 0), intArg(args, 1, listAround)
-		if around <= 0 {
-			around = d.currentFrame().line
+	case matches("list"):
+		center, context := intArg(args, 0, 0), intArg(args, 1, defaultListContext)
+		if center <= 0 {
+			center = d.currentFrame().line
 		}
-		d.list(around, context)
-	case is("whole"):
+		d.list(center, context)
+	case matches("whole"):
 		d.list(1, len(d.source))
 	default:
 		d.Add("<error> Unknown Redis Lua debugger command or wrong number of arguments.")
@@ -90,7 +90,7 @@ func (d *debugger) showLine(line int) {
 	if line == d.currentFrame().line {
 		copy(mark, "->")
 	}
-	if slices.Contains(d.breaks, line) {
+	if slices.Contains(d.breakpoints, line) {
 		mark[2] = '#'
 	}
 	if line >= 1 && line <= len(d.source) {
@@ -151,33 +151,33 @@ func (d *debugger) variable(name string) lua.LValue {
 func (d *debugger) setBreakpoints(args []string) {
 	switch {
 	case len(args) > 0:
-	case len(d.breaks) == 0:
+	case len(d.breakpoints) == 0:
 		d.Add("No breakpoints set. Use 'b <line>' to add one.")
 	default:
-		d.Add(fmt.Sprintf("%d breakpoints set:", len(d.breaks)))
-		for _, line := range d.breaks {
+		d.Add(fmt.Sprintf("%d breakpoints set:", len(d.breakpoints)))
+		for _, line := range d.breakpoints {
 			d.showLine(line)
 		}
 	}
 	for _, arg := range args {
 		line, err := strconv.Atoi(arg)
-		switch at := slices.Index(d.breaks, -line); {
+		switch at := slices.Index(d.breakpoints, -line); {
 		case err != nil:
 			d.Add("Invalid argument:'" + arg + "'")
 		case line == 0:
-			d.breaks = nil
+			d.breakpoints = nil
 			d.Add("All breakpoints removed.")
 		case at >= 0:
-			d.breaks = slices.Delete(d.breaks, at, at+1)
+			d.breakpoints = slices.Delete(d.breakpoints, at, at+1)
 			d.Add("Breakpoint removed.")
 		case line < 0:
 			d.Add("No breakpoint in the specified line.")
-		case len(d.breaks) == maxBreakpoints:
+		case len(d.breakpoints) == maxBreakpoints:
 			d.Add("Too many breakpoints set.")
-		case line > len(d.source) || slices.Contains(d.breaks, line):
+		case line > len(d.source) || slices.Contains(d.breakpoints, line):
 			d.Add("Wrong line number.")
 		default:
-			d.breaks = append(d.breaks, line)
+			d.breakpoints = append(d.breakpoints, line)
 			d.list(line, 1)
 		}
 	}

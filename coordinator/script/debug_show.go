@@ -79,11 +79,11 @@ func (l *Log) setMaxLen(args []string) {
 
 func showCall(args [][]byte) string {
 	text := []byte("<redis>")
-	for i, word := range args {
+	for i, arg := range args {
 		if i == maxShownArgs {
 			return fmt.Sprintf("%s ... (%d more)", text, len(args)-i)
 		}
-		text = append(append(text, ' '), word...)
+		text = append(append(text, ' '), arg...)
 	}
 	return string(text)
 }

@@ -88,26 +88,26 @@ func TestGlobals(t *testing.T) {
 
 // TestSyntaxErrors corrupts a script at random and compares the replies of SCRIPT LOAD with those of Redis.
 func TestSyntaxErrors(t *testing.T) {
-	whole := strings.Split("local a , b = 1.5e+3 , 0xF \n function a . b : c ( x , ... ) return ... , - x ^ 2 end ; "+
+	valid := strings.Split("local a , b = 1.5e+3 , 0xF \n function a . b : c ( x , ... ) return ... , - x ^ 2 end ; "+
 		"--[=[ c ]=] \n "+
 		`for i = 1 , # a do if not i then break elseif b then a [ i ] = 'x\65\n' else f { 1 , k = 2 ; [ 3 ] = nil } `+
 		`end end `+
 		"\r\n for k , v in f [[s]] do repeat local function g ( ) end until k .. v >= 1 end -- c \n"+
 		" while ( a ) do do a : f ( ) end end", " ")
-	tokens := append(slices.Clone(whole), "'", `"\300"`, "[[", "[=", "--[[", "1x", "1..2", "~", "!", "\x01", "\x00",
+	tokens := append(slices.Clone(valid), "'", `"\300"`, "[[", "[=", "--[[", "1x", "1..2", "~", "!", "\x01", "\x00",
 		"::", "\\", strings.Repeat("(", 199))
 	client, e, r := startRedis(t).dial(2), New(Options{}), rand.New(rand.NewPCG(1, 2))
 	for range 5000 {
-		text := slices.Clone(whole)
-		switch at, word := r.IntN(len(text)), tokens[r.IntN(len(tokens))]; r.IntN(4) {
+		text := slices.Clone(valid)
+		switch i, token := r.IntN(len(text)), tokens[r.IntN(len(tokens))]; r.IntN(4) {
 		case 0:
-			text = append(text[:at], word)
+			text = append(text[:i], token)
 		case 1:
-			text[at] = word
+			text[i] = token
 		case 2:
-			text[at] += word
+			text[i] += token
 		default:
-			text[at] = ""
+			text[i] = ""
 		}
 		body := []byte(strings.Join(text, " "))
 		got, err := e.Load(body)

@@ -26,19 +26,19 @@ func TestCache(t *testing.T) {
 	if !e.Exists(strings.ToUpper(sha)) || e.Exists(sha[1:]) || e.Stats().Scripts != 1 {
 		t.Errorf("Exists is wrong, or the cache has %d scripts", e.Stats().Scripts)
 	}
-	ask := func() string {
+	runBySHA := func() string {
 		var out reply.Writer
-		if err := e.Run(&Request{SHA: []byte(strings.ToUpper(sha)), Keys: [][]byte{[]byte("k")}, Caller: &fake{},
+		if err := e.Run(&Request{SHA: []byte(strings.ToUpper(sha)), Keys: [][]byte{[]byte("k")}, Caller: &fakeCaller{},
 			ReadOnly: true}, &out); err != nil {
 			t.Fatal(err)
 		}
 		return string(out.Buf)
 	}
-	if got := ask(); got != "$1\r\nk\r\n" {
+	if got := runBySHA(); got != "$1\r\nk\r\n" {
 		t.Errorf("by SHA: %q", got)
 	}
 	e.Flush()
-	if got := ask(); got != "-"+string(reply.ErrNoScript)+"\r\n" {
+	if got := runBySHA(); got != "-"+string(reply.ErrNoScript)+"\r\n" {
 		t.Errorf("after Flush: %q", got)
 	}
 	for range 2 { // Run by text. The second run needs no compilation.
@@ -63,12 +63,12 @@ func TestAddFromPeerAfterFlush(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := e.Generation()
-	if !e.AddFromPeer([]byte("return 1"), asked, false) || !e.Exists(sha) {
+	generation := e.Generation()
+	if !e.AddFromPeer([]byte("return 1"), generation, false) || !e.Exists(sha) {
 		t.Error("a script from another node was not added")
 	}
 	e.Flush()
-	if e.AddFromPeer([]byte("return 1"), asked, false) || e.Exists(sha) {
+	if e.AddFromPeer([]byte("return 1"), generation, false) || e.Exists(sha) {
 		t.Error("a script that was requested before Flush was added after it")
 	}
 
@@ -90,7 +90,7 @@ func TestConcurrentRuns(t *testing.T) {
 			for i := range 50 {
 				body := fmt.Sprintf("local t={} for i=1,%d do t[i]=i..KEYS[1] end return #t", i%7+1)
 				var out reply.Writer
-				req := Request{Body: []byte(body), Keys: [][]byte{[]byte("k")}, Caller: &fake{}}
+				req := Request{Body: []byte(body), Keys: [][]byte{[]byte("k")}, Caller: &fakeCaller{}}
 				if err := e.Run(&req, &out); err != nil || string(out.Buf) != fmt.Sprintf(":%d\r\n", i%7+1) {
 					t.Errorf("goroutine %d: %q %v", g, out.Buf, err)
 				}

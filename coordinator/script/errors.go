@@ -55,7 +55,7 @@ func (m *vm) fail(L *lua.LState, level int, message string) {
 
 // raise raises any value as an error.
 func (m *vm) raise(L *lua.LState, v lua.LValue) {
-	m.ownError = true
+	m.libraryError = true
 	m.errorPos = m.origin(L)
 	L.Error(v, 0)
 }
@@ -118,13 +118,13 @@ func (m *vm) translate(text string) string {
 // is the type of the offending value, for messages that do not include it.
 func toLuaMessage(message string, names varNames, line int, kind string) string {
 	if rest, ok := strings.CutPrefix(message, "attempt to index a non-table object("); ok {
-		of, key, _ := strings.Cut(rest, ") with key '")
+		typeName, key, _ := strings.Cut(rest, ") with key '")
 		key = strings.TrimSuffix(key, "'")
 		name, known := names[nameKey{line, 'i', key}]
 		if !known {
 			name = names[nameKey{line, 'i', "?"}]
 		}
-		return "attempt to index " + describeValue(name, of)
+		return "attempt to index " + describeValue(name, typeName)
 	}
 	if rest, ok := strings.CutPrefix(message, "cannot perform "); ok {
 		_, kinds, _ := strings.Cut(rest, " operation between ")
@@ -140,8 +140,8 @@ func toLuaMessage(message string, names varNames, line int, kind string) string 
 		}
 		return message
 	}
-	if to, ok := fixedMessages[message]; ok {
-		return to
+	if translated, ok := fixedMessages[message]; ok {
+		return translated
 	}
 	if kind == "" {
 		kind = "nil"

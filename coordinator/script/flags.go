@@ -50,16 +50,16 @@ func ReadShebang(body string) (flags Flags, rest string, err error) {
 	if fields[0] != "#!lua" {
 		return 0, "", reply.Error("ERR Unexpected engine in script shebang: " + oneLine(fields[0]))
 	}
-	for _, word := range fields[1:] {
-		list, ok := strings.CutPrefix(word, "flags=")
+	for _, field := range fields[1:] {
+		list, ok := strings.CutPrefix(field, "flags=")
 		if !ok {
-			return 0, "", reply.Error("ERR Unknown lua shebang option: " + oneLine(word))
+			return 0, "", reply.Error("ERR Unknown lua shebang option: " + oneLine(field))
 		}
-		more, err := readFlags(list)
+		parsed, err := readFlags(list)
 		if err != nil {
 			return 0, "", err
 		}
-		flags |= more
+		flags |= parsed
 	}
 	return flags, body[len(line):], nil
 }

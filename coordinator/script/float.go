@@ -75,11 +75,11 @@ func (a wide) scale(power int) float64 {
 		return r
 	}
 	units := math.Ldexp(a.hi, power-smallest)
-	whole := math.RoundToEven(units)
-	if math.Abs(units-whole) == 0.5 && a.lo != 0 {
-		whole = units + math.Copysign(0.5, a.lo)
+	rounded := math.RoundToEven(units)
+	if math.Abs(units-rounded) == 0.5 && a.lo != 0 {
+		rounded = units + math.Copysign(0.5, a.lo)
 	}
-	return math.Ldexp(whole, smallest)
+	return math.Ldexp(rounded, smallest)
 }
 
 // wideLog returns the natural logarithm of a positive finite number. It refines Go's by one step of Newton's method.
@@ -139,8 +139,8 @@ func luaFmod(a, b float64) float64 {
 
 // luaPow behaves like C's pow.
 func luaPow(x, y float64) float64 {
-	whole := y == math.Trunc(y)
-	odd := whole && math.Abs(y) < 1<<53 && int64(y)&1 == 1
+	isInteger := y == math.Trunc(y)
+	odd := isInteger && math.Abs(y) < 1<<53 && int64(y)&1 == 1
 	switch {
 	case y == 0 || x == 1:
 		return 1
@@ -152,7 +152,7 @@ func luaPow(x, y float64) float64 {
 		return y
 	case x == 0 || !isFinite(x) || !isFinite(y):
 		return math.Pow(x, y)
-	case x < 0 && !whole:
+	case x < 0 && !isInteger:
 		return negativeNaN
 	case x < 0 && odd:
 		return -positivePow(-x, y)

@@ -27,33 +27,33 @@ func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
 	next := *set
 	next.Version = version
 	for {
-		was := e.functions.Load()
-		if was.Version >= version {
+		current := e.functions.Load()
+		if current.Version >= version {
 			return false
 		}
-		if e.functions.CompareAndSwap(was, &next) {
+		if e.functions.CompareAndSwap(current, &next) {
 			return true
 		}
 	}
 }
 
 // ReadLibraries calls ReadLibrary for each library of a file and returns them as a set.
-func (e *Engine) ReadLibraries(codes []string) (*Functions, error) {
-	return e.readLibraries(codes, math.MaxInt64, math.MaxInt)
+func (e *Engine) ReadLibraries(sources []string) (*Functions, error) {
+	return e.readLibraries(sources, math.MaxInt64, math.MaxInt)
 }
 
 // RestoreLibraries is like ReadLibraries, for a payload from a client. All of its libraries share one instruction
 // budget.
-func (e *Engine) RestoreLibraries(codes []string) (*Functions, error) {
-	return e.readLibraries(codes, restoreSteps, maxRestoredNames)
+func (e *Engine) RestoreLibraries(sources []string) (*Functions, error) {
+	return e.readLibraries(sources, restoreSteps, maxRestoredNames)
 }
 
 // maxRestoredNames limits the bytes of all function names and descriptions in one FUNCTION RESTORE.
 const maxRestoredNames = 1 << 20
 
-func (e *Engine) readLibraries(codes []string, budget int64, nameBudget int) (*Functions, error) {
-	libraries := make([]*Library, len(codes))
-	for i, code := range codes {
+func (e *Engine) readLibraries(sources []string, budget int64, nameBudget int) (*Functions, error) {
+	libraries := make([]*Library, len(sources))
+	for i, code := range sources {
 		var err error
 		if libraries[i], err = e.readLibrary(code, &budget); err != nil {
 			return nil, err
@@ -114,11 +114,11 @@ func (s *Functions) Library(name string) *Library {
 }
 
 // Sources returns the source code of each library.
-func (s *Functions) Codes() (codes []string) {
+func (s *Functions) Sources() (sources []string) {
 	for _, l := range s.Libraries {
-		codes = append(codes, l.Code)
+		sources = append(sources, l.Code)
 	}
-	return codes
+	return sources
 }
 
 // Bytes returns the length of all code, function names and descriptions.
@@ -130,11 +130,11 @@ func (s *Functions) Bytes() (n int) {
 }
 
 // With returns the union of two sets. If replace is set, libraries in other replace those with the same names.
-func (s *Functions) With(more *Functions, replace bool) (*Functions, error) {
+func (s *Functions) With(other *Functions, replace bool) (*Functions, error) {
 	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool {
-		return replace && more.Library(l.Name) != nil
+		return replace && other.Library(l.Name) != nil
 	})
-	return NewFunctions(append(kept, more.Libraries...))
+	return NewFunctions(append(kept, other.Libraries...))
 }
 
 // Without returns the set without the named library. It fails if there is no such library.

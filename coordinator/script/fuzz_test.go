@@ -72,13 +72,13 @@ const benign = `local s=('x'):rep(2) local t={3,1,2} table.sort(t)
 	return {s, t[1], tostring(1/3), type(redis.call), cjson.encode({1}), math.random(100), pcall(error)}`
 
 // tryScript runs a script in both RESP versions and returns the last reply.
-func tryScript(t *testing.T, e *Engine, body string, tame bool) (got string) {
+func tryScript(t *testing.T, e *Engine, body string, echoOnly bool) (got string) {
 	t.Helper()
 	for proto := uint8(2); proto <= 3; proto++ {
 		out := reply.Writer{Proto: proto}
 		req := Request{
 			Body: []byte(body), Keys: [][]byte{[]byte("k")}, Args: [][]byte{[]byte("1"), nil},
-			Caller: &fake{tame: tame},
+			Caller: &fakeCaller{echoOnly: echoOnly},
 		}
 		if err := e.Run(&req, &out); err != nil {
 			t.Fatalf("%.300s: %v", body, err)
@@ -99,8 +99,8 @@ func TestHostile(t *testing.T) {
 		if n := e.Recovered() - recovered; n != 0 && !malformed {
 			t.Errorf("%.200s: recovered %d panics, replied %.200q", body, n, got)
 		}
-		if again := eval(t, e, benign, Request{}); again != want {
-			t.Errorf("after %.200s: %q, want %q", body, again, want)
+		if after := eval(t, e, benign, Request{}); after != want {
+			t.Errorf("after %.200s: %q, want %q", body, after, want)
 		}
 	}
 	if after := openFiles(t); after > before {
@@ -196,14 +196,14 @@ var sandboxCorpus = map[string][][2]string{
 func TestSandbox(t *testing.T) {
 	for _, run := range []func(testing.TB, *Engine, string, Request) string{eval, asFunction} {
 		e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
-		whole := run(t, e, benign, Request{})
+		want := run(t, e, benign, Request{})
 		for class, scripts := range sandboxCorpus {
 			for _, s := range scripts {
 				got := run(t, e, s[0], Request{})
 				if _, rest := reply.Parse([]byte(got)); !strings.Contains(got, s[1]) || len(rest) > 0 {
 					t.Errorf("%s: %s replied %.200q, want %q", class, s[0], got, s[1])
 				}
-				if after := run(t, e, benign, Request{}); after != whole || e.Recovered() > 0 {
+				if after := run(t, e, benign, Request{}); after != want || e.Recovered() > 0 {
 					t.Fatalf("%s: after %s: %q and %d panics", class, s[0], after, e.Recovered())
 				}
 			}
@@ -218,7 +218,7 @@ func FuzzLibrary(f *testing.F) {
 	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
 	f.Fuzz(func(t *testing.T, code string) {
 		if l, err := e.ReadLibrary("#!lua name=l\n" + code); err == nil {
-			fcall(e, l, Request{Caller: &fake{tame: true}})
+			fcall(e, l, Request{Caller: &fakeCaller{echoOnly: true}})
 		}
 		if e.Recovered() > 0 {
 			t.Fatal("a panic")

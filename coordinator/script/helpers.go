@@ -135,8 +135,8 @@ func (m *vm) invoke(L *lua.LState, fn lua.LValue, args ...lua.LValue) lua.LValue
 func (m *vm) forNumber(L *lua.LState) int {
 	f, ok := toNumber(L.Get(1))
 	if !ok {
-		which, _ := toText(L.Get(2))
-		m.fail(L, 1, "'for' "+which+" must be a number")
+		boundName, _ := toText(L.Get(2))
+		m.fail(L, 1, "'for' "+boundName+" must be a number")
 	}
 	L.Push(lua.LNumber(f))
 	return 1

@@ -85,17 +85,17 @@ func (h *host) call(f *Function, c *compiled) error {
 		h.version = set.Version
 		maps.DeleteFunc(h.instances, func(l *Library, _ instance) bool { return set.Library(l.Name) != l })
 	}
-	in, ok := h.instances[f.library]
+	inst, ok := h.instances[f.library]
 	if !ok {
 		r, err := h.load(c)
 		if err != nil {
 			return err
 		}
-		in = instance{r.callbacks, mayHoldState(r.callbacks)}
-		h.instances[f.library] = in
+		inst = instance{r.callbacks, mayHoldState(r.callbacks)}
+		h.instances[f.library] = inst
 		m.meter.reset(m.max)
 	}
-	if m.L.Push(in.callbacks[f.index]); !in.stateful { // As for a script, the arguments need not be copied.
+	if m.L.Push(inst.callbacks[f.index]); !inst.stateful { // As for a script, the arguments need not be copied.
 		m.keys.fill(m.L, m.req.Keys)
 		m.argv.fill(m.L, m.req.Args)
 		m.L.Push(&m.keys.table)

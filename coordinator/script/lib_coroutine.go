@@ -47,7 +47,7 @@ func (m *vm) coCreate(L *lua.LState) int {
 }
 
 // resume resumes th with args. If the coroutine raises an error, errValue holds it.
-func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue, failed lua.LValue) {
+func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue, errValue lua.LValue) {
 	co := m.threads[th]
 	if co == nil || co.status != "suspended" {
 		status := "dead"
@@ -57,9 +57,9 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 		return nil, lua.LString("cannot resume " + status + " coroutine")
 	}
 	m.enterNative(L)
-	if from := m.threads[L]; from != nil {
-		from.status = "normal"
-		defer func() { from.status = "running" }()
+	if resumer := m.threads[L]; resumer != nil {
+		resumer.status = "normal"
+		defer func() { resumer.status = "running" }()
 	}
 	co.status, co.native = "running", m.nativeCalls
 	state, err, results := L.Resume(th, co.fn, args...)
@@ -72,7 +72,7 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 		delete(m.threads, th)
 	}
 	if err != nil {
-		failed = m.errorValue(err)
+		errValue = m.errorValue(err)
 	}
 	if m.stopReason != nil {
 		m.stop(L)
@@ -81,7 +81,7 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 	if state == lua.ResumeOK && len(results) == 1 && results[0] == lua.LNil {
 		results = nil
 	}
-	return results, failed
+	return results, errValue
 }
 
 func arguments(L *lua.LState, from int) (args []lua.LValue) {
@@ -101,10 +101,10 @@ func (m *vm) checkThread(L *lua.LState) *lua.LState {
 
 func (m *vm) coResume(L *lua.LState) int {
 	th := m.checkThread(L)
-	results, failed := m.resume(L, th, arguments(L, 2))
-	if failed != nil {
+	results, errValue := m.resume(L, th, arguments(L, 2))
+	if errValue != nil {
 		L.Push(lua.LFalse)
-		L.Push(failed)
+		L.Push(errValue)
 		return 2
 	}
 	L.Push(lua.LTrue)
@@ -121,12 +121,12 @@ func pushAll(L *lua.LState, values []lua.LValue) int {
 func (m *vm) coWrap(L *lua.LState) int {
 	th := m.newThread(L)
 	L.Push(L.NewFunction(func(L *lua.LState) int {
-		results, failed := m.resume(L, th, arguments(L, 1))
-		if s, ok := failed.(lua.LString); ok {
+		results, errValue := m.resume(L, th, arguments(L, 1))
+		if s, ok := errValue.(lua.LString); ok {
 			m.fail(L, 1, string(s))
 		}
-		if failed != nil {
-			m.raise(L, failed)
+		if errValue != nil {
+			m.raise(L, errValue)
 		}
 		return pushAll(L, results)
 	}))

@@ -22,13 +22,13 @@ func (m *vm) strFormat(L *lua.LState) int {
 	out := make([]byte, 0, len(format)+32)
 	arg := 1
 	for i := 0; i < len(format); i++ {
-		text := strings.IndexByte(format[i:], '%')
-		if text < 0 {
+		literalLen := strings.IndexByte(format[i:], '%')
+		if literalLen < 0 {
 			out = append(out, format[i:]...)
 			break
 		}
-		out = append(out, format[i:i+text]...)
-		if i += text + 1; i < len(format) && format[i] == '%' {
+		out = append(out, format[i:i+literalLen]...)
+		if i += literalLen + 1; i < len(format) && format[i] == '%' {
 			out = append(out, '%')
 			continue
 		}

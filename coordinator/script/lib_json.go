@@ -56,8 +56,8 @@ func (m *vm) jsonLibrary(cfg *jsonConfig) *lua.LTable {
 		"encode_invalid_numbers":  func(L *lua.LState) int { return m.jsonInvalid(L, cfg) },
 		"new": func(L *lua.LState) int {
 			m.charge(L, sizeField*16)
-			own := defaultJSON()
-			L.Push(m.jsonLibrary(&own))
+			newCfg := defaultJSON()
+			L.Push(m.jsonLibrary(&newCfg))
 			return 1
 		},
 	})
@@ -73,34 +73,34 @@ func (m *vm) jsonArgs(L *lua.LState, n int) {
 	}
 }
 
-func (m *vm) jsonSetInt(L *lua.LState, arg int, at *int, low, high int) {
+func (m *vm) jsonSetInt(L *lua.LState, arg int, setting *int, low, high int) {
 	if L.Get(arg) != lua.LNil {
 		n := m.checkInt(L, arg)
 		if n < low || n > high {
 			m.argError(L, 1, fmt.Sprintf("expected integer between %d and %d", low, high))
 		}
-		*at = n
+		*setting = n
 	}
-	L.Push(lua.LNumber(*at))
+	L.Push(lua.LNumber(*setting))
 }
 
-func (m *vm) jsonInt(at *int, high int) lua.LGFunction {
+func (m *vm) jsonInt(setting *int, high int) lua.LGFunction {
 	return func(L *lua.LState) int {
 		m.jsonArgs(L, 1)
-		m.jsonSetInt(L, 1, at, 1, high)
+		m.jsonSetInt(L, 1, setting, 1, high)
 		return 1
 	}
 }
 
-func (m *vm) jsonSetBool(L *lua.LState, arg int, at *bool) {
+func (m *vm) jsonSetBool(L *lua.LState, arg int, setting *bool) {
 	switch v := L.Get(arg).(type) {
 	case *lua.LNilType:
 	case lua.LBool:
-		*at = bool(v)
+		*setting = bool(v)
 	default:
-		*at = m.jsonOption(L, arg, "off", "on") == 1
+		*setting = m.jsonOption(L, arg, "off", "on") == 1
 	}
-	L.Push(lua.LBool(*at))
+	L.Push(lua.LBool(*setting))
 }
 
 func (m *vm) jsonOption(L *lua.LState, arg int, options ...string) int {
@@ -114,10 +114,10 @@ func (m *vm) jsonOption(L *lua.LState, arg int, options ...string) int {
 	return 0
 }
 
-func (m *vm) jsonBool(at *bool) lua.LGFunction {
+func (m *vm) jsonBool(setting *bool) lua.LGFunction {
 	return func(L *lua.LState) int {
 		m.jsonArgs(L, 1)
-		m.jsonSetBool(L, 1, at)
+		m.jsonSetBool(L, 1, setting)
 		return 1
 	}
 }
@@ -300,13 +300,13 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 		w.m.charge(w.L, sizeElement)
 		w.m.chargeWork(w.L, 1)
 		w.value(t.RawGet(lua.LNumber(i)), depth)
-		w.limit()
+		w.checkLimit()
 	}
 	w.out = append(w.out, ']')
 }
 
 // checkLimit terminates the run if the output exceeds the string limit.
-func (w *jsonWriter) limit() {
+func (w *jsonWriter) checkLimit() {
 	if len(w.out) > w.m.engine.opts.StringLimit {
 		w.m.reserve(w.L, len(w.out))
 	}
@@ -332,7 +332,7 @@ func (w *jsonWriter) object(t *lua.LTable, depth int) {
 		}
 		w.out = append(w.out, ':')
 		w.value(v, depth)
-		w.limit()
+		w.checkLimit()
 	}
 	w.out = append(w.out, '}')
 }

@@ -64,8 +64,8 @@ func (m *vm) jsonDecode(L *lua.LState, cfg *jsonConfig) int {
 	return 1
 }
 
-func (r *jsonReader) expected(what string) {
-	r.m.fail(r.L, 1, fmt.Sprintf("Expected %s but found %s at character %d", what, r.kind, r.at+1))
+func (r *jsonReader) expected(want string) {
+	r.m.fail(r.L, 1, fmt.Sprintf("Expected %s but found %s at character %d", want, r.kind, r.at+1))
 }
 
 // peek returns the byte at an offset from the current position, or 0 past the end.

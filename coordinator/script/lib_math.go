@@ -12,17 +12,17 @@ import (
 type rand48 uint64
 
 const (
-	randFactor = 0x5DEECE66D
-	randAdd    = 0xB
-	randMask   = 1<<48 - 1
-	randLow    = 0x330E         // the low 16 bits after seeding
-	randFresh  = 0x1234ABCD330E // the state before any seeding
-	randRange  = math.MaxInt32
+	randFactor  = 0x5DEECE66D
+	randAdd     = 0xB
+	randMask    = 1<<48 - 1
+	randLow     = 0x330E         // the low 16 bits after seeding
+	randInitial = 0x1234ABCD330E // the state before any seeding
+	randRange   = math.MaxInt32
 )
 
 func newRand48(seed uint32) rand48 {
 	if seed == 0 {
-		return randFresh
+		return randInitial
 	}
 	return rand48(seed)<<16 | randLow
 }
@@ -35,10 +35,10 @@ func (r *rand48) next() uint32 {
 
 func (m *vm) mathLibrary() *lua.LTable {
 	functions := library{
-		"atan2": m.mathTwo(luaAtan2),
-		"fmod":  m.mathTwo(luaFmod),
-		"mod":   m.mathTwo(luaFmod),
-		"pow":   m.mathTwo(luaPow),
+		"atan2": m.mathBinary(luaAtan2),
+		"fmod":  m.mathBinary(luaFmod),
+		"mod":   m.mathBinary(luaFmod),
+		"pow":   m.mathBinary(luaPow),
 		"abs": func(L *lua.LState) int {
 			L.Push(m.number(math.Abs(m.checkNumber(L, 1))))
 			return 1
@@ -59,7 +59,7 @@ func (m *vm) mathLibrary() *lua.LTable {
 		"deg":  func(x float64) float64 { return x / (math.Pi / 180) },
 		"rad":  func(x float64) float64 { return x * (math.Pi / 180) },
 	} {
-		functions[name] = m.mathOne(fn)
+		functions[name] = m.mathUnary(fn)
 	}
 	t := m.table(functions)
 	t.RawSetString("pi", lua.LNumber(math.Pi))
@@ -67,7 +67,7 @@ func (m *vm) mathLibrary() *lua.LTable {
 	return t
 }
 
-func (m *vm) mathOne(fn func(float64) float64) lua.LGFunction {
+func (m *vm) mathUnary(fn func(float64) float64) lua.LGFunction {
 	return func(L *lua.LState) int {
 		x := m.checkNumber(L, 1)
 		if x == x { // NaN is returned as it is, with its sign.
@@ -78,7 +78,7 @@ func (m *vm) mathOne(fn func(float64) float64) lua.LGFunction {
 	}
 }
 
-func (m *vm) mathTwo(fn func(a, b float64) float64) lua.LGFunction {
+func (m *vm) mathBinary(fn func(a, b float64) float64) lua.LGFunction {
 	return func(L *lua.LState) int {
 		a := m.checkNumber(L, 1)
 		L.Push(m.number(fn(a, m.checkNumber(L, 2))))
@@ -102,12 +102,12 @@ func (m *vm) mathLdexp(L *lua.LState) int {
 
 func (m *vm) mathModf(L *lua.LState) int {
 	f := m.checkNumber(L, 1)
-	whole := math.Trunc(f)
-	frac := f - whole
+	intPart := math.Trunc(f)
+	frac := f - intPart
 	if math.IsInf(f, 0) {
 		frac = 0
 	}
-	L.Push(lua.LNumber(whole))
+	L.Push(lua.LNumber(intPart))
 	L.Push(lua.LNumber(math.Copysign(frac, f)))
 	return 2
 }

@@ -8,7 +8,7 @@ import (
 
 // protectedCall calls the function that lies below nargs arguments on the stack. It returns the number of results, or
 // the error value.
-func (m *vm) protected(L *lua.LState, nargs int) (n int, failed lua.LValue) {
+func (m *vm) protectedCall(L *lua.LState, nargs int) (n int, errValue lua.LValue) {
 	m.enterNative(L)
 	native := m.nativeCalls
 	base := L.GetTop() - nargs - 1
@@ -28,18 +28,18 @@ func (m *vm) protected(L *lua.LState, nargs int) (n int, failed lua.LValue) {
 // basePcall implements Redis's variant of pcall, which returns only the message of an error table.
 func (m *vm) basePcall(L *lua.LState) int {
 	m.checkAny(L, 1)
-	n, failed := m.protected(L, L.GetTop()-1)
-	if failed == nil {
+	n, errValue := m.protectedCall(L, L.GetTop()-1)
+	if errValue == nil {
 		L.Insert(lua.LTrue, 1)
 		return n + 1
 	}
-	if t, ok := failed.(*lua.LTable); ok {
+	if t, ok := errValue.(*lua.LTable); ok {
 		if s, ok := toText(m.unwrap(t).RawGetString("err")); ok {
-			failed = lua.LString(s)
+			errValue = lua.LString(s)
 		}
 	}
 	L.Push(lua.LFalse)
-	L.Push(failed)
+	L.Push(errValue)
 	return 2
 }
 
@@ -47,17 +47,17 @@ func (m *vm) baseXpcall(L *lua.LState) int {
 	m.checkAny(L, 2)
 	handler := L.Get(2)
 	L.Push(L.Get(1))
-	n, failed := m.protected(L, 0)
-	if failed == nil {
+	n, errValue := m.protectedCall(L, 0)
+	if errValue == nil {
 		L.Insert(lua.LTrue, L.GetTop()-n+1)
 		return n + 1
 	}
 	L.Push(handler)
-	L.Push(failed)
-	n, again := m.protected(L, 1)
-	if again != nil {
+	L.Push(errValue)
+	n, handlerErr := m.protectedCall(L, 1)
+	if handlerErr != nil {
 		L.Push(lua.LFalse)
-		L.Push(again)
+		L.Push(handlerErr)
 		return 2
 	}
 	L.Insert(lua.LFalse, L.GetTop()-n+1)
@@ -123,9 +123,9 @@ func displayName(name string) string {
 	if name != "" && (name[0] == '=' || name[0] == '@') {
 		return name[1:min(len(name), maxLen)]
 	}
-	line, _, more := strings.Cut(name, "\n")
+	line, _, multiline := strings.Cut(name, "\n")
 	const frame = len(`[string "..."]`) + 1
-	if more || len(line) > maxLen-frame {
+	if multiline || len(line) > maxLen-frame {
 		if len(line) > maxLen-frame {
 			line = line[:maxLen-frame]
 		}

@@ -287,8 +287,8 @@ func (m *vm) replacement(ms *matcher, out []byte, repl lua.LValue, from, to int)
 
 // reserveGrowth checks the limits and charges for growing a buffer by n bytes. The bytes are charged again when the
 // buffer becomes a string.
-func (m *vm) reserveGrowth(L *lua.LState, have, n int) {
-	if have > m.engine.opts.StringLimit-n {
+func (m *vm) reserveGrowth(L *lua.LState, size, n int) {
+	if size > m.engine.opts.StringLimit-n {
 		m.terminate(errMemory)
 		m.stop(L)
 	}

@@ -136,11 +136,11 @@ func LibraryName(code string) (name string, err error) {
 		return "", reply.Error("ERR Invalid library metadata")
 	}
 	named := false
-	for _, word := range fields[1:] {
-		key, value, ok := strings.Cut(word, "=")
+	for _, field := range fields[1:] {
+		key, value, ok := strings.Cut(field, "=")
 		switch {
 		case !ok || !strings.EqualFold(key, "name"):
-			return "", reply.Error("ERR Invalid metadata value given: " + oneLine(word))
+			return "", reply.Error("ERR Invalid metadata value given: " + oneLine(field))
 		case named:
 			return "", reply.Error("ERR Invalid metadata value, name argument was given multiple times")
 		}

@@ -17,7 +17,7 @@ func libraryOf(locals, body string) string {
 func fcall(e *Engine, l *Library, req Request) string {
 	var out reply.Writer
 	if req.Function = &l.Functions[0]; req.Caller == nil {
-		req.Caller = &fake{abort: errors.New("wounded")}
+		req.Caller = &fakeCaller{abort: errors.New("wounded")}
 	}
 	if err := e.Run(&req, &out); err != nil {
 		return err.Error()
@@ -43,10 +43,10 @@ func TestLibraryVariables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	call := func(word string, more ...byte) string {
-		arg := []byte(word)
+	call := func(name string, payload ...byte) string {
+		arg := []byte(name)
 		defer clear(arg)
-		return fcall(e, l, Request{Args: [][]byte{arg, more}})
+		return fcall(e, l, Request{Args: [][]byte{arg, payload}})
 	}
 	for _, c := range [][2]string{{"a", "1a"}, {"b", "2a"}, {"abort", "wounded"}, {"c", "1c"}} {
 		if got := call(c[0]); !strings.Contains(got, c[1]) {
@@ -80,26 +80,26 @@ func TestRetainedArgumentsAreCopied(t *testing.T) {
 		req := Request{Args: [][]byte{[]byte("a")}}
 		first := fcall(e, l, req)
 		req.Args[0][0] = 'b'
-		if again := fcall(e, l, req); again != first || first != "$1\r\na\r\n" {
-			t.Errorf("%s: %q, and then %q", locals, first, again)
+		if second := fcall(e, l, req); second != first || first != "$1\r\na\r\n" {
+			t.Errorf("%s: %q, and then %q", locals, first, second)
 		}
 	}
 }
 
 func TestComputedFunctionNamesCountTowardLimits(t *testing.T) {
-	var codes []string
+	var sources []string
 	for _, name := range strings.Split("abcdef", "") {
-		codes = append(codes, "#!lua name="+name+"\nredis.register_function(('"+name+"'):rep(200000), function() end)")
+		sources = append(sources, "#!lua name="+name+"\nredis.register_function(('"+name+"'):rep(200000), function() end)")
 	}
 	e := New(Options{})
-	set, err := e.RestoreLibraries(codes[:1])
+	set, err := e.RestoreLibraries(sources[:1])
 	if err != nil {
 		t.Fatal(err)
 	}
 	if set.Bytes() < 200000 {
 		t.Errorf("a library with a name of 200,000 bytes counts as %d bytes", set.Bytes())
 	}
-	if _, err := e.RestoreLibraries(codes); err == nil || !strings.Contains(err.Error(), "too long") {
+	if _, err := e.RestoreLibraries(sources); err == nil || !strings.Contains(err.Error(), "too long") {
 		t.Errorf("restoring 1.2 MB of names: %v", err)
 	}
 }

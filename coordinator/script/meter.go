@@ -40,16 +40,16 @@ const (
 // meter bounds a run's time and memory. It is installed as the interpreter's context, which the interpreter consults at
 // each instruction.
 type meter struct {
-	vm         *vm
-	steps      uint64
-	nextCheck  uint64 // the value of steps at the next check
-	max        uint64 // the limit on steps; 0 means no limit
-	charged    int    // bytes allocated since live memory was last measured
-	live       int    // live bytes at the last measurement
-	built      int    // the part of charged that is exact and not estimated from steps
-	input      int    // bytes of the code, the keys and the arguments
-	stride     int    // instructions between the last check and the next
-	stopReason error  // why the run is being terminated; the script cannot catch it
+	vm           *vm
+	steps        uint64
+	nextCheck    uint64 // the value of steps at the next check
+	max          uint64 // the limit on steps; 0 means no limit
+	charged      int    // bytes allocated since live memory was last measured
+	live         int    // live bytes at the last measurement
+	chargedExact int    // the part of charged that is exact and not estimated from steps
+	input        int    // bytes of the code, the keys and the arguments
+	stride       int    // instructions between the last check and the next
+	stopReason   error  // why the run is being terminated; the script cannot catch it
 }
 
 // The reasons for terminating a run.
@@ -67,95 +67,95 @@ var closedChannel = func() chan struct{} {
 	return c
 }()
 
-func (b *meter) reset(max uint64) {
-	b.steps, b.nextCheck, b.max = 0, 1, max
-	b.charged, b.live, b.built, b.stopReason = 0, 0, 0, nil
+func (mt *meter) reset(max uint64) {
+	mt.steps, mt.nextCheck, mt.max = 0, 1, max
+	mt.charged, mt.live, mt.chargedExact, mt.stopReason = 0, 0, 0, nil
 }
 
 // Done is called at every instruction. Returning a closed channel terminates the script.
-func (b *meter) Done() <-chan struct{} {
-	b.steps++
-	if b.steps < b.nextCheck {
+func (mt *meter) Done() <-chan struct{} {
+	mt.steps++
+	if mt.steps < mt.nextCheck {
 		return nil
 	}
-	return b.check()
+	return mt.check()
 }
 
-func (b *meter) check() <-chan struct{} {
+func (mt *meter) check() <-chan struct{} {
 	switch {
-	case b.stopReason != nil:
-	case b.steps == 1:
-		b.schedule()
-		b.vm.L.Panic = b.vm.panic // PCall has installed its own handler.
+	case mt.stopReason != nil:
+	case mt.steps == 1:
+		mt.schedule()
+		mt.vm.L.Panic = mt.vm.panic // PCall has installed its own handler.
 	default:
-		executed := b.stride
-		b.schedule()
-		switch kill := b.vm.req.Kill; {
+		executed := mt.stride
+		mt.schedule()
+		switch kill := mt.vm.req.Kill; {
 		case kill != nil && kill.Load():
-			b.terminate(errKilled)
-		case b.max != 0 && b.steps > b.max, b.vm.req.overdue():
-			b.terminate(b.vm.req.overrun())
+			mt.terminate(errKilled)
+		case mt.max != 0 && mt.steps > mt.max, mt.vm.req.overdue():
+			mt.terminate(mt.vm.req.overrun())
 		default:
-			b.charge(executed * bytesPerStep)
+			mt.charge(executed * bytesPerStep)
 		}
 	}
-	if b.stopReason == nil {
+	if mt.stopReason == nil {
 		return nil
 	}
 	return closedChannel
 }
 
 // schedule sets the step of the next check.
-func (b *meter) schedule() {
-	b.stride = checkEvery
-	if held := b.input + b.live + b.built; held > scanBytes/checkEvery {
-		b.stride = max(scanBytes/held, minCheckEvery)
+func (mt *meter) schedule() {
+	mt.stride = checkEvery
+	if held := mt.input + mt.live + mt.chargedExact; held > scanBytes/checkEvery {
+		mt.stride = max(scanBytes/held, minCheckEvery)
 	}
-	b.nextCheck = b.steps + uint64(b.stride)
+	mt.nextCheck = mt.steps + uint64(mt.stride)
 }
 
 // terminate makes every further instruction fail.
-func (b *meter) terminate(reason error) {
-	if b.stopReason == nil {
-		b.stopReason = reason
+func (mt *meter) terminate(reason error) {
+	if mt.stopReason == nil {
+		mt.stopReason = reason
 	}
-	b.nextCheck = 0
+	mt.nextCheck = 0
 }
 
 // charge counts n allocated bytes and reports whether the run may continue.
-func (b *meter) charge(n int) bool {
-	b.charged += n
-	limit := b.vm.engine.opts.MemoryLimit
-	every := min(countEvery, limit/4)
-	if b.charged < every && n < limit {
-		return b.stopReason == nil
+func (mt *meter) charge(n int) bool {
+	mt.charged += n
+	limit := mt.vm.engine.opts.MemoryLimit
+	interval := min(countEvery, limit/4)
+	if mt.charged < interval && n < limit {
+		return mt.stopReason == nil
 	}
-	b.live = b.vm.countLive(limit)
-	b.charged, b.built = 0, 0
-	if b.live > limit || n > limit-b.live {
-		b.terminate(errMemory)
+	mt.live = mt.vm.countLive(limit)
+	mt.charged, mt.chargedExact = 0, 0
+	if mt.live > limit || n > limit-mt.live {
+		mt.terminate(errMemory)
 	}
-	return b.stopReason == nil
+	return mt.stopReason == nil
 }
 
 // Err, Deadline and Value complete the implementation of context.Context.
-func (b *meter) Err() error {
-	if b.stopReason == nil {
+func (mt *meter) Err() error {
+	if mt.stopReason == nil {
 		return nil
 	}
-	return b.stopReason
+	return mt.stopReason
 }
 
-func (b *meter) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }
+func (mt *meter) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }
 
-func (b *meter) Value(any) any { return nil }
+func (mt *meter) Value(any) any { return nil }
 
 var _ context.Context = (*meter)(nil)
 
 // charge counts memory that a library function is about to allocate, and raises an error if that exceeds the limit. The
 // memory also counts as work, so that a script leaves its event loop before it fills a large buffer.
 func (m *vm) charge(L *lua.LState, n int) {
-	if m.built += n; n >= bytesPerWork {
+	if m.chargedExact += n; n >= bytesPerWork {
 		m.chargeWork(L, n/bytesPerWork)
 	}
 	if !m.meter.charge(n) {
@@ -186,81 +186,81 @@ type heapWalker struct {
 
 // countLive returns the number of bytes that the script can still reach. It stops early once the total exceeds limit.
 func (m *vm) countLive(limit int) int {
-	c := &heapWalker{m: m, limit: limit, seen: make(map[any]struct{}), strings: make(map[*byte]struct{})}
+	w := &heapWalker{m: m, limit: limit, seen: make(map[any]struct{}), strings: make(map[*byte]struct{})}
 	for proxy, inner := range m.proxied {
-		c.seen[proxy], c.seen[inner] = struct{}{}, struct{}{}
+		w.seen[proxy], w.seen[inner] = struct{}{}, struct{}{}
 	}
-	c.add(&m.keys.table)
-	c.add(&m.argv.table)
+	w.add(&m.keys.table)
+	w.add(&m.argv.table)
 	if m.host != nil && m.host.loading != nil {
 		for _, callback := range m.host.loading.callbacks {
-			c.add(callback)
+			w.add(callback)
 		}
 	}
-	c.stack(m.L)
+	w.stack(m.L)
 	for th, co := range m.threads {
-		c.add(co.fn)
-		c.add(th)
+		w.add(co.fn)
+		w.add(th)
 	}
-	for len(c.queue) > 0 && c.total <= limit {
-		v := c.queue[len(c.queue)-1]
-		c.queue = c.queue[:len(c.queue)-1]
-		c.visit(v)
+	for len(w.queue) > 0 && w.total <= limit {
+		v := w.queue[len(w.queue)-1]
+		w.queue = w.queue[:len(w.queue)-1]
+		w.visit(v)
 	}
-	return c.total
+	return w.total
 }
 
-func (c *heapWalker) add(v lua.LValue) {
+func (w *heapWalker) add(v lua.LValue) {
 	switch v := v.(type) {
 	case nil:
 	case lua.LString:
 		if len(v) >= bigString {
-			at := unsafe.StringData(string(v))
-			if _, ok := c.strings[at]; ok {
+			ptr := unsafe.StringData(string(v))
+			if _, ok := w.strings[ptr]; ok {
 				return
 			}
-			c.strings[at] = struct{}{}
+			w.strings[ptr] = struct{}{}
 		}
-		c.total += len(v) + sizeElement
+		w.total += len(v) + sizeElement
 	case *lua.LTable, *lua.LFunction, *lua.LState, *lua.LUserData:
-		if _, ok := c.seen[v]; !ok {
-			c.seen[v] = struct{}{}
-			c.queue = append(c.queue, v)
+		if _, ok := w.seen[v]; !ok {
+			w.seen[v] = struct{}{}
+			w.queue = append(w.queue, v)
 		}
 	default:
-		c.total += sizeElement
+		w.total += sizeElement
 	}
 }
 
-func (c *heapWalker) visit(v lua.LValue) {
+func (w *heapWalker) visit(v lua.LValue) {
 	switch v := v.(type) {
 	case *lua.LTable:
-		c.table(v)
+		w.table(v)
 	case *lua.LFunction:
-		c.total += sizeFunction + sizeUpvalue*len(v.Upvalues)
-		c.code(v.Proto)
+		w.total += sizeFunction + sizeUpvalue*len(v.Upvalues)
+		w.code(v.Proto)
 		for _, u := range v.Upvalues {
 			if u != nil {
-				c.add(u.Value())
+				w.add(u.Value())
 			}
 		}
 	case *lua.LState:
-		c.total += sizeThread + sizeElement*stackSlots(v)
-		c.stack(v)
+		w.total += sizeThread + sizeElement*stackSlots(v)
+		w.stack(v)
 	case *lua.LUserData:
-		c.total += sizeTable
+		w.total += sizeTable
 	}
 }
 
 // code adds a prototype that loadstring created. The script's own code is counted by the cache.
-func (c *heapWalker) code(p *lua.FunctionProto) {
-	if _, ok := c.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(c.m.chunk) {
+func (w *heapWalker) code(p *lua.FunctionProto) {
+	if _, ok := w.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(w.m.chunk) {
 		return
 	}
-	c.total += codegen.Size(p) + len(p.SourceName)
+	w.total += codegen.Size(p) + len(p.SourceName)
 	var mark func(*lua.FunctionProto)
 	mark = func(p *lua.FunctionProto) {
-		c.seen[p] = struct{}{}
+		w.seen[p] = struct{}{}
 		for _, inner := range p.FunctionPrototypes {
 			mark(inner)
 		}
@@ -269,26 +269,26 @@ func (c *heapWalker) code(p *lua.FunctionProto) {
 }
 
 // table adds a table, including the slots and keys of deleted elements, which it never releases.
-func (c *heapWalker) table(t *lua.LTable) {
+func (w *heapWalker) table(t *lua.LTable) {
 	array, keys := *arrayOf(t), hashKeysOf(t)
-	c.total += sizeTable + sizeElement*cap(array) + sizeField*len(keys)
-	c.add(t.Metatable)
+	w.total += sizeTable + sizeElement*cap(array) + sizeField*len(keys)
+	w.add(t.Metatable)
 	for _, v := range array {
 		if v != lua.LNil {
-			before := c.total
-			c.add(v)
-			c.total = max(c.total, before+minElementValue)
+			before := w.total
+			w.add(v)
+			w.total = max(w.total, before+minElementValue)
 		}
 	}
 	for k := range keys {
-		c.add(k)
-		c.add(t.RawGetH(k))
+		w.add(k)
+		w.add(t.RawGetH(k))
 	}
 }
 
 // stack adds the values on a thread's stack. The interpreter has no accessor for the stack, but its debug interface can
 // read locals by index in both directions from a frame, up to the ends of the stack.
-func (c *heapWalker) stack(L *lua.LState) {
+func (w *heapWalker) stack(L *lua.LState) {
 	frame, ok := L.GetStack(0)
 	if !ok {
 		return
@@ -298,14 +298,14 @@ func (c *heapWalker) stack(L *lua.LState) {
 		if name == "" {
 			break
 		}
-		c.add(v)
+		w.add(v)
 	}
 	for i := 0; ; i-- {
 		name, v := local(L, frame, i)
 		if name == "" {
 			break
 		}
-		c.add(v)
+		w.add(v)
 	}
 }
 

@@ -31,7 +31,7 @@ func (a *analysis) describe(e ast.Expr) string {
 		switch {
 		case a.uses[e] == nil:
 			return "global '" + e.Value + "'"
-		case a.outer[e]:
+		case a.upvalueUses[e]:
 			return "upvalue '" + e.Value + "'"
 		default:
 			return "local '" + e.Value + "'"

@@ -250,14 +250,14 @@ func (s *matcher) frontier(i, p int) (int, int) {
 		s.fail("missing '[' after '%f' in pattern")
 	}
 	end := s.itemEnd(p)
-	var before, here byte
+	var prev, current byte
 	if i > 0 {
-		before = s.src[i-1]
+		prev = s.src[i-1]
 	}
 	if i < len(s.src) {
-		here = s.src[i]
+		current = s.src[i]
 	}
-	if s.inSet(before, p, end) || !s.inSet(here, p, end) {
+	if s.inSet(prev, p, end) || !s.inSet(current, p, end) {
 		return -1, end
 	}
 	return i, end
@@ -267,8 +267,8 @@ func (s *matcher) balance(i, p int) int {
 	if p+1 >= len(s.pat) {
 		s.fail("unbalanced pattern")
 	}
-	open, shut := s.pat[p], s.pat[p+1]
-	if i >= len(s.src) || s.src[i] != open {
+	opener, closer := s.pat[p], s.pat[p+1]
+	if i >= len(s.src) || s.src[i] != opener {
 		return -1
 	}
 	for depth := 1; ; {
@@ -278,12 +278,12 @@ func (s *matcher) balance(i, p int) int {
 		}
 		s.step()
 		switch s.src[i] {
-		case shut:
+		case closer:
 			depth--
 			if depth == 0 {
 				return i + 1
 			}
-		case open:
+		case opener:
 			depth++
 		}
 	}
@@ -377,9 +377,9 @@ func (s *matcher) captured(l, from, to int) lua.LValue {
 }
 
 // captures returns all captures. If there are none and orFullMatch is set, it returns the whole match.
-func (s *matcher) captures(from, to int, whole bool) []lua.LValue {
+func (s *matcher) captures(from, to int, orFullMatch bool) []lua.LValue {
 	n := s.level
-	if n == 0 && whole {
+	if n == 0 && orFullMatch {
 		n = 1
 	}
 	out := make([]lua.LValue, n)

@@ -44,14 +44,14 @@ func (p *pool) put(m *vm) {
 }
 
 // interpreter returns an interpreter for a function or a script, and the pool to return it to.
-func (e *Engine) interpreter(function bool) (*vm, *pool) {
+func (e *Engine) interpreter(forFunction bool) (*vm, *pool) {
 	p := &e.forScripts
-	if function {
+	if forFunction {
 		p = &e.forFunctions
 	}
 	m := p.get()
 	if m == nil {
-		if m = newVM(e); function {
+		if m = newVM(e); forFunction {
 			m.host = newHost(m)
 		}
 	}

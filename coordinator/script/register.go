@@ -46,20 +46,20 @@ func (h *host) register(L *lua.LState) int {
 }
 
 // add registers a function. Like the methods of registration, it returns an error message, or "" on success.
-func (all *registry) add(r *registration) (reason string) {
-	if all.bytes += len(r.Name); r.Description != nil {
-		all.bytes += len(*r.Description)
+func (reg *registry) add(r *registration) (reason string) {
+	if reg.bytes += len(r.Name); r.Description != nil {
+		reg.bytes += len(*r.Description)
 	}
 	switch {
 	case !isName(r.Name):
 		return badName
-	case all.names[r.Name]:
+	case reg.names[r.Name]:
 		return "Function already exists in the library"
-	case all.bytes > maxRegistered:
+	case reg.bytes > maxRegistered:
 		return "the function names and descriptions in the library are too long"
 	}
-	all.names[r.Name] = true
-	all.functions, all.callbacks = append(all.functions, r.Function), append(all.callbacks, r.callback)
+	reg.names[r.Name] = true
+	reg.functions, reg.callbacks = append(reg.functions, r.Function), append(reg.callbacks, r.callback)
 	return ""
 }
 

@@ -29,25 +29,25 @@ const maxConcat = 60
 
 type rewriter struct {
 	analysis
-	replies bool // A return statement at this point returns the script's reply.
-	stops   int  // calls of helperStop so far
+	returnsReply bool // A return statement at this point returns the script's reply.
+	stops        int  // calls of helperStop so far
 }
 
 // newRewriter returns a rewriter for one chunk. The argument isLocalFunction is the result of syntax.Check.
 func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter {
-	return &rewriter{replies: kind == scriptChunk, analysis: analysis{
-		kind:       kind,
-		chunk:      name,
-		scopes:     scopes{innermost: make(map[string]*binding)},
-		uses:       make(map[*ast.IdentExpr]*binding),
-		decls:      make(map[any][]*binding),
-		plain:      make(map[*ast.LocalAssignStmt]bool),
-		outer:      make(map[*ast.IdentExpr]bool),
-		varNames:   make(varNames),
-		visible:    make(map[ast.Stmt][]variable),
-		sequential: make(map[*ast.AttrGetExpr]bool),
-		isLocal:    isLocalFunction,
-		metatables: kind == anyChunk,
+	return &rewriter{returnsReply: kind == scriptChunk, analysis: analysis{
+		kind:            kind,
+		chunk:           name,
+		scopes:          scopes{innermost: make(map[string]*binding)},
+		uses:            make(map[*ast.IdentExpr]*binding),
+		decls:           make(map[any][]*binding),
+		plainLocals:     make(map[*ast.LocalAssignStmt]bool),
+		upvalueUses:     make(map[*ast.IdentExpr]bool),
+		varNames:        make(varNames),
+		visible:         make(map[ast.Stmt][]variable),
+		sequential:      make(map[*ast.AttrGetExpr]bool),
+		isLocalFunction: isLocalFunction,
+		metatables:      kind == anyChunk,
 	}}
 }
 
@@ -172,7 +172,7 @@ func (w *rewriter) appendStmt(out []ast.Stmt, s ast.Stmt) []ast.Stmt {
 		s.Stmts = append(boxes(s.Names, w.decls[s], s.Line()), w.loop(s, s.Stmts)...)
 	case *ast.ReturnStmt:
 		w.values(s.Exprs)
-		if w.replies && len(s.Exprs) == 1 {
+		if w.returnsReply && len(s.Exprs) == 1 {
 			replaceCall(s.Exprs[0], helperCallReturn)
 		}
 	}
@@ -182,7 +182,7 @@ func (w *rewriter) appendStmt(out []ast.Stmt, s ast.Stmt) []ast.Stmt {
 func (w *rewriter) appendLocal(out []ast.Stmt, s *ast.LocalAssignStmt) []ast.Stmt {
 	decls, line := w.decls[s], s.Line()
 	w.values(s.Exprs)
-	if !w.plain[s] { // local function
+	if !w.plainLocals[s] { // local function
 		if !decls[0].boxed() {
 			return append(out, s)
 		}
@@ -228,8 +228,8 @@ func (w *rewriter) definition(s *ast.FuncDefStmt) ast.Stmt {
 }
 
 func (w *rewriter) body(f *ast.FunctionExpr, params []string) {
-	replies := w.replies
-	w.replies = false
+	replies := w.returnsReply
+	w.returnsReply = false
 	var prologue []ast.Stmt
 	if decls := w.decls[f]; f.ParList.HasVargs && decls[len(params)].used {
 		params = append(params[:len(params):len(params)], "arg")
@@ -237,11 +237,11 @@ func (w *rewriter) body(f *ast.FunctionExpr, params []string) {
 		prologue[0].SetLine(f.Line())
 	}
 	f.Stmts = append(append(prologue, boxes(params, w.decls[f], f.Line())...), w.stmts(f.Stmts)...)
-	w.replies = replies
+	w.returnsReply = replies
 }
 
 // bound rewrites a bound of a numeric for loop, which Lua converts to a number if it is a string.
-func (w *rewriter) bound(e ast.Expr, which string) ast.Expr {
+func (w *rewriter) bound(e ast.Expr, boundName string) ast.Expr {
 	if e == nil {
 		return nil
 	}
@@ -250,7 +250,7 @@ func (w *rewriter) bound(e ast.Expr, which string) ast.Expr {
 	case *ast.NumberExpr, *ast.UnaryLenOpExpr, *ast.ArithmeticOpExpr:
 		return e
 	}
-	text := &ast.StringExpr{Value: which}
+	text := &ast.StringExpr{Value: boundName}
 	text.SetLine(e.Line())
 	return call(helperNumber, e.Line(), e, text)
 }

@@ -18,17 +18,17 @@ var reachSetmetatable = []string{"setmetatable", "_G", "load", "loadstring"}
 type analysis struct {
 	kind chunkKind
 	scopes
-	chunk      string
-	uses       map[*ast.IdentExpr]*binding
-	decls      map[any][]*binding // by *ast statement or *ast.FunctionExpr
-	isLocal    []bool             // see syntax.Check
-	localCount int                // the number of local statements seen so far
-	plain      map[*ast.LocalAssignStmt]bool
-	depth      int
-	varargs    bool                    // The main function uses "...".
-	outer      map[*ast.IdentExpr]bool // the uses that refer to an upvalue
-	varNames   varNames
-	visible    map[ast.Stmt][]variable // the locals in scope at each statement; only when debugging
+	chunk           string
+	uses            map[*ast.IdentExpr]*binding
+	decls           map[any][]*binding // by *ast statement or *ast.FunctionExpr
+	isLocalFunction []bool             // see syntax.Check
+	localCount      int                // the number of local statements seen so far
+	plainLocals     map[*ast.LocalAssignStmt]bool
+	depth           int
+	varargs         bool                    // The main function uses "...".
+	upvalueUses     map[*ast.IdentExpr]bool // the uses that refer to an upvalue
+	varNames        varNames
+	visible         map[ast.Stmt][]variable // the locals in scope at each statement; only when debugging
 
 	// sequential holds the targets t[i] that a loop assigns in every iteration, where i counts up by one and t is
 	// declared outside the loop. Unless either variable is assigned, the table grows by one slot at a time.
@@ -106,14 +106,14 @@ func (a *analysis) assign(s *ast.AssignStmt) {
 }
 
 func (a *analysis) local(s *ast.LocalAssignStmt) {
-	own := a.localCount < len(a.isLocal) && a.isLocal[a.localCount]
+	isLocalFunction := a.localCount < len(a.isLocalFunction) && a.isLocalFunction[a.localCount]
 	a.localCount++
-	if own {
+	if isLocalFunction {
 		a.decls[s] = append(a.decls[s], a.declare(s.Names[0]))
 		a.exprs(s.Exprs)
 		return
 	}
-	a.plain[s] = true
+	a.plainLocals[s] = true
 	a.exprs(s.Exprs)
 	for i, name := range s.Names {
 		b := a.declare(name)
@@ -211,7 +211,7 @@ func (a *analysis) expr(e ast.Expr) {
 		}
 		if a.uses[e], b.used = b, true; b.fn != a.fn {
 			b.captured = true
-			a.outer[e] = true
+			a.upvalueUses[e] = true
 		}
 	case *ast.Comma3Expr:
 		a.varargs = a.varargs || a.fn == 0

@@ -55,10 +55,10 @@ func (a *analysis) directName(e ast.Expr) string {
 			name = e.Value
 		}
 	case *ast.AttrGetExpr:
-		of, ok1 := e.Object.(*ast.IdentExpr)
+		object, ok1 := e.Object.(*ast.IdentExpr)
 		key, ok2 := e.Key.(*ast.StringExpr)
-		if ok1 && ok2 && a.uses[of] == nil {
-			name = of.Value + "." + key.Value
+		if ok1 && ok2 && a.uses[object] == nil {
+			name = object.Value + "." + key.Value
 		}
 	}
 	if a.kind == anyChunk || a.kind == libraryChunk && slices.Contains(scriptsOnly, name) ||

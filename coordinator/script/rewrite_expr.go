@@ -109,9 +109,9 @@ func (w *rewriter) table(t *ast.TableExpr) {
 	}
 }
 
-func nilExpr(at ast.Expr) ast.Expr {
+func nilExpr(original ast.Expr) ast.Expr {
 	n := &ast.NilExpr{}
-	n.SetLine(at.Line())
+	n.SetLine(original.Line())
 	return n
 }
 
@@ -149,9 +149,9 @@ func isAppend(target *ast.AttrGetExpr) bool {
 	if !ok {
 		return false
 	}
-	of, ok1 := length.Expr.(*ast.IdentExpr)
+	operand, ok1 := length.Expr.(*ast.IdentExpr)
 	obj, ok2 := target.Object.(*ast.IdentExpr)
-	return ok1 && ok2 && of.Value == obj.Value
+	return ok1 && ok2 && operand.Value == obj.Value
 }
 
 // target rewrites the target of an assignment.
@@ -232,10 +232,10 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 }
 
 // block returns a do ... end block that replaces the original statement.
-func block(at ast.Stmt, stmts ...ast.Stmt) ast.Stmt {
+func block(original ast.Stmt, stmts ...ast.Stmt) ast.Stmt {
 	b := &ast.DoBlockStmt{Stmts: stmts}
-	b.SetLine(at.Line())
-	b.SetLastLine(at.LastLine())
+	b.SetLine(original.Line())
+	b.SetLastLine(original.LastLine())
 	return b
 }
 

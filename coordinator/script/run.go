@@ -87,19 +87,19 @@ func (r *Request) overrun() error {
 // run is the state of one run of an interpreter.
 type run struct {
 	meter
-	req         *Request
-	resp        uint8  // the protocol version of the replies to redis.call
-	chunk       string // the chunk name of the running code
-	names       varNames
-	ownError    bool     // The current error was raised by this package and needs no translation.
-	errorPos    position // where the current error was raised
-	culprit     string   // the type of the value that caused it, or "" if unknown
-	nativeCalls int      // the number of library functions that are calling back into Lua
-	random      rand48
-	threads     map[*lua.LState]*thread
-	args        [][]byte
-	argText     []byte
-	callReply   reply.Writer
+	req          *Request
+	resp         uint8  // the protocol version of the replies to redis.call
+	chunk        string // the chunk name of the running code
+	names        varNames
+	libraryError bool     // The current error was raised by this package and needs no translation.
+	errorPos     position // where the current error was raised
+	culprit      string   // the type of the value that caused it, or "" if unknown
+	nativeCalls  int      // the number of library functions that are calling back into Lua
+	random       rand48
+	threads      map[*lua.LState]*thread
+	args         [][]byte
+	argText      []byte
+	callReply    reply.Writer
 }
 
 // Run executes one script and appends its reply, in the protocol version of
@@ -131,18 +131,18 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	start, errs := len(out.Buf), out.Errs
 	m.begin(req, c)
 	m.execute(c, name, out)
-	ended := m.stopReason
+	stopReason := m.stopReason
 	m.finish()
-	if isAbort(ended) {
+	if isAbort(stopReason) {
 		out.Buf, out.Errs = out.Buf[:start], errs
-		return ended
+		return stopReason
 	}
 	return nil
 }
 
 // isAbort reports whether a run was terminated by its Caller.
-func isAbort(ended error) bool {
-	_, ok := ended.(Abort)
+func isAbort(err error) bool {
+	_, ok := err.(Abort)
 	return ok
 }
 
@@ -160,7 +160,7 @@ func (m *vm) begin(req *Request, c *compiled) {
 		m.input += len(arg)
 	}
 	m.req, m.resp, m.chunk, m.names = req, reply.RESP2, c.proto.SourceName, c.names
-	m.ownError, m.errorPos, m.nativeCalls = false, position{}, 0
+	m.libraryError, m.errorPos, m.nativeCalls = false, position{}, 0
 	m.random = newRand48(req.Seed)
 }
 
@@ -253,7 +253,7 @@ func (m *vm) trampolineCall(L *lua.LState) int {
 // onLuaError raises the error on top of the stack. It supplies a dummy stack trace, because the interpreter would
 // otherwise build one in time quadratic in the stack depth.
 func (m *vm) onLuaError(L *lua.LState) {
-	if !m.ownError {
+	if !m.libraryError {
 		m.errorPos = m.origin(L)
 		m.culprit = m.culpritKind(L)
 	}
@@ -262,8 +262,8 @@ func (m *vm) onLuaError(L *lua.LState) {
 
 // errorValue returns the Lua value of an error that PCall or Resume has caught.
 func (m *vm) errorValue(err error) lua.LValue {
-	own := m.ownError
-	m.ownError = false
+	fromLibrary := m.libraryError
+	m.libraryError = false
 	var api *lua.ApiError
 	if !errors.As(err, &api) {
 		m.recordPanic()
@@ -273,7 +273,7 @@ func (m *vm) errorValue(err error) lua.LValue {
 		m.recordPanic()
 		return lua.LString(errPanic.Error())
 	}
-	if text, ok := api.Object.(lua.LString); ok && !own {
+	if text, ok := api.Object.(lua.LString); ok && !fromLibrary {
 		return lua.LString(m.translate(string(text)))
 	}
 	return api.Object
@@ -282,8 +282,8 @@ func (m *vm) errorValue(err error) lua.LValue {
 // replyError appends the reply for an error that the named script or function did not catch.
 func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
 	text := m.errorText(v)
-	if at := m.errorPos; at.known {
-		text += " script: " + name + ", on " + at.source + ":" + strconv.Itoa(at.line) + "."
+	if pos := m.errorPos; pos.known {
+		text += " script: " + name + ", on " + pos.source + ":" + strconv.Itoa(pos.line) + "."
 	}
 	out.Error(reply.Error(oneLine(text)))
 }

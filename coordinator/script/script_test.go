@@ -11,16 +11,16 @@ import (
 )
 
 // fakeCaller is a Caller that implements a few commands.
-type fake struct {
-	calls []string
-	abort error
-	tame  bool // Treat every command except SET as ECHO, so that a script cannot make the Caller misbehave.
+type fakeCaller struct {
+	calls    []string
+	abort    error
+	echoOnly bool // Treat every command except SET as ECHO, so that a script cannot make the Caller misbehave.
 }
 
-func (f *fake) Call(args [][]byte, w *reply.Writer, _ bool) {
+func (f *fakeCaller) Call(args [][]byte, w *reply.Writer, _ bool) {
 	f.calls = append(f.calls, fmt.Sprintf("%q", args))
 	name := strings.ToLower(string(args[0]))
-	if f.tame && name != "set" {
+	if f.echoOnly && name != "set" {
 		name = "echo"
 		args = append(args, args[0])
 	}
@@ -45,7 +45,7 @@ func eval(t testing.TB, e *Engine, body string, req Request) string {
 	var out reply.Writer
 	req.Body = []byte(body)
 	if req.Caller == nil {
-		req.Caller = &fake{}
+		req.Caller = &fakeCaller{}
 	}
 	if err := e.Run(&req, &out); err != nil {
 		t.Fatalf("%s: %v", body, err)
@@ -103,7 +103,7 @@ func TestAbortPassesThroughPcall(t *testing.T) {
 		"table.sort({3,2,1},function() redis.call('abort') end)",
 	} {
 		out := reply.Writer{Buf: []byte("before")}
-		caller := &fake{abort: reason}
+		caller := &fakeCaller{abort: reason}
 		err := e.Run(&Request{Body: []byte(body), Caller: caller}, &out)
 		if !errors.Is(err, reason) || string(out.Buf) != "before" || len(caller.calls) != 1 {
 			t.Errorf("%s: err %v, out %q, calls %v", body, err, out.Buf, caller.calls)
@@ -192,7 +192,7 @@ func BenchmarkRun(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			e := New(Options{})
 			req := Request{Body: []byte(c.body), Keys: [][]byte{[]byte("key:1"), []byte("key:2")},
-				Args: [][]byte{[]byte("value")}, Caller: noop{}}
+				Args: [][]byte{[]byte("value")}, Caller: noopCaller{}}
 			var out reply.Writer
 			b.ReportAllocs()
 			for b.Loop() {
@@ -205,6 +205,6 @@ func BenchmarkRun(b *testing.B) {
 	}
 }
 
-type noop struct{}
+type noopCaller struct{}
 
-func (noop) Call(args [][]byte, w *reply.Writer, _ bool) { w.Int(1) }
+func (noopCaller) Call(args [][]byte, w *reply.Writer, _ bool) { w.Int(1) }

@@ -17,7 +17,7 @@ func appendNumber(dst []byte, f float64) []byte {
 }
 
 // appendG formats f like C's "%.<prec>g". If keepZeros is set, it retains trailing zeros, like "%#g".
-func appendG(dst []byte, f float64, prec int, keep bool) []byte {
+func appendG(dst []byte, f float64, prec int, keepZeros bool) []byte {
 	if out, ok := appendSpecial(dst, f); ok {
 		return out
 	}
@@ -30,14 +30,14 @@ func appendG(dst []byte, f float64, prec int, keep bool) []byte {
 	exp, _ := strconv.Atoi(string(e[mark+1:]))
 	if exp < -4 || exp >= prec {
 		mantissa := e[:mark]
-		if !keep {
+		if !keepZeros {
 			mantissa = trimZeros(mantissa)
 		}
 		return appendExponent(append(dst, mantissa...), exp)
 	}
 	var fixed [800]byte
 	out := strconv.AppendFloat(fixed[:0], f, 'f', prec-1-exp, 64)
-	if !keep {
+	if !keepZeros {
 		out = trimZeros(out)
 	}
 	return append(dst, out...)

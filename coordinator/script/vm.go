@@ -172,13 +172,13 @@ func (m *vm) protect(t *lua.LTable) *lua.LTable {
 	proxy := m.L.CreateTable(0, 0)
 	meta := m.L.CreateTable(0, 2)
 	meta.RawSetString("__index", t)
-	meta.RawSetString("__newindex", m.L.NewFunction(m.refuseWrite))
+	meta.RawSetString("__newindex", m.L.NewFunction(m.rejectWrite))
 	proxy.Metatable = meta
 	m.proxied[proxy] = t
 	return proxy
 }
 
-func (m *vm) refuseWrite(L *lua.LState) int {
+func (m *vm) rejectWrite(L *lua.LState) int {
 	m.fail(L, 1, readonlyTable)
 	return 0
 }

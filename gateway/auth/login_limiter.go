@@ -43,10 +43,10 @@ func addressPrefix(remote string) netip.Prefix {
 
 // Blocked reports whether logins from remote ("ip:port") are blocked because that address has tried limit distinct
 // wrong passwords within failureWindow. A limit of 0 disables blocking.
-func (a *LoginLimiter) Blocked(remote string, limit int, now time.Time) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.byAddress[addressPrefix(remote)].blocked(limit, now)
+func (l *LoginLimiter) Blocked(remote string, limit int, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.byAddress[addressPrefix(remote)].blocked(limit, now)
 }
 
 func (f failures) blocked(limit int, now time.Time) bool {
@@ -56,40 +56,40 @@ func (f failures) blocked(limit int, now time.Time) bool {
 // Check calls verify, which reports whether the password is correct, and records a failure if it is not. If blocked is
 // true, the caller must not reveal the result of verify. The limit is checked again after verify, because concurrent
 // attempts from the same address may have reached it in the meantime.
-func (a *LoginLimiter) Check(
+func (l *LoginLimiter) Check(
 	remote, name, password string, limit int, now time.Time, verify func() bool,
 ) (blocked bool) {
 	switch {
-	case a.Blocked(remote, limit, now):
+	case l.Blocked(remote, limit, now):
 		return true
 	case verify():
-		return a.Blocked(remote, limit, now)
+		return l.Blocked(remote, limit, now)
 	}
-	return a.RecordFailure(remote, name, password, limit, now)
+	return l.RecordFailure(remote, name, password, limit, now)
 }
 
 // RecordFailure records a wrong password. It reports whether the address had already reached the limit.
-func (a *LoginLimiter) RecordFailure(remote, name, password string, limit int, now time.Time) (blocked bool) {
+func (l *LoginLimiter) RecordFailure(remote, name, password string, limit int, now time.Time) (blocked bool) {
 	prefix, hash := addressPrefix(remote), maphash.Comparable(seed, [2]string{name, password})
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	f, known := a.byAddress[prefix]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f, known := l.byAddress[prefix]
 	if now.Sub(f.since) >= failureWindow {
 		f = failures{since: now}
 	}
 	if len(f.hashes) >= limit || slices.Contains(f.hashes, hash) {
 		return f.blocked(limit, now)
 	}
-	if a.byAddress == nil {
-		a.byAddress = map[netip.Prefix]failures{}
+	if l.byAddress == nil {
+		l.byAddress = map[netip.Prefix]failures{}
 	}
-	for other := range a.byAddress {
-		if known || len(a.byAddress) < maxAddresses {
+	for other := range l.byAddress {
+		if known || len(l.byAddress) < maxAddresses {
 			break
 		}
-		delete(a.byAddress, other)
+		delete(l.byAddress, other)
 	}
 	f.hashes = append(f.hashes, hash)
-	a.byAddress[prefix] = f
+	l.byAddress[prefix] = f
 	return false
 }

@@ -113,15 +113,15 @@ func (o *TLSOptions) loadClientCAs(c *tls.Config) error {
 }
 
 func (o *TLSOptions) applyVersions(c *tls.Config) error {
-	var all []uint16
+	var versions []uint16
 	for word := range strings.FieldsSeq(strings.ToLower(o.Protocols)) {
-		all = append(all, map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[word])
+		versions = append(versions, map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[word])
 	}
-	if slices.Contains(all, 0) {
+	if slices.Contains(versions, 0) {
 		return &TLSError{"tls-protocols", "must be TLSv1.2, TLSv1.3 or both"}
 	}
-	if c.MinVersion = tls.VersionTLS12; len(all) > 0 {
-		c.MinVersion, c.MaxVersion = slices.Min(all), slices.Max(all)
+	if c.MinVersion = tls.VersionTLS12; len(versions) > 0 {
+		c.MinVersion, c.MaxVersion = slices.Min(versions), slices.Max(versions)
 	}
 	return nil
 }
@@ -157,15 +157,15 @@ func (o *TLSOptions) applyCiphers(c *tls.Config) error {
 	}
 	allowed, forbidden := map[string]bool{}, map[string]bool{}
 	for word := range strings.FieldsFuncSeq(o.Ciphers, func(r rune) bool { return strings.ContainsRune(":, ", r) }) {
-		name, into := strings.TrimLeft(word, "!-"), allowed
+		name, target := strings.TrimLeft(word, "!-"), allowed
 		if name != word {
-			into = forbidden
+			target = forbidden
 		}
 		switch {
 		case slices.Contains(fullCipherGroups, name):
-			into["ALL"] = true
+			target["ALL"] = true
 		case strings.Contains(name, "-") || slices.Contains(emptyCipherGroups, name):
-			into[name] = true
+			target[name] = true
 		default:
 			return &TLSError{"tls-ciphers",
 				word + " is not supported; list ciphers individually, for example ECDHE-RSA-AES256-GCM-SHA384"}

@@ -140,9 +140,9 @@ type timeoutReader struct {
 	timeout time.Duration
 }
 
-func (p timeoutReader) Read(b []byte) (int, error) {
-	if err := p.c.net.SetReadDeadline(time.Now().Add(p.timeout)); err != nil {
+func (r timeoutReader) Read(b []byte) (int, error) {
+	if err := r.c.net.SetReadDeadline(time.Now().Add(r.timeout)); err != nil {
 		return 0, err
 	}
-	return p.c.in.Read(b)
+	return r.c.in.Read(b)
 }

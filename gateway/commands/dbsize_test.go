@@ -43,11 +43,11 @@ func TestDBSizeMatchesKeys(t *testing.T) {
 
 // Writers add and remove keys in pairs, so DBSIZE must never return an odd number.
 func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
-	g := servertest.Start(t)
-	var writing sync.WaitGroup
+	node := servertest.Start(t)
+	var writers sync.WaitGroup
 	for w := range 4 {
-		c := servertest.Dial(t, g)
-		writing.Go(func() {
+		c := servertest.Dial(t, node)
+		writers.Go(func() {
 			for range 400 {
 				for _, line := range []string{
 					"MSET a%[1]d 1 b%[1]d 1", "DEL a%[1]d b%[1]d",
@@ -61,8 +61,8 @@ func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
 		})
 	}
 	done := make(chan struct{})
-	go func() { writing.Wait(); close(done) }()
-	c := servertest.Dial(t, g)
+	go func() { writers.Wait(); close(done) }()
+	c := servertest.Dial(t, node)
 	for polling := true; polling; {
 		select {
 		case <-done:

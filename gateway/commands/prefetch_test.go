@@ -16,10 +16,10 @@ import (
 // encodeCommand encodes a space-separated command as a RESP array.
 func encodeCommand(line string) string {
 	var b strings.Builder
-	list := strings.Fields(line)
-	fmt.Fprintf(&b, "*%d\r\n", len(list))
-	for _, w := range list {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
+	args := strings.Fields(line)
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, arg := range args {
+		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return b.String()
 }
@@ -27,7 +27,7 @@ func encodeCommand(line string) string {
 // stream writes the pieces, followed by an end marker, and returns the raw replies up to and including the marker's.
 func stream(c *servertest.Client, pieces []string) string {
 	c.T.Helper()
-	const mark = "$8\r\nthat_all\r\n"
+	const endMarker = "$8\r\nthat_all\r\n"
 	go func() { // write concurrently, because the node may stop reading until its output is consumed
 		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"),
 			encodeCommand("ECHO that_all")) {
@@ -38,7 +38,7 @@ func stream(c *servertest.Client, pieces []string) string {
 	}()
 	var got []byte
 	buf := make([]byte, 64<<10)
-	for !strings.HasSuffix(string(got), mark) {
+	for !strings.HasSuffix(string(got), endMarker) {
 		c.Conn.SetReadDeadline(time.Now().Add(servertest.Timeout))
 		n, err := c.Reader.Read(buf)
 		if err != nil {
@@ -52,7 +52,7 @@ func stream(c *servertest.Client, pieces []string) string {
 // Prefetching does not change the replies, regardless of the commands and of how the input is split.
 func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 	plain := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
-	fetched := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
+	prefetching := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
 	lines := []string{
 		"SET KEY " + strings.Repeat("v", 100), "GET KEY", "GET KEY", "APPEND KEY x", "DEL KEY", "INCR KEY",
 		"LPUSH l:KEY a b",
@@ -63,25 +63,25 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 		"EVAL return{redis.call('incr',KEYS[1])} 1 n:KEY", "HELLO 3", "HELLO 2", "RESET",
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		var keySlot strings.Builder
+		var input strings.Builder
 		for range rapid.IntRange(1, 60).Draw(t, "commands") {
 			line := strings.ReplaceAll(rapid.SampledFrom(lines).Draw(t, "line"), "KEY",
 				fmt.Sprint("k", rapid.IntRange(0, 9).Draw(t, "key")))
 			if rapid.IntRange(0, 9).Draw(t, "form") == 0 && !strings.Contains(line, "'") {
-				keySlot.WriteString(line + "\r\n") // inline command format
+				input.WriteString(line + "\r\n") // inline command format
 			} else {
-				keySlot.WriteString(encodeCommand(line))
+				input.WriteString(encodeCommand(line))
 			}
 		}
 		var pieces []string
-		for rest := keySlot.String(); rest != ""; {
+		for rest := input.String(); rest != ""; {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
-		for _, c := range []*servertest.Client{plain, fetched} {
+		for _, c := range []*servertest.Client{plain, prefetching} {
 			stream(c, []string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
 		}
-		if want, got := stream(plain, pieces), stream(fetched, pieces); got != want {
+		if want, got := stream(plain, pieces), stream(prefetching, pieces); got != want {
 			t.Fatalf("input %q\ngot  %q\nwant %q", pieces, got, want)
 		}
 	})
@@ -91,16 +91,16 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
 	long := strings.Repeat("x", 20000) // exceeds the limit for unauthenticated clients
-	keySlot := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) +
+	input := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) +
 		encodeCommand("STRLEN a") + encodeCommand("GET b") + encodeCommand("RESET") +
 		encodeCommand("GET a") + encodeCommand("SET a "+long)
-	if _, err := io.WriteString(c.Conn, keySlot); err != nil {
+	if _, err := io.WriteString(c.Conn, input); err != nil {
 		t.Fatal(err)
 	}
 	c.Conn.SetReadDeadline(time.Now().Add(servertest.Timeout))
 	got, err := io.ReadAll(c.Reader)
-	const refused = "-NOAUTH Authentication required.\r\n"
-	want := refused + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + refused +
+	const noAuth = "-NOAUTH Authentication required.\r\n"
+	want := noAuth + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + noAuth +
 		"-ERR Protocol error: unauthenticated bulk length\r\n"
 	if string(got) != want {
 		t.Errorf("got %q, want %q (error: %v)", got, want, err)

@@ -37,8 +37,8 @@ func TestRetainedStringsHaveLengthLimits(t *testing.T) {
 
 func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
 	t.Parallel()
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	for _, text := range []string{strings.Repeat("X", 31) + " y", "alice@example.com is unknown", "MY_CODE y"} {
 		c.SendArgs("EVAL_RO", "return {err=ARGV[1]}", "0", text)
 		c.Read()
@@ -48,7 +48,7 @@ func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
 	c.Expect("INFO errorstats", want)
 
 	w := httptest.NewRecorder()
-	metrics.Handler(g.Server, func() []health.Finding { return nil }).
+	metrics.Handler(node.Server, func() []health.Finding { return nil }).
 		ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if text := w.Body.String(); strings.Contains(text, "alice") || !strings.Contains(text, `{err="MY_CODE"} 1`) {
 		t.Errorf("want MY_CODE and no application data in the metrics:\n%s", text)
@@ -57,8 +57,8 @@ func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
 
 func TestMonitorShortensLargeCommands(t *testing.T) {
 	t.Parallel()
-	g := servertest.Start(t)
-	c, monitor := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c, monitor := servertest.Dial(t, node), servertest.Dial(t, node)
 	monitor.Expect("MONITOR", "+OK")
 	c.SendArgs("MSET", "a", strings.Repeat("x", 2<<20), "b", "c")
 	c.Read()

@@ -49,7 +49,7 @@ type bytesOrPercent struct{}
 
 func (bytesOrPercent) parse(current value, text string) (value, string) {
 	digits, ok := strings.CutSuffix(text, "%")
-	if n, is := num.ParseInt([]byte(digits)); ok && is && n >= 0 {
+	if n, isInt := num.ParseInt([]byte(digits)); ok && isInt && n >= 0 {
 		if n > 100 {
 			return value{}, "percentage argument must be less or equal to 100"
 		}
@@ -96,11 +96,11 @@ type enum []string
 
 func (k enum) parse(_ value, text string) (value, string) {
 	word := strings.ToLower(text)
-	at := slices.Index(k, word)
-	if at < 0 {
+	index := slices.Index(k, word)
+	if index < 0 {
 		return value{}, "argument(s) must be one of the following: " + strings.Join(k, ", ")
 	}
-	return value{word, int64(at)}, ""
+	return value{word, int64(index)}, ""
 }
 
 // plainText is the kind for an arbitrary string.

@@ -40,12 +40,12 @@ const (
 
 // These reasons are shared by several parameters.
 const (
-	reasonRedisFiles   = "it applies only to the way Redis writes and reads its files"
-	reasonOwnSnapshot  = "each downstream server immediately gets its own snapshot, through a temporary file"
-	reasonLazyFree     = "values are always freed incrementally"
-	reasonFixedAddress = "the address cannot change while the node is running"
-	reasonDatabases    = "there are always 16 databases"
-	reasonProtected    = "can't set protected config"
+	reasonRedisFiles            = "it applies only to the way Redis writes and reads its files"
+	reasonPerDownstreamSnapshot = "each downstream server immediately gets its own snapshot, through a temporary file"
+	reasonLazyFree              = "values are always freed incrementally"
+	reasonFixedAddress          = "the address cannot change while the node is running"
+	reasonDatabases             = "there are always 16 databases"
+	reasonProtected             = "can't set protected config"
 )
 
 // These internal settings are used to share state between nodes.
@@ -236,8 +236,8 @@ var parameters = slices.Concat([]parameter{
 		noEffectReason: "the backlog holds everything that a downstream server has not acknowledged, up to " +
 			"client-output-buffer-limit"},
 	{name: "repl-backlog-ttl", kind: anyLong, defaultValue: "3600"},
-	{name: "repl-diskless-sync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonOwnSnapshot},
-	{name: "repl-diskless-sync-delay", kind: anyInt, defaultValue: "5", noEffectReason: reasonOwnSnapshot},
+	{name: "repl-diskless-sync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonPerDownstreamSnapshot},
+	{name: "repl-diskless-sync-delay", kind: anyInt, defaultValue: "5", noEffectReason: reasonPerDownstreamSnapshot},
 	{name: "repl-ping-replica-period", alias: "repl-ping-slave-period", kind: integer{min: 1, max: math.MaxInt32},
 		defaultValue: "10"},
 	{name: "repl-timeout", kind: integer{min: 1, max: math.MaxInt32}, defaultValue: "60"},

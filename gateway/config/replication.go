@@ -32,21 +32,21 @@ func (s *Store) replication() session.Replication {
 }
 
 func (s *Store) upstream() *session.Upstream {
-	m := &session.Upstream{State: session.UpstreamDown}
-	if json.Unmarshal([]byte(s.text(Upstream)), m) != nil {
+	upstream := &session.Upstream{State: session.UpstreamDown}
+	if json.Unmarshal([]byte(s.text(Upstream)), upstream) != nil {
 		return nil
 	}
-	if state := strings.Fields(s.text(UpstreamState)); len(state) > 1 && state[0] == m.ID {
-		m.State = session.UpstreamState(state[1])
+	if state := strings.Fields(s.text(UpstreamState)); len(state) > 1 && state[0] == upstream.ID {
+		upstream.State = session.UpstreamState(state[1])
 	}
-	return m
+	return upstream
 }
 
 // displayValue returns a parameter's value as CONFIG GET reports it.
 func (s *Store) displayValue(p *parameter) string {
 	if p.name == "replicaof" {
-		if m := s.upstream(); m != nil {
-			return m.Host + " " + strconv.Itoa(m.Port)
+		if upstream := s.upstream(); upstream != nil {
+			return upstream.Host + " " + strconv.Itoa(upstream.Port)
 		}
 	}
 	return s.values[p].text

@@ -21,7 +21,7 @@ type Persistence struct {
 }
 
 // RejectsWrites reports whether writes must be rejected because the last save failed.
-func (s *Persistence) RejectsWrites() bool { return s.StopWrites && len(s.Points) > 0 && s.Last.Failed }
+func (p *Persistence) RejectsWrites() bool { return p.StopWrites && len(p.Points) > 0 && p.Last.Failed }
 
 // LogSettings holds the settings for the on-disk log of a node that was started with --dir.
 type LogSettings struct {
@@ -39,15 +39,15 @@ type SaveRecord struct {
 	Failed   bool   // a later save attempt has failed
 }
 
-func (s SaveRecord) String() string {
-	return fmt.Sprintf("%d %d %d %t", s.At, s.Changes, s.Sequence, s.Failed)
+func (r SaveRecord) String() string {
+	return fmt.Sprintf("%d %d %d %t", r.At, r.Changes, r.Sequence, r.Failed)
 }
 
 // parseSaveRecord parses the output of SaveRecord.String.
-func parseSaveRecord(text string) (s SaveRecord) {
+func parseSaveRecord(text string) (record SaveRecord) {
 	// An empty string yields the zero value.
-	_, _ = fmt.Sscanf(text, "%d %d %d %t", &s.At, &s.Changes, &s.Sequence, &s.Failed)
-	return s
+	_, _ = fmt.Sscanf(text, "%d %d %d %t", &record.At, &record.Changes, &record.Sequence, &record.Failed)
+	return record
 }
 
 func (s *Store) persistence() *Persistence {

@@ -13,25 +13,27 @@ import (
 
 // fakeNode records the snapshots that a Store applies.
 type fakeNode struct {
-	last  *Snapshot
-	times int
+	last       *Snapshot
+	applyCount int
 }
 
-func (h *fakeNode) Apply(n *Snapshot) { h.last, h.times = n, h.times+1 }
+func (node *fakeNode) Apply(snapshot *Snapshot) {
+	node.last, node.applyCount = snapshot, node.applyCount+1
+}
 
 // clientCapacity is the maximum number of clients that fakeNode supports.
 const clientCapacity = 3_000_000
 
-func (h *fakeNode) ClientCapacity(n int64) int64 { return min(n, clientCapacity) }
+func (node *fakeNode) ClientCapacity(n int64) int64 { return min(n, clientCapacity) }
 
-func newStore(t *testing.T, start map[string]string) (*Store, *fakeNode) {
+func newStore(t *testing.T, initial map[string]string) (*Store, *fakeNode) {
 	t.Helper()
-	h := &fakeNode{}
-	s, err := New(start, h)
+	node := &fakeNode{}
+	s, err := New(initial, node)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s, h
+	return s, node
 }
 
 func set(s *Store, values ...string) string {
@@ -55,22 +57,22 @@ func get(s *Store, patterns ...string) string {
 }
 
 func TestSetIsAllOrNothing(t *testing.T) {
-	s, h := newStore(t, nil)
-	applied := h.times
+	s, node := newStore(t, nil)
+	applied := node.applyCount
 	if err := set(s, "timeout", "7", "maxclients", "0"); err == "" {
 		t.Fatal("an invalid value was accepted")
 	}
 	if got := get(s, "timeout", "maxclients"); got != "timeout=0 maxclients=10000" {
 		t.Errorf("after a rejected CONFIG SET: %s", got)
 	}
-	if h.times != applied {
+	if node.applyCount != applied {
 		t.Error("a rejected CONFIG SET was applied")
 	}
 	if err := set(s, "timeout", "7", "maxclients", "5"); err != "" {
 		t.Fatal(err)
 	}
-	if h.times != applied+1 || h.last.Limits.IdleSeconds != 7 || h.last.Limits.MaxClients != 5 {
-		t.Errorf("applied %d times, last %+v", h.times-applied, h.last.Limits)
+	if node.applyCount != applied+1 || node.last.Limits.IdleSeconds != 7 || node.last.Limits.MaxClients != 5 {
+		t.Errorf("applied %d times, last %+v", node.applyCount-applied, node.last.Limits)
 	}
 }
 
@@ -158,20 +160,20 @@ func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 		if p.immutable || p.internal || p.fixedReason != "" || p.noEffectReason != "" || readOnDemand[p.name] {
 			continue
 		}
-		s, h := newStore(t, nil)
-		before := h.last
+		s, node := newStore(t, nil)
+		before := node.last
 		effective := false
 		for _, other := range otherValues(p) {
 			args := []string{p.name, other}
 			if p.name == "min-replicas-max-lag" { // has an effect only together with min-replicas-to-write
 				set(s, "min-replicas-to-write", "1")
-				before = h.last
+				before = node.last
 			}
 			if err := set(s, args...); err != "" {
 				t.Errorf("%s %s: %s", p.name, other, err)
 				continue
 			}
-			effective = effective || !reflect.DeepEqual(before, h.last)
+			effective = effective || !reflect.DeepEqual(before, node.last)
 		}
 		if !effective {
 			t.Errorf("%s can be changed, but has neither an effect nor a noEffectReason", p.name)
@@ -218,13 +220,13 @@ func TestGet(t *testing.T) {
 }
 
 func TestAliasSetsSameParameter(t *testing.T) {
-	s, h := newStore(t, nil)
+	s, node := newStore(t, nil)
 	if err := set(s, "hash-max-ziplist-entries", "3"); err != "" {
 		t.Fatal(err)
 	}
-	if h.last.Engine.HashMaxEntries != 3 || s.Value("hash-max-listpack-entries") != "3" {
+	if node.last.Engine.HashMaxEntries != 3 || s.Value("hash-max-listpack-entries") != "3" {
 		t.Errorf("HashMaxEntries = %d and CONFIG GET returns %s, want 3",
-			h.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
+			node.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
 	}
 }
 
@@ -260,7 +262,7 @@ func TestEventFlags(t *testing.T) {
 }
 
 func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
-	s, h := newStore(t, nil)
+	s, node := newStore(t, nil)
 	if err := set(s, "client-output-buffer-limit", "pubsub 1mb 1k 5 replica 0 0 0"); err != "" {
 		t.Fatal(err)
 	}
@@ -268,29 +270,29 @@ func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
 	if got := s.Value("client-output-buffer-limit"); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if got := h.last.Limits.Output[session.ClassPubSub]; got !=
+	if got := node.last.Limits.Output[session.ClassPubSub]; got !=
 		(session.OutputLimit{Hard: 1 << 20, Soft: 1000, SoftSeconds: 5}) {
 		t.Errorf("pubsub: %+v", got)
 	}
 }
 
 func TestStartValues(t *testing.T) {
-	s, h := newStore(t, map[string]string{"requirepass": "secret", "enable-debug-command": "local"})
-	if h.last.Users.RequirePass != "secret" || h.last.Limits.Debug != session.DebugLocal {
-		t.Errorf("limits %+v", h.last.Limits)
+	s, node := newStore(t, map[string]string{"requirepass": "secret", "enable-debug-command": "local"})
+	if node.last.Users.RequirePass != "secret" || node.last.Limits.Debug != session.DebugLocal {
+		t.Errorf("limits %+v", node.last.Limits)
 	}
 	if got := s.Value("enable-debug-command"); got != "local" {
 		t.Error(got)
 	}
-	if _, err := New(map[string]string{"maxclients": "0"}, h); err == nil {
+	if _, err := New(map[string]string{"maxclients": "0"}, node); err == nil {
 		t.Error("New accepted maxclients 0")
 	}
 }
 
 func TestDefaultsMatchEngineDefaults(t *testing.T) {
-	_, h := newStore(t, nil)
-	if !reflect.DeepEqual(h.last.Engine, engine.DefaultConfig()) {
-		t.Errorf("%+v\nwant %+v", h.last.Engine, engine.DefaultConfig())
+	_, node := newStore(t, nil)
+	if !reflect.DeepEqual(node.last.Engine, engine.DefaultConfig()) {
+		t.Errorf("%+v\nwant %+v", node.last.Engine, engine.DefaultConfig())
 	}
 }
 
@@ -317,38 +319,38 @@ func TestScopes(t *testing.T) {
 }
 
 func TestSplit(t *testing.T) {
-	s, h := newStore(t, nil)
-	applied := h.times
+	s, node := newStore(t, nil)
+	applied := node.applyCount
 	toArgs := func(w ...string) (out [][]byte) {
 		for _, x := range w {
 			out = append(out, []byte(x))
 		}
 		return out
 	}
-	wide, own, err := s.Split(toArgs("LOGLEVEL", "debug", "Hash-Max-Ziplist-Entries", "7", "maxmemory", "1mb",
+	clusterWide, local, err := s.Split(toArgs("LOGLEVEL", "debug", "Hash-Max-Ziplist-Entries", "7", "maxmemory", "1mb",
 		"client-output-buffer-limit", "replica 0 0 0"))
-	if err != "" || fmt.Sprintf("%s", own) != "[LOGLEVEL debug]" || !slices.Equal(wide, []string{
+	if err != "" || fmt.Sprintf("%s", local) != "[LOGLEVEL debug]" || !slices.Equal(clusterWide, []string{
 		"hash-max-listpack-entries", "7", "maxmemory", "1048576",
 		"client-output-buffer-limit", "normal 0 0 0 slave 0 0 0 pubsub 33554432 8388608 60",
 	}) {
-		t.Errorf("%q, %q, %s", wide, own, err)
+		t.Errorf("%q, %q, %s", clusterWide, local, err)
 	}
-	for _, wrong := range [][]string{{"timeout"}, {"timeout", "x"}, {"timeout", "1", "loglevel", "x"}} {
-		if wide, own, err := s.Split(toArgs(wrong...)); err == "" || wide != nil || own != nil {
-			t.Errorf("%q: %q, %q", wrong, wide, own)
+	for _, invalid := range [][]string{{"timeout"}, {"timeout", "x"}, {"timeout", "1", "loglevel", "x"}} {
+		if clusterWide, local, err := s.Split(toArgs(invalid...)); err == "" || clusterWide != nil || local != nil {
+			t.Errorf("%q: %q, %q", invalid, clusterWide, local)
 		}
 	}
-	if h.times != applied || s.Value("loglevel") != "notice" || s.Value("maxmemory") != "0" {
+	if node.applyCount != applied || s.Value("loglevel") != "notice" || s.Value("maxmemory") != "0" {
 		t.Error("Split changed a setting")
 	}
 }
 
 func TestAdopt(t *testing.T) {
-	s, h := newStore(t, map[string]string{"maxclients": "5"})
-	applied := h.times
-	all := []string{"maxclients", "7", "timeout", "3", "nothing", "1", "loglevel", "debug", "hz", "99", "databases",
+	s, node := newStore(t, map[string]string{"maxclients": "5"})
+	applied := node.applyCount
+	pairs := []string{"maxclients", "7", "timeout", "3", "nothing", "1", "loglevel", "debug", "hz", "99", "databases",
 		"4", "maxmemory", "x"}
-	err := s.Adopt(all)
+	err := s.Adopt(pairs)
 	for _, name := range []string{"nothing", "loglevel", "hz", "databases", "maxmemory"} {
 		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("the error does not mention %s: %v", name, err)
@@ -358,24 +360,24 @@ func TestAdopt(t *testing.T) {
 		"timeout=3 loglevel=notice hz=10 databases=16 maxmemory=0" {
 		t.Error(got)
 	}
-	if h.times != applied+1 || h.last.Limits.MaxClients != 7 || h.last.Limits.IdleSeconds != 3 {
-		t.Errorf("applied %d times, last %+v", h.times-applied, h.last.Limits)
+	if node.applyCount != applied+1 || node.last.Limits.MaxClients != 7 || node.last.Limits.IdleSeconds != 3 {
+		t.Errorf("applied %d times, last %+v", node.applyCount-applied, node.last.Limits)
 	}
-	s.Adopt(all)
-	if h.times != applied+1 {
+	s.Adopt(pairs)
+	if node.applyCount != applied+1 {
 		t.Error("unchanged settings were applied again")
 	}
 	if err := s.Adopt([]string{"maxmemory", "1", "maxmemory-policy", "allkeys-lru"}); err != nil ||
-		h.last.Limits.MaxMemory != 1 {
-		t.Errorf("%v, %+v", err, h.last.Limits)
+		node.last.Limits.MaxMemory != 1 {
+		t.Errorf("%v, %+v", err, node.last.Limits)
 	}
 }
 
 // A node that cannot support the cluster's maxclients adopts the setting anyway, and applies it up to its own capacity.
 func TestAdoptMaxClientsAboveCapacity(t *testing.T) {
-	s, h := newStore(t, nil)
-	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != clientCapacity ||
+	s, node := newStore(t, nil)
+	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || node.last.Limits.MaxClients != clientCapacity ||
 		s.Value("maxclients") != "4000000" {
-		t.Errorf("error: %v, MaxClients = %d", err, h.last.Limits.MaxClients)
+		t.Errorf("error: %v, MaxClients = %d", err, node.last.Limits.MaxClients)
 	}
 }

@@ -35,16 +35,16 @@ type Node interface {
 
 // New returns a Store with the default settings, overridden by initial, which may name any parameter. It applies the
 // settings to node, or returns a *StartError if a value is invalid.
-func New(start map[string]string, m Node) (*Store, error) {
-	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: m}
+func New(initial map[string]string, node Node) (*Store, error) {
+	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: node}
 	for i := range parameters {
 		p := &parameters[i]
 		s.params[p.name] = p
 		if p.alias != "" {
 			s.params[p.alias] = p
 		}
-		text, given := start[p.name]
-		if !given {
+		text, ok := initial[p.name]
+		if !ok {
 			text = p.defaultValue
 		}
 		v, reason := p.kind.parse(value{text: p.defaultValue}, text)
@@ -57,7 +57,7 @@ func New(start map[string]string, m Node) (*Store, error) {
 	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool {
 		return s.params[name].internal || s.params[name].hidden
 	})
-	m.Apply(s.snapshot())
+	node.Apply(s.snapshot())
 	return s, nil
 }
 
@@ -116,10 +116,10 @@ func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 	defer s.mu.Unlock()
 	var found []session.ConfigPair
 	seen := map[string]bool{}
-	add := func(shown, name string) {
-		if p := s.params[name]; p != nil && !p.internal && !seen[shown] {
-			seen[shown] = true
-			found = append(found, session.ConfigPair{Name: shown, Value: s.displayValue(p)})
+	add := func(displayName, name string) {
+		if p := s.params[name]; p != nil && !p.internal && !seen[displayName] {
+			seen[displayName] = true
+			found = append(found, session.ConfigPair{Name: displayName, Value: s.displayValue(p)})
 		}
 	}
 	for _, pattern := range patterns {

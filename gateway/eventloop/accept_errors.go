@@ -14,9 +14,9 @@ const acceptLogInterval = time.Minute
 type AcceptErrorLog struct{ lastLogged atomic.Int64 } // Unix nanoseconds
 
 // Report logs a warning about err, unless one was logged within acceptLogInterval.
-func (s *AcceptErrorLog) Report(err error) {
-	now, before := time.Now().UnixNano(), s.lastLogged.Load()
-	if now-before >= int64(acceptLogInterval) && s.lastLogged.CompareAndSwap(before, now) {
+func (l *AcceptErrorLog) Report(err error) {
+	now, before := time.Now().UnixNano(), l.lastLogged.Load()
+	if now-before >= int64(acceptLogInterval) && l.lastLogged.CompareAndSwap(before, now) {
 		slog.Warn("cannot accept new connections; check `ulimit -n`", "error", err)
 	}
 }

@@ -7,15 +7,15 @@ import (
 
 // Connect returns an in-process connection to one of the driver's loops. It does not need a listener.
 func Connect(d Driver, open Opener) (net.Conn, error) {
-	near, far, err := SocketPair()
+	client, server, err := SocketPair()
 	if err != nil {
 		return nil, err
 	}
-	if err := adoptRoundRobin(d, far, open); err != nil {
-		near.Close()
+	if err := adoptRoundRobin(d, server, open); err != nil {
+		client.Close()
 		return nil, err
 	}
-	return near, nil
+	return client, nil
 }
 
 var nextLoop atomic.Uint64
@@ -23,8 +23,8 @@ var nextLoop atomic.Uint64
 // adoptRoundRobin hands a connection to the driver's next loop in round-robin order.
 func adoptRoundRobin(d Driver, sock net.Conn, open Opener) error {
 	var worker any
-	if all := d.Workers(); len(all) > 0 {
-		worker = all[nextLoop.Add(1)%uint64(len(all))]
+	if workers := d.Workers(); len(workers) > 0 {
+		worker = workers[nextLoop.Add(1)%uint64(len(workers))]
 	}
 	return d.Adopt(sock, worker, open)
 }

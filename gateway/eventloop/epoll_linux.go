@@ -53,8 +53,8 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 		if o.Supervised {
 			continue
 		}
-		if g := nest(l, &o); g != nil {
-			go g.run()
+		if nested := nest(l, &o); nested != nil {
+			go nested.run()
 		} else {
 			go l.run()
 		}
@@ -127,11 +127,11 @@ func (d *Epoll) Workers() []any {
 	return workers
 }
 
-func (d *Epoll) postFuncs() (all []PostFunc) {
+func (d *Epoll) postFuncs() (funcs []PostFunc) {
 	for _, l := range d.loops {
-		all = append(all, l.post)
+		funcs = append(funcs, l.post)
 	}
-	return all
+	return funcs
 }
 
 // dupSocket returns a non-blocking duplicate of the socket's file descriptor.
@@ -239,8 +239,8 @@ func newLoop(d *Epoll) (*loop, error) {
 		readBuf: make([]byte, ReadBufferSize), writeBuf: make([]byte, 0, writeBufferSize),
 		yielder: yielder{backoff: 1},
 	}
-	moved := func() { l.held.watching = false }
-	l.held.wake = func() { l.post(moved) }
+	onCommit := func() { l.held.watching = false }
+	l.held.wake = func() { l.post(onCommit) }
 	if err := l.register(wakefd, unix.EPOLLIN|unix.EPOLLET, int32(wakefd), 0); err != nil {
 		l.close()
 		return nil, err
@@ -367,8 +367,8 @@ func (l *loop) handleEvent(ev *unix.EpollEvent) {
 			l.accept(ln)
 		}
 	}
-	if g := l.driver.nesting.nested.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
-		g.runIteration()
+	if nested := l.driver.nesting.nested.Load(); nested != nil && nested.loop.epfd == int(ev.Fd) {
+		nested.runIteration()
 	}
 }
 

@@ -39,10 +39,10 @@ func (l *loop) accept(ln listener) {
 			return // the queue is empty or a connection was aborted; the next iteration retries
 		}
 		d := l.driver
-		to := d.loops[int(d.next.Add(1))%len(d.loops)]
-		if to == l {
+		target := d.loops[int(d.next.Add(1))%len(d.loops)]
+		if target == l {
 			l.open(fd, sa, nil, ln.open)
-		} else if !to.post(func() { to.open(fd, sa, nil, ln.open) }) {
+		} else if !target.post(func() { target.open(fd, sa, nil, ln.open) }) {
 			unix.Close(fd)
 		}
 	}
@@ -196,12 +196,12 @@ func (c *epollConn) readBuffer() []byte {
 
 // readIntoTarget reads into the session's ReadTarget. It returns false if the connection has ended.
 func (c *epollConn) readIntoTarget() bool {
-	l := c.target
-	n, ok := c.receive(l.Buf[l.Filled:])
+	target := c.target
+	n, ok := c.receive(target.Buf[target.Filled:])
 	if !ok {
 		return false
 	}
-	if l.advance(n) {
+	if target.advance(n) {
 		c.target = nil
 		c.borrowBuffer()
 		c.serve(nil)
@@ -317,9 +317,9 @@ func (c *epollConn) consumeOutput(n int) {
 	case !c.ownsBuf && cap(c.W.Buf) > maxRetainedWriteBuf && len(rest) > cap(c.W.Buf)/4:
 		c.W.Buf, c.ownsBuf = rest, true // too large for the loop to retain anyway
 	case !c.ownsBuf:
-		own := append([]byte(nil), rest...)
+		private := append([]byte(nil), rest...)
 		c.returnBuffer()
-		c.W.Buf, c.ownsBuf = own, true
+		c.W.Buf, c.ownsBuf = private, true
 	default:
 		c.W.Buf = rest
 	}

@@ -225,17 +225,17 @@ func (c *Conn) deliver(fresh []byte) {
 	if !full {
 		return
 	}
-	all := fresh
+	input := fresh
 	if len(c.in) > 0 {
 		c.in = bulk.Append(c.in, fresh)
-		all = c.in
+		input = c.in
 	}
 	c.unprocessed = false
-	used := c.session.Data(all)
+	used := c.session.Data(input)
 	if c.closed {
 		return
 	}
-	c.retainInput(all[used:], used)
+	c.retainInput(input[used:], used)
 	c.unprocessed = len(c.in) > 0 && c.inputBlocked(0)
 }
 

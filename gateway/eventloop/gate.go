@@ -43,22 +43,22 @@ type connOutput struct {
 }
 
 // dependsOnLog reports whether any output is held, or may need to wait for a commit.
-func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.After != 0 }
+func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.WaitForPosition != 0 }
 
 // applyGate moves output that must wait out of W, and moves held output that is now committed back in. It first offers
 // new records to the log's readers, so that no output has to wait if they commit during the call. It returns the commit
 // position.
 func (o *connOutput) applyGate() (committed uint64) {
 	if o.flushesPerIteration {
-		o.gate.Log.FlushIfLocal()
+		o.gate.Log.FlushUnlessRemoteReader()
 	} else {
 		o.gate.Log.Flush()
 	}
 	committed = o.gate.Log.Committed()
-	if !o.Framed && (o.held != nil || o.W.After > committed) {
+	if !o.Framed && (o.held != nil || o.W.WaitForPosition > committed) {
 		o.holdFrom(o.released)
 	}
-	if o.W.After = 0; o.held == nil {
+	if o.W.WaitForPosition = 0; o.held == nil {
 		return committed
 	}
 	out := o.held.Release(committed)
@@ -87,7 +87,7 @@ func (o *connOutput) holdFrom(from int) {
 		o.held = heldPool.Get().(*changelog.OutputQueue)
 	}
 	out := o.W.Buf[from:]
-	o.held.Add(out, o.W.After)
+	o.held.Add(out, o.W.WaitForPosition)
 	o.gate.held.Add(int64(len(out)))
 	o.W.Buf = o.W.Buf[:from]
 }
@@ -95,10 +95,10 @@ func (o *connOutput) holdFrom(from int) {
 // EndFrame ends the frame that starts at the given offset in W; see Framed. Held frames stay in order, but frames that
 // need not wait overtake them.
 func (o *connOutput) EndFrame(from int) {
-	if o.W.After != 0 && o.W.After > o.gate.Log.Committed() {
+	if o.W.WaitForPosition != 0 && o.W.WaitForPosition > o.gate.Log.Committed() {
 		o.holdFrom(from)
 	}
-	o.W.After = 0
+	o.W.WaitForPosition = 0
 }
 
 // Log returns the node's log, or nil if it has none.
@@ -107,7 +107,7 @@ func (o *connOutput) Log() *changelog.Log { return o.gate.Log }
 // AwaitCommit makes subsequent output wait until everything that the node has logged so far is committed.
 func (o *connOutput) AwaitCommit() {
 	if l := o.gate.Log; l != nil {
-		o.W.After = max(o.W.After, l.Last())
+		o.W.WaitForPosition = max(o.W.WaitForPosition, l.Last())
 	}
 }
 
@@ -115,7 +115,7 @@ func (o *connOutput) AwaitCommit() {
 // holds other output, because that output may depend on the log.
 func (o *connOutput) SkipCommitWait() {
 	if len(o.W.Buf) == 0 {
-		o.W.After = 0
+		o.W.WaitForPosition = 0
 	}
 }
 

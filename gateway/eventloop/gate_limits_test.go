@@ -32,7 +32,7 @@ func (f flooder) Data(in []byte) int {
 		f.log.Prepare(changelog.Saga{}, in)
 		out = in[:1]
 	}
-	f.c.W.Buf, f.c.W.After = append(f.c.W.Buf, out...), f.log.Last()
+	f.c.W.Buf, f.c.W.WaitForPosition = append(f.c.W.Buf, out...), f.log.Last()
 	f.consumed.Add(int64(len(in)))
 	return len(in)
 }
@@ -63,8 +63,8 @@ func TestGateLimits(t *testing.T) {
 				for before := int64(0); before != f.consumed.Load(); time.Sleep(100 * time.Millisecond) {
 					before = f.consumed.Load()
 				}
-				if most := int64(c.limit + 2*c.clients*ReadBufferSize); f.consumed.Load() > most {
-					t.Errorf("portable %v: consumed %d bytes, want at most %d", portable, f.consumed.Load(), most)
+				if limit := int64(c.limit + 2*c.clients*ReadBufferSize); f.consumed.Load() > limit {
+					t.Errorf("portable %v: consumed %d bytes, want at most %d", portable, f.consumed.Load(), limit)
 				}
 				slow.Close()
 				f.await(t, c.clients*c.each)
@@ -85,7 +85,7 @@ func (f *floodedNode) await(t *testing.T, bytes int) {
 }
 
 // flood starts the driver and its clients, and returns a function that stops them.
-func (f *floodedNode) flood(t *testing.T, portable bool, clients, each int) (done func()) {
+func (f *floodedNode) flood(t *testing.T, portable bool, clients, perClient int) (done func()) {
 	d, err := New(Options{Loops: 2, Portable: portable, Log: f.log}, &harness{t: t}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func (f *floodedNode) flood(t *testing.T, portable bool, clients, each int) (don
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup
-	input := make([]byte, each)
+	input := make([]byte, perClient)
 	for range clients {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 type neverCommitted struct{ c *Conn }
 
 func (u neverCommitted) Data(in []byte) int {
-	u.c.W.Buf, u.c.W.After = append(u.c.W.Buf, in...), 1
+	u.c.W.Buf, u.c.W.WaitForPosition = append(u.c.W.Buf, in...), 1
 	return len(in)
 }
 

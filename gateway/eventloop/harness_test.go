@@ -232,11 +232,11 @@ func eachDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 }
 
 // await waits until a condition holds.
-func (h *harness) await(what string, ok func() bool) {
+func (h *harness) await(desc string, ok func() bool) {
 	h.t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("timed out waiting for %s", what)
+			h.t.Fatalf("timed out waiting for %s", desc)
 		}
 	}
 }

@@ -19,35 +19,35 @@ const (
 )
 
 func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
-	for name, most := range map[string]int64{"loops": maxIdle, "portable": maxIdlePortable} {
+	for name, limit := range map[string]int64{"loops": maxIdle, "portable": maxIdlePortable} {
 		t.Run(name, func(t *testing.T) {
 			cfg := server.DefaultConfig()
 			cfg.Port, cfg.PortExplicit, cfg.Portable, cfg.Shards = 0, true, name == "portable", 16
 			cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
-			g, err := server.Start(cfg)
+			node, err := server.Start(cfg)
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer g.Stop()
+			defer node.Stop()
 			const conns = 400
-			openClients(t, g, 20) // warm up, to exclude one-time allocations
+			openClients(t, node, 20) // warm up, to exclude one-time allocations
 			before := inUse()
-			openClients(t, g, conns)
-			each := (int64(inUse()) - int64(before)) / conns // includes the client side of each connection
-			t.Logf("%d bytes per connection", each)
-			if each > most {
-				t.Errorf("an idle connection takes %d bytes", each)
+			openClients(t, node, conns)
+			perConn := (int64(inUse()) - int64(before)) / conns // includes the client side of each connection
+			t.Logf("%d bytes per connection", perConn)
+			if perConn > limit {
+				t.Errorf("an idle connection takes %d bytes", perConn)
 			}
 		})
 	}
 }
 
 // openClients opens n connections and runs two commands on each.
-func openClients(t *testing.T, g *server.Node, n int) {
+func openClients(t *testing.T, node *server.Node, n int) {
 	t.Helper()
 	reply := make([]byte, 100)
 	for range n {
-		c, err := net.Dial("tcp", g.Addr().String())
+		c, err := net.Dial("tcp", node.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,52 +23,52 @@ type LargeRead struct {
 }
 
 // Active reports whether a read is in progress.
-func (t *LargeRead) Active() bool { return t.size > 0 }
+func (r *LargeRead) Active() bool { return r.size > 0 }
 
 // Size returns the total length of the read in progress, or 0 if there is none.
-func (t *LargeRead) Size() int { return t.size }
+func (r *LargeRead) Size() int { return r.size }
 
 // Begin starts reading size bytes from c, of which prefix has already arrived. The session must have consumed all of
 // its input. If total is not nil, the bytes received are counted in it until Take or Release is called.
-func (t *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64) {
-	t.size, t.extent = size, data.NewExtent(min(size, max(initialLargeRead, len(prefix)+1)))
-	t.target = ReadTarget{Buf: t.buffer(), Total: total}
-	t.target.Put(prefix)
-	c.ReadInto(&t.target)
+func (r *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64) {
+	r.size, r.extent = size, data.NewExtent(min(size, max(initialLargeRead, len(prefix)+1)))
+	r.target = ReadTarget{Buf: r.buffer(), Total: total}
+	r.target.Put(prefix)
+	c.ReadInto(&r.target)
 }
 
-func (t *LargeRead) buffer() []byte { return t.extent.Bytes()[:min(t.size, len(t.extent.Bytes()))] }
+func (r *LargeRead) buffer() []byte { return r.extent.Bytes()[:min(r.size, len(r.extent.Bytes()))] }
 
 // Complete reports whether all bytes have arrived. If not, it grows the buffer and continues the read. Call it each
 // time the session is called while the read is active.
-func (t *LargeRead) Complete(c *Conn) bool {
-	if t.target.Filled == t.size {
+func (r *LargeRead) Complete(c *Conn) bool {
+	if r.target.Filled == r.size {
 		return true
 	}
-	larger := data.NewExtent(min(t.size, largeReadGrowth*t.target.Filled))
-	bulk.Copy(larger.Bytes(), t.target.Buf)
-	t.extent.Release()
-	t.extent = larger
-	t.target.Buf = t.buffer()
-	c.ReadInto(&t.target)
+	larger := data.NewExtent(min(r.size, largeReadGrowth*r.target.Filled))
+	bulk.Copy(larger.Bytes(), r.target.Buf)
+	r.extent.Release()
+	r.extent = larger
+	r.target.Buf = r.buffer()
+	c.ReadInto(&r.target)
 	return false
 }
 
 // Take ends the read and returns the extent and the bytes that were read into it. The caller owns the extent.
-func (t *LargeRead) Take() (*data.Extent, []byte) {
-	e, all := t.extent, t.target.Buf
-	t.extent = nil
-	t.Release()
-	return e, all
+func (r *LargeRead) Take() (*data.Extent, []byte) {
+	e, buf := r.extent, r.target.Buf
+	r.extent = nil
+	r.Release()
+	return e, buf
 }
 
 // Release ends the read and frees its memory.
-func (t *LargeRead) Release() {
-	if t.target.Total != nil {
-		t.target.Total.Add(-int64(t.target.Filled))
+func (r *LargeRead) Release() {
+	if r.target.Total != nil {
+		r.target.Total.Add(-int64(r.target.Filled))
 	}
-	if t.extent != nil {
-		t.extent.Release()
+	if r.extent != nil {
+		r.extent.Release()
 	}
-	*t = LargeRead{}
+	*r = LargeRead{}
 }

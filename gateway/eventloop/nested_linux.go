@@ -34,10 +34,10 @@ type nesting struct {
 }
 
 // step records the start or end of an iteration, and wakes the nested loop's goroutine if it is parked.
-func (h *nesting) step() {
-	h.iterations.Add(1)
-	if in := h.nested.Load(); in != nil && in.parked.Load() {
-		in.wake()
+func (n *nesting) step() {
+	n.iterations.Add(1)
+	if nested := n.nested.Load(); nested != nil && nested.parked.Load() {
+		nested.wake()
 	}
 }
 
@@ -58,9 +58,9 @@ func nest(l *loop, o *Options) *nestedLoop {
 	if !ok || len(d.loops) != 1 || o.Loops != 1 {
 		return nil
 	}
-	in := &nestedLoop{loop: l, outer: d.loops[0], nonBlocking: o.NonBlocking, wakeup: make(chan struct{}, 1)}
-	d.nesting.nested.Store(in)
-	return in
+	nested := &nestedLoop{loop: l, outer: d.loops[0], nonBlocking: o.NonBlocking, wakeup: make(chan struct{}, 1)}
+	d.nesting.nested.Store(nested)
+	return nested
 }
 
 func (nl *nestedLoop) wake() {
@@ -95,11 +95,11 @@ func (nl *nestedLoop) run() {
 	nl.runMu.Lock()
 	defer nl.runMu.Unlock()
 	var stuck uint64 // the outer iteration that was found to be stalled
-	var busy time.Time
+	var lastBusy time.Time
 	for !l.stopping {
 		if len(l.pending.conns) > 0 {
-			busy = time.Now()
-		} else if iterations.Load() != stuck && time.Since(busy) > nestedBusyPeriod && nl.nonBlocking() {
+			lastBusy = time.Now()
+		} else if iterations.Load() != stuck && time.Since(lastBusy) > nestedBusyPeriod && nl.nonBlocking() {
 			stuck = nl.standBy()
 		}
 		if !l.stopping {

@@ -226,21 +226,21 @@ func (c *portableConn) drainPosted() {
 // iterate empties the inbox and handles its events.
 func (c *portableConn) iterate() {
 	c.mu.Lock()
-	got := c.inbox
+	inbox := c.inbox
 	c.inbox = connInbox{}
 	c.mu.Unlock()
-	c.inFlight -= got.wrote
-	if got.buf != nil && cap(got.buf) <= portableReadSize {
-		c.free = got.buf[:0]
+	c.inFlight -= inbox.wrote
+	if inbox.buf != nil && cap(inbox.buf) <= portableReadSize {
+		c.free = inbox.buf[:0]
 	}
-	if got.chunk != nil {
-		c.chunk = got.chunk
+	if inbox.chunk != nil {
+		c.chunk = inbox.chunk
 	}
-	c.hangup = c.hangup || got.eof
-	if got.failed {
+	c.hangup = c.hangup || inbox.eof
+	if inbox.failed {
 		c.close()
 	}
-	for _, f := range got.posted {
+	for _, f := range inbox.posted {
 		f()
 	}
 	if !c.closed {

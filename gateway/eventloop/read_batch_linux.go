@@ -29,9 +29,9 @@ func (l *loop) serveBatch(events []unix.EpollEvent) int {
 	if len(events) < 2 {
 		return 0
 	}
-	a := &l.batch
-	for rest := l.readBuf; len(rest) >= minReadSpace && len(a.conns) < min(len(events), maxReadBatch); {
-		ev := &events[len(a.conns)]
+	batch := &l.batch
+	for rest := l.readBuf; len(rest) >= minReadSpace && len(batch.conns) < min(len(events), maxReadBatch); {
+		ev := &events[len(batch.conns)]
 		c := l.conn(ev)
 		if c == nil || !c.canBatchRead(ev.Events) {
 			break
@@ -42,19 +42,19 @@ func (l *loop) serveBatch(events []unix.EpollEvent) int {
 		}
 		c.readable = n == len(rest) || c.hangup
 		c.batchInput, rest = rest[:n:n], rest[n:]
-		a.conns = append(a.conns, c)
+		batch.conns = append(batch.conns, c)
 		if len(c.in) == 0 {
-			a.inputs = append(a.inputs, Input{c.session, c.batchInput})
+			batch.inputs = append(batch.inputs, Input{c.session, c.batchInput})
 		}
 	}
-	if len(a.inputs) > 1 {
-		l.driver.handler.Prefetch(l.worker, a.inputs)
+	if len(batch.inputs) > 1 {
+		l.driver.handler.Prefetch(l.worker, batch.inputs)
 	}
-	served := len(a.conns)
-	l.serveConns(a.conns)
-	clear(a.conns)
-	clear(a.inputs)
-	a.conns, a.inputs = a.conns[:0], a.inputs[:0]
+	served := len(batch.conns)
+	l.serveConns(batch.conns)
+	clear(batch.conns)
+	clear(batch.inputs)
+	batch.conns, batch.inputs = batch.conns[:0], batch.inputs[:0]
 	return served
 }
 
@@ -63,7 +63,7 @@ func (l *loop) serveConns(conns []*epollConn) {
 	if cap(l.writeBuf) < minWriteSpace { // the previous buffer grew too large to be retained
 		l.writeBuf = make([]byte, 0, writeBufferSize)
 	}
-	full, unsent := l.writeBuf, 0
+	sharedBuf, unsent := l.writeBuf, 0
 	for i, c := range conns {
 		if !c.closed && c.processInput() {
 			c.reserveOutput()
@@ -74,10 +74,10 @@ func (l *loop) serveConns(conns []*epollConn) {
 					c.flushAndRequeue()
 				}
 			}
-			if unsent = i + 1; cap(full) > cap(l.writeBuf) {
-				l.writeBuf = full[:0]
+			if unsent = i + 1; cap(sharedBuf) > cap(l.writeBuf) {
+				l.writeBuf = sharedBuf[:0]
 			}
-			full = l.writeBuf
+			sharedBuf = l.writeBuf
 		}
 	}
 }

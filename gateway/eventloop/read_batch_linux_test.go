@@ -21,12 +21,12 @@ func eachEpollDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 
 // sameLoop dials until n clients share a loop.
 func (h *harness) sameLoop(n int) []*client {
-	of := map[any][]*client{}
+	byWorker := map[any][]*client{}
 	for {
 		c := h.dial()
 		w := c.session().c.Worker()
-		if of[w] = append(of[w], c); len(of[w]) == n {
-			return of[w]
+		if byWorker[w] = append(byWorker[w], c); len(byWorker[w]) == n {
+			return byWorker[w]
 		}
 	}
 }
@@ -125,12 +125,12 @@ func TestReadBatchReadsConnOnce(t *testing.T) {
 		e.PostLoop(func() {
 			close(held)
 			<-free
-			again := unix.EpollEvent{Events: unix.EPOLLIN, Fd: e.index, Pad: e.generation}
+			duplicate := unix.EpollEvent{Events: unix.EPOLLIN, Fd: e.index, Pad: e.generation}
 			e.batchInput = []byte("ehello\n") // the state after the first event was read
-			if n := e.loop.serveBatch([]unix.EpollEvent{again, again}); n != 0 {
+			if n := e.loop.serveBatch([]unix.EpollEvent{duplicate, duplicate}); n != 0 {
 				t.Errorf("handled %d events for a connection that already has batched input", n)
 			}
-			e.handleEvents(again.Events)
+			e.handleEvents(duplicate.Events)
 		})
 		<-held
 		c.send("eworld\n")

@@ -46,20 +46,20 @@ func (in *connInput) TargetFilled() int64 { return in.targetFilled.Load() }
 
 // ReadInto directs the connection's next input into target. Session.Data is called again when target is full, even if
 // there is no further input. The session must have consumed all of its input.
-func (c *Conn) ReadInto(l *ReadTarget) {
-	c.target, c.shortRead, l.published = l, true, &c.targetFilled
-	c.targetFilled.Store(int64(l.Filled))
+func (c *Conn) ReadInto(target *ReadTarget) {
+	c.target, c.shortRead, target.published = target, true, &c.targetFilled
+	c.targetFilled.Store(int64(target.Filled))
 }
 
 // fillTarget copies fresh into the connection's ReadTarget, if it has one, and returns the remainder. full is true if
 // no target is still waiting for input, in which case the session must be called.
 func (c *Conn) fillTarget(fresh []byte) (rest []byte, full bool) {
-	l := c.target
-	if l == nil {
+	target := c.target
+	if target == nil {
 		return fresh, true
 	}
-	n := l.Put(fresh)
-	if l.Filled < len(l.Buf) {
+	n := target.Put(fresh)
+	if target.Filled < len(target.Buf) {
 		return nil, false
 	}
 	c.target = nil

@@ -7,11 +7,11 @@ import (
 
 // Runners implements Driver.
 func (d *Epoll) Runners() []Runner {
-	all := make([]Runner, len(d.loops))
+	runners := make([]Runner, len(d.loops))
 	for i, l := range d.loops {
-		all[i] = l
+		runners[i] = l
 	}
-	return all
+	return runners
 }
 
 // Run implements Runner.

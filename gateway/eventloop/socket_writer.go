@@ -30,8 +30,8 @@ func NewSocketWriter(sock net.Conn) SocketWriter {
 	if s, ok := sock.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
 			w := &fdWriter{underlying: underlyingConn(sock)}
-			closed := raw.Control(func(fd uintptr) { w.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
-			if closed == nil && err == nil {
+			controlErr := raw.Control(func(fd uintptr) { w.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
+			if controlErr == nil && err == nil {
 				return w
 			}
 		}
@@ -56,11 +56,11 @@ type connWriter struct{ net.Conn }
 
 func (connWriter) TryWrite([]byte) (int, error) { return 0, nil }
 
-func (p connWriter) Disconnect() { p.Close() }
+func (w connWriter) Disconnect() { w.Close() }
 
-func (p connWriter) Retransmitting() bool { return testSocket(underlyingConn(p.Conn), retransmitting) }
+func (w connWriter) Retransmitting() bool { return testSocket(underlyingConn(w.Conn), retransmitting) }
 
-func (p connWriter) Unreachable() bool { return testSocket(underlyingConn(p.Conn), unreachable) }
+func (w connWriter) Unreachable() bool { return testSocket(underlyingConn(w.Conn), unreachable) }
 
 // testSocket returns the result of test for the descriptor of c. It returns false if c is nil or closed, or has no
 // descriptor.
@@ -81,20 +81,20 @@ type fdWriter struct {
 	underlying net.Conn // see underlyingConn
 }
 
-func (s *fdWriter) TryWrite(b []byte) (n int, err error) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.fd == 0 {
+func (w *fdWriter) TryWrite(b []byte) (n int, err error) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if w.fd == 0 {
 		return 0, net.ErrClosed
 	}
-	return tryWrite(s.fd, b)
+	return tryWrite(w.fd, b)
 }
 
-func (s *fdWriter) Write(b []byte) (written int, err error) {
+func (w *fdWriter) Write(b []byte) (written int, err error) {
 	for written < len(b) && err == nil {
 		n := 0
-		if n, err = s.TryWrite(b[written:]); n == 0 && err == nil {
-			err = s.awaitWritable()
+		if n, err = w.TryWrite(b[written:]); n == 0 && err == nil {
+			err = w.awaitWritable()
 		}
 		written += n
 	}
@@ -102,43 +102,43 @@ func (s *fdWriter) Write(b []byte) (written int, err error) {
 }
 
 // awaitWritable blocks until the socket may accept more data.
-func (s *fdWriter) awaitWritable() error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.fd == 0 {
+func (w *fdWriter) awaitWritable() error {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if w.fd == 0 {
 		return net.ErrClosed
 	}
-	_, err := unix.Poll([]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLOUT}}, -1)
+	_, err := unix.Poll([]unix.PollFd{{Fd: int32(w.fd), Events: unix.POLLOUT}}, -1)
 	if err == unix.EINTR {
 		return nil
 	}
 	return err
 }
 
-func (s *fdWriter) Retransmitting() bool { return s.testSocket(retransmitting) }
+func (w *fdWriter) Retransmitting() bool { return w.testSocket(retransmitting) }
 
-func (s *fdWriter) Unreachable() bool { return s.testSocket(unreachable) }
+func (w *fdWriter) Unreachable() bool { return w.testSocket(unreachable) }
 
 // testSocket returns the result of test for the descriptor of the network socket, or false if that is closed.
-func (s *fdWriter) testSocket(test func(fd int) bool) bool {
-	if s.underlying != nil {
-		return testSocket(s.underlying, test)
+func (w *fdWriter) testSocket(test func(fd int) bool) bool {
+	if w.underlying != nil {
+		return testSocket(w.underlying, test)
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.fd != 0 && test(s.fd)
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	return w.fd != 0 && test(w.fd)
 }
 
-func (s *fdWriter) Disconnect() {
-	s.mu.RLock()
-	if s.fd != 0 {
-		_ = unix.Shutdown(s.fd, unix.SHUT_RDWR) // unblocks writers; fails harmlessly if the peer has disconnected
+func (w *fdWriter) Disconnect() {
+	w.mu.RLock()
+	if w.fd != 0 {
+		_ = unix.Shutdown(w.fd, unix.SHUT_RDWR) // unblocks writers; fails harmlessly if the peer has disconnected
 	}
-	s.mu.RUnlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.fd != 0 {
-		unix.Close(s.fd)
-		s.fd = 0
+	w.mu.RUnlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.fd != 0 {
+		unix.Close(w.fd)
+		w.fd = 0
 	}
 }

@@ -90,19 +90,19 @@ func TestPausingCommandsDoNotReadAhead(t *testing.T) {
 			defer close(sent)
 			io.WriteString(c, strings.Repeat("s"+strings.Repeat(" ", 200)+"\n", n))
 		}()
-		most := 0
+		peak := 0
 		e := c.session()
 		for i := range n {
 			c.expect("s")
 			if i%100 == 0 {
 				unread := make(chan int, 1)
 				e.c.Post(func() { unread <- e.c.Unread() })
-				most = max(most, <-unread)
+				peak = max(peak, <-unread)
 			}
 		}
 		<-sent
-		if most > 3*ReadBufferSize {
-			t.Errorf("%d bytes were read ahead", most)
+		if peak > 3*ReadBufferSize {
+			t.Errorf("%d bytes were read ahead", peak)
 		}
 	})
 }
@@ -244,14 +244,14 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 			all.Go(func() {
 				var next [conns]int // each entry is accessed by only one loop
 				for i := range posts * conns {
-					at := i % conns
-					e := sessions[at]
+					connIndex := i % conns
+					e := sessions[connIndex]
 					e.c.Post(func() {
 						defer e.enter()()
-						if next[at] != i/conns {
-							t.Errorf("function %d of one goroutine ran as number %d", i/conns, next[at])
+						if next[connIndex] != i/conns {
+							t.Errorf("function %d of one goroutine ran as number %d", i/conns, next[connIndex])
 						}
-						next[at]++
+						next[connIndex]++
 						ran.Add(1)
 					})
 				}

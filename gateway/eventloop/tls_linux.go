@@ -91,9 +91,9 @@ func (c *epollConn) read(b []byte) (n int, errno unix.Errno) {
 	}
 	var err error
 	for c.tls.drained = false; n < len(b) && err == nil; {
-		more := 0
-		more, err = c.tls.tls.Read(b[n:])
-		n += more
+		decrypted := 0
+		decrypted, err = c.tls.tls.Read(b[n:])
+		n += decrypted
 	}
 	switch {
 	case err == nil:

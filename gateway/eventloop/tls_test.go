@@ -47,12 +47,12 @@ type byteWriter struct {
 	between func()
 }
 
-func (d *byteWriter) Write(b []byte) (int, error) {
+func (w *byteWriter) Write(b []byte) (int, error) {
 	for i := range b {
-		if _, err := d.Conn.Write(b[i : i+1]); err != nil {
+		if _, err := w.Conn.Write(b[i : i+1]); err != nil {
 			return i, err
 		}
-		d.between()
+		w.between()
 	}
 	return len(b), nil
 }

@@ -50,7 +50,7 @@ func (y *yielder) yield(l *loop, n int) int {
 		return 0
 	}
 	_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) // never fails
-	more := l.poll(n, 0)
-	y.recordResult(more)
-	return more
+	ready := l.poll(n, 0)
+	y.recordResult(ready)
+	return ready
 }

@@ -41,22 +41,22 @@ func findExecutableMappings() (parts []addressRange) {
 	if err != nil {
 		return nil
 	}
-	var at addressRange // end is 0 if the mapping is writable or belongs to another file
+	var current addressRange // end is 0 if the mapping is writable or belongs to another file
 	lines := bufio.NewScanner(bytes.NewReader(maps))
 	for lines.Scan() {
 		line := lines.Text()
 		if strings.HasPrefix(line, "Anonymous:") {
-			if fields := strings.Fields(line); at.end != 0 && fields[1] == "0" {
-				parts = append(parts, at)
+			if fields := strings.Fields(line); current.end != 0 && fields[1] == "0" {
+				parts = append(parts, current)
 			}
 			continue
 		}
 		var from, to uintptr
 		var mode string
 		if n, _ := fmt.Sscanf(line, "%x-%x %s", &from, &to, &mode); n == 3 {
-			at = addressRange{start: from}
+			current = addressRange{start: from}
 			if mode[0] == 'r' && mode[1] == '-' && strings.HasSuffix(line, exe) {
-				at.end = to
+				current.end = to
 			}
 		}
 	}

@@ -79,14 +79,14 @@ type idleDetector struct {
 	floor uint64
 }
 
-func (r *idleDetector) observe(s *sample, due bool) bool {
+func (d *idleDetector) observe(s *sample, due bool) bool {
 	switch {
-	case s.activity != r.activity || r.since.IsZero():
-		r.activity, r.since, r.released = s.activity, s.now, false
-	case r.released:
-		r.floor = s.retained
-	case due && s.now.Sub(r.since) >= idleAfter && (r.floor == 0 || s.retained >= max(r.floor, s.live)+minReleaseBytes):
-		r.released = true
+	case s.activity != d.activity || d.since.IsZero():
+		d.activity, d.since, d.released = s.activity, s.now, false
+	case d.released:
+		d.floor = s.retained
+	case due && s.now.Sub(d.since) >= idleAfter && (d.floor == 0 || s.retained >= max(d.floor, s.live)+minReleaseBytes):
+		d.released = true
 		return true
 	}
 	return false

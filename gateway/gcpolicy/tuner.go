@@ -26,69 +26,69 @@ type Tuner struct {
 // it has changed. small minimizes the heap, for a mostly idle process. If GOGC is set in the environment, the Tuner
 // does nothing.
 func Start(activity func() uint64, small bool) *Tuner {
-	c := &Tuner{policy: policy{small: small}, activity: activity, stop: make(chan struct{}), done: make(chan struct{})}
+	t := &Tuner{policy: policy{small: small}, activity: activity, stop: make(chan struct{}), done: make(chan struct{})}
 	if _, ok := os.LookupEnv("GOGC"); ok {
-		close(c.done)
-		return c
+		close(t.done)
+		return t
 	}
-	go c.run()
-	return c
+	go t.run()
+	return t
 }
 
 // Stop stops the Tuner and leaves the GC percentage at its current value.
-func (c *Tuner) Stop() {
-	close(c.stop)
-	<-c.done
+func (t *Tuner) Stop() {
+	close(t.stop)
+	<-t.done
 }
 
-func (c *Tuner) run() {
-	defer close(c.done)
-	t := time.NewTicker(sampleInterval)
-	defer t.Stop()
-	read := [...]metrics.Sample{
+func (t *Tuner) run() {
+	defer close(t.done)
+	ticker := time.NewTicker(sampleInterval)
+	defer ticker.Stop()
+	readings := [...]metrics.Sample{
 		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 	}
 	for {
 		select {
-		case <-t.C:
-		case <-c.stop:
+		case <-ticker.C:
+		case <-t.stop:
 			return
 		}
-		metrics.Read(read[:])
+		metrics.Read(readings[:])
 		s := sample{
-			now: time.Now(), activity: c.activity(),
-			cycles: read[0].Value.Uint64(), live: read[1].Value.Uint64(), heap: read[2].Value.Uint64(),
+			now: time.Now(), activity: t.activity(),
+			cycles: readings[0].Value.Uint64(), live: readings[1].Value.Uint64(), heap: readings[2].Value.Uint64(),
 		}
-		s.retained = s.heap + read[3].Value.Uint64() + read[4].Value.Uint64()
-		c.apply(&s)
+		s.retained = s.heap + readings[3].Value.Uint64() + readings[4].Value.Uint64()
+		t.apply(&s)
 	}
 }
 
-func (c *Tuner) apply(s *sample) {
-	percent, collect := c.policy.step(s)
+func (t *Tuner) apply(s *sample) {
+	percent, collect := t.policy.step(s)
 	if percent != 0 {
 		debug.SetGCPercent(percent)
 	}
 	switch {
-	case c.policy.shouldRelease(s):
+	case t.policy.shouldRelease(s):
 		debug.FreeOSMemory() // this also runs a collection
-		c.executable.release()
+		t.executable.release()
 	case collect:
 		runtime.GC()
 	default:
 		return
 	}
-	c.policy.cost = time.Since(s.now)
+	t.policy.cost = time.Since(s.now)
 }
 
 // LongestPause returns the longest stop-the-world GC pause so far, rounded up to the resolution of the runtime's
 // histogram.
 func LongestPause() time.Duration {
-	read := []metrics.Sample{{Name: "/sched/pauses/total/gc:seconds"}}
-	metrics.Read(read)
-	return longest(read[0].Value.Float64Histogram())
+	readings := []metrics.Sample{{Name: "/sched/pauses/total/gc:seconds"}}
+	metrics.Read(readings)
+	return longest(readings[0].Value.Float64Histogram())
 }
 
 func longest(h *metrics.Float64Histogram) time.Duration {

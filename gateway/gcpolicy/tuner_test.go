@@ -64,7 +64,7 @@ func TestBacksOffWhenLittleIsFreed(t *testing.T) {
 	p := policy{}
 	s := sample{now: time.Unix(1000, 0), heap: 100 * mb, live: 100 * mb}
 	p.step(&s)
-	for i, gain := range []uint64{1, 1, 50, 1, 1, 1, 1, 1, 1, 1} {
+	for i, freed := range []uint64{1, 1, 50, 1, 1, 1, 1, 1, 1, 1} {
 		want := []time.Duration{10, 20, 30, 10, 20, 30, 30, 30, 30, 30}[i] * time.Second
 		s.activity++
 		s.now = s.now.Add(want - 1)
@@ -76,7 +76,7 @@ func TestBacksOffWhenLittleIsFreed(t *testing.T) {
 			t.Fatalf("%d: did not collect after %v", i, want)
 		}
 		s.cycles++
-		s.live = s.heap - gain*mb
+		s.live = s.heap - freed*mb
 		p.step(&s)
 	}
 }
@@ -134,11 +134,11 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 
 func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
-	c := Start(func() uint64 { return 0 }, false)
-	c.apply(&sample{now: time.Unix(1, 0), live: mb})
-	c.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, activity: 1})
-	c.Stop()
-	if c.policy.cost == 0 || LongestPause() == 0 {
-		t.Errorf("cost %v, longest pause %v", c.policy.cost, LongestPause())
+	tuner := Start(func() uint64 { return 0 }, false)
+	tuner.apply(&sample{now: time.Unix(1, 0), live: mb})
+	tuner.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, activity: 1})
+	tuner.Stop()
+	if tuner.policy.cost == 0 || LongestPause() == 0 {
+		t.Errorf("cost %v, longest pause %v", tuner.policy.cost, LongestPause())
 	}
 }

@@ -59,9 +59,9 @@ func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
 // ShardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not
 // yet open are omitted, so the previous primary's last report stays in effect.
 func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
-	d := m.srv.Env.Topology.Load()
+	topo := m.srv.Env.Topology.Load()
 	for i, h := range m.srv.Env.Shards {
-		if d.IsLocal(i) && h.RemotePrimary() == 0 {
+		if topo.IsLocal(i) && h.RemotePrimary() == 0 {
 			resident := h.Stats().Resident.Load()
 			loads = append(loads, catalog.ShardLoad{
 				Shard: i, Keys: h.Stats().Keys.Load(), Load: resident / catalog.LoadUnit,
@@ -73,15 +73,15 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 }
 
 // MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
-func (m *Member) MoveProgress() (all []cluster.Move) {
+func (m *Member) MoveProgress() (moves []cluster.Move) {
 	now := time.Now().UnixMilli()
-	for _, v := range m.o.Moves.Moves() {
-		all = append(all, cluster.Move{
-			Shard: v.Shard, ID: v.ID, Phase: v.Phase, Age: now - v.Started,
-			Keys: v.KeysSent, Bytes: v.Bytes, KeysLeft: v.KeysLeft,
+	for _, move := range m.o.Moves.Moves() {
+		moves = append(moves, cluster.Move{
+			Shard: move.Shard, ID: move.ID, Phase: move.Phase, Age: now - move.Started,
+			Keys: move.KeysSent, Bytes: move.Bytes, KeysLeft: move.KeysLeft,
 		})
 	}
-	return append(all, m.o.Replication.SyncProgress()...)
+	return append(moves, m.o.Replication.SyncProgress()...)
 }
 
 // JoinCommand implements session.Joinable.

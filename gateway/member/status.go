@@ -59,16 +59,16 @@ func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
 		st.Planned = append(st.Planned,
 			session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
 	}
-	for _, v := range r.Moves {
-		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {
-			if n := st.Node(st.Shards[v.Shard].Primary); n != nil && len(n.Syncing) > 0 {
-				n.SyncETA = max(n.SyncETA, now+v.Age*v.KeysLeft/v.Keys)
+	for _, move := range r.Moves {
+		if move.ID == 0 && move.Keys > 0 && move.Shard < len(st.Shards) {
+			if n := st.Node(st.Shards[move.Shard].Primary); n != nil && len(n.Syncing) > 0 {
+				n.SyncETA = max(n.SyncETA, now+move.Age*move.KeysLeft/move.Keys)
 			}
 		}
 		for i := range st.Moves {
-			if to := &st.Moves[i]; to.ID == v.ID {
-				to.Phase, to.Started = v.Phase, now-v.Age
-				to.Bytes, to.KeysSent, to.KeysLeft = v.Bytes, v.Keys, v.KeysLeft
+			if dst := &st.Moves[i]; dst.ID == move.ID {
+				dst.Phase, dst.Started = move.Phase, now-move.Age
+				dst.Bytes, dst.KeysSent, dst.KeysLeft = move.Bytes, move.Keys, move.KeysLeft
 			}
 		}
 	}
@@ -93,11 +93,11 @@ type Waiting struct{ cluster.PendingNode }
 
 // Status implements session.Recoverer.
 func (w Waiting) Status(context.Context) (*session.ClusterStatus, error) {
-	d := w.Topology()
-	if d == nil {
+	topo := w.Topology()
+	if topo == nil {
 		return nil, errors.New("this node no longer has any cluster state and is joining as a new member")
 	}
-	st := session.StatusOf(d)
+	st := session.StatusOf(topo)
 	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
 	addMissing(st, w.Missing())
 	return st, nil
@@ -105,33 +105,33 @@ func (w Waiting) Status(context.Context) (*session.ClusterStatus, error) {
 
 // Describe returns a one-line description of the node's cluster.
 func (m *Member) Describe() string {
-	d := m.Topology()
+	topo := m.Topology()
 	gossip, _ := m.Ports()
 	nodes := "1 node"
-	if n := len(d.Members); n > 1 {
+	if n := len(topo.Members); n > 1 {
 		nodes = fmt.Sprintf("%d nodes", n)
 	}
-	about := fmt.Sprintf("%s, %s; this node is %s", d.ClusterName, nodes, m.Name())
+	text := fmt.Sprintf("%s, %s; this node is %s", topo.ClusterName, nodes, m.Name())
 	if gossip != membership.DefaultPort { // --join assumes the default port
-		about += fmt.Sprintf(", gossip port %d", gossip)
+		text += fmt.Sprintf(", gossip port %d", gossip)
 	}
-	return about
+	return text
 }
 
 // QuorumWarning returns a warning, with a suggested action, if the cluster has exactly two nodes and no witness.
 // Otherwise it returns "".
 func (m *Member) QuorumWarning() string {
-	d := m.Topology()
-	if len(d.Members) != 2 || cluster.HasWitness(d) {
+	topo := m.Topology()
+	if len(topo.Members) != 2 || cluster.HasWitness(topo) {
 		return ""
 	}
 	needed := "either node"
-	if len(d.Voters) == 1 && d.Member(d.Voters[0]) != nil {
-		needed = d.Member(d.Voters[0]).Name
+	if len(topo.Voters) == 1 && topo.Member(topo.Voters[0]) != nil {
+		needed = topo.Member(topo.Voters[0]).Name
 	}
 	until := "the failed node returns"
-	disklessVoter := func(n topology.Member) bool { return n.DiskID == 0 && slices.Contains(d.Voters, n.Number) }
-	if slices.ContainsFunc(d.Members, disklessVoter) {
+	disklessVoter := func(n topology.Member) bool { return n.DiskID == 0 && slices.Contains(topo.Voters, n.Number) }
+	if slices.ContainsFunc(topo.Members, disklessVoter) {
 		until = "you run `troupe cluster recover`" // a voter without a disk loses its vote on exit
 	}
 	witness := m.o.JoinCommand + " --witness"

@@ -10,7 +10,7 @@ import (
 
 // TestAddReport verifies that reported values appear in the status, and that unreported ones are marked unknown.
 func TestAddReport(t *testing.T) {
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 9, Self: 1,
 		Members: []topology.Member{{Number: 1}, {Number: 2}, {Number: 3}},
 		Assignments: []topology.Assignment{
@@ -18,7 +18,7 @@ func TestAddReport(t *testing.T) {
 			{Primary: 2, Epoch: 1, MoveTarget: 1, MoveID: 8}, {Primary: 2, Epoch: 1},
 		},
 	}
-	st := session.StatusOf(d)
+	st := session.StatusOf(topo)
 	addReport(st, &cluster.Report{
 		Heartbeats: []cluster.HeartbeatAge{{Member: 1, Age: 200}, {Member: 9, Age: 1}},
 		Keys:       []int64{10, 5, 3, cluster.Unknown},

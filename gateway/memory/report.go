@@ -68,11 +68,11 @@ func (r *Reporter) Observe(now time.Time) { r.age.observe(r.env.Topology.Load(),
 func (r *Reporter) Broadcast(periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, d := r.env.Memory, r.env.Topology.Load()
+	m, topo := r.env.Memory, r.env.Topology.Load()
 	full, shards := m.OverLimit() && !m.Freeing() && !r.canEvict(), r.findFullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || periodic { // The periodic call also expires the reports of failed nodes.
-		r.srv.ReportFullShards(d.Self, shards)
+		r.srv.ReportFullShards(topo.Self, shards)
 	}
 	repeated := periodic && (full || shards != nil)
 	if !changed && !repeated {
@@ -86,8 +86,8 @@ func (r *Reporter) Broadcast(periodic bool) {
 	for _, shard := range shards {
 		content = binary.LittleEndian.AppendUint16(content, uint16(shard))
 	}
-	for i := range d.Members {
-		if n := d.Members[i].Number; n != d.Self && d.Members[i].State != topology.Down {
+	for i := range topo.Members {
+		if n := topo.Members[i].Number; n != topo.Self && topo.Members[i].State != topology.Down {
 			r.peers.Send(n, topicMemory, content)
 		}
 	}
@@ -139,19 +139,19 @@ type topologyAge struct {
 }
 
 // observe is called on every tick with the current topology.
-func (a *topologyAge) observe(d *topology.Topology, now time.Time) {
+func (a *topologyAge) observe(topo *topology.Topology, now time.Time) {
 	up := 0
-	for i := range d.Members {
-		if d.Members[i].State == topology.Up {
+	for i := range topo.Members {
+		if topo.Members[i].State == topology.Up {
 			up++
 		}
 	}
-	moving := slices.ContainsFunc(d.Assignments, func(s topology.Assignment) bool { return s.MoveTarget != 0 })
-	if layout := d.LayoutVersion(); moving || layout != a.layout || up != a.up || len(d.Members) != a.total {
-		a.layout, a.up, a.total, a.changedAt = layout, up, len(d.Members), now
+	moving := slices.ContainsFunc(topo.Assignments, func(s topology.Assignment) bool { return s.MoveTarget != 0 })
+	if layout := topo.LayoutVersion(); moving || layout != a.layout || up != a.up || len(topo.Members) != a.total {
+		a.layout, a.up, a.total, a.changedAt = layout, up, len(topo.Members), now
 	}
 	wait := settleTime
-	if up < len(d.Members) {
+	if up < len(topo.Members) {
 		wait = settleTimeWithNodeDown
 	}
 	a.settled.Store(now.Sub(a.changedAt) >= wait)

@@ -23,8 +23,8 @@ func (n *Network) isRecipient(name string) bool {
 
 // inCluster reports whether this node has learned that it is a member.
 func (n *Network) inCluster() bool {
-	d := n.env.Topology.Load()
-	return d.ClusterID != "" && d.LocalMember() != nil
+	topo := n.env.Topology.Load()
+	return topo.ClusterID != "" && topo.LocalMember() != nil
 }
 
 // Serve accepts peer connections and replication links on l until Stop, which closes l. A connection is only handed to
@@ -56,19 +56,19 @@ const acceptBackoff = 100 * time.Millisecond
 
 // accept authenticates a connection and hands it to an event loop, which is chosen round-robin by seq.
 func (n *Network) accept(server *nodeauth.Server, c net.Conn, seq int) {
-	remote, early := c.RemoteAddr().String(), !n.inCluster()
+	remote, notMember := c.RemoteAddr().String(), !n.inCluster()
 	if n.ServerTLS != nil {
 		c = eventloop.TLSServerConn(c, n.ServerTLS)
 	}
 	err := server.Accept(n.ctx, c)
 	if err == nil {
 		var worker any
-		if all := n.driver.Workers(); len(all) > 0 {
-			worker = all[seq%len(all)]
+		if workers := n.driver.Workers(); len(workers) > 0 {
+			worker = workers[seq%len(workers)]
 		}
 		err = n.driver.Adopt(c, worker, n.openInbound)
 	}
-	if early && errors.Is(err, nodeauth.ErrWrongRecipient) {
+	if notMember && errors.Is(err, nodeauth.ErrWrongRecipient) {
 		err = errNotMember
 	}
 	if err != nil && !errors.Is(err, io.EOF) && n.ctx.Err() == nil { // EOF usually comes from a port probe.

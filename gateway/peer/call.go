@@ -60,33 +60,33 @@ func (c *inboundConn) handleCall(f *frame) error {
 
 // runInline runs a call on the event loop, and returns false if that is not possible. If the call panics, the error
 // reply says whether its changes were rolled back.
-func (s *inboundConn) runInline(r *wire.Request, body int) (done bool) {
+func (c *inboundConn) runInline(r *wire.Request, body int) (done bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.net.reportPanic(p)
+			c.net.reportPanic(p)
 			reason := reply.ErrInternal
-			if s.loop.runner != nil && s.loop.runner.RolledBack() {
+			if c.loop.runner != nil && c.loop.runner.RolledBack() {
 				reason = saga.ErrRolledBack
 			}
-			s.conn.W.Buf = s.conn.W.Buf[:body]
-			s.conn.W.Error(reason)
+			c.conn.W.Buf = c.conn.W.Buf[:body]
+			c.conn.W.Error(reason)
 			done = true
 		}
 	}()
-	if c := &s.scriptCalls; c.record == nil && s.net.EncodeScriptCalls != nil {
-		c.record = func(calls []saga.ScriptCall) { c.topic, c.list = s.net.EncodeScriptCalls(c.list, calls) }
+	if sc := &c.scriptCalls; sc.record == nil && c.net.EncodeScriptCalls != nil {
+		sc.record = func(calls []saga.ScriptCall) { sc.topic, sc.list = c.net.EncodeScriptCalls(sc.list, calls) }
 	}
-	rules := saga.Policy{Admit: s.net.CheckCommand, OnScriptCalls: s.scriptCalls.record}
+	policy := saga.Policy{Admit: c.net.CheckCommand, OnScriptCalls: c.scriptCalls.record}
 	if r.User != nil {
-		if rules.User = s.net.User(string(r.User)); rules.User == nil {
+		if policy.User = c.net.User(string(r.User)); policy.User == nil {
 			return false
 		}
 	}
-	if s.loop.runner == nil {
-		s.loop.runner = s.net.env.NewRunner()
+	if c.loop.runner == nil {
+		c.loop.runner = c.net.env.NewRunner()
 	}
-	return s.loop.runner.Inline(&saga.Call{
-		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: s.now, Out: &s.conn.W, Policy: rules,
+	return c.loop.runner.Inline(&saga.Call{
+		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: c.now, Out: &c.conn.W, Policy: policy,
 		Client: r.Client, Allowance: r.Limits,
 	})
 }

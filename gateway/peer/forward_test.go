@@ -98,11 +98,11 @@ func TestOldEpochIsRefused(t *testing.T) {
 // If a shard opens between two requests of the same generation, the second must not overtake the first, which was
 // refused.
 func TestRefusedRequestIsNotOvertaken(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	// Shard 2 belongs to this node, under an epoch that the node does not know yet.
-	later := changed(d, func(d *topology.Topology) { d.Assignments[2].Epoch = 9 })
-	r := dialAsMember(t, n, d, 2, 1)
+	later := changed(topo, func(topo *topology.Topology) { topo.Assignments[2].Epoch = 9 })
+	r := dialAsMember(t, n, topo, 2, 1)
 	counted := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(seq)) }
 	r.command(1, 0, counted(0))
 	first := r.frame()
@@ -131,10 +131,10 @@ func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 
 // Requests that are queued in a busy shard's mailbox must not overtake a refused request either.
 func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
-	r := dialAsMember(t, n, d, 2, 1)
+	r := dialAsMember(t, n, topo, 2, 1)
 	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
@@ -157,10 +157,10 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 
 // A fenced node also refuses requests that were queued before it was fenced.
 func TestFencingRefusesQueuedRequests(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
-	r := dialAsMember(t, n, d, 2, 1)
+	r := dialAsMember(t, n, topo, 2, 1)
 	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
@@ -241,12 +241,12 @@ func (p *fakePeer) accept() *rawConn {
 // withFakePeer starts a node that is connected to a fakePeer with node number 2.
 func withFakePeer(t testing.TB, o options) (*node, *fakePeer, *rawConn, *topology.Topology) {
 	t.Helper()
-	n, p, d := start(t, o), newFakePeer(t), newTopology(2)
-	d.Members[1].PeerPort = p.l.Addr().(*net.TCPAddr).Port
-	n.applyTopology(d, 1)
+	n, p, topo := start(t, o), newFakePeer(t), newTopology(2)
+	topo.Members[1].PeerPort = p.l.Addr().(*net.TCPAddr).Port
+	n.applyTopology(topo, 1)
 	r := p.accept()
-	n.awaitConnected(d)
-	return n, p, r, d
+	n.awaitConnected(topo)
+	return n, p, r, topo
 }
 
 // Replies may arrive in any order. Requests that are unanswered when the connection breaks have an unknown outcome, and
@@ -430,10 +430,10 @@ func TestBackpressure(t *testing.T) {
 func TestLargeBothWays(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
-		var both sync.WaitGroup
+		var wg sync.WaitGroup
 		for i, n := range nodes {
 			to := 2 - i
-			both.Go(func() {
+			wg.Go(func() {
 				a := newRecorder(t)
 				set := n.request(5, "SET", key(to-1, 1), strings.Repeat("x", 2<<20))
 				get := n.request(5, "GET", key(to-1, 1))
@@ -459,6 +459,6 @@ func TestLargeBothWays(t *testing.T) {
 				}
 			})
 		}
-		both.Wait()
+		wg.Wait()
 	})
 }

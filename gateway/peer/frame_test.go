@@ -82,10 +82,10 @@ func FuzzParseFrame(f *testing.F) {
 		if n > len(in) || len(f.content) > n {
 			t.Fatalf("consumed %d of %d bytes", n, len(in))
 		}
-		again, m, err := parseFrame(encode(f.kind, f.id, f.content), MaxFrame)
-		if err != nil || m == 0 || again.kind != f.kind || again.id != f.id ||
-			string(again.content) != string(f.content) {
-			t.Fatalf("%v round-trips as %v, %v", f, again, err)
+		reparsed, m, err := parseFrame(encode(f.kind, f.id, f.content), MaxFrame)
+		if err != nil || m == 0 || reparsed.kind != f.kind || reparsed.id != f.id ||
+			string(reparsed.content) != string(f.content) {
+			t.Fatalf("%v round-trips as %v, %v", f, reparsed, err)
 		}
 	})
 }

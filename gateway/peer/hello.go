@@ -92,21 +92,21 @@ var errNotMember = errors.New("node has not joined a cluster yet")
 
 // checkHello returns an error if the sender of h must not connect to this node.
 func (n *Network) checkHello(h *hello) error {
-	d := n.env.Topology.Load()
-	me := d.LocalMember()
-	if d.ClusterID == "" || me == nil {
+	topo := n.env.Topology.Load()
+	me := topo.LocalMember()
+	if topo.ClusterID == "" || me == nil {
 		return errNotMember
 	}
-	if h.clusterID != d.ClusterID {
+	if h.clusterID != topo.ClusterID {
 		return fmt.Errorf("cluster mismatch: the dialing node is in cluster %s, the accepting node in %s (%s)",
-			h.clusterID, d.ClusterID, d.ClusterName)
+			h.clusterID, topo.ClusterID, topo.ClusterName)
 	}
-	m := d.ByID(h.id)
+	m := topo.ByID(h.id)
 	switch {
-	case h.number == d.Self:
+	case h.number == topo.Self:
 		return errors.New("the dialing node has the same number as the accepting node")
-	case h.to != d.Self:
-		return fmt.Errorf("connection is intended for node number %d, but reached node number %d", h.to, d.Self)
+	case h.to != topo.Self:
+		return fmt.Errorf("connection is intended for node number %d, but reached node number %d", h.to, topo.Self)
 	case h.toIncarnation != me.Incarnation:
 		return errors.New("connection is intended for a different incarnation of the accepting node")
 	case m == nil || m.Number != h.number:

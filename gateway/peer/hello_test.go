@@ -38,11 +38,11 @@ func TestHelloRoundTrip(t *testing.T) {
 
 // A hello from a node that must not connect is refused with a reason, and counted.
 func TestHelloIsRefused(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	for name, c := range map[string]struct {
 		change func(h *hello)
-		why    string
+		reason string
 	}{
 		"another cluster": {func(h *hello) {
 			h.clusterID = strings.Repeat("f", 40)
@@ -54,7 +54,7 @@ func TestHelloIsRefused(t *testing.T) {
 		"no node":               {func(h *hello) { h.id = "" }, "not a known member"},
 		"another node's number": {func(h *hello) { h.number = 3 }, "not a known member"},
 		"this node itself": {func(h *hello) {
-			h.number, h.id, h.incarnation = 1, d.Members[0].ID, d.Members[0].Incarnation
+			h.number, h.id, h.incarnation = 1, topo.Members[0].ID, topo.Members[0].Incarnation
 		}, "same number as the accepting node"},
 		"an earlier incarnation":    {func(h *hello) { h.incarnation-- }, "incarnation does not match"},
 		"intended for another node": {func(h *hello) { h.to = 2 }, "reached node number 1"},
@@ -66,12 +66,12 @@ func TestHelloIsRefused(t *testing.T) {
 		}, "incompatible Troupe versions"},
 	} {
 		before := n.net.Refused()
-		h := helloFrom(n, d, 2, 1)
+		h := helloFrom(n, topo, 2, 1)
 		c.change(h)
 		r := dial(t, n)
 		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") ||
-			!strings.Contains(err.Error(), c.why) {
-			t.Errorf("%s: got %v, want %q", name, err, c.why)
+			!strings.Contains(err.Error(), c.reason) {
+			t.Errorf("%s: got %v, want %q", name, err, c.reason)
 		}
 		r.awaitClose()
 		if got := n.net.Refused(); got != before+1 {
@@ -83,11 +83,11 @@ func TestHelloIsRefused(t *testing.T) {
 
 // A correct hello opens neither a peer connection nor a replication link without the cluster secret.
 func TestHelloNeedsTheSecret(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	for _, k := range []frameKind{kindHello, kindReplicationHello} {
 		r := dialUnauthenticated(t, n)
-		r.send(helloFrom(n, d, 2, 1).append(nil, k))
+		r.send(helloFrom(n, topo, 2, 1).append(nil, k))
 		if response, _ := io.ReadAll(r.Conn); len(response) > 0 {
 			t.Errorf("kind %d was answered with %q", k, response)
 		}
@@ -116,8 +116,8 @@ func checkHealthy(t *testing.T, nodes []*node) {
 // TestNewerVersionsAreAccepted verifies that a newer node is accepted if it also supports this protocol version, and
 // that extra hello fields are ignored.
 func TestNewerVersionsAreAccepted(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
-	b := append(helloFrom(nodes[0], d, 2, 1).append(nil, kindHello), "news"...)
+	nodes, topo := cluster(t, 2, options{})
+	b := append(helloFrom(nodes[0], topo, 2, 1).append(nil, kindHello), "news"...)
 	b[lengthBytes+1] = protocolVersion + 1
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-lengthBytes))
 	r := dial(t, nodes[0])
@@ -146,14 +146,14 @@ func TestInvalidHello(t *testing.T) {
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		t.Parallel()
-		nodes, d := cluster(t, 2, options{portable: portable})
+		nodes, topo := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
-		whole := helloFrom(n, d, 2, 1).append(nil, kindHello)
+		complete := helloFrom(n, topo, 2, 1).append(nil, kindHello)
 		long := binary.LittleEndian.AppendUint32(nil, maxHello+1)
 		for name, in := range map[string][]byte{
 			"nothing":                     {},
-			"half a hello":                whole[:len(whole)-1],
-			"only a length":               whole[:lengthBytes],
+			"half a hello":                complete[:len(complete)-1],
+			"only a length":               complete[:lengthBytes],
 			"RESP":                        []byte("*1\r\n$4\r\nPING\r\n"),
 			"HTTP":                        []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
 			"zeros":                       make([]byte, 64),
@@ -161,8 +161,8 @@ func TestInvalidHello(t *testing.T) {
 			"another frame":               encode(kindRequest, 1, make([]byte, 100)),
 			"an empty hello":              encode(kindHello, protocolVersion, nil),
 			"a welcome":                   appendWelcome(nil, nil),
-			"two hellos":                  append(bytes.Clone(whole), whole...),
-			"empty frame after the hello": append(bytes.Clone(whole), 0, 0, 0, 0),
+			"two hellos":                  append(bytes.Clone(complete), complete...),
+			"empty frame after the hello": append(bytes.Clone(complete), 0, 0, 0, 0),
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -252,9 +252,9 @@ func TestRefusalLogIsRateLimited(t *testing.T) {
 // The kernel keeps delivering what a process wrote before it died. That data must be ignored once the node has a new
 // incarnation.
 func TestPreviousIncarnationIsIgnored(t *testing.T) {
-	n, _, _, d := withFakePeer(t, options{})
-	r := dialAsMember(t, n, d, 2, 1)
-	n.applyTopology(changed(d, func(d *topology.Topology) { d.Members[1].Incarnation++ }), 1)
+	n, _, _, topo := withFakePeer(t, options{})
+	r := dialAsMember(t, n, topo, 2, 1)
+	n.applyTopology(changed(topo, func(topo *topology.Topology) { topo.Members[1].Incarnation++ }), 1)
 	r.command(1, 0, n.request(5, "SET", key(0, 1), "old"))
 	r.awaitClose()
 	if got := n.local(key(0, 1)); got != "$-1" {

@@ -14,9 +14,9 @@ import (
 )
 
 // sendHostile opens an admitted connection, sends in, and waits for the node to close it.
-func sendHostile(t *testing.T, n *node, d *topology.Topology, in []byte) {
+func sendHostile(t *testing.T, n *node, topo *topology.Topology, in []byte) {
 	t.Helper()
-	r := dialAsMember(t, n, d, 2, 1)
+	r := dialAsMember(t, n, topo, 2, 1)
 	_, _ = r.Write(in) // the node may already have closed the connection
 	_ = r.Conn.(*net.TCPConn).CloseWrite()
 	r.awaitClose()
@@ -25,7 +25,7 @@ func sendHostile(t *testing.T, n *node, d *topology.Topology, in []byte) {
 
 // Corrupted, truncated or duplicated frames from an admitted peer affect nothing but their own connection.
 func TestHostileFrames(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	get := n.request(5, "GET", key(0, 1))
 	set := n.request(5, "SET", key(0, 2), "x")
@@ -36,31 +36,31 @@ func TestHostileFrames(t *testing.T) {
 		},
 	}
 	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: order.Saga, Attempt: 1}
-	gone := keyRemoval{shard: 0, saga: 5, key: []byte(key(0, 1))}
+	removal := keyRemoval{shard: 0, saga: 5, key: []byte(key(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)),
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
-		encode(kindRemoveWaiter, 0, gone.append(nil)), encode(kindUnwatch, 0, gone.append(nil)),
+		encode(kindRemoveWaiter, 0, removal.append(nil)), encode(kindUnwatch, 0, removal.append(nil)),
 		encode(kindMessage, 1<<laneBits, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
 		encode(kindSagaResponse, 0,
 			wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: 9, Attempt: 1})),
 	}
-	whole := slices.Concat(frames...)
-	for i := range whole {
-		sendHostile(t, n, d, whole[:i])
+	complete := slices.Concat(frames...)
+	for i := range complete {
+		sendHostile(t, n, topo, complete[:i])
 	}
-	sendHostile(t, n, d, append(slices.Clone(whole), whole...))
+	sendHostile(t, n, topo, append(slices.Clone(complete), complete...))
 	for i, f := range frames {
-		for at := range f {
-			for _, by := range []byte{1, 0x80, 0xff} {
+		for offset := range f {
+			for _, delta := range []byte{1, 0x80, 0xff} {
 				changed := slices.Clone(f)
-				changed[at] ^= by
-				if at == 3 {
+				changed[offset] ^= delta
+				if offset == 3 {
 					continue // would announce up to a gigabyte; see TestAnnouncedSizeIsNotAllocated
 				}
-				sendHostile(t, n, d, changed)
+				sendHostile(t, n, topo, changed)
 			}
 		}
 		_ = i
@@ -80,10 +80,10 @@ func (n *node) awaitShards() {
 
 // A well-formed frame is refused if it is addressed to the wrong shard or contains an invalid step.
 func TestMisroutedSagaRequests(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	n := nodes[0]
 	get := n.node.Table.Lookup([]byte("get"))
-	here, elsewhere := []byte(key(0, 1)), []byte(key(2, 1))
+	localKey, remoteKey := []byte(key(0, 1)), []byte(key(2, 1))
 	run := func(w engine.Work) []byte {
 		w.Epoch = 5
 		o := &engine.SagaRequest{
@@ -97,34 +97,34 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		return run(engine.Work{Locks: []engine.Lock{l}})
 	}
 	waiter := &engine.Waiter{Saga: 7}
-	far := keyRemoval{shard: 0, saga: 5, key: elsewhere}
+	misrouted := keyRemoval{shard: 0, saga: 5, key: remoteKey}
 	for name, c := range map[string]struct {
 		in   []byte
 		good bool
 	}{
-		"a step": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, here}}),
+		"a step": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, localKey}}),
 			true},
-		"a step for another shard": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, elsewhere}}),
+		"a step for another shard": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, remoteKey}}),
 			false},
 		"a step that is not a shard command": {
 			step(engine.SagaStep{Cmd: n.node.Env.Find("~exec"), Args: [][]byte{nil}}), false},
-		"a waiter": {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, here}}),
+		"a waiter": {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, localKey}}),
 			true},
 		"a waiter for another shard": {
-			step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
-		"a lock":                             {lock(engine.Lock{}, here), true},
-		"a lock for another shard":           {lock(engine.Lock{}, elsewhere), false},
-		"a serve lock for another shard":     {lock(engine.Lock{Serve: true}, elsewhere), false},
+			step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, remoteKey}}), false},
+		"a lock":                             {lock(engine.Lock{}, localKey), true},
+		"a lock for another shard":           {lock(engine.Lock{}, remoteKey), false},
+		"a serve lock for another shard":     {lock(engine.Lock{Serve: true}, remoteKey), false},
 		"a nonexistent shard":                {run(engine.Work{Shard: shards}), false},
-		"a waiter removal for another shard": {encode(kindRemoveWaiter, 0, far.append(nil)), false},
-		"an unwatch for another shard":       {encode(kindUnwatch, 0, far.append(nil)), false},
+		"a waiter removal for another shard": {encode(kindRemoveWaiter, 0, misrouted.append(nil)), false},
+		"an unwatch for another shard":       {encode(kindUnwatch, 0, misrouted.append(nil)), false},
 		"an unknown topic":                   {encode(kindMessage, 1<<laneBits, []byte{'?'}), false},
 		"no topic":                           {encode(kindQuery, 1, nil), false},
 		"a reply":                            {encode(kindReply, 1, []byte("+OK\r\n")), false},
 		"a welcome":                          {appendWelcome(nil, nil), false},
 	} {
 		before := n.net.Refused()
-		sendHostile(t, n, d, append(c.in, encode(kindRequest, 1,
+		sendHostile(t, n, topo, append(c.in, encode(kindRequest, 1,
 			append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
 		want := before
 		if !c.good {
@@ -148,11 +148,11 @@ func TestMisroutedSagaRequests(t *testing.T) {
 
 // Memory use depends on the bytes received, not on the announced frame size.
 func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
-	nodes, d := cluster(t, 2, options{})
+	nodes, topo := cluster(t, 2, options{})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 100 {
-		r := dialAsMember(t, nodes[0], d, 2, 1)
+		r := dialAsMember(t, nodes[0], topo, 2, 1)
 		f := encode(kindRequest, 1, make([]byte, 1000))
 		f[3] = 0x3f // almost a gigabyte
 		r.send(f)
@@ -167,9 +167,9 @@ func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
 // All requests of a peer are answered even if it closes its sending side.
 func TestHalfClosedPeer(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, d := cluster(t, 2, options{portable: portable})
+		nodes, topo := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
-		r := dialAsMember(t, n, d, 2, 1)
+		r := dialAsMember(t, n, topo, 2, 1)
 		const count = 100
 		var all []byte
 		for i := range count {

@@ -50,16 +50,16 @@ func (c *inboundConn) peerRestarted() bool {
 
 // openInbound is the eventloop.Opener for authenticated connections.
 func (n *Network) openInbound(c *eventloop.Conn, worker any) eventloop.Session {
-	s := &inboundConn{net: n, conn: c, loop: n.LoopOf(worker)}
+	inbound := &inboundConn{net: n, conn: c, loop: n.LoopOf(worker)}
 	c.Framed = true
-	s.helloTimer = time.AfterFunc(handshakeTimeout, func() {
+	inbound.helloTimer = time.AfterFunc(handshakeTimeout, func() {
 		c.Post(func() {
-			if s.from == 0 {
+			if inbound.from == 0 {
 				c.Close()
 			}
 		})
 	})
-	return s
+	return inbound
 }
 
 // Data implements eventloop.Session.
@@ -177,18 +177,18 @@ func (c *inboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 
 // endFrame completes the frame that begins at start, inserts any piggybacked messages before it, and passes it through
 // the output gate.
-func (s *inboundConn) endFrame(start int) {
-	s.conn.W.Buf = finishOrSplit(s.conn.W.Buf, start)
-	if c := &s.scriptCalls; len(c.list) > 0 {
-		s.conn.W.Buf = insertPiggyback(s.conn.W.Buf, start, c.topic, c.list)
-		c.clear()
+func (c *inboundConn) endFrame(start int) {
+	c.conn.W.Buf = finishOrSplit(c.conn.W.Buf, start)
+	if sc := &c.scriptCalls; len(sc.list) > 0 {
+		c.conn.W.Buf = insertPiggyback(c.conn.W.Buf, start, sc.topic, sc.list)
+		sc.clear()
 	}
-	if source := s.piggyback.active; source != nil {
-		if topic, content := source.Next(s.from); content != nil {
-			s.conn.W.Buf, s.piggyback.used = insertPiggyback(s.conn.W.Buf, start, topic, content), true
+	if source := c.piggyback.active; source != nil {
+		if topic, content := source.Next(c.from); content != nil {
+			c.conn.W.Buf, c.piggyback.used = insertPiggyback(c.conn.W.Buf, start, topic, content), true
 		}
 	}
-	s.conn.EndFrame(start)
+	c.conn.EndFrame(start)
 }
 
 // handleRequest runs a single-key command. It runs inline if the shard's mailbox lock is available, and keeps the lock
@@ -230,7 +230,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	body := len(w.Buf)
 	c.run = r.ToEngine(w, c.now)
-	c.run.MaxElements = c.net.env.Slices.MaxInline
+	c.run.MaxElements = c.net.env.Chunks.MaxInline
 	switch ok := h.Execute(&c.run); {
 	case !ok:
 		c.unlockShard()
@@ -307,13 +307,13 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 	c.unlockShard()
 	id, content := f.id, append([]byte(nil), f.content...)
 	generation, request, _ := readUvarint(content, true)
-	var own wire.Request
-	if err := wire.ParseRequest(request, c.net.env.Table, &own); err != nil {
+	var req wire.Request
+	if err := wire.ParseRequest(request, c.net.env.Table, &req); err != nil {
 		panic("peer: a request changed while it was copied") // the same bytes were parsed successfully before
 	}
-	out := &reply.Writer{Proto: own.Proto}
-	run := own.ToEngine(out, c.now)
-	b := c.bursts.track(own.Burst, c.now)
+	out := &reply.Writer{Proto: req.Proto}
+	run := req.ToEngine(out, c.now)
+	b := c.bursts.track(req.Burst, c.now)
 	if b != nil {
 		b.posted++
 		run.Admit = b.withinWindow
@@ -327,7 +327,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 			if b != nil {
 				b.posted--
 			}
-			c.conn.W.After = out.After // wait for this reply's position only; Post defaults to the end of the log
+			c.conn.W.WaitForPosition = out.WaitForPosition // wait for this reply's position only; Post defaults to the end of the log
 			switch {
 			case deferred:
 				c.writeFrame(kindDeferred, id, content)
@@ -354,19 +354,19 @@ func (c *inboundConn) runPosted(e *engine.Engine, run *engine.Request, generatio
 // handleSagaRequest executes a saga request. If the response is available immediately, it is sent back on this
 // connection.
 func (c *inboundConn) handleSagaRequest(content []byte) error {
-	o, err := c.sagaRequests.Parse(content, c.net.env.Table)
+	req, err := c.sagaRequests.Parse(content, c.net.env.Table)
 	if err != nil {
 		return err
 	}
-	if !c.net.validSagaRequest(o) {
+	if !c.net.validSagaRequest(req) {
 		return errFrame
 	}
-	if o.Now = c.now; o.Kind == engine.RequestRun {
+	if req.Now = c.now; req.Kind == engine.RequestRun {
 		c.net.checkCommand(0) // called only to evict keys if memory is short
 	}
-	if a := c.net.sagas.HandleRequest(o); a != nil {
+	if resp := c.net.sagas.HandleRequest(req); resp != nil {
 		out, start := beginFrame(c.conn.W.Buf, kindSagaResponse, 0)
-		c.conn.W.Buf = wire.AppendSagaResponse(out, a)
+		c.conn.W.Buf = wire.AppendSagaResponse(out, resp)
 		c.conn.AwaitCommit()
 		c.endFrame(start)
 	}
@@ -375,11 +375,11 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 
 // handleKeyRemoval removes a waiter or a watch that one of the peer's clients no longer needs.
 func (c *inboundConn) handleKeyRemoval(f *frame) error {
-	l, err := parseKeyRemoval(f.content, c.net.env.Slots)
+	removal, err := parseKeyRemoval(f.content, c.net.env.Slots)
 	if err != nil {
 		return err
 	}
-	c.net.env.Shards[l.shard].Send(l.apply(f.kind))
+	c.net.env.Shards[removal.shard].Send(removal.apply(f.kind))
 	return nil
 }
 

@@ -11,14 +11,14 @@ import (
 // is never refused. It returns false, and sends nothing, if the loop has no connection of its own to the node or the
 // peer is too slow.
 func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, ticket uint64) bool {
-	s := l.conns[to]
-	if s == nil || s.loop != l || s.full() {
+	c := l.conns[to]
+	if c == nil || c.loop != l || c.full() {
 		return false
 	}
-	out, start := s.beginRequest(kindKeyCounts, handler, ticket, s.generation.Load())
-	s.out = out
-	finishFrame(s.out, start)
-	s.markDirty()
+	out, start := c.beginRequest(kindKeyCounts, handler, ticket, c.generation.Load())
+	c.out = out
+	finishFrame(c.out, start)
+	c.markDirty()
 	return true
 }
 
@@ -27,7 +27,7 @@ func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, 
 func (c *inboundConn) handleKeyCounts(f *frame) {
 	out, start := beginFrame(c.conn.W.Buf, kindReply, f.id)
 	epoch := c.net.env.Topology.Load().Epoch
-	if v, ok := c.net.env.Tally.Snapshot(); ok && !c.fenced {
+	if v, ok := c.net.env.LiveKeyCounter.Snapshot(); ok && !c.fenced {
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))
 		out = binary.AppendUvarint(out, v.Changes)

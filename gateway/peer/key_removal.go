@@ -44,24 +44,24 @@ func (r *keyRemoval) apply(k frameKind) shard.Func {
 		if e.Closed() {
 			return
 		}
-		var at keyspace.Key
-		e.KS.Key(&at, r.db, r.key)
+		var key keyspace.Key
+		e.KS.Key(&key, r.db, r.key)
 		if k == kindRemoveWaiter {
-			e.RemoveSagaWaiter(&at, r.saga)
+			e.RemoveSagaWaiter(&key, r.saga)
 		} else {
-			e.Unwatch(&at)
+			e.Unwatch(&key)
 		}
 	}
 }
 
 // SendRequest implements coordinator.Peers.
-func (n *Network) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
-	return n.send(to, uint64(o.Saga)>>sagaNodeBits, kindSagaRequest, wire.AppendSagaRequest(nil, o))
+func (n *Network) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
+	return n.send(to, uint64(req.Saga)>>sagaNodeBits, kindSagaRequest, wire.AppendSagaRequest(nil, req))
 }
 
 // SendResponse implements coordinator.Peers.
-func (n *Network) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
-	return n.send(to, uint64(a.Saga)>>sagaNodeBits, kindSagaResponse, wire.AppendSagaResponse(nil, a))
+func (n *Network) SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool {
+	return n.send(to, uint64(resp.Saga)>>sagaNodeBits, kindSagaResponse, wire.AppendSagaResponse(nil, resp))
 }
 
 // sagaNodeBits is the number of low bits in a saga ID that identify its node. The remaining bits spread sagas across
@@ -70,17 +70,17 @@ const sagaNodeBits = 10
 
 // RemoveWaiter implements coordinator.Peers.
 func (n *Network) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
-	l := keyRemoval{shard, db, id, key}
-	return n.send(to, uint64(id)>>sagaNodeBits, kindRemoveWaiter, l.append(nil))
+	removal := keyRemoval{shard, db, id, key}
+	return n.send(to, uint64(id)>>sagaNodeBits, kindRemoveWaiter, removal.append(nil))
 }
 
 // Unwatch implements coordinator.Peers.
 func (n *Network) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
-	l := keyRemoval{shard: shard, db: db, key: key}
-	return n.send(to, 0, kindUnwatch, l.append(nil))
+	removal := keyRemoval{shard: shard, db: db, key: key}
+	return n.send(to, 0, kindUnwatch, removal.append(nil))
 }
 
 func (n *Network) send(to topology.MemberNumber, spread uint64, k frameKind, content []byte) bool {
-	s := n.pickConn(to, spread)
-	return s != nil && s.post(k, 0, content)
+	c := n.pickConn(to, spread)
+	return c != nil && c.post(k, 0, content)
 }

@@ -32,14 +32,14 @@ func (l *largeFrame) deliver(c *eventloop.Conn, f func(*frame) error) error {
 	if !l.Complete(c) {
 		return nil
 	}
-	e, all := l.Take()
+	e, buf := l.Take()
 	l.extent = e
 	defer l.release()
-	whole, _, err := parseFrame(all, MaxFrame)
+	parsed, _, err := parseFrame(buf, MaxFrame)
 	if err != nil {
 		return err
 	}
-	return f(&whole)
+	return f(&parsed)
 }
 
 func (l *largeFrame) release() {
@@ -53,9 +53,9 @@ func (l *largeFrame) offer(args [][]byte) {
 	if l.extent == nil {
 		return
 	}
-	for _, w := range args {
-		if len(w) >= len(l.extent.Bytes())/4*3 {
-			l.extent.Offer(w[:len(w):len(w)])
+	for _, arg := range args {
+		if len(arg) >= len(l.extent.Bytes())/4*3 {
+			l.extent.Offer(arg[:len(arg):len(arg)])
 		}
 	}
 }

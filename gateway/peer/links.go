@@ -23,8 +23,8 @@ func (n *Network) Links() (links []Link) {
 		if list == nil {
 			continue
 		}
-		for _, s := range *list {
-			links = append(links, Link{Peer: number, Up: true, Since: s.since, Unsent: int(s.conn.Unsent())})
+		for _, c := range *list {
+			links = append(links, Link{Peer: number, Up: true, Since: c.since, Unsent: int(c.conn.Unsent())})
 		}
 	}
 	return links

@@ -57,8 +57,8 @@ func (n *Network) NewLoop() *Loop {
 // connTo returns the loop's connection to a peer, or nil if there is none. With the portable driver, all loops share
 // the node's connections.
 func (l *Loop) connTo(to topology.MemberNumber) *outboundConn {
-	if s := l.conns[to]; s != nil {
-		return s
+	if c := l.conns[to]; c != nil {
+		return c
 	}
 	if l.net.shared {
 		return l.net.pickConn(to, 0)
@@ -85,39 +85,39 @@ func (l *Loop) Call(
 func (l *Loop) sendRequest(
 	k frameKind, to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
 ) bool {
-	s := l.connTo(to)
+	c := l.connTo(to)
 	switch {
-	case s == nil:
+	case c == nil:
 		return false
-	case s.loop != l:
-		return l.postRequest(s, postedFrame{kind: k, content: wire.AppendRequest(nil, r), ticket: ticket},
+	case c.loop != l:
+		return l.postRequest(c, postedFrame{kind: k, content: wire.AppendRequest(nil, r), ticket: ticket},
 			crossLoopHandler{conn: conn, handler: handler})
-	case s.full():
+	case c.full():
 		return false
 	}
-	out, start := s.beginRequest(k, handler, ticket, s.generation.Load())
-	s.out = finishOrSplit(wire.AppendRequest(out, r), start)
-	s.markDirty()
+	out, start := c.beginRequest(k, handler, ticket, c.generation.Load())
+	c.out = finishOrSplit(wire.AppendRequest(out, r), start)
+	c.markDirty()
 	return true
 }
 
 // postRequest posts a request to the loop that owns the connection.
-func (l *Loop) postRequest(s *outboundConn, request postedFrame, handler crossLoopHandler) bool {
-	if s.congested() {
+func (l *Loop) postRequest(c *outboundConn, request postedFrame, handler crossLoopHandler) bool {
+	if c.congested() {
 		return false
 	}
-	request.generation = s.generation.Load()
+	request.generation = c.generation.Load()
 	if l.net.shared {
-		p := l.pins[s]
+		p := l.pins[c]
 		if p == nil {
-			p = &generationPin{loop: l, conn: s, generation: request.generation}
-			l.pins[s] = p
+			p = &generationPin{loop: l, conn: c, generation: request.generation}
+			l.pins[c] = p
 		}
 		request.generation, handler.pin = p.generation, p
 		p.inFlight++
 	}
 	request.handler = handler
-	if !s.enqueue(request) {
+	if !c.enqueue(request) {
 		handler.unpin()
 		return false
 	}
@@ -160,23 +160,23 @@ func (h crossLoopHandler) post(callback func()) {
 }
 
 func (h crossLoopHandler) Replied(ticket uint64, reply []byte) {
-	own := append([]byte(nil), reply...)
-	h.post(func() { h.handler.Replied(ticket, own) })
+	clone := append([]byte(nil), reply...)
+	h.post(func() { h.handler.Replied(ticket, clone) })
 }
 
 func (h crossLoopHandler) Refused(ticket uint64, request []byte) {
-	own := append([]byte(nil), request...)
-	h.post(func() { h.handler.Refused(ticket, own) })
+	clone := append([]byte(nil), request...)
+	h.post(func() { h.handler.Refused(ticket, clone) })
 }
 
 func (h crossLoopHandler) Deferred(ticket uint64, request []byte) {
-	own := append([]byte(nil), request...)
-	h.post(func() { h.handler.Deferred(ticket, own) })
+	clone := append([]byte(nil), request...)
+	h.post(func() { h.handler.Deferred(ticket, clone) })
 }
 
 func (h crossLoopHandler) Unknown(ticket uint64, request []byte) {
-	own := append([]byte(nil), request...)
-	h.post(func() { h.handler.Unknown(ticket, own) })
+	clone := append([]byte(nil), request...)
+	h.post(func() { h.handler.Unknown(ticket, clone) })
 }
 
 func newLoop(n *Network) *Loop {
@@ -211,11 +211,11 @@ func (l *Loop) EndIteration() {
 func (l *Loop) flushDirty() {
 	list := l.dirty
 	l.dirty = l.dirtySpare[:0]
-	for _, s := range list {
-		s.dirty = false
-		if s.flush() {
-			s.compact()
-			s.markDirty() // another iteration runs when the socket becomes writable
+	for _, c := range list {
+		c.dirty = false
+		if c.flush() {
+			c.compact()
+			c.markDirty() // another iteration runs when the socket becomes writable
 		}
 	}
 	clear(list)

@@ -67,32 +67,32 @@ func (n *Network) SendParts(to topology.MemberNumber, t Topic, head, rest []byte
 }
 
 func (l *Loop) sendMessage(to topology.MemberNumber, t Topic, head, rest []byte) bool {
-	w := l.routes[to]
-	if w == nil {
-		w = &messageRoute{}
-		l.routes[to] = w
+	route := l.routes[to]
+	if route == nil {
+		route = &messageRoute{}
+		l.routes[to] = route
 	}
-	if w.conn == nil || w.conn.isClosed() {
-		if w.conn = l.conns[to]; w.conn == nil {
-			w.conn = l.net.pickConn(to, 0)
+	if route.conn == nil || route.conn.isClosed() {
+		if route.conn = l.conns[to]; route.conn == nil {
+			route.conn = l.net.pickConn(to, 0)
 		}
 	}
-	s, id := w.conn, (w.last+1)<<laneBits|l.lane
+	c, id := route.conn, (route.last+1)<<laneBits|l.lane
 	switch {
-	case s == nil:
+	case c == nil:
 		return false
-	case s.loop != l:
-		if !s.post(kindMessage, id, slices.Concat([]byte{byte(t)}, head, rest)) {
+	case c.loop != l:
+		if !c.post(kindMessage, id, slices.Concat([]byte{byte(t)}, head, rest)) {
 			return false
 		}
-	case s.unsent() > maxPosted:
+	case c.unsent() > maxPosted:
 		return false // the peer is too slow
 	default:
-		out, start := beginFrame(s.out, kindMessage, id)
-		s.out = append(append(append(out, byte(t)), head...), rest...)
-		s.endFrame(start)
+		out, start := beginFrame(c.out, kindMessage, id)
+		c.out = append(append(append(out, byte(t)), head...), rest...)
+		c.endFrame(start)
 	}
-	w.last++
+	route.last++
 	return true
 }
 

@@ -23,9 +23,9 @@ func TestLateMessagesAreDropped(t *testing.T) {
 		return &inboundConn{net: n, from: 1, lanes: n.lanesOf(&hello{number: 1, incarnation: incarnation})}
 	}
 	old, now := open(1), open(1)
-	say := func(s *inboundConn, lane, number uint64, what string) error {
+	say := func(s *inboundConn, lane, number uint64, text string) error {
 		return s.handleMessage(&frame{
-			kind: kindMessage, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, what...),
+			kind: kindMessage, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, text...),
 		})
 	}
 	for _, err := range []error{

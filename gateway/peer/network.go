@@ -73,7 +73,7 @@ type Network struct {
 	steps    []bool // by command ID: whether the command may be a saga step
 	driver   eventloop.Driver
 	shared   bool // all loops share all connections (portable driver)
-	refusals refusalLog
+	refusals rejectionLogger
 	served   atomic.Uint64
 
 	ctx    context.Context
@@ -144,49 +144,49 @@ func (n *Network) pickConn(to topology.MemberNumber, spread uint64) *outboundCon
 
 // addConn registers a new connection. It returns false if the peer has been dropped in the meantime, which Update
 // signals by cancelling ctx under n.mu.
-func (n *Network) addConn(ctx context.Context, s *outboundConn) bool {
+func (n *Network) addConn(ctx context.Context, c *outboundConn) bool {
 	n.mu.Lock()
 	if ctx.Err() != nil {
 		n.mu.Unlock()
 		return false
 	}
-	list := []*outboundConn{s}
-	if prev := n.conns[s.to].Load(); prev != nil {
+	list := []*outboundConn{c}
+	if prev := n.conns[c.to].Load(); prev != nil {
 		list = append(list, *prev...)
 	}
-	n.conns[s.to].Store(&list)
-	n.unreachableSince[s.to].Store(nil)
+	n.conns[c.to].Store(&list)
+	n.unreachableSince[c.to].Store(nil)
 	n.mu.Unlock()
-	s.loop.conns[s.to] = s
+	c.loop.conns[c.to] = c
 	if n.messages.onOpen != nil && len(list) == 1 {
-		n.messages.onOpen(s.to)
+		n.messages.onOpen(c.to)
 	}
 	return true
 }
 
-func (n *Network) removeConn(s *outboundConn) {
+func (n *Network) removeConn(c *outboundConn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var list []*outboundConn
-	for _, o := range *n.conns[s.to].Load() {
-		if o != s {
-			list = append(list, o)
+	for _, other := range *n.conns[c.to].Load() {
+		if other != c {
+			list = append(list, other)
 		}
 	}
-	n.conns[s.to].Store(&list)
+	n.conns[c.to].Store(&list)
 	if len(list) == 0 {
-		n.markUnreachable(s.to, 0)
+		n.markUnreachable(c.to, 0)
 	}
-	n.queries.failAll(s)
+	n.queries.failAll(c)
 }
 
 // Update dials the peers that are new or have a new incarnation, and disconnects from those that have left or are down.
 // It must be called after every topology change.
-func (n *Network) Update(d *topology.Topology) {
+func (n *Network) Update(topo *topology.Topology) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for number, prev := range n.dialers {
-		switch m := d.Member(number); {
+		switch m := topo.Member(number); {
 		case m == nil: // it has left cleanly and still answers in-flight requests
 			prev.drain()
 			delete(n.dialers, number)
@@ -198,9 +198,9 @@ func (n *Network) Update(d *topology.Topology) {
 	if n.ctx.Err() != nil {
 		return
 	}
-	for i := range d.Members {
-		m := &d.Members[i]
-		if m.Number != d.Self && m.State != topology.Down && n.dialers[m.Number] == nil {
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		if m.Number != topo.Self && m.State != topology.Down && n.dialers[m.Number] == nil {
 			n.unreachableSince[m.Number].Store(new(time.Now())) // do not count the time that it was down
 			n.dialers[m.Number] = n.dial(*m)
 		}
@@ -220,8 +220,8 @@ func (n *Network) Suspect(number topology.MemberNumber, suspected bool) {
 // arrive after clients have written newer values.
 func (n *Network) abortConns(number topology.MemberNumber) {
 	if list := n.conns[number].Load(); list != nil {
-		for _, s := range *list {
-			s.conn.Post(func() { eventloop.Abort(s.conn) })
+		for _, c := range *list {
+			c.conn.Post(func() { eventloop.Abort(c.conn) })
 		}
 	}
 }
@@ -242,8 +242,8 @@ func (d *peerDialer) stop() {
 func (d *peerDialer) drain() {
 	d.cancel()
 	if list := d.net.conns[d.member.Number].Load(); list != nil {
-		for _, s := range *list {
-			s.conn.Post(s.drain)
+		for _, c := range *list {
+			c.conn.Post(c.drain)
 		}
 	}
 }
@@ -310,13 +310,13 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 	}
 	done = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *eventloop.Conn, worker any) eventloop.Session {
-		s := &outboundConn{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
-		if c.Framed = true; !n.addConn(ctx, s) {
+		outbound := &outboundConn{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
+		if c.Framed = true; !n.addConn(ctx, outbound) {
 			return nil
 		}
 		eventloop.EnableProbes(c)
-		s.watchReachability()
-		return closeNotifier{s, done}
+		outbound.watchReachability()
+		return closeNotifier{outbound, done}
 	})
 	return done, err
 }
@@ -336,13 +336,13 @@ func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k fra
 	if err := n.Secret.Connect(handshake, c, nodeauth.Peer, recipientName(m)); err != nil {
 		return nil, err
 	}
-	d := n.env.Topology.Load()
-	me := d.LocalMember()
+	topo := n.env.Topology.Load()
+	me := topo.LocalMember()
 	if me == nil {
 		c.Close()
 		return nil, errFrame
 	}
-	h := hello{d.ClusterID, me.ID, d.Self, me.Incarnation, m.Number, minProtocolVersion, m.Incarnation}
+	h := hello{topo.ClusterID, me.ID, topo.Self, me.Incarnation, m.Number, minProtocolVersion, m.Incarnation}
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	err = sendHello(c, k, &h)
 	if !stop() && err == nil {

@@ -16,16 +16,16 @@ import (
 
 // replace starts a new incarnation of the given member and stores it in nodes.
 func replace(
-	t *testing.T, nodes []*node, d *topology.Topology, number topology.MemberNumber, o options,
+	t *testing.T, nodes []*node, topo *topology.Topology, number topology.MemberNumber, o options,
 ) *topology.Topology {
 	t.Helper()
 	n := start(t, o)
-	next := changed(d, func(d *topology.Topology) {
-		m := d.Member(number)
+	next := changed(topo, func(topo *topology.Topology) {
+		m := topo.Member(number)
 		m.Incarnation, m.PeerPort = m.Incarnation+1000, n.addr.Port
-		for i := range d.Assignments {
-			if d.Assignments[i].Primary == number {
-				d.Assignments[i].Epoch = 5 // the epoch that node.do uses
+		for i := range topo.Assignments {
+			if topo.Assignments[i].Primary == number {
+				topo.Assignments[i].Epoch = 5 // the epoch that node.do uses
 			}
 		}
 	})
@@ -41,7 +41,7 @@ func replace(
 func TestPeerRestarts(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		o := options{portable: portable}
-		nodes, d := cluster(t, 3, o)
+		nodes, topo := cluster(t, 3, o)
 		n, a := nodes[0], newRecorder(t)
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Fatal(o)
@@ -67,9 +67,9 @@ func TestPeerRestarts(t *testing.T) {
 		if o := n.do(3, "SET", key(2, 1), "x"); o.content != "+OK" {
 			t.Error("request to another peer: ", o)
 		}
-		d = replace(t, nodes, d, 2, o)
+		topo = replace(t, nodes, topo, 2, o)
 		for _, n := range nodes {
-			n.awaitConnected(d)
+			n.awaitConnected(topo)
 		}
 		if o := n.do(2, "GET", key(1, 1)); o.content != "$-1" {
 			t.Error("request to the new incarnation: ", o)
@@ -83,30 +83,30 @@ func TestPeerRestarts(t *testing.T) {
 // A peer that is down or no longer a member is disconnected, even if its state flaps.
 func TestUpdate(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, d := cluster(t, 2, options{portable: portable})
+		nodes, topo := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
 		for range 20 {
-			d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Down })
-			n.applyTopology(d, 1)
-			up := changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
+			topo = changed(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
+			n.applyTopology(topo, 1)
+			up := changed(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Up })
 			n.applyTopology(up, 1) // possibly before the old connection has closed
-			d = changed(up, func(d *topology.Topology) { d.Members[1].State = topology.Down })
-			n.applyTopology(d, 1)
+			topo = changed(up, func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
+			n.applyTopology(topo, 1)
 			await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		}
-		d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
-		n.applyTopology(d, 1)
-		n.awaitConnected(d)
+		topo = changed(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Up })
+		n.applyTopology(topo, 1)
+		n.awaitConnected(topo)
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Error(o)
 		}
-		d = changed(d, func(d *topology.Topology) {
-			d.Members = d.Members[:1]
-			for i := range d.Assignments {
-				d.Assignments[i].Primary = 1
+		topo = changed(topo, func(topo *topology.Topology) {
+			topo.Members = topo.Members[:1]
+			for i := range topo.Assignments {
+				topo.Assignments[i].Primary = 1
 			}
 		})
-		n.applyTopology(d, 1)
+		n.applyTopology(topo, 1)
 		await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		if links := n.net.Links(); len(links) != 0 {
 			t.Errorf("unexpected links %v", links)
@@ -198,11 +198,11 @@ func TestQuery(t *testing.T) {
 	const topic Topic = 'A'
 	eachDriver(t, func(t *testing.T, portable bool) {
 		response := func(_ topology.MemberNumber, content []byte, response func([]byte)) error {
-			own := append([]byte("you said "), content...)
+			echo := append([]byte("you said "), content...)
 			if strings.HasPrefix(string(content), "slow") {
-				go func() { time.Sleep(time.Millisecond); response(own) }()
+				go func() { time.Sleep(time.Millisecond); response(echo) }()
 			} else {
-				response(own)
+				response(echo)
 			}
 			return nil
 		}
@@ -350,7 +350,7 @@ func TestStopLeaksNothing(t *testing.T) {
 		for range 2 { // the first run performs one-time initialization
 			goroutines, files := runtime.NumGoroutine(), openFiles(t)
 			t.Run("nodes", func(t *testing.T) {
-				n, _, r, d := withFakePeer(t, options{portable: portable, loops: 2})
+				n, _, r, topo := withFakePeer(t, options{portable: portable, loops: 2})
 				a := newRecorder(t)
 				n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
 				n.net.Query(2, 'A', nil, func([]byte, bool) {})
@@ -362,11 +362,11 @@ func TestStopLeaksNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer l.Close()
-				n.applyTopology(changed(d, func(d *topology.Topology) {
+				n.applyTopology(changed(topo, func(topo *topology.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
-						m := d.Members[1]
+						m := topo.Members[1]
 						m.Number, m.ID, m.PeerPort = topology.MemberNumber(3+i), fmt.Sprint(i), port
-						d.Members = append(d.Members, m)
+						topo.Members = append(topo.Members, m)
 					}
 				}), 1)
 				began := time.Now()

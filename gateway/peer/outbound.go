@@ -109,7 +109,7 @@ func (c *outboundConn) markDirty() {
 // It passes output to the event loop only when the previous output has been sent, and always less than
 // eventloop.SoftOutputLimit at a time. At that limit the loop would stop reading replies, and two nodes could deadlock,
 // each waiting for the other to read.
-func (c *outboundConn) flush() (more bool) {
+func (c *outboundConn) flush() (hasMore bool) {
 	defer c.publishLoad()
 	c.releaseGated()
 	for !c.closed && c.sent < len(c.out) {
@@ -161,14 +161,14 @@ func (c *outboundConn) postQueueFull(k frameKind) bool {
 	return c.postedBytes > maxPosted || int64(c.postedBytes)+c.unsentBytes.Load() > limit
 }
 
-func (c *outboundConn) enqueue(l postedFrame) bool {
+func (c *outboundConn) enqueue(f postedFrame) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.postsClosed || c.postQueueFull(l.kind) {
+	if c.postsClosed || c.postQueueFull(f.kind) {
 		return false
 	}
-	c.posted = append(c.posted, l)
-	c.postedBytes += len(l.content) + maxHeader
+	c.posted = append(c.posted, f)
+	c.postedBytes += len(f.content) + maxHeader
 	if !c.flushScheduled {
 		c.flushScheduled = true
 		c.conn.PostLoop(c.writePosted)
@@ -191,13 +191,13 @@ func (c *outboundConn) writePosted() {
 	if c.closed {
 		return // Closed has already handled the posted frames
 	}
-	for _, l := range c.dequeueAll() {
-		if l.handler == nil {
-			c.writeFrame(l.kind, l.id, l.content)
+	for _, f := range c.dequeueAll() {
+		if f.handler == nil {
+			c.writeFrame(f.kind, f.id, f.content)
 			continue
 		}
-		out, start := c.beginRequest(l.kind, l.handler, l.ticket, l.generation)
-		c.out = finishOrSplit(append(out, l.content...), start)
+		out, start := c.beginRequest(f.kind, f.handler, f.ticket, f.generation)
+		c.out = finishOrSplit(append(out, f.content...), start)
 		c.markDirty()
 	}
 }
@@ -304,13 +304,13 @@ func (c *outboundConn) handleFrame(f *frame) error {
 }
 
 // handleSagaResponse decodes and delivers a participant's response. It runs on an event loop.
-func (n *Network) handleSagaResponse(content []byte, on *Loop) error {
-	a := &on.response
-	err := wire.ParseSagaResponseInto(a, content, n.env.Slots.Shards())
+func (n *Network) handleSagaResponse(content []byte, loop *Loop) error {
+	resp := &loop.response
+	err := wire.ParseSagaResponseInto(resp, content, n.env.Slots.Shards())
 	if err == nil {
-		n.sagas.HandleResponseOn(on, a)
+		n.sagas.HandleResponseOn(loop, resp)
 	}
-	a.Out, a.Key = nil, nil
+	resp.Out, resp.Key = nil, nil
 	return err
 }
 
@@ -336,9 +336,9 @@ func (c *outboundConn) Closed() {
 	}
 	// Even requests that were never sent cannot be retried, because their client's later commands may already have been
 	// sent over a new connection.
-	for _, l := range posted {
-		if l.handler != nil {
-			l.handler.Unknown(l.ticket, nil)
+	for _, f := range posted {
+		if f.handler != nil {
+			f.handler.Unknown(f.ticket, nil)
 		}
 	}
 }

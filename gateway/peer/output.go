@@ -26,11 +26,11 @@ func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]
 	if len(list) == 0 || len(c.history.batches) == 0 {
 		return nil
 	}
-	type place struct {
+	type clientSlot struct {
 		asker ReplyHandler
 		slot  uint16
 	}
-	requests, written, unsure := c.history.requests(list[0].id), map[place]bool{}, map[ReplyHandler]bool{}
+	requests, written, mayHaveWritten := c.history.requests(list[0].id), map[clientSlot]bool{}, map[ReplyHandler]bool{}
 	for _, q := range slices.Backward(list) {
 		handler := q.handler
 		if f, ok := handler.(crossLoopHandler); ok {
@@ -43,10 +43,10 @@ func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]
 		}
 		switch known := wire.ParseRequest(request, table, &r) == nil; {
 		case !known:
-			unsure[handler] = true
+			mayHaveWritten[handler] = true
 		case !r.Cmd.CannotWrite():
-			written[place{handler, r.Slot}] = true
-		case !unsure[handler] && !written[place{handler, r.Slot}]:
+			written[clientSlot{handler, r.Slot}] = true
+		case !mayHaveWritten[handler] && !written[clientSlot{handler, r.Slot}]:
 			continue
 		}
 		delete(requests, q.id)
@@ -78,7 +78,7 @@ func (c *outboundConn) releaseGated() {
 	if c.net.shared {
 		log.Flush()
 	} else {
-		log.FlushIfLocal() // the loop flushes the whole log at the end of the iteration
+		log.FlushUnlessRemoteReader() // the loop flushes the whole log at the end of the iteration
 	}
 	committed := log.Committed()
 	c.out = append(c.out, c.gated.Release(committed)...)

@@ -10,7 +10,7 @@ import (
 // little of their cost.
 type prefetchBatch struct {
 	list    [shard.MaxPrefetch]parsedRequest
-	at, n   int // list[next:n] has yet to run
+	next, n int // list[next:n] has yet to run
 	used    int // number of entries in list that must be cleared
 	keys    shard.Prefetcher
 	current *parsedRequest // the entry that nextFrame returned last, or nil if that frame is not in list
@@ -30,54 +30,54 @@ func (b *prefetchBatch) reset() {
 		clearArgs(&b.list[i].request)
 		b.list[i].frame = frame{}
 	}
-	b.at, b.n, b.used, b.current = 0, 0, 0, nil
+	b.next, b.n, b.used, b.current = 0, 0, 0, nil
 }
 
 // nextFrame is like parseFrame, but also parses the requests that follow and prefetches their keys.
 func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error) {
-	a := &c.prefetched
-	if a.current = nil; a.at == a.n {
+	batch := &c.prefetched
+	if batch.current = nil; batch.next == batch.n {
 		f, n, err = parseFrame(in, limit)
 		if err != nil || n == 0 || n == len(in) || f.kind != kindRequest || c.from == 0 || !c.net.env.Cold.Load() {
 			return f, n, err
 		}
-		if c.prefetch(in); a.n == 0 {
+		if c.prefetch(in); batch.n == 0 {
 			return f, n, err // the request is malformed
 		}
 	}
-	a.current = &a.list[a.at]
-	a.at++
-	return a.current.frame, a.current.size, nil
+	batch.current = &batch.list[batch.next]
+	batch.next++
+	return batch.current.frame, batch.current.size, nil
 }
 
 // prefetch parses the requests at the start of in and prefetches the memory of their keys.
 func (c *inboundConn) prefetch(in []byte) {
-	a := &c.prefetched
-	a.at, a.n = 0, 0
-	for a.n < len(a.list) {
-		u := &a.list[a.n]
+	batch := &c.prefetched
+	batch.next, batch.n = 0, 0
+	for batch.n < len(batch.list) {
+		parsed := &batch.list[batch.n]
 		f, n, err := parseFrame(in, MaxFrame)
 		if err != nil || n == 0 || f.kind != kindRequest {
 			break
 		}
-		a.used = max(a.used, a.n+1)
-		u.frame, u.size = f, n
-		if u.generation, err = c.parse(&f, &u.request); err != nil {
+		batch.used = max(batch.used, batch.n+1)
+		parsed.frame, parsed.size = f, n
+		if parsed.generation, err = c.parse(&f, &parsed.request); err != nil {
 			break
 		}
-		r := &u.request
-		a.keys.Add(c.net.env.Shards[c.net.env.Slots.Shard(r.Slot)], r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
-		a.n++
+		r := &parsed.request
+		batch.keys.Add(c.net.env.Shards[c.net.env.Slots.Shard(r.Slot)], r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
+		batch.n++
 		in = in[n:]
 	}
 	c.unlockShard()
-	a.keys.Fetch()
+	batch.keys.Fetch()
 }
 
 // currentRequest returns the request in f, which must be the frame that nextFrame returned last.
 func (c *inboundConn) currentRequest(f *frame) (generation uint64, r *wire.Request, err error) {
-	if u := c.prefetched.current; u != nil {
-		return u.generation, &u.request, nil
+	if parsed := c.prefetched.current; parsed != nil {
+		return parsed.generation, &parsed.request, nil
 	}
 	generation, err = c.parse(f, &c.request)
 	return generation, &c.request, err

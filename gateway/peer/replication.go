@@ -25,27 +25,27 @@ func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn,
 
 // detachForReplication removes the connection from its event loop, sends the welcome, and passes the connection to
 // Options.AcceptReplication.
-func (s *inboundConn) detachForReplication(h *hello) error {
-	if s.net.AcceptReplication == nil {
-		s.conn.W.Buf = appendWelcome(s.conn.W.Buf, errNoReplication)
+func (c *inboundConn) detachForReplication(h *hello) error {
+	if c.net.AcceptReplication == nil {
+		c.conn.W.Buf = appendWelcome(c.conn.W.Buf, errNoReplication)
 		return errNoReplication
 	}
-	from := *s.net.env.Topology.Load().ByID(h.id)
-	c, err := s.conn.Detach()
+	from := *c.net.env.Topology.Load().ByID(h.id)
+	sock, err := c.conn.Detach()
 	if err == nil {
-		c, err = s.net.unwrapTLS(c)
+		sock, err = c.net.unwrapTLS(sock)
 	}
 	if err != nil {
 		return err
 	}
-	s.net.wg.Go(func() {
-		_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if this fails, so does the write
-		if _, err := c.Write(appendWelcome(nil, nil)); err != nil {
-			c.Close()
+	c.net.wg.Go(func() {
+		_ = sock.SetDeadline(time.Now().Add(handshakeTimeout)) // if this fails, so does the write
+		if _, err := sock.Write(appendWelcome(nil, nil)); err != nil {
+			sock.Close()
 			return
 		}
-		_ = c.SetDeadline(time.Time{})
-		s.net.AcceptReplication(&from, c)
+		_ = sock.SetDeadline(time.Time{})
+		c.net.AcceptReplication(&from, sock)
 	})
 	return nil
 }

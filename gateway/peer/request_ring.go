@@ -40,9 +40,9 @@ func (r *requestRing) remove(id uint64) (pendingRequest, bool) {
 	if id-r.first >= r.next-r.first {
 		return pendingRequest{}, false
 	}
-	at := &r.ring[id%uint64(len(r.ring))]
-	q := *at
-	*at = pendingRequest{}
+	entry := &r.ring[id%uint64(len(r.ring))]
+	q := *entry
+	*entry = pendingRequest{}
 	for r.first != r.next && r.ring[r.first%uint64(len(r.ring))].handler == nil {
 		r.first++
 	}
@@ -56,13 +56,13 @@ type unansweredRequest struct {
 }
 
 // drain removes and returns all requests, oldest first.
-func (r *requestRing) drain() (left []unansweredRequest) {
+func (r *requestRing) drain() (unanswered []unansweredRequest) {
 	for ; r.first != r.next; r.first++ {
 		if q := r.ring[r.first%uint64(len(r.ring))]; q.handler != nil {
-			left = append(left, unansweredRequest{q, r.first})
+			unanswered = append(unanswered, unansweredRequest{q, r.first})
 		}
 	}
 	r.ring = nil
 	r.first, r.next = 0, 0
-	return left
+	return unanswered
 }

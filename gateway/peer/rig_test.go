@@ -43,40 +43,40 @@ func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
 	}
 }
 
-func await(t testing.TB, what string, ok func() bool) {
+func await(t testing.TB, desc string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("timed out waiting for ", what)
+			t.Fatal("timed out waiting for ", desc)
 		}
 	}
 }
 
 // newTopology returns a topology of n members, with shards assigned round-robin.
 func newTopology(n int) *topology.Topology {
-	d := &topology.Topology{
+	topo := &topology.Topology{
 		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test",
 		Assignments: make([]topology.Assignment, shards),
 	}
-	for i := range d.Assignments {
-		d.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 5}
+	for i := range topo.Assignments {
+		topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 5}
 	}
 	for i := range n {
-		d.Members = append(d.Members, topology.Member{
+		topo.Members = append(topo.Members, topology.Member{
 			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
 			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
 			Host: "127.0.0.1", Incarnation: uint64(100 + i),
 		})
 	}
-	return d
+	return topo
 }
 
 // changed returns a copy of topo with a new epoch, modified by change.
-func changed(d *topology.Topology, change func(d *topology.Topology)) *topology.Topology {
-	next := *d
+func changed(topo *topology.Topology, change func(topo *topology.Topology)) *topology.Topology {
+	next := *topo
 	next.Epoch++
-	next.Members = append([]topology.Member(nil), d.Members...)
-	next.Assignments = append([]topology.Assignment(nil), d.Assignments...)
+	next.Members = append([]topology.Member(nil), topo.Members...)
+	next.Assignments = append([]topology.Assignment(nil), topo.Assignments...)
 	change(&next)
 	return &next
 }
@@ -228,18 +228,18 @@ func (n *node) openClient() {
 }
 
 // applyTopology applies topo with self as the local member, and waits for the shards to do so.
-func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
+func (n *node) applyTopology(topo *topology.Topology, self topology.MemberNumber) {
 	n.t.Helper()
-	mine := *d
-	mine.Self = self
-	n.node.ApplyTopology(&mine, nil)
+	local := *topo
+	local.Self = self
+	n.node.ApplyTopology(&local, nil)
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
 		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
 		<-done
 		await(n.t, "the shard to be idle", func() bool { return isIdle(h) }) // a busy shard would reply out of order
 	}
-	n.net.Update(&mine)
+	n.net.Update(&local)
 }
 
 // isIdle reports whether a shard would run a request inline.
@@ -261,26 +261,26 @@ func (n *node) onLoop(f func()) {
 // cluster starts count nodes and waits until they are connected to each other.
 func cluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
 	t.Helper()
-	d := newTopology(count)
+	topo := newTopology(count)
 	var nodes []*node
 	for i := range count {
 		n := start(t, o)
 		nodes = append(nodes, n)
-		d.Members[i].PeerPort = n.addr.Port
+		topo.Members[i].PeerPort = n.addr.Port
 	}
 	for i, n := range nodes {
-		n.applyTopology(d, topology.MemberNumber(i+1))
+		n.applyTopology(topo, topology.MemberNumber(i+1))
 	}
 	for _, n := range nodes {
-		n.awaitConnected(d)
+		n.awaitConnected(topo)
 	}
-	return nodes, d
+	return nodes, topo
 }
 
-func (n *node) awaitConnected(d *topology.Topology) {
+func (n *node) awaitConnected(topo *topology.Topology) {
 	n.t.Helper()
 	self, loops := n.node.Env.Topology.Load().Self, max(len(n.driver.Workers()), 1)
-	for _, m := range d.Members {
+	for _, m := range topo.Members {
 		if m.Number == self || m.State == topology.Down {
 			continue
 		}
@@ -294,9 +294,9 @@ func (n *node) awaitConnected(d *topology.Topology) {
 var slots = topology.EvenSlots(shards)
 
 // key returns a key in the given shard. Different values of which give different keys.
-func key(index, which int) string {
+func key(index, seq int) string {
 	for i := 0; ; i++ {
-		k := fmt.Sprintf("k%d.%d", which, i)
+		k := fmt.Sprintf("k%d.%d", seq, i)
 		if slots.Shard(slot.Of([]byte(k))) == index {
 			return k
 		}
@@ -422,16 +422,16 @@ func dialUnauthenticated(t testing.TB, n *node) *rawConn {
 }
 
 // helloFrom returns the hello that one member of topo sends to another.
-func helloFrom(n *node, d *topology.Topology, from, to topology.MemberNumber) *hello {
-	m := d.Member(from)
-	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, d.Member(to).Incarnation}
+func helloFrom(n *node, topo *topology.Topology, from, to topology.MemberNumber) *hello {
+	m := topo.Member(from)
+	return &hello{topo.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, topo.Member(to).Incarnation}
 }
 
 // dialAsMember connects to a node and completes the handshake as a member.
-func dialAsMember(t testing.TB, n *node, d *topology.Topology, from, to topology.MemberNumber) *rawConn {
+func dialAsMember(t testing.TB, n *node, topo *topology.Topology, from, to topology.MemberNumber) *rawConn {
 	t.Helper()
 	r := dial(t, n)
-	if err := sendHello(r.Conn, kindHello, helloFrom(n, d, from, to)); err != nil {
+	if err := sendHello(r.Conn, kindHello, helloFrom(n, topo, from, to)); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.SetDeadline(time.Now().Add(waitTimeout)); err != nil {

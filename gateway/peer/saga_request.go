@@ -9,18 +9,18 @@ import (
 // SendSagaRequest sends a request to a saga participant on another node. It uses the loop's own connection, so the
 // request shares a write with the rest of the iteration's output. It returns false if the peer is not connected or is
 // too slow.
-func (l *Loop) SendSagaRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
-	s := l.connTo(to)
+func (l *Loop) SendSagaRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
+	c := l.connTo(to)
 	switch {
-	case s == nil:
+	case c == nil:
 		return false
-	case s.loop != l:
-		return s.post(kindSagaRequest, 0, wire.AppendSagaRequest(nil, o))
-	case s.full():
+	case c.loop != l:
+		return c.post(kindSagaRequest, 0, wire.AppendSagaRequest(nil, req))
+	case c.full():
 		return false
 	}
-	out, start := beginFrame(s.out, kindSagaRequest, 0)
-	s.out = wire.AppendSagaRequest(out, o)
-	s.endFrame(start)
+	out, start := beginFrame(c.out, kindSagaRequest, 0)
+	c.out = wire.AppendSagaRequest(out, req)
+	c.endFrame(start)
 	return true
 }

@@ -24,19 +24,19 @@ const maxSentBytes = 1 << 20
 const maxSpareBatches = 8
 
 // retain stores frames that were just sent, drops completed batches, and returns a buffer for the next frames.
-func (s *sentFrames) retain(frames []byte, a *requestRing) []byte {
+func (s *sentFrames) retain(frames []byte, pending *requestRing) []byte {
 	expired := 0
-	for ; expired < len(s.batches) && (s.batches[expired].next <= a.first || s.bytes > maxSentBytes); expired++ {
+	for ; expired < len(s.batches) && (s.batches[expired].next <= pending.first || s.bytes > maxSentBytes); expired++ {
 		b := s.batches[expired].frames
 		if s.bytes -= len(b); cap(b) <= maxSentBytes/4 && len(s.spare) < maxSpareBatches {
 			s.spare = append(s.spare, b[:0])
 		}
 	}
 	s.batches = slices.Delete(s.batches, 0, expired)
-	if a.len() == 0 || len(frames) == 0 || len(frames) > maxSentBytes {
+	if pending.len() == 0 || len(frames) == 0 || len(frames) > maxSentBytes {
 		return frames[:0]
 	}
-	s.batches = append(s.batches, sentBatch{frames, a.next})
+	s.batches = append(s.batches, sentBatch{frames, pending.next})
 	s.bytes += len(frames)
 	last := len(s.spare) - 1
 	if last < 0 {

@@ -16,7 +16,7 @@ func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 	if !encrypted || n.shared {
 		return c, nil
 	}
-	near, far, err := eventloop.SocketPair()
+	local, remote, err := eventloop.SocketPair()
 	if err != nil {
 		c.Close()
 		return nil, err
@@ -27,12 +27,12 @@ func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 		from.Close()
 	}
 	// Wait does not cover these goroutines, because replication links outlive the Network.
-	go pipe(far, c)
-	go pipe(c, far)
-	if end, ok := near.(*net.UnixConn); ok {
+	go pipe(remote, c)
+	go pipe(c, remote)
+	if end, ok := local.(*net.UnixConn); ok {
 		return splicedConn{end, outer}, nil
 	}
-	return near, nil
+	return local, nil
 }
 
 // splicedConn is the end of a socket pair that stands in for an encrypted connection.

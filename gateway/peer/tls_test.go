@@ -60,7 +60,7 @@ func TestTLS(t *testing.T) {
 		goroutines, files := runtime.NumGoroutine(), openFiles(t)
 		t.Run("nodes", func(t *testing.T) {
 			o := options{portable: portable, loops: 2, change: encrypted(newNodeTLS(t, authority))}
-			nodes, d := cluster(t, 3, o)
+			nodes, topo := cluster(t, 3, o)
 			large := strings.Repeat("x", 3<<20)
 			for i, n := range nodes {
 				to := topology.MemberNumber((i+1)%3 + 1)
@@ -83,9 +83,9 @@ func TestTLS(t *testing.T) {
 			}
 			nodes[1].stop()
 			await(t, "the connections to close", func() bool { return !nodes[0].net.Reachable(2) })
-			d = replace(t, nodes, d, 2, o)
+			topo = replace(t, nodes, topo, 2, o)
 			for _, n := range nodes {
-				n.awaitConnected(d)
+				n.awaitConnected(topo)
 			}
 			checkHealthy(t, nodes)
 		})
@@ -97,40 +97,40 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	authority := newAuthority(t)
-	nodes, d := cluster(t, 2, options{change: encrypted(newNodeTLS(t, authority))})
+	nodes, topo := cluster(t, 2, options{change: encrypted(newNodeTLS(t, authority))})
 	n := nodes[0]
 	other := newNodeTLS(t, newAuthority(t))
 	before := n.net.Refused()
 
 	plain := dialUnauthenticated(t, n)
-	plain.send(helloFrom(n, d, 2, 1).append(nil, kindHello))
+	plain.send(helloFrom(n, topo, 2, 1).append(nil, kindHello))
 	plain.awaitClose()
 	c := tls.Client(dialUnauthenticated(t, n).Conn, &tls.Config{InsecureSkipVerify: true})
-	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a client without a certificate was accepted")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ClientConfig("127.0.0.1"))
-	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a client of another CA accepted the server")
 	}
 	config := other.ClientConfig("127.0.0.1")
 	config.InsecureSkipVerify = true
 	c = tls.Client(dialUnauthenticated(t, n).Conn, config)
-	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a certificate from another CA was accepted")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
-	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a certificate was accepted without the cluster secret")
 	}
 	await(t, "five refusals", func() bool { return n.net.Refused() == before+5 })
 
 	// A valid certificate does not replace a valid hello. A client that stays silent, before or after the TLS
 	// handshake, is disconnected.
-	mine := newNodeTLS(t, authority)
-	h := helloFrom(n, d, 2, 1)
+	clientTLS := newNodeTLS(t, authority)
+	h := helloFrom(n, topo, 2, 1)
 	h.clusterID = strings.Repeat("f", 40)
-	c = tls.Client(dialUnauthenticated(t, n).Conn, mine.ClientConfig("127.0.0.1"))
+	c = tls.Client(dialUnauthenticated(t, n).Conn, clientTLS.ClientConfig("127.0.0.1"))
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 		t.Errorf("the log does not identify the remote address: %q", n.log.all())
 	}
 	silent, shaken := dialUnauthenticated(t, n), dialUnauthenticated(t, n)
-	c = tls.Client(shaken.Conn, mine.ClientConfig("127.0.0.1"))
+	c = tls.Client(shaken.Conn, clientTLS.ClientConfig("127.0.0.1"))
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
 	}
@@ -164,9 +164,9 @@ func TestAcceptResumesAfterErrors(t *testing.T) {
 	authority := newAuthority(t)
 	n := start(t, options{change: encrypted(newNodeTLS(t, authority))})
 	l := &flakyListener{fails: 3, conns: make(chan net.Conn)}
-	d := newTopology(2)
+	topo := newTopology(2)
 	n.net.Serve(l)
-	n.applyTopology(d, 1)
+	n.applyTopology(topo, 1)
 	near, far := tcpPair(t)
 	select {
 	case l.conns <- near:
@@ -177,7 +177,7 @@ func TestAcceptResumesAfterErrors(t *testing.T) {
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}
-	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err != nil {
+	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err != nil {
 		t.Error(err)
 	}
 }

@@ -33,18 +33,18 @@ func (n *Network) Listen(t Topic, f Listener) {
 // Query sends a query to a node. callback is called exactly once, on any goroutine. ok is false if the query cannot be
 // sent, the connection breaks, or no response arrives within queryTimeout.
 func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
-	s := n.pickConn(to, 0)
-	if s == nil {
+	c := n.pickConn(to, 0)
+	if c == nil {
 		callback(nil, false)
 		return
 	}
-	id := n.queries.add(s, callback)
+	id := n.queries.add(c, callback)
 	fail := func() {
 		if q := n.queries.remove(id); q != nil {
 			q.callback(nil, false)
 		}
 	}
-	if !s.post(kindQuery, id, append([]byte{byte(t)}, content...)) {
+	if !c.post(kindQuery, id, append([]byte{byte(t)}, content...)) {
 		fail()
 		return
 	}
@@ -62,11 +62,11 @@ func QueryAndWait(ctx context.Context, n *Network, to topology.MemberNumber, t T
 	responses := make(chan result, 1)
 	n.Query(to, t, query, func(response []byte, ok bool) { responses <- result{response, ok} })
 	select {
-	case a := <-responses:
-		if !a.ok {
+	case resp := <-responses:
+		if !resp.ok {
 			return nil, errNoResponse
 		}
-		return a.answer, nil
+		return resp.answer, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -113,11 +113,11 @@ func (t *queryTable) removeFrom(conn *outboundConn, id uint64) *pendingQuery {
 }
 
 // failAll fails the queries that were sent over a connection that has closed.
-func (t *queryTable) failAll(s *outboundConn) {
+func (t *queryTable) failAll(c *outboundConn) {
 	t.mu.Lock()
 	var failed []*pendingQuery
 	for id, q := range t.pending {
-		if q.conn == s {
+		if q.conn == c {
 			failed = append(failed, q)
 			delete(t.pending, id)
 		}
@@ -149,13 +149,13 @@ func (n *Network) dispatch(from topology.MemberNumber, content []byte, respond f
 }
 
 // rejectionLogger counts refused connections and frames, and logs them at most once a second.
-type refusalLog struct {
+type rejectionLogger struct {
 	logger *slog.Logger
 	count  atomic.Uint64
 	last   atomic.Int64 // Unix nanoseconds
 }
 
-func (r *refusalLog) add(remote string, reason error) {
+func (r *rejectionLogger) add(remote string, reason error) {
 	n := r.count.Add(1)
 	now := time.Now().UnixNano()
 	if last := r.last.Load(); now-last > int64(time.Second) && r.last.CompareAndSwap(last, now) {

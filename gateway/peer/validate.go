@@ -25,27 +25,27 @@ func stepCommands(table *command.Table) []bool {
 
 // validSagaRequest reports whether every step of a request is a shard command, and every key belongs to the shard that
 // it is addressed to. A misrouted key would be looked up in the wrong shard.
-func (n *Network) validSagaRequest(o *engine.SagaRequest) bool {
-	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
+func (n *Network) validSagaRequest(req *engine.SagaRequest) bool {
+	return !slices.ContainsFunc(req.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }
 
 func (n *Network) validShardWork(w *engine.Work) bool {
 	if w.Shard >= len(n.env.Shards) {
 		return false
 	}
-	here := func(key []byte) bool { return n.env.Slots.Shard(slot.Of(key)) == w.Shard }
+	inShard := func(key []byte) bool { return n.env.Slots.Shard(slot.Of(key)) == w.Shard }
 	for i := range w.Locks {
-		if l := &w.Locks[i]; (!l.All || l.Serve) && !here([]byte(l.Name)) {
+		if l := &w.Locks[i]; (!l.All || l.Serve) && !inShard([]byte(l.Name)) {
 			return false
 		}
 	}
 	for i := range w.Steps {
 		s := &w.Steps[i]
-		if s.Wait == nil && !n.steps[s.Cmd.ID] || s.Key > 0 && s.Each == nil && !here(s.Args[s.Key]) {
+		if s.Wait == nil && !n.steps[s.Cmd.ID] || s.Key > 0 && s.Each == nil && !inShard(s.Args[s.Key]) {
 			return false
 		}
 		for name, rest := []byte(nil), s.Each; len(rest) > 0; {
-			if name, rest = rest.Next(); !here(name) {
+			if name, rest = rest.Next(); !inShard(name) {
 				return false
 			}
 		}

@@ -58,9 +58,9 @@ func (h *Hub) minAckedVersion() uint64 {
 // elapsed.
 func (h *Hub) awaitPeers(done func()) {
 	h.mu.Lock()
-	w := &confirmation{version: h.version, done: done}
-	w.timer = time.AfterFunc(confirmTimeout, func() { h.expireWait(w.version) })
-	h.confirmations = append(h.confirmations, w) // stays sorted by version
+	c := &confirmation{version: h.version, done: done}
+	c.timer = time.AfterFunc(confirmTimeout, func() { h.expireWait(c.version) })
+	h.confirmations = append(h.confirmations, c) // stays sorted by version
 	due := h.takeConfirmed()
 	h.mu.Unlock()
 	runConfirmations(due)
@@ -97,8 +97,8 @@ func (h *Hub) takeConfirmed() (due []*confirmation) {
 }
 
 func runConfirmations(due []*confirmation) {
-	for _, w := range due {
-		w.timer.Stop()
-		w.done()
+	for _, c := range due {
+		c.timer.Stop()
+		c.done()
 	}
 }

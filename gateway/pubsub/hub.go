@@ -171,13 +171,13 @@ func (h *Hub) releaseTopic(t *topic) {
 
 // acquireMailbox returns the mailbox of an event loop, creating it if necessary, and increments its reference count.
 func (h *Hub) acquireMailbox(worker any) *mailbox {
-	b := h.mailboxes[worker]
-	if b == nil {
-		b = &mailbox{worker: worker}
-		h.mailboxes[worker] = b
+	mb := h.mailboxes[worker]
+	if mb == nil {
+		mb = &mailbox{worker: worker}
+		h.mailboxes[worker] = mb
 	}
-	b.refs++
-	return b
+	mb.refs++
+	return mb
 }
 
 // unsubscribe removes a subscription if the session has it.

@@ -39,29 +39,29 @@ const (
 	updateFlagsEnd
 )
 
-func (l *interestUpdate) append(dst []byte) []byte {
-	dst = append(dst, l.flags)
-	dst = binary.AppendUvarint(dst, l.incarnation)
-	dst = binary.AppendUvarint(dst, l.serial)
-	return append(dst, l.entries...)
+func (u *interestUpdate) append(dst []byte) []byte {
+	dst = append(dst, u.flags)
+	dst = binary.AppendUvarint(dst, u.incarnation)
+	dst = binary.AppendUvarint(dst, u.serial)
+	return append(dst, u.entries...)
 }
 
-func parseInterestUpdate(b []byte) (l interestUpdate, err error) {
+func parseInterestUpdate(b []byte) (u interestUpdate, err error) {
 	if len(b) == 0 || b[0] >= updateFlagsEnd {
 		return interestUpdate{}, errMalformed
 	}
-	l.flags, b = b[0], b[1:]
+	u.flags, b = b[0], b[1:]
 	ok := true
-	l.incarnation, b, ok = readUvarint(b, ok)
-	l.serial, b, ok = readUvarint(b, ok)
-	l.entries = b
+	u.incarnation, b, ok = readUvarint(b, ok)
+	u.serial, b, ok = readUvarint(b, ok)
+	u.entries = b
 	if ok {
-		ok = l.each(func(kind, []byte, uint32) {}) // validate first, so that the update is applied atomically
+		ok = u.each(func(kind, []byte, uint32) {}) // validate first, so that the update is applied atomically
 	}
 	if !ok {
 		return interestUpdate{}, errMalformed
 	}
-	return l, nil
+	return u, nil
 }
 
 // appendEntry appends the subscriber count of a topic. A count of 0 removes the topic.
@@ -71,8 +71,8 @@ func appendEntry(dst []byte, key topicKey, count uint32) []byte {
 }
 
 // each calls f for each entry. It returns false if the entries are malformed.
-func (l *interestUpdate) each(f func(k kind, name []byte, count uint32)) bool {
-	for b := l.entries; len(b) > 0; {
+func (u *interestUpdate) each(f func(k kind, name []byte, count uint32)) bool {
+	for b := u.entries; len(b) > 0; {
 		k, ok := kind(b[0]), true
 		var count, size uint64
 		count, b, ok = readUvarint(b[1:], ok)

@@ -14,78 +14,78 @@ import (
 
 // hubPair is two hubs between which a test delivers interest updates by hand.
 type hubPair struct {
-	t        *testing.T
-	from, to *Hub
+	t                *testing.T
+	sender, receiver *Hub
 }
 
 func newHubPair(t *testing.T) *hubPair {
 	p := &hubPair{t, New(), New()}
-	p.from.incarnation, p.to.incarnation = 11, 22
-	p.to.server = &session.Server{Env: &saga.Env{}}
-	p.from.peers[2] = &peerNode{number: 2, incarnation: 22, outbound: outboundState{needsFull: true}}
+	p.sender.incarnation, p.receiver.incarnation = 11, 22
+	p.receiver.server = &session.Server{Env: &saga.Env{}}
+	p.sender.peers[2] = &peerNode{number: 2, incarnation: 22, outbound: outboundState{needsFull: true}}
 	p.resetReceiver()
 	return p
 }
 
 // resetReceiver discards the receiver's state, as if it had considered the sender to be down.
 func (p *hubPair) resetReceiver() {
-	if prev := p.to.peers[1]; prev != nil {
-		p.to.removePeer(prev)
+	if prev := p.receiver.peers[1]; prev != nil {
+		p.receiver.removePeer(prev)
 	}
-	p.to.peers[1] = &peerNode{number: 1, incarnation: 11}
-	p.to.refreshUnfilteredPeers()
+	p.receiver.peers[1] = &peerNode{number: 1, incarnation: 11}
+	p.receiver.refreshUnfilteredPeers()
 }
 
 // setSubscribers sets the number of subscribers to a topic on the sender.
 func (p *hubPair) setSubscribers(key topicKey, n int) {
-	t := p.from.topics[key.kind][key.name]
+	t := p.sender.topics[key.kind][key.name]
 	if t == nil {
 		if n == 0 {
 			return
 		}
-		t = p.from.addTopic(key.kind, key.name)
-		p.from.localTopics[key.kind]++
+		t = p.sender.addTopic(key.kind, key.name)
+		p.sender.localTopics[key.kind]++
 	}
 	if t.subs = make([]*subscriber, n); n == 0 {
-		p.from.localTopics[key.kind]--
-		p.from.releaseTopic(t)
+		p.sender.localTopics[key.kind]--
+		p.sender.releaseTopic(t)
 	}
-	p.from.markDirty(key)
+	p.sender.markDirty(key)
 }
 
 // next returns the sender's next encoded update, or false if there is none.
-func (p *hubPair) next() (content []byte, through uint64, mustSend bool) {
-	peer := p.from.peers[2]
+func (p *hubPair) next() (content []byte, version uint64, mustSend bool) {
+	peer := p.sender.peers[2]
 	if !peer.outbound.needsFull && len(peer.outbound.dirty) == 0 {
 		return nil, 0, false
 	}
-	l, through := p.from.nextUpdate(peer)
-	return l.append(nil), through, true
+	update, version := p.sender.nextUpdate(peer)
+	return update.append(nil), version, true
 }
 
 func (p *hubPair) deliver(content []byte) (applied bool) {
 	p.t.Helper()
-	l, err := parseInterestUpdate(content)
+	update, err := parseInterestUpdate(content)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return p.to.applyUpdate(p.to.peers[1], &l) == l.serial
+	return p.receiver.applyUpdate(p.receiver.peers[1], &update) == update.serial
 }
 
 // deliverAll delivers updates until the sender has none left.
 func (p *hubPair) deliverAll() {
 	p.t.Helper()
 	for tries := 0; ; tries++ {
-		content, through, mustSend := p.next()
+		content, version, mustSend := p.next()
 		switch {
 		case !mustSend:
 			return
 		case p.deliver(content):
-			p.from.peers[2].outbound.ack(through)
+			p.sender.peers[2].outbound.ack(version)
 		case tries > 3:
 			p.t.Fatal("the receiver keeps rejecting updates")
 		default:
-			p.from.peers[2].outbound.restart()
+			p.sender.peers[2].outbound.restart()
 		}
 	}
 }
@@ -95,33 +95,33 @@ func (p *hubPair) checkConverged() {
 	p.t.Helper()
 	want, got := map[topicKey]int{}, map[topicKey]int{}
 	for k := range numKinds {
-		for name, t := range p.from.topics[k] {
+		for name, t := range p.sender.topics[k] {
 			want[topicKey{k, name}] = len(t.subs)
 		}
-		for name, t := range p.to.topics[k] {
+		for name, t := range p.receiver.topics[k] {
 			got[topicKey{k, name}] = t.subscriberCount()
 		}
 	}
 	if !maps.Equal(want, got) {
 		p.t.Fatalf("the receiver has %v, want %v", got, want)
 	}
-	if size := p.to.peers[1].inbound.size; size != len(want) {
+	if size := p.receiver.peers[1].inbound.size; size != len(want) {
 		p.t.Fatalf("the receiver counts %d topics, want %d", size, len(want))
 	}
-	if n := p.to.listeners.Load(); n != int64(len(want)) {
+	if n := p.receiver.listeners.Load(); n != int64(len(want)) {
 		p.t.Fatalf("listeners = %d, want %d", n, len(want))
 	}
 	live := 0
-	for _, t := range p.to.patterns {
+	for _, t := range p.receiver.patterns {
 		if t.glob != nil {
 			live++
 		}
 	}
-	if live != len(p.to.topics[patternKind]) || len(p.to.patterns) > 2*live {
+	if live != len(p.receiver.topics[patternKind]) || len(p.receiver.patterns) > 2*live {
 		p.t.Fatalf("%d patterns exist, but the ordered list has %d entries",
-			len(p.to.topics[patternKind]), len(p.to.patterns))
+			len(p.receiver.topics[patternKind]), len(p.receiver.patterns))
 	}
-	if p.from.peers[2].outbound.acked != p.from.version {
+	if p.sender.peers[2].outbound.acked != p.sender.version {
 		p.t.Fatal("the sender's latest version is not acknowledged")
 	}
 }
@@ -132,34 +132,34 @@ func TestInterestUpdatesConverge(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		p := newHubPair(t)
-		var late [][]byte
+		var delayed [][]byte
 		for range 60 {
 			switch r.IntN(10) {
 			case 0:
 				p.resetReceiver()
 			case 1, 2:
-				if len(late) > 0 {
-					p.deliver(late[r.IntN(len(late))])
+				if len(delayed) > 0 {
+					p.deliver(delayed[r.IntN(len(delayed))])
 				}
 			case 3:
 				if content, _, mustSend := p.next(); mustSend { // lost or delayed; the sender cannot tell which
-					late = append(late, content)
-					p.from.peers[2].outbound.restart()
+					delayed = append(delayed, content)
+					p.sender.peers[2].outbound.restart()
 				}
 			case 4:
-				content, through, mustSend := p.next()
-				p.from.peers[2].outbound.restart() // a reconnection
+				content, version, mustSend := p.next()
+				p.sender.peers[2].outbound.restart() // a reconnection
 				if mustSend && p.deliver(content) {
-					p.from.peers[2].outbound.ack(through)
+					p.sender.peers[2].outbound.ack(version)
 				}
-				if p.from.peers[2].outbound.acked != 0 {
+				if p.sender.peers[2].outbound.acked != 0 {
 					t.Fatal("an acknowledgement from before the reconnection was accepted")
 				}
 			case 5:
-				if content, through, mustSend := p.next(); mustSend && p.deliver(content) {
-					p.from.peers[2].outbound.ack(through)
+				if content, version, mustSend := p.next(); mustSend && p.deliver(content) {
+					p.sender.peers[2].outbound.ack(version)
 				} else if mustSend {
-					p.from.peers[2].outbound.restart()
+					p.sender.peers[2].outbound.restart()
 				}
 			default:
 				for range r.IntN(2000) / 10 {
@@ -173,8 +173,8 @@ func TestInterestUpdatesConverge(t *testing.T) {
 		p.setSubscribers(topicKey{channelKind, "last"}, 1)
 		p.deliverAll()
 		p.checkConverged()
-		for _, l := range late {
-			p.deliver(l)
+		for _, content := range delayed {
+			p.deliver(content)
 		}
 		p.checkConverged()
 	}
@@ -183,7 +183,7 @@ func TestInterestUpdatesConverge(t *testing.T) {
 // A peer receives every message until its first full update has arrived, and again once it exceeds maxInterests.
 func TestUnsyncedPeerReceivesAllMessages(t *testing.T) {
 	p := newHubPair(t)
-	targets := func() []target { list, _ := p.to.appendTargets(nil, channelKind, []byte("x")); return list }
+	targets := func() []target { list, _ := p.receiver.appendTargets(nil, channelKind, []byte("x")); return list }
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 0}) {
 		t.Fatalf("unexpected targets %v", got)
 	}
@@ -197,15 +197,15 @@ func TestUnsyncedPeerReceivesAllMessages(t *testing.T) {
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 5}) {
 		t.Fatalf("unexpected targets %v", got)
 	}
-	p.to.peers[1].inbound.size = maxInterests
+	p.receiver.peers[1].inbound.size = maxInterests
 	p.setSubscribers(topicKey{channelKind, "too much"}, 1)
 	p.deliverAll()
-	if got, _ := p.to.appendTargets(nil, channelKind, []byte("too much")); len(got) != 1 {
+	if got, _ := p.receiver.appendTargets(nil, channelKind, []byte("too much")); len(got) != 1 {
 		t.Fatalf("unexpected targets %v", got)
 	}
-	p.to.removePeer(p.to.peers[1])
-	p.to.refreshUnfilteredPeers()
-	if got, n := targets(), p.to.listeners.Load(); len(got) != 0 || n != 0 {
+	p.receiver.removePeer(p.receiver.peers[1])
+	p.receiver.refreshUnfilteredPeers()
+	if got, n := targets(), p.receiver.listeners.Load(); len(got) != 0 || n != 0 {
 		t.Fatalf("got targets %v and %d listeners, want none", got, n)
 	}
 }
@@ -218,7 +218,7 @@ func TestPendingChangesAreBounded(t *testing.T) {
 		key := topicKey{channelKind, fmt.Sprint(i)}
 		p.setSubscribers(key, 1)
 		p.setSubscribers(key, 0)
-		if n := len(p.from.peers[2].outbound.dirty); n > maxPendingRemovals+1 {
+		if n := len(p.sender.peers[2].outbound.dirty); n > maxPendingRemovals+1 {
 			t.Fatalf("%d changes are pending", n)
 		}
 	}
@@ -228,11 +228,11 @@ func TestPendingChangesAreBounded(t *testing.T) {
 }
 
 func TestMalformedMessages(t *testing.T) {
-	l := interestUpdate{flags: updateFirst, incarnation: 1 << 60, serial: 300}
-	l.entries = appendEntry(appendEntry(nil, topicKey{patternKind, "a*"}, 7), topicKey{channelKind, ""}, 0)
-	whole := l.append(nil)
-	for n := range whole {
-		if got, err := parseInterestUpdate(whole[:n]); err == nil && len(got.entries) != 0 && len(got.entries) != 5 {
+	update := interestUpdate{flags: updateFirst, incarnation: 1 << 60, serial: 300}
+	update.entries = appendEntry(appendEntry(nil, topicKey{patternKind, "a*"}, 7), topicKey{channelKind, ""}, 0)
+	encoded := update.append(nil)
+	for n := range encoded {
+		if got, err := parseInterestUpdate(encoded[:n]); err == nil && len(got.entries) != 0 && len(got.entries) != 5 {
 			t.Errorf("an update truncated to %d bytes was accepted", n)
 		}
 	}
@@ -253,11 +253,11 @@ func TestMalformedMessages(t *testing.T) {
 		}
 	}
 	h := New()
-	if h.receiveInterest(1, whole, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
+	if h.receiveInterest(1, encoded, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
 		t.Error("accepted an update that expects no response, or a message that expects one")
 	}
 	var response []byte
-	if err := h.receiveInterest(1, whole, func(b []byte) { response = b }); err != nil ||
+	if err := h.receiveInterest(1, encoded, func(b []byte) { response = b }); err != nil ||
 		!bytes.Equal(response, []byte{0}) {
 		t.Errorf("an unknown peer got response %x (error: %v), want 00", response, err)
 	}
@@ -266,16 +266,16 @@ func TestMalformedMessages(t *testing.T) {
 func FuzzInterestUpdate(f *testing.F) {
 	f.Add([]byte{updateFirst | updateFull | updateLast, 1, 1, 0, 1, 1, 'x'})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l, err := parseInterestUpdate(b)
+		update, err := parseInterestUpdate(b)
 		if err != nil {
 			return
 		}
 		var names []string
 		p := newHubPair(t)
-		p.to.applyUpdate(p.to.peers[1], &l)
-		l.each(func(_ kind, name []byte, _ uint32) { names = append(names, string(name)) })
+		p.receiver.applyUpdate(p.receiver.peers[1], &update)
+		update.each(func(_ kind, name []byte, _ uint32) { names = append(names, string(name)) })
 		for k := range numKinds {
-			for name := range p.to.topics[k] {
+			for name := range p.receiver.topics[k] {
 				if !slices.Contains(names, name) {
 					t.Fatalf("topic %q was not in the update", name)
 				}

@@ -65,21 +65,21 @@ func (h *Hub) flushEvents() {
 		flags := h.server.Engine.Load().Notify
 		var name []byte
 		for i := range list {
-			n := &list[i]
+			ev := &list[i]
 			if flags&engine.NotifyKeyspace != 0 {
-				name = n.appendChannel(name[:0], "__keyspace@", n.key)
-				h.send(topicEvent, channelKind, name, []byte(n.event), nil, h.server.PeerNet)
+				name = ev.appendChannel(name[:0], "__keyspace@", ev.key)
+				h.send(topicEvent, channelKind, name, []byte(ev.event), nil, h.server.PeerNet)
 			}
 			if flags&engine.NotifyKeyevent != 0 {
-				name = n.appendChannel(name[:0], "__keyevent@", n.event)
-				h.send(topicEvent, channelKind, name, []byte(n.key), nil, h.server.PeerNet)
+				name = ev.appendChannel(name[:0], "__keyevent@", ev.event)
+				h.send(topicEvent, channelKind, name, []byte(ev.key), nil, h.server.PeerNet)
 			}
 		}
 	}
 }
 
-func (n *keyspaceEvent) appendChannel(b []byte, prefix, name string) []byte {
-	b = strconv.AppendInt(append(b, prefix...), int64(n.db), 10)
+func (e *keyspaceEvent) appendChannel(b []byte, prefix, name string) []byte {
+	b = strconv.AppendInt(append(b, prefix...), int64(e.db), 10)
 	return append(append(b, "__:"...), name...)
 }
 

@@ -36,13 +36,13 @@ const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKI
 const monitorLinePrefix = '+'
 
 func monitor(s *session.Session, r *session.LocalCall) {
-	h, start, d := hubOf(s), len(r.Out.Buf), s.Server.Env.Topology.Load()
+	h, start, topo := hubOf(s), len(r.Out.Buf), s.Server.Env.Topology.Load()
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not reply to a repeated MONITOR
 	case slices.ContainsFunc(s.Server.Peers(), func(n topology.MemberNumber) bool {
-		return d.LacksCommand(n, monitorSpec.Number)
+		return topo.LacksCommand(n, monitorSpec.Number)
 	}):
 		r.Out.Error(saga.ErrUnsupported)
 	default:
@@ -53,14 +53,14 @@ func monitor(s *session.Session, r *session.LocalCall) {
 }
 
 // FeedMonitors implements session.Hub.
-func (h *Hub) FeedMonitors(by *session.Session, db int, args [][]byte) {
-	now, from, to := time.Now(), "lua", sender(h.server.PeerNet)
-	if by != nil {
-		from, to = by.Conn.Remote, h.senderOf(by)
+func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
+	now, source, peers := time.Now(), "lua", sender(h.server.PeerNet)
+	if client != nil {
+		source, peers = client.Conn.Remote, h.senderOf(client)
 	}
 	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]",
-		monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
-	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, to)
+		monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, source)
+	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, peers)
 }
 
 // maxMonitoredBytes limits how many bytes of a command MONITOR shows, because quoting can quadruple them and the line
@@ -69,16 +69,16 @@ const maxMonitoredBytes = 1 << 20
 
 // appendMonitoredArgs appends the quoted arguments. Anything beyond maxMonitoredBytes is abbreviated as in SLOWLOG.
 func appendMonitoredArgs(line []byte, args [][]byte) []byte {
-	left := maxMonitoredBytes
+	remaining := maxMonitoredBytes
 	for i, arg := range args {
-		if left <= 0 {
+		if remaining <= 0 {
 			return fmt.Appendf(line, ` "... (%d more arguments)"`, len(args)-i)
 		}
-		if len(arg) > left {
-			arg = fmt.Appendf(arg[:left:left], "... (%d more bytes)", len(arg)-left)
+		if len(arg) > remaining {
+			arg = fmt.Appendf(arg[:remaining:remaining], "... (%d more bytes)", len(arg)-remaining)
 		}
 		line = argbuf.AppendQuoted(append(line, ' '), arg)
-		left -= len(arg) + len(` ""`)
+		remaining -= len(arg) + len(` ""`)
 	}
 	return line
 }

@@ -53,7 +53,7 @@ func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 	}
 	seen := map[string]bool{}
 	for _, p := range patterns {
-		if _, has := subscribed[string(p)]; has || seen[string(p)] || !glob.Searches(p) {
+		if _, exists := subscribed[string(p)]; exists || seen[string(p)] || !glob.Searches(p) {
 			continue
 		}
 		if quota.add(p, 1); quota.count > maxSearchPatterns || quota.bytes > maxSearchPatternBytes {
@@ -134,9 +134,9 @@ func shareBudget[J any](jobs []J, budget *int, run func(job J, share *int) (fini
 		before = len(jobs)
 		share := *budget / len(jobs)
 		jobs = slices.DeleteFunc(jobs, func(job J) bool {
-			left := share
-			finished := run(job, &left)
-			*budget -= share - max(left, 0)
+			remaining := share
+			finished := run(job, &remaining)
+			*budget -= share - max(remaining, 0)
 			return finished
 		})
 	}

@@ -18,12 +18,12 @@ func (c *rawClient) psubscribe(format string, n int) {
 }
 
 func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		admin, victim, prefixes := dial(t, g), dial(t, g), dial(t, g)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		admin, victim, prefixes := dial(t, node), dial(t, node), dial(t, node)
 		admin.do("ACL SETUSER attacker on >pw +psubscribe allchannels", "+OK")
 		admin.do("CONFIG SET notify-keyspace-events KA", "+OK")
 		attack := func(format string, n int) *rawClient {
-			c := dial(t, g)
+			c := dial(t, node)
 			c.do("AUTH attacker pw", "+OK")
 			c.psubscribe(format, n)
 			return c
@@ -52,9 +52,9 @@ func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
 }
 
 func TestPipelineOfExpensiveMessagesKeepsItsOrder(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		p, publish := dial(t, g), "PUBLISH "+strings.Repeat("a", 1000)
-		dial(t, g).psubscribe("*b%d*", 50)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		p, publish := dial(t, node), "PUBLISH "+strings.Repeat("a", 1000)
+		dial(t, node).psubscribe("*b%d*", 50)
 		p.send(publish+" x", "PING", publish+"b7 x", "CLIENT REPLY SKIP", publish+" x", publish+"b17 x", "PING")
 		p.expect(":0", "+PONG", ":1", ":2", "+PONG")
 	})

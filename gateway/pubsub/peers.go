@@ -64,24 +64,24 @@ type inboundState struct {
 }
 
 // needsAllMessages reports whether the peer must be sent every message because its subscriptions are not fully known.
-func (d *inboundState) needsAllMessages() bool { return !d.complete || d.overflow }
+func (s *inboundState) needsAllMessages() bool { return !s.complete || s.overflow }
 
 // ApplyTopology updates the hub's set of peers. Call it before the new topology is applied to the peer connections.
 // Calls must not be concurrent.
-func (h *Hub) ApplyTopology(d *topology.Topology) {
+func (h *Hub) ApplyTopology(topo *topology.Topology) {
 	h.mu.Lock()
-	if me := d.LocalMember(); me != nil {
-		h.incarnation = me.Incarnation
+	if self := topo.LocalMember(); self != nil {
+		h.incarnation = self.Incarnation
 	}
 	for number, p := range h.peers {
-		if m := d.Member(number); m == nil || number == d.Self || m.State == topology.Down ||
+		if m := topo.Member(number); m == nil || number == topo.Self || m.State == topology.Down ||
 			m.Incarnation != p.incarnation {
 			h.removePeer(p)
 		}
 	}
-	for i := range d.Members {
-		m := &d.Members[i]
-		if m.Number == d.Self || m.State == topology.Down || h.peers[m.Number] != nil {
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		if m.Number == topo.Self || m.State == topology.Down || h.peers[m.Number] != nil {
 			continue
 		}
 		p := &peerNode{number: m.Number, incarnation: m.Incarnation}
@@ -139,13 +139,13 @@ func (h *Hub) onPeerConnected(to topology.MemberNumber) {
 	}
 }
 
-func (t *outboundState) restart() { t.needsFull, t.sendingFull, t.acked, t.dirty = true, false, 0, nil }
+func (s *outboundState) restart() { s.needsFull, s.sendingFull, s.acked, s.dirty = true, false, 0, nil }
 
 // ack records that the peer has applied an update. The acknowledgement is ignored if a full update is pending, because
 // the peer may have lost its state since.
-func (t *outboundState) ack(through uint64) {
-	if t.late = false; !t.needsFull {
-		t.acked = through
+func (s *outboundState) ack(version uint64) {
+	if s.late = false; !s.needsFull {
+		s.acked = version
 	}
 }
 
@@ -153,17 +153,17 @@ func (t *outboundState) ack(through uint64) {
 func (h *Hub) markDirty(key topicKey) {
 	h.version++
 	for _, p := range h.peers {
-		t := &p.outbound
-		if t.needsFull {
+		out := &p.outbound
+		if out.needsFull {
 			continue
 		}
-		if t.dirty == nil {
-			t.dirty = map[topicKey]struct{}{}
+		if out.dirty == nil {
+			out.dirty = map[topicKey]struct{}{}
 		}
-		t.dirty[key] = struct{}{}
-		if len(t.dirty) > h.localTopics[channelKind]+h.localTopics[patternKind]+h.localTopics[shardChannelKind]+
+		out.dirty[key] = struct{}{}
+		if len(out.dirty) > h.localTopics[channelKind]+h.localTopics[patternKind]+h.localTopics[shardChannelKind]+
 			maxPendingRemovals {
-			t.restart()
+			out.restart()
 		}
 	}
 }
@@ -191,68 +191,68 @@ func (h *Hub) syncPeer(p *peerNode) {
 		h.mu.Unlock()
 		return
 	}
-	l, through := h.nextUpdate(p)
+	update, version := h.nextUpdate(p)
 	p.outbound.inFlight = true
 	h.mu.Unlock()
-	h.server.PeerNet.Query(p.number, topicInterest, l.append(nil), func(response []byte, ok bool) {
+	h.server.PeerNet.Query(p.number, topicInterest, update.append(nil), func(response []byte, ok bool) {
 		serial, n := binary.Uvarint(response)
-		h.onUpdateResponse(p, through, ok && n > 0 && serial == l.serial)
+		h.onUpdateResponse(p, version, ok && n > 0 && serial == update.serial)
 	})
 }
 
 // nextUpdate builds the next update for a peer. Once the peer has applied it, the peer knows all subscription changes
 // up to the returned hub version.
-func (h *Hub) nextUpdate(p *peerNode) (l interestUpdate, through uint64) {
-	t := &p.outbound
-	if t.needsFull {
-		l.flags |= updateFirst
-		t.needsFull, t.sendingFull, t.dirty = false, true, map[topicKey]struct{}{}
+func (h *Hub) nextUpdate(p *peerNode) (update interestUpdate, version uint64) {
+	out := &p.outbound
+	if out.needsFull {
+		update.flags |= updateFirst
+		out.needsFull, out.sendingFull, out.dirty = false, true, map[topicKey]struct{}{}
 		for k := range numKinds {
 			for name, topic := range h.topics[k] {
 				if len(topic.subs) > 0 {
-					t.dirty[topicKey{k, name}] = struct{}{}
+					out.dirty[topicKey{k, name}] = struct{}{}
 				}
 			}
 		}
 	}
 	h.serials[p.number]++
-	l.serial, l.incarnation = h.serials[p.number], h.incarnation
-	for key := range t.dirty {
+	update.serial, update.incarnation = h.serials[p.number], h.incarnation
+	for key := range out.dirty {
 		count := 0
 		if topic := h.topics[key.kind][key.name]; topic != nil {
 			count = topic.advertisedCount()
 		}
 		if key.kind != monitorKind || !h.server.Env.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
-			l.entries = appendEntry(l.entries, key, uint32(count))
+			update.entries = appendEntry(update.entries, key, uint32(count))
 		}
-		if delete(t.dirty, key); len(l.entries) >= maxUpdateBytes {
+		if delete(out.dirty, key); len(update.entries) >= maxUpdateBytes {
 			break
 		}
 	}
-	if t.sendingFull {
-		l.flags |= updateFull
+	if out.sendingFull {
+		update.flags |= updateFull
 	}
 	if !p.inbound.complete && !p.inbound.receivingFull {
-		l.flags |= updateWantFull
+		update.flags |= updateWantFull
 	}
-	if through = t.acked; len(t.dirty) == 0 {
-		l.flags |= updateLast
-		through, t.sendingFull = h.version, false
+	if version = out.acked; len(out.dirty) == 0 {
+		update.flags |= updateLast
+		version, out.sendingFull = h.version, false
 	}
-	return l, through
+	return update, version
 }
 
 // onUpdateResponse handles the outcome of an update. ok reports whether the peer applied it.
-func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
+func (h *Hub) onUpdateResponse(p *peerNode, version uint64, ok bool) {
 	h.mu.Lock()
-	t := &p.outbound
-	t.inFlight = false
+	out := &p.outbound
+	out.inFlight = false
 	switch {
 	case h.peers[p.number] != p:
 	case !ok:
-		t.restart()
+		out.restart()
 	default:
-		t.ack(through)
+		out.ack(version)
 	}
 	due := h.takeConfirmed()
 	h.mu.Unlock()
@@ -267,17 +267,17 @@ func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 
 // receiveInterest handles an interestUpdate from a peer.
 func (h *Hub) receiveInterest(from topology.MemberNumber, content []byte, respond func([]byte)) error {
-	l, err := parseInterestUpdate(content)
+	update, err := parseInterestUpdate(content)
 	if err != nil || respond == nil {
 		return errMalformed
 	}
 	var applied uint64
 	h.mu.Lock()
 	p := h.peers[from]
-	if p != nil && p.incarnation == l.incarnation {
-		applied = h.applyUpdate(p, &l)
-		if t := &p.outbound; l.flags&updateWantFull != 0 && !t.needsFull && !t.sendingFull && !t.inFlight {
-			t.restart()
+	if p != nil && p.incarnation == update.incarnation {
+		applied = h.applyUpdate(p, &update)
+		if out := &p.outbound; update.flags&updateWantFull != 0 && !out.needsFull && !out.sendingFull && !out.inFlight {
+			out.restart()
 		}
 	} else {
 		p = nil
@@ -292,27 +292,27 @@ func (h *Hub) receiveInterest(from topology.MemberNumber, content []byte, respon
 
 // applyUpdate applies an update and returns its serial number. It returns 0 if the update is stale or an earlier one is
 // missing.
-func (h *Hub) applyUpdate(p *peerNode, l *interestUpdate) (applied uint64) {
-	d := &p.inbound
-	before := d.needsAllMessages()
+func (h *Hub) applyUpdate(p *peerNode, update *interestUpdate) (applied uint64) {
+	in := &p.inbound
+	before := in.needsAllMessages()
 	switch {
-	case l.serial <= d.serial: // stale: the sender has already abandoned this update
+	case update.serial <= in.serial: // stale: the sender has already abandoned this update
 		return 0
-	case l.flags&updateFirst != 0:
-		d.round, d.receivingFull = l.serial, true
-	case l.serial != d.serial+1 || l.flags&updateFull != 0 && !d.receivingFull:
+	case update.flags&updateFirst != 0:
+		in.round, in.receivingFull = update.serial, true
+	case update.serial != in.serial+1 || update.flags&updateFull != 0 && !in.receivingFull:
 		return 0
 	}
-	d.serial = l.serial
-	l.each(func(k kind, name []byte, count uint32) { h.setInterest(p, k, name, count) })
-	if d.receivingFull && l.flags&updateLast != 0 {
-		h.removeStaleInterests(p, d.round)
-		d.receivingFull, d.complete, d.overflow = false, true, d.size >= maxInterests
+	in.serial = update.serial
+	update.each(func(k kind, name []byte, count uint32) { h.setInterest(p, k, name, count) })
+	if in.receivingFull && update.flags&updateLast != 0 {
+		h.removeStaleInterests(p, in.round)
+		in.receivingFull, in.complete, in.overflow = false, true, in.size >= maxInterests
 	}
-	if d.needsAllMessages() != before {
+	if in.needsAllMessages() != before {
 		h.refreshUnfilteredPeers()
 	}
-	return l.serial
+	return update.serial
 }
 
 func (h *Hub) setInterest(p *peerNode, k kind, name []byte, count uint32) {

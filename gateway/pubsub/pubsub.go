@@ -131,7 +131,7 @@ func channels(k kind) session.LocalHandler {
 			r.Out.Error(reply.ErrPatternTooComplex)
 			return
 		}
-		if refuseIfPartial(s, r) {
+		if rejectIfViewStale(s, r) {
 			return
 		}
 		names := hubOf(s).activeTopics(k, filter, s.Port.NodeScoped(r.Cmd))
@@ -144,7 +144,7 @@ func channels(k kind) session.LocalHandler {
 
 func numsub(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		if refuseIfPartial(s, r) {
+		if rejectIfViewStale(s, r) {
 			return
 		}
 		names := r.Args[2:]
@@ -157,7 +157,7 @@ func numsub(k kind) session.LocalHandler {
 }
 
 func numpat(s *session.Session, r *session.LocalCall) {
-	if refuseIfPartial(s, r) {
+	if rejectIfViewStale(s, r) {
 		return
 	}
 	r.Out.Int(int64(hubOf(s).patternCount(s.Port.NodeScoped(r.Cmd))))
@@ -166,7 +166,7 @@ func numpat(s *session.Session, r *session.LocalCall) {
 // rejectIfViewStale writes an error and returns true if this node's view of the cluster's subscriptions may be out of
 // date. That is the case while a peer is suspected or has been unreachable for confirmTimeout, because the peer then
 // confirms subscriptions without waiting for this node.
-func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
+func rejectIfViewStale(s *session.Session, r *session.LocalCall) bool {
 	if s.Port.NodeScoped(r.Cmd) {
 		return false
 	}

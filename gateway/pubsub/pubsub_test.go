@@ -30,20 +30,20 @@ func startNode(t *testing.T, portable bool) *server.Node {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
 	cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return g
+	return node
 }
 
 // eachDriver runs a test with both drivers.
-func eachDriver(t *testing.T, f func(t *testing.T, g *server.Node)) {
+func eachDriver(t *testing.T, f func(t *testing.T, node *server.Node)) {
 	for name, portable := range map[string]bool{"loops": false, "portable": true} {
 		t.Run(name, func(t *testing.T) {
-			g := startNode(t, portable)
-			t.Cleanup(g.Stop)
-			f(t, g)
+			node := startNode(t, portable)
+			t.Cleanup(node.Stop)
+			f(t, node)
 		})
 	}
 }
@@ -55,9 +55,9 @@ type rawClient struct {
 	in *bufio.Reader
 }
 
-func dial(t *testing.T, g *server.Node) *rawClient {
+func dial(t *testing.T, node *server.Node) *rawClient {
 	t.Helper()
-	c, err := net.Dial("tcp", g.Addr().String())
+	c, err := net.Dial("tcp", node.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,8 +125,8 @@ func (c *rawClient) do(command, want string) {
 }
 
 func TestOneReplyForEachName(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		c := dial(t, g)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		c := dial(t, node)
 		c.send("SUBSCRIBE a b a", "PSUBSCRIBE a* b*", "SSUBSCRIBE s", "UNSUBSCRIBE b x", "UNSUBSCRIBE", "UNSUBSCRIBE",
 			"PUNSUBSCRIBE", "SUNSUBSCRIBE", "PING")
 		c.expect("*3 subscribe a :1", "*3 subscribe b :2", "*3 subscribe a :2",
@@ -137,20 +137,20 @@ func TestOneReplyForEachName(t *testing.T) {
 }
 
 func TestMessages(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		two, three, p := dial(t, g), dial(t, g).resp3(), dial(t, g)
-		two.do("SUBSCRIBE ch", "*3 subscribe ch :1")
-		three.do("SUBSCRIBE ch", ">3 subscribe ch :1")
-		three.do("PSUBSCRIBE c?", ">3 psubscribe c? :2")
-		three.do("PSUBSCRIBE *", ">3 psubscribe * :3")
-		three.do("SSUBSCRIBE ch", ">3 ssubscribe ch :1")
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		resp2, resp3, p := dial(t, node), dial(t, node).resp3(), dial(t, node)
+		resp2.do("SUBSCRIBE ch", "*3 subscribe ch :1")
+		resp3.do("SUBSCRIBE ch", ">3 subscribe ch :1")
+		resp3.do("PSUBSCRIBE c?", ">3 psubscribe c? :2")
+		resp3.do("PSUBSCRIBE *", ">3 psubscribe * :3")
+		resp3.do("SSUBSCRIBE ch", ">3 ssubscribe ch :1")
 		p.do("PUBLISH ch hi", ":4")
-		two.expect("*3 message ch hi")
-		three.expect(">3 message ch hi", ">4 pmessage c? ch hi", ">4 pmessage * ch hi")
+		resp2.expect("*3 message ch hi")
+		resp3.expect(">3 message ch hi", ">4 pmessage c? ch hi", ">4 pmessage * ch hi")
 		p.do("SPUBLISH ch hi", ":1")
-		three.expect(">3 smessage ch hi")
+		resp3.expect(">3 smessage ch hi")
 		p.do("PUBLISH none hi", ":1")
-		three.expect(">4 pmessage * none hi")
+		resp3.expect(">4 pmessage * none hi")
 		p.do("PUBSUB NUMSUB ch none", "*4 ch :2 none :0")
 		p.do("PUBSUB NUMPAT", ":2")
 		p.do("PUBSUB SHARDNUMSUB ch", "*2 ch :1")
@@ -159,8 +159,8 @@ func TestMessages(t *testing.T) {
 
 // A subscribed publisher receives its own message before the reply to PUBLISH, and after messages published earlier.
 func TestOwnMessageComesBeforeTheReply(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		c, p := dial(t, g).resp3(), dial(t, g)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		c, p := dial(t, node).resp3(), dial(t, node)
 		c.do("SUBSCRIBE ch", ">3 subscribe ch :1")
 		for i := range 50 {
 			p.do(fmt.Sprintf("PUBLISH ch other%d", i), ":1")
@@ -171,8 +171,8 @@ func TestOwnMessageComesBeforeTheReply(t *testing.T) {
 }
 
 func TestMessageIsDeliveredBeforeUnsubscribeReply(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		c, p := dial(t, g), dial(t, g)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		c, p := dial(t, node), dial(t, node)
 		for _, end := range []struct{ command, reply string }{
 			{"UNSUBSCRIBE ch", "*3 unsubscribe ch :0"}, {"UNSUBSCRIBE", "*3 unsubscribe ch :0"}, {"RESET", "+RESET"},
 		} {
@@ -188,9 +188,9 @@ func TestMessageIsDeliveredBeforeUnsubscribeReply(t *testing.T) {
 }
 
 func TestMessagesAreDeliveredWithClientReplyOff(t *testing.T) {
-	g := startNode(t, false)
-	defer g.Stop()
-	c, p := dial(t, g).resp3(), dial(t, g)
+	node := startNode(t, false)
+	defer node.Stop()
+	c, p := dial(t, node).resp3(), dial(t, node)
 	c.send("CLIENT REPLY OFF", "SUBSCRIBE ch", "PUBLISH ch own", "GET k")
 	c.expect(">3 subscribe ch :1", ">3 message ch own")
 	p.do("PUBLISH ch other", ":1")
@@ -198,8 +198,8 @@ func TestMessagesAreDeliveredWithClientReplyOff(t *testing.T) {
 }
 
 func TestPublishInTransactionsAndScripts(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		c, p := dial(t, g), dial(t, g)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		c, p := dial(t, node), dial(t, node)
 		c.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		p.send("MULTI", "PUBLISH ch one", "SET k v", "PUBLISH ch two", "EXEC")
 		p.expect("+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3 :1 +OK :1")
@@ -207,10 +207,10 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 		p.send("MULTI", "PUBLISH ch never", "DISCARD", "PUBLISH ch after")
 		p.expect("+OK", "+QUEUED", "+OK", ":1")
 		c.expect("*3 message ch after")
-		own := dial(t, g).resp3()
-		own.send("SUBSCRIBE ch", "MULTI", "PUBLISH ch in", "EXEC", "PING")
-		own.expect(">3 subscribe ch :1", "+OK", "+QUEUED", "*1 :2")
-		got := own.read() + " " + own.read()
+		subscribedPublisher := dial(t, node).resp3()
+		subscribedPublisher.send("SUBSCRIBE ch", "MULTI", "PUBLISH ch in", "EXEC", "PING")
+		subscribedPublisher.expect(">3 subscribe ch :1", "+OK", "+QUEUED", "*1 :2")
+		got := subscribedPublisher.read() + " " + subscribedPublisher.read()
 		if got != ">3 message ch in +PONG" && got != "+PONG >3 message ch in" {
 			t.Errorf("got %q", got)
 		}
@@ -219,12 +219,12 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 
 // Each subscriber receives all messages of each publisher, in order.
 func TestOrderOfEachPublisher(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
+	eachDriver(t, func(t *testing.T, node *server.Node) {
 		const publishers, messages, listeners = 6, 400, 6
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range listeners {
 			client := redis.NewClient(&redis.Options{
-				Addr: g.Addr().String(), Protocol: 2 + i%2, ReadTimeout: testTimeout,
+				Addr: node.Addr().String(), Protocol: 2 + i%2, ReadTimeout: testTimeout,
 			})
 			t.Cleanup(func() { client.Close() })
 			sub := client.Subscribe(t.Context(), "ch")
@@ -234,16 +234,16 @@ func TestOrderOfEachPublisher(t *testing.T) {
 			if _, err := sub.Receive(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			all.Go(func() { inOrder(t, sub, publishers, messages) })
+			wg.Go(func() { checkMessageOrder(t, sub, publishers, messages) })
 		}
 		for p := range publishers {
-			all.Go(func() { publishAll(t, g, p, messages) })
+			wg.Go(func() { publishAll(t, node, p, messages) })
 		}
-		all.Wait()
+		wg.Wait()
 	})
 }
 
-func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
+func checkMessageOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	next := make([]int, publishers)
@@ -264,8 +264,8 @@ func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 }
 
 // publishAll publishes numbered messages in pipelines of 16.
-func publishAll(t *testing.T, g *server.Node, p, messages int) {
-	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: testTimeout})
+func publishAll(t *testing.T, node *server.Node, p, messages int) {
+	client := redis.NewClient(&redis.Options{Addr: node.Addr().String(), ReadTimeout: testTimeout})
 	defer client.Close()
 	for n := 0; n < messages; {
 		pipe := client.Pipeline()
@@ -287,17 +287,17 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	slowtest.Skip(t)
 	for name, limit := range map[string]string{"hard": "2mb 0 0", "soft": "0 1mb 0"} {
 		t.Run(name, func(t *testing.T) {
-			eachDriver(t, func(t *testing.T, g *server.Node) {
-				slow, p := dial(t, g), dial(t, g)
+			eachDriver(t, func(t *testing.T, node *server.Node) {
+				slow, p := dial(t, node), dial(t, node)
 				p.send("*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$26\r\nclient-output-buffer-limit\r\n" +
 					fmt.Sprintf("$%d\r\npubsub %s", len("pubsub "+limit), limit))
 				p.expect("+OK")
 				slow.do("SUBSCRIBE ch", "*3 subscribe ch :1")
-				good := dial(t, g)
+				good := dial(t, node)
 				good.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 				message := strings.Repeat("x", 60000)
 				sent := 0
-				for end := time.Now().Add(testTimeout / 2); g.Server.Stats.OutputDisconnects.Load() == 0; sent++ {
+				for end := time.Now().Add(testTimeout / 2); node.Server.Stats.OutputDisconnects.Load() == 0; sent++ {
 					if time.Now().After(end) {
 						t.Fatalf("the slow subscriber was not disconnected after %d messages", sent)
 					}
@@ -305,7 +305,7 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 					p.read()
 					good.expect("*3 message ch " + message)
 				}
-				if n := g.Server.Stats.OutputDisconnects.Load(); n != 1 {
+				if n := node.Server.Stats.OutputDisconnects.Load(); n != 1 {
 					t.Errorf("%d subscribers were disconnected, want 1", n)
 				}
 				if got, _ := io.Copy(io.Discard, slow.in); got > int64(sent+1)*int64(len(message)+100) {
@@ -324,8 +324,8 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 }
 
 func TestKeyspaceEvents(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Node) {
-		c, p := dial(t, g), dial(t, g)
+	eachDriver(t, func(t *testing.T, node *server.Node) {
+		c, p := dial(t, node), dial(t, node)
 		p.do("SET k before", "+OK")
 		c.do("PSUBSCRIBE __key*", "*3 psubscribe __key* :1")
 		c.do("SUBSCRIBE ch", "*3 subscribe ch :2")
@@ -356,21 +356,21 @@ func TestKeyspaceEvents(t *testing.T) {
 func TestNoSubscriptionOrGoroutineLeaks(t *testing.T) {
 	before := runtime.NumGoroutine()
 	for _, portable := range []bool{false, true} {
-		g := startNode(t, portable)
+		node := startNode(t, portable)
 		var clients []*rawClient
 		for i := range 20 {
-			c := dial(t, g)
+			c := dial(t, node)
 			c.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 			c.do(fmt.Sprintf("PSUBSCRIBE p%d*", i), fmt.Sprintf("*3 psubscribe p%d* :2", i))
 			clients = append(clients, c)
 		}
-		p := dial(t, g)
+		p := dial(t, node)
 		p.do("PUBLISH ch x", ":20")
 		for _, c := range clients {
 			c.Close()
 		}
 		for end := time.Now().Add(testTimeout); ; {
-			clients, channels, patterns, shards := g.Server.Hub.Counts()
+			clients, channels, patterns, shards := node.Server.Hub.Counts()
 			if clients+channels+patterns+shards == 0 {
 				break
 			}
@@ -380,7 +380,7 @@ func TestNoSubscriptionOrGoroutineLeaks(t *testing.T) {
 		}
 		p.do("PUBLISH ch x", ":0")
 		p.Close()
-		g.Stop()
+		node.Stop()
 	}
 	for end := time.Now().Add(testTimeout); runtime.NumGoroutine() > before; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {

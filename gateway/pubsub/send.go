@@ -41,13 +41,13 @@ const inlineMatches = 8
 // publish sends a message to all subscribers. It returns their number and the steps spent on pattern matching. self is
 // the publishing session if publish runs on that session's event loop, and nil otherwise. If self is subscribed, its
 // copy is written to its output immediately, ahead of the reply.
-func (h *Hub) publish(k kind, name, message []byte, self *session.Session, to sender) (receivers, steps int) {
+func (h *Hub) publish(k kind, name, message []byte, self *session.Session, peers sender) (receivers, steps int) {
 	h.flushEvents()
-	return h.send(topicMessage, k, name, message, self, to)
+	return h.send(topicMessage, k, name, message, self, peers)
 }
 
 func (h *Hub) send(
-	topic peer.Topic, k kind, name, message []byte, self *session.Session, to sender,
+	topic peer.Topic, k kind, name, message []byte, self *session.Session, peers sender,
 ) (receivers, steps int) {
 	var buf [inlineTargets]target
 	h.mu.RLock()
@@ -59,7 +59,7 @@ func (h *Hub) send(
 	}
 	content := appendMessage(make([]byte, 0, len(name)+len(message)+messageHeaderBytes), k, name, message)
 	for _, t := range targets {
-		if to.Send(t.node, topic, content) {
+		if peers.Send(t.node, topic, content) {
 			h.sent.Add(1)
 			receivers += t.count
 		}
@@ -73,9 +73,9 @@ const messageHeaderBytes = 16
 // deliverLocal delivers a message to the subscribers on this node, and may retain it. remoteEvent is true for a
 // keyspace event or MONITOR line from another node. Cluster-mode clients do not receive those, because they subscribe
 // to each node separately. The caller must hold h.mu.
-func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, foreign bool) (receivers, steps int) {
+func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, remoteEvent bool) (receivers, steps int) {
 	d := delivery{
-		self: self, foreign: foreign, limit: &h.server.Limits.Load().Output[session.ClassPubSub], budget: h.maxFanOut(),
+		self: self, remoteEvent: remoteEvent, limit: &h.server.Limits.Load().Output[session.ClassPubSub], budget: h.maxFanOut(),
 	}
 	if t := h.topics[k][string(name)]; t != nil && len(t.subs) > 0 {
 		d.deliver(t, func() []byte {
@@ -92,7 +92,7 @@ func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, 
 	var buf [inlineMatches]*topic
 	matched, overBudget, steps := h.matchLocal(buf[:0], name)
 	for _, sub := range overBudget {
-		if !foreign || !sub.s.Port.ClusterMode {
+		if !remoteEvent || !sub.s.Port.ClusterMode {
 			sub.disconnect() // A subscriber must never miss a message silently.
 		}
 	}
@@ -109,10 +109,10 @@ func (h *Hub) maxFanOut() int { return h.server.Env.Config.Load().ReplyLimit(eng
 
 // delivery holds the state for delivering one message to the subscribers on this node.
 type delivery struct {
-	self    *session.Session
-	foreign bool
-	limit   *session.OutputLimit
-	budget  int // bytes left for further copies
+	self        *session.Session
+	remoteEvent bool
+	limit       *session.OutputLimit
+	budget      int // bytes left for further copies
 }
 
 // deliver sends the message to a topic's subscribers, encoding it only if there is a recipient. Once the budget is
@@ -122,7 +122,7 @@ type delivery struct {
 func (d *delivery) deliver(t *topic, encoded func() []byte) {
 	var msg []byte
 	for _, sub := range t.subs {
-		if d.foreign && sub.s.Port.ClusterMode {
+		if d.remoteEvent && sub.s.Port.ClusterMode {
 			continue
 		}
 		if d.budget < 0 {

@@ -132,12 +132,12 @@ func (sub *subscriber) backlog() int64 { return sub.bytes + sub.s.Conn.Unsent() 
 // startSoftLimitTimer arranges to disconnect the subscriber if it is still over the soft limit after limit.SoftSeconds.
 // The timer restarts each time the subscriber crosses the limit.
 func (sub *subscriber) startSoftLimitTimer(limit *session.OutputLimit) {
-	after := time.Duration(limit.SoftSeconds) * time.Second
+	delay := time.Duration(limit.SoftSeconds) * time.Second
 	if sub.softLimitTimer != nil {
-		sub.softLimitTimer.Reset(after)
+		sub.softLimitTimer.Reset(delay)
 		return
 	}
-	sub.softLimitTimer = time.AfterFunc(after, func() {
+	sub.softLimitTimer = time.AfterFunc(delay, func() {
 		sub.mu.Lock()
 		defer sub.mu.Unlock()
 		softLimit := sub.s.Server.Limits.Load().Output[session.ClassPubSub].Soft
@@ -212,22 +212,22 @@ type mailbox struct {
 
 // schedule arranges for the event loop to write the subscriber's queue. A single posted function serves all subscribers
 // that are scheduled before it runs.
-func (b *mailbox) schedule(sub *subscriber) {
-	b.mu.Lock()
-	b.scheduled = append(b.scheduled, sub)
-	first := len(b.scheduled) == 1
-	b.mu.Unlock()
+func (mb *mailbox) schedule(sub *subscriber) {
+	mb.mu.Lock()
+	mb.scheduled = append(mb.scheduled, sub)
+	first := len(mb.scheduled) == 1
+	mb.mu.Unlock()
 	if first {
-		sub.s.Conn.PostLoop(b.drain)
+		sub.s.Conn.PostLoop(mb.drain)
 	}
 }
 
 // drain writes the queues of all scheduled subscribers.
-func (b *mailbox) drain() {
-	b.mu.Lock()
-	due := b.scheduled
-	b.scheduled, b.spare = b.spare[:0], nil
-	b.mu.Unlock()
+func (mb *mailbox) drain() {
+	mb.mu.Lock()
+	due := mb.scheduled
+	mb.scheduled, mb.spare = mb.spare[:0], nil
+	mb.mu.Unlock()
 	for _, sub := range due {
 		sub.mu.Lock()
 		sub.scheduled = false
@@ -240,9 +240,9 @@ func (b *mailbox) drain() {
 		}
 	}
 	clear(due)
-	b.mu.Lock()
-	b.spare = due[:0]
-	b.mu.Unlock()
+	mb.mu.Lock()
+	mb.spare = due[:0]
+	mb.mu.Unlock()
 }
 
 var _ session.Hub = (*Hub)(nil)

@@ -15,12 +15,12 @@ func (p *Parser) fastPath(b []byte, lim *Limits) (args [][]byte, size int) {
 // ParseComplete parses the command at the start of b without a Parser, provided that it is a complete multibulk within
 // the limits. It appends the arguments, which alias b, to args and returns the command's size in bytes. For any other
 // input size is 0, and the caller must fall back to a Parser.
-func ParseComplete(args [][]byte, b []byte, lim *Limits) (all [][]byte, size int) {
+func ParseComplete(args [][]byte, b []byte, lim *Limits) (result [][]byte, size int) {
 	if len(b) == 0 || b[0] != '*' {
 		return args, 0
 	}
-	left, pos := shortLength(b, 1)
-	if pos == 0 || left == 0 || lim.checkCount(int64(left)) != nil {
+	remaining, pos := shortLength(b, 1)
+	if pos == 0 || remaining == 0 || lim.checkCount(int64(remaining)) != nil {
 		return args, 0
 	}
 	maxBulk := lim.MaxBulk
@@ -30,7 +30,7 @@ func ParseComplete(args [][]byte, b []byte, lim *Limits) (all [][]byte, size int
 	if int64(len(b)) > lim.MaxQuery {
 		b = b[:max(lim.MaxQuery, 0)]
 	}
-	for ; left > 0; left-- {
+	for ; remaining > 0; remaining-- {
 		if pos >= len(b) || b[pos] != '$' {
 			return args, 0
 		}

@@ -106,12 +106,12 @@ func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
 		return nil, 0
 	}
 	args := p.args[:0]
-	for _, w := range p.spans {
-		args = append(args, b[w.start:w.end])
+	for _, arg := range p.spans {
+		args = append(args, b[arg.start:arg.end])
 	}
 	p.setArgs(args)
-	for _, w := range argbuf.Clone(args) {
-		p.attach(w)
+	for _, arg := range argbuf.Clone(args) {
+		p.attach(arg)
 	}
 	prefix = b[p.pos:]
 	p.resetPos()

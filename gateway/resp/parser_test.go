@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-func diff(t *testing.T, what string, got, want outcome) {
+func diff(t *testing.T, desc string, got, want outcome) {
 	t.Helper()
 	if got.String() != want.String() {
-		t.Errorf("%s:\n got %.2000s\nwant %.2000s", what, got, want)
+		t.Errorf("%s:\n got %.2000s\nwant %.2000s", desc, got, want)
 	}
 }
 
@@ -43,7 +43,7 @@ func TestSplitAtEveryByte(t *testing.T) {
 }
 
 // grow feeds the stream one byte per call, from a buffer that never moves.
-func grow(t *testing.T, p *Parser, stream []byte, lim *Limits, each func(held int)) (o outcome) {
+func grow(t *testing.T, p *Parser, stream []byte, lim *Limits, observe func(held int)) (o outcome) {
 	t.Helper()
 	from := 0
 	for i := 1; i <= len(stream); i++ {
@@ -53,7 +53,7 @@ func grow(t *testing.T, p *Parser, stream []byte, lim *Limits, each func(held in
 			o.err = err
 			return o
 		}
-		each(i - from)
+		observe(i - from)
 	}
 	o.rest = len(stream) - from
 	return o
@@ -208,10 +208,10 @@ func TestErrorIsFinal(t *testing.T) {
 
 func TestResetInTheMiddle(t *testing.T) {
 	lim := DefaultLimits()
-	whole := encode("ECHO", "abc")
-	for cut := range whole {
+	complete := encode("ECHO", "abc")
+	for cut := range complete {
 		var p Parser
-		if _, _, err := p.Next(whole[:cut], &lim); err != nil {
+		if _, _, err := p.Next(complete[:cut], &lim); err != nil {
 			t.Fatal(err)
 		}
 		p.Reset()

@@ -189,9 +189,9 @@ func (s *Session) logDenial(d acl.Denial, context, user string) {
 	if !s.poster.closed.Load() { // after the connection has closed, this may run off the event loop
 		s.UpdateInfo(0)
 	}
-	g := &s.Server.ACL
-	g.Log.Add(auth.LogEntry{
+	access := &s.Server.ACL
+	access.Log.Add(auth.LogEntry{
 		Denial: auth.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
-		Count:  1, At: time.Now().UnixMilli(), Client: g.Describe(s),
+		Count:  1, At: time.Now().UnixMilli(), Client: access.Describe(s),
 	}, s.Server.Limits.Load().LogEntries)
 }

@@ -13,8 +13,8 @@ import (
 
 // setFlowControl fills in a request's flow control fields (see package peer): the reply limits granted to it and, if
 // other replies are pending, the pipeline burst that it belongs to.
-func (f *inflight) setFlowControl(r *wire.Request, a *pendingReply) {
-	if r.Limits = a.allowance; f.s.Replies.len() > 1 {
+func (f *inflight) setFlowControl(r *wire.Request, pending *pendingReply) {
+	if r.Limits = pending.allowance; f.s.Replies.len() > 1 {
 		r.Burst = wire.Burst{Client: f.s.ID, Number: f.burst}
 	}
 }
@@ -35,12 +35,12 @@ func (f *inflight) deferRequest(
 	ticket uint64, request []byte, parse func([]byte, *command.Table, *wire.Request) error,
 ) {
 	var r wire.Request
-	a := f.s.Replies.find(ticket)
-	if a == nil || parse(append([]byte(nil), request...), f.s.Server.Table, &r) != nil {
+	pending := f.s.Replies.find(ticket)
+	if pending == nil || parse(append([]byte(nil), request...), f.s.Server.Table, &r) != nil {
 		f.fail(ticket, errNodeUnreachable) // the peer did not echo the request intact
 		return
 	}
-	a.deferred, a.deadline = true, time.Time{} // time spent waiting for the client does not count toward routeTimeout
+	pending.deferred, pending.deadline = true, time.Time{} // time spent waiting for the client does not count toward routeTimeout
 	if f.retries != nil {
 		f.retries.delay, f.retries.due = 0, time.Time{}
 	}

@@ -37,14 +37,14 @@ type waitQueue struct {
 // the waiter cannot be served yet.
 func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 	env := s.Server.Env
-	d := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
-	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(env, d, block.Keys)}
+	topo := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
+	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(env, topo, block.Keys)}
 	w := block.Waiter
 	w.Claim = func() bool { return b.claimed.CompareAndSwap(false, true) }
 	w.Done = func(out []byte) { b.reply(append([]byte(nil), out...)) }
 	block.Retry = func() { rerunBlocked([]*blockedCommand{b}) }
 	b.prepareRerun(call)
-	if block.Resume || b.hasRemoteKey(d) {
+	if block.Resume || b.hasRemoteKey(topo) {
 		handoff := uint64(0)
 		begin := s.Server.Sagas.Handoff(w.Saga, b.call, func() {
 			othersBlocked := s.Server.Stats.Blocked.Load() > 1
@@ -76,8 +76,8 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 
 // hasRemoteKey reports whether one of the keys is on another node. In that case, the first shard to receive an element
 // notifies this node, which reruns the call as the waiter's saga.
-func (b *blockedCommand) hasRemoteKey(d *topology.Topology) bool {
-	return slices.ContainsFunc(b.queues, func(at waitQueue) bool { return !d.IsLocal(at.shard) })
+func (b *blockedCommand) hasRemoteKey(topo *topology.Topology) bool {
+	return slices.ContainsFunc(b.queues, func(q waitQueue) bool { return !topo.IsLocal(q.shard) })
 }
 
 // prepareRerun prepares the call to be rerun as a separate saga. If it blocks again, the client keeps waiting.
@@ -112,8 +112,8 @@ func (b *blockedCommand) start() {
 	s.Conn.CloseOnHangup = true
 	s.Conn.Pause()
 	if b.block.Timeout > 0 {
-		left := time.Duration(b.waitStart+b.block.Timeout-time.Now().UnixMilli()) * time.Millisecond
-		b.timer = time.AfterFunc(left, func() {
+		remaining := time.Duration(b.waitStart+b.block.Timeout-time.Now().UnixMilli()) * time.Millisecond
+		b.timer = time.AfterFunc(remaining, func() {
 			if b.block.Waiter.Claim() {
 				b.reply(b.block.TimedOut)
 			}

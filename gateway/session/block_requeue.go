@@ -14,11 +14,11 @@ import (
 // primary, or fails because the node is down. If a replica is about to be promoted, the commands wait for the failover.
 
 // waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
-func waitQueuesOf(env *saga.Env, d *topology.Topology, keys [][]byte) (queues []waitQueue) {
+func waitQueuesOf(env *saga.Env, topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
 	for _, key := range keys {
 		shard := env.ShardOf(key)
-		if !slices.ContainsFunc(queues, func(at waitQueue) bool { return at.shard == shard }) {
-			queues = append(queues, waitQueue{shard, d.Assignments[shard].Epoch, key})
+		if !slices.ContainsFunc(queues, func(q waitQueue) bool { return q.shard == shard }) {
+			queues = append(queues, waitQueue{shard, topo.Assignments[shard].Epoch, key})
 		}
 	}
 	return queues
@@ -26,13 +26,13 @@ func waitQueuesOf(env *saga.Env, d *topology.Topology, keys [][]byte) (queues []
 
 // movedQueue returns the first queue whose shard has moved, or whose node is down with no replica to promote. It
 // returns nil if there is none.
-func (b *blockedCommand) movedQueue(d *topology.Topology) *waitQueue {
+func (b *blockedCommand) movedQueue(topo *topology.Topology) *waitQueue {
 	for i := range b.queues {
-		at := &b.queues[i]
-		p := &d.Assignments[at.shard]
-		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil ||
-			m.State == topology.Down && !d.CanFailOver(m.Number) {
-			return at
+		q := &b.queues[i]
+		assignment := &topo.Assignments[q.shard]
+		if m := topo.Member(assignment.Primary); assignment.Epoch != q.epoch || m == nil ||
+			m.State == topology.Down && !topo.CanFailOver(m.Number) {
+			return q
 		}
 	}
 	return nil
@@ -63,10 +63,10 @@ func rerunBlocked(waits []*blockedCommand) {
 // TopologyChanged updates the server after the topology has changed from before to topo, and requeues the affected
 // blocked clients. Call it once topo has been published. It is cheap unless clients are blocked and a shard has moved
 // or a node has gone down.
-func (srv *Server) TopologyChanged(before, d *topology.Topology) {
-	srv.admission.minInSync.Store(int32(d.FaultTolerance()))
-	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, d) {
-		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return b.movedQueue(d) })
+func (srv *Server) TopologyChanged(before, topo *topology.Topology) {
+	srv.admission.minInSync.Store(int32(topo.FaultTolerance()))
+	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, topo) {
+		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return b.movedQueue(topo) })
 	}
 }
 
@@ -78,8 +78,8 @@ func requeueBlocked(clients []*blockedCommand, lost func(*blockedCommand) *waitQ
 	}
 	queues := map[queue][]*blockedCommand{}
 	for _, b := range clients {
-		if at := lost(b); at != nil {
-			q := queue{b.block.DB, string(at.key)}
+		if lostQueue := lost(b); lostQueue != nil {
+			q := queue{b.block.DB, string(lostQueue.key)}
 			queues[q] = append(queues[q], b)
 		}
 	}
@@ -107,16 +107,16 @@ func (srv *Server) blockedCommands() (waits []*blockedCommand) {
 
 // placementChanged reports whether, between the two topologies, a shard has been reassigned, a member has gone down, or
 // the in-sync set of a member that is down has changed.
-func placementChanged(before, d *topology.Topology) bool {
-	if len(before.Assignments) != len(d.Assignments) {
+func placementChanged(before, after *topology.Topology) bool {
+	if len(before.Assignments) != len(after.Assignments) {
 		return true
 	}
-	for i := range d.Assignments {
-		if before.Assignments[i].Epoch != d.Assignments[i].Epoch {
+	for i := range after.Assignments {
+		if before.Assignments[i].Epoch != after.Assignments[i].Epoch {
 			return true
 		}
 	}
-	return slices.ContainsFunc(d.Members, func(m topology.Member) bool {
+	return slices.ContainsFunc(after.Members, func(m topology.Member) bool {
 		prev := before.Member(m.Number)
 		return m.State == topology.Down && (prev == nil || prev.State != topology.Down || prev.InSync != m.InSync)
 	})

@@ -23,11 +23,11 @@ var busySpec = command.Spec{
 }
 
 func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
-	cmd, d, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
-	others := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool {
-		return d.LacksCommand(n, cmd.Number)
+	cmd, topo, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
+	peers := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool {
+		return topo.LacksCommand(n, cmd.Number)
 	})
-	srv.Query(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil,
+	srv.Query(peers, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(topo.Self), 10), []byte(arg)}, nil,
 		func(PeerReplies) {})
 }
 

@@ -59,12 +59,12 @@ func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 // evictClients implements EvictClients. If current is not nil, it is a session that has just been measured, and
 // currentBytes is its size including the output of the current iteration.
 func (srv *Server) evictClients(current *Session, currentBytes int64) {
-	limit, m := srv.Env.Config.Load().MaxClients, &srv.admission.eviction
+	limit, eviction := srv.Env.Config.Load().MaxClients, &srv.admission.eviction
 	if limit == 0 {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	eviction.mu.Lock()
+	defer eviction.mu.Unlock()
 	type candidate struct {
 		*Session
 		bytes int64

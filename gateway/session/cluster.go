@@ -282,40 +282,40 @@ type PeerLink struct {
 }
 
 // StatusOf returns a ClusterStatus with the fields that can be derived from the topology alone.
-func StatusOf(d *topology.Topology) *ClusterStatus {
+func StatusOf(topo *topology.Topology) *ClusterStatus {
 	st := &ClusterStatus{
-		ID: d.ClusterID, Name: d.ClusterName, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
-		Voters: append([]topology.MemberNumber{}, d.Voters...),
-		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
+		ID: topo.ClusterID, Name: topo.ClusterName, Epoch: topo.Epoch, Self: topo.Self, Leader: topo.Leader, Quorum: true,
+		Voters: append([]topology.MemberNumber{}, topo.Voters...),
+		Nodes:  make([]NodeStatus, len(topo.Members)), Shards: make([]ShardStatus, len(topo.Assignments)),
 		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},
-		ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
+		ReplicationStatus: ReplicationStatus{ReplicationFactor: topo.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
-	for _, t := range d.Failovers {
-		st.Failovers = append(st.Failovers, FailoverStatus(t))
+	for _, failover := range topo.Failovers {
+		st.Failovers = append(st.Failovers, FailoverStatus(failover))
 	}
-	st.Losses = make([]LossStatus, len(d.Losses))
-	for i, loss := range d.Losses {
+	st.Losses = make([]LossStatus, len(topo.Losses))
+	for i, loss := range topo.Losses {
 		st.Losses[i] = LossStatusOf(loss)
 	}
 	shardCounts := map[topology.MemberNumber]int{}
-	for i, p := range d.Assignments {
-		first, count := topology.SlotRange(i, d.Shards())
-		primary := d.Member(p.Primary)
+	for i, assignment := range topo.Assignments {
+		first, count := topology.SlotRange(i, topo.Shards())
+		primary := topo.Member(assignment.Primary)
 		st.Shards[i] = ShardStatus{
-			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: p.Primary, Epoch: p.Epoch,
+			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: assignment.Primary, Epoch: assignment.Epoch,
 			Up: primary != nil && primary.State != topology.Down, Keys: Unknown,
-			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.MoveTarget, UnderReplicated: p.UnderReplicated,
+			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget, UnderReplicated: assignment.UnderReplicated,
 		}
-		shardCounts[p.Primary]++
-		if p.MoveTarget != 0 {
+		shardCounts[assignment.Primary]++
+		if assignment.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: p.MoveID, Shard: i, From: p.Primary, To: p.MoveTarget, Reason: MoveReason(&p), KeysLeft: Unknown,
+				ID: assignment.MoveID, Shard: i, From: assignment.Primary, To: assignment.MoveTarget, Reason: MoveReason(&assignment), KeysLeft: Unknown,
 				BytesLeft: Unknown,
 			})
 		}
 	}
-	for i := range d.Members {
-		m := &d.Members[i]
+	for i := range topo.Members {
+		m := &topo.Members[i]
 		st.Nodes[i] = NodeStatus{
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
 			Host: m.Host, ClientPort: m.ClientPort, ClusterModePort: m.ClusterModePort, GossipPort: m.GossipPort,
@@ -324,15 +324,15 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness,
 				Restarting: m.Restarting},
 		}
-		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
-		for _, c := range slices.Backward(m.Stale[:]) {
-			if replica := d.Member(c.Member); replica != nil && replica.State != topology.Down {
+		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(topo, m)
+		for _, stale := range slices.Backward(m.Stale[:]) {
+			if replica := topo.Member(stale.Member); replica != nil && replica.State != topology.Down {
 				st.Nodes[i].StaleAt = replica.Number
 			}
 		}
 		underReplicated := func(a topology.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
-		if replica := d.Member(m.DiskReplica); replica != nil && replica.State != topology.Down &&
-			!slices.ContainsFunc(d.Assignments, underReplicated) {
+		if replica := topo.Member(m.DiskReplica); replica != nil && replica.State != topology.Down &&
+			!slices.ContainsFunc(topo.Assignments, underReplicated) {
 			st.Nodes[i].StoredAt = replica.Number
 		}
 	}
@@ -340,16 +340,16 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 }
 
 // replicasOf returns the in-sync replicas of m, and the members that are receiving a full sync from m.
-func replicasOf(d *topology.Topology, m *topology.Member) (inSync, syncing []topology.MemberNumber) {
+func replicasOf(topo *topology.Topology, m *topology.Member) (inSync, syncing []topology.MemberNumber) {
 	inSync, syncing = []topology.MemberNumber{}, []topology.MemberNumber{}
-	for _, c := range d.InSyncReplicas(m.Number) {
-		inSync = append(inSync, c.Number)
+	for _, replica := range topo.InSyncReplicas(m.Number) {
+		inSync = append(inSync, replica.Number)
 	}
 	if m.State == topology.Down || m.Restarting {
 		return inSync, syncing
 	}
-	for _, n := range placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1) {
-		if !slices.Contains(inSync, n) && needsFullSync(d, m, d.Member(n)) {
+	for _, n := range placement.Replicas(topo.Members, m.Number, topo.ReplicationFactor-1) {
+		if !slices.Contains(inSync, n) && needsFullSync(topo, m, topo.Member(n)) {
 			syncing = append(syncing, n)
 		}
 	}
@@ -358,12 +358,12 @@ func replicasOf(d *topology.Topology, m *topology.Member) (inSync, syncing []top
 
 // needsFullSync reports whether m has shards that the replica still lacks. A replica in a graceful restart receives
 // nothing, and a shard that has a preferred primary is synced only to that node.
-func needsFullSync(d *topology.Topology, m, replica *topology.Member) bool {
+func needsFullSync(topo *topology.Topology, m, replica *topology.Member) bool {
 	missing := func(a topology.Assignment) bool {
 		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) &&
 			(a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
-	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, missing))
+	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(topo.Assignments, missing))
 }
 
 // Unreachable is the state of a node that does not respond but that the catalog has not marked as down, either because

@@ -11,7 +11,7 @@ import (
 
 // setState changes a node's state in the topology, and applies the new topology on the observer nodes.
 func (tc *testCluster) setState(node int, state topology.State, observers ...int) {
-	tc.change(func(d *topology.Topology) { d.Members[node].State = state })
+	tc.change(func(topo *topology.Topology) { topo.Members[node].State = state })
 	for _, i := range observers {
 		tc.applyTopology(i)
 	}
@@ -59,7 +59,7 @@ func TestTransactionIsAtomicAfterEachNodeWasDown(t *testing.T) {
 	first.send(encodeCommand("MSET", local, "written", remote, "written"))
 	tc.await("the remote participant to lock its key", func() bool {
 		locked := make(chan bool)
-		tc.nodes[1].Node.Env.Shards[1].Send(shard.Func(func(e *engine.Engine) { locked <- e.AnyLocked() }))
+		tc.nodes[1].Coordinator.Env.Shards[1].Send(shard.Func(func(e *engine.Engine) { locked <- e.AnyLocked() }))
 		return <-locked
 	})
 

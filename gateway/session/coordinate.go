@@ -35,11 +35,11 @@ type wakeupTimer struct {
 	armed bool
 }
 
-func (a *wakeupTimer) arm() {
-	if conn := a.conn; !a.armed {
-		a.armed = true
+func (t *wakeupTimer) arm() {
+	if conn := t.conn; !t.armed {
+		t.armed = true
 		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() {
-			conn.PostLoop(func() { a.armed = false })
+			conn.PostLoop(func() { t.armed = false })
 		})
 	}
 }
@@ -115,8 +115,8 @@ func (f *inflight) chain(call *saga.Call) bool {
 type driver inflight
 
 // SendRequest implements coordinator.Driver.
-func (d *driver) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
-	return d.s.w.loop.SendSagaRequest(to, o)
+func (d *driver) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
+	return d.s.w.loop.SendSagaRequest(to, req)
 }
 
 // Post implements coordinator.Driver.

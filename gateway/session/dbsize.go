@@ -36,9 +36,9 @@ type dbSizeRequest struct {
 // nodeTally is a node's response. epoch is the epoch of the node's topology, or 0 if the node could not provide a
 // tally.
 type nodeTally struct {
-	node  topology.MemberNumber
-	epoch uint64
-	view  engine.KeyCounts
+	node   topology.MemberNumber
+	epoch  uint64
+	counts engine.KeyCounts
 }
 
 // maxDBSizeRounds is the number of rounds after which DBSIZE falls back to a saga.
@@ -50,102 +50,102 @@ func (f *inflight) isClusterDBSize(cmd *command.Info) bool {
 }
 
 // begin starts a round for the queued requests, unless one is in progress. It is called at the end of an iteration.
-func (z *dbSizer) begin() {
-	if len(z.queued) > 0 && len(z.current) == 0 {
-		z.current, z.queued, z.rounds = z.queued, nil, 0
-		z.poll()
+func (sizer *dbSizer) begin() {
+	if len(sizer.queued) > 0 && len(sizer.current) == 0 {
+		sizer.current, sizer.queued, sizer.rounds = sizer.queued, nil, 0
+		sizer.poll()
 	}
 }
 
-func (z *dbSizer) poll() {
-	w := z.w
+func (sizer *dbSizer) poll() {
+	w := sizer.w
 	w.clock()
-	d := w.srv.Env.Topology.Load()
-	z.prevTallies, z.tallies = z.tallies, z.prevTallies[:0]
-	z.rounds++
-	z.remaining = 1 // keeps the round open until all requests have been sent
-	for i := range d.Members {
-		n := nodeTally{node: d.Members[i].Number}
+	topo := w.srv.Env.Topology.Load()
+	sizer.prevTallies, sizer.tallies = sizer.tallies, sizer.prevTallies[:0]
+	sizer.rounds++
+	sizer.remaining = 1 // keeps the round open until all requests have been sent
+	for i := range topo.Members {
+		tally := nodeTally{node: topo.Members[i].Number}
 		switch {
-		case !slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == n.node }):
+		case !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == tally.node }):
 			continue
-		case n.node != d.Self:
-			if w.loop.RequestKeyCounts(n.node, z, uint64(len(z.tallies))) {
-				z.remaining++
+		case tally.node != topo.Self:
+			if w.loop.RequestKeyCounts(tally.node, sizer, uint64(len(sizer.tallies))) {
+				sizer.remaining++
 			}
 		case !w.fenced:
-			if v, ok := w.srv.Env.Tally.Snapshot(); ok {
-				n.epoch, n.view = d.Epoch, v
+			if v, ok := w.srv.Env.LiveKeyCounter.Snapshot(); ok {
+				tally.epoch, tally.counts = topo.Epoch, v
 			}
 		}
-		z.tallies = append(z.tallies, n)
+		sizer.tallies = append(sizer.tallies, tally)
 	}
-	z.onResponse()
+	sizer.onResponse()
 }
 
 // onResponse is called for each node's response, and once after all requests have been sent.
-func (z *dbSizer) onResponse() {
-	if z.remaining--; z.remaining > 0 {
+func (sizer *dbSizer) onResponse() {
+	if sizer.remaining--; sizer.remaining > 0 {
 		return
 	}
 	switch {
-	case z.coversAllShards() && slices.Equal(z.prevTallies, z.tallies):
-		z.reply()
-	case z.rounds < maxDBSizeRounds:
-		z.poll()
+	case sizer.coversAllShards() && slices.Equal(sizer.prevTallies, sizer.tallies):
+		sizer.reply()
+	case sizer.rounds < maxDBSizeRounds:
+		sizer.poll()
 	default:
-		for _, a := range z.takeCurrent() {
-			a.f.s.poster.runGuarded(func() { a.f.dbSizeBySaga(a) })
+		for _, req := range sizer.takeCurrent() {
+			req.f.s.poster.runGuarded(func() { req.f.dbSizeBySaga(req) })
 		}
 	}
 }
 
 // coversAllShards reports whether the responses cover every shard and were all made under the same topology epoch.
-func (z *dbSizer) coversAllShards() bool {
-	open := int64(0)
-	for i := range z.tallies {
-		if open += z.tallies[i].view.Open; z.tallies[i].epoch == 0 || z.tallies[i].epoch != z.tallies[0].epoch {
+func (sizer *dbSizer) coversAllShards() bool {
+	openShards := int64(0)
+	for i := range sizer.tallies {
+		if openShards += sizer.tallies[i].counts.Open; sizer.tallies[i].epoch == 0 || sizer.tallies[i].epoch != sizer.tallies[0].epoch {
 			return false
 		}
 	}
-	return open == int64(z.w.srv.Env.Slots.Shards())
+	return openShards == int64(sizer.w.srv.Env.Slots.Shards())
 }
 
 // takeCurrent removes and returns the requests that were waiting for this round.
-func (z *dbSizer) takeCurrent() (list []dbSizeRequest) {
-	list, z.current = z.current, nil
+func (sizer *dbSizer) takeCurrent() (list []dbSizeRequest) {
+	list, sizer.current = sizer.current, nil
 	return list
 }
 
-func (z *dbSizer) reply() {
+func (sizer *dbSizer) reply() {
 	out := reply.Writer{}
-	for _, a := range z.takeCurrent() {
+	for _, req := range sizer.takeCurrent() {
 		sum := int64(0)
-		for i := range z.tallies {
-			sum += z.tallies[i].view.Keys[a.db]
+		for i := range sizer.tallies {
+			sum += sizer.tallies[i].counts.Keys[req.db]
 		}
 		out.Buf = out.Buf[:0]
 		out.Int(sum)
-		a.f.s.poster.runGuarded(func() { (*driver)(a.f).Done(a.ticket, out.Buf) })
+		req.f.s.poster.runGuarded(func() { (*driver)(req.f).Done(req.ticket, out.Buf) })
 	}
 }
 
 // Replied implements peer.ReplyHandler.
-func (z *dbSizer) Replied(i uint64, content []byte) {
+func (sizer *dbSizer) Replied(i uint64, content []byte) {
 	if v, epoch, ok := peer.ParseKeyCounts(content); ok {
-		z.tallies[i].epoch, z.tallies[i].view = epoch, v
+		sizer.tallies[i].epoch, sizer.tallies[i].counts = epoch, v
 	}
-	z.onResponse()
+	sizer.onResponse()
 }
 
 // Refused implements peer.ReplyHandler.
-func (z *dbSizer) Refused(uint64, []byte) { z.onResponse() }
+func (sizer *dbSizer) Refused(uint64, []byte) { sizer.onResponse() }
 
 // Deferred implements peer.ReplyHandler.
-func (z *dbSizer) Deferred(uint64, []byte) { z.onResponse() }
+func (sizer *dbSizer) Deferred(uint64, []byte) { sizer.onResponse() }
 
 // Unknown implements peer.ReplyHandler.
-func (z *dbSizer) Unknown(uint64, []byte) { z.onResponse() }
+func (sizer *dbSizer) Unknown(uint64, []byte) { sizer.onResponse() }
 
 // isKeyspaceRead reports whether the command is a keyless read, such as DBSIZE or SCAN, that may be in flight together
 // with others of its kind.
@@ -153,25 +153,25 @@ func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
 	if f.isClusterDBSize(cmd) {
 		return true
 	}
-	_, begins := f.s.Server.Env.StartSlot(&saga.Call{Cmd: cmd, Args: args})
-	return begins && !f.s.Port.ClusterMode
+	_, hasStartSlot := f.s.Server.Env.StartSlot(&saga.Call{Cmd: cmd, Args: args})
+	return hasStartSlot && !f.s.Port.ClusterMode
 }
 
 // queueDBSize queues a DBSIZE for the next round.
 func (f *inflight) queueDBSize(call *saga.Call, ticket uint64) {
-	z := &f.s.w.dbSize
-	z.w = f.s.w
-	z.queued = append(z.queued, dbSizeRequest{f, ticket, call.DB})
+	sizer := &f.s.w.dbSize
+	sizer.w = f.s.w
+	sizer.queued = append(sizer.queued, dbSizeRequest{f, ticket, call.DB})
 }
 
 // dbSizeBySaga runs a DBSIZE as a saga.
-func (f *inflight) dbSizeBySaga(a dbSizeRequest) {
+func (f *inflight) dbSizeBySaga(req dbSizeRequest) {
 	if f.s.poster.closed.Load() {
 		f.s.w.coordinating--
 		return
 	}
 	cmd := f.s.Server.Env.DBSize
-	call := &saga.Call{Cmd: cmd, Args: [][]byte{[]byte(cmd.Name)}, DB: a.db}
+	call := &saga.Call{Cmd: cmd, Args: [][]byte{[]byte(cmd.Name)}, DB: req.db}
 	f.s.router.prepareCall(call, &reply.Writer{Proto: f.s.Conn.W.Proto})
-	f.coordinate(call, a.ticket)
+	f.coordinate(call, req.ticket)
 }

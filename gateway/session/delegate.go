@@ -21,8 +21,8 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 		return false
 	}
 	w, conn := f.s.w, f.s.Conn
-	to, keySlot := w.soleRemotePrimary(call)
-	if to == 0 {
+	primary, keySlot := w.soleRemotePrimary(call)
+	if primary == 0 {
 		return false
 	}
 	w.remote = wire.Request{
@@ -32,12 +32,12 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 	if call.User != nil {
 		w.remote.User = []byte(call.User.Name)
 	}
-	a := f.s.Replies.find(ticket)
-	f.setFlowControl(&w.remote, a)
-	sent := w.loop.Call(to, &w.remote, conn, (*delegatedCall)(f), ticket)
+	pending := f.s.Replies.find(ticket)
+	f.setFlowControl(&w.remote, pending)
+	sent := w.loop.Call(primary, &w.remote, conn, (*delegatedCall)(f), ticket)
 	w.remote.Args = nil // the arguments belong to the connection's input buffer
 	if sent {
-		f.markSent(a)
+		f.markSent(pending)
 	}
 	return sent
 }
@@ -106,9 +106,9 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 			f.fail(ticket, errNodeUnreachable)
 			return
 		}
-		a := s.Replies.find(ticket)
-		f.markReturned(a)
-		call := &saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), DB: r.DB, Allowance: a.allowance}
+		pending := s.Replies.find(ticket)
+		f.markReturned(pending)
+		call := &saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), DB: r.DB, Allowance: pending.allowance}
 		s.router.prepareCall(call, &reply.Writer{Proto: s.Conn.W.Proto})
 		f.coordinate(call, ticket)
 	})
@@ -116,7 +116,7 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 
 // Unknown implements peer.ReplyHandler.
 func (d *delegatedCall) Unknown(ticket uint64, request []byte) {
-	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.CannotWrite() && a.startProbation() {
+	if pending := d.s.Replies.find(ticket); len(request) > 0 && pending != nil && pending.info.CannotWrite() && pending.startProbation() {
 		d.Refused(ticket, request)
 		return
 	}

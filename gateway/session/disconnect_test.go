@@ -44,8 +44,8 @@ func TestClientsDisconnectDuringSagas(t *testing.T) {
 		if got := c.do("EVAL", sum, "2", a, b); got != ":0" {
 			t.Errorf("the sum of the counters is %s, want 0", got)
 		}
-		for i, g := range tc.nodes {
-			tc.await("all clients to be unblocked", func() bool { return g.Server.Stats.Blocked.Load() == 0 })
+		for i, node := range tc.nodes {
+			tc.await("all clients to be unblocked", func() bool { return node.Server.Stats.Blocked.Load() == 0 })
 			if got := tc.dial(i).info("troupe_recovered_panics"); got != "0" {
 				t.Errorf("node %d recovered from %q panics", i, got)
 			}

@@ -66,10 +66,10 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 	req := &s.w.req
 	*req = engine.Request{
 		Cmd: info, DB: s.DB, Slot: keySlot, Key: key, Args: args, Out: out, Now: s.w.clock(),
-		Client: client, MaxElements: env.Slices.MaxInline,
+		Client: client, MaxElements: env.Chunks.MaxInline,
 	}
-	if d := s.inflight.topo; d != nil {
-		req.Epoch = d.Assignments[h.Index].Epoch
+	if topo := s.inflight.topo; topo != nil {
+		req.Epoch = topo.Assignments[h.Index].Epoch
 	}
 	if h != r.locked && !r.lockShard(h) {
 		s.inflight.postToShard(h, req)
@@ -91,7 +91,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 		r.unlockShard()
 		s.inflight.postToShard(h, req)
 	default:
-		s.w.stats.Inline++
+		s.w.stats.InlineCommands++
 		if info.Flags&command.Write != 0 && s.Server.admission.handoffs.started.Load() != handoffsBefore {
 			r.deferReplyForHandoffs(info, start)
 		}
@@ -120,9 +120,9 @@ func (r *router) unlockShard() {
 // runCall runs a multi-shard command. It runs inline if all of its shards are idle, and as a message-driven saga
 // otherwise. runCall fills in the session's fields of the call. If onReply is not nil, it receives the reply instead of
 // the client, on the session's event loop, and the client stays paused until then.
-func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
+func (r *router) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 	s, out := r.s, r.s.Replies.out()
-	if then != nil {
+	if onReply != nil {
 		out = &reply.Writer{Proto: s.Conn.W.Proto}
 	}
 	r.prepareCall(call, out)
@@ -131,18 +131,18 @@ func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	}
 	if s.w.fenced {
 		call.Out.Error(errFenced)
-		r.finish(call.Out, then)
+		r.finish(call.Out, onReply)
 		return
 	}
-	if then == nil && s.inflight.chain(call) {
+	if onReply == nil && s.inflight.chain(call) {
 		return
 	}
 	if r.runInline(call) {
-		r.finish(call.Out, then)
+		r.finish(call.Out, onReply)
 		return
 	}
-	s.Server.Stats.Messages.Add(1)
-	if then == nil && s.inflight.runOnLoop(call) {
+	s.Server.Stats.MessageSagas.Add(1)
+	if onReply == nil && s.inflight.runOnLoop(call) {
 		return
 	}
 	s.FlushStats() // the call may be an INFO, which reads the counters
@@ -156,7 +156,7 @@ func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	if call.Block != nil && s.w.loop != nil && s.Server.Env.LoopSafe(call) {
 		loop = (*driver)(&s.inflight)
 	}
-	s.Server.Sagas.Submit(loop, owned, func() { s.poster.postIfOpen(func() { r.onCallReply(owned.Out, then) }) })
+	s.Server.Sagas.Submit(loop, owned, func() { s.poster.postIfOpen(func() { r.onCallReply(owned.Out, onReply) }) })
 }
 
 // prepareCall fills in the session's fields of a call.
@@ -179,15 +179,15 @@ func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 
 // onCallReply handles the reply of a call that ran as a message-driven saga. The reply is empty if the client has
 // blocked, in which case the event that ends the wait sends the reply.
-func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
+func (r *router) onCallReply(out *reply.Writer, onReply func(*reply.Writer)) {
 	switch s := r.s; {
 	case s.blocked != nil || len(out.Buf) == 0:
-	case then == nil:
+	case onReply == nil:
 		s.replyAndResume(out)
 	default:
 		s.Conn.Resume()
 		s.Replies.ProtectOutput()
-		if r.finish(out, then); !s.Conn.Paused() { // the callback may have paused the client again
+		if r.finish(out, onReply); !s.Conn.Paused() { // the callback may have paused the client again
 			r.finishCommand()
 			s.Replies.applyReplyMode()
 		}
@@ -196,15 +196,15 @@ func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 }
 
 // finish passes a reply to onReply. If onReply is nil, the reply is already in the client's output.
-func (r *router) finish(out *reply.Writer, then func(*reply.Writer)) {
-	if then == nil {
+func (r *router) finish(out *reply.Writer, onReply func(*reply.Writer)) {
+	if onReply == nil {
 		return
 	}
-	r.s.Conn.W.After = max(r.s.Conn.W.After, out.After)
+	r.s.Conn.W.WaitForPosition = max(r.s.Conn.W.WaitForPosition, out.WaitForPosition)
 	if out.Errs > 0 {
 		r.s.w.stats.CountErrors(nil, out.Buf, out.Errs)
 	}
-	then(out)
+	onReply(out)
 }
 
 // runInline tries to run the call on this goroutine and reports whether it completed. A panic in the program results in
@@ -237,7 +237,7 @@ func (r *router) runLocal(info *command.Info, args [][]byte) {
 	s, c := r.s, &r.s.w.local
 	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
 	r.unlockShard()
-	if s.Server.unknownElsewhere(info) {
+	if s.Server.unsupportedByPeer(info) {
 		c.Out.Error(saga.ErrUnsupported)
 		return
 	}
@@ -305,7 +305,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 		out.Null() // a placeholder, which splice replaces
 		return
 	}
-	if s.Server.unknownElsewhere(cmd) {
+	if s.Server.unsupportedByPeer(cmd) {
 		out.Error(saga.ErrUnsupported)
 		return
 	}

@@ -5,9 +5,9 @@ import "time"
 const (
 	// drainIdleTime is how long DrainClients waits before it closes idle connections. Clients in a transaction get
 	// twice as long.
-	dismissIdleTime = 100 * time.Millisecond
+	drainIdleTime = 100 * time.Millisecond
 	// drainTimeout is how long DrainClients waits for clients that have a reply pending.
-	dismissTimeout = 2 * time.Second
+	drainTimeout = 2 * time.Second
 )
 
 // DrainClients closes all client connections and rejects new ones. It must be called before the node leaves the
@@ -19,19 +19,19 @@ const (
 // would not receive.
 func (srv *Server) DrainClients() {
 	srv.admission.draining.Store(true)
-	for began := time.Now(); time.Since(began) < dismissTimeout; time.Sleep(time.Millisecond) {
-		left, waited := 0, time.Since(began)
+	for began := time.Now(); time.Since(began) < drainTimeout; time.Sleep(time.Millisecond) {
+		remaining, waited := 0, time.Since(began)
 		for _, c := range srv.Clients() {
 			info := c.Info()
 			// SHUTDOWN gets no reply; its connection closes when the node stops.
-			if info.Command == "shutdown" && waited > 3*dismissIdleTime {
+			if info.Command == "shutdown" && waited > 3*drainIdleTime {
 				continue
 			}
-			if left++; info.Blocked || waited > dismissIdleTime {
+			if remaining++; info.Blocked || waited > drainIdleTime {
 				c.Conn.Post(func() { c.closeIfIdle(waited) })
 			}
 		}
-		if left == 0 {
+		if remaining == 0 {
 			return
 		}
 	}
@@ -44,7 +44,7 @@ func (s *Session) closeIfIdle(waited time.Duration) {
 	case b != nil && b.block.Waiter.Claim():
 		b.cleanUp()
 	case s.input.held && s.Replies.len() == 0: // held by CLIENT PAUSE
-	case s.Conn.Paused(), waited <= dismissIdleTime, s.tx.inProgress() && waited <= 2*dismissIdleTime:
+	case s.Conn.Paused(), waited <= drainIdleTime, s.tx.inProgress() && waited <= 2*drainIdleTime:
 		return
 	}
 	s.Conn.CloseAfterReply()

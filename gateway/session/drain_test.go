@@ -30,7 +30,7 @@ func TestDrainClientsWaitsForReplies(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	slow, quiet, busy := tc.dial(0), tc.dial(0), make(chan struct{})
 	quiet.expect("MULTI", "+OK")
-	tc.nodes[1].Node.Env.Shards[1].Send(shard.Func(func(*engine.Engine) {
+	tc.nodes[1].Coordinator.Env.Shards[1].Send(shard.Func(func(*engine.Engine) {
 		close(busy)
 		_, _ = quiet.value() // blocks until the connection is closed
 		time.Sleep(200 * time.Millisecond)

@@ -82,31 +82,31 @@ func (f *inflight) reroute(c keyCommand) {
 
 // send sends a command to a shard on another node. It returns false if there is no connection to that node or the node
 // is too slow.
-func (f *inflight) send(to *topology.Assignment, c *keyCommand, ticket uint64) bool {
+func (f *inflight) send(assigned *topology.Assignment, c *keyCommand, ticket uint64) bool {
 	w, conn := f.s.w, f.s.Conn
 	w.remote = wire.Request{
-		Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client,
+		Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: assigned.Epoch, Client: c.client,
 	}
-	a := f.s.Replies.find(ticket)
-	f.setFlowControl(&w.remote, a)
-	ok := w.loop.Forward(to.Primary, &w.remote, conn, f, ticket)
+	pending := f.s.Replies.find(ticket)
+	f.setFlowControl(&w.remote, pending)
+	ok := w.loop.Forward(assigned.Primary, &w.remote, conn, f, ticket)
 	w.remote.Args = nil // the arguments belong to the connection's input buffer
 	if ok {
-		f.markSent(a)
+		f.markSent(pending)
 	}
 	return ok
 }
 
 // markSent records that a command has been sent to its shard. markReturned records that it has been answered or
 // refused.
-func (f *inflight) markSent(a *pendingReply) {
-	a.sent = true
+func (f *inflight) markSent(pending *pendingReply) {
+	pending.sent = true
 	f.sent++
 }
 
-func (f *inflight) markReturned(a *pendingReply) {
-	if a.sent {
-		a.sent = false
+func (f *inflight) markReturned(pending *pendingReply) {
+	if pending.sent {
+		pending.sent = false
 		f.sent--
 		f.scheduleRetry()
 	}
@@ -131,11 +131,11 @@ func (f *inflight) Refused(ticket uint64, request []byte) {
 
 // Unknown implements peer.ReplyHandler. A read-only command cannot have changed anything, so it may be resent.
 func (f *inflight) Unknown(ticket uint64, request []byte) {
-	a := f.s.Replies.find(ticket)
-	if reads := a != nil && a.info.CannotWrite(); reads && len(request) > 0 && a.startProbation() {
+	pending := f.s.Replies.find(ticket)
+	if readOnly := pending != nil && pending.info.CannotWrite(); readOnly && len(request) > 0 && pending.startProbation() {
 		f.Refused(ticket, request)
 		return
-	} else if reads {
+	} else if readOnly {
 		f.s.poster.runGuarded(func() { f.fail(ticket, errNodeDown) })
 		return
 	}
@@ -146,24 +146,24 @@ func (f *inflight) Unknown(ticket uint64, request []byte) {
 // so. The read itself may have crashed the node, and must not do the same to the promoted replica. It is therefore
 // resent only once, under the limits of engine.Probation. A script is never resent, because those limits do not bound
 // its cost.
-func (a *pendingReply) startProbation() bool {
-	if a.allowance == engine.Probation || a.info.Flags&command.NoScript != 0 {
+func (p *pendingReply) startProbation() bool {
+	if p.allowance == engine.Probation || p.info.Flags&command.NoScript != 0 {
 		return false
 	}
-	a.allowance = engine.Probation
+	p.allowance = engine.Probation
 	return true
 }
 
 // retry queues a command to be resent. The command must own its memory.
 func (f *inflight) retry(ticket uint64, c keyCommand) {
-	a := f.s.Replies.find(ticket)
-	if a == nil || f.s.poster.closed.Load() {
+	pending := f.s.Replies.find(ticket)
+	if pending == nil || f.s.poster.closed.Load() {
 		return
 	}
 	now := time.Now()
-	if a.deadline.IsZero() {
-		a.deadline = now.Add(routeTimeout)
-	} else if now.After(a.deadline) {
+	if pending.deadline.IsZero() {
+		pending.deadline = now.Add(routeTimeout)
+	} else if now.After(pending.deadline) {
 		f.fail(ticket, errNodeUnreachable)
 		return
 	}
@@ -171,12 +171,12 @@ func (f *inflight) retry(ticket uint64, c keyCommand) {
 		f.retries = &retryQueue{}
 	}
 	list := f.retries.list
-	at := len(list)
-	for at > 0 && list[at-1].ticket > ticket {
-		at--
+	index := len(list)
+	for index > 0 && list[index-1].ticket > ticket {
+		index--
 	}
-	f.retries.list = slices.Insert(list, at, retry{c, ticket})
-	f.markReturned(a)
+	f.retries.list = slices.Insert(list, index, retry{c, ticket})
+	f.markReturned(pending)
 	f.scheduleRetry()
 }
 
@@ -209,11 +209,11 @@ func (f *inflight) retryAll() {
 	f.burst++
 	for next := f.s.Replies.first; len(r.list) > 0; {
 		first := r.list[0]
-		if a := f.s.Replies.find(first.ticket); a.deferred {
+		if pending := f.s.Replies.find(first.ticket); pending.deferred {
 			if f.s.Replies.backlogged(first.ticket == next) {
 				break
 			}
-			a.deferred, a.deadline = false, time.Now().Add(routeTimeout)
+			pending.deferred, pending.deadline = false, time.Now().Add(routeTimeout)
 		}
 		if first.ticket == next {
 			next++
@@ -267,18 +267,18 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
-	a := f.s.Replies.find(r.ticket)
+	pending := f.s.Replies.find(r.ticket)
 	f.postOwned(h, &engine.Request{
 		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,
-		Client: r.client, Limits: a.allowance,
+		Client: r.client, Limits: pending.allowance,
 	}, r.ticket)
-	f.markSent(a)
+	f.markSent(pending)
 	return "", true
 }
 
 // isDown reports whether a member of topo is down or suspected. It also returns true for a node that has left the
 // cluster, whose shards have moved.
-func (srv *Server) isDown(d *topology.Topology, number topology.MemberNumber) bool {
-	m := d.Member(number)
+func (srv *Server) isDown(topo *topology.Topology, number topology.MemberNumber) bool {
+	m := topo.Member(number)
 	return m == nil || m.State == topology.Down || srv.PeerNet.Suspected(number)
 }

@@ -54,9 +54,9 @@ func (tc *testCluster) move(r *rand.Rand) {
 	index := r.IntN(testShards)
 	from := int(tc.topo.Assignments[index].Primary) - 1
 	to := (from + 1 + r.IntN(2)) % 3
-	tc.change(func(d *topology.Topology) {
-		p := &d.Assignments[index]
-		p.Primary, p.Epoch, p.LostAt = topology.MemberNumber(to+1), p.Epoch+1, int64(d.Epoch)
+	tc.change(func(topo *topology.Topology) {
+		p := &topo.Assignments[index]
+		p.Primary, p.Epoch, p.LostAt = topology.MemberNumber(to+1), p.Epoch+1, int64(topo.Epoch)
 	})
 	tc.applyTopology(from)
 	tc.settle(from, index)
@@ -92,19 +92,19 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, emp
 			last[k]++
 		}
 		c.send(in)
-		sofar := last
+		expected := last
 		for _, k := range order {
-			sofar[k]--
+			expected[k]--
 		}
 		for _, k := range order {
-			sofar[k]++
+			expected[k]++
 			commands++
 			switch got := c.read(); got {
 			case "nil":
 				empties++
-			case fmt.Sprint("$", sofar[k]-1):
+			case fmt.Sprint("$", expected[k]-1):
 			default:
-				c.t.Errorf("client %d: SET key%d %d GET replied %.100q", writer, k, sofar[k], got)
+				c.t.Errorf("client %d: SET key%d %d GET replied %.100q", writer, k, expected[k], got)
 				return commands, empties
 			}
 		}
@@ -117,7 +117,7 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, emp
 func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
-		c, later := tc.dial(0), tc.dial(0)
+		c, second := tc.dial(0), tc.dial(0)
 		dead, remoteKey, localKey := keyAt(1, 1), keyAt(2, 1), keyAt(0, 1)
 		stopped := make(chan struct{})
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
@@ -141,8 +141,8 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 		// Until the node is marked as down, commands for it are retried.
 		c.send(encodeCommand("SET", dead, "y"))
 		c.send(encodeCommand("GET", remoteKey))
-		later.send(encodeCommand("GET", dead))
-		tc.change(func(d *topology.Topology) { d.Members[1].State = topology.Down })
+		second.send(encodeCommand("GET", dead))
+		tc.change(func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
 		tc.applyTopology(0)
 		tc.applyTopology(2)
 		for _, want := range []string{"-CLUSTERDOWN", "$x"} {
@@ -150,7 +150,7 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 				t.Errorf("got %q, want prefix %q", got, want)
 			}
 		}
-		if got := later.read(); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		if got := second.read(); !strings.HasPrefix(got, "-CLUSTERDOWN") {
 			t.Errorf("a read replied %q, want CLUSTERDOWN", got)
 		}
 		began := time.Now()
@@ -168,8 +168,8 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 func TestCommandsWaitForFailover(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
-		tc.change(func(d *topology.Topology) {
-			d.ReplicationFactor, d.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
+		tc.change(func(topo *topology.Topology) {
+			topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 		})
 		for i := range tc.nodes {
 			tc.applyTopology(i)
@@ -189,14 +189,14 @@ func TestCommandsWaitForFailover(t *testing.T) {
 		<-stopped
 		c.send(
 			slices.Concat(encodeCommand("SET", lost, "x"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
-		tc.change(func(d *topology.Topology) { d.Members[1].State = topology.Down })
+		tc.change(func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
 		tc.applyTopology(0)
 		tc.applyTopology(2)
 		time.Sleep(20 * time.Millisecond)
-		tc.change(func(d *topology.Topology) {
-			d.Members[1].InSync, d.Members[1].IncarnationID = [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
-			for i := range d.Assignments {
-				if p := &d.Assignments[i]; p.Primary == 2 {
+		tc.change(func(topo *topology.Topology) {
+			topo.Members[1].InSync, topo.Members[1].IncarnationID = [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
+			for i := range topo.Assignments {
+				if p := &topo.Assignments[i]; p.Primary == 2 {
 					p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
 				}
 			}
@@ -232,11 +232,11 @@ func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 			c.send(slices.Concat(encodeCommand("SET", key, "x"), encodeCommand("GET", key),
 				encodeCommand("SET", other, "x")))
 			waiting(1)
-			tc.change(func(d *topology.Topology) {
-				d.Members = append(d.Members[:1], d.Members[2:]...)
-				for i := range d.Assignments {
-					if p := &d.Assignments[i]; p.Primary == 2 {
-						p.Primary, p.Epoch, p.LostAt = 3, p.Epoch+1, int64(d.Epoch)
+			tc.change(func(topo *topology.Topology) {
+				topo.Members = append(topo.Members[:1], topo.Members[2:]...)
+				for i := range topo.Assignments {
+					if p := &topo.Assignments[i]; p.Primary == 2 {
+						p.Primary, p.Epoch, p.LostAt = 3, p.Epoch+1, int64(topo.Epoch)
 					}
 				}
 			})
@@ -262,7 +262,7 @@ func TestCommandForUnopenedShardTimesOut(t *testing.T) {
 	c := tc.dial(0)
 	lost, localKey := keyAt(1, 1), keyAt(0, 1)
 	// Only node 1 learns that the shard has a newer epoch on node 2.
-	tc.change(func(d *topology.Topology) { d.Assignments[1].Epoch = 9 })
+	tc.change(func(topo *topology.Topology) { topo.Assignments[1].Epoch = 9 })
 	tc.applyTopology(0)
 	began := time.Now()
 	c.expect("SET "+localKey+" x", "+OK")

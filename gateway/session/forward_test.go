@@ -20,11 +20,11 @@ import (
 func TestPipelinesKeepTheirOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range tc.nodes {
-			all.Go(func() { mixedPipeline(tc.dial(i), i, 2000) })
+			wg.Go(func() { mixedPipeline(tc.dial(i), i, 2000) })
 		}
-		all.Wait()
+		wg.Wait()
 	})
 }
 
@@ -61,13 +61,13 @@ func mixedPipeline(c *rawClient, seed, n int) {
 			add("-ERR wrong number of arguments for 'get' command", "GET", k, k)
 		case 10:
 			other := fmt.Sprintf("p%d.%d", seed, r.IntN(40))
-			there := 0
+			existing := 0
 			for _, key := range []string{k, other} {
 				if counters[key] > 0 {
-					there++
+					existing++
 				}
 			}
-			add(fmt.Sprint(":", there), "EXISTS", k, other)
+			add(fmt.Sprint(":", existing), "EXISTS", k, other)
 		case 11:
 			counters[k] = i + 1
 			add("+OK", "SET", k, fmt.Sprint(i+1))
@@ -87,7 +87,7 @@ func mixedPipeline(c *rawClient, seed, n int) {
 // withLockedShard holds a shard's mailbox lock while f runs. f can call waiting to wait until n requests are queued on
 // the shard.
 func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))) {
-	h := tc.nodes[i].Node.Env.Shards[index]
+	h := tc.nodes[i].Coordinator.Env.Shards[index]
 	for !h.TryLock() {
 		runtime.Gosched()
 	}
@@ -188,9 +188,9 @@ func TestLargeValuesAcrossNodes(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range tc.nodes {
-			all.Go(func() {
+			wg.Go(func() {
 				c := tc.dial(i)
 				var in []byte
 				for j := range 2 {
@@ -216,7 +216,7 @@ func TestLargeValuesAcrossNodes(t *testing.T) {
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 	})
 }
 
@@ -239,8 +239,8 @@ func TestRESP3AcrossNodes(t *testing.T) {
 				"SADD "+k+" m", ":1",
 				"SMEMBERS "+k, "~[$m]",
 			)
-			old := tc.dial(i)
-			old.expect("SMEMBERS "+k, "*[$m]") // a RESP2 client that shares the event loop and peer connection
+			resp2 := tc.dial(i)
+			resp2.expect("SMEMBERS "+k, "*[$m]") // a RESP2 client that shares the event loop and peer connection
 		}
 	}
 }

@@ -34,20 +34,20 @@ func (srv *Server) ReportFullShards(node topology.MemberNumber, shards []int) {
 		f.reports = map[topology.MemberNumber]fullShardsReport{}
 	}
 	f.reports[node] = fullShardsReport{shards, now + fullReportTTLMillis}
-	var all []int
+	var full []int
 	for _, report := range f.reports {
 		if report.expires >= now {
-			all = append(all, report.shards...)
+			full = append(full, report.shards...)
 		}
 	}
-	slices.Sort(all)
+	slices.Sort(full)
 	for {
 		old := srv.Limits.Load()
-		if slices.Equal(old.FullShards, all) {
+		if slices.Equal(old.FullShards, full) {
 			return
 		}
 		next := *old
-		if next.FullShards = all; srv.Limits.CompareAndSwap(old, &next) {
+		if next.FullShards = full; srv.Limits.CompareAndSwap(old, &next) {
 			return
 		}
 	}

@@ -40,7 +40,7 @@ func (h *handoffs) begin() uint64 {
 // end records that the client of a handoff has been served or has blocked again.
 func (h *handoffs) end(n uint64) {
 	h.mu.Lock()
-	h.active = slices.DeleteFunc(h.active, func(o uint64) bool { return o == n })
+	h.active = slices.DeleteFunc(h.active, func(other uint64) bool { return other == n })
 	due := h.takeReady()
 	h.mu.Unlock()
 	for _, f := range due {
@@ -96,14 +96,14 @@ func afterQueued(h *shard.Handle, f func()) {
 func (r *router) deferReplyForHandoffs(info *command.Info, start int) {
 	s := r.s
 	out := s.Replies.out()
-	reply, after := slices.Clone(out.Buf[start:]), out.After
+	reply, position := slices.Clone(out.Buf[start:]), out.WaitForPosition
 	out.Buf = out.Buf[:start]
 	r.unlockShard()
 	ticket := s.inflight.begin(info)
 	s.Replies.pauseUntilDrained()
 	s.Server.admission.handoffs.after(func() {
 		s.poster.postIfOpen(func() {
-			s.Conn.W.After = max(s.Conn.W.After, after)
+			s.Conn.W.WaitForPosition = max(s.Conn.W.WaitForPosition, position)
 			s.inflight.complete(ticket, reply)
 		})
 	})

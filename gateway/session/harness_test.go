@@ -59,24 +59,24 @@ func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(nod
 			0, testShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // enables prefetching even with few keys
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
-		g, err := server.Start(cfg)
+		node, err := server.Start(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { tc.stop(i) })
-		tc.nodes = append(tc.nodes, g)
+		tc.nodes = append(tc.nodes, node)
 		tc.topo.Members = append(tc.topo.Members, topology.Member{
 			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
 			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
+			ClientPort: node.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
 	for i := range tc.nodes {
 		tc.applyTopology(i)
 	}
-	for _, g := range tc.nodes {
+	for _, node := range tc.nodes {
 		for _, m := range tc.topo.Members {
-			tc.await("a peer connection to "+m.Name, func() bool { return g.Connected(m.Number) })
+			tc.await("a peer connection to "+m.Name, func() bool { return node.Connected(m.Number) })
 		}
 	}
 	return tc
@@ -104,13 +104,13 @@ func (tc *testCluster) applyTopology(i int) {
 	if tc.stopped[i] {
 		return
 	}
-	mine := *tc.topo
-	mine.Self = topology.MemberNumber(i + 1)
-	tc.nodes[i].ApplyTopology(&mine)
+	topo := *tc.topo
+	topo.Self = topology.MemberNumber(i + 1)
+	tc.nodes[i].ApplyTopology(&topo)
 }
 
 // change creates the next topology without applying it on any node.
-func (tc *testCluster) change(f func(d *topology.Topology)) {
+func (tc *testCluster) change(f func(topo *topology.Topology)) {
 	next := *tc.topo
 	next.Epoch++
 	next.Members = append([]topology.Member(nil), next.Members...)
@@ -129,9 +129,9 @@ func (tc *testCluster) settle(i, index int) {
 var testSlots = topology.EvenSlots(testShards)
 
 // keyAt returns a key that belongs to the given shard. Each variant yields a different key.
-func keyAt(index, which int) string {
+func keyAt(index, variant int) string {
 	for i := 0; ; i++ {
-		k := fmt.Sprintf("key%d.%d", which, i)
+		k := fmt.Sprintf("key%d.%d", variant, i)
 		if testSlots.Shard(slot.Of([]byte(k))) == index {
 			return k
 		}
@@ -220,11 +220,11 @@ func (c *rawClient) do(list ...string) string {
 // expect takes pairs of command and reply. It sends the commands as one pipeline and checks the replies.
 func (c *rawClient) expect(pairs ...string) {
 	c.t.Helper()
-	var all []byte
+	var pipeline []byte
 	for i := 0; i < len(pairs); i += 2 {
-		all = append(all, encodeCommand(strings.Fields(pairs[i])...)...)
+		pipeline = append(pipeline, encodeCommand(strings.Fields(pairs[i])...)...)
 	}
-	c.send(all)
+	c.send(pipeline)
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i+1] == "" {
 			continue // no reply is expected

@@ -54,19 +54,19 @@ func (f *inflight) begin(info *command.Info) (ticket uint64) {
 // complete handles the reply to an in-flight command. It runs on the session's event loop.
 func (f *inflight) complete(ticket uint64, out []byte) {
 	s, r := f.s, &f.s.Replies
-	a := r.find(ticket)
-	if a == nil || s.poster.closed.Load() {
+	pending := r.find(ticket)
+	if pending == nil || s.poster.closed.Load() {
 		return
 	}
-	f.markReturned(a)
-	s.finishTiming(a.timing)
-	if a.flushInvalidations != nil {
-		a.flushInvalidations()
+	f.markReturned(pending)
+	s.finishTiming(pending.timing)
+	if pending.flushInvalidations != nil {
+		pending.flushInvalidations()
 	}
-	a.timing, a.flushInvalidations = nil, nil
+	pending.timing, pending.flushInvalidations = nil, nil
 	if len(out) > 0 && out[0] == '-' {
-		s.w.stats.CountErrors(a.info, out, 1)
-	} else if isExec(a.info) {
+		s.w.stats.CountErrors(pending.info, out, 1)
+	} else if isExec(pending.info) {
 		if n := s.tx.countFailed(out); n > 0 {
 			s.w.stats.CountErrors(nil, out, n)
 		}
@@ -156,7 +156,7 @@ func (f *inflight) canPipeline(args [][]byte) bool {
 
 // postToShard copies a request, posts it to a shard on this node, and pauses the connection until the reply arrives.
 func (f *inflight) postToShard(h *shard.Handle, req *engine.Request) {
-	f.s.Server.Stats.Posted.Add(1)
+	f.s.Server.Stats.PostedCommands.Add(1)
 	owned := *req
 	owned.Args, owned.MaxElements = argbuf.Clone(req.Args), 0
 	ticket := f.begin(f.s.last)

@@ -43,7 +43,7 @@ func (in *input) beginLargeArg(c *eventloop.Conn, w *worker, rest []byte) (consu
 		return 0
 	}
 	w.stats.NetIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
-	in.largeArg.Begin(c, prefix, size+crlfLen, &w.srv.Stats.Arriving)
+	in.largeArg.Begin(c, prefix, size+crlfLen, &w.srv.Stats.PartialArgBytes)
 	return len(rest)
 }
 
@@ -52,12 +52,12 @@ func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
 	if !in.largeArg.Complete(c) {
 		return false
 	}
-	e, all := in.largeArg.Take()
+	e, arg := in.largeArg.Take()
 	in.extents = append(in.extents, e)
-	in.largeArgBytes += len(all)
-	w.stats.NetIn += uint64(len(all))
-	n := len(all) - crlfLen
-	in.parser.Attach(e.Offer(all[:n:n]))
+	in.largeArgBytes += len(arg)
+	w.stats.NetIn += uint64(len(arg))
+	n := len(arg) - crlfLen
+	in.parser.Attach(e.Offer(arg[:n:n]))
 	return true
 }
 

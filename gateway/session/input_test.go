@@ -8,14 +8,14 @@ import (
 )
 
 // This helper returns an n-byte string whose contents depend on seed.
-func dbSizeRequest(seed, n int) string {
+func sizedString(seed, n int) string {
 	piece := fmt.Sprintf("%d,", seed)
 	return strings.Repeat(piece, n/len(piece)+1)[:n]
 }
 
 // largeCommands returns commands that store large arguments, and their expected replies. i varies the keys and values.
 func largeCommands(key func(i int) string, i int) (commands [][]string, replies []string) {
-	a, b := dbSizeRequest(i, 33_000), dbSizeRequest(i+1, 300_000)
+	a, b := sizedString(i, 33_000), sizedString(i+1, 300_000)
 	k, l := key(2*i), key(2*i+1)
 	for _, c := range [][]string{
 		{"SET", k, b}, {"+OK"}, {"GETSET", k, a}, {"$" + b}, {"APPEND", k, b}, {":333000"}, {"GET", k}, {"$" + a + b},
@@ -72,7 +72,7 @@ func TestLargeArgs(t *testing.T) {
 			}
 		}
 		tc.await("all large arguments to be complete", func() bool {
-			return tc.nodes[0].Server.Stats.Arriving.Load() == 0
+			return tc.nodes[0].Server.Stats.PartialArgBytes.Load() == 0
 		})
 	})
 }
@@ -82,13 +82,13 @@ func TestLargeArgs(t *testing.T) {
 func TestPartialLargeArg(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 1, portable)
-		arriving := &tc.nodes[0].Server.Stats.Arriving
+		arriving := &tc.nodes[0].Server.Stats.PartialArgBytes
 		const announced, sent = 500_000_000, 100_000
 		var clients []*rawClient
 		for i := range 40 {
 			c := tc.dial(0)
 			c.send(fmt.Appendf(encodeCommand("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s",
-				announced, dbSizeRequest(i, sent)))
+				announced, sizedString(i, sent)))
 			c.read()
 			clients = append(clients, c)
 		}

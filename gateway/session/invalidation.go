@@ -42,7 +42,7 @@ type Tracker interface {
 // batchInvalidations starts an invalidation batch for the keys of a call that may write. It returns nil if no batch was
 // started.
 func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
-	if c := w.srv.Tracker; c == nil || !c.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
+	if tracker := w.srv.Tracker; tracker == nil || !tracker.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
 		return nil
 	}
 	var keys []string
@@ -107,16 +107,16 @@ type invalidationQueue struct {
 // Invalidate queues an invalidation for the client. It is delivered after all replies that are in flight, because those
 // may contain values read before the change. It may be called from any goroutine.
 func (s *Session) Invalidate(inv Invalidation) {
-	t := &s.poster.invalidations
-	t.mu.Lock()
-	if t.keys += len(inv.Keys); inv.Keys == nil && inv.BrokenRedirect == 0 || t.keys > maxPendingInvalidations {
+	q := &s.poster.invalidations
+	q.mu.Lock()
+	if q.keys += len(inv.Keys); inv.Keys == nil && inv.BrokenRedirect == 0 || q.keys > maxPendingInvalidations {
 		inv.Redirected = inv.Redirected ||
-			slices.ContainsFunc(t.list, func(s Invalidation) bool { return s.Redirected })
-		t.list, t.keys, inv.Keys, inv.BrokenRedirect = t.list[:0], 0, nil, 0
+			slices.ContainsFunc(q.list, func(s Invalidation) bool { return s.Redirected })
+		q.list, q.keys, inv.Keys, inv.BrokenRedirect = q.list[:0], 0, nil, 0
 	}
-	t.list = append(t.list, inv)
-	first := t.pending.CompareAndSwap(false, true)
-	t.mu.Unlock()
+	q.list = append(q.list, inv)
+	first := q.pending.CompareAndSwap(false, true)
+	q.mu.Unlock()
 	if first {
 		s.poster.postIfOpen(func() {
 			s.Conn.BorrowBuffer()
@@ -133,19 +133,19 @@ func (s *Session) flushInvalidations() {
 		r.len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
 	}
-	t := &s.poster.invalidations
-	t.mu.Lock()
-	list := t.list
-	t.list, t.keys = nil, 0
-	t.pending.Store(false)
-	t.mu.Unlock()
+	q := &s.poster.invalidations
+	q.mu.Lock()
+	list := q.list
+	q.list, q.keys = nil, 0
+	q.pending.Store(false)
+	q.mu.Unlock()
 	s.Conn.AwaitCommit()
 	out := s.Replies.out()
-	from := len(out.Buf)
+	start := len(out.Buf)
 	for i := range list {
 		list[i].write(out, s.Subs > 0)
 	}
-	s.w.stats.NetOut += uint64(len(out.Buf) - from)
+	s.w.stats.NetOut += uint64(len(out.Buf) - start)
 	if s.Replies.markImmediate(); s.Replies.len() == 0 {
 		s.Replies.ProtectOutput()
 	}
@@ -161,31 +161,31 @@ const invalidateChannel = "__redis__:invalidate"
 
 // write writes the invalidation as a RESP3 push message, or as a pub/sub message for a subscribed RESP2 client that is
 // a redirect target. Other RESP2 clients cannot receive invalidations.
-func (t *Invalidation) write(w *reply.Writer, subscribed bool) {
+func (inv *Invalidation) write(w *reply.Writer, subscribed bool) {
 	switch {
-	case t.BrokenRedirect != 0:
+	case inv.BrokenRedirect != 0:
 		if w.Resp3() {
 			w.Push(2)
 			w.BulkString("tracking-redir-broken")
-			w.Int(int64(t.BrokenRedirect))
+			w.Int(int64(inv.BrokenRedirect))
 		}
 		return
 	case w.Resp3():
 		w.Push(2)
 		w.BulkString("invalidate")
-	case t.Redirected && subscribed:
+	case inv.Redirected && subscribed:
 		w.Array(3)
 		w.BulkString("message")
 		w.BulkString(invalidateChannel)
 	default:
 		return
 	}
-	if t.Keys == nil {
+	if inv.Keys == nil {
 		w.Null()
 		return
 	}
-	w.Array(len(t.Keys))
-	for _, key := range t.Keys {
+	w.Array(len(inv.Keys))
+	for _, key := range inv.Keys {
 		w.BulkString(key)
 	}
 }

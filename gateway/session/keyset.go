@@ -18,42 +18,42 @@ const (
 var keySeed = maphash.MakeSeed()
 
 // bitPositions returns the positions of the two bits for a key.
-func (b *keySet) bitPositions(key []byte) (one, two uint32) {
+func (s *keySet) bitPositions(key []byte) (bit1, bit2 uint32) {
 	h := maphash.Bytes(keySeed, key)
 	return uint32(h) & keySetMask, uint32(h>>32) & keySetMask
 }
 
-func (b *keySet) add(key []byte) {
-	if b.bits == nil {
-		b.bits = new([keySetWords]uint64)
+func (s *keySet) add(key []byte) {
+	if s.bits == nil {
+		s.bits = new([keySetWords]uint64)
 	}
-	one, two := b.bitPositions(key)
-	b.bits[one/64] |= 1 << (one % 64)
-	b.bits[two/64] |= 1 << (two % 64)
-	if 2*b.keys < len(b.dirtyWords) {
-		b.dirtyWords[2*b.keys], b.dirtyWords[2*b.keys+1] = uint8(one/64), uint8(two/64)
+	bit1, bit2 := s.bitPositions(key)
+	s.bits[bit1/64] |= 1 << (bit1 % 64)
+	s.bits[bit2/64] |= 1 << (bit2 % 64)
+	if 2*s.keys < len(s.dirtyWords) {
+		s.dirtyWords[2*s.keys], s.dirtyWords[2*s.keys+1] = uint8(bit1/64), uint8(bit2/64)
 	}
-	b.keys++
+	s.keys++
 }
 
-func (b *keySet) mayContain(key []byte) bool {
-	if b.keys == 0 {
+func (s *keySet) mayContain(key []byte) bool {
+	if s.keys == 0 {
 		return false
 	}
-	one, two := b.bitPositions(key)
-	return b.bits[one/64]>>(one%64)&1 != 0 && b.bits[two/64]>>(two%64)&1 != 0
+	bit1, bit2 := s.bitPositions(key)
+	return s.bits[bit1/64]>>(bit1%64)&1 != 0 && s.bits[bit2/64]>>(bit2%64)&1 != 0
 }
 
-func (b *keySet) clear() {
+func (s *keySet) clear() {
 	switch {
-	case b.keys == 0:
+	case s.keys == 0:
 		return
-	case 2*b.keys <= len(b.dirtyWords):
-		for _, at := range b.dirtyWords[:2*b.keys] {
-			b.bits[at] = 0
+	case 2*s.keys <= len(s.dirtyWords):
+		for _, word := range s.dirtyWords[:2*s.keys] {
+			s.bits[word] = 0
 		}
 	default:
-		clear(b.bits[:])
+		clear(s.bits[:])
 	}
-	b.keys = 0
+	s.keys = 0
 }

@@ -63,9 +63,9 @@ func (srv *Server) FinishLoading(open func() error) error {
 	}
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
-	early := srv.clients
-	srv.clients = make(map[uint64]*Session, len(early))
-	for _, s := range early {
+	existing := srv.clients
+	srv.clients = make(map[uint64]*Session, len(existing))
+	for _, s := range existing {
 		s.ID = srv.newClientID() // the ID includes the node number, which is only known now
 		s.revalidateLogin(srv.Limits.Load().Users)
 		srv.clients[s.ID] = s

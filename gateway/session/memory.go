@@ -52,7 +52,9 @@ func (srv *Server) Overhead() Overhead {
 	return o
 }
 
-func (srv *Server) clientBytes() int64 { return srv.Memory.clients.Load() + srv.Stats.Arriving.Load() }
+func (srv *Server) clientBytes() int64 {
+	return srv.Memory.clients.Load() + srv.Stats.PartialArgBytes.Load()
+}
 
 // UsedMemory returns the value of used_memory, which is the node's data plus its overhead.
 func (srv *Server) UsedMemory() int64 { return srv.Env.Memory.Used() + srv.Overhead().Total() }

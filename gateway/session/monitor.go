@@ -17,19 +17,19 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		s.run(info, args)
 		return
 	}
-	shown := argbuf.Clone(stats.Redacted(info, args)) // a shard may take ownership of large arguments
+	redacted := argbuf.Clone(stats.Redacted(info, args)) // a shard may take ownership of large arguments
 	if info.Flags&command.SkipMonitor != 0 {
-		s.feedMonitors(s.DB, shown)
+		s.feedMonitors(s.DB, redacted)
 		s.run(info, args)
 		return
 	}
 	// If EXEC has paused the connection, it reports its queued commands only when it completes, so EXEC itself must be
 	// reported after that. A pipelined EXEC has already reported them.
 	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.len() == 0 {
-		s.router.pendingMonitor = shown
+		s.router.pendingMonitor = redacted
 		return
 	}
-	s.feedMonitors(s.DB, shown)
+	s.feedMonitors(s.DB, redacted)
 }
 
 func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.Hub.FeedMonitors(s, db, args) }

@@ -124,14 +124,14 @@ func exec(s *Session, r *LocalCall) {
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
 		Watches: watches, OnSelect: t.setDB}
-	later := t.postpone(q.commands)
+	postponedCmds := t.postpone(q.commands)
 	t.recordCommands(q.commands)
-	if len(watches) == 0 && len(later) == 0 {
+	if len(watches) == 0 && len(postponedCmds) == 0 {
 		s.countQueue(q.commands, db)
-		ticket, start, from, errs := s.Replies.nextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
+		ticket, start, replyStart, errs := s.Replies.nextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
 		s.router.runCall(call, nil) // runCall copies any data that it needs after returning
 		if r.Out.Errs > errs {
-			t.countFailed(r.Out.Buf[from:])
+			t.countFailed(r.Out.Buf[replyStart:])
 		}
 		if s.input.settings.Slow.Enabled() {
 			s.submitSlowlog(ticket, start, time.Since(start), q.appendSlowlogArgs)
@@ -150,11 +150,11 @@ func exec(s *Session, r *LocalCall) {
 		if s.input.settings.Slow.Enabled() {
 			s.finishTiming(&stats.Timing{Start: start, Args: q.appendSlowlogArgs(nil)})
 		}
-		if len(later) == 0 {
+		if len(postponedCmds) == 0 {
 			s.Conn.W.Raw(out.Buf)
 			return
 		}
-		t.splice(out.Buf, later)
+		t.splice(out.Buf, postponedCmds)
 	})
 }
 
@@ -170,11 +170,11 @@ func (s *Session) countQueue(queue []saga.Queued, db int) {
 }
 
 // flags returns the union of the flags of the queued commands.
-func (q *multiQueue) flags(env *saga.Env) (all command.Flag) {
+func (q *multiQueue) flags(env *saga.Env) (flags command.Flag) {
 	for i := range q.commands {
-		all |= env.FlagsOf(q.commands[i].Cmd, q.commands[i].Args)
+		flags |= env.FlagsOf(q.commands[i].Cmd, q.commands[i].Args)
 	}
-	return all
+	return flags
 }
 
 // checkQueueRestrictions returns an error if the transaction must not run now, and "" otherwise.
@@ -256,6 +256,6 @@ func (srv *Server) unwatch(watches []saga.Watch) {
 }
 
 // appendSlowlogArgs appends the transaction's arguments for SLOWLOG.
-func (q *multiQueue) appendSlowlogArgs(to argbuf.Packed) argbuf.Packed {
-	return stats.AppendLoggedQueue(to, q.commands)
+func (q *multiQueue) appendSlowlogArgs(dst argbuf.Packed) argbuf.Packed {
+	return stats.AppendLoggedQueue(dst, q.commands)
 }

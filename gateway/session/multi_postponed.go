@@ -29,7 +29,7 @@ func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 // postpone returns the commands of a transaction that involve all nodes and must run after it. A node started with
 // --isolated has no peers to wait for, so it postpones them only if one of them is asynchronous or changes state.
 // Function libraries and ACL users must not change while the transaction can still be rolled back.
-func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
+func (t *transaction) postpone(queue []saga.Queued) (postponedCmds []postponed) {
 	s := t.s
 	mustPostpone := func(q saga.Queued) bool {
 		return q.Cmd.Route == command.RouteLocal &&
@@ -40,15 +40,15 @@ func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	}
 	for i := range queue {
 		if q := &queue[i]; q.Cmd.Route == command.RouteLocal && s.Server.isClusterWide(q.Cmd, q.Args) {
-			later = append(later, postponed{i, LocalCall{Cmd: q.Cmd, Args: argbuf.Clone(q.Args), DB: &s.DB}})
+			postponedCmds = append(postponedCmds, postponed{i, LocalCall{Cmd: q.Cmd, Args: argbuf.Clone(q.Args), DB: &s.DB}})
 		}
 	}
-	t.postponing = len(later) > 0
-	return later
+	t.postponing = len(postponedCmds) > 0
+	return postponedCmds
 }
 
 // splice runs the postponed commands and inserts their replies into exec, the reply to EXEC.
-func (t *transaction) splice(exec []byte, later []postponed) {
+func (t *transaction) splice(exec []byte, postponedCmds []postponed) {
 	t.postponing = false
 	v, rest := reply.Parse(exec)
 	if v.Kind != '*' || v.Null() {
@@ -58,11 +58,11 @@ func (t *transaction) splice(exec []byte, later []postponed) {
 	head := append([]byte(nil), exec[:len(exec)-len(rest)]...)
 	parts := make([][]byte, v.Len)
 	for i := range parts {
-		after := skipValue(rest)
-		parts[i] = append([]byte(nil), rest[:len(rest)-len(after)]...)
-		rest = after
+		next := skipValue(rest)
+		parts[i] = append([]byte(nil), rest[:len(rest)-len(next)]...)
+		rest = next
 	}
-	t.runPostponed(later, parts, func() {
+	t.runPostponed(postponedCmds, parts, func() {
 		out := head
 		for _, p := range parts {
 			out = append(out, p...)
@@ -72,11 +72,11 @@ func (t *transaction) splice(exec []byte, later []postponed) {
 }
 
 // runPostponed runs the commands sequentially while the connection is paused.
-func (t *transaction) runPostponed(later []postponed, parts [][]byte, then func()) {
+func (t *transaction) runPostponed(postponedCmds []postponed, parts [][]byte, done func()) {
 	s := t.s
 	s.Conn.Pause()
-	for i := range later {
-		p := &later[i]
+	for i := range postponedCmds {
+		p := &postponedCmds[i]
 		owned := p.call
 		storeReply := func(out *reply.Writer) {
 			parts[p.index] = out.Buf
@@ -87,14 +87,14 @@ func (t *transaction) runPostponed(later []postponed, parts [][]byte, then func(
 		owned.Out = &reply.Writer{Proto: s.Conn.W.Proto}
 		owned.done = func(out *reply.Writer) {
 			storeReply(out)
-			t.runPostponed(later[i+1:], parts, then)
+			t.runPostponed(postponedCmds[i+1:], parts, done)
 		}
 		if s.Server.commands[owned.Cmd.ID].Run(s, &owned); owned.async {
 			return
 		}
 		storeReply(owned.Out)
 	}
-	then()
+	done()
 }
 
 // skipValue returns the bytes that follow the first RESP value in b, including its nested elements.

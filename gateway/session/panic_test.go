@@ -18,21 +18,21 @@ import (
 )
 
 const (
-	internal = "-" + string(reply.ErrInternal)
-	undone   = "-" + string(saga.ErrRolledBack)
+	internal   = "-" + string(reply.ErrInternal)
+	rolledBack = "-" + string(saga.ErrRolledBack)
 )
 
 // panicOnExpiry makes a shard panic when one of its keys expires.
-type tripwire struct{}
+type panicOnExpiry struct{}
 
-func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
+func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 
 // armPanic arranges for the next access to a key on node i to panic.
-func (tc *testCluster) trip(i int, key string) {
+func (tc *testCluster) armPanic(i int, key string) {
 	tc.t.Helper()
-	index := tc.nodes[i].Node.Env.ShardOf([]byte(key))
-	tc.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
-		e.KS.ActiveExpiryOff, e.KS.Events = true, tripwire{}
+	index := tc.nodes[i].Coordinator.Env.ShardOf([]byte(key))
+	tc.nodes[i].Coordinator.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
+		e.KS.ActiveExpiryOff, e.KS.Events = true, panicOnExpiry{}
 	}))
 	tc.settle(i, index)
 	tc.dial(i).expect("SET "+key+" x PX 1", "+OK")
@@ -43,17 +43,17 @@ func (tc *testCluster) trip(i int, key string) {
 func TestPanicOfPostedCommand(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
-		for _, at := range []int{0, 1} {
-			c, bad, good := tc.dial(0), keyAt(at, 1), keyAt(at, 2)
-			tc.trip(at, bad)
-			tc.withLockedShard(at, at, func(waiting func(int)) {
+		for _, node := range []int{0, 1} {
+			c, bad, good := tc.dial(0), keyAt(node, 1), keyAt(node, 2)
+			tc.armPanic(node, bad)
+			tc.withLockedShard(node, node, func(waiting func(int)) {
 				c.send(slices.Concat(encodeCommand("GET", bad), encodeCommand("SET", good, "1"),
 					encodeCommand("GET", good), encodeCommand("PING")))
 				waiting(1)
 			})
 			for _, want := range []string{internal, "+OK", "$1", "+PONG"} {
 				if got := c.read(); got != want {
-					t.Errorf("shard on node %d: got %q, want %q", at+1, got, want)
+					t.Errorf("shard on node %d: got %q, want %q", node+1, got, want)
 				}
 			}
 		}
@@ -91,12 +91,12 @@ func TestPanicWithRepliesPending(t *testing.T) {
 			waiting(1)
 			time.Sleep(10 * time.Millisecond)
 		})
-		for i, want := range []string{"+OK", "+OK", undone, "$2", undone, "$1", "+PONG"} {
+		for i, want := range []string{"+OK", "+OK", rolledBack, "$2", rolledBack, "$1", "+PONG"} {
 			if got := c.read(); got != want {
 				t.Errorf("reply %d is %q, want %q", i, got, want)
 			}
 		}
-		c.expect("STUMBLE "+localKey, undone, "GET "+localKey, "$2")
+		c.expect("STUMBLE "+localKey, rolledBack, "GET "+localKey, "$2")
 	})
 }
 

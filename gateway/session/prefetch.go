@@ -13,7 +13,7 @@ import (
 // the first one, so that the memory of all their keys can be prefetched at once.
 type lookahead struct {
 	list     [shard.MaxPrefetch - 1]parsedCommand
-	at, n    int // list[next:n] has yet to run
+	next, n  int // list[next:n] has yet to run
 	args     [][]byte
 	peakArgs int // highest length of args since releaseArgs
 	keys     shard.Prefetcher
@@ -33,20 +33,20 @@ const (
 )
 
 // reset discards the commands that have not run. They are parsed again from the input later.
-func (a *lookahead) reset() {
-	if a.n == 0 {
+func (l *lookahead) reset() {
+	if l.n == 0 {
 		return
 	}
-	clear(a.list[:a.n])
-	a.at, a.n = 0, 0
-	a.releaseArgs()
+	clear(l.list[:l.n])
+	l.next, l.n = 0, 0
+	l.releaseArgs()
 }
 
 // releaseArgs drops the references to the arguments, whose memory belongs to the input buffer.
-func (a *lookahead) releaseArgs() {
-	clear(a.args[:min(a.peakArgs, cap(a.args))])
-	if a.peakArgs = 0; cap(a.args) > maxReusedPrefetchArgs {
-		a.args = nil
+func (l *lookahead) releaseArgs() {
+	clear(l.args[:min(l.peakArgs, cap(l.args))])
+	if l.peakArgs = 0; cap(l.args) > maxReusedPrefetchArgs {
+		l.args = nil
 	}
 }
 
@@ -57,42 +57,42 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 		s.input.heldArgs = nil
 		return args, 0, nil
 	}
-	a := &s.w.lookahead
-	if a.at < a.n {
-		next := &a.list[a.at]
-		a.at++
+	l := &s.w.lookahead
+	if l.next < l.n {
+		next := &l.list[l.next]
+		l.next++
 		return next.args, next.size, nil
 	}
 	args, n, err = s.input.parser.Next(in, &s.input.limits)
 	if n < len(in) && len(args) > 0 && s.Server.Env.Cold.Load() && s.tx.queue == nil &&
-		a.addKey(s.Server.Env, s.DB, args) {
-		a.parse(s, in[n:])
+		l.addKey(s.Server.Env, s.DB, args) {
+		l.parse(s, in[n:])
 		s.router.unlockShard()
-		a.keys.Fetch()
+		l.keys.Fetch()
 	}
 	return args, n, err
 }
 
 // parse parses the run of single-key commands at the start of in.
-func (a *lookahead) parse(s *Session, in []byte) {
-	a.at, a.n, a.args = 0, 0, a.args[:0]
-	for a.n < len(a.list) && len(a.args) < maxPrefetchArgs {
-		parsed, size := resp.ParseComplete(a.args, in, &s.input.limits)
-		a.peakArgs = max(a.peakArgs, len(parsed))
-		args := parsed[len(a.args):len(parsed):len(parsed)]
-		if size == 0 || !a.addKey(s.Server.Env, s.DB, args) {
+func (l *lookahead) parse(s *Session, in []byte) {
+	l.next, l.n, l.args = 0, 0, l.args[:0]
+	for l.n < len(l.list) && len(l.args) < maxPrefetchArgs {
+		parsed, size := resp.ParseComplete(l.args, in, &s.input.limits)
+		l.peakArgs = max(l.peakArgs, len(parsed))
+		args := parsed[len(l.args):len(parsed):len(parsed)]
+		if size == 0 || !l.addKey(s.Server.Env, s.DB, args) {
 			break
 		}
-		a.args = parsed
-		a.list[a.n] = parsedCommand{args, size}
-		a.n++
+		l.args = parsed
+		l.list[l.n] = parsedCommand{args, size}
+		l.n++
 		in = in[size:]
 	}
 }
 
 // addKey queues a command's key for prefetching if the key is on this node. It returns false for anything but a
 // single-key command, because such a command may change how the following ones are parsed.
-func (a *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
+func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	info := env.Table.Lookup(args[0])
 	if info == nil {
 		return false
@@ -103,7 +103,7 @@ func (a *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	key := args[info.KeyPos]
 	keySlot := slot.Of(key)
 	if h := env.Shards[env.Slots.Shard(keySlot)]; h.RemotePrimary() == 0 {
-		a.keys.Add(h, db, keySlot, key)
+		l.keys.Add(h, db, keySlot, key)
 	}
 	return true
 }
@@ -113,18 +113,18 @@ func (srv *Server) Prefetch(w any, list []eventloop.Input) {
 	if !srv.Env.Cold.Load() {
 		return
 	}
-	a := &w.(*worker).lookahead
+	l := &w.(*worker).lookahead
 	for i := range list {
 		s, ok := list[i].Session.(*Session)
 		if !ok || s.tx.queue != nil {
 			continue // a peer connection, which does its own prefetching, or a client in MULTI
 		}
-		args, size := resp.ParseComplete(a.args[:0], list[i].In, &s.input.limits)
-		a.peakArgs = max(a.peakArgs, len(args))
-		if a.args = args[:0]; size > 0 {
-			a.addKey(srv.Env, s.DB, args)
+		args, size := resp.ParseComplete(l.args[:0], list[i].In, &s.input.limits)
+		l.peakArgs = max(l.peakArgs, len(args))
+		if l.args = args[:0]; size > 0 {
+			l.addKey(srv.Env, s.DB, args)
 		}
 	}
-	a.releaseArgs()
-	a.keys.Fetch()
+	l.releaseArgs()
+	l.keys.Fetch()
 }

@@ -12,8 +12,8 @@ import (
 // because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
-	tc.change(func(d *topology.Topology) {
-		d.ReplicationFactor, d.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
+	tc.change(func(topo *topology.Topology) {
+		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})
 	for i := range tc.nodes {
 		tc.applyTopology(i)
@@ -45,11 +45,11 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 		tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 	})
 	<-stopped
-	tc.change(func(d *topology.Topology) {
-		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID =
+	tc.change(func(topo *topology.Topology) {
+		topo.Members[1].State, topo.Members[1].InSync, topo.Members[1].IncarnationID =
 			topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
-		for i := range d.Assignments {
-			if p := &d.Assignments[i]; p.Primary == 2 {
+		for i := range topo.Assignments {
+			if p := &topo.Assignments[i]; p.Primary == 2 {
 				p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
 			}
 		}

@@ -55,10 +55,10 @@ func (s *Session) Data(in []byte) (consumed int) {
 // runCommands runs the commands in the input. done is false if a command panicked. That command has been consumed and
 // answered, and runCommands must be called again for the remaining ones.
 func (s *Session) runCommands(in []byte) (consumed int, done bool) {
-	at := replyPosition{start: noCommand}
+	pos := replyPosition{start: noCommand}
 	defer func() {
 		if p := recover(); p != nil {
-			s.handlePanic(p, at)
+			s.handlePanic(p, pos)
 		}
 	}()
 	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < eventloop.SoftOutputLimit {
@@ -84,12 +84,12 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			s.rejectHTTP(in)
 			return consumed, true
 		}
-		at = s.Replies.position()
+		pos = s.Replies.position()
 		s.handleCommand(args)
 		if len(s.input.extents) > 0 {
 			s.input.releaseLargeArgs()
 		}
-		at.start = noCommand
+		pos.start = noCommand
 	}
 	return consumed, true
 }

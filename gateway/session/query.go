@@ -42,30 +42,30 @@ type PeerReply struct {
 type PeerReplies []PeerReply
 
 // Each calls f with each response, skipping the nodes that did not respond.
-func (a PeerReplies) Each(f func(from topology.MemberNumber, v reply.Value)) {
-	for i := range a {
-		if a[i].Reply != nil {
-			v, _ := reply.Parse(a[i].Reply)
-			f(a[i].From, v)
+func (rs PeerReplies) Each(f func(from topology.MemberNumber, v reply.Value)) {
+	for i := range rs {
+		if rs[i].Reply != nil {
+			v, _ := reply.Parse(rs[i].Reply)
+			f(rs[i].From, v)
 		}
 	}
 }
 
 // Sum returns the sum of the integer responses.
-func (a PeerReplies) Sum() (sum int64) {
-	a.Each(func(_ topology.MemberNumber, v reply.Value) { sum += v.Int })
+func (rs PeerReplies) Sum() (sum int64) {
+	rs.Each(func(_ topology.MemberNumber, v reply.Value) { sum += v.Int })
 	return sum
 }
 
 // Unresponsive returns a comma-separated list of the nodes that did not respond, or "" if all did.
-func (srv *Server) Unresponsive(a PeerReplies) string {
+func (srv *Server) Unresponsive(replies PeerReplies) string {
 	var names []string
-	for i := range a {
-		if a[i].Reply != nil {
+	for i := range replies {
+		if replies[i].Reply != nil {
 			continue
 		}
-		name := strconv.Itoa(int(a[i].From))
-		if m := srv.Env.Topology.Load().Member(a[i].From); m != nil && m.Name != "" {
+		name := strconv.Itoa(int(replies[i].From))
+		if m := srv.Env.Topology.Load().Member(replies[i].From); m != nil && m.Name != "" {
 			name = m.Name
 		}
 		names = append(names, name)
@@ -88,12 +88,12 @@ func NodeOfClient(id int64) topology.MemberNumber {
 
 // Peers returns the other nodes of the cluster, excluding those that are down.
 func (srv *Server) Peers() (peers []topology.MemberNumber) {
-	d := srv.Env.Topology.Load()
-	if len(d.Members) < 2 || srv.PeerNet == nil {
+	topo := srv.Env.Topology.Load()
+	if len(topo.Members) < 2 || srv.PeerNet == nil {
 		return nil
 	}
-	for i := range d.Members {
-		if m := &d.Members[i]; m.Number != d.Self && m.State != topology.Down {
+	for i := range topo.Members {
+		if m := &topo.Members[i]; m.Number != topo.Self && m.State != topology.Down {
 			peers = append(peers, m.Number)
 		}
 	}
@@ -101,10 +101,10 @@ func (srv *Server) Peers() (peers []topology.MemberNumber) {
 }
 
 // unsupportedByPeer reports whether cmd must run on all nodes but is not supported by one of them.
-func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
-	d := srv.Env.Topology.Load()
-	return d.MixedVersions && srv.commands[cmd.ID].ForPeer != nil &&
-		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
+func (srv *Server) unsupportedByPeer(cmd *command.Info) bool {
+	topo := srv.Env.Topology.Load()
+	return topo.MixedVersions && srv.commands[cmd.ID].ForPeer != nil &&
+		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return topo.LacksCommand(n, cmd.Number) })
 }
 
 // AttachPeerNet connects the server to the peer network. Call it before any peer connection is opened.
@@ -143,23 +143,23 @@ func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 // Query asks the given nodes for their part of a command. It calls done exactly once, on any goroutine, as soon as all
 // nodes have responded, isSufficient returns true for a response, or queryTimeout has elapsed. isSufficient may be nil.
 func (srv *Server) Query(
-	to []topology.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies),
+	nodes []topology.MemberNumber, cmd *command.Info, args [][]byte, isSufficient func(reply.Value) bool, done func(PeerReplies),
 ) {
-	if len(to) == 0 {
-		then(nil)
+	if len(nodes) == 0 {
+		done(nil)
 		return
 	}
-	g := newPendingQuery(to, enough, then)
+	q := newPendingQuery(nodes, isSufficient, done)
 	content := appendQuery(nil, cmd, args)
-	for i, n := range to {
-		srv.PeerNet.Query(n, topicQuery, content, func(response []byte, ok bool) { g.addReply(i, response, ok) })
+	for i, n := range nodes {
+		srv.PeerNet.Query(n, topicQuery, content, func(response []byte, ok bool) { q.addReply(i, response, ok) })
 	}
 }
 
 // pendingQuery collects the responses to a query.
 type pendingQuery struct {
-	enough func(reply.Value) bool
-	then   func(PeerReplies)
+	isSufficient func(reply.Value) bool
+	done         func(PeerReplies)
 
 	mu        sync.Mutex
 	timer     *time.Timer
@@ -168,46 +168,46 @@ type pendingQuery struct {
 	finished  bool
 }
 
-func newPendingQuery(to []topology.MemberNumber, enough func(reply.Value) bool, then func(PeerReplies)) *pendingQuery {
-	g := &pendingQuery{replies: make(PeerReplies, len(to)), remaining: len(to), enough: enough, then: then}
-	for i, n := range to {
-		g.replies[i].From = n
+func newPendingQuery(nodes []topology.MemberNumber, isSufficient func(reply.Value) bool, done func(PeerReplies)) *pendingQuery {
+	q := &pendingQuery{replies: make(PeerReplies, len(nodes)), remaining: len(nodes), isSufficient: isSufficient, done: done}
+	for i, n := range nodes {
+		q.replies[i].From = n
 	}
-	g.mu.Lock() // the timer may fire before it is stored
-	g.timer = time.AfterFunc(queryTimeout, g.finish)
-	g.mu.Unlock()
-	return g
+	q.mu.Lock() // the timer may fire before it is stored
+	q.timer = time.AfterFunc(queryTimeout, q.finish)
+	q.mu.Unlock()
+	return q
 }
 
-func (g *pendingQuery) addReply(i int, response []byte, ok bool) {
-	g.mu.Lock()
-	if g.finished {
-		g.mu.Unlock()
+func (q *pendingQuery) addReply(i int, response []byte, ok bool) {
+	q.mu.Lock()
+	if q.finished {
+		q.mu.Unlock()
 		return
 	}
-	g.remaining--
-	complete := g.remaining == 0
+	q.remaining--
+	complete := q.remaining == 0
 	if ok && len(response) > 0 && !reply.Is(response, reply.ErrInternal) {
-		g.replies[i].Reply = response
-		if g.enough != nil {
+		q.replies[i].Reply = response
+		if q.isSufficient != nil {
 			v, _ := reply.Parse(response)
-			complete = complete || g.enough(v)
+			complete = complete || q.isSufficient(v)
 		}
 	}
-	g.mu.Unlock()
+	q.mu.Unlock()
 	if complete {
-		g.finish()
+		q.finish()
 	}
 }
 
-func (g *pendingQuery) finish() {
-	g.mu.Lock()
-	alreadyFinished := g.finished
-	g.finished = true
-	g.timer.Stop()
-	g.mu.Unlock()
+func (q *pendingQuery) finish() {
+	q.mu.Lock()
+	alreadyFinished := q.finished
+	q.finished = true
+	q.timer.Stop()
+	q.mu.Unlock()
 	if !alreadyFinished {
-		g.then(g.replies)
+		q.done(q.replies)
 	}
 }
 
@@ -241,56 +241,56 @@ func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
 // QueryPeers asks all other nodes for their part of the command, unless the command is scoped to this node. The client
 // is paused until they have responded, and respond then writes the reply. Inside a transaction or script, no node is
 // queried.
-func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies)) {
+func (r *LocalCall) QueryPeers(s *Session, respond func(r *LocalCall, replies PeerReplies)) {
 	var peers []topology.MemberNumber
 	if !s.Port.NodeScoped(r.Cmd) {
 		peers = s.Server.Peers()
 	}
-	r.QueryNodes(s, peers, r.Args, then)
+	r.QueryNodes(s, peers, r.Args, respond)
 }
 
 // QueryNodes is like QueryPeers, but queries the given nodes with the given arguments.
 func (r *LocalCall) QueryNodes(
-	s *Session, to []topology.MemberNumber, args [][]byte, then func(r *LocalCall, a PeerReplies),
+	s *Session, nodes []topology.MemberNumber, args [][]byte, respond func(r *LocalCall, replies PeerReplies),
 ) {
-	if len(to) == 0 || r.Tx != nil {
-		then(r, nil)
+	if len(nodes) == 0 || r.Tx != nil {
+		respond(r, nil)
 		return
 	}
 	cmd, owned := r.Cmd, argbuf.Clone(args)
 	r.Async(s, func(done func(any)) {
-		s.Server.Query(to, cmd, owned, nil, func(a PeerReplies) { done(a) })
-	}, func(r *LocalCall, v any) { then(r, v.(PeerReplies)) })
+		s.Server.Query(nodes, cmd, owned, nil, func(replies PeerReplies) { done(replies) })
+	}, func(r *LocalCall, v any) { respond(r, v.(PeerReplies)) })
 }
 
 // QueryUntil queries all other nodes repeatedly, until satisfied returns true for their responses or queryTimeout has
 // elapsed.
 func (r *LocalCall) QueryUntil(
-	s *Session, args [][]byte, satisfied func(a PeerReplies) bool, then func(r *LocalCall, a PeerReplies),
+	s *Session, args [][]byte, satisfied func(replies PeerReplies) bool, respond func(r *LocalCall, replies PeerReplies),
 ) {
-	to := s.Server.Peers()
+	peers := s.Server.Peers()
 	cmd, owned := r.Cmd, argbuf.Clone(args)
 	deadline := time.Now().Add(queryTimeout)
 	r.Async(s, func(done func(any)) {
 		var query func(wait time.Duration)
 		query = func(wait time.Duration) {
-			s.Server.Query(to, cmd, owned, nil, func(a PeerReplies) {
-				if satisfied(a) || time.Now().After(deadline) {
-					done(a)
+			s.Server.Query(peers, cmd, owned, nil, func(replies PeerReplies) {
+				if satisfied(replies) || time.Now().After(deadline) {
+					done(replies)
 					return
 				}
 				time.AfterFunc(wait, func() { query(min(2*wait, maxRetryDelay)) })
 			})
 		}
 		query(minRetryDelay)
-	}, func(r *LocalCall, v any) { then(r, v.(PeerReplies)) })
+	}, func(r *LocalCall, v any) { respond(r, v.(PeerReplies)) })
 }
 
 // Async pauses the client and calls start, which must arrange for done to be called exactly once, on any goroutine.
 // respond then receives the result, together with a call that owns its memory, and writes the reply. It runs on the
 // session's event loop, and runs even if the connection has closed. Calls inside transactions and scripts must not use
 // Async; see transaction.postpone.
-func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *LocalCall, v any)) {
+func (r *LocalCall) Async(s *Session, start func(done func(any)), respond func(r *LocalCall, v any)) {
 	owned := &LocalCall{
 		Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done,
 	}
@@ -301,7 +301,7 @@ func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *L
 	s.Conn.Pause()
 	start(func(v any) {
 		s.poster.postAlways(func() {
-			if then(owned, v); !owned.async {
+			if respond(owned, v); !owned.async {
 				owned.done(owned.Out)
 			}
 		})
@@ -313,9 +313,9 @@ const waitPollInterval = 20 * time.Millisecond
 
 // WaitUntil blocks the client until ready returns true or the timeout expires, and then calls respond to write the
 // reply. A timeout of 0 means no limit. Calls inside transactions and scripts do not wait.
-func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Duration, then func(r *LocalCall)) {
+func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Duration, respond func(r *LocalCall)) {
 	if ready() || r.Tx != nil {
-		then(r)
+		respond(r)
 		return
 	}
 	s.Conn.CloseOnHangup = true
@@ -339,7 +339,7 @@ func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Durati
 		s.Conn.CloseOnHangup = false
 		s.Server.Stats.Blocked.Add(-1)
 		s.excludeBlockedTime(began)
-		then(r)
+		respond(r)
 	})
 }
 

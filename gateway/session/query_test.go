@@ -69,16 +69,16 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 	} {
 		called := 0
 		var got PeerReplies
-		g := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) {
-			called, got = called+1, a
+		query := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(replies PeerReplies) {
+			called, got = called+1, replies
 		})
 		for i, n := range c.answers {
 			if (called > 0) != (i >= c.after) {
 				t.Errorf("%s: called %d times after %d responses", c.name, called, i)
 			}
-			g.addReply(i, intReply(n), n >= 0)
+			query.addReply(i, intReply(n), n >= 0)
 		}
-		g.finish() // simulates the timeout
+		query.finish() // simulates the timeout
 		if called != 1 || got.Sum() != c.sum {
 			t.Errorf("%s: called %d times, sum %d", c.name, called, got.Sum())
 		}

@@ -23,20 +23,20 @@ func (r *Replies) position() replyPosition { return replyPosition{len(r.out().Bu
 // handlePanic replies with an error, at the given position, to the command that panicked. If no command was running,
 // the input cannot be trusted, so the connection is closed after the error. If the command was already sent elsewhere
 // or has paused the connection, a second reply could follow, so the connection is closed immediately.
-func (s *Session) handlePanic(p any, at replyPosition) {
+func (s *Session) handlePanic(p any, pos replyPosition) {
 	s.Server.Stats.RecordPanic(p)
 	switch {
-	case s.Conn.Paused() || at.start != noCommand && s.Replies.nextTicket() != at.ticket,
-		at.start == noCommand && s.Replies.len() > 0:
+	case s.Conn.Paused() || pos.start != noCommand && s.Replies.nextTicket() != pos.ticket,
+		pos.start == noCommand && s.Replies.len() > 0:
 		s.router.unlockShard()
 		s.Conn.Close()
-	case at.start == noCommand:
+	case pos.start == noCommand:
 		s.router.replaceWithError(&s.Conn.W, len(s.Conn.W.Buf), reply.ErrInternal)
 		s.Conn.CloseAfterReply()
 	default:
 		out := s.Replies.out()
-		s.router.replaceWithError(out, at.start, reply.ErrInternal)
-		s.w.stats.CountErrors(s.last, out.Buf[at.start:], 1)
+		s.router.replaceWithError(out, pos.start, reply.ErrInternal)
+		s.w.stats.CountErrors(s.last, out.Buf[pos.start:], 1)
 		s.Replies.applyReplyMode()
 		s.Replies.markImmediate()
 	}

@@ -75,12 +75,12 @@ type SyncCounts struct{ Full, Resumed, ResumeFailures uint64 }
 
 // Add counts one synchronization. resumeRequested is true if the server requested a partial resynchronization, and
 // resumed is true if it got one.
-func (c *SyncCounts) Add(resumed, asked bool) {
+func (c *SyncCounts) Add(resumed, resumeRequested bool) {
 	if resumed {
 		c.Resumed++
 		return
 	}
-	if c.Full++; asked {
+	if c.Full++; resumeRequested {
 		c.ResumeFailures++
 	}
 }
@@ -110,26 +110,26 @@ type Upstream struct {
 }
 
 // Address returns the upstream server's host and port, or "files" for an import from files.
-func (m *Upstream) Address() string {
-	if m.URL == "" {
-		return m.Host
+func (u *Upstream) Address() string {
+	if u.URL == "" {
+		return u.Host
 	}
-	return net.JoinHostPort(m.Host, strconv.Itoa(m.Port))
+	return net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
 }
 
 // Orphaned reports whether the node that runs the import is down or has been removed. Such a node cannot update State
 // itself.
-func (m *Upstream) Orphaned(srv *Server) bool {
-	node := srv.Env.Topology.Load().Member(m.Node)
+func (u *Upstream) Orphaned(srv *Server) bool {
+	node := srv.Env.Topology.Load().Member(u.Node)
 	return node == nil || node.State == topology.Down
 }
 
 // EffectiveState returns the state of the upstream link as seen by srv. An orphaned link is never reported as up.
-func (m *Upstream) EffectiveState(srv *Server) UpstreamState {
-	if m.State == UpstreamUp && m.Orphaned(srv) {
+func (u *Upstream) EffectiveState(srv *Server) UpstreamState {
+	if u.State == UpstreamUp && u.Orphaned(srv) {
 		return UpstreamDown
 	}
-	return m.State
+	return u.State
 }
 
 // UpstreamState is the state of the link to the upstream server. The values are those that ROLE reports.

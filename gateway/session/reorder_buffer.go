@@ -67,136 +67,136 @@ const (
 )
 
 // get removes and returns an item, or returns the zero value if the list is empty.
-func (s *freeList[T]) get() (v T) {
-	if n := len(*s) - 1; n >= 0 {
-		v, *s = (*s)[n], (*s)[:n]
+func (l *freeList[T]) get() (v T) {
+	if n := len(*l) - 1; n >= 0 {
+		v, *l = (*l)[n], (*l)[:n]
 	}
 	return v
 }
 
-func (s *freeList[T]) put(v T) {
-	if len(*s) < maxFreeListItems {
-		*s = append(*s, v)
+func (l *freeList[T]) put(v T) {
+	if len(*l) < maxFreeListItems {
+		*l = append(*l, v)
 	}
 }
 
 // putBuffer keeps a buffer for reuse. The buffer must no longer be referenced.
-func (m *reorderPools) putBuffer(b []byte) {
+func (p *reorderPools) putBuffer(b []byte) {
 	if cap(b) > 0 && cap(b) <= maxReusedBufferBytes {
-		m.buffers.put(b[:0])
+		p.buffers.put(b[:0])
 	}
 }
 
 // putList keeps a cleared list for reuse.
-func (m *reorderPools) putList(l []pendingReply) {
+func (p *reorderPools) putList(l []pendingReply) {
 	if cap(l) > 0 && cap(l) <= maxReusedPending {
-		m.lists.put(l[:0])
+		p.lists.put(l[:0])
 	}
 }
 
-func (m *reorderPools) putKeySet(b keySet) {
-	if b.bits != nil {
-		b.clear()
-		m.keys.put(b)
+func (p *reorderPools) putKeySet(set keySet) {
+	if set.bits != nil {
+		set.clear()
+		p.keys.put(set)
 	}
 }
 
 // len returns the number of pending replies.
-func (p *reorderBuffer) len() int { return len(p.pending) - p.head }
+func (b *reorderBuffer) len() int { return len(b.pending) - b.head }
 
 // nextTicket returns the ticket that the next call to push will assign.
-func (p *reorderBuffer) nextTicket() uint64 { return p.first + uint64(p.len()) }
+func (b *reorderBuffer) nextTicket() uint64 { return b.first + uint64(b.len()) }
 
 // markImmediate orders everything written to immediate so far after the last pending reply.
-func (p *reorderBuffer) markImmediate() {
-	if p.len() > 0 {
-		p.pending[len(p.pending)-1].end = len(p.immediate.Buf)
+func (b *reorderBuffer) markImmediate() {
+	if b.len() > 0 {
+		b.pending[len(b.pending)-1].end = len(b.immediate.Buf)
 	}
 }
 
 // push adds a pending reply for a command and returns its ticket.
-func (p *reorderBuffer) push(info *command.Info) uint64 {
-	if p.pending == nil {
-		p.pending, p.immediate.Buf = p.pools.lists.get(), p.pools.buffers.get()
+func (b *reorderBuffer) push(info *command.Info) uint64 {
+	if b.pending == nil {
+		b.pending, b.immediate.Buf = b.pools.lists.get(), b.pools.buffers.get()
 	}
-	if p.head > 0 && len(p.pending) == cap(p.pending) {
-		n := copy(p.pending, p.pending[p.head:])
-		clear(p.pending[n:])
-		p.pending, p.head = p.pending[:n], 0
+	if b.head > 0 && len(b.pending) == cap(b.pending) {
+		n := copy(b.pending, b.pending[b.head:])
+		clear(b.pending[n:])
+		b.pending, b.head = b.pending[:n], 0
 	}
-	p.pending = append(p.pending, pendingReply{info: info, end: len(p.immediate.Buf)})
-	return p.nextTicket() - 1
+	b.pending = append(b.pending, pendingReply{info: info, end: len(b.immediate.Buf)})
+	return b.nextTicket() - 1
 }
 
 // complete stores the reply for a ticket and moves all replies that are now in order to ready. It returns false if the
 // ticket is not pending.
-func (p *reorderBuffer) complete(ticket uint64, reply []byte) bool {
-	at := ticket - p.first
-	if at >= uint64(p.len()) {
+func (b *reorderBuffer) complete(ticket uint64, reply []byte) bool {
+	index := ticket - b.first
+	if index >= uint64(b.len()) {
 		return false
 	}
-	if at > 0 {
-		if p.stash == nil {
-			p.stash = p.pools.buffers.get()
+	if index > 0 {
+		if b.stash == nil {
+			b.stash = b.pools.buffers.get()
 		}
-		l := &p.pending[p.head+int(at)]
-		l.from = len(p.stash)
-		p.stash = append(p.stash, reply...)
-		l.arrived, l.to = true, len(p.stash)
-		p.earlyBytes += len(reply)
+		entry := &b.pending[b.head+int(index)]
+		entry.from = len(b.stash)
+		b.stash = append(b.stash, reply...)
+		entry.arrived, entry.to = true, len(b.stash)
+		b.earlyBytes += len(reply)
 		return true
 	}
-	if p.ready == nil {
-		p.ready = p.pools.buffers.get()
+	if b.ready == nil {
+		b.ready = b.pools.buffers.get()
 	}
-	p.ready = bulk.Append(p.ready, reply)
-	p.shift()
-	for p.len() > 0 && p.pending[p.head].arrived {
-		l := &p.pending[p.head]
-		p.ready = append(p.ready, p.stash[l.from:l.to]...)
-		p.earlyBytes -= l.to - l.from
-		p.shift()
+	b.ready = bulk.Append(b.ready, reply)
+	b.shift()
+	for b.len() > 0 && b.pending[b.head].arrived {
+		entry := &b.pending[b.head]
+		b.ready = append(b.ready, b.stash[entry.from:entry.to]...)
+		b.earlyBytes -= entry.to - entry.from
+		b.shift()
 	}
-	if p.earlyBytes == 0 {
-		p.stash = p.stash[:0]
+	if b.earlyBytes == 0 {
+		b.stash = b.stash[:0]
 	}
-	if p.len() == 0 {
-		p.release()
+	if b.len() == 0 {
+		b.release()
 	}
 	return true
 }
 
 // shift removes the first pending reply, whose bytes are already in ready, and appends the immediate replies that
 // follow it.
-func (p *reorderBuffer) shift() {
-	l := &p.pending[p.head]
-	p.ready = append(p.ready, p.immediate.Buf[p.immediateMoved:l.end]...)
-	p.immediateMoved = l.end
-	*l = pendingReply{}
-	p.head++
-	p.first++
+func (b *reorderBuffer) shift() {
+	entry := &b.pending[b.head]
+	b.ready = append(b.ready, b.immediate.Buf[b.immediateMoved:entry.end]...)
+	b.immediateMoved = entry.end
+	*entry = pendingReply{}
+	b.head++
+	b.first++
 }
 
 // release returns the memory of a buffer without pending replies to the pools. It keeps ready, which has yet to be
 // sent.
-func (p *reorderBuffer) release() {
-	p.pools.putList(p.pending)
-	p.pools.putBuffer(p.immediate.Buf)
-	p.pools.putBuffer(p.stash)
-	p.pending, p.immediate.Buf, p.stash = nil, nil, nil
-	p.head, p.immediateMoved = 0, 0
+func (b *reorderBuffer) release() {
+	b.pools.putList(b.pending)
+	b.pools.putBuffer(b.immediate.Buf)
+	b.pools.putBuffer(b.stash)
+	b.pending, b.immediate.Buf, b.stash = nil, nil, nil
+	b.head, b.immediateMoved = 0, 0
 }
 
 // emitted releases ready after its contents have been written to the connection.
-func (p *reorderBuffer) emitted() {
-	p.pools.putBuffer(p.ready)
-	p.ready = nil
+func (b *reorderBuffer) emitted() {
+	b.pools.putBuffer(b.ready)
+	b.ready = nil
 }
 
 // find returns the pending reply for a ticket, or nil if the ticket is no longer pending.
-func (p *reorderBuffer) find(ticket uint64) *pendingReply {
-	if at := ticket - p.first; at < uint64(p.len()) {
-		return &p.pending[p.head+int(at)]
+func (b *reorderBuffer) find(ticket uint64) *pendingReply {
+	if index := ticket - b.first; index < uint64(b.len()) {
+		return &b.pending[b.head+int(index)]
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (r *Replies) pauseUntilDrained() {
 func (r *Replies) write(replies []byte) {
 	r.ProtectOutput()
 	r.conn.W.Buf = bulk.Append(r.conn.W.Buf, replies)
-	r.conn.W.After = max(r.conn.W.After, r.immediate.After)
+	r.conn.W.WaitForPosition = max(r.conn.W.WaitForPosition, r.immediate.WaitForPosition)
 	r.w.stats.NetOut += uint64(len(replies))
 }
 
@@ -97,10 +97,10 @@ func (r *Replies) overLimit(class int) bool {
 	} else if r.softSince == 0 {
 		r.softSince = r.w.clock()
 	}
-	over := l.Hard > 0 && unsent > l.Hard ||
+	exceeded := l.Hard > 0 && unsent > l.Hard ||
 		r.softSince > 0 && r.w.clock()-r.softSince > int64(l.SoftSeconds)*1000
-	if over && !r.conn.Closing() {
+	if exceeded && !r.conn.Closing() {
 		totals.OutputDisconnects.Add(1)
 	}
-	return over
+	return exceeded
 }

@@ -92,7 +92,7 @@ func TestOnlyReadsAreResent(t *testing.T) {
 	for _, replicationFactor := range []int{1, 2} {
 		tc, proxies := newProxiedCluster(t, 2)
 		proxy := &proxies[1]
-		tc.change(func(d *topology.Topology) { d.ReplicationFactor = replicationFactor })
+		tc.change(func(topo *topology.Topology) { topo.ReplicationFactor = replicationFactor })
 		tc.applyTopology(0)
 		key, primary, gateway := keyAt(1, 1), tc.dial(1), tc.dial(0)
 		const script = "redis.call('INCR', KEYS[1]) return 'lost response'"

@@ -70,12 +70,12 @@ func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
 		return true
 	}
-	lib, ok := srv.Cluster.(ScriptStore)
+	store, ok := srv.Cluster.(ScriptStore)
 	if !ok || len(sha) != script.SHALength {
 		return false
 	}
 	generation := srv.Env.Scripts.Generation()
-	body, ok := lib.Script(strings.ToLower(string(sha)))
+	body, ok := store.Script(strings.ToLower(string(sha)))
 	return ok && srv.Env.Scripts.AddFromPeer([]byte(body), generation, true)
 }
 
@@ -94,22 +94,22 @@ func (srv *Server) HasScriptFor(cmd *command.Info, args [][]byte) bool {
 // fetchScripts queries the other nodes for scripts, and calls done once every script has been found or all nodes have
 // responded. The scripts are not cached if the cache has been flushed in the meantime.
 func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
-	var left atomic.Int64
-	left.Store(int64(len(shas)))
+	var remaining atomic.Int64
+	remaining.Store(int64(len(shas)))
 	generation, cmd := srv.Env.Scripts.Generation(), srv.Env.Find(scriptBodyName)
 	found := func(v reply.Value) bool { return v.Kind == '$' && !v.Null() }
 	for sha := range shas {
-		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(a PeerReplies) {
-			for i := range a {
-				if a[i].Reply == nil {
+		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(replies PeerReplies) {
+			for i := range replies {
+				if replies[i].Reply == nil {
 					continue
 				}
-				if v, _ := reply.Parse(a[i].Reply); found(v) {
+				if v, _ := reply.Parse(replies[i].Reply); found(v) {
 					srv.Env.Scripts.AddFromPeer(v.Bulk, generation, false)
 					break
 				}
 			}
-			if left.Add(-1) == 0 {
+			if remaining.Add(-1) == 0 {
 				done()
 			}
 		})

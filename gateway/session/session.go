@@ -163,19 +163,19 @@ func (s *Session) UpdateInfo(input int) {
 	if s.last != nil {
 		name = s.last.FullName
 	}
-	p := &s.shared
-	p.mu.Lock()
-	i := &p.info // updated in place, because a copy would cost about 20 ns per iteration
-	i.ConnSettings, i.Command, i.Queued, i.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
-	i.Blocked, i.Proto, i.LastActive = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.lastActive
-	i.Unread = max(s.Conn.Unread(), s.input.size, input)
-	i.ArgBytes, i.LargeArgSize, i.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
-	i.QueuedArgs = queuedArgs
-	if i.WatchBytes = 0; i.Watches > 0 {
-		i.WatchBytes = s.tx.watchBytes
+	shared := &s.shared
+	shared.mu.Lock()
+	info := &shared.info // updated in place, because a copy would cost about 20 ns per iteration
+	info.ConnSettings, info.Command, info.Queued, info.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
+	info.Blocked, info.Proto, info.LastActive = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.lastActive
+	info.Unread = max(s.Conn.Unread(), s.input.size, input)
+	info.ArgBytes, info.LargeArgSize, info.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
+	info.QueuedArgs = queuedArgs
+	if info.WatchBytes = 0; info.Watches > 0 {
+		info.WatchBytes = s.tx.watchBytes
 	}
-	p.blocked = s.blocked
-	p.mu.Unlock()
+	shared.blocked = s.blocked
+	shared.mu.Unlock()
 }
 
 // InputBytes returns the number of input bytes that the session received in this iteration.

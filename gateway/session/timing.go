@@ -52,11 +52,11 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 	if info.Flags&command.SkipSlowlog != 0 {
 		return
 	}
-	s.submitSlowlog(ticket, start, took, func(to argbuf.Packed) argbuf.Packed {
+	s.submitSlowlog(ticket, start, took, func(dst argbuf.Packed) argbuf.Packed {
 		if loggedArgs != nil {
-			return append(to, loggedArgs...)
+			return append(dst, loggedArgs...)
 		}
-		return stats.AppendLoggedArgs(to, info, args)
+		return stats.AppendLoggedArgs(dst, info, args)
 	})
 }
 
@@ -64,8 +64,8 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 // It returns nil if the command has completed.
 func (s *Session) pendingTiming(ticket uint64, start time.Time) *stats.Timing {
 	t := &s.timing
-	if a := s.Replies.find(ticket); a != nil {
-		t = &a.timing
+	if pending := s.Replies.find(ticket); pending != nil {
+		t = &pending.timing
 	} else if !s.Conn.Paused() {
 		return nil
 	}

@@ -12,8 +12,8 @@ const (
 
 // unauthenticatedBefore reports whether the node requires authentication and the client has been unauthenticated since
 // before cutoff, in Unix milliseconds.
-func (i *ClientInfo) unauthenticatedBefore(l *Limits, at int64) bool {
-	return !i.Authed && i.authStart < at && !l.Users.NoAuthRequired()
+func (i *ClientInfo) unauthenticatedBefore(l *Limits, cutoff int64) bool {
+	return !i.Authed && i.authStart < cutoff && !l.Users.NoAuthRequired()
 }
 
 // authExpired reports whether the client has exceeded auth-timeout. now is in Unix milliseconds.

@@ -15,10 +15,10 @@ type yieldRecorder struct {
 	mayYield atomic.Bool
 }
 
-func (o *yieldRecorder) EndIteration(w any) bool {
-	now := o.Server.EndIteration(w)
-	o.mayYield.Store(now)
-	return now
+func (r *yieldRecorder) EndIteration(w any) bool {
+	mayYield := r.Server.EndIteration(w)
+	r.mayYield.Store(mayYield)
+	return mayYield
 }
 
 // An event loop may yield unless one of its clients has a pending reply. It may yield again once the reply has arrived
@@ -26,8 +26,8 @@ func (o *yieldRecorder) EndIteration(w any) bool {
 func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
 	srv.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
-	o := &yieldRecorder{Server: srv}
-	driver, err := eventloop.New(eventloop.Options{Loops: 1}, o, func() int { return 0 })
+	recorder := &yieldRecorder{Server: srv}
+	driver, err := eventloop.New(eventloop.Options{Loops: 1}, recorder, func() int { return 0 })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,14 +36,14 @@ func TestMayYield(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := l.Addr().(*net.TCPAddr)
+	addr := l.Addr().(*net.TCPAddr)
 	if err := driver.Serve(l, srv.Ports.Plain.Open); err != nil {
 		t.Fatal(err)
 	}
 	tc := &testCluster{t: t}
 	h := srv.Env.Shards[srv.Env.ShardOf([]byte("k"))]
-	for _, leaves := range []bool{false, true} {
-		c, err := net.DialTCP("tcp", nil, at)
+	for _, disconnects := range []bool{false, true} {
+		c, err := net.DialTCP("tcp", nil, addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,19 +51,19 @@ func TestMayYield(t *testing.T) {
 		if _, err := c.Write([]byte(encode("SET k v"))); err != nil {
 			t.Fatal(err)
 		}
-		tc.await("the loop to stop yielding", func() bool { return h.QueueLen() > 0 && !o.mayYield.Load() })
-		if leaves {
+		tc.await("the loop to stop yielding", func() bool { return h.QueueLen() > 0 && !recorder.mayYield.Load() })
+		if disconnects {
 			// Reset the connection, because a half-closed client would still wait for its reply.
 			if err := c.SetLinger(0); err != nil {
 				t.Fatal(err)
 			}
 			c.Close()
-			tc.await("the loop to yield after the client disconnected", o.mayYield.Load)
+			tc.await("the loop to yield after the client disconnected", recorder.mayYield.Load)
 			h.Unlock()
 			continue
 		}
 		h.Unlock()
-		tc.await("the loop to yield after the reply", o.mayYield.Load)
+		tc.await("the loop to yield after the reply", recorder.mayYield.Load)
 		c.Close()
 	}
 }

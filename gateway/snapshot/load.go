@@ -51,9 +51,9 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 		}
 	}
 	began := time.Now()
-	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Engine.Load(), func(read, of int64) {
-		sv.loadProgress.Store(&session.LoadProgress{Began: began, Read: read, Total: of})
-		progress(fmt.Sprintf("loading %s, %d%%", sv.o.Name, 100*read/max(of, 1)))
+	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Engine.Load(), func(read, total int64) {
+		sv.loadProgress.Store(&session.LoadProgress{Began: began, Read: read, Total: total})
+		progress(fmt.Sprintf("loading %s, %d%%", sv.o.Name, 100*read/max(total, 1)))
 	})
 	if err == nil {
 		sv.ancestors = sv.content.Lineage

@@ -40,12 +40,12 @@ const maxChunk = 1 << 20
 var errMalformed = errors.New("malformed snapshot message")
 
 // handlePeerMessage handles a request from another node. It is called on an event loop.
-func (x *Service) handlePeerMessage(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
+func (svc *Service) handlePeerMessage(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 	if respond == nil || len(content) != 1+nameLength {
 		return errMalformed
 	}
 	req, name := request(content[0]), string(content[1:])
-	if !x.spawn(func() { respond(x.handleRequest(req, name)) }) {
+	if !svc.spawn(func() { respond(svc.handleRequest(req, name)) }) {
 		respond(failureChunk(errClosed))
 	}
 	return nil
@@ -54,16 +54,16 @@ func (x *Service) handlePeerMessage(_ topology.MemberNumber, content []byte, res
 func failureChunk(err error) []byte { return append([]byte{chunkFailed}, err.Error()...) }
 
 // handleRequest executes a request and returns the next chunk of its response.
-func (x *Service) handleRequest(req request, name string) []byte {
+func (svc *Service) handleRequest(req request, name string) []byte {
 	if req == reqSnapshot || req == reqStream {
-		if err := x.startSource(name, req == reqStream); err != nil {
+		if err := svc.startSource(name, req == reqStream); err != nil {
 			return failureChunk(err)
 		}
 		return []byte{chunkLast}
 	}
-	x.mu.Lock()
-	s := x.sources[name]
-	x.mu.Unlock()
+	svc.mu.Lock()
+	s := svc.sources[name]
+	svc.mu.Unlock()
 	if s == nil {
 		return failureChunk(errClosed)
 	}
@@ -73,7 +73,7 @@ func (x *Service) handleRequest(req request, name string) []byte {
 // Sources is a handle to the source on each node that takes part in one snapshot, and in the change feeds that may
 // follow it.
 type Sources struct {
-	x     *Service
+	svc   *Service
 	name  string
 	topo  *topology.Topology // the topology when the snapshot started
 	nodes []topology.MemberNumber
@@ -82,15 +82,15 @@ type Sources struct {
 // requestAll sends a request to all sources concurrently and returns their responses.
 func (s *Sources) requestAll(ctx context.Context, req request) ([][]byte, error) {
 	responses, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, node := range s.nodes {
-		all.Go(func() {
+		wg.Go(func() {
 			if responses[i], errs[i] = s.requestOne(ctx, node, req); errs[i] != nil && node != s.topo.Self {
 				errs[i] = fmt.Errorf("cannot read part of the snapshot: %w (node %d)", errs[i], node)
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return responses, cmp.Or(context.Cause(ctx), s.checkUnmoved(), cmp.Or(errs...))
 }
 
@@ -100,8 +100,8 @@ func (s *Sources) requestOne(
 	for ; ; req = reqMore {
 		var chunk []byte
 		if node == s.topo.Self {
-			chunk = s.x.handleRequest(req, s.name)
-		} else if chunk, err = peer.QueryAndWait(ctx, s.x.srv.PeerNet, node, topic,
+			chunk = s.svc.handleRequest(req, s.name)
+		} else if chunk, err = peer.QueryAndWait(ctx, s.svc.srv.PeerNet, node, topic,
 			append([]byte{byte(req)}, s.name...)); err != nil {
 			return nil, err
 		}
@@ -122,12 +122,12 @@ var errFenced = errors.New("this node has lost quorum")
 // checkUnmoved returns an error if any shard may have changed its primary. The former primary may not know about the
 // change.
 func (s *Sources) checkUnmoved() error {
-	if s.x.srv.Fenced() {
+	if s.svc.srv.Fenced() {
 		return errFenced
 	}
-	if now := s.x.srv.Env.Topology.Load(); now != s.topo {
-		for i := range now.Assignments {
-			if now.Assignments[i].Epoch != s.topo.Assignments[i].Epoch {
+	if current := s.svc.srv.Env.Topology.Load(); current != s.topo {
+		for i := range current.Assignments {
+			if current.Assignments[i].Epoch != s.topo.Assignments[i].Epoch {
 				return fmt.Errorf("shard %d has a new primary", i)
 			}
 		}
@@ -143,4 +143,4 @@ func (s *Sources) Nodes() int { return len(s.nodes) }
 func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.requestAll(ctx, reqFeed) }
 
 // Close closes the sources. A source that does not receive the request closes itself after sourceIdleTimeout.
-func (s *Sources) Close() { s.x.spawn(func() { _, _ = s.requestAll(s.x.ctx, reqEnd) }) }
+func (s *Sources) Close() { s.svc.spawn(func() { _, _ = s.requestAll(s.svc.ctx, reqEnd) }) }

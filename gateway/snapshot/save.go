@@ -33,12 +33,12 @@ func (sv *Saver) Begin(done func(error)) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancelCause(sv.ctx)
-	s := &saveJob{began: time.Now(), cancel: cancel, done: make(chan struct{})}
-	sv.running = s
+	job := &saveJob{began: time.Now(), cancel: cancel, done: make(chan struct{})}
+	sv.running = job
 	sv.keysWritten.Store(0)
 	sv.wg.Go(func() {
 		saved, err := sv.save(ctx)
-		sv.finishSave(ctx, s, saved, err)
+		sv.finishSave(ctx, job, saved, err)
 		cancel(nil)
 		done(err)
 	})
@@ -46,7 +46,7 @@ func (sv *Saver) Begin(done func(error)) bool {
 }
 
 // finishSave records the result of a save and publishes it to the other nodes.
-func (sv *Saver) finishSave(ctx context.Context, s *saveJob, saved config.SaveRecord, err error) {
+func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.SaveRecord, err error) {
 	last, reason := sv.settings.Load().Last, ""
 	if last.Failed = err != nil; err == nil {
 		last = saved
@@ -65,10 +65,10 @@ func (sv *Saver) finishSave(ctx context.Context, s *saveJob, saved config.SaveRe
 		sv.o.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
 	}
 	if sv.running, sv.lastAttempt, sv.lastError = nil, time.Now(), reason; err == nil {
-		sv.lastDuration = time.Since(s.began)
+		sv.lastDuration = time.Since(job.began)
 		sv.saveCount++
 	}
-	close(s.done)
+	close(job.done)
 }
 
 // SaveAndWait starts a new save and waits for it to finish.
@@ -101,9 +101,9 @@ var errSuperseded = errors.New("the save was interrupted by FLUSHALL or a shutdo
 
 // stopSaving cancels the running save, if any, and waits for it to finish.
 func (sv *Saver) stopSaving() {
-	if s := sv.runningSave(); s != nil {
-		s.cancel(errSuperseded)
-		<-s.done
+	if job := sv.runningSave(); job != nil {
+		job.cancel(errSuperseded)
+		<-job.done
 	}
 }
 
@@ -120,10 +120,10 @@ func (sv *Saver) save(ctx context.Context) (saved config.SaveRecord, err error) 
 	saved = config.SaveRecord{
 		At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: sv.sequence(snap),
 	}
-	pace := dump.Throttle{CommandCount: sv.o.CommandCount}
+	throttle := dump.Throttle{CommandCount: sv.o.CommandCount}
 	_, err = sv.write(ctx, snap, saved.Sequence, true, func(keys int) {
 		sv.keysWritten.Store(int64(keys))
-		pace.Pause()
+		throttle.Pause()
 	})
 	return saved, err
 }
@@ -220,20 +220,20 @@ func (sv *Saver) Tick(now time.Time) {
 // saveDue reports whether a save point requires this node to save. The lowest-numbered node that is up is responsible
 // for save points.
 func (sv *Saver) saveDue(now time.Time) bool {
-	set, d := sv.settings.Load(), sv.env.Topology.Load()
-	lower := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < d.Self }
-	if sv.srv.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(d.Members, lower) {
+	settings, topo := sv.settings.Load(), sv.env.Topology.Load()
+	lower := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < topo.Self }
+	if sv.srv.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lower) {
 		return false
 	}
 	sv.saveMu.Lock()
 	blocked := sv.running != nil || sv.lastError != "" && now.Sub(sv.lastAttempt) < saveRetryDelay
 	sv.saveMu.Unlock()
 	since := sv.srv.Started
-	if set.Last.At != 0 {
-		since = time.Unix(set.Last.At, 0)
+	if settings.Last.At != 0 {
+		since = time.Unix(settings.Last.At, 0)
 	}
 	needed := uint64(math.MaxUint64)
-	for _, p := range set.Points {
+	for _, p := range settings.Points {
 		if now.Sub(since) > time.Duration(p.Seconds)*time.Second {
 			needed = min(needed, uint64(max(p.Changes, 1)))
 		}
@@ -242,7 +242,7 @@ func (sv *Saver) saveDue(now time.Time) bool {
 		return false
 	}
 	changes := sv.localChanges() + sv.peerChanges() + sv.env.Scripts.Functions().Version
-	return changesSince(changes, set.Last.Changes) >= needed
+	return changesSince(changes, settings.Last.Changes) >= needed
 }
 
 // changesSince returns the number of changes since a save, given the change counter now and at the time of the save.

@@ -29,9 +29,9 @@ func (sv *Saver) lineageSetting(losses int64) []string {
 func (sv *Saver) BootstrapSettings() []string { return sv.lineageSetting(0) }
 
 // sumOfLosses returns a number that changes whenever a shard loses its data.
-func sumOfLosses(d *topology.Topology) (sum int64) {
-	for i := range d.Assignments {
-		sum += d.Assignments[i].LostAt
+func sumOfLosses(topo *topology.Topology) (sum int64) {
+	for i := range topo.Assignments {
+		sum += topo.Assignments[i].LostAt
 	}
 	return sum
 }

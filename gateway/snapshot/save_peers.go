@@ -49,10 +49,10 @@ func (sv *Saver) handleRequest(_ topology.MemberNumber, request []byte, respond 
 
 // unavailableShards returns the number of shards that no node serves, as far as this node knows.
 func (sv *Saver) unavailableShards() (n int) {
-	d := sv.env.Topology.Load()
-	for _, a := range d.Assignments {
-		m := d.Member(a.Primary)
-		if m == nil || m.State == topology.Down || a.Primary != d.Self && sv.o.Peers.Suspected(a.Primary) {
+	topo := sv.env.Topology.Load()
+	for _, a := range topo.Assignments {
+		m := topo.Member(a.Primary)
+		if m == nil || m.State == topology.Down || a.Primary != topo.Self && sv.o.Peers.Suspected(a.Primary) {
 			n++
 		}
 	}
@@ -85,17 +85,17 @@ func (sv *Saver) OnFlushAll(call *saga.Call) (beforeReply func(done func())) {
 	return func(done func()) {
 		sv.wg.Go(func() {
 			defer done()
-			var own sync.WaitGroup
+			var localSave sync.WaitGroup
 			if sv.HasSavePoints() {
-				own.Go(sv.saveAfterFlush)
+				localSave.Go(sv.saveAfterFlush)
 			}
 			responses := sv.queryPeers(requestSaveAfterFlush)
-			unconfirmed := slices.ContainsFunc(responses, func(a []byte) bool { return a == nil })
+			unconfirmed := slices.ContainsFunc(responses, func(resp []byte) bool { return resp == nil })
 			if unconfirmed && sv.HasSavePoints() && sv.ctx.Err() == nil {
 				sv.o.Logger.Warn(
 					"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys")
 			}
-			own.Wait()
+			localSave.Wait()
 		})
 	}
 }

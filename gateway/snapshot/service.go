@@ -27,28 +27,28 @@ type Service struct {
 
 // New returns the Service of a server whose peer connections are not open yet. The caller must call Stop.
 func New(srv *session.Server, redisVersion string) *Service {
-	x := &Service{srv: srv, redisVersion: redisVersion, sources: map[string]*source{}}
-	x.feed.Now = func() int64 { return time.Now().UnixNano() }
-	x.ctx, x.cancel = context.WithCancel(context.Background())
-	srv.PeerNet.Listen(topic, x.handlePeerMessage)
-	srv.Feed = &x.feed
-	return x
+	svc := &Service{srv: srv, redisVersion: redisVersion, sources: map[string]*source{}}
+	svc.feed.Now = func() int64 { return time.Now().UnixNano() }
+	svc.ctx, svc.cancel = context.WithCancel(context.Background())
+	srv.PeerNet.Listen(topic, svc.handlePeerMessage)
+	srv.Feed = &svc.feed
+	return svc
 }
 
 // Stop ends this node's part in all snapshots. The shards must still be running.
-func (x *Service) Stop() {
-	x.mu.Lock()
-	x.cancel()
-	x.mu.Unlock()
-	x.running.Wait()
+func (svc *Service) Stop() {
+	svc.mu.Lock()
+	svc.cancel()
+	svc.mu.Unlock()
+	svc.running.Wait()
 }
 
 // spawn runs f on a goroutine that Stop waits for. It reports false, without running f, if the service has stopped.
-func (x *Service) spawn(f func()) (ok bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if ok = x.ctx.Err() == nil; ok {
-		x.running.Go(f)
+func (svc *Service) spawn(f func()) (ok bool) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	if ok = svc.ctx.Err() == nil; ok {
+		svc.running.Go(f)
 	}
 	return ok
 }

@@ -28,7 +28,7 @@ var snapshotSpec = command.Spec{
 }
 
 func takeCut(t *saga.Tx) {
-	everywhere := func(name string, args [][]byte) []saga.Step {
+	runOnAllShards := func(name string, args [][]byte) []saga.Step {
 		steps := make([]saga.Step, t.Shards())
 		for i := range steps {
 			steps[i] = saga.Step{Cmd: t.Find(name), Args: args, Shard: i}
@@ -36,8 +36,8 @@ func takeCut(t *saga.Tx) {
 		t.Do(steps)
 		return steps
 	}
-	everywhere("~census", t.Args[:1]) // acquire all locks first, because no scan may end before all are held
-	for i, s := range everywhere("~moment", t.Args) {
+	runOnAllShards("~census", t.Args[:1]) // acquire all locks first, because no scan may end before all are held
+	for i, s := range runOnAllShards("~moment", t.Args) {
 		if v, _ := reply.Parse(s.Reply); v.Int != 1 {
 			t.Out.Error(reply.Error(fmt.Sprintf("shard %d moved during the snapshot", i)))
 			return
@@ -67,8 +67,8 @@ func (e UnavailableError) Error() string { return e.Cause.Error() }
 func (e UnavailableError) Unwrap() error { return e.Cause }
 
 // Take returns a snapshot of the whole cluster. It starts over if a shard moves or fails over during the snapshot.
-func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
-	snap, sources, err := x.retry(ctx, reqSnapshot)
+func (svc *Service) Take(ctx context.Context) (*Snapshot, error) {
+	snap, sources, err := svc.retry(ctx, reqSnapshot)
 	if err == nil {
 		sources.Close()
 	}
@@ -76,14 +76,14 @@ func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
 }
 
 // TakeAndFollow is like Take, but also returns the sources of all changes after the cut. The caller must close them.
-func (x *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error) {
-	return x.retry(ctx, reqStream)
+func (svc *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error) {
+	return svc.retry(ctx, reqStream)
 }
 
-func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
+func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	for attempts, stalled := 1, 0; ; attempts++ {
-		layout := x.srv.Env.Topology.Load().LayoutVersion()
-		snap, sources, err := x.attempt(ctx, begin)
+		layout := svc.srv.Env.Topology.Load().LayoutVersion()
+		snap, sources, err := svc.attempt(ctx, begin)
 		if !errors.As(err, new(UnavailableError)) {
 			return snap, sources, err
 		}
@@ -92,7 +92,7 @@ func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources
 			return nil, nil, context.Cause(ctx)
 		case <-time.After(retryDelay):
 		}
-		if x.srv.Env.Topology.Load().LayoutVersion() == layout {
+		if svc.srv.Env.Topology.Load().LayoutVersion() == layout {
 			stalled++
 		}
 		if stalled == maxAttempts || attempts == maxAttemptsWhileMoving {
@@ -102,20 +102,20 @@ func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources
 }
 
 // attempt makes one attempt at a snapshot.
-func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
-	d := x.srv.Env.Topology.Load()
-	s := &Sources{x: x, name: newName(), topo: d, nodes: append(x.srv.Peers(), d.Self)}
+func (svc *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
+	topo := svc.srv.Env.Topology.Load()
+	s := &Sources{svc: svc, name: newName(), topo: topo, nodes: append(svc.srv.Peers(), topo.Self)}
 	if begin == reqSnapshot { // A node without shards only contributes published messages, and only to the feeds.
 		s.nodes = slices.DeleteFunc(s.nodes, func(n topology.MemberNumber) bool {
 			owns := func(a topology.Assignment) bool { return a.Primary == n }
-			return n != d.Self && !slices.ContainsFunc(d.Assignments, owns)
+			return n != topo.Self && !slices.ContainsFunc(topo.Assignments, owns)
 		})
 	}
-	keys, err := dump.NewSpool(x.srv.Config.Value("dir"), len(x.srv.Env.Shards))
+	keys, err := dump.NewSpool(svc.srv.Config.Value("dir"), len(svc.srv.Env.Shards))
 	if err != nil {
 		return nil, nil, err
 	}
-	snap := &Snapshot{Keys: keys, x: x}
+	snap := &Snapshot{Keys: keys, svc: svc}
 	if _, err = s.requestAll(ctx, begin); err == nil {
 		err = s.copyAll(ctx, snap)
 	}
@@ -143,14 +143,14 @@ func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
 	if err != nil {
 		return err
 	}
-	for _, a := range responses {
-		if len(a) < cutStateHeaderSize {
+	for _, resp := range responses {
+		if len(resp) < cutStateHeaderSize {
 			return errMalformed
 		}
-		snap.Changes += binary.LittleEndian.Uint64(a)
-		if version := binary.LittleEndian.Uint64(a[8:]); version > snap.LibrariesVersion {
+		snap.Changes += binary.LittleEndian.Uint64(resp)
+		if version := binary.LittleEndian.Uint64(resp[8:]); version > snap.LibrariesVersion {
 			snap.LibrariesVersion = version
-			if snap.Libraries, err = rdb.ReadLibraries(a[cutStateHeaderSize:]); err != nil {
+			if snap.Libraries, err = rdb.ReadLibraries(resp[cutStateHeaderSize:]); err != nil {
 				return err
 			}
 		}
@@ -159,43 +159,43 @@ func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
 }
 
 func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
-	into := snap.Keys
+	spool := snap.Keys
 	for {
-		before := into.Size()
-		passed, err := s.copyNext(ctx, into)
+		before := spool.Size()
+		scanned, err := s.copyNext(ctx, spool)
 		if err != nil {
 			return err
 		}
-		if passed {
+		if scanned {
 			break
 		}
-		if into.Size()-before < scanChunk/2 {
+		if spool.Size()-before < scanChunk/2 {
 			time.Sleep(idleScanDelay)
 		}
 	}
-	if err := session.RunProgram(ctx, s.x.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
+	if err := session.RunProgram(ctx, s.svc.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
 		return err
 	}
 	snap.Time = time.Now()
-	_, err := s.copyNext(ctx, into)
+	_, err := s.copyNext(ctx, spool)
 	return err
 }
 
 // copyNext fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
-func (s *Sources) copyNext(ctx context.Context, into *dump.Spool) (passed bool, err error) {
+func (s *Sources) copyNext(ctx context.Context, spool *dump.Spool) (scanned bool, err error) {
 	responses, err := s.requestAll(ctx, reqCopy)
 	if err != nil {
 		return false, err
 	}
-	passed = true
-	for _, a := range responses {
-		if len(a) == 0 {
+	scanned = true
+	for _, resp := range responses {
+		if len(resp) == 0 {
 			return false, errMalformed
 		}
-		if err := eachOps(a[1:], into.Add); err != nil {
+		if err := eachOps(resp[1:], spool.Add); err != nil {
 			return false, err
 		}
-		passed = passed && a[0] == 1
+		scanned = scanned && resp[0] == 1
 	}
-	return passed, nil
+	return scanned, nil
 }

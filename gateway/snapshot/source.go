@@ -33,7 +33,7 @@ var (
 
 // source supplies one node's data for a snapshot, and for the change stream that follows it.
 type source struct {
-	x      *Service
+	svc    *Service
 	reader func() *feed.Reader // the first call starts reading; nil if no stream follows
 	cancel context.CancelFunc
 	idle   *time.Timer
@@ -54,31 +54,31 @@ type shardScan struct {
 	functions *script.Functions
 }
 
-func (x *Service) startSource(name string, streams bool) error {
-	ctx, cancel := context.WithCancel(x.ctx)
-	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdleTimeout, cancel)}
+func (svc *Service) startSource(name string, streams bool) error {
+	ctx, cancel := context.WithCancel(svc.ctx)
+	s := &source{svc: svc, cancel: cancel, idle: time.AfterFunc(sourceIdleTimeout, cancel)}
 	if streams {
-		s.reader = sync.OnceValue(x.feed.NewReader)
+		s.reader = sync.OnceValue(svc.feed.NewReader)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x.mu.Lock()
-	x.sources[name] = s
-	crowded := len(x.sources) > maxSources
-	x.mu.Unlock()
-	if !x.spawn(func() { <-ctx.Done(); s.close(name) }) {
+	svc.mu.Lock()
+	svc.sources[name] = s
+	overLimit := len(svc.sources) > maxSources
+	svc.mu.Unlock()
+	if !svc.spawn(func() { <-ctx.Done(); s.close(name) }) {
 		return errClosed
 	}
-	if crowded {
+	if overLimit {
 		cancel()
 		return errTooManySources
 	}
-	for _, h := range x.srv.Env.Shards {
+	for _, h := range svc.srv.Env.Shards {
 		h.Call(func(e *engine.Engine) {
 			if !e.Closed() {
-				w := &shardScan{shard: h, active: engine.NewSnapshotScan(e)}
-				w.active.SnapshotID, w.active.OnSnapshotPoint = name, func() bool { return s.finishScan(w, e) }
-				s.scans = append(s.scans, w)
+				scan := &shardScan{shard: h, active: engine.NewSnapshotScan(e)}
+				scan.active.SnapshotID, scan.active.OnSnapshotPoint = name, func() bool { return s.finishScan(scan, e) }
+				s.scans = append(s.scans, scan)
 			}
 		})
 	}
@@ -87,14 +87,14 @@ func (x *Service) startSource(name string, streams bool) error {
 
 // finishScan ends a scan and starts the shard's feed. It runs on the shard while one saga holds locks on all keys of
 // the cluster.
-func (s *source) finishScan(w *shardScan, e *engine.Engine) (exact bool) {
-	exact = !w.active.Invalidated() && w.active.Finish(func(ops []byte) { w.finalOps = append(w.finalOps, ops...) })
-	w.active.End()
-	w.changes, w.functions = e.Changes, s.x.srv.Env.Scripts.Functions()
-	if w.active = nil; exact && s.reader != nil {
+func (s *source) finishScan(scan *shardScan, e *engine.Engine) (exact bool) {
+	exact = !scan.active.Invalidated() && scan.active.Finish(func(ops []byte) { scan.finalOps = append(scan.finalOps, ops...) })
+	scan.active.End()
+	scan.changes, scan.functions = e.Changes, s.svc.srv.Env.Scripts.Functions()
+	if scan.active = nil; exact && s.reader != nil {
 		s.reader()
-		e.BeginFeed(&s.x.feed, w.shard.Index, func(plain []engine.Handler) []engine.Handler {
-			return propagate.Handlers(s.x.srv.Table, plain)
+		e.BeginFeed(&s.svc.feed, scan.shard.Index, func(plain []engine.Handler) []engine.Handler {
+			return propagate.Handlers(s.svc.srv.Table, plain)
 		})
 	}
 	return exact
@@ -135,21 +135,21 @@ func (s *source) handleRequest(req request) []byte {
 // nextOps builds the response to reqCopy.
 func (s *source) nextOps() (response []byte, err error) {
 	response = []byte{1}
-	for _, w := range s.scans {
+	for _, scan := range s.scans {
 		var ops []byte
-		w.shard.Call(func(*engine.Engine) {
+		scan.shard.Call(func(*engine.Engine) {
 			switch {
-			case w.active == nil:
-				ops, w.finalOps = w.finalOps, nil
-			case w.active.Invalidated():
-				err = shard.ErrGone
+			case scan.active == nil:
+				ops, scan.finalOps = scan.finalOps, nil
+			case scan.active.Invalidated():
+				err = shard.ErrShardMoved
 			default:
-				if ops, _ = w.active.Next(scanChunk, false); w.active.Remaining() > 0 {
+				if ops, _ = scan.active.Next(scanChunk, false); scan.active.Remaining() > 0 {
 					response[0] = 0
 				}
 			}
 		})
-		response = appendOps(response, w.shard.Index, ops)
+		response = appendOps(response, scan.shard.Index, ops)
 	}
 	return response, err
 }
@@ -161,15 +161,15 @@ const cutStateHeaderSize = 16
 // newest function libraries that a shard saw at the cut, each as 8 little-endian bytes, followed by those libraries.
 func (s *source) appendCutState(dst []byte) []byte {
 	changes, newest := uint64(0), &script.Functions{}
-	for _, w := range s.scans {
-		w.shard.Call(func(*engine.Engine) {
-			if changes += w.changes; w.functions != nil && w.functions.Version > newest.Version {
-				newest = w.functions
+	for _, scan := range s.scans {
+		scan.shard.Call(func(*engine.Engine) {
+			if changes += scan.changes; scan.functions != nil && scan.functions.Version > newest.Version {
+				newest = scan.functions
 			}
 		})
 	}
 	dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, changes), newest.Version)
-	return append(dst, rdb.LibrariesPayload(newest.Codes())...)
+	return append(dst, rdb.LibrariesPayload(newest.Sources())...)
 }
 
 // opsHeaderSize is the size of the header before a block of operations: the shard (2 bytes) and the length (8 bytes),
@@ -205,22 +205,22 @@ func (s *source) close(name string) {
 	defer s.mu.Unlock()
 	s.closed = true
 	s.idle.Stop()
-	for _, w := range s.scans {
-		w.shard.Call(func(*engine.Engine) {
-			if w.active != nil {
-				w.active.End()
+	for _, scan := range s.scans {
+		scan.shard.Call(func(*engine.Engine) {
+			if scan.active != nil {
+				scan.active.End()
 			}
 		})
 	}
 	if s.reader != nil {
 		s.reader().Close()
-		s.x.srv.EachShard(func(e *engine.Engine) {
-			if !s.x.feed.Active() {
+		s.svc.srv.EachShard(func(e *engine.Engine) {
+			if !s.svc.feed.Active() {
 				e.EndFeed()
 			}
 		})
 	}
-	s.x.mu.Lock()
-	defer s.x.mu.Unlock()
-	delete(s.x.sources, name)
+	s.svc.mu.Lock()
+	defer s.svc.mu.Unlock()
+	delete(s.svc.sources, name)
 }

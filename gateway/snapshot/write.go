@@ -23,16 +23,16 @@ type Snapshot struct {
 	// Keys holds the keys of a snapshot that Take has returned. It is nil for other snapshots.
 	Keys *dump.Spool
 
-	x      *Service
+	svc    *Service
 	sealed []*shard.Handle // holds the keys of a snapshot that Sealed has returned
 }
 
 // Sealed returns a snapshot of shards on this node that the caller has sealed. They must stay sealed until the snapshot
 // has been written. Without shards, the snapshot holds only the function libraries.
-func (x *Service) Sealed(shards []*shard.Handle) *Snapshot {
-	functions := x.srv.Env.Scripts.Functions()
+func (svc *Service) Sealed(shards []*shard.Handle) *Snapshot {
+	functions := svc.srv.Env.Scripts.Functions()
 	s := &Snapshot{
-		Time: time.Now(), Libraries: functions.Codes(), LibrariesVersion: functions.Version, x: x, sealed: shards,
+		Time: time.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version, svc: svc, sealed: shards,
 	}
 	for _, h := range shards {
 		h.Call(func(e *engine.Engine) { s.Changes += e.Changes })
@@ -60,7 +60,7 @@ type WriteOptions struct {
 
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
-	w := dump.NewWriter(out, s.x.redisVersion, s.x.srv.Config.Value("rdbcompression") == "yes")
+	w := dump.NewWriter(out, s.svc.redisVersion, s.svc.srv.Config.Value("rdbcompression") == "yes")
 	if o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
@@ -76,9 +76,9 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 
 // eachShard calls f with the keys of each shard in turn, until f fails. The keys are valid during the call.
 func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) error) (err error) {
-	for i := 0; s.Keys != nil && i < len(s.x.srv.Env.Shards) && err == nil; i++ {
+	for i := 0; s.Keys != nil && i < len(s.svc.srv.Env.Shards) && err == nil; i++ {
 		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
-			transit, size := &s.x.srv.Env.Memory.Transit, ks.Arena.Footprint()
+			transit, size := &s.svc.srv.Env.Memory.Transit, ks.Arena.Footprint()
 			transit.Add(size)
 			defer transit.Add(-size)
 			return f(ks)

@@ -62,14 +62,14 @@ type CommandMetrics struct {
 
 // NewCommandMetrics returns empty statistics for the commands in table.
 func NewCommandMetrics(table *command.Table) *CommandMetrics {
-	s := &CommandMetrics{
+	m := &CommandMetrics{
 		table: table, byID: make([]commandCounter, table.Len()), fast: make([]bool, table.Len()),
 		errors: map[string]uint64{},
 	}
 	for _, info := range table.All() {
-		s.fast[info.ID] = isFast(info)
+		m.fast[info.ID] = isFast(info)
 	}
-	return s
+	return m
 }
 
 // average returns the mean duration of a call.
@@ -78,17 +78,17 @@ func (c *commandCounter) average() time.Duration {
 }
 
 // countErrors counts the errors in replies by error code.
-func (s *CommandMetrics) countErrors(replies []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (m *CommandMetrics) countErrors(replies []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for len(replies) > 0 {
 		var v reply.Value
 		if v, replies = reply.Parse(replies); !v.IsError() {
 			continue
 		}
 		code := errorCode(v.Bulk)
-		if _, known := s.errors[code]; known || len(s.errors) < maxErrorCodes {
-			s.errors[code]++
+		if _, known := m.errors[code]; known || len(m.errors) < maxErrorCodes {
+			m.errors[code]++
 		}
 	}
 }
@@ -103,11 +103,11 @@ func errorCode(text []byte) string {
 }
 
 // List returns the statistics of every command that has been called or rejected, in ID order.
-func (s *CommandMetrics) List() (list []CommandStats) {
-	for id := range s.byID {
-		c := &s.byID[id]
+func (m *CommandMetrics) List() (list []CommandStats) {
+	for id := range m.byID {
+		c := &m.byID[id]
 		entry := CommandStats{
-			Info: s.table.ByID(id), Calls: c.calls.Load(),
+			Info: m.table.ByID(id), Calls: c.calls.Load(),
 			Rejected: c.rejected.Load(), Failed: c.failed.Load(), Nanos: c.nanos.Load(),
 		}
 		if h := c.histogram.Load(); h != nil {
@@ -121,9 +121,9 @@ func (s *CommandMetrics) List() (list []CommandStats) {
 }
 
 // LatencyCounts returns the number of calls in each bucket of a Histogram.
-func (s *CommandMetrics) LatencyCounts() (n [NumBuckets]uint64) {
-	for id := range s.byID {
-		if h := s.byID[id].histogram.Load(); h != nil {
+func (m *CommandMetrics) LatencyCounts() (n [NumBuckets]uint64) {
+	for id := range m.byID {
+		if h := m.byID[id].histogram.Load(); h != nil {
 			for bucket := range h {
 				n[BucketOf(bucketEstimate(bucket))] += h[bucket].Load()
 			}
@@ -133,30 +133,30 @@ func (s *CommandMetrics) LatencyCounts() (n [NumBuckets]uint64) {
 }
 
 // readCount returns the total number of calls of read-only commands.
-func (s *CommandMetrics) readCount() (n uint64) {
-	for _, info := range s.table.All() {
+func (m *CommandMetrics) readCount() (n uint64) {
+	for _, info := range m.table.All() {
 		if info.Flags&command.ReadOnly != 0 {
-			n += s.byID[info.ID].calls.Load()
+			n += m.byID[info.ID].calls.Load()
 		}
 	}
 	return n
 }
 
 // Errors returns the number of error replies by error code.
-func (s *CommandMetrics) Errors() map[string]uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return maps.Clone(s.errors)
+func (m *CommandMetrics) Errors() map[string]uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.errors)
 }
 
 // Reset clears the per-command statistics and the error counts. Counts that event loops have not yet flushed are added
 // after the reset.
-func (s *CommandMetrics) Reset() {
-	s.mu.Lock()
-	clear(s.errors)
-	s.mu.Unlock()
-	for id := range s.byID {
-		c := &s.byID[id]
+func (m *CommandMetrics) Reset() {
+	m.mu.Lock()
+	clear(m.errors)
+	m.mu.Unlock()
+	for id := range m.byID {
+		c := &m.byID[id]
 		c.histogram.Store(nil)
 		c.calls.Store(0)
 		c.rejected.Store(0)
@@ -167,17 +167,17 @@ func (s *CommandMetrics) Reset() {
 
 // CountScriptCalls counts the commands called by a script. They are not timed; each is assumed to have taken the
 // average time for that command. It returns the number of errors, which belong in Counters.Errors.
-func (s *CommandMetrics) CountScriptCalls(calls []saga.ScriptCall, tracking bool) (errors uint64) {
+func (m *CommandMetrics) CountScriptCalls(calls []saga.ScriptCall, tracking bool) (errors uint64) {
 	batched := uint64(0) // consecutive calls of the same command are counted together
 	for i := range calls {
 		if calls[i].Error != nil {
 			errors++
-			s.countErrors(calls[i].Error)
+			m.countErrors(calls[i].Error)
 		}
 		if calls[i].Cmd == nil {
 			continue
 		}
-		c := &s.byID[calls[i].Cmd.ID]
+		c := &m.byID[calls[i].Cmd.ID]
 		if calls[i].Rejected {
 			c.rejected.Add(1)
 			continue

@@ -8,23 +8,23 @@ import (
 
 // Counters holds the counters reported by INFO. Event loops update them once per iteration.
 type Counters struct {
-	Connections, Rejected    atomic.Uint64
-	Commands, Errors         atomic.Uint64
-	Inline, Messages, Posted atomic.Uint64
-	NetIn, NetOut            atomic.Uint64
-	Recovered                atomic.Uint64
-	Blocked                  atomic.Int64
-	OutputDisconnects        atomic.Uint64
-	QueryDisconnects         atomic.Uint64
-	EvictedClients           atomic.Uint64
+	Connections, Rejected                        atomic.Uint64
+	Commands, Errors                             atomic.Uint64
+	InlineCommands, MessageSagas, PostedCommands atomic.Uint64
+	NetIn, NetOut                                atomic.Uint64
+	RecoveredPanics                              atomic.Uint64
+	Blocked                                      atomic.Int64
+	OutputDisconnects                            atomic.Uint64
+	QueryDisconnects                             atomic.Uint64
+	EvictedClients                               atomic.Uint64
 	// PartialArgBytes is the number of bytes received so far for large arguments of incomplete commands.
-	Arriving atomic.Int64
+	PartialArgBytes atomic.Int64
 }
 
 // Reset implements CONFIG RESETSTAT. It keeps the gauges and the number of recovered panics.
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Uint64{
-		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Inline, &c.Messages, &c.Posted,
+		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.InlineCommands, &c.MessageSagas, &c.PostedCommands,
 		&c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
 	} {
 		n.Store(0)
@@ -34,5 +34,5 @@ func (c *Counters) Reset() {
 // RecordPanic logs a recovered panic with its stack trace and counts it for INFO.
 func (c *Counters) RecordPanic(p any) {
 	slog.Error("command panicked", "panic", p, "stack", string(debug.Stack()))
-	c.Recovered.Add(1)
+	c.RecoveredPanics.Add(1)
 }

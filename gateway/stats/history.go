@@ -29,37 +29,37 @@ type window struct {
 }
 
 // Add records the sample for a second, given in Unix time. Skipped seconds get empty samples.
-func (h *History) Add(second int64, m *Sample) {
+func (h *History) Add(second int64, sample *Sample) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.windows[0].put(second, m, Resolutions[0].Moments)
+	h.windows[0].put(second, sample, Resolutions[0].Moments)
 	for i := 1; i < len(Resolutions); i++ {
-		s, step := &h.windows[i], Resolutions[i].Step
-		s.sum.Add(m)
-		if s.seconds++; (second+1)%step != 0 {
+		w, step := &h.windows[i], Resolutions[i].Step
+		w.sum.Add(sample)
+		if w.seconds++; (second+1)%step != 0 {
 			continue
 		}
-		for v := range s.sum.Values {
-			s.sum.Values[v] /= s.seconds
+		for v := range w.sum.Values {
+			w.sum.Values[v] /= w.seconds
 		}
-		s.put(second/step, &s.sum, Resolutions[i].Moments)
-		s.sum, s.seconds = Sample{}, 0
+		w.put(second/step, &w.sum, Resolutions[i].Moments)
+		w.sum, w.seconds = Sample{}, 0
 	}
 }
 
-func (s *window) put(at int64, m *Sample, limit int64) {
-	next := s.first + int64(len(s.samples))
-	if len(s.samples) == 0 || at >= next+limit {
-		s.first, s.samples, next = at, s.samples[:0], at
+func (w *window) put(at int64, sample *Sample, limit int64) {
+	next := w.first + int64(len(w.samples))
+	if len(w.samples) == 0 || at >= next+limit {
+		w.first, w.samples, next = at, w.samples[:0], at
 	}
 	if at < next {
 		return // the clock went backwards; keep the earlier sample
 	}
-	s.samples = append(s.samples, make([]Sample, at-next)...)
-	s.samples = append(s.samples, *m)
-	if over := int64(len(s.samples)) - limit; over > limit/8 { // trim in batches, because trimming copies the rest
-		s.samples = slices.Delete(s.samples, 0, int(over))
-		s.first += over
+	w.samples = append(w.samples, make([]Sample, at-next)...)
+	w.samples = append(w.samples, *sample)
+	if excess := int64(len(w.samples)) - limit; excess > limit/8 { // trim in batches, because trimming copies the rest
+		w.samples = slices.Delete(w.samples, 0, int(excess))
+		w.first += excess
 	}
 }
 
@@ -75,10 +75,10 @@ type Series struct {
 func (h *History) Since(resolution int, from int64) Series {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s, of := &h.windows[resolution], Resolutions[resolution]
-	skip := max(from/of.Step-s.first, int64(len(s.samples))-of.Moments, 0)
-	skip = min(skip, int64(len(s.samples)))
-	return Series{Step: of.Step, From: (s.first + skip) * of.Step, Samples: slices.Clone(s.samples[skip:])}
+	w, res := &h.windows[resolution], Resolutions[resolution]
+	skip := max(from/res.Step-w.first, int64(len(w.samples))-res.Moments, 0)
+	skip = min(skip, int64(len(w.samples)))
+	return Series{Step: res.Step, From: (w.first + skip) * res.Step, Samples: slices.Clone(w.samples[skip:])}
 }
 
 // Last returns the latest sample, or nil if there is none.
@@ -102,11 +102,11 @@ func (s *Series) Add(other *Series) {
 		s.Samples = slices.Insert(s.Samples, 0, make([]Sample, before)...)
 		s.From = other.From
 	}
-	at := int((other.From - s.From) / s.Step)
-	if after := at + len(other.Samples) - len(s.Samples); after > 0 {
+	offset := int((other.From - s.From) / s.Step)
+	if after := offset + len(other.Samples) - len(s.Samples); after > 0 {
 		s.Samples = append(s.Samples, make([]Sample, after)...)
 	}
 	for i := range other.Samples {
-		s.Samples[at+i].Add(&other.Samples[i])
+		s.Samples[offset+i].Add(&other.Samples[i])
 	}
 }

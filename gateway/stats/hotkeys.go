@@ -61,24 +61,24 @@ func (l *Loop) SampleTimedKey(info *command.Info, args [][]byte, took time.Durat
 }
 
 func (h *hotKeySampler) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
-	at := info.KeyPos
-	if at <= 0 && len(args) <= maxFastArgs { // a random key represents a multi-key command
+	keyPos := info.KeyPos
+	if keyPos <= 0 && len(args) <= maxFastArgs { // a random key represents a multi-key command
 		if keys, err := command.Keys(info, args, h.keys[:0]); err == nil && len(keys) > 0 {
-			h.keys, at = keys, keys[rand.IntN(len(keys))].Pos
+			h.keys, keyPos = keys, keys[rand.IntN(len(keys))].Pos
 		}
 	}
-	if at > 0 && at < len(args) && len(args[at]) < largeArgBytes {
-		h.names = append(h.names, args[at]...)
+	if keyPos > 0 && keyPos < len(args) && len(args[keyPos]) < largeArgBytes {
+		h.names = append(h.names, args[keyPos]...)
 		h.samples = append(h.samples, keySample{len(h.names), info.ID, took, calls})
 	}
 }
 
 // aggregate sums the samples of an iteration, and reports the sums to the node every hotKeyReportInterval.
-func (h *hotKeySampler) aggregate(s *CommandMetrics, now time.Time) {
+func (h *hotKeySampler) aggregate(metrics *CommandMetrics, now time.Time) {
 	from := 0
 	for _, k := range h.samples {
 		if k.took == 0 {
-			k.took = s.byID[k.id].average()
+			k.took = metrics.byID[k.id].average()
 		}
 		h.top.Add(h.names[from:k.end], k.calls*float64(k.took), k.calls)
 		from = k.end
@@ -86,12 +86,12 @@ func (h *hotKeySampler) aggregate(s *CommandMetrics, now time.Time) {
 	h.names, h.samples = h.names[:0], h.samples[:0]
 	if now.Sub(h.lastReport) > hotKeyReportInterval {
 		h.lastReport = now
-		s.HotKeys.mu.Lock()
-		s.HotKeys.top.Merge(&h.top)
-		if t := s.HotKeys.tracking; t.Active(now) {
+		metrics.HotKeys.mu.Lock()
+		metrics.HotKeys.top.Merge(&h.top)
+		if t := metrics.HotKeys.tracking; t.Active(now) {
 			t.top.Merge(&h.top)
 		}
-		s.HotKeys.mu.Unlock()
+		metrics.HotKeys.mu.Unlock()
 		h.top.Clear()
 	}
 }

@@ -41,11 +41,11 @@ func bucketEstimate(bucket int) time.Duration {
 }
 
 // Classes returns the counts regrouped into the coarser buckets of a Histogram.
-func (h *LatencyHistogram) Classes() (t Histogram) {
+func (h *LatencyHistogram) Classes() (classes Histogram) {
 	for bucket, n := range h {
-		t[BucketOf(bucketEstimate(bucket))] += uint32(n)
+		classes[BucketOf(bucketEstimate(bucket))] += uint32(n)
 	}
-	return t
+	return classes
 }
 
 // Count returns the total number of calls.
@@ -59,11 +59,11 @@ func (h *LatencyHistogram) Count() (n uint64) {
 // Quantile returns the latency at quantile q (0 to 1), or 0 if the histogram is empty. It assumes that calls are evenly
 // distributed within a bucket.
 func (h *LatencyHistogram) Quantile(q float64) time.Duration {
-	all := h.Count()
-	if all == 0 {
+	total := h.Count()
+	if total == 0 {
 		return 0
 	}
-	rank := min(max(math.Ceil(q*float64(all)), 1), float64(all))
+	rank := min(max(math.Ceil(q*float64(total)), 1), float64(total))
 	for i, n := range h {
 		if float64(n) < rank {
 			rank -= float64(n)
@@ -81,9 +81,9 @@ func (h *LatencyHistogram) Quantile(q float64) time.Duration {
 // atomicHistogram is a LatencyHistogram that event loops can update concurrently.
 type atomicHistogram [histogramBuckets]atomic.Uint64
 
-func (h *atomicHistogram) load() (all LatencyHistogram) {
+func (h *atomicHistogram) load() (counts LatencyHistogram) {
 	for i := range h {
-		all[i] = h[i].Load()
+		counts[i] = h[i].Load()
 	}
-	return all
+	return counts
 }

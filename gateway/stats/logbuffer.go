@@ -50,16 +50,16 @@ func NewLogBuffer(next slog.Handler) *LogBuffer {
 // Handle implements slog.Handler.
 func (l *LogBuffer) Handle(ctx context.Context, r slog.Record) error {
 	line := LogLine{At: r.Time.UnixMilli(), Level: r.Level.String(), Message: truncate(r.Message)}
-	var more []string
+	var pairs []string
 	add := func(a slog.Attr) bool {
-		more = append(more, a.String())
+		pairs = append(pairs, a.String())
 		return true
 	}
 	for _, a := range l.attrs {
 		add(a)
 	}
 	r.Attrs(add)
-	line.Attrs = truncate(strings.Join(more, " "))
+	line.Attrs = truncate(strings.Join(pairs, " "))
 	l.store.mu.Lock()
 	if len(l.store.lines) == maxLines {
 		l.store.lines = slices.Delete(l.store.lines, 0, maxLines/10)

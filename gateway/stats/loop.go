@@ -12,8 +12,8 @@ import (
 // throughput by about 10%.
 type Loop struct {
 	// InlineCommands, NetIn and NetOut are added to the Counters of the same names by Flush.
-	Inline, NetIn, NetOut uint64
-	commands, errors      uint64
+	InlineCommands, NetIn, NetOut uint64
+	commands, errors              uint64
 
 	totals  *Counters
 	metrics *CommandMetrics
@@ -60,13 +60,13 @@ func (l *Loop) Dirty() bool { return l.commands > 0 || l.errors > 0 }
 // Flush adds the loop's counts to the node's totals and resets them.
 func (l *Loop) Flush(limits *SlowLimits) {
 	l.totals.Commands.Add(l.commands)
-	l.totals.Inline.Add(l.Inline)
+	l.totals.InlineCommands.Add(l.InlineCommands)
 	l.totals.NetIn.Add(l.NetIn)
 	l.totals.NetOut.Add(l.NetOut)
 	if l.errors > 0 {
 		l.totals.Errors.Add(l.errors)
 	}
-	l.commands, l.errors, l.Inline, l.NetIn, l.NetOut = 0, 0, 0, 0, 0
+	l.commands, l.errors, l.InlineCommands, l.NetIn, l.NetOut = 0, 0, 0, 0, 0
 	l.flushCommands(limits.Tracking)
 	if len(l.hot.samples) > 0 {
 		l.hot.aggregate(l.metrics, l.lastStart)
@@ -109,26 +109,26 @@ func (l *Loop) counter(info *command.Info) *loopCounter {
 // flushCommands adds the per-command counters to the totals and resets them.
 func (l *Loop) flushCommands(tracking bool) {
 	for _, id := range l.touched {
-		from, to := &l.byID[id], &l.metrics.byID[id]
-		took, batched := time.Duration(from.nanos), uint64(from.calls-from.timedIndividually)
+		local, total := &l.byID[id], &l.metrics.byID[id]
+		took, batched := time.Duration(local.nanos), uint64(local.calls-local.timedIndividually)
 		if took == 0 {
-			took = to.average()
+			took = total.average()
 		}
-		switch late := l.pendingTiming(id); {
-		case late != nil && late.took == 0:
-			late.calls = batched
-		case late != nil:
-			to.recordLatency(late.took, batched, tracking)
-			l.recycle(late)
+		switch pending := l.pendingTiming(id); {
+		case pending != nil && pending.took == 0:
+			pending.calls = batched
+		case pending != nil:
+			total.recordLatency(pending.took, batched, tracking)
+			l.recycle(pending)
 		case batched > 0:
-			to.recordLatency(took, batched, tracking)
+			total.recordLatency(took, batched, tracking)
 		}
-		to.calls.Add(uint64(from.calls))
-		if from.rejected|from.failed != 0 {
-			to.rejected.Add(uint64(from.rejected))
-			to.failed.Add(uint64(from.failed))
+		total.calls.Add(uint64(local.calls))
+		if local.rejected|local.failed != 0 {
+			total.rejected.Add(uint64(local.rejected))
+			total.failed.Add(uint64(local.failed))
 		}
-		*from = loopCounter{}
+		*local = loopCounter{}
 	}
 	clear(l.pending)
 	l.touched, l.pending = l.touched[:0], l.pending[:0]

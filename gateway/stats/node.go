@@ -110,10 +110,10 @@ type Shard struct {
 func (c *Command) Add(other *Command) {
 	c.Calls += other.Calls
 	c.Nanos += other.Nanos
-	var all Histogram
-	all.addPairs(c.Latency)
-	all.addPairs(other.Latency)
-	c.Latency = all.Pairs()
+	var sum Histogram
+	sum.addPairs(c.Latency)
+	sum.addPairs(other.Latency)
+	c.Latency = sum.Pairs()
 }
 
 // Import is a node's view of the import in progress.

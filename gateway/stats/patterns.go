@@ -55,14 +55,14 @@ func (l *LargestKeys) Add(name []byte, size int64) {
 	if len(*l) == maxLargestKeys && size <= (*l)[maxLargestKeys-1].Bytes {
 		return
 	}
-	at, _ := slices.BinarySearchFunc(*l, size, func(k KeySize, size int64) int { return cmp.Compare(size, k.Bytes) })
-	*l = slices.Insert(*l, at, KeySize{string(name[:min(len(name), maxName)]), size})
+	index, _ := slices.BinarySearchFunc(*l, size, func(k KeySize, size int64) int { return cmp.Compare(size, k.Bytes) })
+	*l = slices.Insert(*l, index, KeySize{string(name[:min(len(name), maxName)]), size})
 	*l = (*l)[:min(len(*l), maxLargestKeys)]
 }
 
 // Patterns aggregates keys by the form of their names.
 type Patterns struct {
-	all     map[string]*Pattern
+	byName  map[string]*Pattern
 	scratch []byte
 }
 
@@ -77,20 +77,20 @@ func (p *Patterns) Add(name []byte, size int64, volatile bool) {
 }
 
 func (p *Patterns) count(name []byte, k *Pattern) {
-	of := p.all[string(name)]
-	if of == nil {
-		if p.all == nil {
-			p.all = map[string]*Pattern{}
+	entry := p.byName[string(name)]
+	if entry == nil {
+		if p.byName == nil {
+			p.byName = map[string]*Pattern{}
 		}
-		if len(p.all) >= maxPatterns {
+		if len(p.byName) >= maxPatterns {
 			name = []byte(OtherPatterns)
 		}
-		if of = p.all[string(name)]; of == nil {
-			of = &Pattern{Name: string(name)}
-			p.all[of.Name] = of
+		if entry = p.byName[string(name)]; entry == nil {
+			entry = &Pattern{Name: string(name)}
+			p.byName[entry.Name] = entry
 		}
 	}
-	of.add(k)
+	entry.add(k)
 }
 
 // Merge adds another node's patterns.
@@ -103,8 +103,8 @@ func (p *Patterns) Merge(list []Pattern) {
 // List returns the patterns in descending order of memory usage. Those beyond maxReportedPatterns are combined into one
 // entry.
 func (p *Patterns) List() []Pattern {
-	list := make([]Pattern, 0, len(p.all))
-	for _, k := range p.all {
+	list := make([]Pattern, 0, len(p.byName))
+	for _, k := range p.byName {
 		list = append(list, *k)
 	}
 	slices.SortFunc(list, func(a, b Pattern) int {
@@ -124,15 +124,15 @@ func (p *Patterns) List() []Pattern {
 // identifiers.
 func appendPattern(dst, name []byte) []byte {
 	for i := 0; ; i++ {
-		part, rest, more := bytes.Cut(name, []byte(":"))
-		if i == maxSegments-1 && more {
+		part, rest, hasMore := bytes.Cut(name, []byte(":"))
+		if i == maxSegments-1 && hasMore {
 			return append(dst, '*')
 		}
 		if bytes.ContainsAny(part, "0123456789@") || len(part) > 40 {
 			part = []byte("*")
 		}
 		dst = append(dst, part...)
-		if !more {
+		if !hasMore {
 			return dst
 		}
 		dst, name = append(dst, ':'), rest

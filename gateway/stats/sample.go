@@ -55,24 +55,24 @@ func BucketUpperBound(bucket int) time.Duration {
 }
 
 // Add adds the counts of other.
-func (t *Histogram) Add(other *Histogram) {
-	for i := range t {
-		t[i] += other[i]
+func (h *Histogram) Add(other *Histogram) {
+	for i := range h {
+		h[i] += other[i]
 	}
 }
 
 // Percentile returns the latency at a quantile from 0 to 1, or 0 if the histogram is empty. It interpolates linearly
 // within a bucket, so it can be off by a few tens of percent.
-func (t *Histogram) Percentile(quantile float64) time.Duration {
+func (h *Histogram) Percentile(quantile float64) time.Duration {
 	var sum uint64
-	for _, n := range t {
+	for _, n := range h {
 		sum += uint64(n)
 	}
 	if sum == 0 {
 		return 0
 	}
 	left := quantile * float64(sum)
-	for i, n := range t {
+	for i, n := range h {
 		if left <= float64(n) && n > 0 {
 			from := time.Duration(0)
 			if i > 0 {
@@ -86,9 +86,9 @@ func (t *Histogram) Percentile(quantile float64) time.Duration {
 }
 
 // Pairs returns the index of each non-empty bucket, followed by its count.
-func (t *Histogram) Pairs() []uint32 {
+func (h *Histogram) Pairs() []uint32 {
 	pairs := []uint32{}
-	for bucket, n := range t {
+	for bucket, n := range h {
 		if n > 0 {
 			pairs = append(pairs, uint32(bucket), n)
 		}
@@ -97,10 +97,10 @@ func (t *Histogram) Pairs() []uint32 {
 }
 
 // addPairs adds counts in the format of Pairs.
-func (t *Histogram) addPairs(pairs []uint32) {
+func (h *Histogram) addPairs(pairs []uint32) {
 	for k := 0; k+1 < len(pairs); k += 2 {
 		if pairs[k] < NumBuckets {
-			t[pairs[k]] += pairs[k+1]
+			h[pairs[k]] += pairs[k+1]
 		}
 	}
 }
@@ -116,9 +116,9 @@ type Sample struct {
 }
 
 // Add adds another node's sample for the same interval.
-func (m *Sample) Add(other *Sample) {
-	for i := range m.Values {
-		m.Values[i] += other.Values[i]
+func (s *Sample) Add(other *Sample) {
+	for i := range s.Values {
+		s.Values[i] += other.Values[i]
 	}
-	m.Latency.Add(&other.Latency)
+	s.Latency.Add(&other.Latency)
 }

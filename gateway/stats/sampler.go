@@ -62,27 +62,27 @@ func (s *Sampler) Sample(now, usedMemory int64, clients int) {
 
 // counterSnapshot holds the values of the counters whose rates History records, at a time in Unix milliseconds.
 type counterSnapshot struct {
-	at     int64
-	counts [NumMetrics]float64 // set only for the metrics that are cumulative counters
-	took   [NumBuckets]uint64
+	at      int64
+	counts  [NumMetrics]float64 // set only for the metrics that are cumulative counters
+	latency [NumBuckets]uint64
 }
 
 // recordHistory adds the activity since its previous call to the history.
 func (s *Sampler) recordHistory(now int64, clients int) {
 	s.metrics.HotKeys.closeSecond(now / 1000)
-	st := s.totals
+	totals := s.totals
 	system, user := CPUTimes()
 	next, before := counterSnapshot{at: now}, &s.previous
 	next.counts = [NumMetrics]float64{
-		Commands: float64(st.Commands.Load()), Reads: float64(s.metrics.readCount()),
-		Errors:  float64(st.Errors.Load()),
-		BytesIn: float64(st.NetIn.Load()), BytesOut: float64(st.NetOut.Load()), CPU: (system + user).Seconds(),
+		Commands: float64(totals.Commands.Load()), Reads: float64(s.metrics.readCount()),
+		Errors:  float64(totals.Errors.Load()),
+		BytesIn: float64(totals.NetIn.Load()), BytesOut: float64(totals.NetOut.Load()), CPU: (system + user).Seconds(),
 	}
-	ran := make([]uint64, len(s.env.Shards))
+	shardCommands := make([]uint64, len(s.env.Shards))
 	for i, h := range s.env.Shards {
-		ran[i] = h.Stats().CommandCount.Load()
+		shardCommands[i] = h.Stats().CommandCount.Load()
 	}
-	s.ShardRates.Update(ran, float64(max(now-before.at, 1))/1000)
+	s.ShardRates.Update(shardCommands, float64(max(now-before.at, 1))/1000)
 	m := Sample{}
 	for i, n := range next.counts { // a counter that has decreased was reset, so count from zero
 		if n < before.counts[i] {
@@ -91,9 +91,9 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		m.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
 	m.Values[Memory], m.Values[Clients] = float32(s.env.Memory.Used()), float32(clients)
-	next.took = s.metrics.LatencyCounts()
+	next.latency = s.metrics.LatencyCounts()
 	for i := range m.Latency {
-		m.Latency[i] = uint32(next.took[i] - min(before.took[i], next.took[i]))
+		m.Latency[i] = uint32(next.latency[i] - min(before.latency[i], next.latency[i]))
 	}
 	if before.at != 0 {
 		s.History.Add(now/1000, &m)
@@ -101,10 +101,10 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 	*before = next
 }
 
-func (s *Sampler) add(now sample) {
+func (s *Sampler) add(latest sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ring[s.next] = now
+	s.ring[s.next] = latest
 	s.next = (s.next + 1) % sampleCount
 }
 

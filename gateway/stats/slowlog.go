@@ -124,20 +124,20 @@ var secretArgs = map[string]map[string]int{
 
 // AppendLoggedArgs appends a command's arguments in the form in which they are logged: truncated, and with secrets
 // redacted.
-func AppendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
+func AppendLoggedArgs(dst argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
 	for i, arg := range Redacted(info, args[:min(len(args), maxLoggedArgs)]) {
 		switch {
 		case i == maxLoggedArgs-1 && len(args) > maxLoggedArgs:
-			to = to.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
+			dst = dst.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
 		case len(arg) > maxLoggedArgBytes:
-			var more [32]byte
-			to = to.Add(arg[:maxLoggedArgBytes], strconv.AppendInt(append(more[:0], "... ("...),
+			var buf [32]byte
+			dst = dst.Add(arg[:maxLoggedArgBytes], strconv.AppendInt(append(buf[:0], "... ("...),
 				int64(len(arg)-maxLoggedArgBytes), 10), []byte(" more bytes)"))
 		default:
-			to = to.Add(arg)
+			dst = dst.Add(arg)
 		}
 	}
-	return to
+	return dst
 }
 
 // Redacted returns a command's arguments with secrets replaced. It returns args itself if the command takes no secrets.
@@ -148,8 +148,8 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 	}
 	shown := slices.Clone(args)
 	for i, arg := range shown {
-		for at := range min(secretCounts[strings.ToLower(string(arg))], len(shown)-i-1) {
-			shown[i+1+at] = []byte("(redacted)")
+		for j := range min(secretCounts[strings.ToLower(string(arg))], len(shown)-i-1) {
+			shown[i+1+j] = []byte("(redacted)")
 		}
 	}
 	return shown
@@ -157,21 +157,21 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 
 // AppendLoggedQueue appends the slow log arguments for a transaction. A single command is logged as itself. Otherwise
 // the entry is EXEC, followed by one argument per command.
-func AppendLoggedQueue(to argbuf.Packed, queue []saga.Queued) argbuf.Packed {
+func AppendLoggedQueue(dst argbuf.Packed, queue []saga.Queued) argbuf.Packed {
 	if len(queue) == 1 {
-		return AppendLoggedArgs(to, queue[0].Cmd, queue[0].Args)
+		return AppendLoggedArgs(dst, queue[0].Cmd, queue[0].Args)
 	}
-	var few [8][]byte
-	all := append(few[:0], []byte("EXEC"))
+	var buf [8][]byte
+	args := append(buf[:0], []byte("EXEC"))
 	for i := range queue[:min(len(queue), maxLoggedArgs)] {
 		c := &queue[i]
 		// This uses the spare capacity of dst as scratch space.
-		all = append(all, joinArgs(AppendLoggedArgs(to[len(to):], c.Cmd, c.Args)))
+		args = append(args, joinArgs(AppendLoggedArgs(dst[len(dst):], c.Cmd, c.Args)))
 	}
 	for range len(queue) - maxLoggedArgs {
-		all = append(all, nil) // only the number of these commands is logged
+		args = append(args, nil) // only the number of these commands is logged
 	}
-	return AppendLoggedArgs(to, &command.Info{}, all)
+	return AppendLoggedArgs(dst, &command.Info{}, args)
 }
 
 // joinArgs joins arguments with spaces.

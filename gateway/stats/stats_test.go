@@ -26,15 +26,15 @@ func TestBucketBounds(t *testing.T) {
 }
 
 func TestPercentile(t *testing.T) {
-	var took Histogram
-	if took.Percentile(0.5) != 0 {
+	var h Histogram
+	if h.Percentile(0.5) != 0 {
 		t.Error("an empty histogram has a non-zero percentile")
 	}
-	took[BucketOf(100*time.Microsecond)], took[BucketOf(50*time.Millisecond)] = 98, 2
-	if p := took.Percentile(0.5); p < 70*time.Microsecond || p > 140*time.Microsecond {
+	h[BucketOf(100*time.Microsecond)], h[BucketOf(50*time.Millisecond)] = 98, 2
+	if p := h.Percentile(0.5); p < 70*time.Microsecond || p > 140*time.Microsecond {
 		t.Errorf("p50 = %v, want about 100µs", p)
 	}
-	if p := took.Percentile(0.99); p < 35*time.Millisecond || p > 70*time.Millisecond {
+	if p := h.Percentile(0.99); p < 35*time.Millisecond || p > 70*time.Millisecond {
 		t.Errorf("99%% took at most %v, want about 50ms", p)
 	}
 }
@@ -71,7 +71,7 @@ func TestHistory(t *testing.T) {
 
 // Series.Add sums the samples for the same time, wherever each series starts.
 func TestSeriesAdd(t *testing.T) {
-	at := func(from int64, values ...float32) Series {
+	series := func(from int64, values ...float32) Series {
 		s := Series{Step: 10, From: from}
 		for _, v := range values {
 			s.Samples = append(s.Samples, Sample{Values: Values{BytesOut: v}})
@@ -79,11 +79,11 @@ func TestSeriesAdd(t *testing.T) {
 		return s
 	}
 	for _, c := range []struct{ a, b, want Series }{
-		{at(100, 1, 2), at(100, 10, 20), at(100, 11, 22)},
-		{at(100, 1, 2), at(80, 10, 20, 30, 40, 50), at(80, 10, 20, 31, 42, 50)},
-		{at(100, 1), at(120, 5), at(100, 1, 0, 5)},
-		{Series{}, at(120, 5), at(120, 5)},
-		{at(120, 5), Series{}, at(120, 5)},
+		{series(100, 1, 2), series(100, 10, 20), series(100, 11, 22)},
+		{series(100, 1, 2), series(80, 10, 20, 30, 40, 50), series(80, 10, 20, 31, 42, 50)},
+		{series(100, 1), series(120, 5), series(100, 1, 0, 5)},
+		{Series{}, series(120, 5), series(120, 5)},
+		{series(120, 5), Series{}, series(120, 5)},
 	} {
 		got := c.a
 		if got.Add(&c.b); !reflect.DeepEqual(got, c.want) {
@@ -106,8 +106,8 @@ func TestTop(t *testing.T) {
 			loop.Add([]byte(name), 1000, 1)
 		}
 		node.Merge(&loop)
-		few := node.Significant()
-		if k := few.List(1); len(k) != 1 || k[0].Name != "hot" || k[0].Fraction < 0.15 || k[0].Fraction > 0.27 {
+		significant := node.Significant()
+		if k := significant.List(1); len(k) != 1 || k[0].Name != "hot" || k[0].Fraction < 0.15 || k[0].Fraction > 0.27 {
 			t.Fatalf("after %d seconds: %+v", second+1, k)
 		}
 	}
@@ -133,8 +133,8 @@ func TestPatterns(t *testing.T) {
 	for i := range 10_000 {
 		p.Add([]byte(strings.Repeat("x", i%40)+string(rune('a'+i%26))+strings.Repeat("y", i/1000)), 1, false)
 	}
-	if len(p.all) > maxPatterns+1 {
-		t.Errorf("%d patterns are retained", len(p.all))
+	if len(p.byName) > maxPatterns+1 {
+		t.Errorf("%d patterns are retained", len(p.byName))
 	}
 	keys := int64(0)
 	for _, k := range p.List() {
@@ -163,9 +163,9 @@ func TestSeriesJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var back Series
-	if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(back, s) {
-		t.Errorf("%v: %s became %v", err, text, back)
+	var decoded Series
+	if err := json.Unmarshal(text, &decoded); err != nil || !reflect.DeepEqual(decoded, s) {
+		t.Errorf("%v: %s became %v", err, text, decoded)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestSeriesJSON(t *testing.T) {
 func TestTrend(t *testing.T) {
 	var h History
 	now := int64(0)
-	until := func(end int64) Trend {
+	runUntil := func(end int64) Trend {
 		for ; now < end; now += 10 {
 			var m Sample
 			m.Values[Commands], m.Values[Memory] = 100, float32(now)
@@ -185,15 +185,15 @@ func TestTrend(t *testing.T) {
 		}
 		return h.Trend(now)
 	}
-	if got := until(300); got.Baseline != nil || got.Growth != 0 {
+	if got := runUntil(300); got.Baseline != nil || got.Growth != 0 {
 		t.Errorf("after five minutes: %+v", got)
 	}
-	if got := until(43200 + 240); got.Baseline.Daily || got.Baseline.Commands != (Range{100, 100}) ||
+	if got := runUntil(43200 + 240); got.Baseline.Daily || got.Baseline.Commands != (Range{100, 100}) ||
 		got.Growth < 0.9 || got.Growth > 1.1 {
 		t.Errorf("on the first day: %+v, %+v", got, got.Baseline)
 	}
-	if u := until(86400 + 43200 + 240).Baseline; !u.Daily || u.Commands != (Range{100, 5000}) || u.P99[1] < 0.7 ||
-		u.P99[1] > 1.5 {
-		t.Errorf("on the second day: %+v", u)
+	if b := runUntil(86400 + 43200 + 240).Baseline; !b.Daily || b.Commands != (Range{100, 5000}) || b.P99[1] < 0.7 ||
+		b.P99[1] > 1.5 {
+		t.Errorf("on the second day: %+v", b)
 	}
 }

@@ -58,9 +58,9 @@ type surveyResult struct {
 func (s *Surveyor) scan(env *saga.Env) {
 	var found surveyResult
 	var local []*shard.Handle
-	d, total := env.Topology.Load(), int64(0)
+	topo, total := env.Topology.Load(), int64(0)
 	for i, h := range env.Shards {
-		if d.IsLocal(i) {
+		if topo.IsLocal(i) {
 			local, total = append(local, h), total+h.Stats().Keys.Load()
 		}
 	}

@@ -100,16 +100,16 @@ func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 }
 
 // CheckLatency passes a command's duration to the latency monitor, and reports whether it belongs in the slow log.
-func (s *CommandMetrics) CheckLatency(limits *SlowLimits, took time.Duration) (slow bool) {
-	s.Latency.Record(CommandEvent, took, limits.SpikeMillis)
+func (m *CommandMetrics) CheckLatency(limits *SlowLimits, took time.Duration) (slow bool) {
+	m.Latency.Record(CommandEvent, took, limits.SpikeMillis)
 	return limits.Micros >= 0 && took.Microseconds() >= limits.Micros
 }
 
 // LogSlow adds a command to the slow log. It copies args, which come from AppendLoggedArgs.
-func (s *CommandMetrics) LogSlow(
+func (m *CommandMetrics) LogSlow(
 	limits *SlowLimits, client SlowClient, start time.Time, took time.Duration, args argbuf.Packed,
 ) {
 	c := SlowCommand{Began: start.UnixMicro(), Took: took.Microseconds(), Args: args}
 	c.ID, c.Client, c.Name = client.SlowLogOrigin()
-	s.SlowLog.add(c, limits.Entries)
+	m.SlowLog.add(c, limits.Entries)
 }

@@ -61,12 +61,12 @@ func (t *Top) Add(name []byte, busy, calls float64) {
 
 // Merge adds the counts of another Top.
 func (t *Top) Merge(other *Top) {
-	all := t.total + other.total
+	total := t.total + other.total
 	for i := range other.keys {
 		k := &other.keys[i]
 		t.Add(k.name, k.busy-k.overestimate, k.calls)
 	}
-	t.total = all
+	t.total = total
 }
 
 // Clear resets all counts.
@@ -74,13 +74,13 @@ func (t *Top) Clear() { t.total, t.keys = 0, t.keys[:0] }
 
 // Significant returns a copy with only the keys that account for at least hotKeyThreshold of the time.
 func (t *Top) Significant() Top {
-	few := Top{total: t.total}
+	significant := Top{total: t.total}
 	for _, k := range t.keys {
 		if k.busy-k.overestimate >= hotKeyThreshold*t.total {
-			few.keys = append(few.keys, topEntry{k.hash, bytes.Clone(k.name), k.busy - k.overestimate, k.calls, 0})
+			significant.keys = append(significant.keys, topEntry{k.hash, bytes.Clone(k.name), k.busy - k.overestimate, k.calls, 0})
 		}
 	}
-	return few
+	return significant
 }
 
 // Nanos returns the total time of all calls, in nanoseconds.
@@ -108,12 +108,12 @@ func (t *Top) List(seconds float64) []HotKey {
 // SumKeys sums the keys of several nodes by name, and returns them in descending order of time. busy is the total for
 // all keys.
 func SumKeys(keys []HotKey, busy float64) []HotKey {
-	list, at := []HotKey{}, map[string]int{}
+	list, indexOf := []HotKey{}, map[string]int{}
 	for _, k := range keys {
-		if _, seen := at[k.Name]; !seen {
-			at[k.Name], list = len(list), append(list, HotKey{Name: k.Name})
+		if _, seen := indexOf[k.Name]; !seen {
+			indexOf[k.Name], list = len(list), append(list, HotKey{Name: k.Name})
 		}
-		sum := &list[at[k.Name]]
+		sum := &list[indexOf[k.Name]]
 		sum.Busy += k.Busy
 		sum.Calls += k.Calls
 		sum.Fraction = sum.Busy / max(busy, sum.Busy, 1e-9)

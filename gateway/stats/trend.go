@@ -27,12 +27,12 @@ type Baseline struct {
 }
 
 // Add adds another node's baseline.
-func (u *Baseline) Add(other *Baseline) {
-	u.Daily = u.Daily && other.Daily
+func (b *Baseline) Add(other *Baseline) {
+	b.Daily = b.Daily && other.Daily
 	for i := range 2 {
-		u.Commands[i] += other.Commands[i]
-		u.Out[i] += other.Out[i]
-		u.P99[i] = max(u.P99[i], other.P99[i])
+		b.Commands[i] += other.Commands[i]
+		b.Out[i] += other.Out[i]
+		b.P99[i] = max(b.P99[i], other.P99[i])
 	}
 }
 
@@ -47,14 +47,14 @@ type Trend struct {
 func (h *History) Trend(now int64) (t Trend) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	minutes, tens := &h.windows[2], h.windows[1].samples
+	minutes, tenSecondSamples := &h.windows[2], h.windows[1].samples
 	if h.baselineMinute != now/60 {
 		h.baselineMinute, h.baseline = now/60, minutes.baseline(now/60)
 	}
-	if t.Baseline = h.baseline; len(tens) >= slowSteps {
+	if t.Baseline = h.baseline; len(tenSecondSamples) >= slowSteps {
 		t.P99 = math.MaxFloat64
-		for i := len(tens) - slowSteps; i < len(tens); i++ {
-			t.P99 = min(t.P99, p99(&tens[i]))
+		for i := len(tenSecondSamples) - slowSteps; i < len(tenSecondSamples); i++ {
+			t.P99 = min(t.P99, p99(&tenSecondSamples[i]))
 		}
 	}
 	if last := len(minutes.samples) - 1; last >= 2*growthMinutes {
@@ -65,27 +65,27 @@ func (h *History) Trend(now int64) (t Trend) {
 }
 
 // p99 returns the 99th percentile in milliseconds, or 0 if the sample has too few commands.
-func p99(m *Sample) float64 {
+func p99(s *Sample) float64 {
 	commands := uint64(0)
-	for _, n := range m.Latency {
+	for _, n := range s.Latency {
 		commands += uint64(n)
 	}
 	if commands < minCommands {
 		return 0
 	}
-	return m.Latency.Percentile(0.99).Seconds() * 1000
+	return s.Latency.Percentile(0.99).Seconds() * 1000
 }
 
 // baseline computes the baseline from the per-minute window. now is in minutes since the Unix epoch.
-func (s *window) baseline(now int64) *Baseline {
+func (w *window) baseline(now int64) *Baseline {
 	var comparable []Sample
-	for then := now - minutesPerDay; then+baselineRadiusMinutes > s.first &&
+	for then := now - minutesPerDay; then+baselineRadiusMinutes > w.first &&
 		now-then <= Resolutions[2].Moments; then -= minutesPerDay {
-		comparable = append(comparable, s.between(then-baselineRadiusMinutes, then+baselineRadiusMinutes)...)
+		comparable = append(comparable, w.between(then-baselineRadiusMinutes, then+baselineRadiusMinutes)...)
 	}
 	daily := len(comparable) >= baselineRadiusMinutes
 	if !daily {
-		comparable = s.between(now-2*baselineRadiusMinutes, now)
+		comparable = w.between(now-2*baselineRadiusMinutes, now)
 	}
 	if len(comparable) < minBaselineMinutes {
 		return nil
@@ -100,13 +100,13 @@ func (s *window) baseline(now int64) *Baseline {
 	}
 	return &Baseline{
 		Daily: daily, P99: rangeOf(p99),
-		Commands: rangeOf(func(m *Sample) float64 { return float64(m.Values[Commands]) }),
-		Out:      rangeOf(func(m *Sample) float64 { return float64(m.Values[BytesOut]) }),
+		Commands: rangeOf(func(sample *Sample) float64 { return float64(sample.Values[Commands]) }),
+		Out:      rangeOf(func(sample *Sample) float64 { return float64(sample.Values[BytesOut]) }),
 	}
 }
 
 // between returns the samples in [from, to), with both in steps since the Unix epoch.
-func (s *window) between(from, to int64) []Sample {
-	index := func(at int64) int64 { return min(max(at-s.first, 0), int64(len(s.samples))) }
-	return s.samples[index(from):index(to)]
+func (w *window) between(from, to int64) []Sample {
+	index := func(at int64) int64 { return min(max(at-w.first, 0), int64(len(w.samples))) }
+	return w.samples[index(from):index(to)]
 }

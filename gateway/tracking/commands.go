@@ -121,16 +121,16 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Topology.Load().Self {
+	if target := mode.Redirect; target != 0 && r.Tx == nil && nodeOf(target) != s.Server.Env.Topology.Load().Self {
 		r.QueryNodes(s,
-			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
-			func(r *session.LocalCall, a session.PeerReplies) {
-				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(target) }), r.Args,
+			func(r *session.LocalCall, replies session.PeerReplies) {
+				if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive +
 						": the redirect target could not be checked"))
 					return
 				}
-				applyTracking(s, r, mode, a.Sum() > 0)
+				applyTracking(s, r, mode, replies.Sum() > 0)
 			})
 		return
 	}
@@ -151,9 +151,9 @@ func redirectExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) 
 // parseOptions parses the options of CLIENT TRACKING into mode.
 func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 	for i := 0; i < len(args); i++ {
-		more := i+1 < len(args)
-		switch word := args[i]; {
-		case engine.IsKeyword(word, "REDIRECT") && more:
+		hasValue := i+1 < len(args)
+		switch arg := args[i]; {
+		case engine.IsKeyword(arg, "REDIRECT") && hasValue:
 			if i++; mode.Redirect != 0 {
 				return errOneRedirect
 			}
@@ -164,15 +164,15 @@ func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 			if mode.Redirect = uint64(id); id <= 0 {
 				return errNoClient
 			}
-		case engine.IsKeyword(word, "BCAST"):
+		case engine.IsKeyword(arg, "BCAST"):
 			mode.Broadcast = true
-		case engine.IsKeyword(word, "OPTIN"):
+		case engine.IsKeyword(arg, "OPTIN"):
 			mode.OptIn = true
-		case engine.IsKeyword(word, "OPTOUT"):
+		case engine.IsKeyword(arg, "OPTOUT"):
 			mode.OptOut = true
-		case engine.IsKeyword(word, "NOLOOP"):
+		case engine.IsKeyword(arg, "NOLOOP"):
 			mode.NoLoop = true
-		case engine.IsKeyword(word, "PREFIX") && more:
+		case engine.IsKeyword(arg, "PREFIX") && hasValue:
 			i++
 			mode.Prefixes = append(mode.Prefixes, string(args[i]))
 		default:
@@ -283,8 +283,8 @@ func validateMode(prev, mode *session.Tracking) reply.Error {
 	return ""
 }
 
-func errPrefixOverlap(prefix, which, other string) reply.Error {
-	text := "ERR Prefix '" + prefix + "' overlaps with " + which + " prefix '" + other +
+func errPrefixOverlap(prefix, qualifier, other string) reply.Error {
+	text := "ERR Prefix '" + prefix + "' overlaps with " + qualifier + " prefix '" + other +
 		"'. Prefixes for a single client must not overlap."
 	return reply.Error(strings.NewReplacer("\r", " ", "\n", " ").Replace(text))
 }

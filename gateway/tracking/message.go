@@ -43,8 +43,8 @@ type message struct {
 
 // redirectedKeys holds invalidations for a client that is another client's redirect target.
 type redirectedKeys struct {
-	to   uint64
-	keys []string // nil means all keys
+	target uint64
+	keys   []string // nil means all keys
 }
 
 func nodeOf(client uint64) topology.MemberNumber { return session.NodeOfClient(int64(client)) }
@@ -54,15 +54,15 @@ func appendString[T string | []byte](b []byte, text T) []byte {
 }
 
 // appendChange appends a change record that lists the readers connected to the given node. readers is their number.
-func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to topology.MemberNumber, n int) []byte {
+func appendChange(b []byte, c *engine.Invalidation, broadcast bool, node topology.MemberNumber, readers int) []byte {
 	kind := recordChange
 	if broadcast {
 		kind = recordBroadcastChange
 	}
 	b = appendString(binary.AppendUvarint(append(b, kind), c.Writer), c.Key)
-	b = binary.AppendUvarint(b, uint64(n))
+	b = binary.AppendUvarint(b, uint64(readers))
 	for _, id := range c.Readers {
-		if nodeOf(id) == to {
+		if nodeOf(id) == node {
 			b = binary.AppendUvarint(b, id)
 		}
 	}
@@ -70,8 +70,8 @@ func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to topology.
 }
 
 // appendRedirected appends the invalidations for a redirect target. An empty list means all keys.
-func appendRedirected(b []byte, to uint64, keys []string) []byte {
-	return appendStrings(binary.AppendUvarint(append(b, recordRedirected), to), keys)
+func appendRedirected(b []byte, target uint64, keys []string) []byte {
+	return appendStrings(binary.AppendUvarint(append(b, recordRedirected), target), keys)
 }
 
 func appendPrefixes(b []byte, prefixes []string) []byte {
@@ -156,14 +156,14 @@ func (m *message) parse(b []byte) error {
 
 // parseResponse returns the IDs of the disconnected redirect targets in a response. accepted is false if the peer did
 // not apply the message.
-func parseResponse(response []byte, ok bool) (gone []uint64, accepted bool) {
+func parseResponse(response []byte, ok bool) (disconnected []uint64, accepted bool) {
 	if !ok || len(response) == 0 || response[0] != statusAccepted {
 		return nil, false
 	}
 	for in := (reader{b: response[1:]}); len(in.b) > 0 && !in.failed; {
 		if id := in.readUint(); !in.failed {
-			gone = append(gone, id)
+			disconnected = append(disconnected, id)
 		}
 	}
-	return gone, true
+	return disconnected, true
 }

@@ -73,9 +73,9 @@ func TestParseResponse(t *testing.T) {
 		{[]byte{statusRetry}, true, false, nil},
 		{nil, true, false, nil},
 	} {
-		gone, accepted := parseResponse(tc.response, tc.delivered)
-		if accepted != tc.accepted || !slices.Equal(gone, tc.gone) {
-			t.Errorf("%+v: got %v, %v", tc, gone, accepted)
+		disconnected, accepted := parseResponse(tc.response, tc.delivered)
+		if accepted != tc.accepted || !slices.Equal(disconnected, tc.gone) {
+			t.Errorf("%+v: got %v, %v", tc, disconnected, accepted)
 		}
 	}
 }

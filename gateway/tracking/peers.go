@@ -30,19 +30,19 @@ type peerState struct {
 }
 
 // ApplyTopology updates the tracker's set of peers. Calls must not be concurrent.
-func (t *Tracker) ApplyTopology(d *topology.Topology) {
+func (t *Tracker) ApplyTopology(topo *topology.Topology) {
 	removed := false
 	t.mu.Lock()
-	for number, n := range t.peers {
-		if m := d.Member(number); m == nil || m.State == topology.Down || m.Incarnation != n.incarnation {
+	for number, p := range t.peers {
+		if m := topo.Member(number); m == nil || m.State == topology.Down || m.Incarnation != p.incarnation {
 			delete(t.peers, number)
 			removed = true
 		}
 	}
-	for i := range d.Members {
-		m := &d.Members[i]
-		if m.Number != d.Self && m.State != topology.Down && t.peers[m.Number] == nil &&
-			!d.LacksCommand(m.Number, TrackingSpec.Number) {
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		if m.Number != topo.Self && m.State != topology.Down && t.peers[m.Number] == nil &&
+			!topo.LacksCommand(m.Number, TrackingSpec.Number) {
 			t.peers[m.Number] = &peerState{number: m.Number, incarnation: m.Incarnation, missedPrefixes: t.version > 0}
 		}
 	}
@@ -56,155 +56,155 @@ func (t *Tracker) ApplyTopology(d *topology.Topology) {
 
 // Tick detects peers that have become unreachable, and resends unacknowledged state to the others.
 func (t *Tracker) Tick() {
-	for _, n := range t.peerList() {
+	for _, p := range t.peerList() {
 		// Lock order: never acquire t.mu while holding p.mu.
-		up, version := n.reachable(t.server.PeerNet), t.prefixVersion()
-		n.mu.Lock()
-		disconnected := n.up && !up
-		if n.up = up; disconnected { // the peer may have dropped its state for this node
-			n.ackedVersion, n.missedPrefixes = 0, version > 0
+		up, version := p.reachable(t.server.PeerNet), t.prefixVersion()
+		p.mu.Lock()
+		disconnected := p.up && !up
+		if p.up = up; disconnected { // the peer may have dropped its state for this node
+			p.ackedVersion, p.missedPrefixes = 0, version > 0
 		}
-		due := up && !n.sending && (n.lost || len(n.pending) > 0 || n.ackedVersion != version)
-		n.mu.Unlock()
+		due := up && !p.sending && (p.lost || len(p.pending) > 0 || p.ackedVersion != version)
+		p.mu.Unlock()
 		if disconnected {
 			t.invalidateAllLocal(false)
 		}
 		if due {
-			n.startSending(t)
+			p.startSending(t)
 		}
 	}
 }
 
-func (n *peerState) reachable(peers *peer.Network) bool {
-	return peers.Reachable(n.number) && !peers.Suspected(n.number)
+func (p *peerState) reachable(peers *peer.Network) bool {
+	return peers.Reachable(p.number) && !peers.Suspected(p.number)
 }
 
 // startSending starts sending pending state to the peer, unless a send is already in progress.
-func (n *peerState) startSending(t *Tracker) {
-	n.mu.Lock()
-	running := n.sending
-	n.sending = true
-	n.mu.Unlock()
+func (p *peerState) startSending(t *Tracker) {
+	p.mu.Lock()
+	running := p.sending
+	p.sending = true
+	p.mu.Unlock()
 	if !running {
-		go n.sendPending(t) // the caller may hold a shard's mailbox lock
+		go p.sendPending(t) // the caller may hold a shard's mailbox lock
 	}
 }
 
 // syncPeers sends this node's prefixes to all peers.
 func (t *Tracker) syncPeers() {
-	for _, n := range t.peerList() {
-		n.startSending(t)
+	for _, p := range t.peerList() {
+		p.startSending(t)
 	}
 }
 
 // enqueue appends records to the peer's queue.
-func (n *peerState) enqueue(t *Tracker, record func([]byte) []byte) {
-	n.mu.Lock()
-	before := len(n.pending)
-	n.pending = record(n.pending)
-	more := len(n.pending) > before && t.serving[n.number].Load() == 0
-	if len(n.pending) > maxPendingBytes {
-		n.pending, n.lost = nil, true
+func (p *peerState) enqueue(t *Tracker, record func([]byte) []byte) {
+	p.mu.Lock()
+	before := len(p.pending)
+	p.pending = record(p.pending)
+	sendNow := len(p.pending) > before && t.serving[p.number].Load() == 0
+	if len(p.pending) > maxPendingBytes {
+		p.pending, p.lost = nil, true
 	}
-	n.mu.Unlock()
-	if more {
-		n.startSending(t)
+	p.mu.Unlock()
+	if sendNow {
+		p.startSending(t)
 	}
 }
 
 // sendPending sends the queued records and any changed prefixes to the peer, and repeats until nothing is left.
-func (n *peerState) sendPending(t *Tracker) {
+func (p *peerState) sendPending(t *Tracker) {
 	prefixes, version := t.prefixSnapshot()
-	current := t.isCurrent(n)
-	n.mu.Lock()
+	current := t.isCurrent(p)
+	p.mu.Lock()
 	var content []byte
-	if n.lost {
+	if p.lost {
 		content = append(content, recordInvalidateAll)
 	}
-	if n.ackedVersion != version {
+	if p.ackedVersion != version {
 		content = appendPrefixes(content, prefixes)
 	}
-	content = append(content, n.pending...)
-	n.pending, n.lost, n.needsResponse = nil, false, false
+	content = append(content, p.pending...)
+	p.pending, p.lost, p.needsResponse = nil, false, false
 	if len(content) == 0 || !current {
-		n.sending = false
-		n.mu.Unlock()
+		p.sending = false
+		p.mu.Unlock()
 		return
 	}
-	n.mu.Unlock()
-	t.server.PeerNet.Query(n.number, topicTracking, content, func(response []byte, ok bool) {
-		gone, ok := parseResponse(response, ok)
-		n.mu.Lock()
-		missed := ok && n.missedPrefixes && version > 0
-		if n.missedPrefixes = n.missedPrefixes && !missed; ok {
-			n.ackedVersion = version
+	p.mu.Unlock()
+	t.server.PeerNet.Query(p.number, topicTracking, content, func(response []byte, ok bool) {
+		disconnected, ok := parseResponse(response, ok)
+		p.mu.Lock()
+		missed := ok && p.missedPrefixes && version > 0
+		if p.missedPrefixes = p.missedPrefixes && !missed; ok {
+			p.ackedVersion = version
 		} else {
-			n.lost, n.sending = true, false // Tick retries
+			p.lost, p.sending = true, false // Tick retries
 		}
-		n.mu.Unlock()
+		p.mu.Unlock()
 		if !ok {
 			return
 		}
-		for _, id := range gone {
+		for _, id := range disconnected {
 			t.breakRedirect(id)
 		}
 		if missed {
 			t.invalidateAllLocal(true)
 		}
 		t.completeWaits(nil)
-		n.sendPending(t)
+		p.sendPending(t)
 	})
 }
 
 // appendChanges appends records for the changes that affect the peer's clients.
-func (n *peerState) appendChanges(b []byte, changes []engine.Invalidation) []byte {
+func (p *peerState) appendChanges(b []byte, changes []engine.Invalidation) []byte {
 	for i := range changes {
 		c := &changes[i]
 		readers := 0
 		for _, id := range c.Readers {
-			if nodeOf(id) == n.number {
+			if nodeOf(id) == p.number {
 				readers++
 			}
 		}
-		if broadcast := !c.Evicted && n.matchesPrefix(c.Key); broadcast || readers > 0 {
-			b = appendChange(b, c, broadcast, n.number, readers)
+		if broadcast := !c.Evicted && p.matchesPrefix(c.Key); broadcast || readers > 0 {
+			b = appendChange(b, c, broadcast, p.number, readers)
 		}
 	}
 	return b
 }
 
-func (n *peerState) matchesPrefix(key []byte) bool {
-	for _, p := range n.prefixes {
-		if hasPrefix(key, p) {
+func (p *peerState) matchesPrefix(key []byte) bool {
+	for _, prefix := range p.prefixes {
+		if hasPrefix(key, prefix) {
 			return true
 		}
 	}
 	return false
 }
 
-func (n *peerState) hasPrefixes() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return len(n.prefixes) > 0
+func (p *peerState) hasPrefixes() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.prefixes) > 0
 }
 
 // markSkipped records that clients have stopped waiting for this version of the node's prefixes. If the peer has not
 // acknowledged that version, it may fail to report changes, so those clients must invalidate all keys once it does.
-func (n *peerState) markSkipped(version uint64) {
-	n.mu.Lock()
-	n.missedPrefixes = n.missedPrefixes || n.ackedVersion < version
-	n.mu.Unlock()
+func (p *peerState) markSkipped(version uint64) {
+	p.mu.Lock()
+	p.missedPrefixes = p.missedPrefixes || p.ackedVersion < version
+	p.mu.Unlock()
 }
 
 // knownVersion returns the version of this node's prefixes that the peer has acknowledged. For an unreachable peer it
 // returns the maximum value, so that no client waits for it.
-func (n *peerState) knownVersion(peers *peer.Network) uint64 {
-	if !n.reachable(peers) {
+func (p *peerState) knownVersion(peers *peer.Network) uint64 {
+	if !p.reachable(peers) {
 		return math.MaxUint64
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.ackedVersion
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ackedVersion
 }
 
 // deliver sends the invalidations in a peer's message to this node's clients.
@@ -226,9 +226,9 @@ func (t *Tracker) receive(from topology.MemberNumber, content []byte, respond fu
 		return nil
 	}
 	t.mu.RLock()
-	n := t.peers[from]
+	p := t.peers[from]
 	t.mu.RUnlock()
-	if n == nil { // the sender is not in the last applied topology yet
+	if p == nil { // the sender is not in the last applied topology yet
 		respond([]byte{statusRetry})
 		return nil
 	}
@@ -238,9 +238,9 @@ func (t *Tracker) receive(from topology.MemberNumber, content []byte, respond fu
 		respond(response)
 		return nil
 	}
-	n.mu.Lock()
-	n.prefixes = in.prefixes
-	n.mu.Unlock()
+	p.mu.Lock()
+	p.prefixes = in.prefixes
+	p.mu.Unlock()
 	t.updateTrackAll(func() { respond(response) })
 	return nil
 }

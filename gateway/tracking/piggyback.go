@@ -9,55 +9,55 @@ import (
 // peer.Piggybacker.
 type Piggybacker struct{ Tracker *Tracker }
 
-func (r Piggybacker) peer(number topology.MemberNumber) *peerState {
-	r.Tracker.mu.RLock()
-	defer r.Tracker.mu.RUnlock()
-	return r.Tracker.peers[number]
+func (pb Piggybacker) peer(number topology.MemberNumber) *peerState {
+	pb.Tracker.mu.RLock()
+	defer pb.Tracker.mu.RUnlock()
+	return pb.Tracker.peers[number]
 }
 
 // Begin implements peer.Piggybacker.
-func (r Piggybacker) Begin(to topology.MemberNumber) bool {
-	if r.Tracker.Keys.Load() == 0 && !r.Tracker.Broadcast.Load() {
+func (pb Piggybacker) Begin(to topology.MemberNumber) bool {
+	if pb.Tracker.Keys.Load() == 0 && !pb.Tracker.Broadcast.Load() {
 		return false
 	}
-	r.Tracker.serving[to].Add(1)
+	pb.Tracker.serving[to].Add(1)
 	return true
 }
 
 // Next implements peer.Piggybacker.
-func (r Piggybacker) Next(to topology.MemberNumber) (topic peer.Topic, records []byte) {
-	if n := r.peer(to); n != nil {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		if len(n.pending) > 0 && !n.needsResponse {
-			records, n.pending = n.pending, nil
+func (pb Piggybacker) Next(to topology.MemberNumber) (topic peer.Topic, records []byte) {
+	if p := pb.peer(to); p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if len(p.pending) > 0 && !p.needsResponse {
+			records, p.pending = p.pending, nil
 		}
 	}
 	return topicTracking, records
 }
 
 // End implements peer.Piggybacker. Records that were not piggybacked are sent in a separate message.
-func (r Piggybacker) End(to topology.MemberNumber) {
-	r.Tracker.serving[to].Add(-1)
-	if n := r.peer(to); n != nil {
-		n.mu.Lock()
-		left := len(n.pending) > 0
-		n.mu.Unlock()
-		if left {
-			n.startSending(r.Tracker)
+func (pb Piggybacker) End(to topology.MemberNumber) {
+	pb.Tracker.serving[to].Add(-1)
+	if p := pb.peer(to); p != nil {
+		p.mu.Lock()
+		hasPending := len(p.pending) > 0
+		p.mu.Unlock()
+		if hasPending {
+			p.startSending(pb.Tracker)
 		}
 	}
 }
 
 // OutboundLost implements peer.Piggybacker.
-func (r Piggybacker) OutboundLost(to topology.MemberNumber) {
-	if n := r.peer(to); n != nil {
-		n.mu.Lock()
-		n.lost = true
-		n.mu.Unlock()
-		n.startSending(r.Tracker)
+func (pb Piggybacker) OutboundLost(to topology.MemberNumber) {
+	if p := pb.peer(to); p != nil {
+		p.mu.Lock()
+		p.lost = true
+		p.mu.Unlock()
+		p.startSending(pb.Tracker)
 	}
 }
 
 // InboundLost implements peer.Piggybacker.
-func (r Piggybacker) InboundLost(topology.MemberNumber) { r.Tracker.invalidateAllLocal(false) }
+func (pb Piggybacker) InboundLost(topology.MemberNumber) { pb.Tracker.invalidateAllLocal(false) }

@@ -59,13 +59,13 @@ func (t *Tracker) Counts() (clients, prefixes int) {
 
 // prefixes returns the sorted prefixes that this node's clients track. The caller must hold t.mu.
 func (t *Tracker) prefixes() []string {
-	all := map[string]struct{}{}
+	set := map[string]struct{}{}
 	for _, s := range t.broadcastClients {
 		for _, p := range t.clients[s].Prefixes {
-			all[p] = struct{}{}
+			set[p] = struct{}{}
 		}
 	}
-	return slices.Sorted(maps.Keys(all))
+	return slices.Sorted(maps.Keys(set))
 }
 
 // setMode sets a session's tracking options, or turns tracking off if mode is nil. It runs on the session's event loop.
@@ -83,7 +83,7 @@ func (t *Tracker) setMode(s *session.Session, mode *session.Tracking) {
 	t.active.Store(len(t.clients) > 0)
 	wasBroadcast, isBroadcast := prev != nil && prev.Broadcast, mode != nil && mode.Broadcast
 	if wasBroadcast && !isBroadcast {
-		t.broadcastClients = slices.DeleteFunc(t.broadcastClients, func(o *session.Session) bool { return o == s })
+		t.broadcastClients = slices.DeleteFunc(t.broadcastClients, func(other *session.Session) bool { return other == s })
 	} else if isBroadcast && !wasBroadcast {
 		t.broadcastClients = append(t.broadcastClients, s)
 	}
@@ -104,8 +104,8 @@ func (t *Tracker) RemoveSession(s *session.Session) {
 // InvalidateAll invalidates all keys for all tracking clients in the cluster.
 func (t *Tracker) InvalidateAll() {
 	t.invalidateAllLocal(false)
-	for _, n := range t.peerList() {
-		n.enqueue(t, func(b []byte) []byte { return append(b, recordInvalidateAll) })
+	for _, p := range t.peerList() {
+		p.enqueue(t, func(b []byte) []byte { return append(b, recordInvalidateAll) })
 	}
 }
 
@@ -117,10 +117,10 @@ func (t *Tracker) peerList() []*peerState {
 }
 
 // isCurrent reports whether p is still the state for its peer, and has not been removed or replaced.
-func (t *Tracker) isCurrent(n *peerState) bool {
+func (t *Tracker) isCurrent(p *peerState) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.peers[n.number] == n
+	return t.peers[p.number] == p
 }
 
 // prefixSnapshot returns the prefixes that this node's clients track, and their version.
@@ -156,15 +156,15 @@ func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []
 		s.Invalidate(session.Invalidation{Keys: keys})
 		return
 	}
-	at := nodeOf(mode.Redirect)
-	n := t.peers[at]
-	to := t.server.ClientByID(mode.Redirect)
+	node := nodeOf(mode.Redirect)
+	p := t.peers[node]
+	target := t.server.ClientByID(mode.Redirect)
 	switch {
-	case to != nil:
-		to.Invalidate(session.Invalidation{Keys: keys, Redirected: true})
-	case n != nil:
-		n.enqueue(t, func(b []byte) []byte {
-			n.needsResponse = true
+	case target != nil:
+		target.Invalidate(session.Invalidation{Keys: keys, Redirected: true})
+	case p != nil:
+		p.enqueue(t, func(b []byte) []byte {
+			p.needsResponse = true
 			return appendRedirected(b, mode.Redirect, keys)
 		})
 	default:
@@ -177,21 +177,21 @@ func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []
 func (t *Tracker) deliverRedirected(list []redirectedKeys) []byte {
 	response := []byte{statusAccepted}
 	for _, r := range list {
-		if to := t.server.ClientByID(r.to); to != nil {
-			to.Invalidate(session.Invalidation{Keys: r.keys, Redirected: true})
+		if target := t.server.ClientByID(r.target); target != nil {
+			target.Invalidate(session.Invalidation{Keys: r.keys, Redirected: true})
 		} else {
-			response = binary.AppendUvarint(response, r.to)
+			response = binary.AppendUvarint(response, r.target)
 		}
 	}
 	return response
 }
 
 // breakRedirect notifies the clients that redirect to the given client that it has disconnected.
-func (t *Tracker) breakRedirect(to uint64) {
+func (t *Tracker) breakRedirect(target uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for s, mode := range t.clients {
-		if mode.Redirect == to {
+		if mode.Redirect == target {
 			notifyRedirectBroken(s, mode)
 		}
 	}
@@ -206,8 +206,8 @@ func notifyRedirectBroken(s *session.Session, mode *session.Tracking) {
 // onChanges receives the changes that shards report through engine.Tracking.
 func (t *Tracker) onChanges(changes []engine.Invalidation) {
 	t.deliverLocal(changes, changes)
-	for _, n := range t.peerList() {
-		n.enqueue(t, func(b []byte) []byte { return n.appendChanges(b, changes) })
+	for _, p := range t.peerList() {
+		p.enqueue(t, func(b []byte) []byte { return p.appendChanges(b, changes) })
 	}
 }
 
@@ -262,22 +262,22 @@ func hasPrefix(key []byte, prefix string) bool {
 
 // updateTrackAll makes the shards report every change if any node has a BCAST client, and only changes to tracked keys
 // otherwise. It calls done once all shards have switched.
-func (t *Tracker) updateTrackAll(then func()) {
+func (t *Tracker) updateTrackAll(done func()) {
 	t.mu.RLock()
-	all := len(t.broadcastClients) > 0
-	for _, n := range t.peers {
-		all = all || n.hasPrefixes()
+	trackAll := len(t.broadcastClients) > 0
+	for _, p := range t.peers {
+		trackAll = trackAll || p.hasPrefixes()
 	}
 	t.mu.RUnlock()
-	if t.Broadcast.Swap(all) == all {
-		then()
+	if t.Broadcast.Swap(trackAll) == trackAll {
+		done()
 		return
 	}
-	var left countdown
-	left.start(len(t.server.Env.Shards), then)
+	var pendingShards countdown
+	pendingShards.start(len(t.server.Env.Shards), done)
 	t.server.EachShard(func(e *engine.Engine) {
 		e.UpdateBroadcastTracking()
-		left.done()
+		pendingShards.done()
 	})
 }
 
@@ -285,12 +285,12 @@ func (t *Tracker) updateTrackAll(then func()) {
 type countdown struct {
 	mu        sync.Mutex
 	remaining int
-	then      func()
+	onZero    func()
 }
 
-func (c *countdown) start(n int, then func()) {
-	if c.remaining, c.then = n, then; n == 0 {
-		then()
+func (c *countdown) start(n int, onZero func()) {
+	if c.remaining, c.onZero = n, onZero; n == 0 {
+		onZero()
 	}
 }
 
@@ -300,7 +300,7 @@ func (c *countdown) done() {
 	last := c.remaining == 0
 	c.mu.Unlock()
 	if last {
-		c.then()
+		c.onZero()
 	}
 }
 
@@ -331,20 +331,20 @@ func (t *Tracker) awaitPeers(done func()) {
 func (t *Tracker) completeWaits(expired *prefixWait) {
 	t.mu.Lock()
 	floor := t.version
-	for _, n := range t.peers {
-		floor = min(floor, n.knownVersion(t.server.PeerNet))
+	for _, p := range t.peers {
+		floor = min(floor, p.knownVersion(t.server.PeerNet))
 	}
 	var due []*prefixWait
 	t.waits = slices.DeleteFunc(t.waits, func(w *prefixWait) bool {
-		over := w.version <= floor || w == expired
-		if over {
+		finished := w.version <= floor || w == expired
+		if finished {
 			due = append(due, w)
 		}
-		return over
+		return finished
 	})
-	for _, n := range t.peers {
+	for _, p := range t.peers {
 		if len(due) > 0 {
-			n.markSkipped(due[len(due)-1].version)
+			p.markSkipped(due[len(due)-1].version)
 		}
 	}
 	t.mu.Unlock()

@@ -71,8 +71,8 @@ func (c *Config) Reconcile(srv *session.Server, members int, log *slog.Logger) e
 	if !c.isSet() {
 		return nil
 	}
-	clusterUsers, own := aclcmd.DraftUsers(srv)
-	if err := c.load(own); err != nil || own.File() == clusterUsers.File() {
+	clusterUsers, configured := aclcmd.DraftUsers(srv)
+	if err := c.load(configured); err != nil || configured.File() == clusterUsers.File() {
 		return err
 	}
 	if clusterUsers.Epoch > 0 && members > 1 {

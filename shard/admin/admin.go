@@ -42,23 +42,23 @@ var statsSpec = command.Spec{
 }
 
 func stats(c *engine.Ctx) {
-	var f Stats
-	f.AddEngine(c.Engine())
-	f.Write(c.Out)
+	var s Stats
+	s.AddEngine(c.Engine())
+	s.Write(c.Out)
 }
 
 // Write encodes the statistics in the form that AddReply reads. They must come from a single node and include a counter
 // report.
-func (f *Stats) Write(w *reply.Writer) {
-	report := &f.reports[0]
-	w.Array(fixedStatCount + 3*len(f.DBs) + len(report.Open) + len(report.Closed))
+func (s *Stats) Write(w *reply.Writer) {
+	report := &s.reports[0]
+	w.Array(fixedStatCount + 3*len(s.DBs) + len(report.Open) + len(report.Closed))
 	for _, n := range [fixedStatCount]int64{
-		int64(f.Changes), f.Used, f.Resident, int64(f.Waiting), int64(f.Watched), int64(f.Garbage),
-		int64(f.TrackedKeys), int64(f.TrackedItems), int64(report.Node), int64(report.Resets),
+		int64(s.Changes), s.Used, s.Resident, int64(s.Waiting), int64(s.Watched), int64(s.Garbage),
+		int64(s.TrackedKeys), int64(s.TrackedItems), int64(report.Node), int64(report.Resets),
 	} {
 		w.Int(n)
 	}
-	for _, d := range f.DBs {
+	for _, d := range s.DBs {
 		w.Int(d.Keys)
 		w.Int(d.Volatile)
 		w.Int(d.TTL)
@@ -74,51 +74,51 @@ const fixedStatCount = 10
 
 // AddEngine adds the statistics of a shard to which the caller has exclusive access. Averages are weighted by the
 // number of keys that they cover.
-func (f *Stats) AddEngine(e *engine.Engine) {
+func (s *Stats) AddEngine(e *engine.Engine) {
 	watched, waiting := e.Watched(), e.Waiting()
-	f.Changes += e.Changes
-	f.AddReport(e.CounterReport())
+	s.Changes += e.Changes
+	s.AddReport(e.CounterReport())
 	used, resident := e.MemoryUsage()
-	f.Used += used
-	f.Resident += resident
-	f.Waiting += waiting
-	f.Watched += watched
-	f.Garbage += e.KS.GarbageLen()
+	s.Used += used
+	s.Resident += resident
+	s.Waiting += waiting
+	s.Watched += watched
+	s.Garbage += e.KS.GarbageLen()
 	tracked, items := e.TrackingStats()
-	f.TrackedKeys, f.TrackedItems = f.TrackedKeys+uint64(tracked), f.TrackedItems+uint64(items)
-	for db := range f.DBs {
+	s.TrackedKeys, s.TrackedItems = s.TrackedKeys+uint64(tracked), s.TrackedItems+uint64(items)
+	for db := range s.DBs {
 		if n := e.KS.Len(db); n > 0 {
-			f.DBs[db].add(int64(n), int64(e.KS.Volatile(db)), e.KS.AverageTTL(db))
+			s.DBs[db].add(int64(n), int64(e.KS.Volatile(db)), e.KS.AverageTTL(db))
 		}
 	}
 }
 
 // AddReply adds statistics that were encoded by Write.
-func (f *Stats) AddReply(encoded []byte) {
+func (s *Stats) AddReply(encoded []byte) {
 	var n []int64
 	reply.Elements(encoded, func(v reply.Value) { n = append(n, v.Int) })
-	f.Changes += uint64(n[0])
-	f.Used += n[1]
-	f.Resident += n[2]
-	for i, to := range []*int{&f.Waiting, &f.Watched, &f.Garbage} {
-		*to += int(n[3+i])
+	s.Changes += uint64(n[0])
+	s.Used += n[1]
+	s.Resident += n[2]
+	for i, field := range []*int{&s.Waiting, &s.Watched, &s.Garbage} {
+		*field += int(n[3+i])
 	}
-	f.TrackedKeys += uint64(n[6])
-	f.TrackedItems += uint64(n[7])
-	for i := range f.DBs {
+	s.TrackedKeys += uint64(n[6])
+	s.TrackedItems += uint64(n[7])
+	for i := range s.DBs {
 		d := n[fixedStatCount+3*i:]
-		f.DBs[i].add(d[0], d[1], d[2])
+		s.DBs[i].add(d[0], d[1], d[2])
 	}
-	report, counters := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}, n[fixedStatCount+3*len(f.DBs):]
+	report, counters := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}, n[fixedStatCount+3*len(s.DBs):]
 	for i := range report.Open {
 		report.Open[i], report.Closed[i] = uint64(counters[2*i]), uint64(counters[2*i+1])
 	}
-	f.AddReport(report)
+	s.AddReport(report)
 }
 
 func (d *DB) add(keys, volatile, ttl int64) {
-	if all := d.Volatile + volatile; all > 0 {
-		d.TTL = (d.TTL*d.Volatile + ttl*volatile) / all
+	if total := d.Volatile + volatile; total > 0 {
+		d.TTL = (d.TTL*d.Volatile + ttl*volatile) / total
 	}
 	d.Keys += keys
 	d.Volatile += volatile

@@ -28,10 +28,10 @@ type nodeHistory struct {
 }
 
 // Totals records the reports in s, and returns the sum over all processes that have ever reported.
-func (h *History) Totals(f *Stats) keyspace.Counters {
+func (h *History) Totals(s *Stats) keyspace.Counters {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, report := range f.reports {
+	for _, report := range s.reports {
 		h.record(report)
 	}
 	sum := h.merged
@@ -67,20 +67,20 @@ func (h *History) Reset() {
 
 // AddReport adds a report to those of the same node. The counters of closed shards are taken from the earliest report,
 // because a shard that has reported may be closed before the next one reports, and must not be counted twice.
-func (f *Stats) AddReport(report engine.CounterReport) {
-	i := slices.IndexFunc(f.reports, func(r engine.CounterReport) bool { return r.Node == report.Node })
+func (s *Stats) AddReport(report engine.CounterReport) {
+	i := slices.IndexFunc(s.reports, func(r engine.CounterReport) bool { return r.Node == report.Node })
 	if i < 0 {
-		f.reports = append(f.reports, report)
+		s.reports = append(s.reports, report)
 		return
 	}
-	sum := &f.reports[i]
+	sum := &s.reports[i]
 	sum.Resets, sum.Open, sum.Closed =
 		min(sum.Resets, report.Resets), sum.Open.Plus(report.Open), sum.Closed.Min(report.Closed)
 }
 
 // Clone returns a copy that shares no memory with s.
-func (f *Stats) Clone() Stats {
-	clone := *f
-	clone.reports = slices.Clone(f.reports)
+func (s *Stats) Clone() Stats {
+	clone := *s
+	clone.reports = slices.Clone(s.reports)
 	return clone
 }

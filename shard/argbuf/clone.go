@@ -31,40 +31,40 @@ type List struct {
 
 // Initial capacities of a List's buffers. Each later buffer is at least twice as large as the previous one.
 const (
-	firstBytes = 512
-	firstArgs  = 32
+	initialBytes = 512
+	initialArgs  = 32
 )
 
 // Clone is like the function Clone, but copies into the List's memory. Earlier clones stay valid, because a full buffer
 // is replaced and never moved.
-func (w *List) Clone(args [][]byte) [][]byte {
+func (l *List) Clone(args [][]byte) [][]byte {
 	size := 0
 	for _, a := range args {
 		size += len(a)
 	}
-	if cap(w.bytes)-len(w.bytes) < size {
-		w.bytes = make([]byte, 0, max(size, 2*cap(w.bytes), firstBytes))
+	if cap(l.bytes)-len(l.bytes) < size {
+		l.bytes = make([]byte, 0, max(size, 2*cap(l.bytes), initialBytes))
 	}
-	if cap(w.args)-len(w.args) < len(args) {
-		w.args = make([][]byte, 0, max(len(args), 2*cap(w.args), firstArgs))
+	if cap(l.args)-len(l.args) < len(args) {
+		l.args = make([][]byte, 0, max(len(args), 2*cap(l.args), initialArgs))
 	}
-	n := len(w.args)
-	w.args = w.args[:n+len(args)]
-	clone := w.args[n:len(w.args):len(w.args)]
-	w.bytes = copyTo(w.bytes, clone, args)
-	w.size += size
-	w.count += len(args)
+	n := len(l.args)
+	l.args = l.args[:n+len(args)]
+	clone := l.args[n:len(l.args):len(l.args)]
+	l.bytes = copyTo(l.bytes, clone, args)
+	l.size += size
+	l.count += len(args)
 	return clone
 }
 
 // Size returns the total size of the stored arguments in bytes.
-func (w *List) Size() int { return w.size }
+func (l *List) Size() int { return l.size }
 
 // Len returns the number of stored arguments.
-func (w *List) Len() int { return w.count }
+func (l *List) Len() int { return l.count }
 
 // Reset discards all arguments.
-func (w *List) Reset() {
-	clear(w.args)
-	w.bytes, w.args, w.size, w.count = w.bytes[:0], w.args[:0], 0, 0
+func (l *List) Reset() {
+	clear(l.args)
+	l.bytes, l.args, l.size, l.count = l.bytes[:0], l.args[:0], 0, 0
 }

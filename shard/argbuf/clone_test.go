@@ -10,11 +10,11 @@ import (
 func TestList(t *testing.T) {
 	var l List
 	for round := range 3 {
-		var kept [][][]byte
+		var clones [][][]byte
 		size := 0
 		for i := range 100 {
 			args := [][]byte{nil, fmt.Appendf(nil, "key%d", i), bytes.Repeat([]byte{byte(i)}, i*round)}
-			kept = append(kept, l.Clone(args))
+			clones = append(clones, l.Clone(args))
 			size += len(args[1]) + len(args[2])
 			for _, a := range args {
 				clear(a)
@@ -23,7 +23,7 @@ func TestList(t *testing.T) {
 		if l.Size() != size {
 			t.Errorf("round %d: %d bytes, want %d", round, l.Size(), size)
 		}
-		for i, args := range kept {
+		for i, args := range clones {
 			if len(args) != 3 || len(args[0]) != 0 || string(args[1]) != fmt.Sprint("key", i) ||
 				!bytes.Equal(args[2], bytes.Repeat([]byte{byte(i)}, i*round)) {
 				t.Fatalf("round %d: clone %d is %q", round, i, args)

@@ -19,12 +19,12 @@ func TestPacked(t *testing.T) {
 			p = p.Add(w[:cut], w[cut:])
 		}
 		for end := range len(p) {
-			whole := false
+			atBoundary := false
 			for _, at := range starts {
-				whole = whole || at == end
+				atBoundary = atBoundary || at == end
 			}
-			if p[:end].Valid() != whole {
-				t.Fatalf("prefix %x of %x: Valid() = %v", p[:end], p, !whole)
+			if p[:end].Valid() != atBoundary {
+				t.Fatalf("prefix %x of %x: Valid() = %v", p[:end], p, !atBoundary)
 			}
 		}
 		if !p.Valid() {

@@ -45,14 +45,14 @@ var impliedCategories = [...]struct {
 
 // Categories returns the command's ACL categories: those declared in the spec and those implied by its flags. Read-only
 // scripting commands are not in @read, and every command that is not @fast is @slow.
-func (r *Spec) Categories() Category {
-	cats := r.ACL
+func (s *Spec) Categories() Category {
+	cats := s.ACL
 	for _, implied := range impliedCategories {
-		if r.Flags&implied.flag != 0 {
+		if s.Flags&implied.flag != 0 {
 			cats |= implied.cat
 		}
 	}
-	if r.Flags&ReadOnly != 0 && cats&CatScripting == 0 {
+	if s.Flags&ReadOnly != 0 && cats&CatScripting == 0 {
 		cats |= CatRead
 	}
 	if cats&CatFast == 0 {

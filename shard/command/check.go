@@ -6,39 +6,39 @@ import (
 )
 
 // check validates a spec, so that no other layer has to handle an inconsistent one.
-func (r *Spec) check(container *Spec) error {
-	if err := r.checkName(); err != nil {
+func (s *Spec) check(container *Spec) error {
+	if err := s.checkName(); err != nil {
 		return err
 	}
-	if r.Arity == 0 {
+	if s.Arity == 0 {
 		return errors.New("arity is 0")
 	}
-	if container != nil && len(r.Subs) > 0 {
+	if container != nil && len(s.Subs) > 0 {
 		return errors.New("a subcommand has subcommands")
 	}
-	if r.Flags&Write != 0 && r.Flags&ReadOnly != 0 {
+	if s.Flags&Write != 0 && s.Flags&ReadOnly != 0 {
 		return errors.New("is both write and readonly")
 	}
-	if err := r.checkRoute(); err != nil {
+	if err := s.checkRoute(); err != nil {
 		return err
 	}
-	if err := r.checkKeys(); err != nil {
+	if err := s.checkKeys(); err != nil {
 		return err
 	}
-	return r.checkArgs(r.Args)
+	return s.checkArgs(s.Args)
 }
 
-func (r *Spec) checkName() error {
-	if r.Name == "" {
+func (s *Spec) checkName() error {
+	if s.Name == "" {
 		return errors.New("has no name")
 	}
-	if r.Flags&Internal != 0 {
+	if s.Flags&Internal != 0 {
 		return nil // clients cannot send internal commands, so their names are unrestricted
 	}
-	if len(r.Name) > maxName {
+	if len(s.Name) > maxName {
 		return fmt.Errorf("name is longer than %d bytes", maxName)
 	}
-	for _, c := range []byte(r.Name) {
+	for _, c := range []byte(s.Name) {
 		if c == '|' || c <= ' ' || c > '~' || ('A' <= c && c <= 'Z') {
 			return fmt.Errorf("name contains invalid character %q", c)
 		}
@@ -46,32 +46,32 @@ func (r *Spec) checkName() error {
 	return nil
 }
 
-func (r *Spec) checkRoute() error {
-	if r.Route == RouteSingle && r.fixedKey() == 0 {
+func (s *Spec) checkRoute() error {
+	if s.Route == RouteSingle && s.fixedKey() == 0 {
 		return errors.New("RouteSingle requires exactly one key at a fixed position")
 	}
-	if r.Merge != MergeNone && r.Route != RouteFanOut && r.Route != RouteBroadcast {
+	if s.Merge != MergeNone && s.Route != RouteFanOut && s.Route != RouteBroadcast {
 		return errors.New("a merge policy requires RouteFanOut or RouteBroadcast")
 	}
-	if r.NodeScoped && r.Route != RouteBroadcast && r.Route != RouteLocal {
+	if s.NodeScoped && s.Route != RouteBroadcast && s.Route != RouteLocal {
 		return errors.New("NodeScoped requires RouteBroadcast or RouteLocal")
 	}
 	return nil
 }
 
-func (r *Spec) checkKeys() error {
-	minArgs := max(r.Arity, -r.Arity)
-	for i := range r.Keys {
-		spec := &r.Keys[i]
+func (s *Spec) checkKeys() error {
+	minArgs := max(s.Arity, -s.Arity)
+	for i := range s.Keys {
+		spec := &s.Keys[i]
 		if err := spec.check(); err != nil {
 			return fmt.Errorf("key spec %d: %w", i, err)
 		}
 		if spec.Begin.Index >= minArgs && spec.Find.Last >= 0 {
 			return fmt.Errorf("key spec %d: begins at index %d, which arity %d does not guarantee",
-				i, spec.Begin.Index, r.Arity)
+				i, spec.Begin.Index, s.Arity)
 		}
 	}
-	if _, movable := r.legacy(); movable != (r.Flags&MovableKeys != 0) {
+	if _, movable := s.legacy(); movable != (s.Flags&MovableKeys != 0) {
 		return fmt.Errorf("flag movablekeys is %t, but the key specs imply %t", !movable, movable)
 	}
 	return nil
@@ -95,7 +95,7 @@ func (s *KeySpec) check() error {
 	return nil
 }
 
-func (r *Spec) checkArgs(args []Arg) error {
+func (s *Spec) checkArgs(args []Arg) error {
 	for i := range args {
 		arg := &args[i]
 		nested := arg.Type == ArgOneOf || arg.Type == ArgBlock
@@ -104,10 +104,10 @@ func (r *Spec) checkArgs(args []Arg) error {
 			return fmt.Errorf("argument %d has no name or no type", i)
 		case nested != (len(arg.Args) > 0):
 			return fmt.Errorf("argument %q: nested arguments do not match its type", arg.Name)
-		case arg.showsKeySpec() && (arg.KeySpec < 0 || arg.KeySpec >= len(r.Keys)):
+		case arg.showsKeySpec() && (arg.KeySpec < 0 || arg.KeySpec >= len(s.Keys)):
 			return fmt.Errorf("argument %q: no key spec %d", arg.Name, arg.KeySpec)
 		}
-		if err := r.checkArgs(arg.Args); err != nil {
+		if err := s.checkArgs(arg.Args); err != nil {
 			return err
 		}
 	}

@@ -47,24 +47,24 @@ func (a KeyAccess) AppendNames(dst []string) []string {
 
 // FullName returns the name used in error messages and by COMMAND, such as "get" or "config|get". parent is the
 // container of a subcommand, or nil.
-func (r *Spec) FullName(parent *Spec) string {
+func (s *Spec) FullName(parent *Spec) string {
 	if parent == nil {
-		return r.Name
+		return s.Name
 	}
-	return parent.Name + "|" + r.Name
+	return parent.Name + "|" + s.Name
 }
 
 // CannotWrite reports whether the spec proves that the command changes nothing. Only such a command may be sent again,
 // or be reported as not executed, when its response is lost. The absence of the Write flag proves nothing, because
 // EVAL, FCALL and PUBLISH do not have it, and PFCOUNT even has the ReadOnly flag although it updates its key.
-func (r *Spec) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
+func (s *Spec) CannotWrite() bool { return s.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
 
 // AcceptsArgCount reports whether the command accepts argc arguments, counting its own name and that of its container.
-func (r *Spec) AcceptsArgCount(argc int) bool {
-	if r.Arity >= 0 {
-		return argc == r.Arity
+func (s *Spec) AcceptsArgCount(argc int) bool {
+	if s.Arity >= 0 {
+		return argc == s.Arity
 	}
-	return argc >= -r.Arity
+	return argc >= -s.Arity
 }
 
 // HasAbsoluteTime reports whether args may contain a Unix timestamp, as those of EXPIREAT and SET with EXAT do. docs is

@@ -41,15 +41,15 @@ func listFilter(args [][]byte) (matches func(*Info) bool, ok bool) {
 	if len(args) != 3 || !equalFold(args[0], "filterby") {
 		return nil, false
 	}
-	by, wanted := args[1], args[2]
+	filterType, wanted := args[1], args[2]
 	switch {
-	case equalFold(by, "module"):
+	case equalFold(filterType, "module"):
 		// Troupe cannot load modules, so no command matches.
 		return func(*Info) bool { return false }, true
-	case equalFold(by, "aclcat"):
+	case equalFold(filterType, "aclcat"):
 		cat := ParseCategory(wanted)
 		return func(info *Info) bool { return info.cats&cat != 0 }, true
-	case equalFold(by, "pattern"):
+	case equalFold(filterType, "pattern"):
 		return func(info *Info) bool {
 			return glob.Match(wanted, []byte(info.FullName), true)
 		}, true

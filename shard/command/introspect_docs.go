@@ -46,7 +46,7 @@ func (i *Info) writeDocs(w *reply.Writer) {
 		for _, change := range i.History {
 			w.Array(2)
 			w.BulkString(change.Since)
-			w.BulkString(change.What)
+			w.BulkString(change.Description)
 		}
 	}
 	if len(i.Args) > 0 {

@@ -35,7 +35,7 @@ func TestDocsFormat(t *testing.T) {
 	spec := &command.Spec{
 		Name: "old", Group: command.GroupGeneric, Since: "1.0.0", Summary: "s", Complexity: "c", Arity: 2,
 		Keys: command.Key1(command.RO), Deprecated: "2.0.0", ReplacedBy: "`NEW`", SysCmd: true,
-		History: []command.Change{{Since: "1.2.0", What: "w"}},
+		History: []command.Change{{Since: "1.2.0", Description: "w"}},
 		Args: []command.Arg{{Name: "key", Type: command.ArgKey},
 			{Name: "empty", Type: command.ArgPureToken, Optional: true, Multiple: true, MultipleToken: true}},
 	}

@@ -17,9 +17,9 @@ type KeyPos struct {
 const ErrInvalidArgs reply.Error = "ERR Invalid arguments specified for command"
 
 // HasKeys reports whether the command can take keys.
-func (r *Spec) HasKeys() bool {
-	for i := range r.Keys {
-		if r.Keys[i].Access&NotKey == 0 {
+func (s *Spec) HasKeys() bool {
+	for i := range s.Keys {
+		if s.Keys[i].Access&NotKey == 0 {
 			return true
 		}
 	}
@@ -58,10 +58,10 @@ func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 
 // specKeys finds keys using the command's key specs. complete reports whether every key spec matched the arguments and
 // fully described them.
-func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, complete bool) {
+func (s *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, complete bool) {
 	complete = true
-	for i := range r.Keys {
-		spec := &r.Keys[i]
+	for i := range s.Keys {
+		spec := &s.Keys[i]
 		if spec.Access&NotKey != 0 {
 			continue
 		}
@@ -133,13 +133,13 @@ func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 
 // lenientKeys mirrors Redis's fallback for a malformed key count such as "+2", " 2" or "2x": it uses the number at the
 // start of the argument. Keys found this way have no access flags.
-func (r *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
+func (s *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	store, counted := 0, (*KeySpec)(nil)
-	for i := range r.Keys {
-		if r.Keys[i].Find.ByCount {
-			counted = &r.Keys[i]
+	for i := range s.Keys {
+		if s.Keys[i].Find.ByCount {
+			counted = &s.Keys[i]
 		} else {
-			store = r.Keys[i].Begin.Index
+			store = s.Keys[i].Begin.Index
 		}
 	}
 	if counted == nil {

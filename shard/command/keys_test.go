@@ -39,12 +39,12 @@ func hostileCommand(table *command.Table) *rapid.Generator[[][]byte] {
 			args = append(args, []byte(info.Parent.Name))
 		}
 		args = append(args, []byte(info.Name))
-		least := max(info.Arity, -info.Arity)
-		most := least
+		minArgs := max(info.Arity, -info.Arity)
+		maxArgs := minArgs
 		if info.Arity < 0 {
-			most += 10
+			maxArgs += 10
 		}
-		total := rapid.IntRange(least, most).Draw(t, "words")
+		total := rapid.IntRange(minArgs, maxArgs).Draw(t, "words")
 		return append(args, rapid.SliceOfN(hostileArg(), total-len(args), total-len(args)).Draw(t, "args")...)
 	})
 }
@@ -57,9 +57,9 @@ func TestKeysAreWithinHostileArguments(t *testing.T) {
 	commands := hostileCommand(table)
 	rapid.Check(t, func(t *rapid.T) {
 		args := commands.Draw(t, "args")
-		info, refusal := table.Resolve(args)
-		if refusal != "" {
-			t.Fatalf("%q: %s", args, refusal)
+		info, errReply := table.Resolve(args)
+		if errReply != "" {
+			t.Fatalf("%q: %s", args, errReply)
 		}
 		marker := command.KeyPos{Pos: math.MaxInt, Access: command.NotKey}
 		got, err := command.Keys(info, args, []command.KeyPos{marker})
@@ -103,9 +103,9 @@ func TestKeysOfInvalidArguments(t *testing.T) {
 		"georadius k 0 0 1 km x":  {1},
 	} {
 		args := splitArgs(line)
-		info, refusal := table.Resolve(args)
-		if refusal != "" {
-			t.Fatalf("%s: %s", line, refusal)
+		info, errReply := table.Resolve(args)
+		if errReply != "" {
+			t.Fatalf("%s: %s", line, errReply)
 		}
 		keys, _ := command.Keys(info, args, nil)
 		var got []int

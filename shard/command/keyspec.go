@@ -6,9 +6,9 @@ func (s *KeySpec) unknown() bool {
 }
 
 // needsFinder reports whether the key specs alone cannot determine the command's keys and their access flags.
-func (r *Spec) needsFinder() bool {
-	for i := range r.Keys {
-		if r.Keys[i].unknown() || r.Keys[i].insufficient() {
+func (s *Spec) needsFinder() bool {
+	for i := range s.Keys {
+		if s.Keys[i].unknown() || s.Keys[i].insufficient() {
 			return true
 		}
 	}
@@ -26,11 +26,11 @@ func (s *KeySpec) plainRange() bool {
 
 // fixedKey returns the position of the key if the command always takes exactly one key at a fixed position, and 0
 // otherwise.
-func (r *Spec) fixedKey() int {
-	if len(r.Keys) != 1 {
+func (s *Spec) fixedKey() int {
+	if len(s.Keys) != 1 {
 		return 0
 	}
-	spec := &r.Keys[0]
+	spec := &s.Keys[0]
 	if !spec.plainRange() || spec.Find.Last != 0 || spec.Access&(NotKey|Incomplete) != 0 {
 		return 0
 	}
@@ -42,16 +42,16 @@ func (r *Spec) fixedKey() int {
 type legacyKeys struct{ first, last, step int }
 
 // legacy merges the key specs into a single range. movable reports whether there are keys outside that range.
-func (r *Spec) legacy() (keys legacyKeys, movable bool) {
-	if len(r.Keys) == 0 {
+func (s *Spec) legacy() (keys legacyKeys, movable bool) {
+	if len(s.Keys) == 0 {
 		return legacyKeys{}, false
 	}
-	if only := &r.Keys[0]; len(r.Keys) == 1 && only.plainRange() {
-		keys = legacyKeys{only.Begin.Index, only.lastPos(), only.Find.Step}
-		return keys, only.Access&Incomplete != 0
+	if first := &s.Keys[0]; len(s.Keys) == 1 && first.plainRange() {
+		keys = legacyKeys{first.Begin.Index, first.lastPos(), first.Find.Step}
+		return keys, first.Access&Incomplete != 0
 	}
-	for i := range r.Keys {
-		spec := &r.Keys[i]
+	for i := range s.Keys {
+		spec := &s.Keys[i]
 		if !spec.plainRange() || spec.Find.Step != 1 || !keys.follows(spec) {
 			movable = true
 			continue

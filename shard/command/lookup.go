@@ -93,15 +93,15 @@ func packName(name []byte) (packedName, uint64) {
 	if size < 8 {
 		return packedName{lowerBytes(packShort(name))}, uint64(size)
 	}
-	w := packedName{lowerBytes(binary.LittleEndian.Uint64(name))}
+	packed := packedName{lowerBytes(binary.LittleEndian.Uint64(name))}
 	switch {
 	case size <= 16:
-		w[1] = lowerBytes(packTail(name, size-8))
+		packed[1] = lowerBytes(packTail(name, size-8))
 	default:
-		w[1] = lowerBytes(binary.LittleEndian.Uint64(name[8:]))
-		w[2] = lowerBytes(packTail(name, size-16))
+		packed[1] = lowerBytes(binary.LittleEndian.Uint64(name[8:]))
+		packed[2] = lowerBytes(packTail(name, size-16))
 	}
-	return w, uint64(size)
+	return packed, uint64(size)
 }
 
 // packTail loads the last n bytes of b, where 0 <= n <= 8 <= len(b).

@@ -32,8 +32,8 @@ type Spec struct {
 
 // Change is one entry in a command's history.
 type Change struct {
-	Since string // Redis version
-	What  string
+	Since       string // Redis version
+	Description string
 }
 
 // Group is the documentation group of a command, as COMMAND DOCS names it.

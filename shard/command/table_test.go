@@ -100,9 +100,9 @@ func TestInternalCommandsAreHidden(t *testing.T) {
 	if table.Lookup([]byte(name)) != nil || table.ByFullName([]byte(name)) != nil {
 		t.Error("a client can call an internal command")
 	}
-	if _, refusal := table.Resolve(splitArgs(name + " a b")); !strings.HasPrefix(string(refusal),
+	if _, errReply := table.Resolve(splitArgs(name + " a b")); !strings.HasPrefix(string(errReply),
 		"ERR unknown command") {
-		t.Errorf("Resolve returned %q", refusal)
+		t.Errorf("Resolve returned %q", errReply)
 	}
 	if table.Internal("get") != nil {
 		t.Error("Internal found a public command")
@@ -143,9 +143,9 @@ func TestResolveErrors(t *testing.T) {
 		{"nosuch", "ERR unknown command 'nosuch', with args beginning with: "},
 		{"nosuch a b", "ERR unknown command 'nosuch', with args beginning with: 'a' 'b' "},
 	} {
-		info, refusal := table.Resolve(splitArgs(c.line))
-		if string(refusal) != c.want || (info == nil) != strings.Contains(c.want, "unknown") {
-			t.Errorf("%s: %v, %q; want %q", c.line, info, refusal, c.want)
+		info, errReply := table.Resolve(splitArgs(c.line))
+		if string(errReply) != c.want || (info == nil) != strings.Contains(c.want, "unknown") {
+			t.Errorf("%s: %v, %q; want %q", c.line, info, errReply, c.want)
 		}
 	}
 }
@@ -222,9 +222,9 @@ func TestHotPathAllocatesNothing(t *testing.T) {
 		"zunionstore d 2 a b", "xread count 1 streams a b 0 0", "sort k store d", "bitfield k get u8 0"} {
 		args := splitArgs(line)
 		if n := testing.AllocsPerRun(100, func() {
-			info, refusal := table.Resolve(args)
-			if refusal != "" {
-				t.Fatal(refusal)
+			info, errReply := table.Resolve(args)
+			if errReply != "" {
+				t.Fatal(errReply)
 			}
 			_, _ = command.Keys(info, args, dst)
 		}); n != 0 {

@@ -127,12 +127,12 @@ func (a *Arena) alloc(n int) Ref {
 	}
 	p := &a.pages[i]
 	units := classUnits[class]
-	var at uint16
+	var offset uint16
 	if p.free != noBlock {
-		at = p.free
-		p.free = *(*uint16)(unsafe.Add(a.base[i], uintptr(at)*unit))
+		offset = p.free
+		p.free = *(*uint16)(unsafe.Add(a.base[i], uintptr(offset)*unit))
 	} else {
-		at = p.bump
+		offset = p.bump
 		p.bump += units
 	}
 	p.live++
@@ -140,20 +140,20 @@ func (a *Arena) alloc(n int) Ref {
 		a.unlink(i, class)
 	}
 	a.used += int64(units) * unit
-	a.next = Ref(i)<<pageShift | Ref(min(at+units, pageUnits-1))
-	return Ref(i)<<pageShift | Ref(at)
+	a.next = Ref(i)<<pageShift | Ref(min(offset+units, pageUnits-1))
+	return Ref(i)<<pageShift | Ref(offset)
 }
 
 // release frees the block at r.
 func (a *Arena) release(r Ref) {
 	i := int32(r >> pageShift)
-	at := uint16(r & (pageUnits - 1))
+	offset := uint16(r & (pageUnits - 1))
 	p := &a.pages[i]
 	class := uint8(p.class)
 	units := classUnits[class]
 	wasFull := p.full(units)
-	*(*uint16)(unsafe.Add(a.base[i], uintptr(at)*unit)) = p.free
-	p.free = at
+	*(*uint16)(unsafe.Add(a.base[i], uintptr(offset)*unit)) = p.free
+	p.free = offset
 	p.live--
 	a.used -= int64(units) * unit
 	if wasFull {

@@ -29,7 +29,7 @@ func minPageSizes() (sizes [numClasses]uint8) {
 // fits. Both are computed once, before any arena exists.
 var classUnits, classOf = sizeClasses()
 
-func sizeClasses() (units [numClasses]uint16, of [maxBlock/unit + 1]uint8) {
+func sizeClasses() (units [numClasses]uint16, classByUnits [maxBlock/unit + 1]uint8) {
 	var sizes []int
 	for s := 16; s <= fineEnd; s += fineStep {
 		sizes = append(sizes, s)
@@ -42,14 +42,14 @@ func sizeClasses() (units [numClasses]uint16, of [maxBlock/unit + 1]uint8) {
 		panic("data: numClasses does not match the number of size classes")
 	}
 	class := 0
-	for u := range of {
+	for u := range classByUnits {
 		for sizes[class] < u*unit {
 			class++
 		}
-		of[u] = uint8(class)
+		classByUnits[u] = uint8(class)
 	}
 	for i, s := range sizes {
 		units[i] = uint16(s / unit)
 	}
-	return units, of
+	return units, classByUnits
 }

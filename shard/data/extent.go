@@ -57,19 +57,19 @@ func (e *Extent) Offer(part []byte) []byte {
 	if len(part) < MinExtentSize {
 		return part
 	}
-	at := unsafe.SliceData(part)
-	e.offers = append(e.offers, at)
+	addr := unsafe.SliceData(part)
+	e.offers = append(e.offers, addr)
 	extents.mu.Lock()
 	defer extents.mu.Unlock()
-	extents.offers[at] = e
+	extents.offers[addr] = e
 	return part
 }
 
 // Withdraw cancels all offers and drops the caller's reference.
 func (e *Extent) Withdraw() {
 	extents.mu.Lock()
-	for _, at := range e.offers {
-		delete(extents.offers, at)
+	for _, addr := range e.offers {
+		delete(extents.offers, addr)
 	}
 	extents.mu.Unlock()
 	e.offers = nil
@@ -119,7 +119,7 @@ type extentClass struct {
 }
 
 // extentClassOf returns the index and the size in bytes of the smallest class that holds n bytes.
-func extentClassOf(n int) (number, bytes int) {
+func extentClassOf(n int) (index, bytes int) {
 	pages := (n + extentPage - 1) / extentPage
 	shift := max(bits.Len(uint(pages-1))-bits.Len(extentSteps), 0)
 	steps := (pages + 1<<shift - 1) >> shift
@@ -127,11 +127,11 @@ func extentClassOf(n int) (number, bytes int) {
 }
 
 func (p *extentPool) get(n int) []byte {
-	number, n := extentClassOf(n)
+	index, n := extentClassOf(n)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.inUse += n
-	s := &p.sizes[number]
+	s := &p.sizes[index]
 	if k := len(s.warm) - 1; k >= 0 {
 		buf := s.warm[k]
 		s.warm = s.warm[:k]
@@ -154,10 +154,10 @@ func (p *extentPool) get(n int) []byte {
 }
 
 func (p *extentPool) put(buf []byte) {
-	number, n := extentClassOf(len(buf))
+	index, n := extentClassOf(len(buf))
 	p.mu.Lock()
 	p.inUse -= n
-	s := &p.sizes[number]
+	s := &p.sizes[index]
 	if p.idle+n <= maxIdleExtents {
 		s.warm = append(s.warm, buf)
 		p.idle += n

@@ -9,16 +9,16 @@ import (
 func TestExtentSizeClasses(t *testing.T) {
 	last := 0
 	for n := 1; n < 1<<30; n += 1 + n/97 {
-		number, bytes := extentClassOf(n)
-		if again, same := extentClassOf(bytes); bytes < n || n > MinExtentSize && bytes > n+n/7+extentPage ||
-			again != number || same != bytes {
+		class, bytes := extentClassOf(n)
+		if gotClass, gotBytes := extentClassOf(bytes); bytes < n || n > MinExtentSize && bytes > n+n/7+extentPage ||
+			gotClass != class || gotBytes != bytes {
 			t.Fatalf("%d bytes: class %d with %d bytes, which maps to class %d with %d bytes",
-				n, number, bytes, again, same)
+				n, class, bytes, gotClass, gotBytes)
 		}
-		if number < last {
-			t.Fatalf("class %d follows class %d", number, last)
+		if class < last {
+			t.Fatalf("class %d follows class %d", class, last)
 		}
-		last = number
+		last = class
 	}
 }
 

@@ -36,9 +36,9 @@ func (a *Arena) account(l *largeRecord, sign int64) {
 
 // chargeLargeIndex updates the memory charged for the slices that track large records.
 func (a *Arena) chargeLargeIndex() {
-	now := int64(cap(a.large)-1)*int64(unsafe.Sizeof(largeRecord{})) + int64(cap(a.largeFree))*4
-	a.heap += now - a.largeIndexBytes
-	a.largeIndexBytes = now
+	size := int64(cap(a.large)-1)*int64(unsafe.Sizeof(largeRecord{})) + int64(cap(a.largeFree))*4
+	a.heap += size - a.largeIndexBytes
+	a.largeIndexBytes = size
 }
 
 func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
@@ -96,11 +96,11 @@ func (a *Arena) releaseLargeIndex() {
 // amortized constant copying. If the extent is shared, the value is copied and the other holders keep the original.
 func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	l := a.largeAt(r)
-	small := smallHeader + len(l.key) + vlen
+	smallSize := smallHeader + len(l.key) + vlen
 	if l.expiry != 0 {
-		small += expiryBytes
+		smallSize += expiryBytes
 	}
-	if small <= maxBlock || vlen < cap(l.val)/4 {
+	if smallSize <= maxBlock || vlen < cap(l.val)/4 {
 		return a.Move(r, vlen, l.expiry)
 	}
 	a.account(l, -1)

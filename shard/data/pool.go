@@ -209,30 +209,30 @@ type arenaResources struct {
 	extents map[*Extent]int  // number of records whose values are in each extent
 }
 
-func (h *arenaResources) addExtent(e *Extent) {
-	if h.extents == nil {
-		h.extents = map[*Extent]int{}
+func (r *arenaResources) addExtent(e *Extent) {
+	if r.extents == nil {
+		r.extents = map[*Extent]int{}
 	}
-	h.extents[e]++
+	r.extents[e]++
 }
 
-func (h *arenaResources) dropExtent(e *Extent) {
-	if h.extents[e]--; h.extents[e] == 0 {
-		delete(h.extents, e)
+func (r *arenaResources) dropExtent(e *Extent) {
+	if r.extents[e]--; r.extents[e] == 0 {
+		delete(r.extents, e)
 	}
 	e.Release()
 }
 
-func (h *arenaResources) release() {
-	for e, times := range h.extents {
-		for range times {
+func (r *arenaResources) release() {
+	for e, refs := range r.extents {
+		for range refs {
 			e.Release()
 		}
 	}
-	for i, base := range h.base {
+	for i, base := range r.base {
 		if base != nil {
-			subpages.put(base, h.pages[i].size)
+			subpages.put(base, r.pages[i].size)
 		}
 	}
-	*h = arenaResources{}
+	*r = arenaResources{}
 }

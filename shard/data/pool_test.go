@@ -42,21 +42,21 @@ func TestPoolNeverAllocatesPageTwice(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	r := rand.New(rand.NewPCG(1, 2))
 	var held []unsafe.Pointer
-	out := map[unsafe.Pointer]bool{}
+	allocated := map[unsafe.Pointer]bool{}
 	free := func(i int) {
 		page := held[i]
 		held[i] = held[len(held)-1]
 		held = held[:len(held)-1]
-		delete(out, page)
+		delete(allocated, page)
 		p.put(page)
 	}
 	for step := range 20_000 {
 		if want := 600 * (1 + step/5000%2); len(held) == 0 || r.IntN(1200) > len(held)*600/want {
 			page := p.get()
-			if out[page] {
+			if allocated[page] {
 				t.Fatal("page was allocated twice")
 			}
-			out[page] = true
+			allocated[page] = true
 			*(*uint64)(page) = uint64(step)
 			held = append(held, page)
 		} else {
@@ -131,38 +131,38 @@ func TestSubpagesDoNotOverlap(t *testing.T) {
 	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
 	r := rand.New(rand.NewPCG(1, 2))
 	type subpage struct {
-		at   unsafe.Pointer
+		addr unsafe.Pointer
 		size uint8
 	}
 	var held []subpage
-	out := map[uintptr]bool{} // keyed by address / minSubpageBytes
-	each := func(q subpage, f func(at uintptr)) {
-		for i := range uintptr(sizeBytes(q.size) / minSubpageBytes) {
-			f(uintptr(q.at)/minSubpageBytes + i)
+	allocated := map[uintptr]bool{} // keyed by address / minSubpageBytes
+	eachUnit := func(sp subpage, f func(addr uintptr)) {
+		for i := range uintptr(sizeBytes(sp.size) / minSubpageBytes) {
+			f(uintptr(sp.addr)/minSubpageBytes + i)
 		}
 	}
 	for step := range 40_000 {
 		if want := 500 * (1 + step/5000%2); step < 39_000 && (len(held) == 0 || r.IntN(2*want) > len(held)) {
-			q := subpage{size: uint8(r.IntN(fullSize + 1))}
-			q.at = p.get(q.size)
-			each(q, func(at uintptr) {
-				if out[at] {
+			sp := subpage{size: uint8(r.IntN(fullSize + 1))}
+			sp.addr = p.get(sp.size)
+			eachUnit(sp, func(addr uintptr) {
+				if allocated[addr] {
 					t.Fatal("subpages overlap")
 				}
-				out[at] = true
+				allocated[addr] = true
 			})
-			held = append(held, q)
+			held = append(held, sp)
 		} else if len(held) > 0 {
 			i := r.IntN(len(held))
-			q := held[i]
+			sp := held[i]
 			held[i] = held[len(held)-1]
 			held = held[:len(held)-1]
-			each(q, func(at uintptr) { delete(out, at) })
-			p.put(q.at, q.size)
+			eachUnit(sp, func(addr uintptr) { delete(allocated, addr) })
+			p.put(sp.addr, sp.size)
 		}
 	}
-	for _, q := range held {
-		p.put(q.at, q.size)
+	for _, sp := range held {
+		p.put(sp.addr, sp.size)
 	}
 	if inUse, _, _ := pages.checkLists(t); inUse != 0 || len(p.byAddr) != 0 {
 		t.Fatalf("after freeing all subpages: %d pages in use, %d still split", inUse, len(p.byAddr))
@@ -179,19 +179,19 @@ func TestSubpagesDoNotOverlap(t *testing.T) {
 func TestSubpagePoolPrefersFullestPage(t *testing.T) {
 	pages := pagePool{byAddr: map[uintptr]*block{}}
 	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
-	const size, each = 2, pageBytes / minSubpageBytes / 4
+	const size, perPage = 2, pageBytes / minSubpageBytes / 4
 	var held []unsafe.Pointer
-	for range 2 * each {
+	for range 2 * perPage {
 		held = append(held, p.get(size))
 	}
-	for i := range each - 1 { // leave one subpage in use on the first page
+	for i := range perPage - 1 { // leave one subpage in use on the first page
 		p.put(held[i], size)
 	}
-	p.put(held[each], size)
-	if again := p.get(size); again != held[each] {
+	p.put(held[perPage], size)
+	if got := p.get(size); got != held[perPage] {
 		t.Error("subpage was allocated from the emptier page")
 	}
-	if p.put(held[each-1], size); len(p.byAddr) != 1 {
+	if p.put(held[perPage-1], size); len(p.byAddr) != 1 {
 		t.Errorf("%d pages are split, want 1", len(p.byAddr))
 	}
 }

@@ -14,18 +14,18 @@ func TestLikelyRecord(t *testing.T) {
 	defer a.Close()
 	var table Table
 	const keys = 20000
-	at := map[string]Ref{}
+	refs := map[string]Ref{}
 	for i := range keys {
 		key := fmt.Sprint("key:", i)
 		vlen := 10
 		if i%100 == 0 {
 			vlen = 2 * maxBlock // a large record
 		}
-		at[key] = a.Alloc(0, []byte(key), vlen, 0)
-		table.Insert(a, testHash, testHash([]byte(key)), at[key])
+		refs[key] = a.Alloc(0, []byte(key), vlen, 0)
+		table.Insert(a, testHash, testHash([]byte(key)), refs[key])
 	}
 	hits := 0
-	for key, r := range at {
+	for key, r := range refs {
 		h := testHash([]byte(key))
 		if !table.PrefetchGroup(h) {
 			t.Fatalf("%s: no group to prefetch", key)

@@ -102,11 +102,11 @@ func (a *Arena) Key(r Ref) []byte {
 		return a.largeAt(r).key
 	}
 	p := a.ptr(r)
-	at := uintptr(smallHeader)
+	offset := uintptr(smallHeader)
 	if *(*byte)(p)&expiryFlag != 0 {
-		at += expiryBytes
+		offset += expiryBytes
 	}
-	return unsafe.Slice((*byte)(unsafe.Add(p, at)), int(*(*uint16)(unsafe.Add(p, 4))))
+	return unsafe.Slice((*byte)(unsafe.Add(p, offset)), int(*(*uint16)(unsafe.Add(p, 4))))
 }
 
 // Val returns the record's value. The slice aliases the record, may be written to, and is valid until the record is
@@ -116,11 +116,11 @@ func (a *Arena) Val(r Ref) []byte {
 		return a.largeAt(r).val
 	}
 	p := a.ptr(r)
-	at := uintptr(smallHeader) + uintptr(*(*uint16)(unsafe.Add(p, 4)))
+	offset := uintptr(smallHeader) + uintptr(*(*uint16)(unsafe.Add(p, 4)))
 	if *(*byte)(p)&expiryFlag != 0 {
-		at += expiryBytes
+		offset += expiryBytes
 	}
-	return unsafe.Slice((*byte)(unsafe.Add(p, at)), int(*(*uint16)(unsafe.Add(p, 6))))
+	return unsafe.Slice((*byte)(unsafe.Add(p, offset)), int(*(*uint16)(unsafe.Add(p, 6))))
 }
 
 // ValWithCap is like Val, but the slice's capacity extends to the end of the block. Modify it and pass the result to
@@ -144,7 +144,7 @@ const (
 
 // Store makes b the record's value. b is either the result of ValWithCap, modified in place, or other memory, which is
 // copied. The record may move, so Store returns its new Ref and value.
-func (a *Arena) Store(r Ref, b []byte) (to Ref, val []byte) {
+func (a *Arena) Store(r Ref, b []byte) (newRef Ref, val []byte) {
 	buf := a.ValWithCap(r)
 	inPlace := unsafe.SliceData(b) == unsafe.SliceData(buf)
 	if inPlace && r&largeBit == 0 {
@@ -153,12 +153,12 @@ func (a *Arena) Store(r Ref, b []byte) (to Ref, val []byte) {
 			return r, b
 		}
 	}
-	to = a.Resize(r, len(b))
-	val = a.Val(to)
+	newRef = a.Resize(r, len(b))
+	val = a.Val(newRef)
 	if !inPlace {
 		copy(val, b)
 	}
-	return to, val
+	return newRef, val
 }
 
 // Resize changes the length of the record's value to vlen, preserving the tag, clock, expiry, key and the leading bytes

@@ -23,9 +23,9 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 		s := t.segment(pos << (64 - ScanBits))
 		span := s.span(want)
 		end := pos - pos%span + span
-		whole := pos%span == 0 && span == s.width()
+		fullSegment := pos%span == 0 && span == s.width()
 		s.walk(a, func(r Ref) {
-			if !whole {
+			if !fullSegment {
 				if p := hash(a.Key(r)) >> (64 - ScanBits); p < pos || p >= end {
 					return
 				}
@@ -58,11 +58,11 @@ func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref
 		if len(visited) > want {
 			slices.SortFunc(visited, func(x, y scanEntry) int { return cmp.Compare(x.pos, y.pos) })
 		}
-		for i, m := range visited {
-			if i >= want && m.pos != visited[i-1].pos {
-				return m.pos, false
+		for i, entry := range visited {
+			if i >= want && entry.pos != visited[i-1].pos {
+				return entry.pos, false
 			}
-			f(m.ref)
+			f(entry.ref)
 		}
 		pos, want = end, want-len(visited)
 	}
@@ -76,13 +76,13 @@ type scanEntry struct {
 }
 
 // between appends the records whose positions are in [pos, end).
-func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, to []scanEntry) []scanEntry {
+func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, dst []scanEntry) []scanEntry {
 	s.walk(a, func(r Ref) {
 		if p := hash(a.Key(r)) >> (64 - ScanBits); p >= pos && p < end {
-			to = append(to, scanEntry{p, r})
+			dst = append(dst, scanEntry{p, r})
 		}
 	})
-	return to
+	return dst
 }
 
 // span returns the width of a range of the hash space that holds about want of the segment's records. The result is a

@@ -51,33 +51,33 @@ func (p *subpagePool) get(size uint8) unsafe.Pointer {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := &p.sizes[size]
-	var from *splitPage
-	if s.nonEmpty == 0 {
-		from = &splitPage{base: p.pages.get(), free: allSubpagesFree(size)}
-		p.byAddr[uintptr(from.base)/pageBytes] = from
+	class := &p.sizes[size]
+	var page *splitPage
+	if class.nonEmpty == 0 {
+		page = &splitPage{base: p.pages.get(), free: allSubpagesFree(size)}
+		p.byAddr[uintptr(page.base)/pageBytes] = page
 	} else {
-		inUse := bits.Len64(s.nonEmpty) - 1
-		from = s.byInUse[inUse][len(s.byInUse[inUse])-1]
-		s.unlist(from, size)
+		inUse := bits.Len64(class.nonEmpty) - 1
+		page = class.byInUse[inUse][len(class.byInUse[inUse])-1]
+		class.unlist(page, size)
 	}
-	i := bits.TrailingZeros64(from.free)
-	from.free &^= 1 << i
-	s.list(from, size)
-	return unsafe.Add(from.base, int64(i)*sizeBytes(size))
+	i := bits.TrailingZeros64(page.free)
+	page.free &^= 1 << i
+	class.list(page, size)
+	return unsafe.Add(page.base, int64(i)*sizeBytes(size))
 }
 
 // put frees a page or subpage that get returned for the same size.
-func (p *subpagePool) put(part unsafe.Pointer, size uint8) {
+func (p *subpagePool) put(ptr unsafe.Pointer, size uint8) {
 	if size == fullSize {
-		p.pages.put(part)
+		p.pages.put(ptr)
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s, page := &p.sizes[size], p.byAddr[uintptr(part)/pageBytes]
+	s, page := &p.sizes[size], p.byAddr[uintptr(ptr)/pageBytes]
 	s.unlist(page, size)
-	page.free |= 1 << (int64(uintptr(part)-uintptr(page.base)) / sizeBytes(size))
+	page.free |= 1 << (int64(uintptr(ptr)-uintptr(page.base)) / sizeBytes(size))
 	if page.free == allSubpagesFree(size) {
 		delete(p.byAddr, uintptr(page.base)/pageBytes)
 		p.pages.put(page.base)
@@ -89,29 +89,29 @@ func (p *subpagePool) put(part unsafe.Pointer, size uint8) {
 // allSubpagesFree returns the free mask of a page with no subpage in use.
 func allSubpagesFree(size uint8) uint64 { return 1<<(pageBytes/sizeBytes(size)) - 1 }
 
-func (q *splitPage) inUse(size uint8) int { return bits.OnesCount64(allSubpagesFree(size) &^ q.free) }
+func (p *splitPage) inUse(size uint8) int { return bits.OnesCount64(allSubpagesFree(size) &^ p.free) }
 
 // unlist removes the page from its list. Call it before changing the page's free mask.
-func (s *subpageClass) unlist(q *splitPage, size uint8) {
-	if q.free == 0 {
+func (s *subpageClass) unlist(p *splitPage, size uint8) {
+	if p.free == 0 {
 		return
 	}
-	n := q.inUse(size)
+	n := p.inUse(size)
 	list := s.byInUse[n]
 	last := list[len(list)-1]
-	list[q.listIndex], last.listIndex = last, q.listIndex
+	list[p.listIndex], last.listIndex = last, p.listIndex
 	list[len(list)-1] = nil
 	if s.byInUse[n] = list[:len(list)-1]; len(list) == 1 {
 		s.nonEmpty &^= 1 << n
 	}
 }
 
-func (s *subpageClass) list(q *splitPage, size uint8) {
-	if q.free == 0 {
+func (s *subpageClass) list(p *splitPage, size uint8) {
+	if p.free == 0 {
 		return
 	}
-	n := q.inUse(size)
-	q.listIndex = len(s.byInUse[n])
-	s.byInUse[n] = append(s.byInUse[n], q)
+	n := p.inUse(size)
+	p.listIndex = len(s.byInUse[n])
+	s.byInUse[n] = append(s.byInUse[n], p)
 	s.nonEmpty |= 1 << n
 }

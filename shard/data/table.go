@@ -80,9 +80,9 @@ func (t *Table) grow(a *Arena, hash Hasher, h uint64, s *segment) {
 // split divides the segment for hash h in two, using the next bit of the hash.
 func (t *Table) split(a *Arena, hash Hasher, h uint64, s *segment) {
 	if t.dir == nil {
-		only := t.seg
+		root := t.seg
 		t.seg = segment{}
-		s = &only
+		s = &root
 		t.dir = &segmentDir{segs: []*segment{s}}
 		a.heap += directoryBytes + directoryEntryBytes + segmentHeaderBytes
 	}
@@ -158,7 +158,7 @@ func (t *Table) Remove(a *Arena, hash Hasher, h uint64, r Ref) {
 
 // mergeThreshold is the combined size at or below which two buddy segments are merged. It is well below maxLoad, so
 // that the result does not split again immediately.
-const mergeAt = 256
+const mergeThreshold = 256
 
 // merge merges the segment for hash h with its buddy if both are small.
 func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
@@ -166,25 +166,25 @@ func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
 		return
 	}
 	buddy := t.segment(h ^ 1<<(64-s.depth))
-	if buddy.depth != s.depth || int(s.used)+int(buddy.used) > mergeAt {
+	if buddy.depth != s.depth || int(s.used)+int(buddy.used) > mergeThreshold {
 		return
 	}
-	joined := &segment{depth: s.depth - 1}
-	for int(s.used)+int(buddy.used) >= maxLoad(joined.log2) {
-		joined.log2++
+	merged := &segment{depth: s.depth - 1}
+	for int(s.used)+int(buddy.used) >= maxLoad(merged.log2) {
+		merged.log2++
 	}
-	joined.allocate(a, joined.log2)
+	merged.allocate(a, merged.log2)
 	a.heap -= segmentHeaderBytes + s.bytes() + buddy.bytes() // One segment replaces two.
-	for _, from := range []*segment{s, buddy} {
-		from.rehash(a, hash, joined.put)
+	for _, src := range []*segment{s, buddy} {
+		src.rehash(a, hash, merged.put)
 	}
-	first, n := t.dir.span(h, joined.depth)
+	first, n := t.dir.span(h, merged.depth)
 	for i := range n {
-		t.dir.segs[first+i] = joined
+		t.dir.segs[first+i] = merged
 	}
-	if joined.depth == 0 {
+	if merged.depth == 0 {
 		a.heap -= directoryBytes + int64(len(t.dir.segs))*directoryEntryBytes + segmentHeaderBytes
-		t.seg, t.dir = *joined, nil
+		t.seg, t.dir = *merged, nil
 	}
 }
 

@@ -281,18 +281,18 @@ func BenchmarkArenaChurn(b *testing.B) {
 	for _, maxLen := range []int{200, 4000} {
 		b.Run(fmt.Sprint(maxLen), func(b *testing.B) {
 			const arenas, keys = 256, 40
-			all, refs := make([]*Arena, arenas), make([]Ref, arenas*keys)
-			for i := range all {
-				all[i] = NewArena()
-				defer all[i].Close()
+			arenaList, refs := make([]*Arena, arenas), make([]Ref, arenas*keys)
+			for i := range arenaList {
+				arenaList[i] = NewArena()
+				defer arenaList[i].Close()
 			}
 			rnd := rand.New(rand.NewPCG(1, 2))
 			for i := range refs {
-				refs[i] = all[i/keys].Alloc(0, []byte("key"), rnd.IntN(maxLen), 0)
+				refs[i] = arenaList[i/keys].Alloc(0, []byte("key"), rnd.IntN(maxLen), 0)
 			}
 			for b.Loop() {
 				i := rnd.IntN(len(refs))
-				refs[i] = all[i/keys].Resize(refs[i], rnd.IntN(maxLen))
+				refs[i] = arenaList[i/keys].Resize(refs[i], rnd.IntN(maxLen))
 			}
 		})
 	}
@@ -304,13 +304,13 @@ func BenchmarkTableGrow(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		a := NewArena()
-		all := make([]Table, tables)
+		tableList := make([]Table, tables)
 		b.StartTimer()
 		var key [8]byte
 		for i := range uint64(keys) {
 			binary.LittleEndian.PutUint64(key[:], i)
 			h := testHash(key[:])
-			all[h>>40%tables].Insert(a, testHash, h, a.Alloc(0, key[:], 64, 0))
+			tableList[h>>40%tables].Insert(a, testHash, h, a.Alloc(0, key[:], 64, 0))
 		}
 		b.StopTimer()
 		a.Close()

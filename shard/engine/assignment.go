@@ -37,7 +37,7 @@ func (e *Engine) Open(epoch uint64) {
 	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
 	e.assignment.closed, e.assignment.epoch = false, epoch
 	if e.outbox.log != nil {
-		e.outbox.log.Open(epoch, e.transfers.origin.from, e.transfers.origin.move)
+		e.outbox.log.Open(epoch, e.transfers.origin.source, e.transfers.origin.move)
 	}
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 }
@@ -104,8 +104,8 @@ func (e *Engine) Close() {
 // because the lock holders might never finish.
 func (e *Engine) RejectWaiters() {
 	e.assignment.rejectingWaiters = true
-	for _, refuse := range e.locks.RemoveCommands() {
-		refuse()
+	for _, reject := range e.locks.RemoveCommands() {
+		reject()
 	}
 	e.assignment.rejectingWaiters = false
 	e.runUnblocked()

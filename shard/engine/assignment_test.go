@@ -12,126 +12,126 @@ import (
 
 // send submits a command under the given epoch. It returns a pointer to the eventual reply, which is "refused" if the
 // shard rejects the command.
-func (p *testShard) send(epoch uint64, line string) *string {
+func (s *testShard) send(epoch uint64, line string) *string {
 	args, out, text := splitArgs(line), &reply.Writer{}, new(string)
-	info, _ := p.Table.Resolve(args)
-	r := &engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: p.Now, Epoch: epoch}
+	info, _ := s.Table.Resolve(args)
+	r := &engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: s.Now, Epoch: epoch}
 	r.Done = func() {
 		*text = strings.TrimSpace(strings.ReplaceAll(string(out.Buf), "\r\n", " "))
 		if r.Refused {
 			*text = "refused" + *text
 		}
 	}
-	if !p.Engine.Handle(r) {
+	if !s.Engine.Handle(r) {
 		r.Done()
 	}
 	return text
 }
 
-func (p *testShard) expectReply(epoch uint64, line, want string) {
-	p.t.Helper()
-	if got := *p.send(epoch, line); got != want {
-		p.t.Errorf("%s under epoch %d: got %q, want %q", line, epoch, got, want)
+func (s *testShard) expectReply(epoch uint64, line, want string) {
+	s.t.Helper()
+	if got := *s.send(epoch, line); got != want {
+		s.t.Errorf("%s under epoch %d: got %q, want %q", line, epoch, got, want)
 	}
 }
 
 func TestEpochs(t *testing.T) {
-	p := newTestShard(t)
-	p.expectReply(0, "SET a 1", "+OK")
-	p.expectReply(1, "GET a", "$1 1")
-	p.expectReply(2, "GET a", "refused")
-	p.Engine.Close()
-	p.expectReply(0, "GET a", "refused")
-	p.expectReply(1, "GET a", "refused")
-	run := p.run(7, 1, "SET a 2")
-	p.do(run, "7 elsewhere")
-	p.Engine.Open(5)
-	p.expectReply(1, "GET a", "refused")
-	p.expectReply(5, "GET a", "$1 1")
+	s := newTestShard(t)
+	s.expectReply(0, "SET a 1", "+OK")
+	s.expectReply(1, "GET a", "$1 1")
+	s.expectReply(2, "GET a", "refused")
+	s.Engine.Close()
+	s.expectReply(0, "GET a", "refused")
+	s.expectReply(1, "GET a", "refused")
+	run := s.run(7, 1, "SET a 2")
+	s.do(run, "7 elsewhere")
+	s.Engine.Open(5)
+	s.expectReply(1, "GET a", "refused")
+	s.expectReply(5, "GET a", "$1 1")
 	run.Epoch = 1
-	p.do(run, "7 elsewhere")
+	s.do(run, "7 elsewhere")
 	run.Epoch = 5
-	p.do(run, "7 ran +OK")
-	p.abort(7)
-	p.expectIdle()
+	s.do(run, "7 ran +OK")
+	s.abort(7)
+	s.expectIdle()
 }
 
 // TestSeal verifies that a seal wounds the running sagas, waits for them and holds back everything else. Unseal resumes
 // what was held back, and Close rejects it.
 func TestSeal(t *testing.T) {
-	p := newTestShard(t)
-	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
-	p.Engine.Seal()
-	p.expect("7 wound")
-	if p.Engine.Sealed() {
+	s := newTestShard(t)
+	s.do(s.run(7, 1, "SET a 1"), "7 ran +OK")
+	s.Engine.Seal()
+	s.expect("7 wound")
+	if s.Engine.Sealed() {
 		t.Error("sealed while a saga is active")
 	}
-	waits := p.send(1, "GET b")
-	p.abort(7)
-	p.do(p.run(7, 2, "SET a 2"), "7 waits")
-	if !p.Engine.Sealed() || p.Engine.SagaCount() != 1 || *waits != "" {
-		t.Errorf("sealed = %v with %d sagas; GET returned %q", p.Engine.Sealed(), p.Engine.SagaCount(), *waits)
+	blocked := s.send(1, "GET b")
+	s.abort(7)
+	s.do(s.run(7, 2, "SET a 2"), "7 waits")
+	if !s.Engine.Sealed() || s.Engine.SagaCount() != 1 || *blocked != "" {
+		t.Errorf("sealed = %v with %d sagas; GET returned %q", s.Engine.Sealed(), s.Engine.SagaCount(), *blocked)
 	}
-	p.Engine.Unseal()
-	p.expect("7 ran +OK")
-	if *waits != "$-1" {
-		t.Errorf("GET returned %q after Unseal", *waits)
+	s.Engine.Unseal()
+	s.expect("7 ran +OK")
+	if *blocked != "$-1" {
+		t.Errorf("GET returned %q after Unseal", *blocked)
 	}
-	p.commit(7)
-	p.expectIdle()
+	s.commit(7)
+	s.expectIdle()
 
-	p.Engine.Seal()
-	if !p.Engine.Sealed() {
+	s.Engine.Seal()
+	if !s.Engine.Sealed() {
 		t.Error("an idle shard was not sealed immediately")
 	}
-	waits = p.send(1, "SET a 3")
-	p.do(p.run(8, 1, "SET a 4"), "8 waits")
-	p.Engine.Close()
-	p.expect("8 elsewhere")
-	if *waits != "refused" {
-		t.Errorf("a command that was held back returned %q", *waits)
+	blocked = s.send(1, "SET a 3")
+	s.do(s.run(8, 1, "SET a 4"), "8 waits")
+	s.Engine.Close()
+	s.expect("8 elsewhere")
+	if *blocked != "refused" {
+		t.Errorf("a command that was held back returned %q", *blocked)
 	}
-	p.Engine.Open(2)
-	p.expectReply(2, "GET a", "$1 2")
-	p.expectIdle()
+	s.Engine.Open(2)
+	s.expectReply(2, "GET a", "$1 2")
+	s.expectIdle()
 }
 
 // TestRemoteWaiters verifies that a waiter on another node is offered the key repeatedly until its coordinator reacts,
 // and is skipped if it declines.
 func TestRemoteWaiters(t *testing.T) {
-	p := newTestShard(t)
+	s := newTestShard(t)
 	var k keyspace.Key
-	p.Engine.KS.Key(&k, 0, []byte("l"))
+	s.Engine.KS.Key(&k, 0, []byte("l"))
 	for _, saga := range []engine.SagaID{20, 21, 22} {
-		p.Engine.Wait(&k, &engine.Waiter{Remote: true, Saga: saga, Kind: keyspace.List})
+		s.Engine.Wait(&k, &engine.Waiter{Remote: true, Saga: saga, Kind: keyspace.List})
 	}
-	p.Engine.RemoveSagaWaiter(&k, 21)
-	p.Do("RPUSH l x")
-	p.expect("20 handed")
-	popped := p.post("LPOP l")
-	p.Engine.Tick(p.Now + 1500)
-	p.expect("20 handed")
-	p.do(&engine.Task{Kind: engine.TaskAbort, Saga: 20, Now: p.Now}, "22 handed")
-	p.do(p.run(22, 1, "LPOP l"), "22 ran $1 x")
-	p.commit(22)
-	if *popped != "$-1" || p.Engine.Waiting() != 0 {
-		t.Errorf("popped %q, and %d keys have waiters", *popped, p.Engine.Waiting())
+	s.Engine.RemoveSagaWaiter(&k, 21)
+	s.Do("RPUSH l x")
+	s.expect("20 handed")
+	popped := s.post("LPOP l")
+	s.Engine.Tick(s.Now + 1500)
+	s.expect("20 handed")
+	s.do(&engine.Task{Kind: engine.TaskAbort, Saga: 20, Now: s.Now}, "22 handed")
+	s.do(s.run(22, 1, "LPOP l"), "22 ran $1 x")
+	s.commit(22)
+	if *popped != "$-1" || s.Engine.Waiting() != 0 {
+		t.Errorf("popped %q, and %d keys have waiters", *popped, s.Engine.Waiting())
 	}
-	p.expectIdle()
+	s.expectIdle()
 }
 
 // TestRejectWaiters verifies that commands waiting for a lock are rejected when the node may no longer serve.
 func TestRejectWaiters(t *testing.T) {
-	p := newTestShard(t)
-	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
-	waits := p.send(1, "GET a")
-	p.Engine.RejectWaiters()
-	if *waits != "refused" {
-		t.Errorf("the waiting command returned %q", *waits)
+	s := newTestShard(t)
+	s.do(s.run(7, 1, "SET a 1"), "7 ran +OK")
+	blocked := s.send(1, "GET a")
+	s.Engine.RejectWaiters()
+	if *blocked != "refused" {
+		t.Errorf("the waiting command returned %q", *blocked)
 	}
-	p.commit(7)
-	p.expectReply(1, "GET a", "$1 1")
-	p.expectIdle()
+	s.commit(7)
+	s.expectReply(1, "GET a", "$1 1")
+	s.expectIdle()
 }
 
 // TestTwoSealers verifies that an aborted move does not unseal a shard that is being handed off, and vice versa.

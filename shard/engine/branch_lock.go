@@ -88,7 +88,7 @@ func (e *Engine) runUnblocked() {
 const resendAfter = 1000
 
 // overdue reports whether timeout has passed since at, or the clock has been set back.
-func overdue(now, at, timeout int64) bool { return now-at >= timeout || at > now }
+func overdue(now, since, timeout int64) bool { return now-since >= timeout || since > now }
 
 // resendNotifications repeats the notifications to which coordinators have not reacted within resendAfter.
 func (e *Engine) resendNotifications(now int64) {

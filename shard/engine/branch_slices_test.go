@@ -31,33 +31,33 @@ func TestSlicedStoreIsAtomic(t *testing.T) {
 		}},
 	} {
 		t.Run(c.before, func(t *testing.T) {
-			p := newTestShard(t)
-			p.Do(c.before)
-			was := p.Snapshot()
+			s := newTestShard(t)
+			s.Do(c.before)
+			before := s.Snapshot()
 			store := func(saga engine.SagaID) {
 				for _, strs := range c.steps {
-					task, args := p.run(saga, 1), make([][]byte, len(strs))
+					task, args := s.run(saga, 1), make([][]byte, len(strs))
 					for i := range strs {
 						args[i] = []byte(strs[i])
 					}
-					all := p.Table.All()
+					all := s.Table.All()
 					info := all[slices.IndexFunc(all, func(info *command.Info) bool {
 						return info.FullName == strs[0]
 					})]
 					task.Steps = []engine.SagaStep{{Cmd: info, Key: 1, Args: args}}
-					if p.Engine.HandleTask(task); task.Result != engine.Ran {
+					if s.Engine.HandleTask(task); task.Result != engine.Ran {
 						t.Fatalf("%s: task result %d", strs[0], task.Result)
 					}
 				}
 			}
 			store(5)
-			if p.abort(5); p.Snapshot() != was {
-				t.Errorf("got %s after the abort, want %s", p.Snapshot(), was)
+			if s.abort(5); s.Snapshot() != before {
+				t.Errorf("got %s after the abort, want %s", s.Snapshot(), before)
 			}
 			store(6)
-			p.commit(6)
-			p.Expect(c.look, c.want)
-			p.expectIdle()
+			s.commit(6)
+			s.Expect(c.look, c.want)
+			s.expectIdle()
 		})
 	}
 }

@@ -38,30 +38,30 @@ type scratch struct {
 }
 
 // add creates and registers a branch.
-func (s *branchTable) add(saga SagaID, attempt uint64, readOnly bool) *branch {
-	b := s.spare
+func (t *branchTable) add(saga SagaID, attempt uint64, readOnly bool) *branch {
+	b := t.spare
 	if b != nil {
-		s.spare, b.next = b.next, nil
-		s.spares--
+		t.spare, b.next = b.next, nil
+		t.spares--
 	} else {
 		b = &branch{}
 	}
 	b.saga, b.attempt, b.readOnly = saga, attempt, readOnly
-	s.live.Put(saga, b)
+	t.live.Put(saga, b)
 	if !readOnly {
-		s.writers++
+		t.writers++
 	}
 	return b
 }
 
 // remove unregisters a branch that is ending.
-func (s *branchTable) remove(b *branch) {
-	s.live.Delete(b.saga)
+func (t *branchTable) remove(b *branch) {
+	t.live.Delete(b.saga)
 	if !b.readOnly {
-		s.writers--
+		t.writers--
 	}
 	if b.inDoubt {
-		s.inDoubt--
+		t.inDoubt--
 	}
 }
 
@@ -69,17 +69,17 @@ func (s *branchTable) remove(b *branch) {
 const maxSpare = 256
 
 // recycle keeps a branch that has ended for reuse.
-func (s *branchTable) recycle(b *branch) {
-	if s.spares < maxSpare {
-		*b = branch{journal: b.journal, logged: b.logged, next: s.spare}
-		s.spare = b
-		s.spares++
+func (t *branchTable) recycle(b *branch) {
+	if t.spares < maxSpare {
+		*b = branch{journal: b.journal, logged: b.logged, next: t.spare}
+		t.spare = b
+		t.spares++
 	}
 }
 
 // sagaIDs returns the IDs of the active sagas, sorted so that map iteration order has no effect.
-func (s *branchTable) sagaIDs() (ids []SagaID) {
-	for id := range s.live.All() {
+func (t *branchTable) sagaIDs() (ids []SagaID) {
+	for id := range t.live.All() {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
@@ -87,21 +87,21 @@ func (s *branchTable) sagaIDs() (ids []SagaID) {
 }
 
 // wound notifies the coordinator of a saga that an older saga is waiting for one of its locks.
-func (s *branchTable) wound(saga SagaID) {
-	if b := s.live.Get(saga); b != nil {
-		s.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
+func (t *branchTable) wound(saga SagaID) {
+	if b := t.live.Get(saga); b != nil {
+		t.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
 	}
 }
 
 // notifyCoordinator sends a response that is not the result of a task.
-func (s *branchTable) notifyCoordinator(a *SagaResponse) {
-	a.Shard = s.shard
-	s.coordinators.Respond(a)
+func (t *branchTable) notifyCoordinator(resp *SagaResponse) {
+	resp.Shard = t.shard
+	t.coordinators.Respond(resp)
 }
 
 // appendWriters appends to list the sagas that have uncommitted changes on the shard.
-func (s *branchTable) appendWriters(list []attempt) []attempt {
-	for id, b := range s.live.All() { // iteration order does not matter
+func (t *branchTable) appendWriters(list []attempt) []attempt {
+	for id, b := range t.live.All() { // iteration order does not matter
 		if !b.journal.Empty() {
 			list = append(list, attempt{id, b.attempt})
 		}
@@ -110,23 +110,23 @@ func (s *branchTable) appendWriters(list []attempt) []attempt {
 }
 
 // lockedInDoubt returns a function that reports whether a key is locked by a saga in doubt.
-func (s *branchTable) lockedInDoubt(table *locks.Table) func(locks.Key) bool {
+func (t *branchTable) lockedInDoubt(table *locks.Table) func(locks.Key) bool {
 	return func(key locks.Key) bool {
-		if s.inDoubt == 0 {
+		if t.inDoubt == 0 {
 			return false
 		}
-		s.scratch.holders = table.Holders(s.scratch.holders[:0], key, 0)
-		return slices.ContainsFunc(s.scratch.holders, func(saga uint64) bool {
-			b := s.live.Get(SagaID(saga))
+		t.scratch.holders = table.Holders(t.scratch.holders[:0], key, 0)
+		return slices.ContainsFunc(t.scratch.holders, func(saga uint64) bool {
+			b := t.live.Get(SagaID(saga))
 			return b != nil && b.inDoubt
 		})
 	}
 }
 
 // checkInvariants panics if the table's counts do not match its branches.
-func (s *branchTable) checkInvariants() {
+func (t *branchTable) checkInvariants() {
 	writers, inDoubt := 0, 0
-	for _, b := range s.live.All() {
+	for _, b := range t.live.All() {
 		if !b.readOnly {
 			writers++
 		}
@@ -134,8 +134,8 @@ func (s *branchTable) checkInvariants() {
 			inDoubt++
 		}
 	}
-	if writers != s.writers || inDoubt != s.inDoubt {
+	if writers != t.writers || inDoubt != t.inDoubt {
 		panic(fmt.Sprintf("engine: %d branches write and %d are in doubt, but the counts are %d and %d",
-			writers, inDoubt, s.writers, s.inDoubt))
+			writers, inDoubt, t.writers, t.inDoubt))
 	}
 }

@@ -19,9 +19,9 @@ func (c *Ctx) Unchanged(version uint64) bool { return c.engine.Unchanged(&c.Key,
 
 // WriteKeys writes the name of each key in db that matches pattern as a bulk string, and returns the number of names.
 func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
-	everything := string(pattern) == "*"
+	matchAll := string(pattern) == "*"
 	e.KS.Scan(db, 0, e.KS.Len(db), func(r data.Ref) {
-		if name := e.KS.Arena.Key(r); everything || glob.Match(pattern, name, false) {
+		if name := e.KS.Arena.Key(r); matchAll || glob.Match(pattern, name, false) {
 			w.Bulk(name)
 			n++
 		}

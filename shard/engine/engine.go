@@ -83,25 +83,25 @@ type Options struct {
 }
 
 // New returns an empty shard.
-func New(o Options) *Engine {
+func New(opts Options) *Engine {
 	e := &Engine{
-		KS:         keyspace.New(o.FirstSlot, o.Slots, o.Seed),
-		assignment: assignment{epoch: 1, closed: o.Closed},
-		cfg:        o.Config,
-		handlers:   o.Handlers,
-		rand:       rng.New(o.Seed),
-		locks:      locks.Table{Seed: o.Seed},
+		KS:         keyspace.New(opts.FirstSlot, opts.Slots, opts.Seed),
+		assignment: assignment{epoch: 1, closed: opts.Closed},
+		cfg:        opts.Config,
+		handlers:   opts.Handlers,
+		rand:       rng.New(opts.Seed),
+		locks:      locks.Table{Seed: opts.Seed},
 		branches:   branchTable{scratch: &scratch{}},
-		tracking:   trackingTable{node: o.Tracking},
-		outbox:     newOutbox(&o),
-		memory:     memoryAccount{node: o.Memory},
-		counters:   shardCounters{node: o.Counters, resets: o.Counters.Report().Resets},
+		tracking:   trackingTable{node: opts.Tracking},
+		outbox:     newOutbox(&opts),
+		memory:     memoryAccount{node: opts.Memory},
+		counters:   shardCounters{node: opts.Counters, resets: opts.Counters.Report().Resets},
 	}
 	e.KS.Events = e
 	e.outbox.attach(e.KS)
 	e.ctx = Ctx{KS: e.KS, Rand: e.rand, engine: e}
-	if o.Config != nil {
-		e.SetConfig(o.Config)
+	if opts.Config != nil {
+		e.SetConfig(opts.Config)
 	}
 	if e.memory.node != nil {
 		e.reportMemory(1)
@@ -255,8 +255,8 @@ func (e *Engine) notifyRecorders() {
 		e.outbox.recorder.Done()
 	}
 	if len(e.transfers.scans) > 0 {
-		for _, w := range e.transfers.scans {
-			w.CommandDone()
+		for _, scan := range e.transfers.scans {
+			scan.CommandDone()
 		}
 		if e.transfers.export != nil {
 			e.Stats.ExportPendingBytes.Store(int64(e.transfers.export.pendingBytes()))
@@ -372,11 +372,11 @@ func (e *Engine) hasOnlyReaders() bool {
 
 // Tick does a bounded amount of background work, such as expiring keys and freeing memory. It reports whether work
 // remains, in which case the caller should call it again soon.
-func (e *Engine) Tick(now int64) (more bool) {
+func (e *Engine) Tick(now int64) (hasMore bool) {
 	e.clock.slew(e.KS, now)
 	e.clock.advance(e.KS, now)
 	e.tracking.writer = 0
-	more = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
+	hasMore = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
 	e.notifyRecorders()
 	e.KS.Collect(collectPerTick)
 	e.KS.Trim()
@@ -385,9 +385,9 @@ func (e *Engine) Tick(now int64) (more bool) {
 	}
 	e.resendNotifications(now)
 	e.tracking.updateObserver(e.KS)
-	more = e.transfers.collectRetired() || more
+	hasMore = e.transfers.collectRetired() || hasMore
 	e.publishStats()
-	return more || e.KS.HasGarbage()
+	return hasMore || e.KS.HasGarbage()
 }
 
 // Limits on the work done by one Tick. Each amounts to about 100 µs, which bounds the delay for commands.

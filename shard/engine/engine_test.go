@@ -86,9 +86,9 @@ func TestWatchFromPreviousIncarnationFails(t *testing.T) {
 	version := h.Do("~watch k")[1:]
 	h = newHarness(t)
 	h.Engine.Open(2)
-	mine := h.Do("~watch k")[1:]
+	current := h.Do("~watch k")[1:]
 	h.Expect("~unchanged k "+version, ":0")
-	h.Expect("~unchanged k "+mine, ":1")
+	h.Expect("~unchanged k "+current, ":1")
 }
 
 func TestWatchAndExpiry(t *testing.T) {

@@ -57,7 +57,7 @@ func (e *Engine) BeginExport(move uint64) {
 // ExportChunk returns the next chunk of the move, with a body of at most maxSize bytes, or nil if there is nothing to
 // send right now. The body may be empty if the scan found no keys in its current range. done is true once the shard is
 // Sealed and everything has been sent. After that, call EndExport before Unseal.
-func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
+func (e *Engine) ExportChunk(move uint64, maxSize int) (chunk []byte, done bool) {
 	x := e.transfers.export
 	switch {
 	case x == nil || x.move != move || x.done:
@@ -65,16 +65,16 @@ func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
 	case x.seq == 0:
 		return x.finishChunk(e.appendParams(x.newChunk(chunkBegin, 0))), false
 	}
-	max = min(max, MaxChunkSize)
-	more := false
+	maxSize = min(maxSize, MaxChunkSize)
+	hasMore := false
 	if len(x.ops) == 0 {
-		x.ops, more = x.scan.Next(max, e.sealHeld())
+		x.ops, hasMore = x.scan.Next(maxSize, e.sealHeld())
 	}
 	switch {
-	case len(x.ops) > max:
-		chunk = append(x.newChunk(chunkPartial, max), x.ops[:max]...)
-		x.ops = x.ops[max:]
-	case len(x.ops) > 0 || more:
+	case len(x.ops) > maxSize:
+		chunk = append(x.newChunk(chunkPartial, maxSize), x.ops[:maxSize]...)
+		x.ops = x.ops[maxSize:]
+	case len(x.ops) > 0 || hasMore:
 		chunk = append(x.newChunk(chunkData, len(x.ops)), x.ops...)
 		x.ops = nil
 	case !e.Sealed():

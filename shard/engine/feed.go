@@ -44,6 +44,6 @@ func (b *branch) feedID() feed.Saga { return feed.Saga{ID: uint64(b.saga), Attem
 // ReachSnapshotPoint calls OnSnapshotPoint of the scan with the given SnapshotID and returns its result. It returns
 // false if there is no such scan.
 func (e *Engine) ReachSnapshotPoint(snapshotID string) bool {
-	i := slices.IndexFunc(e.transfers.scans, func(w *SnapshotScan) bool { return w.SnapshotID == snapshotID })
+	i := slices.IndexFunc(e.transfers.scans, func(scan *SnapshotScan) bool { return scan.SnapshotID == snapshotID })
 	return i >= 0 && e.transfers.scans[i].OnSnapshotPoint()
 }

@@ -58,66 +58,66 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 
 // ImportChunk applies a chunk, which comes from the network and may be malformed. Duplicate chunks are ignored.
 func (e *Engine) ImportChunk(chunk []byte) error {
-	m := e.transfers.imports
-	if m == nil || len(chunk) < chunkHeaderSize {
+	imp := e.transfers.imports
+	if imp == nil || len(chunk) < chunkHeaderSize {
 		return errChunk
 	}
-	if m.err != nil {
-		return m.err
+	if imp.err != nil {
+		return imp.err
 	}
 	move, seq := binary.LittleEndian.Uint64(chunk[1:]), binary.LittleEndian.Uint64(chunk[9:])
 	switch {
-	case move != m.move:
+	case move != imp.move:
 		return ErrOtherMove
-	case seq < m.seq:
+	case seq < imp.seq:
 		return nil
-	case seq > m.seq:
+	case seq > imp.seq:
 		return ErrGap
 	}
-	if err := e.importNext(m, chunk); err != nil {
-		m.err = fmt.Errorf("chunk %d: %w", seq, err)
-		return m.err
+	if err := e.importNext(imp, chunk); err != nil {
+		imp.err = fmt.Errorf("chunk %d: %w", seq, err)
+		return imp.err
 	}
-	m.seq++
-	m.bytes += int64(len(chunk))
+	imp.seq++
+	imp.bytes += int64(len(chunk))
 	return nil
 }
 
-func (e *Engine) importNext(m *importState, chunk []byte) error {
+func (e *Engine) importNext(imp *importState, chunk []byte) error {
 	kind, body := chunk[0], chunk[chunkHeaderSize:]
 	now := binary.LittleEndian.Uint64(chunk[17:])
-	if now > maxTime || m.complete || (kind == chunkBegin) != (m.seq == 0) || len(chunk) > MaxChunk {
+	if now > maxTime || imp.complete || (kind == chunkBegin) != (imp.seq == 0) || len(chunk) > MaxChunk {
 		return errChunk
 	}
 	if kind == chunkBegin {
-		return e.importParams(m, body)
+		return e.importParams(imp, body)
 	}
-	m.ks.Advance(int64(now))
+	imp.ks.Advance(int64(now))
 	switch kind {
 	case chunkPartial:
-		if m.partial = append(m.partial, body...); len(m.partial) > maxPartialBytes {
+		if imp.partial = append(imp.partial, body...); len(imp.partial) > maxPartialBytes {
 			return errChunk
 		}
 		return nil
 	case chunkData:
-		if len(m.partial) > 0 {
-			body, m.partial = append(m.partial, body...), nil
+		if len(imp.partial) > 0 {
+			body, imp.partial = append(imp.partial, body...), nil
 		}
 		if e.outbox.log != nil {
-			e.outbox.log.LogMoveData(m.move, int64(now), body)
+			e.outbox.log.LogMoveData(imp.move, int64(now), body)
 		}
-		return m.data.Apply(body)
+		return imp.data.Apply(body)
 	case chunkEnd:
-		if err := m.finish(body); err != nil || e.outbox.log == nil {
+		if err := imp.finish(body); err != nil || e.outbox.log == nil {
 			return err
 		}
-		e.outbox.log.LogMoveFinished(m.move)
+		e.outbox.log.LogMoveFinished(imp.move)
 		return nil
 	}
 	return errChunk
 }
 
-func (e *Engine) importParams(m *importState, body []byte) error {
+func (e *Engine) importParams(imp *importState, body []byte) error {
 	if len(body) != 12 {
 		return errChunk
 	}
@@ -125,10 +125,10 @@ func (e *Engine) importParams(m *importState, body []byte) error {
 	if f, c, _ := e.KS.Params(); first != f || count != c {
 		return fmt.Errorf("%w: the %d slots starting at %d do not match this shard", errChunk, count, first)
 	}
-	m.ks = e.KS.NewReplacement(binary.LittleEndian.Uint64(body[4:]))
-	m.data = keyspace.NewImport(m.ks, m.makers)
+	imp.ks = e.KS.NewReplacement(binary.LittleEndian.Uint64(body[4:]))
+	imp.data = keyspace.NewImport(imp.ks, imp.makers)
 	if e.outbox.log != nil {
-		e.outbox.log.LogMoveStarted(m.move, m.ks)
+		e.outbox.log.LogMoveStarted(imp.move, imp.ks)
 	}
 	return nil
 }
@@ -155,38 +155,38 @@ func (e *Engine) ImportComplete() bool {
 
 // ImportProgress returns the progress of the current import. Remaining is not set, because only the source knows it.
 func (e *Engine) ImportProgress() Progress {
-	m := e.transfers.imports
-	if m == nil || m.data == nil {
+	imp := e.transfers.imports
+	if imp == nil || imp.data == nil {
 		return Progress{}
 	}
-	return Progress{Keys: m.data.Keys(), Bytes: m.bytes}
+	return Progress{Keys: imp.data.Keys(), Bytes: imp.bytes}
 }
 
 // EndImport installs the imported data as the shard's keyspace. now is in Unix milliseconds. The shard stays closed
 // until Open is called.
 func (e *Engine) EndImport(now int64) error {
-	m := e.transfers.imports
-	if m == nil || !m.complete {
+	imp := e.transfers.imports
+	if imp == nil || !imp.complete {
 		return errPartial
 	}
 	e.transfers.imports = nil
-	e.retire(m.ks)
-	e.transfers.origin = dataOrigin{changelog.Moved, m.move}
+	e.retire(imp.ks)
+	e.transfers.origin = dataOrigin{changelog.Moved, imp.move}
 	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
-	*e.rand = *rng.New(m.state[0])
-	e.watches.skipTo(m.state[1])
-	e.blocked.lastPosition = max(e.blocked.lastPosition, m.state[2])
-	e.Changes = m.state[3]
+	*e.rand = *rng.New(imp.state[0])
+	e.watches.skipTo(imp.state[1])
+	e.blocked.lastPosition = max(e.blocked.lastPosition, imp.state[2])
+	e.Changes = imp.state[3]
 	return nil
 }
 
 // AbortImport cancels the import, if there is one, and drops its data.
 func (e *Engine) AbortImport() {
-	if m := e.transfers.imports; m != nil && m.ks != nil {
-		e.transfers.discard(m.ks)
+	if imp := e.transfers.imports; imp != nil && imp.ks != nil {
+		e.transfers.discard(imp.ks)
 	}
 	e.transfers.imports = nil
 }

@@ -37,13 +37,13 @@ type keyCounterStripe struct {
 
 // Keys returns the number of keys in a database. ok is false if the counter stays dirty, or if the number of open
 // shards on this node differs from shards.
-func (t *KeyCounter) Keys(db, shards int) (n int64, ok bool) {
-	if t == nil {
+func (c *KeyCounter) Keys(db, shards int) (n int64, ok bool) {
+	if c == nil {
 		return 0, false
 	}
 	for range maxReadAttempts {
-		if n, ok = t.trySum(db); ok {
-			return n, t.open.Load() == int64(shards)
+		if n, ok = c.trySum(db); ok {
+			return n, c.open.Load() == int64(shards)
 		}
 	}
 	return 0, false
@@ -57,22 +57,22 @@ type KeyCounts struct {
 }
 
 // Snapshot returns the counts of all databases. ok is false if the counter stays dirty.
-func (t *KeyCounter) Snapshot() (v KeyCounts, ok bool) {
-	if t == nil {
+func (c *KeyCounter) Snapshot() (v KeyCounts, ok bool) {
+	if c == nil {
 		return v, false
 	}
 	for range maxReadAttempts {
-		if v, ok = t.trySnapshot(); ok {
+		if v, ok = c.trySnapshot(); ok {
 			return v, true
 		}
 	}
 	return v, false
 }
 
-func (t *KeyCounter) trySnapshot() (v KeyCounts, ok bool) {
+func (c *KeyCounter) trySnapshot() (v KeyCounts, ok bool) {
 	changes := func() (sum uint64) {
-		for i := range t.stripes {
-			state := t.stripes[i].state.Load()
+		for i := range c.stripes {
+			state := c.stripes[i].state.Load()
 			sum += state / (dirtyMask + 1)
 			if state&dirtyMask != 0 {
 				return 0
@@ -83,28 +83,28 @@ func (t *KeyCounter) trySnapshot() (v KeyCounts, ok bool) {
 	if v.Changes = changes(); v.Changes == 0 {
 		return v, false
 	}
-	for i := range t.stripes {
+	for i := range c.stripes {
 		for db := range v.Keys {
-			v.Keys[db] += t.stripes[i].keys[db].Load()
+			v.Keys[db] += c.stripes[i].keys[db].Load()
 		}
 	}
-	v.Open = t.open.Load()
+	v.Open = c.open.Load()
 	return v, changes() == v.Changes
 }
 
 // trySum adds up the stripes for one database. It reads their states before and after; if none has changed, the sum is
 // consistent.
-func (t *KeyCounter) trySum(db int) (n int64, ok bool) {
+func (c *KeyCounter) trySum(db int) (n int64, ok bool) {
 	var seen [keyCounterStripes]uint64
-	for i := range t.stripes {
-		p := &t.stripes[i]
-		if seen[i] = p.state.Load(); seen[i]&dirtyMask != 0 {
+	for i := range c.stripes {
+		stripe := &c.stripes[i]
+		if seen[i] = stripe.state.Load(); seen[i]&dirtyMask != 0 {
 			return 0, false
 		}
-		n += p.keys[db].Load()
+		n += stripe.keys[db].Load()
 	}
-	for i := range t.stripes {
-		if t.stripes[i].state.Load() != seen[i] {
+	for i := range c.stripes {
+		if c.stripes[i].state.Load() != seen[i] {
 			return 0, false
 		}
 	}
@@ -121,42 +121,42 @@ type shardKeyCounts struct {
 }
 
 // Register adds a shard to the counter. The shard must be open and empty.
-func (t *KeyCounter) Register(shard int, e *Engine) {
-	e.keyCounts = shardKeyCounts{stripe: &t.stripes[shard%keyCounterStripes], counter: t, open: true}
-	t.open.Add(1)
+func (c *KeyCounter) Register(shard int, e *Engine) {
+	e.keyCounts = shardKeyCounts{stripe: &c.stripes[shard%keyCounterStripes], counter: c, open: true}
+	c.open.Add(1)
 	e.KS.DirtyCounts, e.KS.BeforeCountChange = 0, e.keyCounts.markDirty
 }
 
 // markDirty signals to readers of the KeyCounter that the shard's counts may be about to change.
-func (t *shardKeyCounts) markDirty() {
-	if t.stripe != nil && !t.dirty {
-		t.dirty = true
-		t.stripe.state.Add(1)
+func (c *shardKeyCounts) markDirty() {
+	if c.stripe != nil && !c.dirty {
+		c.dirty = true
+		c.stripe.state.Add(1)
 	}
 }
 
 // publish brings the KeyCounter up to date and removes the dirty mark. A shard that is not open counts as empty.
-func (t *shardKeyCounts) publish(ks *keyspace.Keyspace, open bool) {
+func (c *shardKeyCounts) publish(ks *keyspace.Keyspace, open bool) {
 	changed := ks.DirtyCounts
-	if open != t.open {
-		t.open, changed = open, 1<<keyspace.Databases-1
+	if open != c.open {
+		c.open, changed = open, 1<<keyspace.Databases-1
 		if open {
-			t.counter.open.Add(1)
+			c.counter.open.Add(1)
 		} else {
-			t.counter.open.Add(-1)
+			c.counter.open.Add(-1)
 		}
 	}
 	for ; changed != 0; changed &= changed - 1 {
 		db := bits.TrailingZeros32(changed)
-		now := int64(0)
-		if t.open {
-			now = int64(ks.Len(db))
+		count := int64(0)
+		if c.open {
+			count = int64(ks.Len(db))
 		}
-		if now != t.keys[db] {
-			t.stripe.keys[db].Add(now - t.keys[db])
-			t.keys[db] = now
+		if count != c.keys[db] {
+			c.stripe.keys[db].Add(count - c.keys[db])
+			c.keys[db] = count
 		}
 	}
-	ks.DirtyCounts, t.dirty = 0, false
-	t.stripe.state.Add(dirtyMask) // removes one dirty mark and adds one change
+	ks.DirtyCounts, c.dirty = 0, false
+	c.stripe.state.Add(dirtyMask) // removes one dirty mark and adds one change
 }

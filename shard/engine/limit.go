@@ -31,11 +31,11 @@ const (
 )
 
 // ReplyLimit returns the argument for reply.Writer.Limit. A nil Config has the default limit.
-func (c *Config) ReplyLimit(a LimitClass) int {
+func (c *Config) ReplyLimit(class LimitClass) int {
 	switch {
-	case a == Probation:
+	case class == Probation:
 		return probationReply
-	case a == Unlimited:
+	case class == Unlimited:
 		return 0
 	case c == nil || c.MaxReply == 0:
 		return DefaultMaxReply
@@ -44,8 +44,8 @@ func (c *Config) ReplyLimit(a LimitClass) int {
 }
 
 // LimitError returns the error for a request that exceeds the limits of this class.
-func (a LimitClass) LimitError() reply.Error {
-	if a == Probation {
+func (c LimitClass) LimitError() reply.Error {
+	if c == Probation {
 		return reply.ErrNotRetried
 	}
 	return reply.ErrTooLarge

@@ -12,15 +12,15 @@ import (
 
 // TestLongCommandsAreAbandoned verifies that a command that exceeds Request.MaxElements has no effect other than
 // reporting that it must wait.
-func TestLongCommandsLeaveTheLoop(t *testing.T) {
-	p := newTestShard(t)
+func TestLongCommandsAreAbandoned(t *testing.T) {
+	s := newTestShard(t)
 	elements := ""
 	for i := range 400 {
 		elements += fmt.Sprint(" ", i+1000)
 	}
-	p.Do("SADD set" + elements)
-	p.Do("RPUSH list" + elements)
-	p.Do("ZADD zset" + strings.ReplaceAll(elements, " ", " 1 "))
+	s.Do("SADD set" + elements)
+	s.Do("RPUSH list" + elements)
+	s.Do("ZADD zset" + strings.ReplaceAll(elements, " ", " 1 "))
 	for _, c := range []struct {
 		line  string
 		waits bool
@@ -37,23 +37,23 @@ func TestLongCommandsLeaveTheLoop(t *testing.T) {
 		{"ZRANGE zset 0 9", false},
 		{"ZREMRANGEBYRANK zset 0 -1", true},
 	} {
-		was, commands := p.Snapshot(), p.Engine.Commands
-		hits, _ := p.Engine.KS.Lookups()
+		before, commands := s.Snapshot(), s.Engine.Commands
+		hits, _ := s.Engine.KS.Lookups()
 		args := strings.Fields(c.line)
-		r := &engine.Request{Key: 1, Out: &reply.Writer{}, Now: p.Now, MaxElements: 50, Slot: slot.Of([]byte(args[1]))}
+		r := &engine.Request{Key: 1, Out: &reply.Writer{}, Now: s.Now, MaxElements: 50, Slot: slot.Of([]byte(args[1]))}
 		for _, w := range args {
 			r.Args = append(r.Args, []byte(w))
 		}
-		r.Cmd, _ = p.Table.Resolve(r.Args)
-		if waits := p.Engine.Handle(r); waits != c.waits {
+		r.Cmd, _ = s.Table.Resolve(r.Args)
+		if waits := s.Engine.Handle(r); waits != c.waits {
 			t.Errorf("%s: Handle returned %v", c.line, waits)
 			continue
 		}
-		if now, _ := p.Engine.KS.Lookups(); c.waits &&
-			(len(r.Out.Buf) > 0 || p.Snapshot() != was || p.Engine.Commands != commands || now != hits) {
+		if hitsAfter, _ := s.Engine.KS.Lookups(); c.waits &&
+			(len(r.Out.Buf) > 0 || s.Snapshot() != before || s.Engine.Commands != commands || hitsAfter != hits) {
 			t.Errorf("%s had side effects before it was abandoned", c.line)
 		}
-		if r.MaxElements = 0; p.Engine.Handle(r) || len(r.Out.Buf) == 0 {
+		if r.MaxElements = 0; s.Engine.Handle(r) || len(r.Out.Buf) == 0 {
 			t.Errorf("%s did not run without an element limit", c.line)
 		}
 	}

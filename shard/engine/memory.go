@@ -103,11 +103,11 @@ func (e *Engine) MemoryUsage() (used, resident int64) {
 
 // reportMemory reports the shard's size to the node's Memory if it has changed by at least minChange bytes.
 func (e *Engine) reportMemory(minChange int64) {
-	now, freeing := e.KS.Arena.Footprint(), e.KS.HasGarbage()
+	size, freeing := e.KS.Arena.Footprint(), e.KS.HasGarbage()
 	if e.assignment.closed {
-		now, freeing = 0, false
+		size, freeing = 0, false
 	}
-	e.memory.setBytes(now, minChange)
+	e.memory.setBytes(size, minChange)
 	if freeing != e.Stats.Freeing.Load() {
 		if e.Stats.Freeing.Store(freeing); freeing {
 			e.memory.node.FreeingShards.Add(1)
@@ -122,11 +122,11 @@ func (e *Engine) reportMemory(minChange int64) {
 
 // SampleForEviction offers a random sample of the shard's keys to pool. It returns false if none of the shard's keys
 // can be evicted.
-func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, next func() uint64) bool {
+func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, random func() uint64) bool {
 	if e.KS.Evictable(e.cfg.Policy) == 0 || e.assignment.closed || e.assignment.sealing {
 		return false
 	}
-	e.KS.Sample(e.cfg.Policy, e.cfg.Samples, next, func(db int, r data.Ref, score uint64) {
+	e.KS.Sample(e.cfg.Policy, e.cfg.Samples, random, func(db int, r data.Ref, score uint64) {
 		pool.Offer(evict.Candidate{Score: score, Shard: shard, DB: db, Name: e.KS.Arena.Key(r)})
 	})
 	return true

@@ -21,18 +21,18 @@ type Events []pendingEvent
 // outbox delivers a shard's changes to their consumers: the node's log, the feed for downstream servers, and the
 // subscribers to keyspace events. It holds events back until their changes are in the log.
 type outbox struct {
-	log        *changelog.Shard // nil if the node has no log or the log is disabled
-	dormantLog *changelog.Shard // becomes log when Engine.EnableLog is called
-	feed       *feed.Shard      // nil if there are no downstream servers
-	recorder   Recorder         // optional
-	effects    Effects
-	events     Events // events of the running command, or of changes that have not been logged yet
+	log         *changelog.Shard // nil if the node has no log or the log is disabled
+	disabledLog *changelog.Shard // becomes log when Engine.EnableLog is called
+	feed        *feed.Shard      // nil if there are no downstream servers
+	recorder    Recorder         // optional
+	effects     Effects
+	events      Events // events of the running command, or of changes that have not been logged yet
 }
 
 func newOutbox(opts *Options) outbox {
 	o := outbox{effects: opts.Effects, recorder: opts.Recorder, log: opts.Changes}
-	if o.log != nil && o.log.Log().Asleep() {
-		o.log, o.dormantLog = nil, o.log
+	if o.log != nil && o.log.Log().Disabled() {
+		o.log, o.disabledLog = nil, o.log
 	}
 	return o
 }
@@ -50,15 +50,15 @@ func (o *outbox) attach(ks *keyspace.Keyspace) {
 // finishCommand logs the changes of a command that is not part of a saga, and makes its reply depend on them.
 func (o *outbox) finishCommand(out *reply.Writer) {
 	if o.log != nil || o.feed != nil || len(o.events) > 0 {
-		out.After = max(out.After, o.appendLog())
+		out.WaitForPosition = max(out.WaitForPosition, o.appendLog())
 	}
 }
 
 // appendLog appends the changes since the last call to the log as one record, and then publishes their events. It
 // returns the record's position, or 0 if nothing has changed.
-func (o *outbox) appendLog() (at uint64) {
+func (o *outbox) appendLog() (position uint64) {
 	if o.log != nil {
-		at = o.log.AppendRecord()
+		position = o.log.AppendRecord()
 	}
 	if o.feed != nil {
 		o.feed.Flush()
@@ -68,13 +68,13 @@ func (o *outbox) appendLog() (at uint64) {
 		clear(o.events)
 		o.events = o.events[:0]
 	}
-	return at
+	return position
 }
 
 // publish publishes keyspace events.
 func (o *outbox) publish(events Events) {
-	for _, n := range events {
-		o.effects.Notify(n.db, n.class, n.event, n.key)
+	for _, event := range events {
+		o.effects.Notify(event.db, event.class, event.event, event.key)
 	}
 }
 
@@ -121,9 +121,9 @@ func (o *outbox) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
 
 // EnableLog makes the shard start appending to the node's log, which was disabled when the shard was created. The log
 // contains neither the existing data nor the earlier changes of running sagas.
-func (e *Engine) WakeLog() {
-	if o := &e.outbox; o.dormantLog != nil {
-		o.log, o.dormantLog = o.dormantLog, nil
+func (e *Engine) EnableLog() {
+	if o := &e.outbox; o.disabledLog != nil {
+		o.log, o.disabledLog = o.disabledLog, nil
 		o.log.AttachAtEpoch(e.KS, e.assignment.epoch)
 	}
 }

@@ -17,8 +17,8 @@ func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.keyCounts.keys) }
 func (e *Engine) PrefetchTask(saga SagaID, depth int) {
 	e.locks.Prefetch(uint64(saga), depth)
 	b := e.branches.live.Get(saga)
-	begins := b == nil
-	if begins {
+	isNew := b == nil
+	if isNew {
 		b = e.branches.spare
 	}
 	var logged *changelog.Branch
@@ -26,7 +26,7 @@ func (e *Engine) PrefetchTask(saga SagaID, depth int) {
 	case b == nil:
 	case depth == 1:
 		data.PrefetchAll(b)
-	case depth == 2 && begins:
+	case depth == 2 && isNew:
 		b.journal.Prefetch()
 		e.KS.PrefetchWrite()
 		fallthrough

@@ -12,11 +12,11 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 		return false
 	}
 	ks.Advance(e.KS.Now())
-	from := e.transfers.origin
+	origin := e.transfers.origin
 	old := e.replaceKeyspace(ks)
 	keyspace.ReportRepacked(old, ks)
 	e.transfers.discard(old)
-	if e.transfers.origin = from; e.cfg != nil {
+	if e.transfers.origin = origin; e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
 	e.notifyRecorders()
@@ -26,13 +26,13 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 // Adopt installs ks as the keyspace of a closed shard. The data comes either from a previous incarnation of this node
 // (changelog.Retained) or from this node's replica of another node (changelog.Promoted). now is in Unix milliseconds.
 // Unlike after a move, the shard's time advances by the period in which no process served it.
-func (e *Engine) Adopt(ks *keyspace.Keyspace, from changelog.Origin, now int64) {
+func (e *Engine) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64) {
 	if !e.assignment.closed {
 		panic("engine: cannot replace the data of an open shard")
 	}
 	ks.Advance(now)
 	e.retire(ks)
-	e.transfers.origin.from = from
+	e.transfers.origin.source = origin
 	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)

@@ -178,9 +178,9 @@ type SagaResponse struct {
 }
 
 // Clone returns a copy that shares no memory with r.
-func (a *SagaResponse) Clone() *SagaResponse {
-	clone := *a
-	clone.Out, clone.Ends, clone.Key = slices.Clone(a.Out), slices.Clone(a.Ends), slices.Clone(a.Key)
+func (r *SagaResponse) Clone() *SagaResponse {
+	clone := *r
+	clone.Out, clone.Ends, clone.Key = slices.Clone(r.Out), slices.Clone(r.Ends), slices.Clone(r.Key)
 	return &clone
 }
 

@@ -32,36 +32,36 @@ type attempt struct {
 
 // NewSnapshotScan starts a scan of the shard's data. The caller must call End.
 func NewSnapshotScan(e *Engine) *SnapshotScan {
-	w := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.hasUncommittedChanges), e: e, ks: e.KS}
-	e.transfers.scans = append(e.transfers.scans, w)
-	return w
+	s := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.hasUncommittedChanges), e: e, ks: e.KS}
+	e.transfers.scans = append(e.transfers.scans, s)
+	return s
 }
 
 // End stops the scan and unregisters it from the engine.
-func (w *SnapshotScan) End() {
-	w.Close()
-	w.e.transfers.scans = slices.DeleteFunc(w.e.transfers.scans, func(o *SnapshotScan) bool { return o == w })
+func (s *SnapshotScan) End() {
+	s.Close()
+	s.e.transfers.scans = slices.DeleteFunc(s.e.transfers.scans, func(o *SnapshotScan) bool { return o == s })
 }
 
 // Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.
-func (w *SnapshotScan) Invalidated() bool { return w.e.assignment.closed || w.e.KS != w.ks }
+func (s *SnapshotScan) Invalidated() bool { return s.e.assignment.closed || s.e.KS != s.ks }
 
 // CanFinish reports whether the scan can be finished now. That requires that all keys have been copied, so that only
 // changes remain, and that no unfinished saga could make the snapshot inconsistent.
-func (w *SnapshotScan) CanFinish() bool {
-	if w.Remaining() > 0 || w.e.outbox.log != nil && !w.e.outbox.log.CaughtUp() {
+func (s *SnapshotScan) CanFinish() bool {
+	if s.Remaining() > 0 || s.e.outbox.log != nil && !s.e.outbox.log.CaughtUp() {
 		return false
 	}
 	// Generation 0 here means that the keyspace looks empty ahead of the cursor, possibly only because of a saga's
 	// uncommitted changes.
-	if generation := w.Generation(); generation == 0 || generation != w.generation {
-		w.generation, w.earlyWriters = generation, w.e.branches.appendWriters(w.earlyWriters[:0])
+	if generation := s.Generation(); generation == 0 || generation != s.generation {
+		s.generation, s.earlyWriters = generation, s.e.branches.appendWriters(s.earlyWriters[:0])
 	}
-	if len(w.earlyWriters) > 0 {
-		w.scratch = w.e.branches.appendWriters(w.scratch[:0])
-		w.earlyWriters = slices.DeleteFunc(w.earlyWriters, func(c attempt) bool {
-			return !slices.Contains(w.scratch, c)
+	if len(s.earlyWriters) > 0 {
+		s.scratch = s.e.branches.appendWriters(s.scratch[:0])
+		s.earlyWriters = slices.DeleteFunc(s.earlyWriters, func(c attempt) bool {
+			return !slices.Contains(s.scratch, c)
 		})
 	}
-	return len(w.earlyWriters) == 0
+	return len(s.earlyWriters) == 0
 }

@@ -24,7 +24,7 @@ const (
 // StepEach runs Step once for each key in names, substituting the key for argument r.Key, until the reply reaches
 // maxEachReply bytes. It ignores r.Slot.
 func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) {
-	from, n := len(r.Out.Buf), uint32(0)
+	start, n := len(r.Out.Buf), uint32(0)
 	// Assume that values are about as long as their keys.
 	r.Out.Buf = slices.Grow(r.Out.Buf, EachHeaderSize+min(len(names), maxEachReply))
 	r.Out.Buf = append(r.Out.Buf, make([]byte, EachHeaderSize)...)
@@ -33,7 +33,7 @@ func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) 
 	e.clock.advance(e.KS, r.Now)
 	e.KS.SetJournal(j)
 	defer e.KS.SetJournal(nil)
-	for name := []byte(nil); len(names) > 0 && len(r.Out.Buf)-from < maxEachReply && !r.Out.Exceeded(); n++ {
+	for name := []byte(nil); len(names) > 0 && len(r.Out.Buf)-start < maxEachReply && !r.Out.Exceeded(); n++ {
 		if n%keyspace.MaxPrefetch == 0 {
 			e.prefetchNames(r.DB, names)
 		}
@@ -42,7 +42,7 @@ func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) 
 		e.run(r)
 	}
 	clear(e.branches.scratch.each)
-	binary.LittleEndian.PutUint32(r.Out.Buf[from:], n)
+	binary.LittleEndian.PutUint32(r.Out.Buf[start:], n)
 }
 
 // EachCount returns the number of keys covered by a reply of StepEach.

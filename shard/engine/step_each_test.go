@@ -16,11 +16,11 @@ import (
 func TestStepEach(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	large := string(bytes.Repeat([]byte("x"), 1<<20))
-	var small, all packed.Packed
+	var small, largeKeys packed.Packed
 	for i := range 10 {
 		h.DoArgs("SET", fmt.Sprint("small", i), fmt.Sprint(i))
 		h.DoArgs("SET", fmt.Sprint("large", i), large)
-		small, all = small.Add(fmt.Append(nil, "small", i)), all.Add(fmt.Append(nil, "large", i))
+		small, largeKeys = small.Add(fmt.Append(nil, "small", i)), largeKeys.Add(fmt.Append(nil, "large", i))
 	}
 	small = small.Add([]byte("none"))
 	read := func(names packed.Packed) (n int, replies []byte) {
@@ -33,7 +33,7 @@ func TestStepEach(t *testing.T) {
 		!bytes.HasSuffix(replies, []byte("9\r\n$-1\r\n")) {
 		t.Errorf("%d keys: %q", n, replies)
 	}
-	if n, replies := read(all); n != 4 || len(replies) != 4*(len("$1048576\r\n")+len(large)+len("\r\n")) {
+	if n, replies := read(largeKeys); n != 4 || len(replies) != 4*(len("$1048576\r\n")+len(large)+len("\r\n")) {
 		t.Errorf("%d large keys, %d bytes", n, len(replies))
 	}
 }

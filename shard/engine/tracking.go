@@ -65,56 +65,56 @@ type trackingTable struct {
 }
 
 // track records that a client has read a key. maxKeys is Config.TrackedKeys.
-func (c *trackingTable) track(ks *keyspace.Keyspace, key []byte, client uint64, maxKeys int64) {
-	if c.node == nil {
+func (t *trackingTable) track(ks *keyspace.Keyspace, key []byte, client uint64, maxKeys int64) {
+	if t.node == nil {
 		return
 	}
-	c.add(string(key), client)
-	if c.ks != ks {
-		c.updateObserver(ks)
+	t.add(string(key), client)
+	if t.ks != ks {
+		t.updateObserver(ks)
 	}
-	c.trim(maxKeys)
+	t.trim(maxKeys)
 }
 
-func (c *trackingTable) add(key string, client uint64) {
-	readers, found := c.readers[key]
+func (t *trackingTable) add(key string, client uint64) {
+	readers, found := t.readers[key]
 	if slices.Contains(readers, client) {
 		return
 	}
 	if !found {
-		if c.readers == nil {
-			c.readers = map[string][]uint64{}
+		if t.readers == nil {
+			t.readers = map[string][]uint64{}
 		}
-		c.order = append(c.order, key)
-		c.nameBytes += len(key)
-		c.node.Keys.Add(1)
+		t.order = append(t.order, key)
+		t.nameBytes += len(key)
+		t.node.Keys.Add(1)
 	}
-	c.readers[key] = append(readers, client)
-	c.total++
-	c.node.Readers.Add(1)
+	t.readers[key] = append(readers, client)
+	t.total++
+	t.node.Readers.Add(1)
 }
 
 // updateObserver makes t observe ks, and no other keyspace, for as long as any client needs invalidations.
-func (c *trackingTable) updateObserver(ks *keyspace.Keyspace) {
-	wanted := c.node != nil && (len(c.readers) > 0 || c.node.Broadcast.Load())
-	if c.ks != nil && (!wanted || c.ks != ks) {
-		c.stopObserving()
-		c.ks, c.stopObserving = nil, nil
+func (t *trackingTable) updateObserver(ks *keyspace.Keyspace) {
+	needed := t.node != nil && (len(t.readers) > 0 || t.node.Broadcast.Load())
+	if t.ks != nil && (!needed || t.ks != ks) {
+		t.stopObserving()
+		t.ks, t.stopObserving = nil, nil
 	}
-	if wanted && c.ks == nil {
-		c.ks, c.stopObserving = ks, ks.Observe(c)
+	if needed && t.ks == nil {
+		t.ks, t.stopObserving = ks, ks.Observe(t)
 	}
 }
 
 // remove stops tracking a key and returns its readers, or nil if it had none.
-func (c *trackingTable) remove(key string) []uint64 {
-	readers := c.readers[key]
+func (t *trackingTable) remove(key string) []uint64 {
+	readers := t.readers[key]
 	if readers != nil {
-		delete(c.readers, key)
-		c.nameBytes -= len(key)
-		c.node.Keys.Add(-1)
-		c.node.Readers.Add(-int64(len(readers)))
-		c.total -= len(readers)
+		delete(t.readers, key)
+		t.nameBytes -= len(key)
+		t.node.Keys.Add(-1)
+		t.node.Readers.Add(-int64(len(readers)))
+		t.total -= len(readers)
 	}
 	return readers
 }
@@ -125,59 +125,59 @@ const maxTrackedNameBytes = 16 << 20
 
 // trim evicts the oldest tracked keys, and invalidates them for their readers, until the node tracks at most maxKeys
 // keys. If maxKeys is 0, there is no limit.
-func (c *trackingTable) trim(maxKeys int64) {
-	if c.node == nil {
+func (t *trackingTable) trim(maxKeys int64) {
+	if t.node == nil {
 		return
 	}
-	for maxKeys > 0 && len(c.readers) > 0 && (c.node.Keys.Load() > maxKeys || c.nameBytes > maxTrackedNameBytes) {
-		c.evictOldest()
+	for maxKeys > 0 && len(t.readers) > 0 && (t.node.Keys.Load() > maxKeys || t.nameBytes > maxTrackedNameBytes) {
+		t.evictOldest()
 	}
-	const spare = 64
-	if len(c.order) > 2*len(c.readers)+spare {
-		c.compact()
+	const slack = 64
+	if len(t.order) > 2*len(t.readers)+slack {
+		t.compact()
 	}
 }
 
-func (c *trackingTable) evictOldest() {
-	key := c.order[0]
-	c.order[0] = ""
-	c.order = c.order[1:]
-	if readers := c.remove(key); readers != nil {
-		c.pending = append(c.pending, Invalidation{Key: []byte(key), Readers: readers, Evicted: true})
+func (t *trackingTable) evictOldest() {
+	key := t.order[0]
+	t.order[0] = ""
+	t.order = t.order[1:]
+	if readers := t.remove(key); readers != nil {
+		t.pending = append(t.pending, Invalidation{Key: []byte(key), Readers: readers, Evicted: true})
 	}
 }
 
 // compact removes duplicates and keys without readers from t.order.
-func (c *trackingTable) compact() {
-	seen := make(map[string]struct{}, len(c.readers))
-	c.order = slices.DeleteFunc(c.order, func(key string) bool {
+func (t *trackingTable) compact() {
+	seen := make(map[string]struct{}, len(t.readers))
+	t.order = slices.DeleteFunc(t.order, func(key string) bool {
 		_, duplicate := seen[key]
-		_, found := c.readers[key]
+		_, found := t.readers[key]
 		seen[key] = struct{}{}
 		return duplicate || !found
 	})
 }
 
 // invalidateAll stops tracking all keys and invalidates them for their readers.
-func (c *trackingTable) invalidateAll() {
-	for len(c.readers) > 0 {
-		c.evictOldest()
+func (t *trackingTable) invalidateAll() {
+	for len(t.readers) > 0 {
+		t.evictOldest()
 	}
-	c.order = nil
+	t.order = nil
 }
 
 // drain moves the pending invalidations to the end of list and returns the result.
-func (c *trackingTable) drain(list []Invalidation) []Invalidation {
-	list = append(list, c.pending...)
-	clear(c.pending)
-	c.pending = c.pending[:0]
+func (t *trackingTable) drain(list []Invalidation) []Invalidation {
+	list = append(list, t.pending...)
+	clear(t.pending)
+	t.pending = t.pending[:0]
 	return list
 }
 
 // checkInvariants panics if a table without keys still counts readers or bytes.
-func (c *trackingTable) checkInvariants() {
-	if len(c.readers) == 0 && (c.total != 0 || c.nameBytes != 0) {
-		panic(fmt.Sprintf("engine: an empty tracking table counts %d readers and %d bytes", c.total, c.nameBytes))
+func (t *trackingTable) checkInvariants() {
+	if len(t.readers) == 0 && (t.total != 0 || t.nameBytes != 0) {
+		panic(fmt.Sprintf("engine: an empty tracking table counts %d readers and %d bytes", t.total, t.nameBytes))
 	}
 }
 
@@ -194,86 +194,86 @@ func (e *Engine) DrainInvalidations(list []Invalidation) []Invalidation {
 func (e *Engine) UpdateBroadcastTracking() { e.tracking.updateObserver(e.KS) }
 
 // invalidate is called for every change to a key.
-func (c *trackingTable) invalidate(key []byte) {
-	readers := c.remove(string(key))
-	if readers == nil && !c.node.Broadcast.Load() {
+func (t *trackingTable) invalidate(key []byte) {
+	readers := t.remove(string(key))
+	if readers == nil && !t.node.Broadcast.Load() {
 		return
 	}
-	if n := len(c.pending); n > 0 && readers == nil && c.pending[n-1].Writer == c.writer &&
-		string(c.pending[n-1].Key) == string(key) {
+	if n := len(t.pending); n > 0 && readers == nil && t.pending[n-1].Writer == t.writer &&
+		string(t.pending[n-1].Key) == string(key) {
 		return // skip the duplicate: a command reports each changed element separately
 	}
-	c.pending = append(c.pending, Invalidation{Key: slices.Clone(key), Readers: readers, Writer: c.writer})
+	t.pending = append(t.pending, Invalidation{Key: slices.Clone(key), Readers: readers, Writer: t.writer})
 }
 
 // Key implements keyspace.Observer.
-func (c *trackingTable) Key(k *keyspace.Key) { c.invalidate(k.Name) }
+func (t *trackingTable) Key(k *keyspace.Key) { t.invalidate(k.Name) }
 
 // Expiry implements keyspace.Observer.
-func (c *trackingTable) Expiry(k *keyspace.Key) { c.invalidate(k.Name) }
+func (t *trackingTable) Expiry(k *keyspace.Key) { t.invalidate(k.Name) }
 
 // Packed implements keyspace.Observer.
-func (c *trackingTable) Packed(k *keyspace.Key, _ []byte) { c.invalidate(k.Name) }
+func (t *trackingTable) Packed(k *keyspace.Key, _ []byte) { t.invalidate(k.Name) }
 
 // Bytes implements keyspace.Observer.
-func (c *trackingTable) Bytes(k *keyspace.Key, _, _ int) { c.invalidate(k.Name) }
+func (t *trackingTable) Bytes(k *keyspace.Key, _, _ int) { t.invalidate(k.Name) }
 
 // Renamed implements keyspace.Observer.
-func (c *trackingTable) Renamed(from, to *keyspace.Key) {
-	c.invalidate(from.Name)
-	c.invalidate(to.Name)
+func (t *trackingTable) Renamed(from, to *keyspace.Key) {
+	t.invalidate(from.Name)
+	t.invalidate(to.Name)
 }
 
 // Element implements keyspace.Observer.
-func (c *trackingTable) Element(k *keyspace.Key, _ keyspace.TableObject, _ uint64, _ []byte) {
-	c.invalidate(k.Name)
+func (t *trackingTable) Element(k *keyspace.Key, _ keyspace.TableObject, _ uint64, _ []byte) {
+	t.invalidate(k.Name)
 }
 
 // Part implements keyspace.Observer.
-func (c *trackingTable) Part(k *keyspace.Key, _ keyspace.OrderedObject, _ []byte) {
-	c.invalidate(k.Name)
+func (t *trackingTable) Part(k *keyspace.Key, _ keyspace.OrderedObject, _ []byte) {
+	t.invalidate(k.Name)
 }
 
 // Inserted implements keyspace.Observer.
-func (c *trackingTable) Inserted(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
-	c.invalidate(k.Name)
+func (t *trackingTable) Inserted(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
+	t.invalidate(k.Name)
 }
 
 // Removed implements keyspace.Observer.
-func (c *trackingTable) Removed(k *keyspace.Key, _ keyspace.ListObject, _, _ int) {
-	c.invalidate(k.Name)
+func (t *trackingTable) Removed(k *keyspace.Key, _ keyspace.ListObject, _, _ int) {
+	t.invalidate(k.Name)
 }
 
 // Replaced implements keyspace.Observer.
-func (c *trackingTable) Replaced(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
-	c.invalidate(k.Name)
+func (t *trackingTable) Replaced(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
+	t.invalidate(k.Name)
 }
 
 // Flushed implements keyspace.Observer. clearForFlush does the actual work.
-func (c *trackingTable) Flushed(int) {}
+func (t *trackingTable) Flushed(int) {}
 
 // Swapped implements keyspace.Observer. clearForFlush does the actual work.
-func (c *trackingTable) Swapped(_, _ int) {}
+func (t *trackingTable) Swapped(_, _ int) {}
 
 // clearForFlush stops tracking all keys when a command flushes or swaps databases. It sends no invalidations: the code
 // that runs the command tells all clients to drop their caches once the command can no longer be rolled back.
-func (c *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
-	if len(c.readers) == 0 {
+func (t *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
+	if len(t.readers) == 0 {
 		return
 	}
-	readers, order := c.readers, c.order
-	c.readers, c.order = nil, nil
-	n := int64(c.total)
-	c.total, c.nameBytes = 0, 0
-	c.node.Keys.Add(-int64(len(readers)))
-	c.node.Readers.Add(-n)
+	readers, order := t.readers, t.order
+	t.readers, t.order = nil, nil
+	n := int64(t.total)
+	t.total, t.nameBytes = 0, 0
+	t.node.Keys.Add(-int64(len(readers)))
+	t.node.Readers.Add(-n)
 	if !ks.Journaling() {
 		return
 	}
 	ks.AddUndo(func() {
 		for _, key := range order {
 			for _, client := range readers[key] {
-				c.add(key, client)
+				t.add(key, client)
 			}
 		}
 	})

@@ -19,8 +19,8 @@ type transfers struct {
 
 // dataOrigin records where the shard's data came from.
 type dataOrigin struct {
-	from changelog.Origin
-	move uint64
+	source changelog.Origin
+	move   uint64
 }
 
 // discard queues a keyspace that is no longer needed, for collectRetired to free.
@@ -33,7 +33,7 @@ func (t *transfers) discard(ks *keyspace.Keyspace) {
 }
 
 // collectRetired frees a bounded part of the retired keyspaces and reports whether more remains.
-func (t *transfers) collectRetired() (more bool) {
+func (t *transfers) collectRetired() (hasMore bool) {
 	if len(t.retired) == 0 {
 		return false
 	}
@@ -49,8 +49,8 @@ func (t *transfers) collectRetired() (more bool) {
 
 // footprint returns the size in bytes of the data that is arriving or has yet to be freed.
 func (t *transfers) footprint() (n int64) {
-	if m := t.imports; m != nil && m.ks != nil {
-		n += m.ks.Arena.Footprint()
+	if imp := t.imports; imp != nil && imp.ks != nil {
+		n += imp.ks.Arena.Footprint()
 	}
 	for _, ks := range t.retired {
 		n += ks.Arena.Footprint()
@@ -64,11 +64,11 @@ func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	if e.locks.Len() == 0 {
 		return false
 	}
-	key, all := locks.Key{All: true}, e.locks.Locked(locks.Key{All: true})
+	key, allLocked := locks.Key{All: true}, e.locks.Locked(locks.Key{All: true})
 	switch {
-	case k != nil && !all:
+	case k != nil && !allLocked:
 		key = lockOf(k)
-	case k != nil || !all:
+	case k != nil || !allLocked:
 		return false
 	}
 	e.branches.scratch.holders = e.locks.Holders(e.branches.scratch.holders[:0], key, sealOwner)
@@ -85,8 +85,8 @@ func (e *Engine) releaseLocks(saga SagaID) {
 		e.locks.Keys(uint64(saga), func(key locks.Key) {
 			var k keyspace.Key
 			e.KS.Key(&k, int(key.DB), []byte(key.Name))
-			for _, w := range e.transfers.scans {
-				w.KeyUnlocked(&k)
+			for _, scan := range e.transfers.scans {
+				scan.KeyUnlocked(&k)
 			}
 		})
 	}

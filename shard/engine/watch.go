@@ -66,8 +66,8 @@ func (t *watchTable) unchanged(ks *keyspace.Keyspace, k *keyspace.Key, version u
 // touch marks a key as changed, if it is watched.
 func (t *watchTable) touch(ks *keyspace.Keyspace, k *keyspace.Key) {
 	if entry := t.entries[keyID{k.DB, string(k.Name)}]; entry != nil {
-		if was := entry.changed; ks.Journaling() {
-			ks.AddUndo(func() { entry.changed = was })
+		if prev := entry.changed; ks.Journaling() {
+			ks.AddUndo(func() { entry.changed = prev })
 		}
 		t.version++
 		entry.changed = t.version
@@ -78,11 +78,11 @@ func (t *watchTable) touch(ks *keyspace.Keyspace, k *keyspace.Key) {
 // that replaces db; for a flush, it is db itself.
 func (t *watchTable) touchDB(ks *keyspace.Keyspace, db, other int) {
 	for _, name := range sortedNames(t.entries, db) { // Peek may expire keys, so the order matters
-		var here, there keyspace.Key
-		ks.Key(&here, db, []byte(name))
-		ks.Key(&there, other, []byte(name))
-		if ks.Peek(&here) != 0 || ks.Peek(&there) != 0 {
-			t.touch(ks, &here)
+		var key, otherKey keyspace.Key
+		ks.Key(&key, db, []byte(name))
+		ks.Key(&otherKey, other, []byte(name))
+		if ks.Peek(&key) != 0 || ks.Peek(&otherKey) != 0 {
+			t.touch(ks, &key)
 		}
 	}
 }

@@ -38,7 +38,7 @@ type Harness struct {
 
 // New returns a Harness with an empty shard, the given commands and Redis's default configuration. All keyspace events
 // except "new" and "keymiss" are enabled. The configure functions may adjust the engine's options.
-func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options)) *Harness {
+func New(t testing.TB, commands []engine.Command, configure ...func(*engine.Options)) *Harness {
 	t.Helper()
 	table, err := command.NewTable(Specs(commands))
 	if err != nil {
@@ -46,14 +46,14 @@ func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options
 	}
 	h := &Harness{Table: table, Config: engine.DefaultConfig(), Now: StartTime, Proto: reply.RESP2, t: t}
 	h.Config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
-	o := engine.Options{
+	opts := engine.Options{
 		Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands),
 		Effects: (*effects)(h), Config: h.Config,
 	}
-	for _, f := range change {
-		f(&o)
+	for _, f := range configure {
+		f(&opts)
 	}
-	h.Engine = engine.New(o)
+	h.Engine = engine.New(opts)
 	h.Engine.KS.Advance(h.Now)
 	t.Cleanup(h.Engine.KS.Close)
 	return h
@@ -94,8 +94,8 @@ func (h *Harness) Do(line string) string {
 func (h *Harness) DoArgs(strs ...string) string {
 	h.t.Helper()
 	args := make([][]byte, len(strs))
-	for i, w := range strs {
-		args[i] = []byte(w)
+	for i, s := range strs {
+		args[i] = []byte(s)
 	}
 	return strings.TrimSuffix(strings.ReplaceAll(string(h.Raw(args)), "\r\n", " "), " ")
 }
@@ -122,10 +122,10 @@ func (h *Harness) ExpectEvents(want ...string) {
 // only for keyspace events; see engine.Config.Notify.
 func (h *Harness) Raw(args [][]byte) []byte {
 	h.t.Helper()
-	info, refusal := h.resolve(args)
+	info, errReply := h.resolve(args)
 	h.out = reply.Writer{Buf: h.out.Buf[:0], Proto: h.Proto}
-	if refusal != "" {
-		h.out.Error(refusal)
+	if errReply != "" {
+		h.out.Error(errReply)
 		return h.out.Buf
 	}
 	r := &h.request

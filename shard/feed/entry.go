@@ -74,10 +74,10 @@ func appendEntry(dst []byte, k entryKind, id Saga, now int64, commands []byte) [
 
 // append appends the encoded command, with the given name and arguments, to dst.
 func (c *command) append(dst []byte, name string, args [][]byte) []byte {
-	from := len(dst)
+	start := len(dst)
 	dst = binary.LittleEndian.AppendUint16(append(dst, 0, 0, 0, 0, byte(c.flag), c.db), uint16(c.shard))
 	dst = AppendCommand(binary.LittleEndian.AppendUint64(dst, c.number), name, args...)
-	binary.LittleEndian.PutUint32(dst[from:], uint32(len(dst)-from))
+	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start))
 	return dst
 }
 

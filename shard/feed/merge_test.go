@@ -40,22 +40,22 @@ type mergeSim struct {
 }
 
 // saga returns the steps of a saga on the given nodes.
-func (w *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()) {
+func (sim *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()) {
 	id, name := Saga{ID: uint64(number)}, strconv.Itoa(number)
 	for _, n := range nodes {
 		steps = append(steps, func() {
-			w.after[name] = append(w.after[name], w.committed[n]...)
-			w.shards[n].BeginSagaTask()
-			w.shards[n].Add(Plain, 0, name)
-			if w.shards[n].EndSagaTask(id, false); w.skew == 0 && n == nodes[len(nodes)-1] {
-				w.after[name], w.acknowledged = append(w.after[name], w.acknowledged...), append(w.acknowledged, name)
+			sim.after[name] = append(sim.after[name], sim.committed[n]...)
+			sim.shards[n].BeginSagaTask()
+			sim.shards[n].Add(Plain, 0, name)
+			if sim.shards[n].EndSagaTask(id, false); sim.skew == 0 && n == nodes[len(nodes)-1] {
+				sim.after[name], sim.acknowledged = append(sim.after[name], sim.acknowledged...), append(sim.acknowledged, name)
 			}
 		})
 	}
 	for _, n := range nodes {
 		steps = append(steps, func() {
-			if w.shards[n].EndSaga(id, commits); commits {
-				w.committed[n], w.parts[name] = append(w.committed[n], name), len(nodes)
+			if sim.shards[n].EndSaga(id, commits); commits {
+				sim.committed[n], sim.parts[name] = append(sim.committed[n], name), len(nodes)
 			}
 		})
 	}
@@ -63,13 +63,13 @@ func (w *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()) 
 }
 
 func newMergeSim(t *testing.T, nodes int) *mergeSim {
-	w := &mergeSim{committed: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
+	sim := &mergeSim{committed: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
 	for i := range nodes {
-		f, ks := &Feed{Now: func() int64 { w.now++; return w.now + int64(i)*w.skew }}, keyspace.New(0, slot.Count, 1)
+		f, ks := &Feed{Now: func() int64 { sim.now++; return sim.now + int64(i)*sim.skew }}, keyspace.New(0, slot.Count, 1)
 		t.Cleanup(ks.Close)
-		w.readers, w.shards = append(w.readers, f.NewReader()), append(w.shards, f.Shard(i, ks))
+		sim.readers, sim.shards = append(sim.readers, f.NewReader()), append(sim.shards, f.Shard(i, ks))
 	}
-	return w
+	return sim
 }
 
 // TestMerge verifies that each committed saga appears in the stream exactly once, complete, and after every saga whose
@@ -79,14 +79,14 @@ func TestMerge(t *testing.T) {
 	slowtest.Skip(t)
 	const nodes = 3
 	for seed := range uint64(500) {
-		r, w, m := rand.New(rand.NewPCG(seed, 0)), newMergeSim(t, nodes), NewMerger(nodes, nodes)
-		w.skew = int64(seed%3) * 20
+		r, sim, m := rand.New(rand.NewPCG(seed, 0)), newMergeSim(t, nodes), NewMerger(nodes, nodes)
+		sim.skew = int64(seed%3) * 20
 		var running [][]func()
 		for i := range 20 {
-			running = append(running, w.saga(i+1, r.Perm(nodes)[:1+r.IntN(nodes)], r.IntN(4) > 0))
+			running = append(running, sim.saga(i+1, r.Perm(nodes)[:1+r.IntN(nodes)], r.IntN(4) > 0))
 		}
 		var stream []string
-		for quiet := 0; quiet < 3; {
+		for idleRounds := 0; idleRounds < 3; {
 			feeds := make([][]byte, nodes)
 			for _, n := range r.Perm(nodes) {
 				for len(running) > 0 && r.IntN(4) > 0 {
@@ -96,14 +96,14 @@ func TestMerge(t *testing.T) {
 						running = slices.Delete(running, i, i+1)
 					}
 				}
-				feeds[n], _ = w.readers[n].Drain()
+				feeds[n], _ = sim.readers[n].Drain()
 			}
-			more, err := m.Round(feeds)
+			output, err := m.Round(feeds)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if stream = append(stream, names(more)...); len(running) == 0 {
-				quiet++
+			if stream = append(stream, names(output)...); len(running) == 0 {
+				idleRounds++
 			}
 		}
 		for rest := stream; len(rest) > 0; {
@@ -112,34 +112,34 @@ func TestMerge(t *testing.T) {
 				n = slices.Index(rest, "EXEC")
 				name, rest = rest[0], rest[n+1:]
 			}
-			if w.parts[name] != n || slices.ContainsFunc(w.after[name], func(s string) bool { return w.parts[s] > 0 }) {
+			if sim.parts[name] != n || slices.ContainsFunc(sim.after[name], func(s string) bool { return sim.parts[s] > 0 }) {
 				t.Fatalf("seed %d: saga %s should have %d parts and follow %v, but the stream is %v",
-					seed, name, w.parts[name], w.after[name], stream)
+					seed, name, sim.parts[name], sim.after[name], stream)
 			}
-			delete(w.parts, name)
+			delete(sim.parts, name)
 		}
-		if len(w.parts)+len(m.sagas) > 0 || m.CompletedRounds() != m.round {
-			t.Fatalf("seed %d: %v are missing, %v are pending", seed, w.parts, m.sagas)
+		if len(sim.parts)+len(m.sagas) > 0 || m.CompletedRounds() != m.round {
+			t.Fatalf("seed %d: %v are missing, %v are pending", seed, sim.parts, m.sagas)
 		}
 	}
 }
 
 func TestUnpropagatedChangeBreaksTheStream(t *testing.T) {
-	w := newMergeSim(t, 1)
-	s := w.shards[0]
+	sim := newMergeSim(t, 1)
+	s := sim.shards[0]
 	s.Add(AllShards, 0, "FLUSHALL")
 	s.Flush()
-	entries, _ := w.readers[0].Drain()
+	entries, _ := sim.readers[0].Drain()
 	m := NewMerger(1, 2)
 	_, _ = m.Round([][]byte{entries})
-	if _, err := m.Round(nil); err != errSomeShards {
+	if _, err := m.Round(nil); err != errPartialFlush {
 		t.Errorf("FLUSHALL on one shard of two: %v", err)
 	}
 	var k keyspace.Key
 	s.ks.Key(&k, 0, []byte("k"))
 	s.ks.PutString(&k, 0, keyspace.Raw, 1, 0)
 	s.Flush()
-	if _, err := w.readers[0].Drain(); err != ErrUnpropagated {
+	if _, err := sim.readers[0].Drain(); err != ErrUnpropagated {
 		t.Errorf("a change without a command: %v", err)
 	}
 }

@@ -41,10 +41,10 @@ func (s *Shard) Break(cause error) { s.feed.Break(cause) }
 
 // Add adds a command for the change that was just made. If a journal rolls that change back, the command is dropped.
 func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
-	c, at := command{flag: flag, db: db, shard: s.number, number: s.feed.lastNumber.Add(1)}, len(s.commands)
+	c, start := command{flag: flag, db: db, shard: s.number, number: s.feed.lastNumber.Add(1)}, len(s.commands)
 	s.commands = c.append(s.commands, name, args)
 	if !s.inSaga && s.ks.Journaling() {
-		s.ks.AddUndo(func() { s.commands[at+flagOffset], s.undoing = byte(undone), true })
+		s.ks.AddUndo(func() { s.commands[start+flagOffset], s.undoing = byte(undone), true })
 	}
 }
 

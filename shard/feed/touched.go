@@ -36,9 +36,9 @@ func (t *Touched) Key(k *keyspace.Key) {
 }
 
 // Part implements keyspace.Observer.
-func (t *Touched) Part(k *keyspace.Key, of keyspace.OrderedObject, name []byte) {
+func (t *Touched) Part(k *keyspace.Key, obj keyspace.OrderedObject, name []byte) {
 	if t.Key(k); t.Detailed {
-		_, existed := of.Part(name)
+		_, existed := obj.Part(name)
 		t.Parts = append(t.Parts, Part{bytes.Clone(name), !existed})
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var errSomeShards = errors.New("databases were flushed or swapped on only some of the shards")
+var errPartialFlush = errors.New("databases were flushed or swapped on only some of the shards")
 
 // writer encodes transactions the way a redis-server does in its replication stream.
 type writer struct {
@@ -58,7 +58,7 @@ func (w *writer) sortCommands(list []command) []command {
 		}
 		for shard := range w.shards {
 			if counts[shard] != counts[0] {
-				w.err = errSomeShards
+				w.err = errPartialFlush
 			}
 		}
 		list = slices.DeleteFunc(list, func(c command) bool { return c.flag == AllShards && c.shard != 0 })
@@ -80,18 +80,18 @@ func mergeCommands(list []command) []command {
 		c, n := list[0], 1
 		if c.flag == Mergeable && len(list) > 1 {
 			name, count, _ := split(c.text)
-			var all []byte
+			var mergedArgs []byte
 			for n = 0; n < min(len(list), maxMerged) && list[n].flag == Mergeable && list[n].db == c.db; n++ {
 				next, _, args := split(list[n].text)
 				if !bytes.Equal(next, name) {
 					break
 				}
-				all = append(all, args...)
+				mergedArgs = append(mergedArgs, args...)
 			}
 			var w reply.Writer
 			w.Array(1 + n*count)
 			w.Bulk(name)
-			c.text = append(w.Buf, all...)
+			c.text = append(w.Buf, mergedArgs...)
 		}
 		merged, list = append(merged, c), list[n:]
 	}
@@ -100,7 +100,7 @@ func mergeCommands(list []command) []command {
 
 // split returns the name of an encoded command, its number of arguments, and the arguments in RESP.
 func split(text []byte) (name []byte, count int, args []byte) {
-	all, rest := reply.Parse(text)
+	header, rest := reply.Parse(text)
 	first, args := reply.Parse(rest)
-	return first.Bulk, all.Len - 1, args
+	return first.Bulk, header.Len - 1, args
 }

@@ -23,7 +23,7 @@ func TestRollbackOfCreatedValue(t *testing.T) {
 	}
 	fill := keyspace.AppendElement(keyspace.AppendElement(key.AppendLarge(nil, keyspace.Hash, 0), []byte("a"),
 		[]byte("1")), []byte("b"), []byte("2"))
-	more := keyspace.AppendElement(keyspace.AppendElement(key.AppendMore(nil, keyspace.Hash, 0), []byte("a"),
+	update := keyspace.AppendElement(keyspace.AppendElement(key.AppendMore(nil, keyspace.Hash, 0), []byte("a"),
 		[]byte("3")), []byte("c"), []byte("4"))
 	get := func(field string) string {
 		var k keyspace.Key
@@ -36,7 +36,7 @@ func TestRollbackOfCreatedValue(t *testing.T) {
 		return string(v)
 	}
 	var j keyspace.Journal
-	under := func(end func(*keyspace.Journal), all ...[]byte) {
+	applyJournaled := func(end func(*keyspace.Journal), all ...[]byte) {
 		ks.SetJournal(&j)
 		for _, ops := range all {
 			apply(ops)
@@ -44,16 +44,16 @@ func TestRollbackOfCreatedValue(t *testing.T) {
 		ks.SetJournal(nil)
 		end(&j)
 	}
-	under(ks.Rollback, fill, more)
+	applyJournaled(ks.Rollback, fill, update)
 	if got := get("a"); got != "no key" {
 		t.Errorf("a = %s after the saga that created it was rolled back", got)
 	}
-	under(ks.Commit, fill)
-	under(ks.Rollback, more)
+	applyJournaled(ks.Commit, fill)
+	applyJournaled(ks.Rollback, update)
 	if a, c := get("a"), get("c"); a != "1" || c != "" {
 		t.Errorf("a = %q and c = %q, want 1 and no value", a, c)
 	}
-	under(ks.Rollback, fill[:len(fill):len(fill)], more)
+	applyJournaled(ks.Rollback, fill[:len(fill):len(fill)], update)
 	if a, b := get("a"), get("b"); a != "1" || b != "2" {
 		t.Errorf("a = %q and b = %q, want the previous values", a, b)
 	}

@@ -61,20 +61,20 @@ func sameList(a, b ListObject) bool {
 	if a.Len() != b.Len() || a.Fill() != b.Fill() {
 		return false
 	}
-	var all []byte // buffered, because lists can only be iterated with a callback
+	var encoded []byte // buffered, because lists can only be iterated with a callback
 	a.Items(0, func(text []byte) bool {
-		all = appendText(all, text)
+		encoded = appendText(encoded, text)
 		return true
 	})
 	b.Items(0, func(text []byte) bool {
 		head := appendText(nil, text)
-		if !bytes.HasPrefix(all, head) {
+		if !bytes.HasPrefix(encoded, head) {
 			return false
 		}
-		all = all[len(head):]
+		encoded = encoded[len(head):]
 		return true
 	})
-	return len(all) == 0
+	return len(encoded) == 0
 }
 
 // Differences compares all keys and returns the first difference, or "" if there is none. See Difference.

@@ -94,8 +94,8 @@ func (d *Dict) Set(name, val []byte) (created bool) {
 		d.add(sum, name, val)
 		return true
 	}
-	if to := a.SetVal(r, val); to != r {
-		d.table.Replace(sum, r, to)
+	if newRef := a.SetVal(r, val); newRef != r {
+		d.table.Replace(sum, r, newRef)
 	}
 	return false
 }

@@ -67,9 +67,9 @@ const maxSampled = 64
 
 // Sample calls f for about n keys, chosen roughly uniformly from the keys in all databases that p may evict. Keys with
 // higher scores should be evicted first. random supplies random numbers.
-func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r data.Ref, score uint64)) {
-	all := ks.Evictable(p)
-	if all == 0 {
+func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int, r data.Ref, score uint64)) {
+	total := ks.Evictable(p)
+	if total == 0 {
 		return
 	}
 	// Adjacent keys in a table share cache lines, so they are cheap to sample together. They are still a fair sample,
@@ -79,12 +79,12 @@ func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r
 		n = 1
 	}
 	for tries := 0; n > 0 && tries < maxSampled; tries++ {
-		i, d := ks.pickDB(p, int(next()%uint64(all)))
+		i, d := ks.pickDB(p, int(random()%uint64(total)))
 		t := &d.volatile
 		if !p.volatile() {
-			t = d.pickTable(next())
+			t = d.pickTable(random())
 		}
-		list := t.Sample(found[:0], n, next)
+		list := t.Sample(found[:0], n, random)
 		for _, r := range list {
 			ks.Arena.Prefetch(r)
 		}

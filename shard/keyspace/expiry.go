@@ -39,17 +39,17 @@ func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
 func (ks *Keyspace) expireSomeIn(db, n int, skip func(*Key) bool) (expired int) {
 	d := &ks.dbs[db]
 	ks.expiredScratch = ks.expiredScratch[:0]
-	var left, alive int64
+	var totalTTL, alive int64
 	next, done := d.volatile.Scan(ks.Arena, ks.hash, d.expiryCursor, n, func(r data.Ref) {
 		if ttl := ks.Arena.Expiry(r) - ks.now; ttl <= 0 {
 			ks.expiredScratch = append(ks.expiredScratch, r)
 		} else {
-			left += ttl
+			totalTTL += ttl
 			alive++
 		}
 	})
 	if alive > 0 {
-		d.meanTTL = left / alive
+		d.meanTTL = totalTTL / alive
 	}
 	if done {
 		next = 0

@@ -11,20 +11,20 @@ const extractChunkBytes = 128 << 10
 
 // Extract returns operations that copy one part of src's large value to dst. Pass a nil cursor for the first part, and
 // then the returned next, which is nil after the last part. The value must not change between calls.
-func (ks *Keyspace) Extract(from *Key, cursor []byte, to *Key) (ops, next []byte) {
-	in := newValueCursor(ks, from.clone(), ks.lookup(from))
-	if in.destKey = to; len(cursor) > 0 {
+func (ks *Keyspace) Extract(src *Key, cursor []byte, dst *Key) (ops, next []byte) {
+	vc := newValueCursor(ks, src.clone(), ks.lookup(src))
+	if vc.destKey = dst; len(cursor) > 0 {
 		at, n := binary.Uvarint(cursor)
-		in.started, in.at, in.pos = true, int(at), binary.LittleEndian.Uint64(cursor[n:])
-		in.next = slices.Clone(cursor[n+8:])
+		vc.started, vc.offset, vc.pos = true, int(at), binary.LittleEndian.Uint64(cursor[n:])
+		vc.next = slices.Clone(cursor[n+8:])
 	}
-	w := SnapshotScan{ks: ks, changes: NewDetachedRecorder(ks), value: in}
-	for w.value != nil && len(w.changes.ops) < extractChunkBytes {
-		w.scanValue(extractChunkBytes)
+	s := SnapshotScan{ks: ks, changes: NewDetachedRecorder(ks), value: vc}
+	for s.value != nil && len(s.changes.ops) < extractChunkBytes {
+		s.scanValue(extractChunkBytes)
 	}
-	if w.value == nil {
-		return w.changes.ops, nil
+	if s.value == nil {
+		return s.changes.ops, nil
 	}
-	next = binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(in.at)), in.pos)
-	return w.changes.ops, append(next, in.next...)
+	next = binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(vc.offset)), vc.pos)
+	return s.changes.ops, append(next, vc.next...)
 }

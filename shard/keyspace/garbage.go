@@ -82,18 +82,18 @@ func (ks *Keyspace) Flush(n int) (keys int) {
 
 // allKeys returns all keys of a database.
 func (ks *Keyspace) allKeys(db int) []Key {
-	var names []Key
-	tables, all := ks.dbs[db].tables, ks.Len(db)
-	for i := 0; i < len(tables) && len(names) < all; i++ {
+	var keys []Key
+	tables, total := ks.dbs[db].tables, ks.Len(db)
+	for i := 0; i < len(tables) && len(keys) < total; i++ {
 		if tables[i].Len() == 0 {
 			continue
 		}
 		tables[i].Each(func(r data.Ref) bool {
-			names = append(names, ks.keyOf(db, r))
+			keys = append(keys, ks.keyOf(db, r))
 			return true
 		})
 	}
-	return names
+	return keys
 }
 
 // flushedDB frees the records and objects of a flushed database. It implements Object so that a journal can retain it.

@@ -10,9 +10,9 @@ import (
 // discovered only while the database itself is being freed.
 func TestFlushFreesLargeValues(t *testing.T) {
 	ks := newKeyspace(t)
-	large := make([]*box, 5)
+	large := make([]*fakeObject, 5)
 	for i := range large {
-		large[i] = &box{size: 1000}
+		large[i] = &fakeObject{size: 1000}
 		var k keyspace.Key
 		ks.Key(&k, 0, []byte{'k', byte('0' + i)})
 		ks.PutObject(&k, 0, large[i], 0)

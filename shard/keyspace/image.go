@@ -13,14 +13,14 @@ func (ks *Keyspace) AppendImage(dst []byte, r data.Ref) []byte {
 // PutImage sets the key to the value in image, which it does not retain. It panics if the image is malformed, because
 // all images are produced by Troupe itself.
 func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64) {
-	m := Import{ks: ks, makers: makers, in: opReader{rest: image[1:]}}
+	imp := Import{ks: ks, makers: makers, in: opReader{rest: image[1:]}}
 	a, ok := formOf(image[0])
 	a.expiry = expiry
 	var content []byte
 	if a.kind == String || a.form == formPacked {
-		content = m.in.text()
+		content = imp.in.text()
 	}
-	if !ok || m.putValue(k, a, content) == 0 || len(m.in.rest) > 0 {
+	if !ok || imp.putValue(k, a, content) == 0 || len(imp.in.rest) > 0 {
 		panic("keyspace: malformed image")
 	}
 }

@@ -50,68 +50,68 @@ var (
 func NewImport(ks *Keyspace, makers *Makers) *Import { return &Import{ks: ks, makers: makers} }
 
 // Keys returns the number of keys imported. A key that is written again counts again.
-func (m *Import) Keys() int { return m.keys }
+func (imp *Import) Keys() int { return imp.keys }
 
 // Apply applies a sequence of operations.
-func (m *Import) Apply(ops []byte) error {
-	m.in = opReader{rest: ops}
-	for len(m.in.rest) > 0 {
-		op := m.in.byte()
-		if !m.applyOp(op) || m.in.bad {
-			if op == opCount && m.current.valid && !m.in.bad {
-				return fmt.Errorf("%w: %q has a duplicate element", errMalformed, m.current.key.Name)
+func (imp *Import) Apply(ops []byte) error {
+	imp.in = opReader{rest: ops}
+	for len(imp.in.rest) > 0 {
+		op := imp.in.byte()
+		if !imp.applyOp(op) || imp.in.failed {
+			if op == opCount && imp.current.valid && !imp.in.failed {
+				return fmt.Errorf("%w: %q has a duplicate element", errMalformed, imp.current.key.Name)
 			}
 			return fmt.Errorf("%w: operation %d", errMalformed, op)
 		}
-		if m.ks.Arena.Exhausted() {
+		if imp.ks.Arena.Exhausted() {
 			return errShardFull
 		}
 	}
-	m.ks.Collect(importCollect)
+	imp.ks.Collect(importCollect)
 	return nil
 }
 
 // Finish ends the import. Call it after all operations have been applied.
-func (m *Import) Finish() { m.closeCurrent() }
+func (imp *Import) Finish() { imp.closeCurrent() }
 
-func (m *Import) applyOp(op byte) bool {
+func (imp *Import) applyOp(op byte) bool {
 	switch op {
 	case opDatabases:
-		return m.remapDatabases()
+		return imp.remapDatabases()
 	case opDelete:
-		m.closeCurrent()
-		if k, ok := m.key(); ok {
-			m.ks.erase(&k)
+		imp.closeCurrent()
+		if k, ok := imp.key(); ok {
+			imp.ks.erase(&k)
 			return true
 		}
 		return false
 	case opPut:
-		return m.put()
+		return imp.put()
 	case opPatch:
-		return m.patch()
+		return imp.patch()
 	case opRename:
-		return m.rename()
+		return imp.rename()
 	case opExpire:
-		return m.expire()
+		return imp.expire()
 	case opOpen:
-		return m.open()
+		return imp.open()
 	}
 	switch {
-	case !m.current.valid:
+	case !imp.current.valid:
 		return false
-	case m.current.table != nil:
-		return m.element(op)
-	case m.current.list != nil:
-		return m.item(op)
+	case imp.current.table != nil:
+		return imp.element(op)
+	case imp.current.list != nil:
+		return imp.item(op)
 	}
-	return m.stringPart(op)
+	return imp.stringPart(op)
 }
 
 // remapDatabases applies an opDatabases, which swaps and flushes databases.
-func (m *Import) remapDatabases() bool {
-	m.closeCurrent()
-	from := m.in.bytes(Databases)
-	if m.in.bad {
+func (imp *Import) remapDatabases() bool {
+	imp.closeCurrent()
+	from := imp.in.bytes(Databases)
+	if imp.in.failed {
 		return false
 	}
 	var named [Databases]bool
@@ -127,37 +127,37 @@ func (m *Import) remapDatabases() bool {
 	var empty []byte
 	for i := range named {
 		if !named[i] {
-			m.ks.Flush(i)
+			imp.ks.Flush(i)
 			empty = append(empty, byte(i))
 		}
 	}
-	m.arrange(from, empty)
+	imp.arrange(from, empty)
 	return true
 }
 
 // arrange moves database from[i] to index i. The databases in empty fill the remaining indexes.
-func (m *Import) arrange(from, empty []byte) {
+func (imp *Import) arrange(from, empty []byte) {
 	at := identityMapping // at[i] is the original number of the database now at index i
 	for i, n := range from {
 		if n == emptyDB {
 			n, empty = empty[0], empty[1:]
 		}
 		if j := bytes.IndexByte(at[:], n); j != i {
-			m.ks.Swap(i, j)
+			imp.ks.Swap(i, j)
 			at[i], at[j] = at[j], at[i]
 		}
 	}
 }
 
 // key reads a key and checks that it belongs to this shard.
-func (m *Import) key() (k Key, ok bool) {
-	n := m.in.index(Databases - 1)
-	name := m.in.text()
-	in := slot.Of(name)
-	if m.in.bad || int(in) < m.ks.first || int(in) >= m.ks.first+m.ks.count {
+func (imp *Import) key() (k Key, ok bool) {
+	n := imp.in.index(Databases - 1)
+	name := imp.in.text()
+	keySlot := slot.Of(name)
+	if imp.in.failed || int(keySlot) < imp.ks.first || int(keySlot) >= imp.ks.first+imp.ks.count {
 		return k, false
 	}
-	m.ks.KeyInSlot(&k, n, in, name)
+	imp.ks.KeyInSlot(&k, n, keySlot, name)
 	return k, true
 }
 
@@ -169,11 +169,11 @@ type attributes struct {
 	clock  uint32
 }
 
-func (m *Import) attributes() (a attributes, ok bool) {
-	a, ok = formOf(m.in.byte())
-	expiry := m.in.number()
-	a.expiry, a.clock = int64(expiry), uint32(m.in.index(data.ClockMask))
-	return a, ok && !m.in.bad && expiry <= math.MaxInt64
+func (imp *Import) attributes() (a attributes, ok bool) {
+	a, ok = formOf(imp.in.byte())
+	expiry := imp.in.number()
+	a.expiry, a.clock = int64(expiry), uint32(imp.in.index(data.ClockMask))
+	return a, ok && !imp.in.failed && expiry <= math.MaxInt64
 }
 
 // formOf decodes the byte that holds kind and form.
@@ -193,136 +193,136 @@ type pendingPut struct {
 }
 
 // put applies an opPut together with those that directly follow it, so that their lookups can be prefetched as a batch.
-func (m *Import) put() bool {
-	m.closeCurrent()
-	m.puts = m.puts[:0]
+func (imp *Import) put() bool {
+	imp.closeCurrent()
+	imp.puts = imp.puts[:0]
 	for {
 		var p pendingPut
 		var ok bool
-		if p.key, ok = m.key(); ok {
-			p.attributes, ok = m.attributes()
+		if p.key, ok = imp.key(); ok {
+			p.attributes, ok = imp.attributes()
 		}
 		if !ok {
 			return false
 		}
-		p.key.PrefetchTable(m.ks)
-		whole := p.kind == String || p.form == formPacked
-		if whole {
-			p.content = m.in.text()
+		p.key.PrefetchTable(imp.ks)
+		hasContent := p.kind == String || p.form == formPacked
+		if hasContent {
+			p.content = imp.in.text()
 		}
-		m.puts = append(m.puts, p)
-		if !whole || len(m.puts) == MaxPrefetch || len(m.in.rest) == 0 || m.in.rest[0] != opPut {
+		imp.puts = append(imp.puts, p)
+		if !hasContent || len(imp.puts) == MaxPrefetch || len(imp.in.rest) == 0 || imp.in.rest[0] != opPut {
 			break
 		}
-		m.in.rest = m.in.rest[1:]
+		imp.in.rest = imp.in.rest[1:]
 	}
-	if len(m.puts) > 1 {
-		for i := range m.puts {
-			m.ks.PrefetchGroup(&m.puts[i].key)
+	if len(imp.puts) > 1 {
+		for i := range imp.puts {
+			imp.ks.PrefetchGroup(&imp.puts[i].key)
 		}
-		for i := range m.puts {
-			m.ks.PrefetchRecord(&m.puts[i].key)
+		for i := range imp.puts {
+			imp.ks.PrefetchRecord(&imp.puts[i].key)
 		}
 	}
-	for i := range m.puts {
-		p := &m.puts[i]
-		r := m.putValue(&p.key, p.attributes, p.content)
+	for i := range imp.puts {
+		p := &imp.puts[i]
+		r := imp.putValue(&p.key, p.attributes, p.content)
 		if r == 0 {
 			return false
 		}
-		m.ks.Arena.SetClock(r, p.clock)
-		m.keys++
+		imp.ks.Arena.SetClock(r, p.clock)
+		imp.keys++
 	}
 	return true
 }
 
 // putValue stores a value and returns the key's record, or 0 if the value is malformed.
-func (m *Import) putValue(k *Key, a attributes, content []byte) data.Ref {
+func (imp *Import) putValue(k *Key, a attributes, content []byte) data.Ref {
 	switch {
-	case m.in.bad:
+	case imp.in.failed:
 		return 0
 	case a.kind == String:
-		return m.putString(k, a, content)
+		return imp.putString(k, a, content)
 	case a.form == formPacked:
-		if packed := m.makers[a.kind].Packed; packed == nil || !packed(content) {
+		if packed := imp.makers[a.kind].Packed; packed == nil || !packed(content) {
 			return 0
 		}
-		return m.ks.PutPacked(k, m.ks.lookup(k), a.kind, content, a.expiry)
+		return imp.ks.PutPacked(k, imp.ks.lookup(k), a.kind, content, a.expiry)
 	}
-	return m.putObject(k, a)
+	return imp.putObject(k, a)
 }
 
-func (m *Import) rename() bool {
-	m.closeCurrent()
-	from, ok := m.key()
-	to, fits := m.key()
-	r := m.ks.lookup(&from)
-	if !ok || !fits || r == 0 || m.ks.lookup(&to) != 0 {
+func (imp *Import) rename() bool {
+	imp.closeCurrent()
+	from, ok := imp.key()
+	to, dstOK := imp.key()
+	r := imp.ks.lookup(&from)
+	if !ok || !dstOK || r == 0 || imp.ks.lookup(&to) != 0 {
 		return false
 	}
-	m.ks.Move(&from, r, &to)
+	imp.ks.Move(&from, r, &to)
 	return true
 }
 
-func (m *Import) expire() bool {
-	m.closeCurrent()
-	k, ok := m.key()
-	at := m.in.number()
-	r := m.ks.lookup(&k)
-	if !ok || m.in.bad || at > math.MaxInt64 || r == 0 {
+func (imp *Import) expire() bool {
+	imp.closeCurrent()
+	k, ok := imp.key()
+	at := imp.in.number()
+	r := imp.ks.lookup(&k)
+	if !ok || imp.in.failed || at > math.MaxInt64 || r == 0 {
 		return false
 	}
-	m.ks.SetExpiry(&k, r, int64(at))
+	imp.ks.SetExpiry(&k, r, int64(at))
 	return true
 }
 
-func (m *Import) putString(k *Key, a attributes, val []byte) data.Ref {
+func (imp *Import) putString(k *Key, a attributes, val []byte) data.Ref {
 	if a.form == Int && len(val) != intBytes {
 		return 0
 	}
-	r := m.ks.put(k, m.ks.lookup(k), tag(String, a.form), len(val), a.expiry)
-	bulk.Copy(m.ks.Arena.Val(r), val)
+	r := imp.ks.put(k, imp.ks.lookup(k), tag(String, a.form), len(val), a.expiry)
+	bulk.Copy(imp.ks.Arena.Val(r), val)
 	return r
 }
 
 // intBytes is the stored size of an integer-encoded string.
 const intBytes = 8
 
-func (m *Import) putObject(k *Key, a attributes) data.Ref {
-	maker := &m.makers[a.kind]
+func (imp *Import) putObject(k *Key, a attributes) data.Ref {
+	maker := &imp.makers[a.kind]
 	var o Object
 	var ok bool
 	switch {
 	case maker.List != nil:
-		o, ok = m.readList(maker)
+		o, ok = imp.readList(maker)
 	case maker.Table != nil:
-		o, ok = m.readTable(maker)
+		o, ok = imp.readTable(maker)
 	}
 	if !ok || o.Len() == 0 {
 		return 0
 	}
-	return m.ks.PutObject(k, m.ks.lookup(k), o, a.expiry)
+	return imp.ks.PutObject(k, imp.ks.lookup(k), o, a.expiry)
 }
 
-func (m *Import) readList(maker *Maker) (Object, bool) {
-	l := maker.List(m.fill())
-	for n := m.in.number(); n > 0 && !m.in.bad; n-- {
-		if text := m.in.text(); !m.in.bad {
-			l.InsertAt(m.ks, l.Len(), text)
+func (imp *Import) readList(maker *Maker) (Object, bool) {
+	l := maker.List(imp.fill())
+	for n := imp.in.number(); n > 0 && !imp.in.failed; n-- {
+		if text := imp.in.text(); !imp.in.failed {
+			l.InsertAt(imp.ks, l.Len(), text)
 		}
 	}
-	return l, !m.in.bad
+	return l, !imp.in.failed
 }
 
-func (m *Import) fill() int { return int(int32(m.in.number())) }
+func (imp *Import) fill() int { return int(int32(imp.in.number())) }
 
-func (m *Import) readTable(maker *Maker) (Object, bool) {
-	t := maker.Table(m.ks)
-	for n := m.in.number(); n > 0 && !m.in.bad; n-- {
-		name, val := m.in.text(), m.in.text()
-		if !m.in.bad && !t.Put(name, val) {
+func (imp *Import) readTable(maker *Maker) (Object, bool) {
+	t := maker.Table(imp.ks)
+	for n := imp.in.number(); n > 0 && !imp.in.failed; n-- {
+		name, val := imp.in.text(), imp.in.text()
+		if !imp.in.failed && !t.Put(name, val) {
 			return t, false
 		}
 	}
-	return t, !m.in.bad
+	return t, !imp.in.failed
 }

@@ -20,7 +20,7 @@ type Journal struct {
 
 // insertRun is a single journal entry for adjacent insertions into a large list.
 type insertRun struct {
-	of    ListObject
+	list  ListObject
 	at, n int
 	entry int // index of the entry in the journal
 }
@@ -67,7 +67,7 @@ func (ks *Keyspace) AddUndo(f func()) {
 
 // Rollback undoes all changes in j and clears it.
 func (ks *Keyspace) Rollback(j *Journal) {
-	was := ks.journal
+	prev := ks.journal
 	ks.SetJournal(nil)
 	for i := len(j.undo) - 1; i >= 0; i-- {
 		switch u := &j.undo[i]; {
@@ -82,7 +82,7 @@ func (ks *Keyspace) Rollback(j *Journal) {
 			j.elements[u.clock].Drop(name)
 		}
 	}
-	ks.SetJournal(was)
+	ks.SetJournal(prev)
 	// The replaced objects are in use again, so they must not be freed.
 	j.clear()
 }
@@ -120,20 +120,20 @@ func (j *Journal) clear() {
 }
 
 // addInsert records an insertion into a large list. Adjacent insertions share one entry.
-func (j *Journal) addInsert(ks *Keyspace, of ListObject, i int) {
-	if r := j.lastInserts; r != nil && r.entry == len(j.undo)-1 && r.of == of && r.at <= i && i <= r.at+r.n {
+func (j *Journal) addInsert(ks *Keyspace, obj ListObject, i int) {
+	if r := j.lastInserts; r != nil && r.entry == len(j.undo)-1 && r.list == obj && r.at <= i && i <= r.at+r.n {
 		r.n++
 		return
 	}
-	r := &insertRun{of: of, at: i, n: 1, entry: len(j.undo)}
+	r := &insertRun{list: obj, at: i, n: 1, entry: len(j.undo)}
 	j.lastInserts = r
-	ks.AddUndo(func() { r.of.RemoveAt(ks, r.at, r.n) })
+	ks.AddUndo(func() { r.list.RemoveAt(ks, r.at, r.n) })
 }
 
 // addElement adds an entry that restores an element's value, or removes the element if it did not exist.
-func (j *Journal) addElement(of NamedObject, name, val []byte, was bool) {
-	j.add(undoEntry{kind: undoElement, clock: uint32(len(j.elements)), existed: was}, name, val)
-	j.elements = append(j.elements, of)
+func (j *Journal) addElement(obj NamedObject, name, val []byte, existed bool) {
+	j.add(undoEntry{kind: undoElement, clock: uint32(len(j.elements)), existed: existed}, name, val)
+	j.elements = append(j.elements, obj)
 }
 
 // add adds an entry, copying name and val.
@@ -183,9 +183,9 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 			return
 		}
 	}
-	own := &Journal{}
-	own.add(u, k.Name, val)
-	ks.AddUndo(func() { ks.restore(&own.undo[0], own) })
+	separate := &Journal{}
+	separate.add(u, k.Name, val)
+	ks.AddUndo(func() { ks.restore(&separate.undo[0], separate) })
 }
 
 // lookBack is the number of entries that hasRecentEntry checks.
@@ -215,9 +215,9 @@ func (ks *Keyspace) restoreKey(k *Key, u *undoEntry, val []byte) {
 	ks.notify(Observer.Key, k)
 	ks.erase(k)
 	if u.existed {
-		to := ks.insert(k, u.tag, len(val), u.expiry)
-		ks.Arena.SetClock(to, u.clock)
-		copy(ks.Arena.Val(to), val)
+		newRef := ks.insert(k, u.tag, len(val), u.expiry)
+		ks.Arena.SetClock(newRef, u.clock)
+		copy(ks.Arena.Val(newRef), val)
 	}
 }
 
@@ -242,12 +242,12 @@ func (ks *Keyspace) journalBytes(k *Key, r data.Ref, bytes []byte, from int) {
 		return
 	}
 	key, t, n := k.clone(), ks.Arena.Tag(r), len(ks.Arena.Val(r))
-	was := append([]byte(nil), bytes...)
+	saved := append([]byte(nil), bytes...)
 	ks.AddUndo(func() {
 		ks.notify(Observer.Key, &key)
 		r := ks.lookup(&key)
 		ks.Arena.SetTag(r, t)
-		copy(ks.resizeString(&key, r, n)[min(from, n):], was)
+		copy(ks.resizeString(&key, r, n)[min(from, n):], saved)
 	})
 }
 

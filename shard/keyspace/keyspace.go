@@ -56,7 +56,7 @@ type Object interface {
 
 // Link points from a large value back to the record of its key.
 type Link struct {
-	at        data.Ref // 0 while the value is not stored under a key
+	ref       data.Ref // 0 while the value is not stored under a key
 	heapBytes int64    // see SetHeapBytes
 }
 
@@ -174,8 +174,8 @@ func (ks *Keyspace) Key(k *Key, db int, name []byte) {
 }
 
 // KeyInSlot is like Key, for callers that already know the slot.
-func (ks *Keyspace) KeyInSlot(k *Key, db int, in uint16, name []byte) {
-	k.Name, k.DB, k.Slot = name, uint8(db), in
+func (ks *Keyspace) KeyInSlot(k *Key, db int, keySlot uint16, name []byte) {
+	k.Name, k.DB, k.Slot = name, uint8(db), keySlot
 	k.Hash = ks.HashOf(name)
 }
 
@@ -316,21 +316,21 @@ func (ks *Keyspace) drop(k *Key, r data.Ref) {
 }
 
 // updateRef updates the tables after the key's record has moved from r to newRef.
-func (ks *Keyspace) updateRef(k *Key, r, to data.Ref, wasVolatile bool) {
-	if r == to {
+func (ks *Keyspace) updateRef(k *Key, r, newRef data.Ref, wasVolatile bool) {
+	if r == newRef {
 		return
 	}
 	d := &ks.dbs[k.DB]
-	d.table(ks, k).Replace(k.Hash, r, to)
+	d.table(ks, k).Replace(k.Hash, r, newRef)
 	if wasVolatile {
-		d.volatile.Replace(k.Hash, r, to)
+		d.volatile.Replace(k.Hash, r, newRef)
 	}
 }
 
 // addObject registers a large value whose key has record r, and returns its number.
 func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 	l := o.link()
-	l.at = r
+	l.ref = r
 	ks.Arena.AddHeapBytes(l.heapBytes)
 	if n := len(ks.objectFree); n > 0 {
 		i := ks.objectFree[n-1]
@@ -348,7 +348,7 @@ func (ks *Keyspace) detachObject(r data.Ref) Object {
 	i := binary.LittleEndian.Uint32(ks.Arena.Val(r))
 	o := ks.objects[i]
 	l := o.link()
-	l.at, ks.cachedObject = 0, nil
+	l.ref, ks.cachedObject = 0, nil
 	ks.Arena.AddHeapBytes(-l.heapBytes)
 	ks.objects[i] = nil
 	ks.objectFree = append(ks.objectFree, i)
@@ -367,9 +367,9 @@ func (ks *Keyspace) Len(db int) int { return ks.dbs[db].keys }
 func (ks *Keyspace) Volatile(db int) int { return ks.dbs[db].volatile.Len() }
 
 // SlotLen returns the number of keys that a database has in the given slot.
-func (ks *Keyspace) SlotLen(db int, in uint16) int {
+func (ks *Keyspace) SlotLen(db int, keySlot uint16) int {
 	if d := &ks.dbs[db]; d.tables != nil {
-		return d.tables[int(in)-ks.first].Len()
+		return d.tables[int(keySlot)-ks.first].Len()
 	}
 	return 0
 }
@@ -390,11 +390,11 @@ func (ks *Keyspace) Swap(a, b int) {
 
 // Random returns the record of a uniformly chosen key, or 0 if the database is empty. It removes any expired keys that
 // it encounters. random supplies random numbers.
-func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
+func (ks *Keyspace) Random(db int, random func() uint64) data.Ref {
 	d := &ks.dbs[db]
 	for d.keys > 0 {
-		at := int(next() % uint64(d.keys))
-		r := d.nth(at, next)
+		at := int(random() % uint64(d.keys))
+		r := d.nth(at, random)
 		expiry := ks.Arena.Expiry(r)
 		if expiry == 0 || expiry > ks.now || ks.accessPolicy.NoExpiry {
 			return r
@@ -406,12 +406,12 @@ func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
 }
 
 // nth returns a random record from the slot that contains the key with index at.
-func (d *db) nth(at int, next func() uint64) data.Ref {
+func (d *db) nth(at int, random func() uint64) data.Ref {
 	for word, set := range d.occupied {
 		for ; set != 0; set &= set - 1 {
 			t := &d.tables[word*64+bits.TrailingZeros64(set)]
 			if at < t.Len() {
-				return t.Random(next)
+				return t.Random(random)
 			}
 			at -= t.Len()
 		}

@@ -23,18 +23,18 @@ func newKeyspace(t testing.TB) *keyspace.Keyspace {
 }
 
 // fakeObject is an Object with a given number of elements.
-type box struct {
+type fakeObject struct {
 	keyspace.Link
 	name     string
 	size     int
 	released bool
 }
 
-func (*box) Kind() keyspace.Kind { return keyspace.List }
-func (*box) Encoding() string    { return "box" }
-func (b *box) Len() int          { return b.size }
-func (*box) MemBytes() int64     { return 0 }
-func (b *box) Release(n int) bool {
+func (*fakeObject) Kind() keyspace.Kind { return keyspace.List }
+func (*fakeObject) Encoding() string    { return "box" }
+func (b *fakeObject) Len() int          { return b.size }
+func (*fakeObject) MemBytes() int64     { return 0 }
+func (b *fakeObject) Release(n int) bool {
 	b.released = true
 	b.size -= min(n, b.size)
 	return b.size == 0
@@ -66,7 +66,7 @@ func dump(t testing.TB, ks *keyspace.Keyspace) string {
 			n++
 			value := string(ks.Arena.Val(r))
 			if ks.Kind(r) != keyspace.String {
-				b := ks.Object(r).(*box)
+				b := ks.Object(r).(*fakeObject)
 				if b.released {
 					t.Errorf("key %q has a released object", ks.Arena.Key(r))
 				}
@@ -103,7 +103,7 @@ func change(rt *rapid.T, ks *keyspace.Keyspace, serial int) {
 	case op == 0:
 		copy(ks.PutString(&k, r, keyspace.Raw, size, expiry), strings.Repeat("x", size))
 	case op == 1:
-		ks.PutObject(&k, r, &box{name: fmt.Sprint(serial), size: size + 1}, expiry)
+		ks.PutObject(&k, r, &fakeObject{name: fmt.Sprint(serial), size: size + 1}, expiry)
 	case op == 2:
 		ks.Flush(int(k.DB))
 	case op == 3:
@@ -213,7 +213,7 @@ func TestMoveKeepsTheObjectItself(t *testing.T) {
 	var from, to keyspace.Key
 	ks.Key(&from, 0, []byte("from"))
 	ks.Key(&to, 3, []byte("to"))
-	b := &box{name: "it", size: 1000}
+	b := &fakeObject{name: "it", size: 1000}
 	ks.PutObject(&from, 0, b, start+99)
 	ks.Move(&from, ks.Peek(&from), &to)
 	if r := ks.Peek(&to); r == 0 || ks.Object(r) != keyspace.Object(b) || ks.Expiry(r) != start+99 || b.released {
@@ -258,9 +258,9 @@ func TestActiveExpiry(t *testing.T) {
 		put(ks, i%2, fmt.Sprint(i), "v", expiry)
 	}
 	ks.Advance(start + 1)
-	spared := func(k *keyspace.Key) bool { return string(k.Name) == "1" }
+	skip := func(k *keyspace.Key) bool { return string(k.Name) == "1" }
 	for range 40 {
-		if got := ks.ExpireSome(100, spared); got > 2*1024 {
+		if got := ks.ExpireSome(100, skip); got > 2*1024 {
 			t.Fatalf("one call removed %d keys", got)
 		}
 	}
@@ -269,7 +269,7 @@ func TestActiveExpiry(t *testing.T) {
 	}
 	ks.ActiveExpiryOff = true
 	ks.Advance(start + 2)
-	if got := ks.ExpireSome(1000, spared); got != 0 {
+	if got := ks.ExpireSome(1000, skip); got != 0 {
 		t.Errorf("removed %d keys with active expiry off", got)
 	}
 }
@@ -287,11 +287,11 @@ func TestScanGuarantee(t *testing.T) {
 			}
 			return fmt.Sprintf("%s%d", prefix, i)
 		}
-		lasting, passing := rapid.IntRange(0, 1500).Draw(rt, "lasting"), rapid.IntRange(0, 3000).Draw(rt, "passing")
-		for i := range lasting {
+		permanent, temporary := rapid.IntRange(0, 1500).Draw(rt, "lasting"), rapid.IntRange(0, 3000).Draw(rt, "passing")
+		for i := range permanent {
 			put(ks, 0, name("stay", i), "v", 0)
 		}
-		for i := range passing {
+		for i := range temporary {
 			put(ks, 0, name("go", i), "v", 0)
 		}
 		seen := map[string]bool{}
@@ -312,7 +312,7 @@ func TestScanGuarantee(t *testing.T) {
 				}
 			}
 		}
-		for i := range lasting {
+		for i := range permanent {
 			if !seen[name("stay", i)] {
 				rt.Fatalf("the scan did not return %s", name("stay", i))
 			}

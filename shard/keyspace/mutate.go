@@ -27,13 +27,13 @@ func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Re
 	if ks.isLinked(r) {
 		ks.dispose(ks.detachObject(r))
 	}
-	if was := ks.Arena.Expiry(r); was != expiry {
-		r = ks.changeExpiry(k, r, was, expiry)
+	if oldExpiry := ks.Arena.Expiry(r); oldExpiry != expiry {
+		r = ks.changeExpiry(k, r, oldExpiry, expiry)
 	}
 	ks.Arena.SetTag(r, t)
-	to := ks.Arena.Resize(r, n)
-	ks.updateRef(k, r, to, expiry != 0)
-	return to
+	newRef := ks.Arena.Resize(r, n)
+	ks.updateRef(k, r, newRef, expiry != 0)
+	return newRef
 }
 
 func (ks *Keyspace) notifyNew(k *Key) {
@@ -71,19 +71,19 @@ func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 	if to <= len(val) && !ks.Arena.Shared(r) {
 		return val
 	}
-	had := len(val)
-	to = max(to, had)
+	oldLen := len(val)
+	to = max(to, oldLen)
 	val = ks.resizeString(k, r, to)
-	clear(val[had:])
+	clear(val[oldLen:])
 	return val
 }
 
 // resizeString changes the length of the string in record r.
 func (ks *Keyspace) resizeString(k *Key, r data.Ref, n int) []byte {
 	volatile := ks.Arena.Expiry(r) != 0
-	to := ks.Arena.Resize(r, n)
-	ks.updateRef(k, r, to, volatile)
-	return ks.Arena.Val(to)
+	newRef := ks.Arena.Resize(r, n)
+	ks.updateRef(k, r, newRef, volatile)
+	return ks.Arena.Val(newRef)
 }
 
 // PutObject sets the value of the key, whose current record is r, to o. It returns the new record.
@@ -99,9 +99,9 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	if ks.journal != nil {
 		ks.journal.created = o
 	}
-	to := ks.insert(k, tag(o.Kind(), linked), numberBytes, expiry)
-	binary.LittleEndian.PutUint32(ks.Arena.Val(to), ks.addObject(o, to))
-	return to
+	newRef := ks.insert(k, tag(o.Kind(), linked), numberBytes, expiry)
+	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
+	return newRef
 }
 
 // Remove deletes the key, whose record is r.
@@ -117,54 +117,54 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 
 // Move moves src's value and expiry to dst. r is src's record. dst must not exist, and may be in another database or
 // slot of this shard. Objects are not copied.
-func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
+func (ks *Keyspace) Move(src *Key, r data.Ref, dst *Key) {
 	if ks.journal != nil {
-		was, is := from.clone(), to.clone()
-		ks.AddUndo(func() { ks.Move(&is, ks.lookup(&is), &was) })
+		oldKey, newKey := src.clone(), dst.clone()
+		ks.AddUndo(func() { ks.Move(&newKey, ks.lookup(&newKey), &oldKey) })
 	}
-	ks.notifyRenamed(from, to)
-	ks.notifyNew(to)
+	ks.notifyRenamed(src, dst)
+	ks.notifyNew(dst)
 	val := ks.Arena.Val(r)
-	moved := ks.insert(to, ks.Arena.Tag(r), len(val), ks.Arena.Expiry(r))
+	moved := ks.insert(dst, ks.Arena.Tag(r), len(val), ks.Arena.Expiry(r))
 	copy(ks.Arena.Val(moved), val)
 	ks.Arena.SetClock(moved, ks.Arena.Clock(r))
 	ks.relink(moved)
-	ks.drop(from, r)
+	ks.drop(src, r)
 }
 
 // relink points the Link of the large value in record r, if any, back at r.
 func (ks *Keyspace) relink(r data.Ref) {
 	if o := ks.Object(r); o != nil {
-		o.link().at, ks.cachedObject = r, nil
+		o.link().ref, ks.cachedObject = r, nil
 	}
 }
 
 // SetExpiry sets the key's expiry in Unix milliseconds, or removes it if expiry is 0. r is invalid afterwards.
 func (ks *Keyspace) SetExpiry(k *Key, r data.Ref, expiry int64) {
-	was := ks.Arena.Expiry(r)
-	if was == expiry {
+	oldExpiry := ks.Arena.Expiry(r)
+	if oldExpiry == expiry {
 		return
 	}
 	if ks.journal != nil {
 		key := k.clone()
-		ks.AddUndo(func() { ks.SetExpiry(&key, ks.lookup(&key), was) })
+		ks.AddUndo(func() { ks.SetExpiry(&key, ks.lookup(&key), oldExpiry) })
 	}
 	ks.notify(Observer.Expiry, k)
-	ks.changeExpiry(k, r, was, expiry)
+	ks.changeExpiry(k, r, oldExpiry, expiry)
 }
 
-func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, was, expiry int64) data.Ref {
+func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, oldExpiry, expiry int64) data.Ref {
 	d := &ks.dbs[k.DB]
-	if was != 0 && expiry == 0 {
+	if oldExpiry != 0 && expiry == 0 {
 		d.volatile.Remove(ks.Arena, ks.hash, k.Hash, r)
 	}
-	to := ks.Arena.SetExpiry(r, expiry)
-	ks.updateRef(k, r, to, was != 0 && expiry != 0)
-	if was == 0 {
-		d.volatile.Insert(ks.Arena, ks.hash, k.Hash, to)
+	newRef := ks.Arena.SetExpiry(r, expiry)
+	ks.updateRef(k, r, newRef, oldExpiry != 0 && expiry != 0)
+	if oldExpiry == 0 {
+		d.volatile.Insert(ks.Arena, ks.hash, k.Hash, newRef)
 	}
-	ks.relink(to)
-	return to
+	ks.relink(newRef)
+	return newRef
 }
 
 // lookup is like Peek, but also finds expired keys.
@@ -176,7 +176,7 @@ func (ks *Keyspace) lookup(k *Key) data.Ref {
 }
 
 func (k *Key) clone() (c Key) {
-	c.set(k)
+	c.copyFrom(k)
 	return c
 }
 
@@ -184,9 +184,9 @@ func (k *Key) clone() (c Key) {
 const maxReusedNameBytes = 1 << 10
 
 // copyFrom makes k a copy of src, reusing k's name buffer.
-func (k *Key) set(to *Key) {
+func (k *Key) copyFrom(src *Key) {
 	if cap(k.Name) > maxReusedNameBytes {
 		k.Name = nil
 	}
-	k.Name, k.Hash, k.Slot, k.DB = append(k.Name[:0], to.Name...), to.Hash, to.Slot, to.DB
+	k.Name, k.Hash, k.Slot, k.DB = append(k.Name[:0], src.Name...), src.Hash, src.Slot, src.DB
 }

@@ -56,12 +56,12 @@ func (ks *Keyspace) Observe(o Observer) (end func()) {
 
 // keyForObservers returns the key of a large value, valid until the next report. It returns nil if there are no
 // observers or the value has no key.
-func (ks *Keyspace) keyForObservers(of Object) *Key {
-	r := of.link().at
+func (ks *Keyspace) keyForObservers(obj Object) *Key {
+	r := obj.link().ref
 	if len(ks.observers) == 0 || r == 0 {
 		return nil
 	}
-	if ks.cachedObject == of {
+	if ks.cachedObject == obj {
 		return &ks.cachedKey
 	}
 	for db := range ks.dbs {
@@ -69,7 +69,7 @@ func (ks *Keyspace) keyForObservers(of Object) *Key {
 			continue
 		}
 		if k := ks.keyOf(db, r); ks.lookup(&k) == r {
-			ks.cachedKey, ks.cachedObject = k, of
+			ks.cachedKey, ks.cachedObject = k, obj
 			return &ks.cachedKey
 		}
 	}
@@ -102,7 +102,7 @@ func (ks *Keyspace) notify(method func(Observer, *Key), k *Key) {
 	if len(ks.observers) == 0 {
 		return
 	}
-	ks.scratchKey.set(k)
+	ks.scratchKey.copyFrom(k)
 	for _, o := range ks.observers {
 		method(o, &ks.scratchKey)
 	}
@@ -112,7 +112,7 @@ func (ks *Keyspace) notifyBytes(k *Key, from, to int) {
 	if len(ks.observers) == 0 {
 		return
 	}
-	ks.scratchKey.set(k)
+	ks.scratchKey.copyFrom(k)
 	for _, o := range ks.observers {
 		o.Bytes(&ks.scratchKey, from, to)
 	}
@@ -122,95 +122,95 @@ func (ks *Keyspace) notifyRenamed(from, to *Key) {
 	if len(ks.observers) == 0 {
 		return
 	}
-	was, is := from.clone(), to.clone()
+	oldKey, newKey := from.clone(), to.clone()
 	for _, o := range ks.observers {
-		o.Renamed(&was, &is)
+		o.Renamed(&oldKey, &newKey)
 	}
 }
 
 // WillSet reports that an element of a large value is about to be added, changed or removed. h is the hash of its name,
 // and r is its record, or 0 if it does not exist.
-func (ks *Keyspace) WillSet(of TableObject, h uint64, name []byte, r data.Ref) {
-	if ks.observed && of.link().at != 0 {
-		ks.reportElement(of, h, name, r)
+func (ks *Keyspace) WillSet(obj TableObject, h uint64, name []byte, r data.Ref) {
+	if ks.observed && obj.link().ref != 0 {
+		ks.reportElement(obj, h, name, r)
 	}
 }
 
-func (ks *Keyspace) reportElement(of TableObject, h uint64, name []byte, r data.Ref) {
-	if j := ks.journal; j != nil && Object(of) != j.created {
+func (ks *Keyspace) reportElement(obj TableObject, h uint64, name []byte, r data.Ref) {
+	if j := ks.journal; j != nil && Object(obj) != j.created {
 		var val []byte
 		if r != 0 {
 			val = ks.Arena.Val(r)
 		}
-		j.addElement(of, name, val, r != 0)
+		j.addElement(obj, name, val, r != 0)
 	}
-	if k := ks.keyForObservers(of); k != nil {
+	if k := ks.keyForObservers(obj); k != nil {
 		part := ks.copyElement(name)
 		for _, o := range ks.observers {
-			o.Element(k, of, h, part)
+			o.Element(k, obj, h, part)
 		}
 	}
 }
 
 // WillInsert reports that val is about to be inserted at index i of a large list. i may equal the list's length.
-func (ks *Keyspace) WillInsert(of ListObject, i int, val []byte) {
-	if !ks.observed || of.link().at == 0 {
+func (ks *Keyspace) WillInsert(obj ListObject, i int, val []byte) {
+	if !ks.observed || obj.link().ref == 0 {
 		return
 	}
-	if j := ks.journal; j != nil && Object(of) != j.created {
-		j.addInsert(ks, of, i)
+	if j := ks.journal; j != nil && Object(obj) != j.created {
+		j.addInsert(ks, obj, i)
 	}
-	if k := ks.keyForObservers(of); k != nil {
+	if k := ks.keyForObservers(obj); k != nil {
 		part := ks.copyElement(val)
 		for _, o := range ks.observers {
-			o.Inserted(k, of, i, part)
+			o.Inserted(k, obj, i, part)
 		}
 	}
 }
 
 // WillRemove reports that n elements are about to be removed from a large list, starting at index i.
-func (ks *Keyspace) WillRemove(of ListObject, i, n int) {
-	if !ks.observed || of.link().at == 0 || n == 0 {
+func (ks *Keyspace) WillRemove(obj ListObject, i, n int) {
+	if !ks.observed || obj.link().ref == 0 || n == 0 {
 		return
 	}
 	if ks.journal != nil {
-		kept := cloneElements(of, i, n)
+		saved := cloneElements(obj, i, n)
 		ks.AddUndo(func() {
-			for at, val := range kept {
-				of.InsertAt(ks, i+at, val)
+			for at, val := range saved {
+				obj.InsertAt(ks, i+at, val)
 			}
 		})
 	}
-	if k := ks.keyForObservers(of); k != nil {
+	if k := ks.keyForObservers(obj); k != nil {
 		for _, o := range ks.observers {
-			o.Removed(k, of, i, n)
+			o.Removed(k, obj, i, n)
 		}
 	}
 }
 
 // WillReplace reports that element i of a large list is about to be set to val.
-func (ks *Keyspace) WillReplace(of ListObject, i int, val []byte) {
-	if !ks.observed || of.link().at == 0 {
+func (ks *Keyspace) WillReplace(obj ListObject, i int, val []byte) {
+	if !ks.observed || obj.link().ref == 0 {
 		return
 	}
 	if ks.journal != nil {
-		old := cloneElements(of, i, 1)[0]
-		ks.AddUndo(func() { of.ReplaceAt(ks, i, old) })
+		old := cloneElements(obj, i, 1)[0]
+		ks.AddUndo(func() { obj.ReplaceAt(ks, i, old) })
 	}
-	if k := ks.keyForObservers(of); k != nil {
+	if k := ks.keyForObservers(obj); k != nil {
 		part := ks.copyElement(val)
 		for _, o := range ks.observers {
-			o.Replaced(k, of, i, part)
+			o.Replaced(k, obj, i, part)
 		}
 	}
 }
 
 // cloneElements returns copies of n list elements, starting at index i.
-func cloneElements(of ListObject, i, n int) [][]byte {
-	kept := make([][]byte, 0, n)
-	of.Items(i, func(text []byte) bool {
-		kept = append(kept, slices.Clone(text))
-		return len(kept) < n
+func cloneElements(obj ListObject, i, n int) [][]byte {
+	clones := make([][]byte, 0, n)
+	obj.Items(i, func(text []byte) bool {
+		clones = append(clones, slices.Clone(text))
+		return len(clones) < n
 	})
-	return kept
+	return clones
 }

@@ -102,60 +102,60 @@ func appendText(dst, text []byte) []byte {
 
 // opReader parses operations. After malformed input it sets failed, and all further reads return zero values.
 type opReader struct {
-	rest []byte
-	bad  bool
+	rest   []byte
+	failed bool
 }
 
-func (c *opReader) fail() {
-	c.rest, c.bad = nil, true
+func (r *opReader) fail() {
+	r.rest, r.failed = nil, true
 }
 
-func (c *opReader) byte() byte {
-	if len(c.rest) == 0 {
-		c.fail()
+func (r *opReader) byte() byte {
+	if len(r.rest) == 0 {
+		r.fail()
 		return 0
 	}
-	b := c.rest[0]
-	c.rest = c.rest[1:]
+	b := r.rest[0]
+	r.rest = r.rest[1:]
 	return b
 }
 
-func (c *opReader) number() uint64 {
-	n, size := binary.Uvarint(c.rest)
+func (r *opReader) number() uint64 {
+	n, size := binary.Uvarint(r.rest)
 	if size <= 0 {
-		c.fail()
+		r.fail()
 		return 0
 	}
-	c.rest = c.rest[size:]
+	r.rest = r.rest[size:]
 	return n
 }
 
 // index reads a number that must not exceed limit.
-func (c *opReader) index(limit int) int {
-	n := c.number()
+func (r *opReader) index(limit int) int {
+	n := r.number()
 	if limit < 0 || n > uint64(limit) {
-		c.fail()
+		r.fail()
 		return 0
 	}
 	return int(n)
 }
 
-func (c *opReader) bytes(n int) []byte {
-	if n > len(c.rest) {
-		c.fail()
+func (r *opReader) bytes(n int) []byte {
+	if n > len(r.rest) {
+		r.fail()
 		return nil
 	}
-	b := c.rest[:n:n]
-	c.rest = c.rest[n:]
+	b := r.rest[:n:n]
+	r.rest = r.rest[n:]
 	return b
 }
 
 // text reads a byte string without copying it.
-func (c *opReader) text() []byte {
-	n := c.number()
-	if n == 0 || n > uint64(len(c.rest))+1 {
-		c.fail()
+func (r *opReader) text() []byte {
+	n := r.number()
+	if n == 0 || n > uint64(len(r.rest))+1 {
+		r.fail()
 		return nil
 	}
-	return c.bytes(int(n - 1))
+	return r.bytes(int(n - 1))
 }

@@ -21,35 +21,35 @@ type OrderedObject interface {
 }
 
 // WillSetPart reports that a part of a value is about to be added, changed or removed.
-func (ks *Keyspace) WillSetPart(of OrderedObject, name []byte) {
-	if !ks.observed || of.link().at == 0 {
+func (ks *Keyspace) WillSetPart(obj OrderedObject, name []byte) {
+	if !ks.observed || obj.link().ref == 0 {
 		return
 	}
-	if j := ks.journal; j != nil && Object(of) != j.created {
-		val, was := of.Part(name)
-		j.addElement(of, name, val, was)
+	if j := ks.journal; j != nil && Object(obj) != j.created {
+		val, existed := obj.Part(name)
+		j.addElement(obj, name, val, existed)
 	}
-	k := ks.keyForObservers(of)
+	k := ks.keyForObservers(obj)
 	if k == nil {
 		return
 	}
-	own := bytes.Clone(name)
+	nameCopy := bytes.Clone(name)
 	for _, o := range ks.observers {
-		o.Part(k, of, own)
+		o.Part(k, obj, nameCopy)
 	}
 }
 
 // Part implements Observer.
-func (r *Recorder) Part(k *Key, of OrderedObject, name []byte) {
-	if t := r.objectChanges(k, of); t != nil && t.elements.add(name) {
+func (r *Recorder) Part(k *Key, obj OrderedObject, name []byte) {
+	if t := r.objectChanges(k, obj); t != nil && t.elements.add(name) {
 		r.pendingBytes += partOverheadBytes + len(name)
 	}
 }
 
 // Part implements Observer.
-func (w scanObserver) Part(k *Key, of OrderedObject, name []byte) {
-	if w.mustRecord(k) && (!w.inValue(k) || bytes.Compare(name, w.value.next) < 0) {
-		w.changes.Part(k, of, name)
+func (s scanObserver) Part(k *Key, obj OrderedObject, name []byte) {
+	if s.mustRecord(k) && (!s.inValue(k) || bytes.Compare(name, s.value.next) < 0) {
+		s.changes.Part(k, obj, name)
 	}
 }
 
@@ -57,7 +57,7 @@ func (w scanObserver) Part(k *Key, of OrderedObject, name []byte) {
 func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 	for t.elements.len() > 0 {
 		name := t.elements.pop()
-		if val, there := o.Part(name); there {
+		if val, found := o.Part(name); found {
 			r.element(name, val)
 		} else {
 			r.ops = appendText(append(r.ops, opDrop), name)
@@ -67,17 +67,17 @@ func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 
 // readParts copies the next parts of a value until the operation buffer reaches the length end, and reports whether
 // more parts remain. It always copies at least one part, because the key's name alone may fill the buffer.
-func (w *SnapshotScan) readParts(o OrderedObject, end int) (more bool) {
-	in, from := w.value, len(w.changes.ops)
-	o.Parts(in.next, func(name, val []byte) bool {
-		if len(w.changes.ops) >= end && len(w.changes.ops) > from {
-			in.next, more = append(in.next[:0], name...), true
+func (s *SnapshotScan) readParts(o OrderedObject, end int) (hasMore bool) {
+	vc, from := s.value, len(s.changes.ops)
+	o.Parts(vc.next, func(name, val []byte) bool {
+		if len(s.changes.ops) >= end && len(s.changes.ops) > from {
+			vc.next, hasMore = append(vc.next[:0], name...), true
 			return false
 		}
-		w.changes.element(name, val)
+		s.changes.element(name, val)
 		return true
 	})
-	return more
+	return hasMore
 }
 
 // appendParts appends all parts of a value.
@@ -94,8 +94,8 @@ func sameParts(a, b OrderedObject) (same bool) {
 		return false
 	}
 	a.Parts(nil, func(name, val []byte) bool {
-		copied, there := b.Part(name)
-		same = there && bytes.Equal(val, copied)
+		copied, found := b.Part(name)
+		same = found && bytes.Equal(val, copied)
 		return same
 	})
 	return same

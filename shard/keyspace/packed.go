@@ -29,9 +29,9 @@ func (ks *Keyspace) IsPacked(r data.Ref) bool { return ks.Kind(r) != String && !
 // PutPacked sets the key to a copy of the small collection b, which must not point into the arena. r is the key's
 // current record, or 0. It returns the new record.
 func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry int64) data.Ref {
-	to := ks.put(k, r, tag(kind, Raw), len(b), expiry)
-	copy(ks.Arena.Val(to), b)
-	return to
+	newRef := ks.put(k, r, tag(kind, Raw), len(b), expiry)
+	copy(ks.Arena.Val(newRef), b)
+	return newRef
 }
 
 // EditPacked returns the small collection in record r for modification, with the unused part of its block as spare
@@ -41,7 +41,7 @@ func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 		if ks.journal != nil && !ks.journal.hasRecentEntry(k) {
 			ks.journalKey(k, r)
 		}
-		ks.scratchKey.set(k)
+		ks.scratchKey.copyFrom(k)
 		for _, o := range ks.observers {
 			o.Packed(&ks.scratchKey, ks.Arena.Val(r))
 		}
@@ -71,11 +71,11 @@ func (ks *Keyspace) GrowPacked(b []byte, n int) []byte {
 
 // StorePacked stores b, the modified result of EditPacked, as the value of record r. It returns the new record and its
 // value.
-func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (to data.Ref, val []byte) {
-	if to, val = ks.Arena.Store(r, b); to != r {
-		ks.updateRef(k, r, to, ks.Arena.Expiry(to) != 0)
+func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (newRef data.Ref, val []byte) {
+	if newRef, val = ks.Arena.Store(r, b); newRef != r {
+		ks.updateRef(k, r, newRef, ks.Arena.Expiry(newRef) != 0)
 	}
-	return to, val
+	return newRef, val
 }
 
 // ConvertToObject replaces the small collection in record r with the large value o, and returns the new record. It must
@@ -83,10 +83,10 @@ func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (to data.Ref, val 
 func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
 	ks.Arena.SetTag(r, tag(o.Kind(), linked))
 	volatile := ks.Arena.Expiry(r) != 0
-	to := ks.Arena.Resize(r, numberBytes)
-	ks.updateRef(k, r, to, volatile)
-	binary.LittleEndian.PutUint32(ks.Arena.Val(to), ks.addObject(o, to))
-	return to
+	newRef := ks.Arena.Resize(r, numberBytes)
+	ks.updateRef(k, r, newRef, volatile)
+	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
+	return newRef
 }
 
 // Encoding returns the name that OBJECT ENCODING reports for the collection in record r.

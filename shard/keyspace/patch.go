@@ -49,37 +49,37 @@ func appendPatch(dst, old, new []byte) []byte {
 
 // compare encodes the ranges that the span o of the old value and the span n of the new value have in common.
 func (p *patcher) compare(o, n span, depth int) {
-	if same := commonPrefix(p.old[o.from:o.to], p.new[n.from:n.to]); same > 0 {
-		p.appendCopy(o.from, n.from, same)
-		o.from, n.from = o.from+same, n.from+same
+	if common := commonPrefix(p.old[o.from:o.to], p.new[n.from:n.to]); common > 0 {
+		p.appendCopy(o.from, n.from, common)
+		o.from, n.from = o.from+common, n.from+common
 	}
-	same := commonSuffix(p.old[o.from:o.to], p.new[n.from:n.to])
-	o.to, n.to = o.to-same, n.to-same
+	common := commonSuffix(p.old[o.from:o.to], p.new[n.from:n.to])
+	o.to, n.to = o.to-common, n.to-common
 	if depth > 0 && min(o.len(), n.len()) > anchorBytes {
 		middle := n.from + (min(o.len(), n.len())-anchorBytes)/2
 		oldMiddle := p.locate(o, n, middle)
 		p.compare(span{o.from, oldMiddle}, span{n.from, middle}, depth-1)
 		p.compare(span{oldMiddle, o.to}, span{middle, n.to}, depth-1)
 	}
-	if same > 0 {
-		p.appendCopy(o.to, n.to, same)
+	if common > 0 {
+		p.appendCopy(o.to, n.to, common)
 	}
 }
 
 // locate returns the offset within the span o of the anchor that starts at offset at of the new value. If the anchor is
 // not found, it returns the same relative offset.
 func (p *patcher) locate(o, n span, at int) int {
-	anchor, same, grown := p.new[at:at+anchorBytes], o.from+at-n.from, n.len()-o.len()
-	for _, offset := range [...]int{same, same - grown} {
+	anchor, expected, growth := p.new[at:at+anchorBytes], o.from+at-n.from, n.len()-o.len()
+	for _, offset := range [...]int{expected, expected - growth} {
 		if offset >= o.from && bytes.HasPrefix(p.old[min(offset, o.to):o.to], anchor) {
 			return offset
 		}
 	}
-	from, to := max(same-maxShift-max(grown, 0), o.from), min(same+anchorBytes+maxShift+max(-grown, 0), o.to)
+	from, to := max(expected-maxShift-max(growth, 0), o.from), min(expected+anchorBytes+maxShift+max(-growth, 0), o.to)
 	if i := bytes.Index(p.old[from:to], anchor); i >= 0 {
 		return from + i
 	}
-	return same
+	return expected
 }
 
 // appendCopy encodes the literal bytes up to inNew, followed by a copy of n bytes from offset inOld of the old value.
@@ -112,35 +112,35 @@ func commonSuffix(a, b []byte) (n int) {
 
 // patch applies an opPatch. It does not validate the elements of the result, which would take ten times as long,
 // because the checksum shows that the result equals the sender's value.
-func (m *Import) patch() bool {
-	m.closeCurrent()
-	k, ok := m.key()
-	a, fits := m.attributes()
-	if !ok || !fits {
+func (imp *Import) patch() bool {
+	imp.closeCurrent()
+	k, ok := imp.key()
+	a, attrsOK := imp.attributes()
+	if !ok || !attrsOK {
 		return false
 	}
-	r := m.ks.lookup(&k)
-	if r == 0 || !m.ks.IsPacked(r) || m.ks.Kind(r) != a.kind || a.form != formPacked {
+	r := imp.ks.lookup(&k)
+	if r == 0 || !imp.ks.IsPacked(r) || imp.ks.Kind(r) != a.kind || a.form != formPacked {
 		return false
 	}
-	old := m.ks.Arena.Val(r)
-	size, sum := m.in.index(len(old)+len(m.in.rest)), m.in.number()
-	b := m.ks.GrowPacked(nil, size)
-	for len(b) < size && !m.in.bad {
-		text, from := m.in.text(), m.in.index(len(old))
-		b = append(append(b, text...), old[from:from+m.in.index(len(old)-from)]...)
+	old := imp.ks.Arena.Val(r)
+	size, sum := imp.in.index(len(old)+len(imp.in.rest)), imp.in.number()
+	b := imp.ks.GrowPacked(nil, size)
+	for len(b) < size && !imp.in.failed {
+		text, from := imp.in.text(), imp.in.index(len(old))
+		b = append(append(b, text...), old[from:from+imp.in.index(len(old)-from)]...)
 	}
-	if m.in.bad || size == 0 || len(b) != size || xxh3.Hash(b) != sum {
+	if imp.in.failed || size == 0 || len(b) != size || xxh3.Hash(b) != sum {
 		return false
 	}
-	m.ks.EditPacked(&k, r)
-	r, _ = m.ks.StorePacked(&k, r, b)
-	if m.ks.Arena.Expiry(r) != a.expiry {
-		m.ks.SetExpiry(&k, r, a.expiry)
-		r = m.ks.lookup(&k)
+	imp.ks.EditPacked(&k, r)
+	r, _ = imp.ks.StorePacked(&k, r, b)
+	if imp.ks.Arena.Expiry(r) != a.expiry {
+		imp.ks.SetExpiry(&k, r, a.expiry)
+		r = imp.ks.lookup(&k)
 	}
-	m.ks.Arena.SetClock(r, a.clock)
-	m.keys++
+	imp.ks.Arena.SetClock(r, a.clock)
+	imp.keys++
 	return true
 }
 
@@ -151,9 +151,9 @@ func ReportRepacked(old, ks *Keyspace) {
 		for _, k := range ks.allKeys(db) {
 			var oldKey Key
 			old.KeyInSlot(&oldKey, db, k.Slot, k.Name)
-			was, is := old.lookup(&oldKey), ks.lookup(&k)
-			if was == 0 || old.IsPacked(was) != ks.IsPacked(is) ||
-				ks.IsPacked(is) && !bytes.Equal(old.Arena.Val(was), ks.Arena.Val(is)) {
+			oldRef, newRef := old.lookup(&oldKey), ks.lookup(&k)
+			if oldRef == 0 || old.IsPacked(oldRef) != ks.IsPacked(newRef) ||
+				ks.IsPacked(newRef) && !bytes.Equal(old.Arena.Val(oldRef), ks.Arena.Val(newRef)) {
 				ks.notify(Observer.Key, &k)
 			}
 		}

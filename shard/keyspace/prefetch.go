@@ -30,34 +30,34 @@ type lookup struct {
 }
 
 // Add queues a key for the next Fetch without copying its name. It does nothing if MaxPrefetch keys are already queued.
-func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
-	if a.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys {
+func (p *Prefetcher) Add(ks *Keyspace, db int, keySlot uint16, name []byte) {
+	if p.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys {
 		return
 	}
-	c := &a.list[a.n]
+	c := &p.list[p.n]
 	c.ks = ks
-	ks.KeyInSlot(&c.key, db, in, name)
+	ks.KeyInSlot(&c.key, db, keySlot, name)
 	c.key.PrefetchTable(ks)
-	a.n++
+	p.n++
 }
 
 // AddFirstOp queues the key of the first operation in ops, which imp is about to apply.
-func (a *Prefetcher) AddFirstOp(m *Import, ops []byte) {
-	data.PrefetchSlice(m.puts)
-	data.PrefetchSlice(m.ks.dbs[0].occupied)
-	in, ks := opReader{rest: ops}, m.ks
+func (p *Prefetcher) AddFirstOp(imp *Import, ops []byte) {
+	data.PrefetchSlice(imp.puts)
+	data.PrefetchSlice(imp.ks.dbs[0].occupied)
+	in, ks := opReader{rest: ops}, imp.ks
 	if op := in.byte(); op != opPut && op != opDelete && op != opOpen && op != opExpire && op != opPatch {
 		return
 	}
 	db, name := in.index(Databases-1), in.text()
-	if of := slot.Of(name); !in.bad && int(of) >= ks.first && int(of) < ks.first+ks.count {
-		a.Add(ks, db, of, name)
+	if keySlot := slot.Of(name); !in.failed && int(keySlot) >= ks.first && int(keySlot) < ks.first+ks.count {
+		p.Add(ks, db, keySlot, name)
 	}
 }
 
 // Fetch starts loading the memory that lookups of the queued keys will read, and empties the queue.
-func (a *Prefetcher) Fetch() {
-	list := a.list[:a.n]
+func (p *Prefetcher) Fetch() {
+	list := p.list[:p.n]
 	if len(list) > 1 {
 		for i := range list {
 			list[i].ks.PrefetchGroup(&list[i].key)
@@ -70,7 +70,7 @@ func (a *Prefetcher) Fetch() {
 		}
 	}
 	clear(list) // the names point into the caller's memory
-	a.n = 0
+	p.n = 0
 }
 
 // PrefetchFields starts loading the fields of the keyspace that every command reads, including those that PrefetchTable

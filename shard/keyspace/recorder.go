@@ -37,16 +37,16 @@ type touchedKey struct {
 
 // keyChanges describes the changes to one key since the last record.
 type keyChanges struct {
-	key      Key // owns the memory of its name
-	whole    bool
-	expiry   bool
-	from, to int       // the changed byte range of a string, if to > 0
-	before   span      // range of Recorder.oldValues that holds the old small collection, if it will be patched
-	elements nameQueue // changed elements of a table
-	edits    [][]byte  // operations on a list
-	object   Object    // the value to which elements or edits apply
-	locked   bool      // the changes belong to a running saga
-	written  bool      // writeKey has already written the changes
+	key       Key // owns the memory of its name
+	fullValue bool
+	expiry    bool
+	from, to  int       // the changed byte range of a string, if to > 0
+	before    span      // range of Recorder.oldValues that holds the old small collection, if it will be patched
+	elements  nameQueue // changed elements of a table
+	edits     [][]byte  // operations on a list
+	object    Object    // the value to which elements or edits apply
+	locked    bool      // the changes belong to a running saga
+	written   bool      // writeKey has already written the changes
 }
 
 // NewRecorder starts recording the changes to ks. The first record contains all of its current data.
@@ -99,11 +99,11 @@ func (r *Recorder) EachTouched(f func(k *Key)) {
 // writePending writes the operations for all touched keys. It skips keys that belong to a running saga, unless that
 // saga holds the lock on all keys.
 func (r *Recorder) writePending() {
-	kept, all := 0, r.locked == nil || r.locked(nil)
+	kept, includeLocked := 0, r.locked == nil || r.locked(nil)
 	for i := range r.touched {
 		switch t := &r.touched[i]; {
 		case t.written:
-		case t.locked && !all:
+		case t.locked && !includeLocked:
 			r.touched[kept], *t = *t, r.touched[kept]
 			kept++
 		default:
@@ -152,8 +152,8 @@ func (r *Recorder) estimatePending() int {
 			continue
 		}
 		r.pendingBytes += partOverheadBytes + t.to - t.from
-		if at := r.ks.lookup(&t.key); t.whole && at != 0 {
-			r.pendingBytes += int(r.ks.MemBytes(at))
+		if ref := r.ks.lookup(&t.key); t.fullValue && ref != 0 {
+			r.pendingBytes += int(r.ks.MemBytes(ref))
 		}
 	}
 	return r.pendingBytes
@@ -205,21 +205,21 @@ func (r *Recorder) touch(k *Key) *keyChanges {
 		r.touched = append(r.touched, keyChanges{})
 	}
 	t := &r.touched[n]
-	t.key.set(k)
+	t.key.copyFrom(k)
 	t.locked = r.locked != nil && r.locked(k)
 	r.index(n)
 	return t
 }
 
 // Key implements Observer.
-func (r *Recorder) Key(k *Key) { r.touch(k).whole = true }
+func (r *Recorder) Key(k *Key) { r.touch(k).fullValue = true }
 
 // Packed implements Observer.
 func (r *Recorder) Packed(k *Key, before []byte) {
 	switch t := r.touch(k); {
-	case t.whole, t.before.to > 0:
+	case t.fullValue, t.before.to > 0:
 	case r.PatchFrom == 0 || len(before) < r.PatchFrom:
-		t.whole = true
+		t.fullValue = true
 	default:
 		t.before = span{len(r.oldValues), len(r.oldValues) + len(before)}
 		r.oldValues = append(r.oldValues, before...)
@@ -246,12 +246,12 @@ func (r *Recorder) Renamed(from, to *Key) {
 }
 
 // objectChanges returns the pending changes to the key's large value, or nil if the whole value will be written.
-func (r *Recorder) objectChanges(k *Key, of Object) *keyChanges {
+func (r *Recorder) objectChanges(k *Key, obj Object) *keyChanges {
 	t := r.touch(k)
-	if t.whole = t.whole || t.before.to > 0 || t.object != nil && t.object != of; t.whole {
+	if t.fullValue = t.fullValue || t.before.to > 0 || t.object != nil && t.object != obj; t.fullValue {
 		return nil
 	}
-	t.object = of
+	t.object = obj
 	return t
 }
 
@@ -262,45 +262,45 @@ func (t *keyChanges) edit(op []byte) int {
 }
 
 // Element implements Observer.
-func (r *Recorder) Element(k *Key, of TableObject, _ uint64, name []byte) {
-	if t := r.objectChanges(k, of); t != nil && t.elements.add(name) {
+func (r *Recorder) Element(k *Key, obj TableObject, _ uint64, name []byte) {
+	if t := r.objectChanges(k, obj); t != nil && t.elements.add(name) {
 		r.pendingBytes += partOverheadBytes + len(name)
 	}
 }
 
 // Inserted implements Observer.
-func (r *Recorder) Inserted(k *Key, of ListObject, i int, val []byte) {
-	if t := r.objectChanges(k, of); t != nil {
+func (r *Recorder) Inserted(k *Key, obj ListObject, i int, val []byte) {
+	if t := r.objectChanges(k, obj); t != nil {
 		r.pendingBytes += t.edit(appendText(binary.AppendUvarint([]byte{opInsert}, uint64(i)), val))
 	}
 }
 
 // Removed implements Observer.
-func (r *Recorder) Removed(k *Key, of ListObject, i, n int) {
-	if t := r.objectChanges(k, of); t != nil {
+func (r *Recorder) Removed(k *Key, obj ListObject, i, n int) {
+	if t := r.objectChanges(k, obj); t != nil {
 		r.pendingBytes += t.edit(binary.AppendUvarint(binary.AppendUvarint([]byte{opRemove}, uint64(i)), uint64(n)))
 	}
 }
 
 // Replaced implements Observer.
-func (r *Recorder) Replaced(k *Key, of ListObject, i int, val []byte) {
-	if t := r.objectChanges(k, of); t != nil {
+func (r *Recorder) Replaced(k *Key, obj ListObject, i int, val []byte) {
+	if t := r.objectChanges(k, obj); t != nil {
 		r.pendingBytes += t.edit(appendText(binary.AppendUvarint([]byte{opReplace}, uint64(i)), val))
 	}
 }
 
 // Flushed implements Observer.
 func (r *Recorder) Flushed(db int) {
-	at := identityMapping
-	at[db] = emptyDB
-	r.remapDatabases(at)
+	mapping := identityMapping
+	mapping[db] = emptyDB
+	r.remapDatabases(mapping)
 }
 
 // Swapped implements Observer.
 func (r *Recorder) Swapped(a, b int) {
-	at := identityMapping
-	at[a], at[b] = at[b], at[a]
-	r.remapDatabases(at)
+	mapping := identityMapping
+	mapping[a], mapping[b] = mapping[b], mapping[a]
+	r.remapDatabases(mapping)
 }
 
 // identityMapping is the argument of an opDatabases that changes nothing.
@@ -311,37 +311,37 @@ var identityMapping = func() (all [Databases]byte) {
 	return all
 }()
 
-func (r *Recorder) remapDatabases(at [Databases]byte) {
+func (r *Recorder) remapDatabases(mapping [Databases]byte) {
 	r.writePending()
-	r.ops = append(append(r.ops, opDatabases), at[:]...)
+	r.ops = append(append(r.ops, opDatabases), mapping[:]...)
 }
 
 // write writes the operations that bring a key in the copy up to date.
 func (r *Recorder) write(t *keyChanges) {
 	ks := r.ks
-	at := ks.lookup(&t.key)
+	ref := ks.lookup(&t.key)
 	switch {
-	case at == 0:
+	case ref == 0:
 		r.appendHeader(opDelete, &t.key)
-	case r.postpone != nil && r.postpone(t, at):
-	case t.whole, t.object != nil && ks.Object(at) != t.object, t.to > 0 && ks.IsInt(at),
-		t.before.to > 0 && !ks.IsPacked(at):
-		r.put(&t.key, at)
+	case r.postpone != nil && r.postpone(t, ref):
+	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, t.to > 0 && ks.IsInt(ref),
+		t.before.to > 0 && !ks.IsPacked(ref):
+		r.put(&t.key, ref)
 	case t.before.to > 0:
 		r.appendHeader(opPatch, &t.key)
-		r.ops = appendPatch(ks.appendAttributes(r.ops, at), r.oldValues[t.before.from:t.before.to], ks.Arena.Val(at))
+		r.ops = appendPatch(ks.appendAttributes(r.ops, ref), r.oldValues[t.before.from:t.before.to], ks.Arena.Val(ref))
 	case t.object == nil && t.to == 0:
 		r.appendHeader(opExpire, &t.key)
-		r.ops = binary.AppendUvarint(r.ops, uint64(ks.Arena.Expiry(at)))
+		r.ops = binary.AppendUvarint(r.ops, uint64(ks.Arena.Expiry(ref)))
 	default:
-		r.writeParts(t, at)
+		r.writeParts(t, ref)
 	}
 }
 
 // writeParts writes the changed parts of a large value or a string.
-func (r *Recorder) writeParts(t *keyChanges, at data.Ref) {
+func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 	ks := r.ks
-	r.open(&t.key, at, 0)
+	r.open(&t.key, ref, 0)
 	switch o := t.object.(type) {
 	case ListObject:
 		for _, op := range t.edits {
@@ -359,7 +359,7 @@ func (r *Recorder) writeParts(t *keyChanges, at data.Ref) {
 			}
 		}
 	default:
-		val := ks.Arena.Val(at)
+		val := ks.Arena.Val(ref)
 		r.ops = binary.AppendUvarint(append(r.ops, opBytes), uint64(t.from))
 		r.ops = appendText(r.ops, val[min(t.from, len(val)):min(t.to, len(val))])
 	}

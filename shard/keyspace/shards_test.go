@@ -14,9 +14,9 @@ import (
 // TestManyShardsTakeLittleMore compares the arena memory that a small data set needs in 256 shards and in 16.
 func TestManyShardsTakeLittleMore(t *testing.T) {
 	slowtest.Skip(t)
-	const spare = 16 << 10 // allowed overhead per shard, in bytes
+	const overhead = 16 << 10 // allowed overhead per shard, in bytes
 	value := strings.Repeat("x", 4000)
-	resident := func(shards, keys, least, most int) (bytes int64) {
+	resident := func(shards, keys, minSize, maxSize int) (bytes int64) {
 		all := make([]*keyspace.Keyspace, shards)
 		for i := range all {
 			all[i] = keyspace.New(i*slot.Count/shards, slot.Count/shards, 7)
@@ -25,22 +25,22 @@ func TestManyShardsTakeLittleMore(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(1, 2))
 		for i := range keys {
 			name := fmt.Sprintf("key:%d", i)
-			put(all[int(slot.Of([]byte(name)))*shards/slot.Count], 0, name, value[:least+rnd.IntN(most-least+1)], 0)
+			put(all[int(slot.Of([]byte(name)))*shards/slot.Count], 0, name, value[:minSize+rnd.IntN(maxSize-minSize+1)], 0)
 		}
 		for _, ks := range all {
 			bytes += ks.Arena.Resident()
 		}
 		return bytes
 	}
-	for _, c := range []struct{ keys, least, most int }{
+	for _, c := range []struct{ keys, minSize, maxSize int }{
 		{1000, 1, 4000}, {10_000, 1, 4000}, {10_000, 1, 200}, {10_000, 32, 32},
 	} {
-		few, many := resident(16, c.keys, c.least, c.most), resident(256, c.keys, c.least, c.most)
+		few, many := resident(16, c.keys, c.minSize, c.maxSize), resident(256, c.keys, c.minSize, c.maxSize)
 		t.Logf("%d keys of %d to %d bytes: %d KiB in 16 shards, %d KiB in 256",
-			c.keys, c.least, c.most, few>>10, many>>10)
-		if allowed := few*3/2 + 256*spare; many > allowed {
+			c.keys, c.minSize, c.maxSize, few>>10, many>>10)
+		if allowed := few*3/2 + 256*overhead; many > allowed {
 			t.Errorf("%d keys of %d to %d bytes take %d bytes in 16 shards and %d in 256, want at most %d",
-				c.keys, c.least, c.most, few, many, allowed)
+				c.keys, c.minSize, c.maxSize, few, many, allowed)
 		}
 	}
 }

@@ -65,58 +65,58 @@ func NewSnapshotScan(ks *Keyspace, locked func(k *Key) bool) *SnapshotScan {
 	if locked == nil {
 		locked = func(*Key) bool { return false }
 	}
-	w := &SnapshotScan{ks: ks, locked: locked, changes: NewDetachedRecorder(ks)}
-	w.changes.locked = locked
-	w.changes.postpone = w.postpone
-	for db := range w.dbs {
-		w.dbs[db] = &cursor{}
+	s := &SnapshotScan{ks: ks, locked: locked, changes: NewDetachedRecorder(ks)}
+	s.changes.locked = locked
+	s.changes.postpone = s.postpone
+	for db := range s.dbs {
+		s.dbs[db] = &cursor{}
 	}
-	w.stopObserving = ks.Observe(scanObserver{w})
-	return w
+	s.stopObserving = ks.Observe(scanObserver{s})
+	return s
 }
 
 // Close stops the scan.
-func (w *SnapshotScan) Close() { w.stopObserving() }
+func (s *SnapshotScan) Close() { s.stopObserving() }
 
 // CommandDone must be called after each command. It limits the memory used to track changes.
-func (w *SnapshotScan) CommandDone() {
-	if w.changes.estimatePending() > maxPendingBytes {
-		w.changes.writePending()
+func (s *SnapshotScan) CommandDone() {
+	if s.changes.estimatePending() > maxPendingBytes {
+		s.changes.writePending()
 	}
 }
 
 // KeyUnlocked must be called for each key that a saga had locked when the saga ends, before another saga can change the
 // key. This ensures that a key is copied even if some saga always holds it.
-func (w *SnapshotScan) KeyUnlocked(k *Key) {
-	w.changes.writeKey(k, true)
-	d := w.dbs[k.DB]
+func (s *SnapshotScan) KeyUnlocked(k *Key) {
+	s.changes.writeKey(k, true)
+	d := s.dbs[k.DB]
 	if _, isPending := d.locked[string(k.Name)]; isPending {
 		delete(d.locked, string(k.Name))
-		w.copyKey(k)
+		s.copyKey(k)
 	}
-	if w.blocked && w.inValue(k) {
-		w.blocked = false
-		for end := len(w.changes.ops) + largeValueBytes; w.value != nil && len(w.changes.ops) < end; {
-			w.scanValue(end)
+	if s.blocked && s.inValue(k) {
+		s.blocked = false
+		for end := len(s.changes.ops) + largeValueBytes; s.value != nil && len(s.changes.ops) < end; {
+			s.scanValue(end)
 		}
 	}
 }
 
 // PendingBytes returns the approximate size of the changes that Next has not returned yet.
-func (w *SnapshotScan) PendingBytes() int { return len(w.changes.ops) + w.changes.estimatePending() }
+func (s *SnapshotScan) PendingBytes() int { return len(s.changes.ops) + s.changes.estimatePending() }
 
 // Sent returns the number of keys copied. A large value counts again each time that it is copied.
-func (w *SnapshotScan) Sent() int { return w.sent }
+func (s *SnapshotScan) Sent() int { return s.sent }
 
 // Remaining estimates the number of keys still to be copied. When it returns 0, only changes remain.
-func (w *SnapshotScan) Remaining() (n int) {
-	for db, d := range w.dbs {
+func (s *SnapshotScan) Remaining() (n int) {
+	for db, d := range s.dbs {
 		n += d.pending.len() + len(d.locked)
-		if d.pos < w.ks.scanEnd() && w.ks.Len(db) > 0 {
-			n += max(w.ks.Len(db)-d.visited, 1)
+		if d.pos < s.ks.scanEnd() && s.ks.Len(db) > 0 {
+			n += max(s.ks.Len(db)-d.visited, 1)
 		}
 	}
-	if w.value != nil {
+	if s.value != nil {
 		n++
 	}
 	return n
@@ -124,13 +124,13 @@ func (w *SnapshotScan) Remaining() (n int) {
 
 // Generation returns 0 until the scan has passed all keys. After that it returns a nonzero number that changes whenever
 // a flush has made the scan restart.
-func (w *SnapshotScan) Generation() uint64 {
-	for _, d := range w.dbs {
-		if d.pos < w.ks.scanEnd() {
+func (s *SnapshotScan) Generation() uint64 {
+	for _, d := range s.dbs {
+		if d.pos < s.ks.scanEnd() {
 			return 0
 		}
 	}
-	return 1 + w.flushes
+	return 1 + s.flushes
 }
 
 // Next returns the operations for all changes since the last call, followed by those for the next keys of the scan. It
@@ -140,63 +140,63 @@ func (w *SnapshotScan) Generation() uint64 {
 // frozen means that the keyspace will not change before the scan ends, in which case Next also copies the large values
 // that have changed too often. hasMore reports whether another call would make progress now, that is, whether the scan
 // is unfinished and not blocked by sagas.
-func (w *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, more bool) {
-	if w.locked(nil) {
+func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore bool) {
+	if s.locked(nil) {
 		return nil, false
 	}
-	for _, d := range w.dbs {
+	for _, d := range s.dbs {
 		for frozen && d.deferred.len() > 0 {
 			d.pending.add(d.deferred.pop())
 		}
 	}
-	r := w.changes
+	r := s.changes
 	r.writePending()
 	end := len(r.ops) + min(max(targetBytes, len(r.ops)), maxInlineCopyBytes)
-	more = true
-	for i := 0; more && i < maxBatches && len(r.ops) < end; i++ {
-		more = w.step(end)
+	hasMore = true
+	for i := 0; hasMore && i < maxBatches && len(r.ops) < end; i++ {
+		hasMore = s.step(end)
 	}
-	ops, r.ops = r.ops, w.spare[:0]
-	if w.spare = ops; cap(ops) > 4*maxInlineCopyBytes {
-		w.spare = nil
+	ops, r.ops = r.ops, s.spare[:0]
+	if s.spare = ops; cap(ops) > 4*maxInlineCopyBytes {
+		s.spare = nil
 	}
-	return ops, more
+	return ops, hasMore
 }
 
 // Finish copies everything that remains and reports whether the copy is now consistent. The copy is inconsistent while
 // sagas hold keys that the scan has not copied. The keyspace must not change during the call. write receives the
 // operations, which are valid only while it runs. Finish takes a long time if much remains; see Remaining and
 // PendingBytes.
-func (w *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
+func (s *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
 	for {
-		ops, more := w.Next(maxInlineCopyBytes, true)
+		ops, hasMore := s.Next(maxInlineCopyBytes, true)
 		if len(ops) > 0 {
 			write(ops)
-		} else if !more {
-			return w.Remaining() == 0 && !w.locked(nil)
+		} else if !hasMore {
+			return s.Remaining() == 0 && !s.locked(nil)
 		}
 	}
 }
 
 // step copies the next piece. It returns false if there is nothing to copy right now.
-func (w *SnapshotScan) step(end int) bool {
-	if w.value != nil {
-		if w.blocked = w.locked(&w.value.key); !w.blocked {
-			w.scanValue(end)
+func (s *SnapshotScan) step(end int) bool {
+	if s.value != nil {
+		if s.blocked = s.locked(&s.value.key); !s.blocked {
+			s.scanValue(end)
 			return true
 		}
 	}
-	for db, d := range w.dbs {
-		if w.value == nil && d.pending.len() > 0 {
+	for db, d := range s.dbs {
+		if s.value == nil && d.pending.len() > 0 {
 			var k Key
-			w.ks.Key(&k, db, bytes.Clone(d.pending.pop()))
-			w.copyKey(&k)
+			s.ks.Key(&k, db, bytes.Clone(d.pending.pop()))
+			s.copyKey(&k)
 			return true
 		}
 	}
-	for db, d := range w.dbs {
-		if d.pos < w.ks.scanEnd() {
-			w.read(db, d, end)
+	for db, d := range s.dbs {
+		if d.pos < s.ks.scanEnd() {
+			s.read(db, d, end)
 			return true
 		}
 	}
@@ -205,31 +205,31 @@ func (w *SnapshotScan) step(end int) bool {
 
 // read advances the cursor over the next keys of a database and copies them, until the operation buffer reaches roughly
 // the length end. Keys that are large or no longer fit become pending.
-func (w *SnapshotScan) read(db int, d *cursor, end int) {
-	r := w.changes
+func (s *SnapshotScan) read(db int, d *cursor, end int) {
+	r := s.changes
 	before := len(r.ops)
-	w.refs = w.refs[:0]
-	d.pos = w.ks.dbs[db].scan(w.ks, d.pos, min(scanBatch, 1+(end-before)/max(w.avgKeyBytes, 1)), func(r data.Ref) {
-		w.refs = append(w.refs, r)
+	s.refs = s.refs[:0]
+	d.pos = s.ks.dbs[db].scan(s.ks, d.pos, min(scanBatch, 1+(end-before)/max(s.avgKeyBytes, 1)), func(r data.Ref) {
+		s.refs = append(s.refs, r)
 	})
-	d.visited += len(w.refs)
-	for _, at := range w.refs {
-		k := Key{Name: w.ks.Arena.Key(at), DB: uint8(db)}
+	d.visited += len(s.refs)
+	for _, ref := range s.refs {
+		k := Key{Name: s.ks.Arena.Key(ref), DB: uint8(db)}
 		switch {
-		case w.exceeds(largeValueBytes, at) || len(r.ops) > end+maxInlineCopyBytes:
+		case s.exceeds(largeValueBytes, ref) || len(r.ops) > end+maxInlineCopyBytes:
 			d.pending.add(k.Name)
-		case w.deferIfLocked(d, &k):
+		case s.deferIfLocked(d, &k):
 		default:
-			r.put(&k, at)
-			w.sent++
+			r.put(&k, ref)
+			s.sent++
 		}
 	}
-	w.avgKeyBytes = (len(r.ops) - before) / max(len(w.refs), 1)
+	s.avgKeyBytes = (len(r.ops) - before) / max(len(s.refs), 1)
 }
 
 // deferIfLocked reports whether a saga holds the key and, if so, postpones the key until that saga ends.
-func (w *SnapshotScan) deferIfLocked(d *cursor, k *Key) bool {
-	if !w.locked(k) {
+func (s *SnapshotScan) deferIfLocked(d *cursor, k *Key) bool {
+	if !s.locked(k) {
 		return false
 	}
 	if d.locked == nil {
@@ -240,39 +240,39 @@ func (w *SnapshotScan) deferIfLocked(d *cursor, k *Key) bool {
 }
 
 // copyKey copies the current value of a pending key.
-func (w *SnapshotScan) copyKey(k *Key) {
-	d := w.dbs[k.DB]
-	switch r := w.ks.lookup(k); {
-	case w.deferIfLocked(d, k):
+func (s *SnapshotScan) copyKey(k *Key) {
+	d := s.dbs[k.DB]
+	switch r := s.ks.lookup(k); {
+	case s.deferIfLocked(d, k):
 	case r == 0:
-		w.changes.appendHeader(opDelete, k)
-	case !w.exceeds(largeValueBytes, r):
-		w.changes.put(k, r)
-		w.sent++
-	case w.value == nil:
-		w.value = newValueCursor(w.ks, k.clone(), r)
+		s.changes.appendHeader(opDelete, k)
+	case !s.exceeds(largeValueBytes, r):
+		s.changes.put(k, r)
+		s.sent++
+	case s.value == nil:
+		s.value = newValueCursor(s.ks, k.clone(), r)
 	default:
 		d.pending.add(k.Name)
 	}
 }
 
 // exceeds reports whether the value of record r is larger than the given size and can be copied in pieces.
-func (w *SnapshotScan) exceeds(bytes int, r data.Ref) bool {
-	if o := w.ks.Object(r); o != nil {
+func (s *SnapshotScan) exceeds(bytes int, r data.Ref) bool {
+	if o := s.ks.Object(r); o != nil {
 		return o.MemBytes() > int64(bytes)
 	}
-	return !w.ks.IsPacked(r) && len(w.ks.Arena.Val(r)) > bytes
+	return !s.ks.IsPacked(r) && len(s.ks.Arena.Val(r)) > bytes
 }
 
 // postpone makes a key pending if its change is too large to copy in one go, and reports whether it did.
-func (w *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
-	if t.to-t.from <= maxInlineCopyBytes && !(t.whole && w.exceeds(maxInlineCopyBytes, r)) {
+func (s *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
+	if t.to-t.from <= maxInlineCopyBytes && !(t.fullValue && s.exceeds(maxInlineCopyBytes, r)) {
 		return false
 	}
-	if w.inValue(&t.key) {
-		w.value = nil
+	if s.inValue(&t.key) {
+		s.value = nil
 	}
-	d, name := w.dbs[t.key.DB], t.key.Name
+	d, name := s.dbs[t.key.DB], t.key.Name
 	if d.retries == nil {
 		d.retries = map[string]int{}
 	}
@@ -285,14 +285,14 @@ func (w *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
 }
 
 // copied reports whether the scan has copied the key, in which case changes to it must be recorded.
-func (w *SnapshotScan) copied(k *Key) bool {
-	d := w.dbs[k.DB]
+func (s *SnapshotScan) copied(k *Key) bool {
+	d := s.dbs[k.DB]
 	_, locked := d.locked[string(k.Name)]
 	return k.position() < d.pos && !locked && !d.pending.has(k.Name) && !d.deferred.has(k.Name)
 }
 
 // inValue reports whether the cursor is inside the key's value.
-func (w *SnapshotScan) inValue(k *Key) bool {
-	return w.value != nil && w.value.key.Hash == k.Hash && w.value.key.DB == k.DB &&
-		bytes.Equal(w.value.key.Name, k.Name)
+func (s *SnapshotScan) inValue(k *Key) bool {
+	return s.value != nil && s.value.key.Hash == k.Hash && s.value.key.DB == k.DB &&
+		bytes.Equal(s.value.key.Name, k.Name)
 }

@@ -12,131 +12,131 @@ var _ Observer = scanObserver{}
 
 // mustRecord reports whether a change that is about to be made to k must be recorded. If the change belongs to a saga,
 // earlier changes to the key are written first, because they must not wait for the saga to end.
-func (w scanObserver) mustRecord(k *Key) bool {
-	if !w.copied(k) {
+func (s scanObserver) mustRecord(k *Key) bool {
+	if !s.copied(k) {
 		return false
 	}
-	if w.locked(k) {
-		w.changes.writeKey(k, false)
+	if s.locked(k) {
+		s.changes.writeKey(k, false)
 	}
-	return w.copied(k)
+	return s.copied(k)
 }
 
 // Key implements Observer.
-func (w scanObserver) Key(k *Key) {
-	if !w.mustRecord(k) {
+func (s scanObserver) Key(k *Key) {
+	if !s.mustRecord(k) {
 		return
 	}
-	if w.inValue(k) {
-		w.value = nil // the value is about to be replaced
+	if s.inValue(k) {
+		s.value = nil // the value is about to be replaced
 	}
-	w.changes.Key(k)
+	s.changes.Key(k)
 }
 
 // Packed implements Observer.
-func (w scanObserver) Packed(k *Key, _ []byte) { w.Key(k) }
+func (s scanObserver) Packed(k *Key, _ []byte) { s.Key(k) }
 
 // Expiry implements Observer. While the cursor is inside the key's value, the change needs no record, because every
 // piece carries the current expiry.
-func (w scanObserver) Expiry(k *Key) {
-	if w.mustRecord(k) && !w.inValue(k) {
-		w.changes.Expiry(k)
+func (s scanObserver) Expiry(k *Key) {
+	if s.mustRecord(k) && !s.inValue(k) {
+		s.changes.Expiry(k)
 	}
 }
 
 // Bytes implements Observer.
-func (w scanObserver) Bytes(k *Key, from, to int) {
-	if !w.mustRecord(k) {
+func (s scanObserver) Bytes(k *Key, from, to int) {
+	if !s.mustRecord(k) {
 		return
 	}
-	if w.inValue(k) {
-		if from >= w.value.at {
+	if s.inValue(k) {
+		if from >= s.value.offset {
 			return
 		}
-		to = min(to, w.value.at)
+		to = min(to, s.value.offset)
 	}
-	w.changes.Bytes(k, from, to)
+	s.changes.Bytes(k, from, to)
 }
 
 // Renamed implements Observer. The copy can replay the rename only if it already has the key's current value.
-func (w scanObserver) Renamed(from, to *Key) {
-	w.changes.writePending() // determines which keys are pending
-	if w.mustRecord(from) && w.mustRecord(to) && !w.inValue(from) && !w.locked(from) && !w.locked(to) {
-		w.changes.Renamed(from, to)
+func (s scanObserver) Renamed(from, to *Key) {
+	s.changes.writePending() // determines which keys are pending
+	if s.mustRecord(from) && s.mustRecord(to) && !s.inValue(from) && !s.locked(from) && !s.locked(to) {
+		s.changes.Renamed(from, to)
 		return
 	}
-	w.Key(from)
-	w.Key(to)
+	s.Key(from)
+	s.Key(to)
 }
 
 // Element implements Observer.
-func (w scanObserver) Element(k *Key, of TableObject, h uint64, name []byte) {
-	if w.mustRecord(k) && (!w.inValue(k) || scanPosition(h) < w.value.pos) {
-		w.changes.Element(k, of, h, name)
+func (s scanObserver) Element(k *Key, obj TableObject, h uint64, name []byte) {
+	if s.mustRecord(k) && (!s.inValue(k) || scanPosition(h) < s.value.pos) {
+		s.changes.Element(k, obj, h, name)
 	}
 }
 
 // Inserted implements Observer.
-func (w scanObserver) Inserted(k *Key, of ListObject, i int, val []byte) {
-	if !w.mustRecord(k) {
+func (s scanObserver) Inserted(k *Key, obj ListObject, i int, val []byte) {
+	if !s.mustRecord(k) {
 		return
 	}
-	if w.inValue(k) {
-		if i >= w.value.at {
+	if s.inValue(k) {
+		if i >= s.value.offset {
 			return
 		}
-		w.value.at++
+		s.value.offset++
 	}
-	w.changes.Inserted(k, of, i, val)
+	s.changes.Inserted(k, obj, i, val)
 }
 
 // Removed implements Observer.
-func (w scanObserver) Removed(k *Key, of ListObject, i, n int) {
-	if !w.mustRecord(k) {
+func (s scanObserver) Removed(k *Key, obj ListObject, i, n int) {
+	if !s.mustRecord(k) {
 		return
 	}
-	if w.inValue(k) {
-		if n = min(i+n, w.value.at) - i; n <= 0 {
+	if s.inValue(k) {
+		if n = min(i+n, s.value.offset) - i; n <= 0 {
 			return
 		}
-		w.value.at -= n
+		s.value.offset -= n
 	}
-	w.changes.Removed(k, of, i, n)
+	s.changes.Removed(k, obj, i, n)
 }
 
 // Replaced implements Observer.
-func (w scanObserver) Replaced(k *Key, of ListObject, i int, val []byte) {
-	if w.mustRecord(k) && (!w.inValue(k) || i < w.value.at) {
-		w.changes.Replaced(k, of, i, val)
+func (s scanObserver) Replaced(k *Key, obj ListObject, i int, val []byte) {
+	if s.mustRecord(k) && (!s.inValue(k) || i < s.value.offset) {
+		s.changes.Replaced(k, obj, i, val)
 	}
 }
 
 // Flushed implements Observer. The scan of that database starts over.
-func (w scanObserver) Flushed(db int) {
-	w.changes.Flushed(db)
-	w.dbs[db] = &cursor{}
-	w.flushes++
-	if w.value != nil && int(w.value.key.DB) == db {
-		w.value = nil
+func (s scanObserver) Flushed(db int) {
+	s.changes.Flushed(db)
+	s.dbs[db] = &cursor{}
+	s.flushes++
+	if s.value != nil && int(s.value.key.DB) == db {
+		s.value = nil
 	}
 }
 
 // Swapped implements Observer. The saga that swaps holds the lock on all keys, so no other saga holds any.
-func (w scanObserver) Swapped(a, b int) {
-	w.changes.Swapped(a, b)
-	w.dbs[a], w.dbs[b] = w.dbs[b], w.dbs[a]
-	for _, d := range []*cursor{w.dbs[a], w.dbs[b]} {
+func (s scanObserver) Swapped(a, b int) {
+	s.changes.Swapped(a, b)
+	s.dbs[a], s.dbs[b] = s.dbs[b], s.dbs[a]
+	for _, d := range []*cursor{s.dbs[a], s.dbs[b]} {
 		for _, name := range slices.Sorted(maps.Keys(d.locked)) {
 			d.pending.add([]byte(name))
 		}
 		d.locked = nil
 	}
-	if w.value != nil {
-		switch int(w.value.key.DB) {
+	if s.value != nil {
+		switch int(s.value.key.DB) {
 		case a:
-			w.value.key.DB = uint8(b)
+			s.value.key.DB = uint8(b)
 		case b:
-			w.value.key.DB = uint8(a)
+			s.value.key.DB = uint8(a)
 		}
 	}
 }

@@ -11,7 +11,7 @@ type valueCursor struct {
 	key     Key    // owns the memory of its name
 	destKey *Key   // the key to use in the copy, if it differs
 	started bool   // part of the value has been copied
-	at      int    // number of list elements or string bytes copied
+	offset  int    // number of list elements or string bytes copied
 	pos     uint64 // table elements before this scan position have been copied
 	next    []byte // parts of an OrderedObject before this name have been copied
 	batch   int    // number of table elements that take about largeValueBytes
@@ -20,61 +20,61 @@ type valueCursor struct {
 func scanPosition(h uint64) uint64 { return h >> (64 - data.ScanBits) }
 
 func newValueCursor(ks *Keyspace, k Key, r data.Ref) *valueCursor {
-	in := &valueCursor{key: k}
+	vc := &valueCursor{key: k}
 	if o := ks.Object(r); o != nil {
-		in.batch = min(scanBatch, 1+largeValueBytes*o.Len()/int(o.MemBytes()))
+		vc.batch = min(scanBatch, 1+largeValueBytes*o.Len()/int(o.MemBytes()))
 	}
-	return in
+	return vc
 }
 
 // scanValue copies the next piece of a large value, until the operation buffer reaches the length end. Each piece
 // starts with the key and its expiry.
-func (w *SnapshotScan) scanValue(end int) {
-	in, r, more := w.value, w.changes, false
-	at := w.ks.lookup(&in.key)
+func (s *SnapshotScan) scanValue(end int) {
+	vc, r, hasMore := s.value, s.changes, false
+	ref := s.ks.lookup(&vc.key)
 	fresh := byte(1)
-	if in.started {
+	if vc.started {
 		fresh = 0
 	}
-	as := &in.key
-	if in.destKey != nil {
-		as = in.destKey
+	destKey := &vc.key
+	if vc.destKey != nil {
+		destKey = vc.destKey
 	}
-	r.open(as, at, fresh)
-	in.started = true
-	switch o := w.ks.Object(at).(type) {
+	r.open(destKey, ref, fresh)
+	vc.started = true
+	switch o := s.ks.Object(ref).(type) {
 	case ListObject:
-		o.Items(in.at, func(text []byte) bool {
+		o.Items(vc.offset, func(text []byte) bool {
 			r.ops = appendText(append(r.ops, opItem), text)
-			in.at++
+			vc.offset++
 			return len(r.ops) < end
 		})
-		more = in.at < o.Len()
+		hasMore = vc.offset < o.Len()
 	case OrderedObject:
-		more = w.readParts(o, end)
+		hasMore = s.readParts(o, end)
 	case TableObject:
-		more = w.readElements(o)
+		hasMore = s.readElements(o)
 	default:
-		val := w.ks.Arena.Val(at)
-		part := val[in.at:min(in.at+largeValueBytes, len(val))]
-		r.ops = appendText(binary.AppendUvarint(append(r.ops, opBytes), uint64(in.at)), part)
-		in.at += len(part)
-		more = in.at < len(val)
+		val := s.ks.Arena.Val(ref)
+		part := val[vc.offset:min(vc.offset+largeValueBytes, len(val))]
+		r.ops = appendText(binary.AppendUvarint(append(r.ops, opBytes), uint64(vc.offset)), part)
+		vc.offset += len(part)
+		hasMore = vc.offset < len(val)
 	}
-	if !more {
-		w.value = nil
-		w.sent++
+	if !hasMore {
+		s.value = nil
+		s.sent++
 	}
 }
 
 // readElements copies the next elements of a table and reports whether more remain.
-func (w *SnapshotScan) readElements(o TableObject) (more bool) {
-	in, a := w.value, w.ks.Arena
-	w.refs = w.refs[:0]
-	next, done := o.Table().Scan(a, w.ks.hash, in.pos, in.batch, func(r data.Ref) { w.refs = append(w.refs, r) })
-	for _, r := range w.refs {
-		w.changes.element(a.Key(r), a.Val(r))
+func (s *SnapshotScan) readElements(o TableObject) (hasMore bool) {
+	vc, a := s.value, s.ks.Arena
+	s.refs = s.refs[:0]
+	next, done := o.Table().Scan(a, s.ks.hash, vc.pos, vc.batch, func(r data.Ref) { s.refs = append(s.refs, r) })
+	for _, r := range s.refs {
+		s.changes.element(a.Key(r), a.Val(r))
 	}
-	in.pos = next
+	vc.pos = next
 	return !done
 }

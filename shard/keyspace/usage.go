@@ -6,7 +6,7 @@ import "unsafe"
 // which accounts for itself. An Object calls it after every change. The bytes count toward the arena's footprint only
 // while the Object is stored under a key, because the garbage collector frees them as soon as the Object is dropped.
 func (ks *Keyspace) SetHeapBytes(l *Link, n int64) {
-	if l.at != 0 {
+	if l.ref != 0 {
 		ks.Arena.AddHeapBytes(n - l.heapBytes)
 	}
 	l.heapBytes = n
@@ -14,9 +14,9 @@ func (ks *Keyspace) SetHeapBytes(l *Link, n int64) {
 
 // chargeObjectIndex brings the charge for the slices that hold the Objects up to date.
 func (ks *Keyspace) chargeObjectIndex() {
-	now := int64(cap(ks.objects))*int64(unsafe.Sizeof(Object(nil))) + int64(cap(ks.objectFree))*numberBytes
-	ks.Arena.AddHeapBytes(now - ks.objectIndexBytes)
-	ks.objectIndexBytes = now
+	size := int64(cap(ks.objects))*int64(unsafe.Sizeof(Object(nil))) + int64(cap(ks.objectFree))*numberBytes
+	ks.Arena.AddHeapBytes(size - ks.objectIndexBytes)
+	ks.objectIndexBytes = size
 }
 
 // maxIdleObjectSlots is the number of slots that a keyspace without Objects keeps until the next Trim, so that

@@ -19,16 +19,16 @@ func (w *writer) appendHeader(op byte, k *Key) {
 }
 
 // put writes an opPut with the key's whole value.
-func (w *writer) put(k *Key, at data.Ref) {
+func (w *writer) put(k *Key, ref data.Ref) {
 	w.appendHeader(opPut, k)
-	w.ops = w.ks.appendValue(w.ops, at)
+	w.ops = w.ks.appendValue(w.ops, ref)
 }
 
 // open writes an opOpen. fresh is 1 to start a new value and 0 to keep the existing one.
-func (w *writer) open(k *Key, at data.Ref, fresh byte) {
+func (w *writer) open(k *Key, ref data.Ref, fresh byte) {
 	w.appendHeader(opOpen, k)
-	w.ops = append(w.ks.appendAttributes(w.ops, at), fresh)
-	if l, ok := w.ks.Object(at).(ListObject); ok {
+	w.ops = append(w.ks.appendAttributes(w.ops, ref), fresh)
+	if l, ok := w.ks.Object(ref).(ListObject); ok {
 		w.ops = binary.AppendUvarint(w.ops, uint64(uint32(l.Fill())))
 	}
 }

@@ -73,11 +73,11 @@ func (x *index) grow() {
 
 // makeSpares allocates as many spare entries as there are entries in use. Each has capacity for one sharer and for a
 // name of nameLen bytes.
-func (x *index) makeSpares(name int) {
+func (x *index) makeSpares(nameLen int) {
 	entries := make([]entry, min(max(x.len, 1), maxSpare))
-	sharers, names := make([]uint64, len(entries)), make([]byte, len(entries)*name)
+	sharers, names := make([]uint64, len(entries)), make([]byte, len(entries)*nameLen)
 	for i := range entries {
-		entries[i] = entry{sharers: sharers[i : i : i+1], name: names[i*name : i*name : (i+1)*name], next: x.spare}
+		entries[i] = entry{sharers: sharers[i : i : i+1], name: names[i*nameLen : i*nameLen : (i+1)*nameLen], next: x.spare}
 		x.spare = &entries[i]
 	}
 	x.spares = len(entries)

@@ -179,13 +179,13 @@ func (t *Table) acquire(w Waiter) bool {
 	if t.allKeys.owner == w.Owner || e != nil && e.heldBy(w.Owner) {
 		return true
 	}
-	free := false
+	grantable := false
 	if w.Key.All {
-		free = t.waiting == 0 && t.canGrantAll(w.Owner)
+		grantable = t.waiting == 0 && t.canGrantAll(w.Owner)
 	} else {
-		free = t.canGrant(e, &w) && (e == nil || len(e.queue) == 0 || w.rank.before(e.queue[0].rank))
+		grantable = t.canGrant(e, &w) && (e == nil || len(e.queue) == 0 || w.rank.before(e.queue[0].rank))
 	}
-	if free {
+	if grantable {
 		if e == nil {
 			e = t.keys.insert(w.Key, hash)
 		}

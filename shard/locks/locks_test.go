@@ -34,15 +34,15 @@ var lastCommand string
 
 func command(name string) func() { return func() { lastCommand = name } }
 
-func expect(t *testing.T, what, got, want string) {
+func expect(t *testing.T, label, got, want string) {
 	t.Helper()
 	if got != want {
-		t.Errorf("%s: got %q, want %q", what, got, want)
+		t.Errorf("%s: got %q, want %q", label, got, want)
 	}
 }
 
 // expectEmpty checks that the table is empty after all locks have been released.
-func expectNothing(t *testing.T, l *Table) {
+func expectEmpty(t *testing.T, l *Table) {
 	t.Helper()
 	expect(t, "at the end", granted(l), "")
 	if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 {
@@ -52,9 +52,9 @@ func expectNothing(t *testing.T, l *Table) {
 
 func TestQueueOrder(t *testing.T) {
 	var l Table
-	for _, what := range []string{"a free key", "a key that is already held by the same saga"} {
+	for _, label := range []string{"a free key", "a key that is already held by the same saga"} {
 		if !l.Acquire(key("a"), 5) {
-			t.Fatalf("%s was not granted immediately", what)
+			t.Fatalf("%s was not granted immediately", label)
 		}
 	}
 	l.Wait(key("a"), command("x"))
@@ -70,7 +70,7 @@ func TestQueueOrder(t *testing.T) {
 	expect(t, "then in order of arrival", granted(&l), "x 7")
 	l.Release(7)
 	expect(t, "last waiter", granted(&l), "y")
-	expectNothing(t, &l)
+	expectEmpty(t, &l)
 }
 
 func TestAllKeys(t *testing.T) {
@@ -159,7 +159,7 @@ func TestSharedKey(t *testing.T) {
 	l.Release(8)
 	expect(t, "the command and the later sharer", granted(&l), "x 9")
 	l.Release(9)
-	expectNothing(t, &l)
+	expectEmpty(t, &l)
 }
 
 func TestUpgrade(t *testing.T) {
@@ -185,7 +185,7 @@ func TestUpgrade(t *testing.T) {
 	l.Release(5)
 	expect(t, "the later sharer", granted(&l), "6")
 	l.Release(6)
-	expectNothing(t, &l)
+	expectEmpty(t, &l)
 }
 
 func TestForceAcquireByYoungerSaga(t *testing.T) {

@@ -22,11 +22,11 @@ func (t *Table) canGrant(e *entry, w *Waiter) bool {
 // individual keys: once the dirty queues have been processed, each of them is waiting for a holder or for an earlier
 // waiter for all keys.
 func (t *Table) canGrantAll(owner uint64) bool {
-	own := 0
+	heldByOwner := 0
 	if c := t.owners.Get(owner); c != nil {
-		own = len(c.keys)
+		heldByOwner = len(c.keys)
 	}
-	return t.allKeys.owner == 0 && t.held == own
+	return t.allKeys.owner == 0 && t.held == heldByOwner
 }
 
 func (t *Table) claims(owner uint64) *claims {

@@ -20,13 +20,13 @@ import (
 
 // Node is a set of shards that share a log. Each shard covers all slots.
 type Node struct {
-	Log      *changelog.Log
-	Shards   []*shard.Handle
-	Clients  []*enginetest.Harness // one per shard
-	Rand     *rand.Rand
-	t        testing.TB
-	sagas    uint64
-	prepared []saga // sagas that are awaiting a decision
+	Log       *changelog.Log
+	Shards    []*shard.Handle
+	Clients   []*enginetest.Harness // one per shard
+	Rand      *rand.Rand
+	t         testing.TB
+	sagaCount uint64
+	prepared  []saga // sagas that are awaiting a decision
 }
 
 type saga struct {
@@ -37,7 +37,7 @@ type saga struct {
 // New returns a Node with the given number of shards. The shards start out closed, and open is called to open each one.
 func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i int, c *enginetest.Harness)) *Node {
 	t.Helper()
-	n := &Node{t: t, Rand: r, Log: log, sagas: log.Last()} // avoids reusing the saga IDs of a previous incarnation
+	n := &Node{t: t, Rand: r, Log: log, sagaCount: log.Last()} // avoids reusing the saga IDs of a previous incarnation
 	actors := system.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(actors.Shutdown)
 	for i := range shards {
@@ -73,14 +73,14 @@ func (n *Node) RandomOp() {
 	i := n.Rand.IntN(len(n.Shards))
 	switch n.Rand.IntN(12) {
 	case 0:
-		var all []*changelog.Shard
+		var logs []*changelog.Shard
 		for i := range n.Shards {
 			if r := n.request(i); !n.Clients[i].Engine.Locked(0, r.Args[1]) {
 				n.Clients[i].Engine.Step(&r, nil)
 			}
-			all = append(all, n.Clients[i].Engine.Changelog())
+			logs = append(logs, n.Clients[i].Engine.Changelog())
 		}
-		changelog.AppendCombined(all)
+		changelog.AppendCombined(logs)
 	case 1:
 		n.prepare()
 	case 2:
@@ -121,8 +121,8 @@ func (n *Node) request(i int) engine.Request {
 
 // prepare runs a saga that changes a random subset of the shards, and prepares it.
 func (n *Node) prepare() {
-	n.sagas++
-	s := saga{Saga: changelog.Saga{ID: n.sagas + 10, Attempt: n.sagas}}
+	n.sagaCount++
+	s := saga{Saga: changelog.Saga{ID: n.sagaCount + 10, Attempt: n.sagaCount}}
 	for i := range n.Shards {
 		if n.Rand.IntN(2) == 0 {
 			continue
@@ -167,9 +167,9 @@ func (n *Node) DecideAll(commit bool) {
 }
 
 // Prepared returns the prepared sagas, in the order in which they were prepared.
-func (n *Node) Prepared() (all []changelog.Saga) {
+func (n *Node) Prepared() (sagas []changelog.Saga) {
 	for _, s := range n.prepared {
-		all = append(all, s.Saga)
+		sagas = append(sagas, s.Saga)
 	}
-	return all
+	return sagas
 }

@@ -77,12 +77,12 @@ func TestOneByteAtATime(t *testing.T) {
 }
 
 func TestTruncatedReplyIsNotCounted(t *testing.T) {
-	for _, one := range []string{"+OK\r\n", "$5\r\nhello\r\n", "*2\r\n:1\r\n*1\r\n$-1\r\n", "*1\r\n$0\r\n\r\n"} {
-		for cut := 1; cut < len(one); cut++ {
+	for _, input := range []string{"+OK\r\n", "$5\r\nhello\r\n", "*2\r\n:1\r\n*1\r\n$-1\r\n", "*1\r\n$0\r\n\r\n"} {
+		for cut := 1; cut < len(input); cut++ {
 			var c Counter
-			n, err := c.Feed([]byte(one[:cut]))
+			n, err := c.Feed([]byte(input[:cut]))
 			if err != nil || n != 0 || !c.Partial() {
-				t.Fatalf("%q: %d replies, %v, partial %v", one[:cut], n, err, c.Partial())
+				t.Fatalf("%q: %d replies, %v, partial %v", input[:cut], n, err, c.Partial())
 			}
 		}
 	}

@@ -23,7 +23,7 @@ type Writer struct {
 	Errs  uint64 // number of error replies written so far
 	// WaitForPosition is the log position on which the written replies depend, or 0 if there is none. They must not
 	// leave the node until the log is committed up to that position. See package changelog.
-	After uint64
+	WaitForPosition uint64
 	// Borrowed, if not nil, receives views of large strings that a step only reads, so that they are not copied. The
 	// views point into the shard's memory and are valid until the program's next write.
 	Borrowed *[][]byte

@@ -23,7 +23,7 @@ type Shadow struct {
 	fail     func(string)
 	ks, copy *keyspace.Keyspace
 	recorder *keyspace.Recorder
-	in       *keyspace.Import
+	importer *keyspace.Import
 	records  int
 	failed   bool
 }
@@ -42,7 +42,7 @@ func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 	_, _, seed := ks.Params()
 	s.ks, s.copy = ks, ks.NewReplacement(seed)
 	s.copy.Advance(ks.Now())
-	s.recorder, s.in = keyspace.NewRecorder(ks), keyspace.NewImport(s.copy, s.makers)
+	s.recorder, s.importer = keyspace.NewRecorder(ks), keyspace.NewImport(s.copy, s.makers)
 	s.recorder.PatchFrom = 1 // so that every change to a small collection exercises patches
 }
 
@@ -55,11 +55,11 @@ func (s *Shadow) Done() {
 	s.recorder.EachTouched(func(k *keyspace.Key) { touched = append(touched, *k) })
 	record := s.recorder.Drain()
 	if len(record) > 0 {
-		if err := s.in.Apply(record); err != nil {
+		if err := s.importer.Apply(record); err != nil {
 			s.report(err.Error())
 			return
 		}
-		s.in.Finish()
+		s.importer.Finish()
 	}
 	keys := 0
 	for db := range keyspace.Databases {

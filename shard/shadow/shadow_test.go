@@ -13,8 +13,8 @@ import (
 
 // TestShadow verifies that reported changes cause no difference and that an unreported change is detected.
 func TestShadow(t *testing.T) {
-	var found []string
-	s := shadow.New(shard.Makers(), func(how string) { found = append(found, how) })
+	var diffs []string
+	s := shadow.New(shard.Makers(), func(diff string) { diffs = append(diffs, diff) })
 	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Recorder = s })
 	for _, line := range []string{
 		"SET s 1", "INCR s", "APPEND s abc", "SETRANGE s 9 x", "EXPIRE s 100", "PERSIST s", "HSET h f v", "HDEL h f",
@@ -33,11 +33,11 @@ func TestShadow(t *testing.T) {
 	h.Engine.KS.Key(&k, 0, []byte("long"))
 	h.Engine.KS.SetExpiry(&k, h.Record("long"), enginetest.StartTime+1000)
 	h.Do("RPUSH long y")
-	if s.Compare(); found != nil {
-		t.Fatal(found)
+	if s.Compare(); diffs != nil {
+		t.Fatal(diffs)
 	}
 	h.Engine.KS.Arena.Val(h.Record("s"))[0] = '9'
-	if h.Do("GET s"); len(found) != 1 || !strings.Contains(found[0], `"s": the string differs`) {
-		t.Errorf("differences after an unreported change: %q", found)
+	if h.Do("GET s"); len(diffs) != 1 || !strings.Contains(diffs[0], `"s": the string differs`) {
+		t.Errorf("differences after an unreported change: %q", diffs)
 	}
 }

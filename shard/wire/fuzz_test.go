@@ -13,8 +13,8 @@ import (
 func fuzzParser(f *testing.F, name string) {
 	parse := parsers(newTable(f))[name]
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if again, err := parse(b); err == nil {
-			stable(t, parse, again)
+		if reencoded, err := parse(b); err == nil {
+			checkStable(t, parse, reencoded)
 		}
 	})
 }
@@ -34,7 +34,7 @@ func FuzzParseSagaRequest(f *testing.F) {
 	table := newTable(f)
 	f.Add([]byte{})
 	for kind := engine.RequestRun; kind <= engine.RequestDecline; kind++ {
-		o := &engine.SagaRequest{
+		req := &engine.SagaRequest{
 			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2,
 			Participants: []topology.IncarnationID{1, 2}, From: 4, EndOptions: engine.EndOptions{WillRetry: true},
 			Work: []engine.Work{{
@@ -48,9 +48,9 @@ func FuzzParseSagaRequest(f *testing.F) {
 			}},
 		}
 		if kind == engine.RequestDecline {
-			o.Attempt = 0
+			req.Attempt = 0
 		}
-		f.Add(wire.AppendSagaRequest(nil, o))
+		f.Add(wire.AppendSagaRequest(nil, req))
 	}
 	fuzzParser(f, "order")
 }

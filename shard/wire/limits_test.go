@@ -69,15 +69,15 @@ func TestMalformedSagaRequests(t *testing.T) {
 	args := [][]byte{[]byte("GET"), []byte("key")}
 	for name, change := range map[string]func(*engine.SagaRequest, *engine.Work){
 		"":                        func(*engine.SagaRequest, *engine.Work) {},
-		"no saga":                 func(o *engine.SagaRequest, _ *engine.Work) { o.Saga = 0 },
-		"no attempt":              func(o *engine.SagaRequest, _ *engine.Work) { o.Attempt = 0 },
-		"decline with an attempt": func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline },
-		"invalid kind": func(o *engine.SagaRequest, _ *engine.Work) {
-			o.Kind = engine.RequestDecline + 1
+		"no saga":                 func(req *engine.SagaRequest, _ *engine.Work) { req.Saga = 0 },
+		"no attempt":              func(req *engine.SagaRequest, _ *engine.Work) { req.Attempt = 0 },
+		"decline with an attempt": func(req *engine.SagaRequest, _ *engine.Work) { req.Kind = engine.RequestDecline },
+		"invalid kind": func(req *engine.SagaRequest, _ *engine.Work) {
+			req.Kind = engine.RequestDecline + 1
 		},
 		"no epoch":   func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
-		"round 0":    func(o *engine.SagaRequest, _ *engine.Work) { o.Round = 0 },
-		"protocol 0": func(o *engine.SagaRequest, _ *engine.Work) { o.Proto = 0 },
+		"round 0":    func(req *engine.SagaRequest, _ *engine.Work) { req.Round = 0 },
+		"protocol 0": func(req *engine.SagaRequest, _ *engine.Work) { req.Proto = 0 },
 		"lock in an invalid database": func(_ *engine.SagaRequest, w *engine.Work) {
 			w.Locks = []engine.Lock{{}}
 			w.Locks[0].DB = 16
@@ -110,21 +110,21 @@ func TestMalformedSagaRequests(t *testing.T) {
 		"step with the arguments of another command": func(_ *engine.SagaRequest, w *engine.Work) {
 			w.Steps[0].Cmd = table.Internal("~swapdb")
 		},
-		"write under a shared lock": func(o *engine.SagaRequest, w *engine.Work) {
-			o.ReadOnly, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
+		"write under a shared lock": func(req *engine.SagaRequest, w *engine.Work) {
+			req.ReadOnly, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
 		},
-		"shared lock on all keys": func(o *engine.SagaRequest, w *engine.Work) {
-			o.ReadOnly, w.Locks = true, []engine.Lock{{Key: locks.Key{All: true}}}
+		"shared lock on all keys": func(req *engine.SagaRequest, w *engine.Work) {
+			req.ReadOnly, w.Locks = true, []engine.Lock{{Key: locks.Key{All: true}}}
 		},
 	} {
-		o := &engine.SagaRequest{
+		req := &engine.SagaRequest{
 			Kind: engine.RequestRun, Saga: 5, Attempt: 1, Round: 1, Proto: 2,
 			Work: []engine.Work{
 				{Epoch: 1, Steps: []engine.SagaStep{{Cmd: table.Lookup([]byte("get")), Key: 1, Args: args}}},
 			},
 		}
-		change(o, &o.Work[0])
-		_, err := reencodeSagaRequest(wire.AppendSagaRequest(nil, o), table)
+		change(req, &req.Work[0])
+		_, err := reencodeSagaRequest(wire.AppendSagaRequest(nil, req), table)
 		if wrong := name != ""; errors.Is(err, wire.ErrMalformed) != wrong || (err != nil) != wrong {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -132,7 +132,7 @@ func TestMalformedSagaRequests(t *testing.T) {
 }
 
 func TestMalformedSagaResponses(t *testing.T) {
-	for name, a := range map[string]*engine.SagaResponse{
+	for name, resp := range map[string]*engine.SagaResponse{
 		"local-only kind ResponseLost":        {Kind: engine.ResponseLost},
 		"local-only kind ResponseUnreachable": {Kind: engine.ResponseUnreachable},
 		"invalid kind":                        {Kind: engine.ResponseUnsent + 1},
@@ -141,7 +141,7 @@ func TestMalformedSagaResponses(t *testing.T) {
 		"decreasing end offsets":              {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},
 		"invalid database":                    {Kind: engine.ResponseKeyOffered, DB: 16},
 	} {
-		if _, err := reencodeSagaResponse(wire.AppendSagaResponse(nil, a)); !errors.Is(err, wire.ErrMalformed) {
+		if _, err := reencodeSagaResponse(wire.AppendSagaResponse(nil, resp)); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -176,13 +176,13 @@ func TestAllocationIsBoundedByInput(t *testing.T) {
 			for _, available := range []int{0, 7, 1 << 16} {
 				in := append(append([]byte(nil), c.head...), varints(count)...)
 				in = append(in, make([]byte, available)...)
-				took := allocated(func() {
+				bytes := allocated(func() {
 					if err := c.parse(in); err != nil && !errors.Is(err, wire.ErrMalformed) {
 						t.Errorf("%s: %v", name, err)
 					}
 				})
-				if most := uint64(maxAllocFactor*len(in)) + 4096; took > most {
-					t.Errorf("%s with count %d and %d bytes of input: allocated %d bytes", name, count, available, took)
+				if limit := uint64(maxAllocFactor*len(in)) + 4096; bytes > limit {
+					t.Errorf("%s with count %d and %d bytes of input: allocated %d bytes", name, count, available, bytes)
 				}
 			}
 		}
@@ -213,8 +213,8 @@ func TestRandomBytes(t *testing.T) {
 			b[i] = byte(r.Uint32()) >> r.IntN(8)
 		}
 		for name, parse := range parsers(table) {
-			if again, err := parse(b); err == nil {
-				stable(t, parse, again)
+			if reencoded, err := parse(b); err == nil {
+				checkStable(t, parse, reencoded)
 			} else if !errors.Is(err, wire.ErrMalformed) {
 				t.Fatalf("%s %x: %v", name, b, err)
 			}
@@ -247,7 +247,7 @@ func TestRequestsAllocateNothing(t *testing.T) {
 
 func TestSagaMessagesAllocateNothing(t *testing.T) {
 	table := newTable(t)
-	o := &engine.SagaRequest{
+	req := &engine.SagaRequest{
 		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2,
 		Participants: []topology.IncarnationID{1, 2},
 		Work: []engine.Work{{Epoch: 4, Steps: []engine.SagaStep{
@@ -255,18 +255,18 @@ func TestSagaMessagesAllocateNothing(t *testing.T) {
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},
 		}}},
 	}
-	a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1,
+	resp := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1,
 		Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
 	var parser wire.SagaRequestParser
 	var response engine.SagaResponse
 	var buf []byte
 	if n := testing.AllocsPerRun(100, func() {
-		buf = wire.AppendSagaRequest(buf[:0], o)
+		buf = wire.AppendSagaRequest(buf[:0], req)
 		if _, err := parser.Parse(buf, table); err != nil {
 			t.Fatal(err)
 		}
 		parser.Release()
-		buf = wire.AppendSagaResponse(buf[:0], a)
+		buf = wire.AppendSagaResponse(buf[:0], resp)
 		if err := wire.ParseSagaResponseInto(&response, buf, shards); err != nil {
 			t.Fatal(err)
 		}

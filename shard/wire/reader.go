@@ -13,7 +13,7 @@ var ErrMalformed = errors.New("malformed frame")
 // reader decodes values from the front of b. After an error it returns zero values.
 type reader struct {
 	b      []byte
-	bad    bool
+	failed bool
 	argBuf [][]byte // backing array for the arguments of steps
 }
 
@@ -65,11 +65,11 @@ func (r *reader) bytes() []byte {
 	return v
 }
 
-func (r *reader) fail() { r.bad, r.b = true, nil }
+func (r *reader) fail() { r.failed, r.b = true, nil }
 
 // end returns ErrMalformed if any read failed or any input remains.
 func (r *reader) end() error {
-	if r.bad || len(r.b) > 0 {
+	if r.failed || len(r.b) > 0 {
 		return ErrMalformed
 	}
 	return nil

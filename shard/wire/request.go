@@ -167,13 +167,13 @@ func appendArgs(dst []byte, args [][]byte) []byte {
 }
 
 // args reads arguments without copying them. It does not distinguish a nil argument from an empty one.
-func (r *reader) args(into [][]byte) [][]byte {
+func (r *reader) args(dst [][]byte) [][]byte {
 	n := r.count(1)
-	into = slices.Grow(into, n)
+	dst = slices.Grow(dst, n)
 	for range n {
-		into = append(into, r.bytes())
+		dst = append(dst, r.bytes())
 	}
-	return into
+	return dst
 }
 
 // ToEngine converts r to an engine.Request.

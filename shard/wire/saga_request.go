@@ -17,44 +17,44 @@ const hasTargetFlag = 1 << 6
 
 // AppendSagaRequest appends the encoding of req to dst. For a step's waiter, it encodes only the fields that a shard on
 // another node needs; see engine.Waiter.Remote.
-func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
-	if o.To == 0 {
-		dst = append(dst, byte(o.Kind))
+func AppendSagaRequest(dst []byte, req *engine.SagaRequest) []byte {
+	if req.To == 0 {
+		dst = append(dst, byte(req.Kind))
 	} else {
-		dst = binary.AppendUvarint(append(dst, byte(o.Kind)|hasTargetFlag), uint64(o.To))
+		dst = binary.AppendUvarint(append(dst, byte(req.Kind)|hasTargetFlag), uint64(req.To))
 	}
-	dst = binary.AppendUvarint(dst, uint64(o.Saga))
-	dst = binary.AppendUvarint(dst, o.Attempt)
-	dst = binary.AppendUvarint(dst, uint64(o.Era))
-	switch o.Kind {
+	dst = binary.AppendUvarint(dst, uint64(req.Saga))
+	dst = binary.AppendUvarint(dst, req.Attempt)
+	dst = binary.AppendUvarint(dst, uint64(req.Era))
+	switch req.Kind {
 	case engine.RequestRun:
-		dst = appendRun(dst, o)
+		dst = appendRun(dst, req)
 	case engine.RequestDecline:
-		dst = appendWork(dst, o)
+		dst = appendWork(dst, req)
 	case engine.RequestCommit:
-		dst = appendBool(appendBool(dst, o.NoResponse), o.RetainOutcome)
+		dst = appendBool(appendBool(dst, req.NoResponse), req.RetainOutcome)
 	case engine.RequestAbort:
-		dst = appendBool(appendBool(dst, o.NoResponse), o.WillRetry)
+		dst = appendBool(appendBool(dst, req.NoResponse), req.WillRetry)
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		dst = binary.AppendUvarint(dst, uint64(o.From))
+		dst = binary.AppendUvarint(dst, uint64(req.From))
 	}
 	return dst
 }
 
-func appendRun(dst []byte, o *engine.SagaRequest) []byte {
-	dst = binary.AppendUvarint(dst, uint64(o.Round))
-	dst = appendBool(appendBool(append(dst, o.Proto, byte(o.Limits)), o.ReadOnly), o.DiscardReplies)
-	dst = binary.AppendUvarint(dst, uint64(len(o.Participants)))
-	for _, p := range o.Participants {
+func appendRun(dst []byte, req *engine.SagaRequest) []byte {
+	dst = binary.AppendUvarint(dst, uint64(req.Round))
+	dst = appendBool(appendBool(append(dst, req.Proto, byte(req.Limits)), req.ReadOnly), req.DiscardReplies)
+	dst = binary.AppendUvarint(dst, uint64(len(req.Participants)))
+	for _, p := range req.Participants {
 		dst = binary.AppendUvarint(dst, uint64(p))
 	}
-	return appendWork(dst, o)
+	return appendWork(dst, req)
 }
 
-func appendWork(dst []byte, o *engine.SagaRequest) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(o.Work)))
-	for i := range o.Work {
-		w := &o.Work[i]
+func appendWork(dst []byte, req *engine.SagaRequest) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(req.Work)))
+	for i := range req.Work {
+		w := &req.Work[i]
 		dst = binary.AppendUvarint(dst, uint64(w.Shard))
 		dst = binary.AppendUvarint(dst, w.Epoch)
 		dst = binary.AppendUvarint(dst, uint64(len(w.Locks)))
@@ -147,34 +147,34 @@ type SagaRequestParser struct {
 }
 
 // Parse decodes a saga request. The result points into b and is valid until the next call.
-func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaRequest, error) {
-	r.Release()
-	in, o := reader{b: b, argBuf: r.args}, &r.request
-	*o = engine.SagaRequest{Work: o.Work[:0], Participants: o.Participants[:0]}
+func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaRequest, error) {
+	p.Release()
+	in, req := reader{b: b, argBuf: p.args}, &p.request
+	*req = engine.SagaRequest{Work: req.Work[:0], Participants: req.Participants[:0]}
 	kind := in.upTo(hasTargetFlag | uint64(engine.RequestDecline))
 	if kind >= hasTargetFlag {
-		o.To = in.incarnation()
+		req.To = in.incarnation()
 	}
-	o.Kind, o.Saga = engine.RequestKind(kind&^hasTargetFlag), engine.SagaID(in.uint())
-	o.Attempt, o.Era = in.uint(), uint32(in.upTo(1<<32-1))
-	switch o.Kind {
+	req.Kind, req.Saga = engine.RequestKind(kind&^hasTargetFlag), engine.SagaID(in.uint())
+	req.Attempt, req.Era = in.uint(), uint32(in.upTo(1<<32-1))
+	switch req.Kind {
 	case engine.RequestRun:
-		r.parseRun(&in, table)
+		p.parseRun(&in, table)
 	case engine.RequestDecline:
-		r.parseWork(&in, table)
+		p.parseWork(&in, table)
 	case engine.RequestCommit:
-		o.NoResponse, o.RetainOutcome = in.byte() != 0, in.byte() != 0
+		req.NoResponse, req.RetainOutcome = in.byte() != 0, in.byte() != 0
 	case engine.RequestAbort:
-		o.NoResponse, o.WillRetry = in.byte() != 0, in.byte() != 0
+		req.NoResponse, req.WillRetry = in.byte() != 0, in.byte() != 0
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		o.From = in.incarnation()
+		req.From = in.incarnation()
 	}
-	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline ||
-		(o.To != 0) != (kind >= hasTargetFlag) {
+	if req.Saga == 0 || (req.Attempt == 0) != (req.Kind == engine.RequestDecline) || req.Kind > engine.RequestDecline ||
+		(req.To != 0) != (kind >= hasTargetFlag) {
 		in.fail()
 	}
-	r.args = in.argBuf
-	return o, in.end()
+	p.args = in.argBuf
+	return req, in.end()
 }
 
 // maxReusedItems limits the number of arguments, steps or locks whose memory Release keeps. It is large enough for a
@@ -183,62 +183,62 @@ const maxReusedItems = 2048
 
 // Release drops all references to the frames that were parsed, and frees the buffers if any has grown beyond
 // maxReusedItems.
-func (r *SagaRequestParser) Release() {
-	if cap(r.args) > maxReusedItems || cap(r.steps) > maxReusedItems || cap(r.locks) > maxReusedItems ||
-		cap(r.request.Work) > maxReusedItems {
-		*r = SagaRequestParser{}
+func (p *SagaRequestParser) Release() {
+	if cap(p.args) > maxReusedItems || cap(p.steps) > maxReusedItems || cap(p.locks) > maxReusedItems ||
+		cap(p.request.Work) > maxReusedItems {
+		*p = SagaRequestParser{}
 		return
 	}
-	clear(r.args)
-	clear(r.steps)
-	clear(r.locks)
-	clear(r.request.Work)
-	r.args, r.steps, r.locks, r.request.Work = r.args[:0], r.steps[:0], r.locks[:0], r.request.Work[:0]
+	clear(p.args)
+	clear(p.steps)
+	clear(p.locks)
+	clear(p.request.Work)
+	p.args, p.steps, p.locks, p.request.Work = p.args[:0], p.steps[:0], p.locks[:0], p.request.Work[:0]
 }
 
-func (r *SagaRequestParser) parseRun(in *reader, table *command.Table) {
-	o := &r.request
-	o.Round, o.Proto = uint32(in.upTo(1<<32-1)), in.byte()
-	o.Limits = engine.LimitClass(in.upTo(uint64(engine.Unlimited)))
-	o.ReadOnly, o.DiscardReplies = in.byte() != 0, in.byte() != 0
-	o.Participants = resize(o.Participants, in.count(1))
-	for i := range o.Participants {
-		o.Participants[i] = in.incarnation()
+func (p *SagaRequestParser) parseRun(in *reader, table *command.Table) {
+	req := &p.request
+	req.Round, req.Proto = uint32(in.upTo(1<<32-1)), in.byte()
+	req.Limits = engine.LimitClass(in.upTo(uint64(engine.Unlimited)))
+	req.ReadOnly, req.DiscardReplies = in.byte() != 0, in.byte() != 0
+	req.Participants = resize(req.Participants, in.count(1))
+	for i := range req.Participants {
+		req.Participants[i] = in.incarnation()
 	}
-	r.parseWork(in, table)
-	if o.Proto < 2 || o.Proto > 3 || o.Round == 0 || o.ReadOnly && !isReadOnly(o) {
+	p.parseWork(in, table)
+	if req.Proto < 2 || req.Proto > 3 || req.Round == 0 || req.ReadOnly && !isReadOnly(req) {
 		in.fail()
 	}
 }
 
-func (r *SagaRequestParser) parseWork(in *reader, table *command.Table) {
+func (p *SagaRequestParser) parseWork(in *reader, table *command.Table) {
 	const minWork, minLock, minStep = 4, 4, 5 // minimum encoded sizes in bytes
-	o := &r.request
-	o.Work = resize(o.Work, in.count(minWork))
-	for i := range o.Work {
-		w := &o.Work[i]
+	req := &p.request
+	req.Work = resize(req.Work, in.count(minWork))
+	for i := range req.Work {
+		w := &req.Work[i]
 		w.Shard, w.Epoch = in.upTo(slot.Count-1), in.uint()
-		from := len(r.locks)
+		from := len(p.locks)
 		for range in.count(minLock) {
 			l := engine.Lock{Key: locks.Key{Name: string(in.bytes()), DB: in.db()}}
 			l.All, l.Serve = in.byte() != 0, in.byte() != 0
-			r.locks = append(r.locks, l)
+			p.locks = append(p.locks, l)
 		}
-		w.Locks = r.locks[from:len(r.locks):len(r.locks)]
-		from = len(r.steps)
+		w.Locks = p.locks[from:len(p.locks):len(p.locks)]
+		from = len(p.steps)
 		for range in.count(minStep) {
-			r.steps = append(r.steps, engine.SagaStep{})
-			in.step(&r.steps[len(r.steps)-1], table)
+			p.steps = append(p.steps, engine.SagaStep{})
+			in.step(&p.steps[len(p.steps)-1], table)
 		}
-		if w.Steps = r.steps[from:len(r.steps):len(r.steps)]; w.Epoch == 0 {
+		if w.Steps = p.steps[from:len(p.steps):len(p.steps)]; w.Epoch == 0 {
 			in.fail()
 		}
 	}
 }
 
 // isReadOnly reports whether a RequestRun only reads keys.
-func isReadOnly(o *engine.SagaRequest) bool {
-	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool {
+func isReadOnly(req *engine.SagaRequest) bool {
+	return !slices.ContainsFunc(req.Work, func(w engine.Work) bool {
 		return slices.ContainsFunc(w.Locks, func(l engine.Lock) bool { return l.All || l.Serve }) ||
 			slices.ContainsFunc(w.Steps, func(s engine.SagaStep) bool {
 				return s.Cmd == nil || s.Key == 0 || s.Wait != nil || s.Cmd.Flags&command.ReadOnly == 0
@@ -305,7 +305,7 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	from := len(r.argBuf)
 	r.argBuf = r.args(r.argBuf)
 	s.Args = r.argBuf[from:len(r.argBuf):len(r.argBuf)]
-	if r.bad || !validStep(s) {
+	if r.failed || !validStep(s) {
 		r.fail()
 	}
 }

@@ -10,31 +10,31 @@ import (
 const committedAndRetained = 0x40 | byte(engine.ResponseCommitted)
 
 // AppendSagaResponse appends the encoding of resp to dst.
-func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
-	kind := byte(a.Kind)
-	if a.OutcomeRetained {
+func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
+	kind := byte(resp.Kind)
+	if resp.OutcomeRetained {
 		kind = committedAndRetained
 	}
 	dst = append(dst, kind)
-	dst = binary.AppendUvarint(dst, uint64(a.Saga))
-	dst = binary.AppendUvarint(dst, a.Attempt)
-	dst = binary.AppendUvarint(dst, uint64(a.From))
-	switch a.Kind {
+	dst = binary.AppendUvarint(dst, uint64(resp.Saga))
+	dst = binary.AppendUvarint(dst, resp.Attempt)
+	dst = binary.AppendUvarint(dst, uint64(resp.From))
+	switch resp.Kind {
 	case engine.ResponseRan:
-		dst = binary.AppendUvarint(dst, uint64(a.Round))
-		dst = appendBool(dst, a.Wrote)
-		dst = binary.AppendUvarint(dst, a.Errs)
-		dst = appendBytes(dst, a.Out)
-		dst = binary.AppendUvarint(dst, uint64(len(a.Ends)))
-		for _, end := range a.Ends {
+		dst = binary.AppendUvarint(dst, uint64(resp.Round))
+		dst = appendBool(dst, resp.Wrote)
+		dst = binary.AppendUvarint(dst, resp.Errs)
+		dst = appendBytes(dst, resp.Out)
+		dst = binary.AppendUvarint(dst, uint64(len(resp.Ends)))
+		for _, end := range resp.Ends {
 			dst = binary.AppendUvarint(dst, uint64(end))
 		}
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
-		dst = binary.AppendUvarint(dst, uint64(a.Round))
+		dst = binary.AppendUvarint(dst, uint64(resp.Round))
 	case engine.ResponseKeyOffered:
-		dst = binary.AppendUvarint(dst, uint64(a.Shard))
-		dst = appendBytes(append(dst, byte(a.DB)), a.Key)
-		dst = binary.AppendUvarint(dst, a.Position)
+		dst = binary.AppendUvarint(dst, uint64(resp.Shard))
+		dst = appendBytes(append(dst, byte(resp.DB)), resp.Key)
+		dst = binary.AppendUvarint(dst, resp.Position)
 	}
 	return dst
 }
@@ -42,46 +42,46 @@ func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
 // ParseSagaResponse decodes a participant's response in a cluster with the given number of shards. The result points
 // into b.
 func ParseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
-	a := &engine.SagaResponse{}
-	return a, ParseSagaResponseInto(a, b, shards)
+	resp := &engine.SagaResponse{}
+	return resp, ParseSagaResponseInto(resp, b, shards)
 }
 
 // ParseSagaResponseInto is like ParseSagaResponse, but decodes into resp and reuses the memory of resp.Ends.
-func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
+func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()
-	*a = engine.SagaResponse{
-		Ends: a.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(),
+	*resp = engine.SagaResponse{
+		Ends: resp.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(),
 		From: in.incarnation(),
 	}
 	if kind == committedAndRetained {
-		a.Kind, a.OutcomeRetained = engine.ResponseCommitted, true
-	} else if a.Kind > engine.ResponseTooLarge {
+		resp.Kind, resp.OutcomeRetained = engine.ResponseCommitted, true
+	} else if resp.Kind > engine.ResponseTooLarge {
 		in.fail()
 	}
-	switch a.Kind {
+	switch resp.Kind {
 	case engine.ResponseRan:
-		in.ranResponse(a)
+		in.ranResponse(resp)
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
-		a.Round = uint32(in.upTo(1<<32 - 1))
+		resp.Round = uint32(in.upTo(1<<32 - 1))
 	case engine.ResponseKeyOffered:
-		a.Shard, a.DB = in.upTo(uint64(shards-1)), int(in.db())
-		a.Key = in.bytes()
-		a.Position = in.uint()
+		resp.Shard, resp.DB = in.upTo(uint64(shards-1)), int(in.db())
+		resp.Key = in.bytes()
+		resp.Position = in.uint()
 	}
 	return in.end()
 }
 
-func (r *reader) ranResponse(a *engine.SagaResponse) {
-	a.Round, a.Wrote, a.Errs, a.Out = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint(), r.bytes()
-	a.Ends = resize(a.Ends, r.count(1))
+func (r *reader) ranResponse(resp *engine.SagaResponse) {
+	resp.Round, resp.Wrote, resp.Errs, resp.Out = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint(), r.bytes()
+	resp.Ends = resize(resp.Ends, r.count(1))
 	last := 0
-	for i := range a.Ends {
-		end := r.upTo(uint64(len(a.Out)))
+	for i := range resp.Ends {
+		end := r.upTo(uint64(len(resp.Out)))
 		if end < last {
 			r.fail()
 			return
 		}
-		a.Ends[i], last = end, end
+		resp.Ends[i], last = end, end
 	}
 }

@@ -32,12 +32,12 @@ func newTable(t testing.TB) *command.Table {
 
 // drawArgs draws arguments that satisfy the command's arity and include its key.
 func drawArgs(t *rapid.T, info *command.Info) [][]byte {
-	least := max(info.Arity, -info.Arity, info.KeyPos+1)
-	most := least
+	minArgs := max(info.Arity, -info.Arity, info.KeyPos+1)
+	maxArgs := minArgs
 	if info.Arity < 0 {
-		most += 3
+		maxArgs += 3
 	}
-	return rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 20), least, most).Draw(t, "words")
+	return rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 20), minArgs, maxArgs).Draw(t, "words")
 }
 
 // commandOf draws a command for which want returns true.
@@ -69,8 +69,8 @@ func drawRequest(t *rapid.T, table *command.Table) *wire.Request {
 	return r
 }
 
-func drawBytes(t *rapid.T, what string) []byte {
-	return rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, what)
+func drawBytes(t *rapid.T, label string) []byte {
+	return rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, label)
 }
 
 func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
@@ -96,32 +96,32 @@ func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
 }
 
 func drawSagaRequest(t *rapid.T, table *command.Table) *engine.SagaRequest {
-	o := &engine.SagaRequest{
+	req := &engine.SagaRequest{
 		Kind: engine.RequestKind(rapid.IntRange(0, int(engine.RequestDecline)).Draw(t, "kind")),
 		Saga: engine.SagaID(rapid.Uint64Min(1).Draw(t, "saga")), Era: rapid.Uint32().Draw(t, "era"),
 	}
-	if o.Kind != engine.RequestDecline {
-		o.Attempt = rapid.Uint64Min(1).Draw(t, "attempt")
+	if req.Kind != engine.RequestDecline {
+		req.Attempt = rapid.Uint64Min(1).Draw(t, "attempt")
 	}
-	switch o.Kind {
+	switch req.Kind {
 	case engine.RequestRun:
-		o.Round, o.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
-		o.DiscardReplies = rapid.Bool().Draw(t, "mute")
+		req.Round, req.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
+		req.DiscardReplies = rapid.Bool().Draw(t, "mute")
 		for range rapid.IntRange(0, 3).Draw(t, "prepare") {
-			o.Participants = append(o.Participants, drawIncarnation(t))
+			req.Participants = append(req.Participants, drawIncarnation(t))
 		}
-		o.ReadOnly = rapid.Bool().Draw(t, "shares")
-		drawWork(t, table, o)
+		req.ReadOnly = rapid.Bool().Draw(t, "shares")
+		drawWork(t, table, req)
 	case engine.RequestDecline:
-		drawWork(t, table, o)
+		drawWork(t, table, req)
 	case engine.RequestCommit:
-		o.NoResponse, o.RetainOutcome = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "keep")
+		req.NoResponse, req.RetainOutcome = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "keep")
 	case engine.RequestAbort:
-		o.NoResponse, o.WillRetry = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
+		req.NoResponse, req.WillRetry = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		o.From = drawIncarnation(t)
+		req.From = drawIncarnation(t)
 	}
-	return o
+	return req
 }
 
 func drawIncarnation(t *rapid.T) topology.IncarnationID {
@@ -129,7 +129,7 @@ func drawIncarnation(t *rapid.T) topology.IncarnationID {
 }
 
 // drawWork adds work on a few shards to a request. A read-only request gets only reads.
-func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
+func drawWork(t *rapid.T, table *command.Table, req *engine.SagaRequest) {
 	for range rapid.IntRange(0, 3).Draw(t, "work") {
 		w := engine.Work{
 			Shard: rapid.IntRange(0, shards-1).Draw(t, "shard"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch"),
@@ -139,18 +139,18 @@ func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 				Key: locks.Key{
 					Name: rapid.String().Draw(t, "name"),
 					DB:   uint8(rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db")),
-					All:  !o.ReadOnly && rapid.Bool().Draw(t, "all"),
+					All:  !req.ReadOnly && rapid.Bool().Draw(t, "all"),
 				},
-				Serve: !o.ReadOnly && rapid.Bool().Draw(t, "serve"),
+				Serve: !req.ReadOnly && rapid.Bool().Draw(t, "serve"),
 			})
 		}
 		for range rapid.IntRange(0, 4).Draw(t, "steps") {
 			s := drawStep(t, table)
-			if !o.ReadOnly || s.Wait == nil && s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 {
+			if !req.ReadOnly || s.Wait == nil && s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 {
 				w.Steps = append(w.Steps, s)
 			}
 		}
-		o.Work = append(o.Work, w)
+		req.Work = append(req.Work, w)
 	}
 }
 
@@ -163,30 +163,30 @@ func responseKinds() (kinds []engine.ResponseKind) {
 }
 
 func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
-	a := &engine.SagaResponse{
+	resp := &engine.SagaResponse{
 		Kind: rapid.SampledFrom(responseKinds()).Draw(t, "kind"), Saga: engine.SagaID(rapid.Uint64().Draw(t, "saga")),
 		Attempt: rapid.Uint64().Draw(t, "attempt"), From: drawIncarnation(t),
 	}
-	switch a.Kind {
+	switch resp.Kind {
 	case engine.ResponseRan:
-		a.Round, a.Wrote, a.Errs =
+		resp.Round, resp.Wrote, resp.Errs =
 			rapid.Uint32().Draw(t, "round"), rapid.Bool().Draw(t, "wrote"), rapid.Uint64().Draw(t, "errs")
-		a.Out = drawBytes(t, "out")
+		resp.Out = drawBytes(t, "out")
 		end := 0
 		for range rapid.IntRange(0, 4).Draw(t, "ends") {
-			end = rapid.IntRange(end, len(a.Out)).Draw(t, "end")
-			a.Ends = append(a.Ends, end)
+			end = rapid.IntRange(end, len(resp.Out)).Draw(t, "end")
+			resp.Ends = append(resp.Ends, end)
 		}
 	case engine.ResponseCommitted:
-		a.OutcomeRetained = rapid.Bool().Draw(t, "kept")
+		resp.OutcomeRetained = rapid.Bool().Draw(t, "kept")
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt:
-		a.Round = rapid.Uint32().Draw(t, "round")
+		resp.Round = rapid.Uint32().Draw(t, "round")
 	case engine.ResponseKeyOffered:
-		a.Shard = rapid.IntRange(0, shards-1).Draw(t, "shard")
-		a.DB, a.Key = rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db"), drawBytes(t, "key")
-		a.Position = rapid.Uint64().Draw(t, "position")
+		resp.Shard = rapid.IntRange(0, shards-1).Draw(t, "shard")
+		resp.DB, resp.Key = rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db"), drawBytes(t, "key")
+		resp.Position = rapid.Uint64().Draw(t, "position")
 	}
-	return a
+	return resp
 }
 
 func TestRequestRoundTrip(t *testing.T) {
@@ -210,7 +210,7 @@ func TestRequestRoundTrip(t *testing.T) {
 
 func TestSagaRequestRoundTrip(t *testing.T) {
 	table := newTable(t)
-	var again wire.SagaRequestParser // holds the leftovers of the previous request
+	var reused wire.SagaRequestParser // holds the leftovers of the previous request
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawSagaRequest(t, table)
 		got, err := wire.ParseSagaRequest(wire.AppendSagaRequest(nil, want), table)
@@ -220,28 +220,28 @@ func TestSagaRequestRoundTrip(t *testing.T) {
 		if !reflect.DeepEqual(normalize(got), normalize(want)) {
 			t.Fatalf("got %+v, want %+v", got, want)
 		}
-		if got, err = again.Parse(wire.AppendSagaRequest(nil, want), table); err != nil {
+		if got, err = reused.Parse(wire.AppendSagaRequest(nil, want), table); err != nil {
 			t.Fatal(err)
 		}
 		if b := wire.AppendSagaRequest(nil, want); !bytes.Equal(wire.AppendSagaRequest(nil, got), b) {
 			t.Fatalf("with a reused parser: got %+v, want %+v", got, want)
 		}
 		if rapid.Bool().Draw(t, "rest") {
-			again.Release()
+			reused.Release()
 		}
 	})
 }
 
 // normalize replaces the empty slices in a request with nil.
-func normalize(o *engine.SagaRequest) *engine.SagaRequest {
-	if len(o.Participants) == 0 {
-		o.Participants = nil
+func normalize(req *engine.SagaRequest) *engine.SagaRequest {
+	if len(req.Participants) == 0 {
+		req.Participants = nil
 	}
-	if len(o.Work) == 0 {
-		o.Work = nil
+	if len(req.Work) == 0 {
+		req.Work = nil
 	}
-	for i := range o.Work {
-		w := &o.Work[i]
+	for i := range req.Work {
+		w := &req.Work[i]
 		if len(w.Locks) == 0 {
 			w.Locks = nil
 		}
@@ -249,7 +249,7 @@ func normalize(o *engine.SagaRequest) *engine.SagaRequest {
 			w.Steps = nil
 		}
 	}
-	return o
+	return req
 }
 
 func TestSagaResponseRoundTrip(t *testing.T) {
@@ -271,7 +271,7 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 	table := newTable(t)
 	for name, c := range map[string]struct {
 		draw  func(t *rapid.T) []byte
-		parse func(b []byte) (again []byte, err error)
+		parse func(b []byte) (reencoded []byte, err error)
 	}{
 		"request": {
 			func(t *rapid.T) []byte { return wire.AppendRequest(nil, drawRequest(t, table)) },
@@ -287,19 +287,19 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				whole := c.draw(t)
-				for i := range whole {
-					if _, err := c.parse(whole[:i]); !errors.Is(err, wire.ErrMalformed) {
-						t.Fatalf("%x of %x: %v", whole[:i], whole, err)
+				encoded := c.draw(t)
+				for i := range encoded {
+					if _, err := c.parse(encoded[:i]); !errors.Is(err, wire.ErrMalformed) {
+						t.Fatalf("%x of %x: %v", encoded[:i], encoded, err)
 					}
 				}
-				if _, err := c.parse(append(whole[:len(whole):len(whole)], 0)); !errors.Is(err, wire.ErrMalformed) {
-					t.Fatalf("%x with a trailing byte: %v", whole, err)
+				if _, err := c.parse(append(encoded[:len(encoded):len(encoded)], 0)); !errors.Is(err, wire.ErrMalformed) {
+					t.Fatalf("%x with a trailing byte: %v", encoded, err)
 				}
-				changed := bytes.Clone(whole)
-				changed[rapid.IntRange(0, len(whole)-1).Draw(t, "at")] ^= rapid.ByteMin(1).Draw(t, "by")
-				if again, err := c.parse(changed); err == nil {
-					stable(t, c.parse, again)
+				changed := bytes.Clone(encoded)
+				changed[rapid.IntRange(0, len(encoded)-1).Draw(t, "at")] ^= rapid.ByteMin(1).Draw(t, "by")
+				if reencoded, err := c.parse(changed); err == nil {
+					checkStable(t, c.parse, reencoded)
 				}
 			})
 		})
@@ -307,10 +307,10 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 }
 
 // checkStable checks that parsing and re-encoding written yields the same bytes.
-func stable(t interface{ Fatalf(string, ...any) }, parse func([]byte) ([]byte, error), written []byte) {
-	again, err := parse(written)
-	if err != nil || !bytes.Equal(again, written) {
-		t.Fatalf("%x is re-encoded as %x: %v", written, again, err)
+func checkStable(t interface{ Fatalf(string, ...any) }, parse func([]byte) ([]byte, error), written []byte) {
+	reencoded, err := parse(written)
+	if err != nil || !bytes.Equal(reencoded, written) {
+		t.Fatalf("%x is re-encoded as %x: %v", written, reencoded, err)
 	}
 }
 
@@ -323,17 +323,17 @@ func reencodeRequest(b []byte, table *command.Table) ([]byte, error) {
 }
 
 func reencodeSagaRequest(b []byte, table *command.Table) ([]byte, error) {
-	o, err := wire.ParseSagaRequest(b, table)
+	req, err := wire.ParseSagaRequest(b, table)
 	if err != nil {
 		return nil, err
 	}
-	return wire.AppendSagaRequest(nil, o), nil
+	return wire.AppendSagaRequest(nil, req), nil
 }
 
 func reencodeSagaResponse(b []byte) ([]byte, error) {
-	a, err := wire.ParseSagaResponse(b, shards)
+	resp, err := wire.ParseSagaResponse(b, shards)
 	if err != nil {
 		return nil, err
 	}
-	return wire.AppendSagaResponse(nil, a), nil
+	return wire.AppendSagaResponse(nil, resp), nil
 }

@@ -101,8 +101,8 @@ func TestAsynq(t *testing.T) {
 		all := results{}
 		for _, pkg := range []string{"asynq", "rdb"} {
 			// Test names from the other package keep their prefix, so they match nothing.
-			only := strings.ReplaceAll(anyOf(names), pkg+" ", "^")
-			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", only,
+			pattern := strings.ReplaceAll(anyOf(names), pkg+" ", "^")
+			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", pattern,
 				"-redis_addr", "127.0.0.1:"+port).CombinedOutput()
 			for _, m := range testResultPattern.FindAllStringSubmatch(string(out), -1) {
 				all[pkg+" "+m[3]] = map[string]string{"FAIL": m[1]}[m[2]]

@@ -46,19 +46,19 @@ func equivalent(args []string, want, got client.Value) bool {
 		return false
 	}
 	name := commandName(args)
-	option := func(token string) bool {
-		return slices.ContainsFunc(args, func(w string) bool { return strings.EqualFold(w, token) })
+	hasOption := func(token string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return strings.EqualFold(arg, token) })
 	}
 	if unit := timeUnits[name]; unit > 0 {
 		return timesClose(want, got, unit)
 	}
 	if width := unorderedCommands[name]; width > 0 {
-		if option("ANY") {
+		if hasOption("ANY") {
 			return len(want.Elems) == len(got.Elems)
 		}
 		want, got = sorted(want, width), sorted(got, width)
 		// Distances have four decimal places, and the last digit may differ.
-		return equal(want, got) || option("WITHDIST") && floatsClose(want, got, 1.1e-4)
+		return equal(want, got) || hasOption("WITHDIST") && floatsClose(want, got, 1.1e-4)
 	}
 	switch name {
 	case "object refcount": // above 1 while a transaction still references the argument
@@ -66,11 +66,11 @@ func equivalent(args []string, want, got client.Value) bool {
 	case "zrange":
 		return args[1][0] == 'd' && floatsClose(want, got, 0)
 	case "sort", "sort_ro":
-		cut := strings.Contains(want.Format(), `\x00`) // ALPHA stops comparing at a NUL byte
-		if !option("BY") && !cut || len(want.Elems) != len(got.Elems) {
+		hasNUL := strings.Contains(want.Format(), `\x00`) // ALPHA stops comparing at a NUL byte
+		if !hasOption("BY") && !hasNUL || len(want.Elems) != len(got.Elems) {
 			return false
 		}
-		return option("GET") || equal(sorted(want, 1), sorted(got, 1))
+		return hasOption("GET") || equal(sorted(want, 1), sorted(got, 1))
 	case "xpending", "xinfo stream", "xinfo consumers", "xinfo groups":
 		return equal(stripVolatile(want), stripVolatile(got))
 	}

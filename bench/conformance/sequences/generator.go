@@ -32,9 +32,9 @@ type draft struct {
 	family   string // family of the command's keys
 }
 
-func pick[T any](m *generator, list []T) T { return list[m.r.IntN(len(list))] }
+func pick[T any](g *generator, list []T) T { return list[g.r.IntN(len(list))] }
 
-func (m *generator) chance(p float64) bool { return m.r.Float64() < p }
+func (g *generator) chance(p float64) bool { return g.r.Float64() < p }
 
 // excludedCommands are never generated, because they need another server, block forever, or have a server-specific
 // reply.
@@ -67,16 +67,16 @@ func listContains(list []string, c *Command) bool {
 }
 
 // chooseFocus picks the number of keys and the one to three command groups that the sequence concentrates on.
-func (m *generator) chooseFocus() {
-	m.keysPerFamily = 1 + m.r.IntN(3)
+func (g *generator) chooseFocus() {
+	g.keysPerFamily = 1 + g.r.IntN(3)
 	focus := map[string]bool{}
-	for range 1 + m.r.IntN(3) {
-		focus[dataGroups[m.r.IntN(len(dataGroups)-1)]] = true
+	for range 1 + g.r.IntN(3) {
+		focus[dataGroups[g.r.IntN(len(dataGroups)-1)]] = true
 	}
 	total := 0.0
-	m.cumulativeWeights = make([]float64, len(m.grammar))
-	for i := range m.grammar {
-		c, weight := &m.grammar[i], 1.0
+	g.cumulativeWeights = make([]float64, len(g.grammar))
+	for i := range g.grammar {
+		c, weight := &g.grammar[i], 1.0
 		if excludedCommands[c.Name] || !slices.Contains(dataGroups, c.Group) {
 			weight = 0
 		}
@@ -90,49 +90,49 @@ func (m *generator) chooseFocus() {
 			weight *= 0.3
 		}
 		total += weight
-		m.cumulativeWeights[i] = total
+		g.cumulativeWeights[i] = total
 	}
 }
 
 // next generates a random command.
-func (m *generator) next() Call {
-	at := m.r.Float64() * m.cumulativeWeights[len(m.cumulativeWeights)-1]
-	return m.generate(&m.grammar[slices.IndexFunc(m.cumulativeWeights, func(upTo float64) bool { return at < upTo })])
+func (g *generator) next() Call {
+	at := g.r.Float64() * g.cumulativeWeights[len(g.cumulativeWeights)-1]
+	return g.generate(&g.grammar[slices.IndexFunc(g.cumulativeWeights, func(upTo float64) bool { return at < upTo })])
 }
 
 // populate generates the initial commands of the sequence, which create most of the keys.
-func (m *generator) populate() (calls []Call) {
-	for i := range m.grammar {
-		if c := &m.grammar[i]; listContains(creatingCommands, c) && m.chance(0.9) {
-			for range m.keysPerFamily {
-				calls = append(calls, m.generate(c))
+func (g *generator) populate() (calls []Call) {
+	for i := range g.grammar {
+		if c := &g.grammar[i]; listContains(creatingCommands, c) && g.chance(0.9) {
+			for range g.keysPerFamily {
+				calls = append(calls, g.generate(c))
 			}
 		}
 	}
 	return calls
 }
 
-func (m *generator) generate(c *Command) Call {
-	m.command = c
-	m.args, m.keys = slices.Clone(m.command.Tokens), nil
-	m.keyCount = 1 + m.r.IntN(3)
-	m.family = families[m.command.Group]
+func (g *generator) generate(c *Command) Call {
+	g.command = c
+	g.args, g.keys = slices.Clone(g.command.Tokens), nil
+	g.keyCount = 1 + g.r.IntN(3)
+	g.family = families[g.command.Group]
 	switch {
-	case strings.HasPrefix(m.command.Name, "sort"):
-		m.family = pick(m, split("l t")) // SORT converts a Redis sorted set to a skiplist regardless of its size
-	case m.family == "":
-		m.family = pick(m, split("s l t z h g p x"))
-	case strings.Contains(m.command.Name, "lex"), m.command.Name == "zadd" && m.chance(0.3),
-		m.command.Name == "zrem" && m.chance(0.3):
-		m.family = "y"
+	case strings.HasPrefix(g.command.Name, "sort"):
+		g.family = pick(g, split("l t")) // SORT converts a Redis sorted set to a skiplist regardless of its size
+	case g.family == "":
+		g.family = pick(g, split("s l t z h g p x"))
+	case strings.Contains(g.command.Name, "lex"), g.command.Name == "zadd" && g.chance(0.3),
+		g.command.Name == "zrem" && g.chance(0.3):
+		g.family = "y"
 	}
-	m.appendArgs(m.command.Args)
-	m.fixUp()
-	m.corrupt()
-	return Call{Args: m.args, Keys: m.keys}
+	g.appendArgs(g.command.Args)
+	g.fixUp()
+	g.corrupt()
+	return Call{Args: g.args, Keys: g.keys}
 }
 
-func (m *generator) appendArgs(list []Arg) {
+func (g *generator) appendArgs(list []Arg) {
 	order := make([]int, len(list))
 	for i := range order {
 		order[i] = i
@@ -140,13 +140,13 @@ func (m *generator) appendArgs(list []Arg) {
 	// Adjacent options may appear in any order.
 	for i := 0; i+1 < len(list); i++ {
 		if list[i].Optional && list[i+1].Optional && startsWithToken(&list[i]) && startsWithToken(&list[i+1]) &&
-			m.chance(0.3) {
+			g.chance(0.3) {
 			order[i], order[i+1] = order[i+1], order[i]
 		}
 	}
 	for _, i := range order {
-		if !list[i].Optional || m.chance(0.3) {
-			m.appendArg(&list[i])
+		if !list[i].Optional || g.chance(0.3) {
+			g.appendArg(&list[i])
 		}
 	}
 }
@@ -156,187 +156,187 @@ func startsWithToken(a *Arg) bool {
 	return a.Token != "" || (a.Type == "oneof" || a.Type == "block") && startsWithToken(&a.Args[0])
 }
 
-func (m *generator) appendArg(a *Arg) {
-	for i := range m.repetitions(a) {
+func (g *generator) appendArg(a *Arg) {
+	for i := range g.repetitions(a) {
 		if a.Token != "" && (i == 0 || a.MultipleToken) {
-			m.args = append(m.args, a.Token)
+			g.args = append(g.args, a.Token)
 		}
 		switch a.Type {
 		case "oneof":
-			chosen := &a.Args[m.r.IntN(len(a.Args))]
+			chosen := &a.Args[g.r.IntN(len(a.Args))]
 			if chosen.Token == "*" {
 				chosen = &a.Args[1] // use an explicit ID, because each server would generate a different one
 			}
-			m.appendArg(chosen)
+			g.appendArg(chosen)
 		case "block":
-			m.appendArgs(a.Args)
+			g.appendArgs(a.Args)
 		case "key":
-			key := m.key()
-			m.keys = append(m.keys, key)
-			m.args = append(m.args, key)
+			key := g.key()
+			g.keys = append(g.keys, key)
+			g.args = append(g.args, key)
 		case "pure-token":
 		default:
-			m.args = append(m.args, m.value(a))
+			g.args = append(g.args, g.value(a))
 		}
 	}
 }
 
-func (m *generator) repetitions(a *Arg) int {
+func (g *generator) repetitions(a *Arg) int {
 	switch {
 	case !a.Multiple:
 		return 1
-	case a.Type == "key", m.command.Name == "xread", m.command.Name == "xreadgroup":
-		return m.keyCount
-	case m.chance(0.02):
-		return 20 + m.r.IntN(120)
+	case a.Type == "key", g.command.Name == "xread", g.command.Name == "xreadgroup":
+		return g.keyCount
+	case g.chance(0.02):
+		return 20 + g.r.IntN(120)
 	}
 	n := 1
-	again := 0.45
-	if listContains(creatingCommands, m.command) {
-		again = 0.7
+	repeatChance := 0.45
+	if listContains(creatingCommands, g.command) {
+		repeatChance = 0.7
 	}
-	for n < 10 && m.chance(again) {
+	for n < 10 && g.chance(repeatChance) {
 		n++
 	}
 	return n
 }
 
-func (m *generator) key() string {
-	family := m.family
-	if m.chance(0.03) {
-		family = pick(m, split("s l t h x none"))
-	} else if family == "z" && m.chance(0.1) && m.command.Name[0] == 'z' && len(m.keys) > 0 {
+func (g *generator) key() string {
+	family := g.family
+	if g.chance(0.03) {
+		family = pick(g, split("s l t h x none"))
+	} else if family == "z" && g.chance(0.1) && g.command.Name[0] == 'z' && len(g.keys) > 0 {
 		family = "t" // sorted set commands also accept sets as sources
 	}
-	return family + strconv.Itoa(1+m.r.IntN(m.keysPerFamily))
+	return family + strconv.Itoa(1+g.r.IntN(g.keysPerFamily))
 }
 
-func (m *draft) hasToken(token string) bool {
-	return slices.ContainsFunc(m.args, func(w string) bool { return strings.EqualFold(w, token) })
+func (d *draft) hasToken(token string) bool {
+	return slices.ContainsFunc(d.args, func(arg string) bool { return strings.EqualFold(arg, token) })
 }
 
-func (m *draft) dropToken(token string) {
-	m.args = slices.DeleteFunc(m.args, func(w string) bool { return strings.EqualFold(w, token) })
+func (d *draft) dropToken(token string) {
+	d.args = slices.DeleteFunc(d.args, func(arg string) bool { return strings.EqualFold(arg, token) })
 }
 
 // dropOption removes n arguments, starting at token.
-func (m *draft) dropOption(token string, n int) {
-	if i := slices.Index(m.args, token); i >= 0 {
-		m.args = slices.Delete(m.args, i, min(i+n, len(m.args)))
+func (d *draft) dropOption(token string, n int) {
+	if i := slices.Index(d.args, token); i >= 0 {
+		d.args = slices.Delete(d.args, i, min(i+n, len(d.args)))
 	}
 }
 
 // fixUp applies constraints that the grammar does not express: it reconciles dependent arguments and removes those that
 // would make the result implementation-defined.
-func (m *generator) fixUp() {
-	switch name := m.command.Name; name {
+func (g *generator) fixUp() {
+	switch name := g.command.Name; name {
 	case "zrange", "zrangestore":
-		m.fixRange()
+		g.fixRange()
 	case "zadd":
-		if m.family == "y" {
-			m.zeroScores()
+		if g.family == "y" {
+			g.zeroScores()
 		}
 	case "copy", "rename", "renamenx":
-		if m.family == "x" && !m.defaultConfig {
-			m.args = append(m.args[:1], "s1", "s2") // a copied stream uses the default node size
+		if g.family == "x" && !g.defaultConfig {
+			g.args = append(g.args[:1], "s1", "s2") // a copied stream uses the default node size
 		}
 	case "geosearchstore", "georadius", "georadiusbymember":
-		if m.hasToken("STORE") || m.hasToken("STOREDIST") || name == "geosearchstore" {
-			m.dropToken("ANY") // ANY makes the result implementation-defined
-			if m.chance(0.9) {
-				m.dropToken("WITHDIST")
-				m.dropToken("WITHHASH")
-				m.dropToken("WITHCOORD")
+		if g.hasToken("STORE") || g.hasToken("STOREDIST") || name == "geosearchstore" {
+			g.dropToken("ANY") // ANY makes the result implementation-defined
+			if g.chance(0.9) {
+				g.dropToken("WITHDIST")
+				g.dropToken("WITHHASH")
+				g.dropToken("WITHCOORD")
 			}
 		}
-		m.redirectDistances()
+		g.redirectDistances()
 	case "xadd", "xtrim":
-		if m.hasToken("LIMIT") && !m.hasToken("~") && m.chance(0.9) {
-			m.dropOption("LIMIT", 2)
+		if g.hasToken("LIMIT") && !g.hasToken("~") && g.chance(0.9) {
+			g.dropOption("LIMIT", 2)
 		}
 	case "xgroup create":
-		if m.chance(0.8) && !m.hasToken("MKSTREAM") {
-			m.args = append(m.args, "MKSTREAM")
+		if g.chance(0.8) && !g.hasToken("MKSTREAM") {
+			g.args = append(g.args, "MKSTREAM")
 		}
 	case "sort", "sort_ro":
-		m.fixSort()
+		g.fixSort()
 	}
 }
 
 // redirectDistances makes STOREDIST write to a dedicated key, d1, because the last digit of a distance depends on the
 // math library.
-func (m *draft) redirectDistances() {
-	i := slices.Index(m.args, "STOREDIST")
+func (d *draft) redirectDistances() {
+	i := slices.Index(d.args, "STOREDIST")
 	switch {
 	case i < 0:
-	case m.command.Name == "geosearchstore":
-		m.args[1] = "d1"
-	case i+1 < len(m.args):
-		m.args[i+1] = "d1"
+	case d.command.Name == "geosearchstore":
+		d.args[1] = "d1"
+	case i+1 < len(d.args):
+		d.args[i+1] = "d1"
 	}
 }
 
 // fixRange gives ZRANGE and ZRANGESTORE bounds that suit their BYSCORE or BYLEX option.
-func (m *generator) fixRange() {
+func (g *generator) fixRange() {
 	at := 2
-	if m.command.Name == "zrangestore" {
+	if g.command.Name == "zrangestore" {
 		at = 3
 	}
-	from := indexBounds
+	bounds := indexBounds
 	switch {
-	case m.hasToken("BYSCORE"):
-		from = scoreBounds
-	case m.hasToken("BYLEX"):
-		from = lexBounds
-		for i := range m.keys {
-			m.keys[i] = "y" + m.keys[i][1:]
-			m.args[i+1] = m.keys[i]
+	case g.hasToken("BYSCORE"):
+		bounds = scoreBounds
+	case g.hasToken("BYLEX"):
+		bounds = lexBounds
+		for i := range g.keys {
+			g.keys[i] = "y" + g.keys[i][1:]
+			g.args[i+1] = g.keys[i]
 		}
 	}
-	if m.hasToken("LIMIT") && !m.hasToken("BYSCORE") && !m.hasToken("BYLEX") && m.chance(0.9) {
-		m.dropOption("LIMIT", 3)
+	if g.hasToken("LIMIT") && !g.hasToken("BYSCORE") && !g.hasToken("BYLEX") && g.chance(0.9) {
+		g.dropOption("LIMIT", 3)
 	}
-	m.args[at], m.args[at+1] = m.draw(from), m.draw(from)
+	g.args[at], g.args[at+1] = g.draw(bounds), g.draw(bounds)
 }
 
 // zeroScores rewrites a ZADD so that all members have score 0. It drops the options, because members may look like
 // numbers.
-func (m *generator) zeroScores() {
-	m.args = m.args[:2]
-	for range 1 + m.r.IntN(4) {
-		m.args = append(m.args, "0", m.draw(members))
+func (g *generator) zeroScores() {
+	g.args = g.args[:2]
+	for range 1 + g.r.IntN(4) {
+		g.args = append(g.args, "0", g.draw(members))
 	}
 }
 
 // fixSort removes STORE and LIMIT if the order is undefined, as it is for equal weights and for unsorted set members.
-func (m *generator) fixSort() {
-	unsorted := m.hasToken("BY") && (m.keys[0][0] == 't' || m.hasToken("ALPHA"))
+func (g *generator) fixSort() {
+	unsorted := g.hasToken("BY") && (g.keys[0][0] == 't' || g.hasToken("ALPHA"))
 	if !unsorted {
 		return
 	}
-	m.dropOption("STORE", 2)
-	m.dropOption("LIMIT", 3)
+	g.dropOption("STORE", 2)
+	g.dropOption("LIMIT", 3)
 }
 
 // corrupt occasionally makes the command malformed, as a buggy client would.
-func (m *generator) corrupt() {
-	first := len(m.command.Tokens)
-	if m.chance(0.1) {
-		m.args[0] = strings.ToLower(m.args[0])
+func (g *generator) corrupt() {
+	first := len(g.command.Tokens)
+	if g.chance(0.1) {
+		g.args[0] = strings.ToLower(g.args[0])
 	}
-	if m.chance(0.97) || len(m.args) <= first+1 || m.family == "y" || neverCorrupted[m.command.Name] {
+	if g.chance(0.97) || len(g.args) <= first+1 || g.family == "y" || neverCorrupted[g.command.Name] {
 		return
 	}
-	at := first + 1 + m.r.IntN(len(m.args)-first-1)
-	switch m.r.IntN(4) {
+	at := first + 1 + g.r.IntN(len(g.args)-first-1)
+	switch g.r.IntN(4) {
 	case 0:
-		m.args = m.args[:at]
+		g.args = g.args[:at]
 	case 1:
-		m.args = slices.Insert(m.args, at, m.args[at])
+		g.args = slices.Insert(g.args, at, g.args[at])
 	case 2:
-		m.args = slices.Delete(m.args, at, at+1)
+		g.args = slices.Delete(g.args, at, at+1)
 	case 3:
-		m.args = append(m.args, pick(m, split("abc NX XX GET COUNT LIMIT WITHSCORES 1 -1")))
+		g.args = append(g.args, pick(g, split("abc NX XX GET COUNT LIMIT WITHSCORES 1 -1")))
 	}
 }
 

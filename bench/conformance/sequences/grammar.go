@@ -85,16 +85,16 @@ func readArgs(list client.Value) []Arg {
 	var out []Arg
 	for _, v := range list.Elems {
 		flags := field(v, "flags")
-		has := func(flag string) bool {
+		hasFlag := func(flag string) bool {
 			return slices.ContainsFunc(flags.Elems, func(f client.Value) bool { return string(f.Text) == flag })
 		}
 		out = append(out, Arg{
 			Name:          string(field(v, "name").Text),
 			Type:          string(field(v, "type").Text),
 			Token:         string(field(v, "token").Text),
-			Optional:      has("optional"),
-			Multiple:      has("multiple"),
-			MultipleToken: has("multiple_token"),
+			Optional:      hasFlag("optional"),
+			Multiple:      hasFlag("multiple"),
+			MultipleToken: hasFlag("multiple_token"),
 			Args:          readArgs(field(v, "arguments")),
 		})
 	}

@@ -33,20 +33,20 @@ var errNoReply = errors.New("no reply")
 
 // NewComparer connects to the servers, using RESP version resp.
 func NewComparer(redis string, troupe []string, resp int) (*Comparer, error) {
-	m := &Comparer{redis: &server{name: "redis-server"}, troupe: &server{name: "troupe"}}
+	cmp := &Comparer{redis: &server{name: "redis-server"}, troupe: &server{name: "troupe"}}
 	for range troupe {
-		if err := m.redis.dial(redis, resp); err != nil {
+		if err := cmp.redis.dial(redis, resp); err != nil {
 			return nil, err
 		}
 	}
 	for _, addr := range troupe {
-		if err := m.troupe.dial(addr, resp); err != nil {
+		if err := cmp.troupe.dial(addr, resp); err != nil {
 			return nil, err
 		}
 	}
 	// An idle Redis checks the timeouts of blocked clients only hz times per second.
-	m.redis.requester(0)("CONFIG", "SET", "hz", "500")
-	return m, m.err()
+	cmp.redis.requester(0)("CONFIG", "SET", "hz", "500")
+	return cmp, cmp.err()
 }
 
 func (s *server) dial(addr string, resp int) error {
@@ -62,8 +62,8 @@ func (s *server) dial(addr string, resp int) error {
 }
 
 // Close closes the connections.
-func (m *Comparer) Close() {
-	for _, s := range []*server{m.redis, m.troupe} {
+func (cmp *Comparer) Close() {
+	for _, s := range []*server{cmp.redis, cmp.troupe} {
 		for _, c := range s.nodes {
 			_ = c.Close()
 		}
@@ -97,8 +97,8 @@ func (s *server) send(node int, commands []byte) {
 
 func toBytes(args []string) [][]byte {
 	out := make([][]byte, len(args))
-	for i, w := range args {
-		out[i] = []byte(w)
+	for i, arg := range args {
+		out[i] = []byte(arg)
 	}
 	return out
 }
@@ -107,11 +107,11 @@ func toBytes(args []string) [][]byte {
 const maxPipeline = 32
 
 // Run flushes both servers and runs seq on them. It returns the first difference, or nil if there is none.
-func (m *Comparer) Run(seq Sequence) (*Difference, error) {
-	if err := m.prepare(seq.Setup); err != nil {
+func (cmp *Comparer) Run(seq Sequence) (*Difference, error) {
+	if err := cmp.prepare(seq.Setup); err != nil {
 		return nil, err
 	}
-	m.hasSort = slices.ContainsFunc(seq.Calls, containsSort)
+	cmp.hasSort = slices.ContainsFunc(seq.Calls, containsSort)
 	for from := 0; from < len(seq.Calls); {
 		end := from + 1
 		if first := &seq.Calls[from]; first.Inner != nil || !isNondeterministic(first.Args) {
@@ -119,20 +119,20 @@ func (m *Comparer) Run(seq Sequence) (*Difference, error) {
 				!isNondeterministic(seq.Calls[end].Args) {
 				end++
 			}
-			if d := m.runPipeline(seq.Calls[from:end]); d != nil {
+			if d := cmp.runPipeline(seq.Calls[from:end]); d != nil {
 				d.Call += from
-				return d, m.err()
+				return d, cmp.err()
 			}
-		} else if diff := checkerFor(first.Args)(m.redis.requester(first.Node), m.troupe.requester(first.Node),
+		} else if diff := checkerFor(first.Args)(cmp.redis.requester(first.Node), cmp.troupe.requester(first.Node),
 			first.Args); diff != "" {
-			return &Difference{from, diff}, m.err()
+			return &Difference{from, diff}, cmp.err()
 		}
 		from = end
 	}
-	if diff := m.compareKeys(); diff != "" {
-		return &Difference{len(seq.Calls), diff}, m.err()
+	if diff := cmp.compareKeys(); diff != "" {
+		return &Difference{len(seq.Calls), diff}, cmp.err()
 	}
-	return nil, m.err()
+	return nil, cmp.err()
 }
 
 func containsSort(c Call) bool {
@@ -141,12 +141,12 @@ func containsSort(c Call) bool {
 }
 
 // err returns the connection errors that make the Comparer unusable, if any.
-func (m *Comparer) err() error { return errors.Join(m.redis.err, m.troupe.err) }
+func (cmp *Comparer) err() error { return errors.Join(cmp.redis.err, cmp.troupe.err) }
 
 // prepare configures both servers with Redis's defaults, overridden by setup, and flushes them.
-func (m *Comparer) prepare(setup [][2]string) error {
+func (cmp *Comparer) prepare(setup [][2]string) error {
 	for _, pair := range slices.Concat(defaults, setup) {
-		for _, s := range []*server{m.redis, m.troupe} {
+		for _, s := range []*server{cmp.redis, cmp.troupe} {
 			if current := s.requester(0)("CONFIG", "GET", pair[0]); len(current.Elems) == 2 &&
 				string(current.Elems[1].Text) == pair[1] {
 				continue
@@ -156,25 +156,25 @@ func (m *Comparer) prepare(setup [][2]string) error {
 			}
 		}
 	}
-	m.redis.requester(0)("FLUSHALL")
-	m.troupe.requester(0)("FLUSHALL")
-	return m.err()
+	cmp.redis.requester(0)("FLUSHALL")
+	cmp.troupe.requester(0)("FLUSHALL")
+	return cmp.err()
 }
 
 // runPipeline sends calls in one pipeline and compares their replies.
-func (m *Comparer) runPipeline(calls []Call) *Difference {
-	var all []byte
+func (cmp *Comparer) runPipeline(calls []Call) *Difference {
+	var buf []byte
 	for i := range calls {
 		for _, line := range calls[i].lines() {
-			all = append(all, client.Command(toBytes(line)...)...)
+			buf = append(buf, client.Command(toBytes(line)...)...)
 		}
 	}
 	node := calls[0].Node
-	m.redis.send(node, all)
-	m.troupe.send(node, all)
+	cmp.redis.send(node, buf)
+	cmp.troupe.send(node, buf)
 	var first *Difference
 	for i := range calls {
-		if diff := m.compare(&calls[i]); diff != "" && first == nil {
+		if diff := cmp.compare(&calls[i]); diff != "" && first == nil {
 			first = &Difference{i, diff}
 		}
 	}
@@ -183,17 +183,17 @@ func (m *Comparer) runPipeline(calls []Call) *Difference {
 
 // equivalent extends the package-level equivalent to ignore a side effect of SORT: Redis converts sorted sets to
 // skiplists regardless of their size, which is not guaranteed behaviour.
-func (m *Comparer) equivalent(args []string, want, got client.Value) bool {
-	converted := m.hasSort && commandName(args) == "object encoding" && string(want.Text) == "skiplist" &&
+func (cmp *Comparer) equivalent(args []string, want, got client.Value) bool {
+	converted := cmp.hasSort && commandName(args) == "object encoding" && string(want.Text) == "skiplist" &&
 		string(got.Text) == "listpack"
 	return converted || equivalent(args, want, got)
 }
 
 // compare reads both servers' replies to a call and describes how they differ. It returns "" if they match.
-func (m *Comparer) compare(c *Call) string {
+func (cmp *Comparer) compare(c *Call) string {
 	if c.Inner == nil {
-		want, got := m.redis.read(c.Node), m.troupe.read(c.Node)
-		if m.equivalent(c.Args, want, got) {
+		want, got := cmp.redis.read(c.Node), cmp.troupe.read(c.Node)
+		if cmp.equivalent(c.Args, want, got) {
 			return ""
 		}
 		return formatDiff(want, got)
@@ -201,7 +201,7 @@ func (m *Comparer) compare(c *Call) string {
 	diff := ""
 	var queued []*Call
 	for i := range len(c.Inner) + 1 {
-		want, got := m.redis.read(c.Node), m.troupe.read(c.Node)
+		want, got := cmp.redis.read(c.Node), cmp.troupe.read(c.Node)
 		if !equal(want, got) && diff == "" {
 			diff = formatDiff(want, got)
 		}
@@ -209,7 +209,7 @@ func (m *Comparer) compare(c *Call) string {
 			queued = append(queued, &c.Inner[i-1])
 		}
 	}
-	want, got := m.redis.read(c.Node), m.troupe.read(c.Node)
+	want, got := cmp.redis.read(c.Node), cmp.troupe.read(c.Node)
 	switch {
 	case diff != "":
 	case len(want.Elems) != len(got.Elems) || len(want.Elems) != len(queued):
@@ -218,7 +218,7 @@ func (m *Comparer) compare(c *Call) string {
 		}
 	default:
 		for i, q := range queued {
-			if !m.equivalent(q.Args, want.Elems[i], got.Elems[i]) {
+			if !cmp.equivalent(q.Args, want.Elems[i], got.Elems[i]) {
 				return "in EXEC, " + FormatCommand(q.Args) + "\n" + formatDiff(want.Elems[i], got.Elems[i])
 			}
 		}
@@ -230,10 +230,10 @@ func (m *Comparer) compare(c *Call) string {
 var databases = []string{"0", "1"}
 
 // compareKeys compares all keys, including their encodings, expiry times and consumer groups.
-func (m *Comparer) compareKeys() string {
+func (cmp *Comparer) compareKeys() string {
 	for _, db := range databases {
 		list := [][]string{{"SELECT", db}, {"KEYS", "*"}}
-		want, got := sorted(m.redis.pipeline(list)[1], 1), sorted(m.troupe.pipeline(list)[1], 1)
+		want, got := sorted(cmp.redis.pipeline(list)[1], 1), sorted(cmp.troupe.pipeline(list)[1], 1)
 		if !equal(want, got) {
 			return "database " + db + ", KEYS *\n" + formatDiff(want, got)
 		}
@@ -242,11 +242,11 @@ func (m *Comparer) compareKeys() string {
 			queries = append(queries, inspectCommands(string(k.Text))...)
 		}
 		queries = append(queries, []string{"SELECT", "0"})
-		wants, gots := m.redis.pipeline(queries), m.troupe.pipeline(queries)
+		wants, gots := cmp.redis.pipeline(queries), cmp.troupe.pipeline(queries)
 		for i, line := range queries {
-			if !m.equivalent(line, wants[i], gots[i]) {
+			if !cmp.equivalent(line, wants[i], gots[i]) {
 				return "database " + db + ", " + FormatCommand(line) + "\n" + formatDiff(wants[i], gots[i]) +
-					m.diffContents(db, line)
+					cmp.diffContents(db, line)
 			}
 		}
 	}
@@ -285,19 +285,19 @@ var readCommands = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0"
 	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"}}
 
 // diffContents shows both servers' values of the key that query found to be different.
-func (m *Comparer) diffContents(db string, query []string) string {
+func (cmp *Comparer) diffContents(db string, query []string) string {
 	key := query[len(query)-1]
 	if query[0] == "XINFO" {
 		key = query[2]
 	}
-	defer m.redis.pipeline([][]string{{"SELECT", "0"}})
-	defer m.troupe.pipeline([][]string{{"SELECT", "0"}})
+	defer cmp.redis.pipeline([][]string{{"SELECT", "0"}})
+	defer cmp.troupe.pipeline([][]string{{"SELECT", "0"}})
 	commands := [][]string{{"SELECT", db}, {"TYPE", key}}
-	read := readCommands[string(m.redis.pipeline(commands)[1].Text)]
+	read := readCommands[string(cmp.redis.pipeline(commands)[1].Text)]
 	if read == nil {
 		return ""
 	}
 	commands[1] = append([]string{read[0], key}, read[1:]...)
 	return "\n" + FormatCommand(commands[1]) + "\n" +
-		formatDiff(m.redis.pipeline(commands)[1], m.troupe.pipeline(commands)[1])
+		formatDiff(cmp.redis.pipeline(commands)[1], cmp.troupe.pipeline(commands)[1])
 }

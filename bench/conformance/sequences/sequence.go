@@ -58,24 +58,24 @@ const seedsPerSetup = 50
 
 // Generate returns the sequence for seed. It has at least length calls, spread over the given number of nodes.
 func Generate(g Grammar, payloads []string, seed uint64, length, nodes int) Sequence {
-	m := &generator{r: rand.New(rand.NewPCG(seed, 1)), grammar: g, payloads: payloads, lastID: 1}
+	gen := &generator{r: rand.New(rand.NewPCG(seed, 1)), grammar: g, payloads: payloads, lastID: 1}
 	seq := Sequence{Seed: seed, Setup: setups[seed/seedsPerSetup%uint64(len(setups))]}
-	m.defaultConfig = seq.Setup == nil
-	m.chooseFocus()
-	seq.Calls = m.populate()
+	gen.defaultConfig = seq.Setup == nil
+	gen.chooseFocus()
+	seq.Calls = gen.populate()
 	node := 0
 	for len(seq.Calls) < length {
-		if m.chance(0.1) {
-			node = m.r.IntN(nodes)
+		if gen.chance(0.1) {
+			node = gen.r.IntN(nodes)
 		}
-		call := m.next()
+		call := gen.next()
 		switch {
 		case isNondeterministic(call.Args):
-		case m.chance(0.02):
-			call = m.transaction(call)
-		case m.chance(0.03):
+		case gen.chance(0.02):
+			call = gen.transaction(call)
+		case gen.chance(0.03):
 			call.Mode = ScriptDeclared
-		case m.chance(0.03):
+		case gen.chance(0.03):
 			call.Mode = ScriptUndeclared
 		}
 		call.Node = node
@@ -84,14 +84,14 @@ func Generate(g Grammar, payloads []string, seed uint64, length, nodes int) Sequ
 	return seq
 }
 
-func (m *generator) transaction(first Call) Call {
-	all := Call{Inner: []Call{first}}
-	for m.chance(0.8) && len(all.Inner) < 12 {
-		if more := m.next(); !isNondeterministic(more.Args) {
-			all.Inner = append(all.Inner, more)
+func (g *generator) transaction(first Call) Call {
+	txn := Call{Inner: []Call{first}}
+	for g.chance(0.8) && len(txn.Inner) < 12 {
+		if call := g.next(); !isNondeterministic(call.Args) {
+			txn.Inner = append(txn.Inner, call)
 		}
 	}
-	return all
+	return txn
 }
 
 // lines returns the commands that a client sends for the call.
@@ -123,11 +123,11 @@ func (c *Call) String() string {
 // FormatCommand formats a command with redis-cli's quoting.
 func FormatCommand(args []string) string {
 	quoted := make([]string, len(args))
-	for i, w := range args {
-		if quoted[i] = w; w == "" || strings.ContainsFunc(w, func(r rune) bool {
+	for i, arg := range args {
+		if quoted[i] = arg; arg == "" || strings.ContainsFunc(arg, func(r rune) bool {
 			return r <= ' ' || r > '~' || strings.ContainsRune(`"'\%$`, r)
 		}) {
-			quoted[i] = quote(w)
+			quoted[i] = quote(arg)
 		}
 	}
 	if quoted[0] == args[0] && strings.ToUpper(args[0]) != args[0] {
@@ -136,11 +136,11 @@ func FormatCommand(args []string) string {
 	return strings.Join(quoted, " ")
 }
 
-func quote(w string) string {
+func quote(arg string) string {
 	var b strings.Builder
 	b.WriteByte('"')
-	for i := range len(w) {
-		switch c := w[i]; {
+	for i := range len(arg) {
+		switch c := arg[i]; {
 		case c == '"' || c == '\\':
 			b.WriteByte('\\')
 			b.WriteByte(c)

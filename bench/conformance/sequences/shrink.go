@@ -12,13 +12,13 @@ const shrinkTimeout = 15 * time.Second
 
 // Shrink searches for the shortest sequence that still produces a difference. found must be the difference that running
 // seq produced.
-func (m *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
+func (cmp *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
 	end := time.Now().Add(shrinkTimeout)
 	differs := func(calls []Call) bool {
-		if time.Now().After(end) || m.err() != nil {
+		if time.Now().After(end) || cmp.err() != nil {
 			return false
 		}
-		d, err := m.Run(Sequence{Setup: seq.Setup, Calls: calls})
+		d, err := cmp.Run(Sequence{Setup: seq.Setup, Calls: calls})
 		if d == nil || err != nil {
 			return false
 		}
@@ -66,9 +66,9 @@ func removeParts(calls func() []Call, size int, differs func([]Call) bool) (remo
 	return removed
 }
 
-func replaced(calls []Call, at int, by Call) []Call {
+func replaced(calls []Call, i int, call Call) []Call {
 	out := slices.Clone(calls)
-	out[at] = by
+	out[i] = call
 	return out
 }
 
@@ -98,8 +98,8 @@ func simplifications(c *Call) []func(*Call) *Call {
 	return out
 }
 
-func changed(c *Call, possible bool, change func(*Call)) *Call {
-	if !possible {
+func changed(c *Call, applicable bool, change func(*Call)) *Call {
+	if !applicable {
 		return nil
 	}
 	next := *c

@@ -37,16 +37,16 @@ func TestWith(t testing.TB, redis string, troupe []string, defaultCount uint64, 
 	}
 	comparers := map[int]*Comparer{}
 	comparer := func(resp int) *Comparer {
-		if m := comparers[resp]; m != nil && m.err() == nil {
-			return m
+		if cmp := comparers[resp]; cmp != nil && cmp.err() == nil {
+			return cmp
 		}
-		m, err := NewComparer(redis, troupe, resp)
+		cmp, err := NewComparer(redis, troupe, resp)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(m.Close)
-		comparers[resp] = m
-		return m
+		t.Cleanup(cmp.Close)
+		comparers[resp] = cmp
+		return cmp
 	}
 	if *count > 0 {
 		defaultCount = *count

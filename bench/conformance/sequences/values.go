@@ -6,7 +6,7 @@ import (
 )
 
 // A pool holds the possible values of an argument: common ones, and rare edge cases that are drawn occasionally.
-type pool struct{ usual, odd []string }
+type pool struct{ common, rare []string }
 
 // edgeIntegers holds integers at the limits of their types, and strings that are not integers. None is out of range for
 // strtoull, because a range error can make a later SORT fail in redis-server.
@@ -28,7 +28,7 @@ var (
 		append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
 		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7 123456789012345678 0.30000000000000004`),
 			"", " 1", "1 ")}
-	scoreBounds = pool{split("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.odd}
+	scoreBounds = pool{split("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.rare}
 	lexBounds   = pool{
 		append(split("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(split("a -x ++ 1"), ""),
 	}
@@ -121,66 +121,66 @@ var values = map[string]pool{
 func split(text string) []string { return strings.Fields(text) }
 
 // value picks a value for an argument.
-func (m *generator) value(a *Arg) string {
-	if f := m.specialGenerator(a); f != nil {
+func (g *generator) value(a *Arg) string {
+	if f := g.specialGenerator(a); f != nil {
 		return f()
 	}
-	for _, name := range []string{m.command.Name + " " + a.Name, a.Name, a.Type} {
+	for _, name := range []string{g.command.Name + " " + a.Name, a.Name, a.Type} {
 		if p, ok := values[name]; ok {
-			return m.draw(p)
+			return g.draw(p)
 		}
 	}
-	return m.draw(members)
+	return g.draw(members)
 }
 
-func (m *generator) draw(p pool) string {
-	if m.chance(0.06) {
-		return pick(m, p.odd)
+func (g *generator) draw(p pool) string {
+	if g.chance(0.06) {
+		return pick(g, p.rare)
 	}
-	return pick(m, p.usual)
+	return pick(g, p.common)
 }
 
 // specialGenerator returns a generator for arguments that depend on other state: key counts, times and stream IDs. It
 // returns nil for other arguments.
-func (m *generator) specialGenerator(a *Arg) func() string {
+func (g *generator) specialGenerator(a *Arg) func() string {
 	switch a.Name {
 	case "numkeys":
 		return func() string {
-			if m.chance(0.04) {
-				return pick(m, split("0 -1 abc 1 2 9223372036854775807"))
+			if g.chance(0.04) {
+				return pick(g, split("0 -1 abc 1 2 9223372036854775807"))
 			}
-			return fmt.Sprint(m.keyCount)
+			return fmt.Sprint(g.keyCount)
 		}
 	case "seconds", "ttl":
-		if m.command.Name == "restore" {
-			return m.restoreTime(a)
+		if g.command.Name == "restore" {
+			return g.restoreTime(a)
 		}
-		return func() string { return m.duration(1) }
+		return func() string { return g.duration(1) }
 	case "milliseconds":
-		if m.command.Group != "stream" {
-			return func() string { return m.duration(1000) }
+		if g.command.Group != "stream" {
+			return func() string { return g.duration(1000) }
 		}
 	case "unix-time-seconds":
-		return func() string { return m.timestamp(1) }
+		return func() string { return g.timestamp(1) }
 	case "unix-time-milliseconds":
-		return func() string { return m.timestamp(1000) }
+		return func() string { return g.timestamp(1000) }
 	case "serialized-value":
-		return func() string { return pick(m, m.payloads) }
+		return func() string { return pick(g, g.payloads) }
 	case "id", "last-id", "max_deleted_entry_id":
-		return m.id
+		return g.id
 	}
-	if m.command.Group == "stream" && (a.Name == "start" || a.Name == "end") {
-		return m.rangeBound
+	if g.command.Group == "stream" && (a.Name == "start" || a.Name == "end") {
+		return g.rangeBound
 	}
 	return nil
 }
 
-func (m *generator) restoreTime(a *Arg) func() string {
+func (g *generator) restoreTime(a *Arg) func() string {
 	return func() string {
-		if a.Name == "ttl" && m.chance(0.7) {
+		if a.Name == "ttl" && g.chance(0.7) {
 			return "0"
 		}
-		return m.duration(1000)
+		return g.duration(1000)
 	}
 }
 
@@ -193,74 +193,74 @@ const (
 	pastTimestamp = "1000000000" // the year 2001 as seconds, or 1970 as milliseconds
 )
 
-func (m *generator) duration(unit int) string {
-	if m.chance(0.06) {
-		return pick(m, split("0 -1 -100000 9223372036854775807 -9223372036854775808 abc 1.0"))
+func (g *generator) duration(unit int) string {
+	if g.chance(0.06) {
+		return pick(g, split("0 -1 -100000 9223372036854775807 -9223372036854775808 abc 1.0"))
 	}
-	return fmt.Sprint((baseTTL + m.nextOffset()*timeStep) * unit)
+	return fmt.Sprint((baseTTL + g.nextOffset()*timeStep) * unit)
 }
 
-func (m *generator) timestamp(unit int) string {
-	if m.chance(0.06) {
-		return pick(m, split("0 -1 1 9223372036854775807 -9223372036854775808 abc "+pastTimestamp))
+func (g *generator) timestamp(unit int) string {
+	if g.chance(0.06) {
+		return pick(g, split("0 -1 1 9223372036854775807 -9223372036854775808 abc "+pastTimestamp))
 	}
-	return fmt.Sprint((year2100 + m.nextOffset()*timeStep) * unit)
+	return fmt.Sprint((year2100 + g.nextOffset()*timeStep) * unit)
 }
 
-func (m *generator) nextOffset() int {
-	m.expiryCount++
-	if m.chance(0.5) {
-		return -m.expiryCount
+func (g *generator) nextOffset() int {
+	g.expiryCount++
+	if g.chance(0.5) {
+		return -g.expiryCount
 	}
-	return m.expiryCount
+	return g.expiryCount
 }
 
 // id returns a stream entry ID, usually that of a recently added entry.
-func (m *generator) id() string {
-	switch m.command.Name {
+func (g *generator) id() string {
+	switch g.command.Name {
 	case "xadd":
-		return m.newID()
+		return g.newID()
 	case "xread":
-		if m.chance(0.2) {
+		if g.chance(0.2) {
 			return "$"
 		}
 	case "xreadgroup":
-		if m.chance(0.7) {
+		if g.chance(0.7) {
 			return ">"
 		}
 	}
-	if m.chance(0.08) {
-		return pick(m, split("0-0 0 1 - + $ > abc 1- -1 1-1-1 18446744073709551615 "+
+	if g.chance(0.08) {
+		return pick(g, split("0-0 0 1 - + $ > abc 1- -1 1-1-1 18446744073709551615 "+
 			"18446744073709551615-18446744073709551615 1-abc 0-1"))
 	}
-	if len(m.ids) == 0 || m.chance(0.15) {
+	if len(g.ids) == 0 || g.chance(0.15) {
 		return "0"
 	}
-	return pick(m, m.ids[max(0, len(m.ids)-12):])
+	return pick(g, g.ids[max(0, len(g.ids)-12):])
 }
 
-func (m *generator) newID() string {
-	if m.chance(0.05) {
-		return pick(m, split("0-0 0-1 1 1-* abc - 1-abc +"))
+func (g *generator) newID() string {
+	if g.chance(0.05) {
+		return pick(g, split("0-0 0-1 1 1-* abc - 1-abc +"))
 	}
-	if m.chance(0.7) {
-		m.lastID++
+	if g.chance(0.7) {
+		g.lastID++
 	}
-	id := fmt.Sprintf("%d-%d", m.lastID, m.r.IntN(4))
-	m.ids = append(m.ids, id)
-	if m.chance(0.2) {
-		id = fmt.Sprintf("%d-*", m.lastID)
+	id := fmt.Sprintf("%d-%d", g.lastID, g.r.IntN(4))
+	g.ids = append(g.ids, id)
+	if g.chance(0.2) {
+		id = fmt.Sprintf("%d-*", g.lastID)
 	}
 	return id
 }
 
 // rangeBound returns the start or end of a range of stream entries.
-func (m *generator) rangeBound() string {
+func (g *generator) rangeBound() string {
 	switch {
-	case m.chance(0.5):
-		return pick(m, split("- + - + (0-0 5 (5"))
-	case m.chance(0.3):
-		return "(" + m.id()
+	case g.chance(0.5):
+		return pick(g, split("- + - + (0-0 5 (5"))
+	case g.chance(0.3):
+		return "(" + g.id()
 	}
-	return m.id()
+	return g.id()
 }

@@ -57,7 +57,7 @@ func (d Builtin) open(
 	s := &session{job: job}
 	threads := min(job.Threads, job.Clients)
 	for l := range threads {
-		from := r.sources(sources(l))
+		routeSources := r.sources(sources(l))
 		var conns []net.Conn
 		var pipes []*pipe
 		for range share(job.Clients, threads, l) {
@@ -69,14 +69,14 @@ func (d Builtin) open(
 				return nil, fmt.Errorf("connection %d of %d: %w", client+1, job.Clients, err)
 			}
 			conns = append(conns, c)
-			pipes = append(pipes, newPipe(t, from[r.route(client)]))
+			pipes = append(pipes, newPipe(t, routeSources[r.route(client)]))
 		}
-		created, err := newLoop(conns, pipes)
+		eventLoop, err := newLoop(conns, pipes)
 		if err != nil {
 			s.Close()
 			return nil, err
 		}
-		s.loops = append(s.loops, created)
+		s.loops = append(s.loops, eventLoop)
 		s.pipes = append(s.pipes, pipes...)
 	}
 	return s, nil
@@ -172,25 +172,25 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 	if job.Slots == nil {
 		return d.prefill(ctx, job, fill, &routes{endpoints: job.Endpoints}, size, workload.NewSequence(size))
 	}
-	var all Outcome
+	var total Outcome
 	for node, primary := range job.primaries() {
-		own, err := newSlotFilter(workload.NewSequence(size), fill.Key, job.Slots, node, unlimitedDraws)
+		filter, err := newSlotFilter(workload.NewSequence(size), fill.Key, job.Slots, node, unlimitedDraws)
 		if err != nil {
 			return Outcome{}, err
 		}
-		count := own.count(size)
+		count := filter.count(size)
 		if count == 0 {
 			continue
 		}
-		out, err := d.prefill(ctx, job, fill, &routes{endpoints: []target.Endpoint{primary}}, count, own)
+		out, err := d.prefill(ctx, job, fill, &routes{endpoints: []target.Endpoint{primary}}, count, filter)
 		if err != nil {
 			return Outcome{}, err
 		}
-		all.Requests += out.Requests
-		all.Elapsed += out.Elapsed
-		all.Latency.Max = max(all.Latency.Max, out.Latency.Max) // percentiles cannot be merged
+		total.Requests += out.Requests
+		total.Elapsed += out.Elapsed
+		total.Latency.Max = max(total.Latency.Max, out.Latency.Max) // percentiles cannot be merged
 	}
-	return all, nil
+	return total, nil
 }
 
 // prefill sends count requests with numbers from the given source.

@@ -30,11 +30,11 @@ type Job struct {
 
 // addresses returns the job's addresses, for error messages.
 func (j *Job) addresses() string {
-	all := make([]string, len(j.Endpoints))
+	addrs := make([]string, len(j.Endpoints))
 	for i, e := range j.Endpoints {
-		all[i] = e.Addr
+		addrs[i] = e.Addr
 	}
-	return strings.Join(all, ",")
+	return strings.Join(addrs, ",")
 }
 
 // Limit ends a round after Requests requests, or after Duration if Requests is 0. Rounds consist of whole pipelines, so

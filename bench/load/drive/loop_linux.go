@@ -154,9 +154,9 @@ func (l *epollLoop) write(i int) error {
 	if err != nil && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EINTR) {
 		return fmt.Errorf("sending requests: %w", err)
 	}
-	whole := len(p.unsent) == len(p.buf)
+	firstWrite := len(p.unsent) == len(p.buf)
 	p.unsent = p.unsent[max(n, 0):]
-	if len(p.unsent) == 0 && whole {
+	if len(p.unsent) == 0 && firstWrite {
 		return nil // the common case: EPOLLOUT was never enabled
 	}
 	wanted := uint32(unix.EPOLLIN)

@@ -47,11 +47,11 @@ func newRoutes(job *Job, key string) (*routes, error) {
 		}
 		r.endpoints = append(r.endpoints, e)
 		weights = append(weights, job.Slots.SlotCount(node))
-		r.filters = append(r.filters, func(from workload.Source) *slotFilter {
-			o := *first
+		r.filters = append(r.filters, func(src workload.Source) *slotFilter {
+			filter := *first
 			k, _ := workload.NewKey(key) // loops must not share the key's buffer
-			o.key, o.source, o.tries, o.fallback = k, from, maxDraws, fallback
-			return &o
+			filter.key, filter.source, filter.tries, filter.fallback = k, src, maxDraws, fallback
+			return &filter
 		})
 	}
 	r.assignment = assignClients(job.Clients, weights)
@@ -60,12 +60,12 @@ func newRoutes(job *Job, key string) (*routes, error) {
 
 // primaries returns the endpoints of the primaries, in the order of Slots.Nodes.
 func (j *Job) primaries() []target.Endpoint {
-	all := make([]target.Endpoint, len(j.Slots.Nodes))
+	endpoints := make([]target.Endpoint, len(j.Slots.Nodes))
 	for i, addr := range j.Slots.Nodes {
-		all[i] = j.Endpoints[0] // for the credentials
-		all[i].Addr = addr
+		endpoints[i] = j.Endpoints[0] // for the credentials
+		endpoints[i].Addr = addr
 	}
-	return all
+	return endpoints
 }
 
 // assignClients assigns n clients to endpoints in proportion to their weights. Each client goes to the endpoint that is
@@ -101,14 +101,14 @@ func (r *routes) endpoint(client int) target.Endpoint { return r.endpoints[r.rou
 
 // sources returns, for one loop, the sources for the clients of each endpoint. All of them draw from the same
 // underlying sources.
-func (r *routes) sources(from *workload.Sources) []*workload.Sources {
+func (r *routes) sources(base *workload.Sources) []*workload.Sources {
 	all := make([]*workload.Sources, len(r.endpoints))
 	for i := range all {
-		all[i] = from
+		all[i] = base
 		if r.filters != nil {
-			own := *from
-			own[r.space] = r.filters[i](from[r.space])
-			all[i] = &own
+			filtered := *base
+			filtered[r.space] = r.filters[i](base[r.space])
+			all[i] = &filtered
 		}
 	}
 	return all
@@ -132,30 +132,30 @@ type slotFilter struct {
 	fallback uint64 // a number that passes the filter
 }
 
-func newSlotFilter(from workload.Source, key string, slots *target.SlotMap, node, tries int) (*slotFilter, error) {
+func newSlotFilter(src workload.Source, key string, slots *target.SlotMap, node, tries int) (*slotFilter, error) {
 	k, ok := workload.NewKey(key)
 	if !ok {
 		return nil, fmt.Errorf("key %q has no placeholder", key)
 	}
-	return &slotFilter{source: from, key: k, slots: slots, node: node, tries: tries}, nil
+	return &slotFilter{source: src, key: k, slots: slots, node: node, tries: tries}, nil
 }
 
 // Next implements workload.Source.
-func (o *slotFilter) Next() uint64 {
-	for range o.tries {
-		if n := o.source.Next(); o.accepts(n) {
+func (f *slotFilter) Next() uint64 {
+	for range f.tries {
+		if n := f.source.Next(); f.accepts(n) {
 			return n
 		}
 	}
-	return o.fallback
+	return f.fallback
 }
 
-func (o *slotFilter) accepts(n uint64) bool { return o.slots.Primary(o.key.Of(n)) == o.node }
+func (f *slotFilter) accepts(n uint64) bool { return f.slots.Primary(f.key.Of(n)) == f.node }
 
 // count returns how many numbers below end pass the filter.
-func (o *slotFilter) count(end uint64) (sum uint64) {
+func (f *slotFilter) count(end uint64) (sum uint64) {
 	for n := range end {
-		if o.accepts(n) {
+		if f.accepts(n) {
 			sum++
 		}
 	}
@@ -163,9 +163,9 @@ func (o *slotFilter) count(end uint64) (sum uint64) {
 }
 
 // first returns the lowest number below end that passes the filter.
-func (o *slotFilter) first(end uint64) (uint64, bool) {
+func (f *slotFilter) first(end uint64) (uint64, bool) {
 	for n := range end {
-		if o.accepts(n) {
+		if f.accepts(n) {
 			return n, true
 		}
 	}

@@ -251,12 +251,12 @@ func TestSlotFilterFallsBack(t *testing.T) {
 func TestAssignClientsIsProportionalAtEveryStep(t *testing.T) {
 	weights := []int{1, 0, 3, 2}
 	dealt := assignClients(600, weights)
-	has := make([]int, len(weights))
+	counts := make([]int, len(weights))
 	for i, p := range dealt {
-		has[p]++
+		counts[p]++
 		for q, w := range weights {
-			if fair := float64(w*(i+1)) / 6; float64(has[q]) > fair+1 || float64(has[q]) < fair-1 {
-				t.Fatalf("after %d clients, endpoint %d has %d; its fair share is %.2f", i+1, q, has[q], fair)
+			if fair := float64(w*(i+1)) / 6; float64(counts[q]) > fair+1 || float64(counts[q]) < fair-1 {
+				t.Fatalf("after %d clients, endpoint %d has %d; its fair share is %.2f", i+1, q, counts[q], fair)
 			}
 		}
 	}

@@ -62,11 +62,11 @@ func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, 
 	r.begin = time.Now()
 	go func() {
 		defer close(ended)
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for _, c := range clients {
-			all.Go(func() { c.run(ctx) })
+			wg.Go(func() { c.run(ctx) })
 		}
-		all.Wait()
+		wg.Wait()
 	}()
 	r.report(running, each, ended)
 	cancel()
@@ -76,19 +76,19 @@ func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, 
 
 // connect creates and connects all clients. Unlike later failures, a failure here is an error.
 func (r *steadyRun) connect(ctx context.Context) ([]*steadyClient, error) {
-	var all []*steadyClient
+	var clients []*steadyClient
 	for i := range r.Jobs[0].Clients {
 		c := r.newClient(i)
 		c.reroute(r.routing.Load())
 		if err := c.dial(ctx); err != nil {
-			for _, c := range all {
+			for _, c := range clients {
 				c.disconnect()
 			}
 			return nil, fmt.Errorf("connection %d of %d: %w", i+1, r.Jobs[0].Clients, err)
 		}
-		all = append(all, c)
+		clients = append(clients, c)
 	}
-	return all, nil
+	return clients, nil
 }
 
 // steadyRun holds the state of a running Steady.
@@ -114,16 +114,16 @@ type routing struct {
 }
 
 func (r *steadyRun) newRouting(slots *target.SlotMap) (*routing, error) {
-	created := &routing{slots: slots, fetchedAt: time.Now()}
+	rt := &routing{slots: slots, fetchedAt: time.Now()}
 	for _, job := range r.Jobs {
 		job.Slots = slots
 		routes, err := newRoutes(&job, job.Workload.Key)
 		if err != nil {
 			return nil, err
 		}
-		created.jobs = append(created.jobs, routes)
+		rt.jobs = append(rt.jobs, routes)
 	}
-	return created, nil
+	return rt, nil
 }
 
 // refresh fetches the slot map, unless it was fetched after since. If no server replies, the old map stays in use.
@@ -138,9 +138,9 @@ func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 	job.Slots = old.slots
 	slots, err := target.AskSlots(ctx, append(slices.Clone(job.Endpoints), job.primaries()...))
 	if err == nil {
-		var created *routing
-		if created, err = r.newRouting(slots); err == nil {
-			r.routing.Store(created)
+		var rt *routing
+		if rt, err = r.newRouting(slots); err == nil {
+			r.routing.Store(rt)
 		}
 	}
 	if err != nil && ctx.Err() == nil {
@@ -226,9 +226,9 @@ func (r *steadyRun) recordFailure(requests int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.current.Errors += requests
-	what := err.Error()
-	known := func(text string) bool { return strings.HasSuffix(text, what) }
+	msg := err.Error()
+	known := func(text string) bool { return strings.HasSuffix(text, msg) }
 	if len(r.errorTexts) < maxErrorTexts && !slices.ContainsFunc(r.errorTexts, known) {
-		r.errorTexts = append(r.errorTexts, fmt.Sprintf("after %.1f s: %s", time.Since(r.begin).Seconds(), what))
+		r.errorTexts = append(r.errorTexts, fmt.Sprintf("after %.1f s: %s", time.Since(r.begin).Seconds(), msg))
 	}
 }

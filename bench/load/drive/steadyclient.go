@@ -83,11 +83,11 @@ func (c *steadyClient) run(ctx context.Context) {
 		}
 		// If slow replies delayed this request, its latency counts from its scheduled time. A late wakeup of the driver
 		// itself is not charged to the server.
-		from := time.Now()
+		start := time.Now()
 		if late && c.interval > 0 {
-			from = c.due
+			start = c.due
 		}
-		c.sendPipeline(ctx, from)
+		c.sendPipeline(ctx, start)
 		c.due = c.due.Add(c.interval)
 		if c.interval == 0 {
 			c.due = time.Now()
@@ -170,9 +170,9 @@ func (c *steadyClient) disconnect() {
 
 // sendPipeline sends one pipeline and reads its replies. On failure it counts the lost requests and closes the
 // connection, whose state is then unknown.
-func (c *steadyClient) sendPipeline(ctx context.Context, from time.Time) {
+func (c *steadyClient) sendPipeline(ctx context.Context, start time.Time) {
 	began := time.Now()
-	answered, err := c.roundTrip(ctx, from)
+	answered, err := c.roundTrip(ctx, start)
 	if c.moved {
 		c.moved = false
 		c.disconnect()
@@ -191,7 +191,7 @@ func (c *steadyClient) sendPipeline(ctx context.Context, from time.Time) {
 	c.load.refresh(ctx, began)
 }
 
-func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered int, err error) {
+func (c *steadyClient) roundTrip(ctx context.Context, start time.Time) (answered int, err error) {
 	conn := c.conn
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if err := conn.SetDeadline(time.Now().Add(steadyTimeout)); err != nil {
@@ -201,7 +201,7 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 	if _, err := conn.Write(c.buf); err != nil {
 		return 0, err
 	}
-	per := c.template.Replies / c.template.Requests
+	repliesPerRequest := c.template.Replies / c.template.Requests
 	for replies := 0; replies < c.template.Replies; {
 		n, err := conn.Read(c.in)
 		if err != nil {
@@ -212,9 +212,9 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 		if err == nil && replies > c.template.Replies {
 			err = errors.New("the server sent more replies than expected")
 		}
-		requests := min(replies, c.template.Replies)/per - answered
+		requests := min(replies, c.template.Replies)/repliesPerRequest - answered
 		answered += requests
-		c.recordReplies(requests, time.Since(from))
+		c.recordReplies(requests, time.Since(start))
 		if err != nil {
 			return answered, err
 		}

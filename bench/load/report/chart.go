@@ -151,13 +151,13 @@ func (c *chart) addPanel(p panel, rows []Row, x, width, rowHeight float64) {
 		}
 	}
 	add := func(y, value float64, class, text string) {
-		long := 0.0
+		length := 0.0
 		if longest > 0 {
-			long = value / longest * width
+			length = value / longest * width
 		}
 		c.Bars = append(c.Bars, bar{
-			X: x, Y: y, Width: long, Height: chartBarHeight - 1, Class: class,
-			Text: text, TextX: x + long + 4, TextY: y + chartBarHeight - 3,
+			X: x, Y: y, Width: length, Height: chartBarHeight - 1, Class: class,
+			Text: text, TextX: x + length + 4, TextY: y + chartBarHeight - 3,
 		})
 	}
 	for i, row := range rows {

@@ -174,7 +174,7 @@ func (f Footprint) withUnitCost(count int) Footprint {
 }
 
 func medianRound(rounds []Round) Round {
-	of := func(field func(Round) float64) float64 {
+	median := func(field func(Round) float64) float64 {
 		all := make([]float64, len(rounds))
 		for i, r := range rounds {
 			all[i] = field(r)
@@ -182,16 +182,16 @@ func medianRound(rounds []Round) Round {
 		return Median(all)
 	}
 	return Round{
-		Requests:     int64(of(func(r Round) float64 { return float64(r.Requests) })),
-		Seconds:      of(func(r Round) float64 { return r.Seconds }),
-		OpsPerSecond: of(func(r Round) float64 { return r.OpsPerSecond }),
-		CPUMicros:    of(func(r Round) float64 { return r.CPUMicros }),
-		P50Micros:    of(func(r Round) float64 { return r.P50Micros }),
-		P99Micros:    of(func(r Round) float64 { return r.P99Micros }),
-		P999Micros:   of(func(r Round) float64 { return r.P999Micros }),
-		MaxMicros:    of(func(r Round) float64 { return r.MaxMicros }),
-		RSSBytes:     of(func(r Round) float64 { return r.RSSBytes }),
-		DriverCores:  of(func(r Round) float64 { return r.DriverCores }),
+		Requests:     int64(median(func(r Round) float64 { return float64(r.Requests) })),
+		Seconds:      median(func(r Round) float64 { return r.Seconds }),
+		OpsPerSecond: median(func(r Round) float64 { return r.OpsPerSecond }),
+		CPUMicros:    median(func(r Round) float64 { return r.CPUMicros }),
+		P50Micros:    median(func(r Round) float64 { return r.P50Micros }),
+		P99Micros:    median(func(r Round) float64 { return r.P99Micros }),
+		P999Micros:   median(func(r Round) float64 { return r.P999Micros }),
+		MaxMicros:    median(func(r Round) float64 { return r.MaxMicros }),
+		RSSBytes:     median(func(r Round) float64 { return r.RSSBytes }),
+		DriverCores:  median(func(r Round) float64 { return r.DriverCores }),
 	}
 }
 

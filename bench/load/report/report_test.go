@@ -93,14 +93,14 @@ func TestJSONRoundTrip(t *testing.T) {
 	if err := r.WriteJSON(&b); err != nil {
 		t.Fatal(err)
 	}
-	var back Report
+	var decoded Report
 	dec := json.NewDecoder(&b)
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(&back); err != nil {
+	if err := dec.Decode(&decoded); err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(*r, back) {
-		t.Fatalf("\n%+v\n%+v", *r, back)
+	if !reflect.DeepEqual(*r, decoded) {
+		t.Fatalf("\n%+v\n%+v", *r, decoded)
 	}
 }
 

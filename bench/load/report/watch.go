@@ -52,13 +52,13 @@ func watchCells(at, requests, p50, p99, highest, errs, misses string) string {
 
 // summaryLines returns the summary that follows the per-second lines, which were printed during the run.
 func (w *Watch) summaryLines() []string {
-	all := []string{w.Total.Line() + "  total"}
+	lines := []string{w.Total.Line() + "  total"}
 	if w.Total.Unsent > 0 {
-		all = append(all, fmt.Sprintf("%d scheduled requests were not sent, because the servers did not keep up "+
+		lines = append(lines, fmt.Sprintf("%d scheduled requests were not sent, because the servers did not keep up "+
 			"with --rate", w.Total.Unsent))
 	}
 	for _, e := range w.ErrorTexts {
-		all = append(all, "error: "+e)
+		lines = append(lines, "error: "+e)
 	}
-	return all
+	return lines
 }

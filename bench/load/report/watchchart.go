@@ -54,16 +54,16 @@ func (r *Report) watchLayout() chart {
 	c.addLegend("peer1", "p99")
 	c.addLegend("peer0", "slowest")
 	c.addLegend("bad", "errors and misses")
-	seconds, least, slowest, most := 1.0, 1.0, 1.0, 1.0
+	seconds, fastest, slowest, maxCount := 1.0, 1.0, 1.0, 1.0
 	for _, s := range w.Seconds {
 		seconds, slowest = max(seconds, s.At), max(slowest, s.MaxMicros/1000)
-		most = max(most, float64(s.Requests), float64(s.Errors+s.Misses))
+		maxCount = max(maxCount, float64(s.Requests), float64(s.Errors+s.Misses))
 		if s.P50Micros > 0 {
-			least = min(least, s.P50Micros/1000)
+			fastest = min(fastest, s.P50Micros/1000)
 		}
 	}
 	latency := plotArea{
-		seconds: seconds, low: math.Floor(math.Log10(max(least, watchMinLatency))),
+		seconds: seconds, low: math.Floor(math.Log10(max(fastest, watchMinLatency))),
 		high: math.Ceil(math.Log10(slowest)),
 		top:  chartHeaderHeight, height: watchLatencyHeight, log: true,
 	}
@@ -75,7 +75,7 @@ func (r *Report) watchLayout() chart {
 	c.addCurve(latency, w.Seconds, "peer0", func(s WatchSecond) float64 { return s.MaxMicros / 1000 })
 	c.addCurve(latency, w.Seconds, "peer1", func(s WatchSecond) float64 { return s.P99Micros / 1000 })
 	c.addCurve(latency, w.Seconds, "target", func(s WatchSecond) float64 { return s.P50Micros / 1000 })
-	c.addThroughput(plotArea{seconds: seconds, high: most, top: chartHeaderHeight + watchLatencyHeight + watchPanelGap,
+	c.addThroughput(plotArea{seconds: seconds, high: maxCount, top: chartHeaderHeight + watchLatencyHeight + watchPanelGap,
 		height: watchRateHeight}, w.Seconds)
 	return c
 }
@@ -86,16 +86,16 @@ func (c *chart) addThroughput(p plotArea, seconds []WatchSecond) {
 	c.addGridLine(p, p.high, formatCompact(p.high))
 	c.addGridLine(p, 0, "0")
 	c.addCurve(p, seconds, "target", func(s WatchSecond) float64 { return float64(s.Requests) })
-	wide := max((watchRight-watchLeft)/max(p.seconds, 1)*0.6, 2)
+	barWidth := max((watchRight-watchLeft)/max(p.seconds, 1)*0.6, 2)
 	for _, s := range seconds {
 		if bad := s.Errors + s.Misses; bad > 0 {
 			y := min(p.y(float64(bad)), p.top+p.height-3) // keep a single error visible among thousands of requests
 			c.Bars = append(c.Bars,
-				bar{X: p.x(s.At) - wide, Y: y, Width: wide, Height: p.top + p.height - y, Class: "bad"})
+				bar{X: p.x(s.At) - barWidth, Y: y, Width: barWidth, Height: p.top + p.height - y, Class: "bad"})
 		}
 	}
-	every := max(math.Ceil(p.seconds/watchTicks), 1)
-	for at := 0.0; at <= p.seconds; at += every {
+	tickStep := max(math.Ceil(p.seconds/watchTicks), 1)
+	for at := 0.0; at <= p.seconds; at += tickStep {
 		c.Labels = append(c.Labels,
 			label{X: p.x(at), Y: p.top + p.height + 18, Text: fmt.Sprintf("%g s", at), Class: "soft"})
 	}
@@ -109,13 +109,13 @@ func (c *chart) addGridLine(p plotArea, v float64, text string) {
 }
 
 // addCurve draws one metric over time. It omits the last interval if that is shorter than half a second.
-func (c *chart) addCurve(p plotArea, seconds []WatchSecond, class string, of func(WatchSecond) float64) {
+func (c *chart) addCurve(p plotArea, seconds []WatchSecond, class string, metric func(WatchSecond) float64) {
 	var points strings.Builder
 	if n := len(seconds); n > 1 && seconds[n-1].At-seconds[n-2].At < 0.5 {
 		seconds = seconds[:n-1]
 	}
 	for _, s := range seconds {
-		fmt.Fprintf(&points, "%.1f,%.1f ", p.x(s.At), p.y(of(s)))
+		fmt.Fprintf(&points, "%.1f,%.1f ", p.x(s.At), p.y(metric(s)))
 	}
 	c.Lines = append(c.Lines, line{Class: class, Points: strings.TrimSpace(points.String())})
 }

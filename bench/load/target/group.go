@@ -89,33 +89,33 @@ func (g *Group) Close() {
 
 // Addr returns the comma-separated addresses that receive the load.
 func (g *Group) Addr() string {
-	all := make([]string, len(g.Endpoints))
+	addrs := make([]string, len(g.Endpoints))
 	for i, e := range g.Endpoints {
-		all[i] = e.Addr
+		addrs[i] = e.Addr
 	}
-	return strings.Join(all, ",")
+	return strings.Join(addrs, ",")
 }
 
 // Version returns the distinct versions of the servers, separated by commas.
 func (g *Group) Version() string {
-	var all []string
+	var versions []string
 	for _, s := range g.Servers {
-		if !slices.Contains(all, s.Version) {
-			all = append(all, s.Version)
+		if !slices.Contains(versions, s.Version) {
+			versions = append(versions, s.Version)
 		}
 	}
-	return strings.Join(all, ", ")
+	return strings.Join(versions, ", ")
 }
 
 // PIDs returns the known process IDs.
 func (g *Group) PIDs() []int {
-	var all []int
+	var pids []int
 	for _, s := range g.Servers {
 		if s.PID != 0 {
-			all = append(all, s.PID)
+			pids = append(pids, s.PID)
 		}
 	}
-	return all
+	return pids
 }
 
 // Source returns the least reliable of the servers' measurement sources, because a sum is only as good as its worst
@@ -151,7 +151,7 @@ func AskSlots(ctx context.Context, endpoints []Endpoint) (*SlotMap, error) {
 // Keys returns the key count that each server reports. A Redis Cluster node counts its own keys, and a Troupe node
 // counts those of the whole cluster.
 func (g *Group) Keys() ([]int64, error) {
-	all := make([]int64, 0, len(g.Servers))
+	counts := make([]int64, 0, len(g.Servers))
 	for _, s := range g.Servers {
 		if s.replica {
 			continue
@@ -160,9 +160,9 @@ func (g *Group) Keys() ([]int64, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, n)
+		counts = append(counts, n)
 	}
-	return all, nil
+	return counts, nil
 }
 
 // KeysOf returns the keys among a command's arguments, as COMMAND GETKEYS reports them. It returns nil for a command
@@ -199,14 +199,14 @@ func (g *Group) Flush() error {
 
 // Meter reads the CPU time of all servers. Pass two readings to CPU to get the time used between them.
 func (g *Group) Meter() ([]Meter, error) {
-	all := make([]Meter, len(g.Servers))
+	readings := make([]Meter, len(g.Servers))
 	for i, s := range g.Servers {
 		var err error
-		if all[i], err = s.Meter(); err != nil {
+		if readings[i], err = s.Meter(); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Addr, err)
 		}
 	}
-	return all, nil
+	return readings, nil
 }
 
 // CPU returns the total CPU time of all servers between two readings, or 0 if it is unknown for any server.

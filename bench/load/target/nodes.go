@@ -115,11 +115,11 @@ func (s *Started) launch(l Launch, ports, join []string) error {
 	if err != nil {
 		return err
 	}
-	fill := strings.NewReplacer("{port}", ports[0], "{gossip-port}", ports[1], "{actor-port}", ports[2],
+	replacer := strings.NewReplacer("{port}", ports[0], "{gossip-port}", ports[1], "{actor-port}", ports[2],
 		"{peer-port}", ports[3], "{dir}", dir, "{join}", strings.Join(join, ","), "{nodes}", strconv.Itoa(len(join)))
 	var args []string
 	for _, a := range l.Args {
-		args = append(args, fill.Replace(a))
+		args = append(args, replacer.Replace(a))
 	}
 	p, err := start("node", loopback(ports[0]), dir, l.Program, args...)
 	if err != nil {

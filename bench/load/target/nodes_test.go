@@ -144,18 +144,18 @@ func TestStartNodesLifecycle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		told, err := os.ReadFile(filepath.Join(sharedDir, port))
+		recorded, err := os.ReadFile(filepath.Join(sharedDir, port))
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := strings.Fields(string(told))
+		args := strings.Fields(string(recorded))
 		if i == 0 {
 			join = args[2]
 		}
-		own := strings.Split(join, ",")
-		if len(args) != 4 || len(own) != 3 || args[2] != join || own[i] != "127.0.0.1:"+args[0] || args[3] != "3" ||
-			strings.Contains(string(told), "{") {
-			t.Errorf("node %d received the arguments %q", i, told)
+		joinAddrs := strings.Split(join, ",")
+		if len(args) != 4 || len(joinAddrs) != 3 || args[2] != join || joinAddrs[i] != "127.0.0.1:"+args[0] || args[3] != "3" ||
+			strings.Contains(string(recorded), "{") {
+			t.Errorf("node %d received the arguments %q", i, recorded)
 		}
 	}
 	if err := s.Stop(); err != nil {

@@ -185,7 +185,7 @@ func isLocalHost(host string) bool {
 	if err != nil {
 		return false
 	}
-	own, err := net.InterfaceAddrs()
+	localAddrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return false
 	}
@@ -194,8 +194,8 @@ func isLocalHost(host string) bool {
 		if ip.IsLoopback() {
 			return true
 		}
-		for _, o := range own {
-			if n, ok := o.(*net.IPNet); ok && n.IP.Equal(ip) {
+		for _, local := range localAddrs {
+			if n, ok := local.(*net.IPNet); ok && n.IP.Equal(ip) {
 				return true
 			}
 		}

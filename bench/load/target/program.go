@@ -116,13 +116,13 @@ func (p *program) waitForPing(ctx context.Context) error {
 }
 
 // runCommands sends the commands in order, and fails at the first error.
-func (p *program) runCommands(ctx context.Context, all [][]string) error {
+func (p *program) runCommands(ctx context.Context, commands [][]string) error {
 	c, err := Endpoint{Addr: p.addr}.control(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.conn.Close()
-	for _, args := range all {
+	for _, args := range commands {
 		if _, err := c.do(args...); err != nil {
 			return fmt.Errorf("%s on the %s %s: %w", strings.Join(args[:2], " "), p.kind, p.addr, err)
 		}

@@ -102,8 +102,8 @@ func parseSlots(ranges client.Value, queriedAddr string) (*SlotMap, error) {
 			m.primary[s] = uint16(node)
 		}
 	}
-	for s, o := range m.primary {
-		if o == unassigned {
+	for s, primary := range m.primary {
+		if primary == unassigned {
 			return nil, fmt.Errorf("slot %d is not assigned to any node", s)
 		}
 	}
@@ -159,13 +159,13 @@ func (s *Server) members() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []string
+	var addrs []string
 	for line := range strings.Lines(text) {
 		if addr, ok := parseMember(line); ok {
-			all = append(all, addr)
+			addrs = append(addrs, addr)
 		}
 	}
-	return all, nil
+	return addrs, nil
 }
 
 // parseMember parses a line of CLUSTER NODES: "id ip:port@busport[,hostname] flags …".
@@ -189,7 +189,7 @@ func parseMember(line string) (addr string, ok bool) {
 }
 
 // troupeMembers lists the members with TROUPE STATUS, for a Troupe port that is not in cluster mode.
-func (c *controlConn) troupeMembers() (all []string, err error) {
+func (c *controlConn) troupeMembers() (addrs []string, err error) {
 	text, err := c.do("TROUPE", "STATUS")
 	if err != nil {
 		return nil, fmt.Errorf("TROUPE STATUS: %w", err)
@@ -206,8 +206,8 @@ func (c *controlConn) troupeMembers() (all []string, err error) {
 	}
 	for _, n := range status.Nodes {
 		if n.State != "down" {
-			all = append(all, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
+			addrs = append(addrs, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
 		}
 	}
-	return all, nil
+	return addrs, nil
 }

@@ -22,7 +22,7 @@ func Custom(text string, shape Shape) (Workload, error) {
 	request := make([]string, len(args))
 	for i, word := range args {
 		request[i] = string(word)
-		if _, drawn := NewKey(request[i]); drawn && i > 0 && w.Key == "" {
+		if _, hasPlaceholder := NewKey(request[i]); hasPlaceholder && i > 0 && w.Key == "" {
 			w.Key = request[i]
 		}
 	}

@@ -35,15 +35,15 @@ func TestTaggedRequestsUseOneSlot(t *testing.T) {
 		slots := map[uint16]bool{}
 		for i := range tpl.Requests {
 			request := keys(commands[i*len(w.Request) : (i+1)*len(w.Request)])
-			of := map[uint16]bool{}
+			requestSlots := map[uint16]bool{}
 			different := map[string]bool{}
 			for _, k := range request {
-				of[slot.Of([]byte(k))] = true
+				requestSlots[slot.Of([]byte(k))] = true
 				different[k] = true
 				slots[slot.Of([]byte(k))] = true
 			}
-			if len(of) != 1 || len(different) != wantKeys || len(request) != wantKeys {
-				t.Fatalf("%s: keys %q in %d slots", name, request, len(of))
+			if len(requestSlots) != 1 || len(different) != wantKeys || len(request) != wantKeys {
+				t.Fatalf("%s: keys %q in %d slots", name, request, len(requestSlots))
 			}
 		}
 		if len(slots) < 5 {
@@ -64,18 +64,18 @@ func TestTaggedReadsHitPrefilledKeys(t *testing.T) {
 	from[w.Prefill.Over] = NewSequence(shape.SpaceSize(w.Prefill.Over))
 	buf := bytes.Clone(fill.Bytes)
 	fill.Patch(buf, from)
-	there := map[string]bool{}
+	prefilled := map[string]bool{}
 	for _, k := range keys(parseCommands(t, buf)) {
-		there[k] = true
+		prefilled[k] = true
 	}
-	if len(there) != int(shape.Keys) {
-		t.Fatalf("%d keys", len(there))
+	if len(prefilled) != int(shape.Keys) {
+		t.Fatalf("%d keys", len(prefilled))
 	}
 	tpl := Compile(w.Request, 50)
 	buf = bytes.Clone(tpl.Bytes)
 	tpl.Patch(buf, shape.Sources(0, 2))
 	for _, k := range keys(parseCommands(t, buf)) {
-		if !there[k] {
+		if !prefilled[k] {
 			t.Fatalf("%s was not written", k)
 		}
 	}

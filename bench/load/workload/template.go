@@ -123,25 +123,25 @@ func appendCommand(b []byte, args []string) []byte {
 type Sources [spaces]Source
 
 // Patch writes fresh numbers into buf, a copy of t.Bytes.
-func (t *Template) Patch(buf []byte, from *Sources) {
+func (t *Template) Patch(buf []byte, sources *Sources) {
 	var last [spaces]uint64
 	for _, s := range t.placeholders {
 		if !s.repeat {
-			last[s.space] = from[s.space].Next()
+			last[s.space] = sources[s.space].Next()
 		}
 		putDigits(buf[s.offset:s.offset+DigitCount], last[s.space])
 	}
 }
 
 // putDigits fills dst with the decimal digits of n, padded with leading zeros.
-func putDigits(at []byte, n uint64) {
-	i := len(at) - 1
+func putDigits(dst []byte, n uint64) {
+	i := len(dst) - 1
 	for ; n > 0 && i >= 0; i-- {
 		q := n / 10
-		at[i] = byte('0' + n - q*10)
+		dst[i] = byte('0' + n - q*10)
 		n = q
 	}
 	for ; i >= 0; i-- {
-		at[i] = '0'
+		dst[i] = '0'
 	}
 }

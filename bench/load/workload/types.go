@@ -89,8 +89,8 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 	}
 	value := shape.Value()
 	once := func(requests ...[]string) *Prefill { return &Prefill{Request: requests, Over: OnceSpace} }
-	sets := func(command, key string, n, from int, of func(int) []string) []string {
-		return buildCommand(command, key, n, func(i int) []string { return of(i + from) })
+	sets := func(command, key string, n, from int, element func(int) []string) []string {
+		return buildCommand(command, key, n, func(i int) []string { return element(i + from) })
 	}
 	plain := func(i int) []string { return []string{memberName(i)} }
 	keys := []string{"MSET"}
@@ -131,10 +131,10 @@ func inTransaction(requests [][]string) [][]string {
 }
 
 // buildCommand returns a command on a key, followed by the arguments for n elements.
-func buildCommand(command, key string, n int, of func(i int) []string) []string {
+func buildCommand(command, key string, n int, element func(i int) []string) []string {
 	args := []string{command, key}
 	for i := range n {
-		args = append(args, of(i)...)
+		args = append(args, element(i)...)
 	}
 	return args
 }

@@ -29,12 +29,12 @@ func Start(t *testing.T, change ...func(*server.Config)) *server.Node {
 	for _, f := range change {
 		f(&cfg)
 	}
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(g.Stop)
-	return g
+	t.Cleanup(node.Stop)
+	return node
 }
 
 // Client is a test connection. It renders replies compactly, as in +OK, :1, "bulk", nil, -ERR ... and [array elements].
@@ -45,14 +45,14 @@ type Client struct {
 }
 
 // Dial connects to the plain port.
-func Dial(t *testing.T, g *server.Node) *Client {
+func Dial(t *testing.T, node *server.Node) *Client {
 	t.Helper()
-	return DialAt(t, g.Addr())
+	return DialAt(t, node.Addr())
 }
 
-func DialAt(t *testing.T, at net.Addr) *Client {
+func DialAt(t *testing.T, addr net.Addr) *Client {
 	t.Helper()
-	c, err := net.Dial("tcp", at.String())
+	c, err := net.Dial("tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,8 +64,8 @@ func DialAt(t *testing.T, at net.Addr) *Client {
 func (c *Client) Send(line string) {
 	c.T.Helper()
 	args := strings.Fields(line)
-	for i, w := range args {
-		if w == "''" {
+	for i, arg := range args {
+		if arg == "''" {
 			args[i] = ""
 		}
 	}
@@ -76,8 +76,8 @@ func (c *Client) SendArgs(args ...string) {
 	c.T.Helper()
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, w := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
+	for _, arg := range args {
+		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	if _, err := io.WriteString(c.Conn, b.String()); err != nil {
 		c.T.Fatalf("send: %v", err)

@@ -77,9 +77,9 @@ func Start(cfg Config) (*Runner, error) {
 		return nil, err
 	}
 	if cfg.Bootstrap && state.Empty() {
-		var first wal.Update
-		if state, first, err = consensus.Bootstrap(cfg.Node.ID, cfg.Node.Machine.Snapshot()); err == nil {
-			err = cfg.Log.Save(cfg.Group, first)
+		var update wal.Update
+		if state, update, err = consensus.Bootstrap(cfg.Node.ID, cfg.Node.Machine.Snapshot()); err == nil {
+			err = cfg.Log.Save(cfg.Group, update)
 		}
 		if err != nil {
 			return nil, err
@@ -90,29 +90,29 @@ func Start(cfg Config) (*Runner, error) {
 
 func start(cfg Config, state wal.State) (*Runner, error) {
 	cfg.Node.State = state
-	r, err := consensus.New(cfg.Node)
+	node, err := consensus.New(cfg.Node)
 	if err != nil {
 		return nil, err
 	}
 	cfg.Node.State = wal.State{}
-	n := &Runner{
-		cfg: cfg, node: r, inbox: make(chan event, inboxSize), stop: make(chan struct{}), done: make(chan struct{}),
+	r := &Runner{
+		cfg: cfg, node: node, inbox: make(chan event, inboxSize), stop: make(chan struct{}), done: make(chan struct{}),
 		waiters: map[uint64]chan<- error{},
 	}
-	n.publish()
-	go n.run()
-	return n, nil
+	r.publish()
+	go r.run()
+	return r, nil
 }
 
 // ForceNewGroup stops this runner after a permanent loss of quorum, and starts a new one as the only voter of a new
 // group. It first applies every entry in the log, whether committed or not, and then calls change, which may modify the
 // machine and returns the machine's last applied index. After an error, the log is unusable if it has been modified.
-func (n *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runner, error) {
-	n.Stop()
-	if n.err != nil {
-		return nil, n.err
+func (r *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runner, error) {
+	r.Stop()
+	if r.err != nil {
+		return nil, r.err
 	}
-	index, term, err := n.node.Salvage()
+	index, term, err := r.node.Salvage()
 	if err != nil {
 		return nil, err
 	}
@@ -120,24 +120,24 @@ func (n *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runn
 	if err != nil {
 		return nil, err
 	}
-	state, first, err := consensus.BootstrapAt(n.cfg.Node.ID, max(index, applied+1), term,
-		n.cfg.Node.Machine.Snapshot())
+	state, update, err := consensus.BootstrapAt(r.cfg.Node.ID, max(index, applied+1), term,
+		r.cfg.Node.Machine.Snapshot())
 	if err == nil {
-		err = n.cfg.Log.Save(n.cfg.Group, first)
+		err = r.cfg.Log.Save(r.cfg.Group, update)
 	}
 	if err != nil {
 		return nil, err
 	}
-	n.cfg.Node.Seed++ // Each restart needs a different seed.
-	return start(n.cfg, state)
+	r.cfg.Node.Seed++ // Each restart needs a different seed.
+	return start(r.cfg, state)
 }
 
 // Step queues a message from another node, or drops it if the inbox is full. The caller must not modify msg afterwards.
-func (n *Runner) Step(msg []byte) {
+func (r *Runner) Step(msg []byte) {
 	select {
-	case n.inbox <- event{msg: msg}:
+	case r.inbox <- event{msg: msg}:
 	default:
-		n.lost.Add(1)
+		r.lost.Add(1)
 	}
 }
 
@@ -147,46 +147,46 @@ func (n *Runner) Step(msg []byte) {
 //   - *consensus.NotLeaderError, consensus.ErrOverloaded or consensus.ErrTooLarge if nothing was proposed.
 //   - consensus.ErrDropped if the entry was not applied and never will be.
 //   - consensus.ErrUnknown if the outcome cannot be determined, joined with the context's error if ctx was done first.
-func (n *Runner) Propose(ctx context.Context, data []byte) error {
-	return n.submit(ctx, consensus.ErrUnknown, func(r *consensus.Node) (uint64, error) { return r.Propose(data) })
+func (r *Runner) Propose(ctx context.Context, data []byte) error {
+	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.Node) (uint64, error) { return node.Propose(data) })
 }
 
 // ReadIndex waits until the machine has applied every entry that was committed before the call. It may be called on any
 // node.
-func (n *Runner) ReadIndex(ctx context.Context) error {
-	return n.submit(ctx, nil, func(r *consensus.Node) (uint64, error) { return r.ReadIndex() })
+func (r *Runner) ReadIndex(ctx context.Context) error {
+	return r.submit(ctx, nil, func(node *consensus.Node) (uint64, error) { return node.ReadIndex() })
 }
 
 // ChangeConf changes the configuration and waits until the change is complete. It must be called on the leader. In
 // addition to the errors of Propose, it can return consensus.ErrChangeInProgress, consensus.ErrInvalidChange or
 // consensus.ErrLearnerBehind.
-func (n *Runner) ChangeConf(ctx context.Context, changes ...consensus.Change) error {
-	return n.submit(ctx, consensus.ErrUnknown, func(r *consensus.Node) (uint64, error) {
-		return r.ProposeConf(changes...)
+func (r *Runner) ChangeConf(ctx context.Context, changes ...consensus.Change) error {
+	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.Node) (uint64, error) {
+		return node.ProposeConf(changes...)
 	})
 }
 
 // TransferLeader starts transferring leadership to another voter, and must be called on the leader. Status shows
 // whether the transfer succeeds.
-func (n *Runner) TransferLeader(ctx context.Context, to uint64) error {
-	return n.submit(ctx, nil, func(r *consensus.Node) (uint64, error) { return 0, r.TransferLeader(to) })
+func (r *Runner) TransferLeader(ctx context.Context, to uint64) error {
+	return r.submit(ctx, nil, func(node *consensus.Node) (uint64, error) { return 0, node.TransferLeader(to) })
 }
 
 // ReportUnreachable records that a message to node id could not be delivered.
-func (n *Runner) ReportUnreachable(id uint64) {
+func (r *Runner) ReportUnreachable(id uint64) {
 	select {
-	case n.inbox <- event{do: func(r *consensus.Node) (uint64, error) { r.ReportUnreachable(id); return 0, nil }}:
+	case r.inbox <- event{do: func(node *consensus.Node) (uint64, error) { node.ReportUnreachable(id); return 0, nil }}:
 	default:
 	}
 }
 
 // submit runs do on the runner's goroutine and waits for its outcome. If ctx is done or the runner stops after the
 // request was queued, uncertainErr is joined to the returned error.
-func (n *Runner) submit(ctx context.Context, uncertainErr error, do func(*consensus.Node) (uint64, error)) error {
+func (r *Runner) submit(ctx context.Context, uncertainErr error, do func(*consensus.Node) (uint64, error)) error {
 	result := make(chan error, 1)
 	select {
-	case n.inbox <- event{do: do, result: result}:
-	case <-n.done:
+	case r.inbox <- event{do: do, result: result}:
+	case <-r.done:
 		return ErrStopped
 	case <-ctx.Done():
 		return ctx.Err()
@@ -194,7 +194,7 @@ func (n *Runner) submit(ctx context.Context, uncertainErr error, do func(*consen
 	select {
 	case err := <-result:
 		return err
-	case <-n.done:
+	case <-r.done:
 		select {
 		case err := <-result:
 			return err
@@ -207,30 +207,30 @@ func (n *Runner) submit(ctx context.Context, uncertainErr error, do func(*consen
 }
 
 // Status returns the node's latest status.
-func (n *Runner) Status() consensus.Status { return *n.status.Load() }
+func (r *Runner) Status() consensus.Status { return *r.status.Load() }
 
 // Lost returns the number of messages that were dropped because the inbox was full.
-func (n *Runner) Lost() int64 { return n.lost.Load() }
+func (r *Runner) Lost() int64 { return r.lost.Load() }
 
 // Refused returns the number of messages that were rejected as invalid.
-func (n *Runner) Refused() int64 { return n.refused.Load() }
+func (r *Runner) Refused() int64 { return r.refused.Load() }
 
 // Stop stops the runner and waits for it to exit. It does not close the log.
-func (n *Runner) Stop() {
-	if n.stopping.CompareAndSwap(false, true) {
-		close(n.stop)
+func (r *Runner) Stop() {
+	if r.stopping.CompareAndSwap(false, true) {
+		close(r.stop)
 	}
-	<-n.done
+	<-r.done
 }
 
 // Done returns a channel that is closed when the runner has stopped.
-func (n *Runner) Done() <-chan struct{} { return n.done }
+func (r *Runner) Done() <-chan struct{} { return r.done }
 
 // Err returns the error that stopped the runner. It is nil if the runner is still running or was stopped by Stop.
-func (n *Runner) Err() error {
+func (r *Runner) Err() error {
 	select {
-	case <-n.done:
-		return n.err
+	case <-r.done:
+		return r.err
 	default:
 		return nil
 	}
@@ -238,86 +238,86 @@ func (n *Runner) Err() error {
 
 // run is the runner's main loop. It exits when the node fails or panics. That is safe, because everything that the node
 // has voted for or acknowledged is already in the log.
-func (n *Runner) run() {
-	defer close(n.done)
+func (r *Runner) run() {
+	defer close(r.done)
 	defer func() {
 		if p := recover(); p != nil {
-			n.err = fmt.Errorf("runner: panic: %v\n%s", p, debug.Stack())
+			r.err = fmt.Errorf("runner: panic: %v\n%s", p, debug.Stack())
 		}
 	}()
-	ticker := time.NewTicker(n.cfg.Tick)
+	ticker := time.NewTicker(r.cfg.Tick)
 	defer ticker.Stop()
-	for n.err == nil {
+	for r.err == nil {
 		select {
-		case <-n.stop:
+		case <-r.stop:
 			return
 		case <-ticker.C:
-			n.node.Tick()
-			n.publish()
-		case e := <-n.inbox:
-			n.handle(e)
-			for range min(len(n.inbox), batchSize) {
-				n.handle(<-n.inbox)
+			r.node.Tick()
+			r.publish()
+		case e := <-r.inbox:
+			r.handle(e)
+			for range min(len(r.inbox), batchSize) {
+				r.handle(<-r.inbox)
 			}
 		}
-		n.err = n.processReady()
+		r.err = r.processReady()
 	}
 }
 
-func (n *Runner) handle(e event) {
+func (r *Runner) handle(e event) {
 	if e.do == nil {
-		if err := n.node.Step(e.msg); err != nil {
+		if err := r.node.Step(e.msg); err != nil {
 			// Log only when the count is a power of two, so that a flood of messages does not flood the log.
-			if c := n.refused.Add(1); c&(c-1) == 0 && n.cfg.Node.Warn != nil {
-				n.cfg.Node.Warn("%v (refused so far: %d)", err, c)
+			if c := r.refused.Add(1); c&(c-1) == 0 && r.cfg.Node.Warn != nil {
+				r.cfg.Node.Warn("%v (refused so far: %d)", err, c)
 			}
 		}
 		return
 	}
-	ticket, err := e.do(n.node)
+	ticket, err := e.do(r.node)
 	switch {
 	case e.result == nil:
 	case err != nil || ticket == 0:
 		e.result <- err
 	default:
-		n.waiters[ticket] = e.result
+		r.waiters[ticket] = e.result
 	}
 }
 
 // processReady saves, sends and applies everything that is ready.
-func (n *Runner) processReady() error {
-	for n.node.HasReady() {
-		rd := n.node.Ready()
-		n.send(rd.BeforeSave)
+func (r *Runner) processReady() error {
+	for r.node.HasReady() {
+		rd := r.node.Ready()
+		r.send(rd.BeforeSave)
 		if rd.NeedsSave {
-			if err := n.cfg.Log.Save(n.cfg.Group, rd.Save); err != nil {
+			if err := r.cfg.Log.Save(r.cfg.Group, rd.Save); err != nil {
 				return err
 			}
 		}
-		n.send(rd.AfterSave)
-		done, err := n.node.Advance()
+		r.send(rd.AfterSave)
+		result, err := r.node.Advance()
 		if err != nil {
 			return err
 		}
-		n.publish()
-		if done.Changed && n.cfg.Observe != nil {
-			n.cfg.Observe(n.Status())
+		r.publish()
+		if result.Changed && r.cfg.Observe != nil {
+			r.cfg.Observe(r.Status())
 		}
-		for _, o := range done.Outcomes {
-			n.waiters[o.Ticket] <- o.Err
-			delete(n.waiters, o.Ticket)
+		for _, o := range result.Outcomes {
+			r.waiters[o.Ticket] <- o.Err
+			delete(r.waiters, o.Ticket)
 		}
 	}
 	return nil
 }
 
-func (n *Runner) send(msgs []consensus.Message) {
+func (r *Runner) send(msgs []consensus.Message) {
 	for _, m := range msgs {
-		n.cfg.Send(m.To, m.Data)
+		r.cfg.Send(m.To, m.Data)
 	}
 }
 
-func (n *Runner) publish() {
-	s := n.node.Status()
-	n.status.Store(&s)
+func (r *Runner) publish() {
+	s := r.node.Status()
+	r.status.Store(&s)
 }

@@ -20,8 +20,8 @@ const deadline = 30 * time.Second
 
 // list is a machine that stores every applied entry.
 type list struct {
-	mu  sync.Mutex
-	all []string
+	mu      sync.Mutex
+	entries []string
 }
 
 func (l *list) Apply(_ uint64, data []byte) {
@@ -30,36 +30,36 @@ func (l *list) Apply(_ uint64, data []byte) {
 	if string(data) == "panic" {
 		panic("injected panic")
 	}
-	l.all = append(l.all, string(data))
+	l.entries = append(l.entries, string(data))
 }
 
 func (l *list) Snapshot() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b, _ := json.Marshal(l.all)
+	b, _ := json.Marshal(l.entries)
 	return b
 }
 
 func (l *list) Restore(data []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = nil
-	return json.Unmarshal(data, &l.all)
+	l.entries = nil
+	return json.Unmarshal(data, &l.entries)
 }
 
 func (l *list) values() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.all)
+	return slices.Clone(l.entries)
 }
 
 // cluster is a set of runners in one process, on a network that can be partitioned.
 type cluster struct {
-	t      *testing.T
-	mu     sync.Mutex
-	nodes  map[uint64]*member
-	off    map[uint64]bool
-	starts uint64
+	t           *testing.T
+	mu          sync.Mutex
+	nodes       map[uint64]*member
+	partitioned map[uint64]bool
+	starts      uint64
 }
 
 type member struct {
@@ -71,7 +71,7 @@ type member struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, nodes: map[uint64]*member{}, off: map[uint64]bool{}}
+	c := &cluster{t: t, nodes: map[uint64]*member{}, partitioned: map[uint64]bool{}}
 	t.Cleanup(func() {
 		for _, m := range c.nodes {
 			m.Stop()
@@ -82,7 +82,7 @@ func newCluster(t *testing.T) *cluster {
 
 func (c *cluster) send(from, to uint64, msg []byte) {
 	c.mu.Lock()
-	m, cut := c.nodes[to], c.off[from] || c.off[to]
+	m, cut := c.nodes[to], c.partitioned[from] || c.partitioned[to]
 	c.mu.Unlock()
 	if m != nil && !cut {
 		m.Step(msg)
@@ -113,16 +113,16 @@ func (c *cluster) start(id uint64, fs *vfs.Memory, bootstrap bool) *member {
 	}
 	c.mu.Lock()
 	c.nodes[id] = m
-	delete(c.off, id)
+	delete(c.partitioned, id)
 	c.mu.Unlock()
 	return m
 }
 
 // partition disconnects a node from the network, or reconnects it.
-func (c *cluster) partition(id uint64, off bool) {
+func (c *cluster) partition(id uint64, partitioned bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.off[id] = off
+	c.partitioned[id] = partitioned
 }
 
 // kill simulates a power failure on a node, and returns what remains on its disk.
@@ -150,7 +150,7 @@ func (c *cluster) leader() (id uint64) {
 	c.t.Helper()
 	c.wait("a leader", func() bool {
 		for i, m := range c.nodes {
-			if s := m.Status(); s.Settled && !c.off[i] && m.Err() == nil {
+			if s := m.Status(); s.Settled && !c.partitioned[i] && m.Err() == nil {
 				id = i
 				return true
 			}
@@ -254,8 +254,8 @@ func TestFollower(t *testing.T) {
 		if err := f.ReadIndex(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
-		if all := f.machine.values(); !slices.Contains(all, v) {
-			t.Fatalf("%s was committed before the read, which saw %v", v, all)
+		if values := f.machine.values(); !slices.Contains(values, v) {
+			t.Fatalf("%s was committed before the read, which saw %v", v, values)
 		}
 	}
 	c.wait("the follower to lead", func() bool {
@@ -309,15 +309,15 @@ func TestConcurrent(t *testing.T) {
 	c := threeVoters(t)
 	lead := c.nodes[c.leader()]
 	before := lead.fs.Syncs()
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range 200 {
-		all.Go(func() {
+		wg.Go(func() {
 			ctx := testContext(t)
 			for id := uint64(0); ctx.Err() == nil && c.nodes[id%3+1].Propose(ctx, fmt.Append(nil, i)) != nil; id++ {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	c.wait("every proposal to be applied once", func() bool { return len(lead.machine.values()) == 201 })
 	t.Logf("%d syncs for 200 proposals", lead.fs.Syncs()-before)
 }
@@ -329,16 +329,16 @@ func TestFailure(t *testing.T) {
 		c := newCluster(t)
 		broken := errors.New("broken disk")
 		fs := vfs.NewMemory()
-		var now sync.Map
+		var failingOps sync.Map
 		fs.Fail = func(op, _ string) error {
-			if _, fail := now.Load(op); fail {
+			if _, fail := failingOps.Load(op); fail {
 				return broken
 			}
 			return nil
 		}
 		m := c.start(1, fs, true)
 		c.propose("a")
-		now.Store("sync", true)
+		failingOps.Store("sync", true)
 		if err := m.Propose(testContext(t), []byte("b")); !errors.Is(err, ErrStopped) ||
 			!errors.Is(err, consensus.ErrUnknown) {
 			t.Fatal(err)

@@ -22,11 +22,11 @@ type model struct {
 	states []map[uint64]State // states[0] is durable
 }
 
-func (m *model) now() map[uint64]State { return m.states[len(m.states)-1] }
+func (m *model) latest() map[uint64]State { return m.states[len(m.states)-1] }
 
 // update returns a random update for a group, and the resulting state.
 func (m *model) update(id uint64) (Update, State) {
-	s, rnd := m.now()[id], m.rnd
+	s, rnd := m.latest()[id], m.rnd
 	first, last := s.Snapshot.Index+1, s.Snapshot.Index
 	if n := len(s.Entries); n > 0 {
 		first, last = s.Entries[0].Index, s.Entries[n-1].Index
@@ -67,7 +67,7 @@ func (m *model) update(id uint64) (Update, State) {
 // step performs one random operation on the log, which may fail at any point.
 func (m *model) step(l *Log) error {
 	id := uint64(m.rnd.IntN(3))
-	next := maps.Clone(m.now())
+	next := maps.Clone(m.latest())
 	sync := true
 	var err error
 	if _, ok := next[id]; ok && m.rnd.IntN(25) == 0 {
@@ -95,7 +95,7 @@ func (m *model) match(t *testing.T, l *Log) int {
 		got[id] = load(t, l, id)
 	}
 	for i := len(m.states) - 1; i >= 0; i-- {
-		if maps.EqualFunc(got, m.states[i], func(a, b State) bool { return same(&a, &b) }) {
+		if maps.EqualFunc(got, m.states[i], func(a, b State) bool { return statesEqual(&a, &b) }) {
 			return i
 		}
 	}
@@ -109,7 +109,7 @@ func (m *model) match(t *testing.T, l *Log) int {
 func TestCrashes(t *testing.T) {
 	slowtest.Skip(t)
 	stopped := errors.New("stopped")
-	later, cut, rotated := 0, int64(0), 0
+	unsyncedRecovered, truncated, rotated := 0, int64(0), 0
 	for seed := range uint64(*seeds) {
 		m := &model{rand.New(rand.NewPCG(seed, 1)), []map[uint64]State{{}}}
 		fs := vfs.NewMemory()
@@ -125,8 +125,8 @@ func TestCrashes(t *testing.T) {
 			if err == nil {
 				i := m.match(t, l)
 				m.states = m.states[i : i+1]
-				later += min(i, 1)
-				cut += l.Stats().Truncated
+				unsyncedRecovered += min(i, 1)
+				truncated += l.Stats().Truncated
 			}
 			for err == nil {
 				err = m.step(l)
@@ -145,8 +145,8 @@ func TestCrashes(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	t.Logf("recovered unsynced updates %d times, truncated %d bytes, reached %d segments", later, cut, rotated)
-	if later == 0 || cut == 0 || rotated < 5 {
+	t.Logf("recovered unsynced updates %d times, truncated %d bytes, reached %d segments", unsyncedRecovered, truncated, rotated)
+	if unsyncedRecovered == 0 || truncated == 0 || rotated < 5 {
 		t.Error("the seeds did not cover all scenarios")
 	}
 }

@@ -104,24 +104,24 @@ func (g *group) trimBefore(first uint64) {
 }
 
 // appendHeader appends a segment header, which holds the state of every group in order of ID.
-func appendHeader(to []byte, groups map[uint64]*group) []byte {
-	to = append(to, version...)
-	to = binary.AppendUvarint(to, uint64(len(groups)))
+func appendHeader(dst []byte, groups map[uint64]*group) []byte {
+	dst = append(dst, version...)
+	dst = binary.AppendUvarint(dst, uint64(len(groups)))
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		g := groups[id]
-		to = binary.AppendUvarint(to, id)
-		to = appendHardState(to, g.hard)
-		to = appendMeta(to, &g.snap)
-		to = binary.AppendUvarint(to, g.first)
-		to = binary.AppendUvarint(to, g.last)
-		to = binary.AppendUvarint(to, uint64(len(g.spans)))
+		dst = binary.AppendUvarint(dst, id)
+		dst = appendHardState(dst, g.hard)
+		dst = appendMeta(dst, &g.snap)
+		dst = binary.AppendUvarint(dst, g.first)
+		dst = binary.AppendUvarint(dst, g.last)
+		dst = binary.AppendUvarint(dst, uint64(len(g.spans)))
 		for _, s := range g.spans {
-			to = binary.AppendUvarint(to, s.seq)
-			to = binary.AppendUvarint(to, s.first)
-			to = binary.AppendUvarint(to, s.last)
+			dst = binary.AppendUvarint(dst, s.seq)
+			dst = binary.AppendUvarint(dst, s.first)
+			dst = binary.AppendUvarint(dst, s.last)
 		}
 	}
-	return to
+	return dst
 }
 
 func (d *decoder) header() map[uint64]*group {

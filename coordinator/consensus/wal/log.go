@@ -162,7 +162,7 @@ func (l *Log) bufferUpdate(id uint64, g *group, u *Update) {
 }
 
 func (l *Log) bufferPiece(id uint64, g *group, u *Update) {
-	l.buffer(kindUpdate, id, func(to []byte) []byte { return appendUpdate(to, u) })
+	l.buffer(kindUpdate, id, func(dst []byte) []byte { return appendUpdate(dst, u) })
 	l.groups[id] = g // This must follow buffer, because a new segment's header must hold the state before the record.
 	if u.Snapshot != nil {
 		l.retireSnapshot(id, &g.snap, u.Snapshot)
@@ -184,8 +184,8 @@ func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
 	}
 	if l.durable > l.marked {
 		l.marked = l.durable
-		l.write(kindSyncMarker, 0, func(to []byte) []byte {
-			return binary.LittleEndian.AppendUint64(to, uint64(l.durable))
+		l.write(kindSyncMarker, 0, func(dst []byte) []byte {
+			return binary.LittleEndian.AppendUint64(dst, uint64(l.durable))
 		})
 	}
 	l.write(kind, id, payload)
@@ -196,7 +196,7 @@ func (l *Log) beginSegment() {
 	l.seq++
 	l.offset, l.durable, l.marked = 0, 0, 0
 	l.pending = append(l.pending, chunk{seq: l.seq, startsSegment: true})
-	l.write(kindHeader, 0, func(to []byte) []byte { return appendHeader(to, l.groups) })
+	l.write(kindHeader, 0, func(dst []byte) []byte { return appendHeader(dst, l.groups) })
 }
 
 func (l *Log) write(kind byte, id uint64, payload func([]byte) []byte) {
@@ -343,8 +343,8 @@ func (l *Log) Close() error {
 	}
 	if l.err == nil && l.durable > l.marked {
 		l.marked = l.durable
-		l.write(kindSyncMarker, 0, func(to []byte) []byte {
-			return binary.LittleEndian.AppendUint64(to, uint64(l.durable))
+		l.write(kindSyncMarker, 0, func(dst []byte) []byte {
+			return binary.LittleEndian.AppendUint64(dst, uint64(l.durable))
 		})
 		l.flushOnce()
 	}

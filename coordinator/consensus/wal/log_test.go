@@ -47,14 +47,14 @@ func entries(term, first, last uint64) []Entry {
 	return es
 }
 
-func want(t testing.TB, got State, wanted State) {
+func expectState(t testing.TB, got State, wanted State) {
 	t.Helper()
-	if !same(&got, &wanted) {
+	if !statesEqual(&got, &wanted) {
 		t.Fatalf("got  %+v\nwant %+v", got, wanted)
 	}
 }
 
-func same(a, b *State) bool {
+func statesEqual(a, b *State) bool {
 	return a.HardState == b.HardState && a.Snapshot.Index == b.Snapshot.Index && a.Snapshot.Term == b.Snapshot.Term &&
 		bytes.Equal(a.Snapshot.Conf, b.Snapshot.Conf) && bytes.Equal(a.Snapshot.Data, b.Snapshot.Data) &&
 		slices.EqualFunc(a.Entries, b.Entries, func(x, y Entry) bool {
@@ -80,7 +80,7 @@ func TestGroupsAreIndependent(t *testing.T) {
 	for name, fs := range map[string]vfs.FS{"memory": vfs.NewMemory(), "os": dir} {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, fs, 0)
-			want(t, load(t, l, 7), State{})
+			expectState(t, load(t, l, 7), State{})
 			save(t, l, 0, Update{Entries: entries(1, 1, 3), HardState: HardState{1, 2, 0}, Sync: true})
 			save(t, l, 1<<60, Update{Entries: entries(4, 1, 2), HardState: HardState{4, 1, 2}, Sync: true})
 			save(t, l, 0, Update{Entries: entries(2, 3, 5), HardState: HardState{2, 1, 2}})
@@ -94,9 +94,9 @@ func TestGroupsAreIndependent(t *testing.T) {
 			if got := l.Groups(); !slices.Equal(got, []uint64{0, 1 << 60}) {
 				t.Fatal(got)
 			}
-			want(t, load(t, l, 0),
+			expectState(t, load(t, l, 0),
 				State{HardState: HardState{2, 1, 2}, Entries: append(entries(1, 1, 2), entries(2, 3, 5)...)})
-			want(t, load(t, l, 1<<60), State{HardState: HardState{4, 1, 2}, Entries: entries(4, 1, 2)})
+			expectState(t, load(t, l, 1<<60), State{HardState: HardState{4, 1, 2}, Entries: entries(4, 1, 2)})
 			if _, err := l.Load(0); !errors.Is(err, ErrLoaded) {
 				t.Fatal(err)
 			}
@@ -116,17 +116,17 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 			save(t, l, 2, Update{Entries: entries(1, 1, 1), Sync: true})
 		}
 	}
-	many := len(segments(t, fs))
+	before := len(segments(t, fs))
 	snap := Snapshot{90, 1, []byte("conf"), []byte("state")}
 	save(t, l, 1, Update{Snapshot: &snap, First: 85, HardState: HardState{1, 1, 100}, Sync: true})
 	save(t, l, 1, Update{Entries: entries(1, 101, 101), Sync: true})
 	// Group 2 still has an entry in the first segment, so only that segment and the last few remain.
-	if few := len(segments(t, fs)); many < 10 || few > 6 || segments(t, fs)[0] != segmentName(1) {
-		t.Fatalf("%d segments, then %v", many, segments(t, fs))
+	if after := len(segments(t, fs)); before < 10 || after > 6 || segments(t, fs)[0] != segmentName(1) {
+		t.Fatalf("%d segments, then %v", before, segments(t, fs))
 	}
 	l = open(t, fs.AfterPowerLoss(1), 512)
-	want(t, load(t, l, 1), State{HardState{1, 1, 100}, snap, entries(1, 85, 101)})
-	want(t, load(t, l, 2), State{Entries: entries(1, 1, 1)})
+	expectState(t, load(t, l, 1), State{HardState{1, 1, 100}, snap, entries(1, 85, 101)})
+	expectState(t, load(t, l, 2), State{Entries: entries(1, 1, 1)})
 
 	// A snapshot from the leader replaces the log.
 	next := Snapshot{500, 7, []byte("other"), []byte("state 2")}
@@ -146,7 +146,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 		t.Fatalf("files were not removed: %v", names)
 	}
 	l = open(t, l.fs, 512)
-	want(t, load(t, l, 1), State{HardState{7, 0, 500}, next, entries(7, 501, 512)})
+	expectState(t, load(t, l, 1), State{HardState{7, 0, 500}, next, entries(7, 501, 512)})
 	if got := l.Groups(); !slices.Equal(got, []uint64{1}) {
 		t.Fatal(got)
 	}
@@ -189,14 +189,14 @@ func TestLargeUpdate(t *testing.T) {
 		es = append(es, Entry{Index: uint64(i + 1), Term: 1, Data: bytes.Repeat([]byte{byte(i)}, 1<<20)})
 	}
 	save(t, l, 1, Update{Entries: es, HardState: HardState{1, 1, 12}, Sync: true})
-	want(t, load(t, open(t, fs.AfterPowerLoss(3), segment), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
+	expectState(t, load(t, open(t, fs.AfterPowerLoss(3), segment), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
 
-	whole, _ := fs.ReadFile(segmentName(1))
-	for _, size := range []int{len(whole) - 1, len(whole) / 2, len(whole)/3 + 100} {
-		fs.SetFile(segmentName(1), whole[:size])
+	data, _ := fs.ReadFile(segmentName(1))
+	for _, size := range []int{len(data) - 1, len(data) / 2, len(data)/3 + 100} {
+		fs.SetFile(segmentName(1), data[:size])
 		s := load(t, open(t, fs, segment), 1)
 		if n := len(s.Entries); n == 0 || n == 12 || s.Commit > uint64(n) {
-			t.Fatalf("truncated at %d of %d: %d entries, commit %d", size, len(whole), n, s.Commit)
+			t.Fatalf("truncated at %d of %d: %d entries, commit %d", size, len(data), n, s.Commit)
 		}
 	}
 }
@@ -215,17 +215,17 @@ func TestTornTail(t *testing.T) {
 		save(t, l, 1, Update{Entries: entries(i, i, i+1), HardState: HardState{i, i, i}, Sync: true})
 		ends = append(ends, size())
 	}
-	whole, _ := fs.ReadFile(segmentName(1))
-	for cut := range len(whole) + 1 {
+	data, _ := fs.ReadFile(segmentName(1))
+	for cut := range len(data) + 1 {
 		fs := vfs.NewMemory()
-		fs.SetFile(segmentName(1), whole[:cut])
+		fs.SetFile(segmentName(1), data[:cut])
 		l := open(t, fs, 0)
 		full := uint64(len(slices.DeleteFunc(slices.Clone(ends), func(e int) bool { return e > cut })))
 		s := load(t, l, 1)
 		if s.Term != full || full > 0 && len(s.Entries) != int(full)+1 {
 			t.Fatalf("truncated at %d: %+v, want %d updates", cut, s, full)
 		}
-		if cut >= header && l.Stats().Truncated != int64(cut-max(header, lastEnd(whole, cut))) {
+		if cut >= header && l.Stats().Truncated != int64(cut-max(header, lastEnd(data, cut))) {
 			t.Fatalf("truncated at %d: Open discarded %d bytes", cut, l.Stats().Truncated)
 		}
 		// The log must accept further updates.
@@ -237,10 +237,10 @@ func TestTornTail(t *testing.T) {
 }
 
 // lastEnd returns the end of the last complete record before cut.
-func lastEnd(whole []byte, cut int) int {
+func lastEnd(data []byte, cut int) int {
 	at := 0
 	for {
-		body := readRecord(whole[:cut], 1, int64(at))
+		body := readRecord(data[:cut], 1, int64(at))
 		if body == nil {
 			return at
 		}
@@ -258,13 +258,13 @@ func TestCorruption(t *testing.T) {
 	}
 	snap := Snapshot{3, 1, []byte("c"), []byte("the state")}
 	save(t, l, 1, Update{Snapshot: &snap, Sync: true})
-	whole := load(t, open(t, fs.AfterPowerLoss(0), 400), 1)
+	intact := load(t, open(t, fs.AfterPowerLoss(0), 400), 1)
 	names, _ := fs.List()
 	newest := segments(t, fs)[1]
 	if len(segments(t, fs)) != 2 {
 		t.Fatal(names)
 	}
-	refused, cut := 0, 0
+	detected, truncated := 0, 0
 	for _, name := range names {
 		good, _ := fs.ReadFile(name)
 		for i := range good {
@@ -279,16 +279,16 @@ func TestCorruption(t *testing.T) {
 			}
 			switch {
 			case errors.Is(err, ErrCorrupt):
-				refused++
+				detected++
 			case err == nil && name == newest && l.Stats().Truncated > 0 && s.Commit == 14 && s.Snapshot.Index == 0:
-				cut++
+				truncated++
 			default:
-				t.Fatalf("byte %d of %s: %v, %+v; the intact state is %+v", i, name, err, s, whole)
+				t.Fatalf("byte %d of %s: %v, %+v; the intact state is %+v", i, name, err, s, intact)
 			}
 		}
 	}
-	if cut == 0 || refused < 5*cut {
-		t.Fatalf("%d corruptions detected, %d treated as torn writes", refused, cut)
+	if truncated == 0 || detected < 5*truncated {
+		t.Fatalf("%d corruptions detected, %d treated as torn writes", detected, truncated)
 	}
 	for _, name := range names {
 		copied := fs.AfterPowerLoss(0)
@@ -306,20 +306,20 @@ func TestGroupCommit(t *testing.T) {
 	fs := vfs.NewMemory()
 	l := open(t, fs, 0)
 	before := fs.Syncs()
-	started, goOn := make(chan struct{}), make(chan struct{})
+	started, resume := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	fs.Fail = func(op, _ string) error {
 		if op == "sync" {
 			once.Do(func() {
 				close(started)
-				<-goOn
+				<-resume
 			})
 		}
 		return nil
 	}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	put := func(id uint64) {
-		all.Go(func() { save(t, l, id, Update{Entries: entries(1, 1, 2), Sync: true}) })
+		wg.Go(func() { save(t, l, id, Update{Entries: entries(1, 1, 2), Sync: true}) })
 	}
 	put(1)
 	<-started
@@ -329,14 +329,14 @@ func TestGroupCommit(t *testing.T) {
 	for l.Stats().Buffered < 21 {
 		runtime.Gosched()
 	}
-	close(goOn)
-	all.Wait()
+	close(resume)
+	wg.Wait()
 	if n := fs.Syncs() - before; n != 2 {
 		t.Fatalf("%d syncs, want 2", n)
 	}
 	l = open(t, fs.AfterPowerLoss(9), 0)
 	for id := range uint64(21) {
-		want(t, load(t, l, id+1), State{Entries: entries(1, 1, 2)})
+		expectState(t, load(t, l, id+1), State{Entries: entries(1, 1, 2)})
 	}
 }
 
@@ -409,9 +409,9 @@ func FuzzSegment(f *testing.F) {
 	l := open(f, fs, 0)
 	save(f, l, 1, Update{Entries: entries(1, 1, 3), HardState: HardState{1, 2, 3}, Sync: true})
 	save(f, l, 1, Update{Snapshot: &Snapshot{2, 1, []byte("c"), []byte("d")}, First: 2, Sync: true})
-	whole, _ := fs.ReadFile(segmentName(1))
-	for at := int64(0); at < int64(len(whole)); {
-		body := readRecord(whole, 1, at)
+	data, _ := fs.ReadFile(segmentName(1))
+	for at := int64(0); at < int64(len(data)); {
+		body := readRecord(data, 1, at)
 		f.Add(body)
 		at += frameSize + int64(len(body))
 	}

@@ -68,9 +68,9 @@ type segmentContent struct {
 // replay reads the segments, truncates a torn write in the newest, and reconstructs the state of every group. It
 // returns the segments that remain.
 func (l *Log) replay(seqs []uint64) ([]uint64, error) {
-	read := map[uint64]*segmentContent{}
+	contents := map[uint64]*segmentContent{}
 	for i := len(seqs) - 1; i >= 0; i-- {
-		newest := len(read) == 0
+		newest := len(contents) == 0
 		c, err := l.readSegment(seqs[i], newest)
 		if err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 			seqs = seqs[:i]
 			continue
 		}
-		read[seqs[i]] = c
+		contents[seqs[i]] = c
 		if newest {
 			l.groups, l.seq, l.offset, l.marked = c.groups, seqs[i], c.offset, c.marked
 			l.durable = c.offset
@@ -90,7 +90,7 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 		next := g.first
 		for _, sp := range g.spans {
 			for ; next >= sp.first && next <= sp.last; next++ {
-				e, ok := read[sp.seq].entry(id, next)
+				e, ok := contents[sp.seq].entry(id, next)
 				if !ok {
 					return nil, corrupt("entry %d of group %d is missing from segment %d", next, id, sp.seq)
 				}

@@ -33,18 +33,18 @@ func checksum(seq uint64, offset int64, body []byte) uint32 {
 }
 
 // appendRecord appends a record that will be stored at the given offset of segment seq.
-func appendRecord(to []byte, seq uint64, offset int64, kind byte, group uint64, payload func([]byte) []byte) []byte {
-	at := len(to)
-	to = append(to, make([]byte, frameSize)...)
-	to = append(to, kind)
-	to = binary.AppendUvarint(to, group)
+func appendRecord(dst []byte, seq uint64, offset int64, kind byte, group uint64, payload func([]byte) []byte) []byte {
+	start := len(dst)
+	dst = append(dst, make([]byte, frameSize)...)
+	dst = append(dst, kind)
+	dst = binary.AppendUvarint(dst, group)
 	if payload != nil {
-		to = payload(to)
+		dst = payload(dst)
 	}
-	body := to[at+frameSize:]
-	binary.LittleEndian.PutUint32(to[at:], uint32(len(body)))
-	binary.LittleEndian.PutUint32(to[at+4:], checksum(seq, offset, body))
-	return to
+	body := dst[start+frameSize:]
+	binary.LittleEndian.PutUint32(dst[start:], uint32(len(body)))
+	binary.LittleEndian.PutUint32(dst[start+4:], checksum(seq, offset, body))
+	return dst
 }
 
 // readRecord returns the body of the record at offset in segment b, or nil if there is no valid record there.
@@ -66,16 +66,16 @@ func readRecord(b []byte, seq uint64, offset int64) []byte {
 
 // syncedOffsetAfter returns the highest durable offset in any sync marker that follows offset, or 0 if there is none.
 func syncedOffsetAfter(b []byte, seq uint64, offset int64) int64 {
-	var most int64
-	for at := offset + 1; at+frameSize+syncMarkerSize <= int64(len(b)); at++ {
-		if binary.LittleEndian.Uint32(b[at:]) != syncMarkerSize || b[at+frameSize] != kindSyncMarker {
+	var highest int64
+	for pos := offset + 1; pos+frameSize+syncMarkerSize <= int64(len(b)); pos++ {
+		if binary.LittleEndian.Uint32(b[pos:]) != syncMarkerSize || b[pos+frameSize] != kindSyncMarker {
 			continue
 		}
-		if body := readRecord(b, seq, at); body != nil {
-			most = max(most, int64(binary.LittleEndian.Uint64(body[2:])))
+		if body := readRecord(b, seq, pos); body != nil {
+			highest = max(highest, int64(binary.LittleEndian.Uint64(body[2:])))
 		}
 	}
-	return most
+	return highest
 }
 
 // decoder reads a record's body. It sets bad if the body is truncated or malformed.
@@ -126,23 +126,23 @@ func (d *decoder) count() int {
 	return int(n)
 }
 
-func appendBytes(to, b []byte) []byte {
-	return append(binary.AppendUvarint(to, uint64(len(b))), b...)
+func appendBytes(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-func appendHardState(to []byte, h HardState) []byte {
-	to = binary.AppendUvarint(to, h.Term)
-	to = binary.AppendUvarint(to, h.Vote)
-	return binary.AppendUvarint(to, h.Commit)
+func appendHardState(dst []byte, h HardState) []byte {
+	dst = binary.AppendUvarint(dst, h.Term)
+	dst = binary.AppendUvarint(dst, h.Vote)
+	return binary.AppendUvarint(dst, h.Commit)
 }
 
 func (d *decoder) hardState() HardState { return HardState{d.uvarint(), d.uvarint(), d.uvarint()} }
 
 // appendMeta appends a snapshot's metadata. Its data is stored in a separate file.
-func appendMeta(to []byte, s *Snapshot) []byte {
-	to = binary.AppendUvarint(to, s.Index)
-	to = binary.AppendUvarint(to, s.Term)
-	return appendBytes(to, s.Conf)
+func appendMeta(dst []byte, s *Snapshot) []byte {
+	dst = binary.AppendUvarint(dst, s.Index)
+	dst = binary.AppendUvarint(dst, s.Term)
+	return appendBytes(dst, s.Conf)
 }
 
 func (d *decoder) meta() Snapshot {
@@ -156,7 +156,7 @@ const (
 	hasHardState
 )
 
-func appendUpdate(to []byte, u *Update) []byte {
+func appendUpdate(dst []byte, u *Update) []byte {
 	var flags byte
 	if u.Snapshot != nil {
 		flags |= hasSnapshot
@@ -167,23 +167,23 @@ func appendUpdate(to []byte, u *Update) []byte {
 	if u.HardState != (HardState{}) {
 		flags |= hasHardState
 	}
-	to = append(to, flags)
+	dst = append(dst, flags)
 	if u.Snapshot != nil {
-		to = appendMeta(to, u.Snapshot)
+		dst = appendMeta(dst, u.Snapshot)
 	}
 	if flags&hasHardState != 0 {
-		to = appendHardState(to, u.HardState)
+		dst = appendHardState(dst, u.HardState)
 	}
-	to = binary.AppendUvarint(to, u.First)
-	to = binary.AppendUvarint(to, uint64(len(u.Entries)))
+	dst = binary.AppendUvarint(dst, u.First)
+	dst = binary.AppendUvarint(dst, uint64(len(u.Entries)))
 	for i := range u.Entries {
 		e := &u.Entries[i]
-		to = binary.AppendUvarint(to, e.Index)
-		to = binary.AppendUvarint(to, e.Term)
-		to = append(to, e.Type)
-		to = appendBytes(to, e.Data)
+		dst = binary.AppendUvarint(dst, e.Index)
+		dst = binary.AppendUvarint(dst, e.Term)
+		dst = append(dst, e.Type)
+		dst = appendBytes(dst, e.Data)
 	}
-	return to
+	return dst
 }
 
 // update decodes the output of appendUpdate. The entries' data aliases the body.

@@ -67,9 +67,9 @@ func readSnapshot(fs vfs.FS, id uint64, s *Snapshot) ([]byte, error) {
 	if len(b) < n {
 		return nil, corrupt("snapshot %s: truncated to %d bytes", name, len(b))
 	}
-	read := Snapshot{Index: s.Index, Term: s.Term, Data: b[n:]}
-	if string(snapshotHeader(id, &read)) != string(b[:n]) {
+	stored := Snapshot{Index: s.Index, Term: s.Term, Data: b[n:]}
+	if string(snapshotHeader(id, &stored)) != string(b[:n]) {
 		return nil, corrupt("snapshot %s: checksum mismatch", name)
 	}
-	return read.Data, nil
+	return stored.Data, nil
 }

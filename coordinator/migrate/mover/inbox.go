@@ -72,7 +72,9 @@ func (in *inbox) update(f func()) {
 	}
 }
 
-func (in *inbox) setAssignment(k assignmentUpdate) { in.update(func() { in.assignment = &k }) }
+func (in *inbox) setAssignment(update assignmentUpdate) {
+	in.update(func() { in.assignment = &update })
+}
 
 func (in *inbox) hasAssignment() bool {
 	in.mu.Lock()
@@ -80,10 +82,10 @@ func (in *inbox) hasAssignment() bool {
 	return in.assignment != nil
 }
 
-func (in *inbox) addReconnected(to topology.MemberNumber) {
+func (in *inbox) addReconnected(peer topology.MemberNumber) {
 	in.update(func() {
-		if !slices.Contains(in.reconnected, to) {
-			in.reconnected = append(in.reconnected, to)
+		if !slices.Contains(in.reconnected, peer) {
+			in.reconnected = append(in.reconnected, peer)
 		}
 	})
 }

@@ -70,7 +70,7 @@ type Progress struct {
 
 // Manager tracks the shard moves of which this node is the source or the target. It is safe for concurrent use.
 type Manager struct {
-	o       Options
+	opts    Options
 	started time.Time
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -82,8 +82,8 @@ type Manager struct {
 
 // New returns a Manager. The caller must pass frames from other nodes to HandleFrame, and report new connections to
 // PeerConnected.
-func New(o Options) *Manager {
-	m := &Manager{o: o, started: time.Now(), active: map[int]*mover{}}
+func New(opts Options) *Manager {
+	m := &Manager{opts: opts, started: time.Now(), active: map[int]*mover{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -108,21 +108,21 @@ func (m *Manager) now() int64 { return time.Since(m.started).Milliseconds() }
 
 // ApplyTopology passes a new topology to the running movers and starts movers for new moves. The shards must already
 // have applied the topology.
-func (m *Manager) ApplyTopology(d *topology.Topology) {
+func (m *Manager) ApplyTopology(topo *topology.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.ctx.Err() != nil {
 		return
 	}
-	for i, p := range d.Assignments {
-		v := m.active[i]
-		if v == nil && p.MoveTarget != 0 && (p.Primary == d.Self || p.MoveTarget == d.Self) {
-			v = newMover(m, i)
-			m.active[i] = v
-			m.wg.Go(v.run)
+	for i, a := range topo.Assignments {
+		mv := m.active[i]
+		if mv == nil && a.MoveTarget != 0 && (a.Primary == topo.Self || a.MoveTarget == topo.Self) {
+			mv = newMover(m, i)
+			m.active[i] = mv
+			m.wg.Go(mv.run)
 		}
-		if v != nil {
-			v.in.setAssignment(assignmentUpdate{p, d.Self})
+		if mv != nil {
+			mv.in.setAssignment(assignmentUpdate{a, topo.Self})
 		}
 	}
 }
@@ -135,31 +135,31 @@ func (m *Manager) HandleFrame(from topology.MemberNumber, content []byte) error 
 		return err
 	}
 	m.mu.Lock()
-	v := m.active[int(f.Shard)]
+	mv := m.active[int(f.Shard)]
 	m.mu.Unlock()
-	if v != nil {
-		v.in.addFrame(from, f)
+	if mv != nil {
+		mv.in.addFrame(from, f)
 	}
 	return nil
 }
 
 // PeerConnected is called on an event loop when a connection to a peer is established.
-func (m *Manager) PeerConnected(to topology.MemberNumber) {
+func (m *Manager) PeerConnected(peer topology.MemberNumber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, v := range m.active {
-		v.in.addReconnected(to)
+	for _, mv := range m.active {
+		mv.in.addReconnected(peer)
 	}
 }
 
 // removeIfIdle removes a mover that has no move in progress and no pending topology update. It reports whether it did.
-func (m *Manager) removeIfIdle(v *mover) bool {
+func (m *Manager) removeIfIdle(mv *mover) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if v.source != nil || v.target != nil || v.in.hasAssignment() {
+	if mv.source != nil || mv.target != nil || mv.in.hasAssignment() {
 		return false
 	}
-	delete(m.active, v.shard)
+	delete(m.active, mv.shard)
 	return true
 }
 
@@ -168,8 +168,8 @@ func (m *Manager) Moves() []Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	moves := []Progress{}
-	for _, v := range m.active {
-		if st := v.status.Load(); st != nil {
+	for _, mv := range m.active {
+		if st := mv.status.Load(); st != nil {
 			moves = append(moves, *st)
 		}
 	}

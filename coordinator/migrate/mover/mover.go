@@ -33,183 +33,183 @@ type mover struct {
 }
 
 func newMover(m *Manager, shard int) *mover {
-	v := &mover{Manager: m, shard: shard, handle: m.o.Shards[shard]}
-	v.in.wake = make(chan struct{}, 1)
-	return v
+	mv := &mover{Manager: m, shard: shard, handle: m.opts.Shards[shard]}
+	mv.in.wake = make(chan struct{}, 1)
+	return mv
 }
 
 // run processes events until the shard is no longer moving.
-func (v *mover) run() {
+func (m *mover) run() {
 	ticker := time.NewTicker(moveTick)
 	defer ticker.Stop()
-	for !v.removeIfIdle(v) {
+	for !m.removeIfIdle(m) {
 		select {
-		case <-v.ctx.Done():
+		case <-m.ctx.Done():
 			return
-		case <-v.in.wake:
+		case <-m.in.wake:
 		case <-ticker.C:
 		}
-		v.step(v.in.drain())
+		m.step(m.in.drain())
 	}
 }
 
 // step feeds events to the state machines. It recovers from panics, which would otherwise crash the node and lose its
 // in-memory data.
-func (v *mover) step(ev events) {
+func (m *mover) step(ev events) {
 	defer func() {
 		if p := recover(); p != nil {
-			v.o.OnPanic(p)
+			m.opts.OnPanic(p)
 		}
 	}()
 	if ev.assignment != nil {
-		v.handleAssignment(*ev.assignment)
+		m.handleAssignment(*ev.assignment)
 	}
 	for _, n := range ev.reconnected {
-		v.handleReconnect(n)
+		m.handleReconnect(n)
 	}
 	for i := range ev.frames {
-		v.handleFrame(&ev.frames[i])
+		m.handleFrame(&ev.frames[i])
 	}
 	for i := range ev.results {
-		v.handleResult(&ev.results[i])
+		m.handleResult(&ev.results[i])
 	}
-	if s := v.source; s != nil {
-		if v.o.Peers.Suspected(v.initial.MoveTarget) {
-			v.execute(s.Suspected(v.now()))
+	if s := m.source; s != nil {
+		if m.opts.Peers.Suspected(m.initial.MoveTarget) {
+			m.execute(s.Suspected(m.now()))
 		}
-		v.execute(s.Tick(v.now(), int(v.handle.Stats().ExportPendingBytes.Load())))
-		v.pauseIfAcked()
-		v.exportChunk()
-		v.updateStatus()
+		m.execute(s.Tick(m.now(), int(m.handle.Stats().ExportPendingBytes.Load())))
+		m.pauseIfAcked()
+		m.exportChunk()
+		m.updateStatus()
 	}
 }
 
 // handleAssignment applies a new assignment of the shard, which may end one move and begin the next.
-func (v *mover) handleAssignment(k assignmentUpdate) {
-	if s := v.source; s != nil {
-		if v.execute(s.Assigned(k.Assignment, v.now())); s.Done() {
-			v.finish(k.Assignment)
+func (m *mover) handleAssignment(update assignmentUpdate) {
+	if s := m.source; s != nil {
+		if m.execute(s.Assigned(update.Assignment, m.now())); s.Done() {
+			m.finish(update.Assignment)
 		}
 	}
-	if t := v.target; t != nil {
-		if v.execute(t.Assigned(k.Assignment)); t.Done() {
-			v.finish(k.Assignment)
+	if t := m.target; t != nil {
+		if m.execute(t.Assigned(update.Assignment)); t.Done() {
+			m.finish(update.Assignment)
 		}
 	}
-	if k.MoveTarget == 0 || v.source != nil || v.target != nil {
+	if update.MoveTarget == 0 || m.source != nil || m.target != nil {
 		return
 	}
-	switch k.self {
-	case k.Primary:
-		v.begin(k.Assignment)
-		if p := v.o.Switcher; p != nil && p.SwapRoles(v.ctx, v.shard, k.MoveTarget) {
+	switch update.self {
+	case update.Primary:
+		m.begin(update.Assignment)
+		if switcher := m.opts.Switcher; switcher != nil && switcher.SwapRoles(m.ctx, m.shard, update.MoveTarget) {
 			return // the switchover is done and the new topology has been applied
 		}
-		v.source = migrate.NewSource(v.shard, k.Assignment, v.now())
-		v.execute(v.source.Begin(v.now()))
-	case k.MoveTarget:
-		v.begin(k.Assignment)
-		v.target = migrate.NewTarget(v.shard, k.Assignment)
-		v.execute(v.target.Begin())
+		m.source = migrate.NewSource(m.shard, update.Assignment, m.now())
+		m.execute(m.source.Begin(m.now()))
+	case update.MoveTarget:
+		m.begin(update.Assignment)
+		m.target = migrate.NewTarget(m.shard, update.Assignment)
+		m.execute(m.target.Begin())
 	}
 }
 
-func (v *mover) begin(p topology.Assignment) {
-	v.initial, v.startedAt = p, time.Now()
-	v.sealedAt.Store(0)
-	v.proposedAt, v.pacer = 0, pacer{}
-	v.commandDelta() // ignore commands that ran before the move
-	v.o.Logger.Info("shard move started", "shard", v.shard, "move", p.MoveID, "from", p.Primary, "to", p.MoveTarget)
+func (m *mover) begin(assignment topology.Assignment) {
+	m.initial, m.startedAt = assignment, time.Now()
+	m.sealedAt.Store(0)
+	m.proposedAt, m.pacer = 0, pacer{}
+	m.commandDelta() // ignore commands that ran before the move
+	m.opts.Logger.Info("shard move started", "shard", m.shard, "move", assignment.MoveID, "from", assignment.Primary, "to", assignment.MoveTarget)
 }
 
 // finish logs the outcome of the current move and clears its state.
-func (v *mover) finish(current topology.Assignment) {
-	verdict := migrate.OutcomeOf(v.initial, current)
-	log := v.o.Logger.With("shard", v.shard, "move", v.initial.MoveID, "from", v.initial.Primary,
-		"to", v.initial.MoveTarget, "outcome", verdict.String(), "duration", time.Since(v.startedAt))
-	if s := v.source; s != nil {
+func (m *mover) finish(current topology.Assignment) {
+	outcome := migrate.OutcomeOf(m.initial, current)
+	log := m.opts.Logger.With("shard", m.shard, "move", m.initial.MoveID, "from", m.initial.Primary,
+		"to", m.initial.MoveTarget, "outcome", outcome.String(), "duration", time.Since(m.startedAt))
+	if s := m.source; s != nil {
 		st := s.Status()
 		log = log.With("keys", st.Keys, "bytes", st.Bytes)
-		if at := v.sealedAt.Load(); at != 0 {
-			log = log.With("sealed", time.Since(v.started)-time.Duration(at))
+		if at := m.sealedAt.Load(); at != 0 {
+			log = log.With("sealed", time.Since(m.started)-time.Duration(at))
 		}
-		if v.proposedAt != 0 {
-			log = log.With("deciding", time.Since(v.started)-v.proposedAt)
+		if m.proposedAt != 0 {
+			log = log.With("deciding", time.Since(m.started)-m.proposedAt)
 		}
 		if st.AbortReason != "" {
 			log = log.With("because", st.AbortReason)
 		}
 	}
 	switch {
-	case v.target != nil && v.target.Err() != nil:
-		log.Error("shard moved without its data and remains closed", "error", v.target.Err())
-	case verdict == migrate.Committed || verdict == migrate.SwitchedOver:
+	case m.target != nil && m.target.Err() != nil:
+		log.Error("shard moved without its data and remains closed", "error", m.target.Err())
+	case outcome == migrate.Committed || outcome == migrate.SwitchedOver:
 		log.Info("shard move complete")
 	default:
 		log.Warn("shard move did not complete")
 	}
-	v.cancelProposal()
-	v.source, v.target = nil, nil
-	v.status.Store(nil)
+	m.cancelProposal()
+	m.source, m.target = nil, nil
+	m.status.Store(nil)
 }
 
 // handleReconnect notifies the state machine if node n, which has reconnected, is the other side of the move.
-func (v *mover) handleReconnect(n topology.MemberNumber) {
+func (m *mover) handleReconnect(n topology.MemberNumber) {
 	switch {
-	case v.source != nil && n == v.initial.MoveTarget:
-		v.execute(v.source.Reconnected(v.now()))
-	case v.target != nil && n == v.initial.Primary:
-		v.execute(v.target.Reconnected())
+	case m.source != nil && n == m.initial.MoveTarget:
+		m.execute(m.source.Reconnected(m.now()))
+	case m.target != nil && n == m.initial.Primary:
+		m.execute(m.target.Reconnected())
 	}
 }
 
-func (v *mover) handleFrame(a *receivedFrame) {
+func (m *mover) handleFrame(received *receivedFrame) {
 	switch {
-	case v.source != nil && a.from == v.initial.MoveTarget:
-		if a.frame.Kind == migrate.FrameAck {
-			v.readCommandCount(a.frame.Body)
+	case m.source != nil && received.from == m.initial.MoveTarget:
+		if received.frame.Kind == migrate.FrameAck {
+			m.readCommandCount(received.frame.Body)
 		}
-		v.execute(v.source.Frame(&a.frame, v.now()))
-	case v.target != nil && a.from == v.initial.Primary:
-		v.execute(v.target.Frame(&a.frame))
+		m.execute(m.source.Frame(&received.frame, m.now()))
+	case m.target != nil && received.from == m.initial.Primary:
+		m.execute(m.target.Frame(&received.frame))
 	}
 }
 
-func (v *mover) handleResult(r *shardResult) {
-	if r.imported && r.complete && r.err == nil && !r.durable && v.o.Disk.Durable() {
-		v.syncImport(*r)
+func (m *mover) handleResult(r *shardResult) {
+	if r.imported && r.complete && r.err == nil && !r.durable && m.opts.Disk.Durable() {
+		m.syncImport(*r)
 		return
 	}
-	switch s, t := v.source, v.target; {
+	switch s, t := m.source, m.target; {
 	case r.imported && t != nil && r.move == t.Move():
-		v.execute(t.Imported(r.complete, r.err))
+		m.execute(t.Imported(r.complete, r.err))
 	case !r.imported && s != nil && r.move == s.Move():
-		v.execute(s.Chunk(r.chunk, r.done, r.err, r.progress, v.now()))
+		m.execute(s.Chunk(r.chunk, r.done, r.err, r.progress, m.now()))
 	}
 }
 
 // syncImport syncs a completed import to disk and then queues its result again. The source drops its data once the move
 // commits, so without the sync a power loss could lose the whole shard instead of only the latest writes.
-func (v *mover) syncImport(r shardResult) {
+func (m *mover) syncImport(r shardResult) {
 	r.durable = true
-	v.wg.Go(func() {
-		if err := v.o.Disk.Sync(); err != nil {
+	m.wg.Go(func() {
+		if err := m.opts.Disk.Sync(); err != nil {
 			r.err = err
 		}
-		v.in.addResult(r)
+		m.in.addResult(r)
 	})
 }
 
 // updateStatus publishes the move's progress for Manager.Moves.
-func (v *mover) updateStatus() {
-	s := v.source
+func (m *mover) updateStatus() {
+	s := m.source
 	if s == nil {
 		return
 	}
 	st := s.Status()
-	v.status.Store(&Progress{
-		ID: st.Move, Shard: st.Shard, From: v.initial.Primary, To: st.To, Phase: st.Phase,
-		Started: v.startedAt.UnixMilli(), Bytes: st.Bytes,
+	m.status.Store(&Progress{
+		ID: st.Move, Shard: st.Shard, From: m.initial.Primary, To: st.To, Phase: st.Phase,
+		Started: m.startedAt.UnixMilli(), Bytes: st.Bytes,
 		KeysSent: int64(st.Keys), KeysLeft: int64(st.Remaining),
 	})
 }

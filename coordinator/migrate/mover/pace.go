@@ -40,68 +40,68 @@ const (
 
 // pause starts the pause that follows a chunk. roundTrip is the time from the chunk's request to its acknowledgement.
 // Unless allowLong is set, the pause is at most minMovePause.
-func (p *pacer) pause(took time.Duration, allowLong bool) {
+func (p *pacer) pause(roundTrip time.Duration, allowLong bool) {
 	factor := min(maxPauseFactor, p.recentCommands)
 	p.requestedAt, p.recentCommands = time.Time{}, 0
 	if factor == 0 {
 		return
 	}
 	if !allowLong {
-		took = 0
+		roundTrip = 0
 	}
-	p.pausedUntil = time.Now().Add(min(max(time.Duration(factor)*took, minMovePause), maxMovePause))
+	p.pausedUntil = time.Now().Add(min(max(time.Duration(factor)*roundTrip, minMovePause), maxMovePause))
 }
 
 // exportChunk exports the next chunk if one has been requested and pacing allows it.
-func (v *mover) exportChunk() {
-	a := v.pacer.pending
-	if a == nil || !v.mayExport() {
+func (m *mover) exportChunk() {
+	a := m.pacer.pending
+	if a == nil || !m.mayExport() {
 		return
 	}
-	v.pacer.pending, v.pacer.requestedAt = nil, time.Now()
-	v.runWithResult(shardResult{move: a.Move}, func(e *engine.Engine, r *shardResult) {
+	m.pacer.pending, m.pacer.requestedAt = nil, time.Now()
+	m.runWithResult(shardResult{move: a.Move}, func(e *engine.Engine, r *shardResult) {
 		r.chunk, r.done = e.ExportChunk(a.Move, a.Max)
 		r.err = nil
 		r.progress = e.ExportProgress()
 	})
 }
 
-func (v *mover) mayExport() bool {
-	p := &v.pacer
+func (m *mover) mayExport() bool {
+	p := &m.pacer
 	if p.sealing {
 		return true
 	}
-	p.recentCommands += v.commandDelta()
-	behind := v.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow
+	p.recentCommands += m.commandDelta()
+	backlogged := m.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow
 	limit := 1
-	if p.recentCommands == 0 || behind {
+	if p.recentCommands == 0 || backlogged {
 		limit = maxIdleChunks
 	}
-	return v.source.Status().Unacked < limit && (behind || !time.Now().Before(p.pausedUntil))
+	return m.source.Status().Unacked < limit && (backlogged || !time.Now().Before(p.pausedUntil))
 }
 
 // pauseIfAcked starts a pause once all chunks have been acknowledged.
-func (v *mover) pauseIfAcked() {
-	if p := &v.pacer; !p.requestedAt.IsZero() && p.pending != nil && v.source.Status().Unacked == 0 {
-		p.recentCommands += v.commandDelta()
-		p.pause(time.Since(p.requestedAt), time.Since(v.startedAt) < slowMovePeriod)
+func (m *mover) pauseIfAcked() {
+	if p := &m.pacer; !p.requestedAt.IsZero() && p.pending != nil && m.source.Status().Unacked == 0 {
+		p.recentCommands += m.commandDelta()
+		p.pause(time.Since(p.requestedAt), time.Since(m.startedAt) < slowMovePeriod)
 	}
 }
 
 // commandDelta returns how many client commands this node has run since the previous call, including forwarded ones.
-func (v *mover) commandDelta() uint64 {
-	now, before := v.o.CommandCount(), v.pacer.lastCommandCount
-	v.pacer.lastCommandCount = now
+func (m *mover) commandDelta() uint64 {
+	now, before := m.opts.CommandCount(), m.pacer.lastCommandCount
+	m.pacer.lastCommandCount = now
 	return now - before
 }
 
 // appendCommandCount appends the body of an acknowledgement: the number of commands that the target has run since its
 // previous acknowledgement.
-func (v *mover) appendCommandCount(body []byte) []byte {
-	return binary.AppendUvarint(body, v.commandDelta())
+func (m *mover) appendCommandCount(body []byte) []byte {
+	return binary.AppendUvarint(body, m.commandDelta())
 }
 
-func (v *mover) readCommandCount(body []byte) {
+func (m *mover) readCommandCount(body []byte) {
 	n, _ := binary.Uvarint(body) // 0 if the count is missing
-	v.pacer.recentCommands += n
+	m.pacer.recentCommands += n
 }

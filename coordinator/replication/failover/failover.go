@@ -64,10 +64,10 @@ type survivor struct {
 
 // PromotedShards returns the shards that fail over from the failed incarnation to this node, with their epochs. If
 // survivorID is not 0, it returns only the shards that this survivor holds.
-func PromotedShards(d *topology.Topology, failed, survivorID topology.IncarnationID) map[int]uint64 {
+func PromotedShards(topo *topology.Topology, failed, survivorID topology.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
-	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PromotedFrom == failed && !a.FromSwitchover() &&
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self && a.PromotedFrom == failed && !a.FromSwitchover() &&
 			(survivorID == 0 || a.ReplicatedOn(survivorID)) {
 			epochs[i] = a.Epoch
 		}
@@ -76,75 +76,75 @@ func PromotedShards(d *topology.Topology, failed, survivorID topology.Incarnatio
 }
 
 // survivors returns the surviving replicas of the shards that fail over from the failed incarnation to this node.
-func (links Links) survivors(d *topology.Topology, failed topology.IncarnationID) (all []*survivor) {
-	for _, at := range slices.Sorted(maps.Keys(links)) {
-		if epochs := PromotedShards(d, failed, at); len(epochs) > 0 {
-			all = append(all, &survivor{links[at], Message{Failed: failed, Epochs: epochs}})
+func (links Links) survivors(topo *topology.Topology, failed topology.IncarnationID) (result []*survivor) {
+	for _, id := range slices.Sorted(maps.Keys(links)) {
+		if epochs := PromotedShards(topo, failed, id); len(epochs) > 0 {
+			result = append(result, &survivor{links[id], Message{Failed: failed, Epochs: epochs}})
 		}
 	}
-	return all
+	return result
 }
 
 // CloseSurvivors closes the links to the surviving replicas of the shards that fail over from the failed incarnation to
 // this node.
-func (links Links) CloseSurvivors(d *topology.Topology, failed topology.IncarnationID) {
-	for _, h := range links.survivors(d, failed) {
-		h.Close()
+func (links Links) CloseSurvivors(topo *topology.Topology, failed topology.IncarnationID) {
+	for _, s := range links.survivors(topo, failed) {
+		s.Close()
 	}
 }
 
 // Promote runs the candidate's side of a failover. It reconciles and finishes the frozen replica of the failed
 // incarnation, and returns the recovered state.
 func Promote(
-	d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links,
+	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
 ) (*replay.State, error) {
-	all, err := collectShards(d, failed, c, lookup, links)
-	if all != nil {
-		all.Outcomes = append(inheritedOutcomes(d, failed, lookup), all.Outcomes...)
+	state, err := collectShards(topo, failed, replica, lookup, links)
+	if state != nil {
+		state.Outcomes = append(inheritedOutcomes(topo, failed, lookup), state.Outcomes...)
 	}
-	return all, err
+	return state, err
 }
 
 // collectShards recovers the promoted shards and the transactions in the logs that they come from.
 func collectShards(
-	d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links,
-) (all *replay.State, err error) {
-	missing := missingShards(d, c, PromotedShards(d, failed, 0))
+	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
+) (state *replay.State, err error) {
+	missing := missingShards(topo, replica, PromotedShards(topo, failed, 0))
 	if len(missing) == 0 {
-		reconcile(c, links.survivors(d, failed))
-		return c.Finish()
+		reconcile(replica, links.survivors(topo, failed))
+		return replica.Finish()
 	}
-	links.CloseSurvivors(d, failed)
+	links.CloseSurvivors(topo, failed)
 	// The primary failed before it had replicated the shards that it received in an earlier failover.
-	for _, f := range slices.Backward(d.PreviousIncarnations) {
-		earlier := lookup(f.IncarnationID)
-		if f.SourceLog != failed || f.IncarnationID == failed || earlier == nil {
+	for _, prev := range slices.Backward(topo.PreviousIncarnations) {
+		earlier := lookup(prev.IncarnationID)
+		if prev.SourceLog != failed || prev.IncarnationID == failed || earlier == nil {
 			continue
 		}
-		found, rest := missing, missingShards(d, earlier, missing)
+		found, rest := missing, missingShards(topo, earlier, missing)
 		maps.DeleteFunc(found, func(n int, _ uint64) bool { return rest[n] != 0 })
 		if missing = rest; len(found) > 0 {
-			c.WithLog(func(l Log) { err = errors.Join(err, mergeInto(l.Standby(), earlier, f.IncarnationID, found)) })
+			replica.WithLog(func(l Log) { err = errors.Join(err, mergeInto(l.Standby(), earlier, prev.IncarnationID, found)) })
 		}
 	}
-	all, finishErr := c.Finish()
-	return all, errors.Join(err, finishErr)
+	state, finishErr := replica.Finish()
+	return state, errors.Join(err, finishErr)
 }
 
 // inheritedOutcomes returns the transactions committed by the earlier incarnations that the failed one replaced, if
 // this node still holds their logs. An incarnation without shards has no surviving replicas, so these outcomes are
 // missing from its successor's log if the successor failed right away.
 func inheritedOutcomes(
-	d *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
+	topo *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
 ) (committed []replay.Outcome) {
-	for _, f := range d.PreviousIncarnations {
-		earlier := lookup(f.IncarnationID)
-		if f.SourceLog != failed || f.IncarnationID == failed || f.ResolvedAs != f.IncarnationID || earlier == nil {
+	for _, prev := range topo.PreviousIncarnations {
+		earlier := lookup(prev.IncarnationID)
+		if prev.SourceLog != failed || prev.IncarnationID == failed || prev.ResolvedAs != prev.IncarnationID || earlier == nil {
 			continue
 		}
 		earlier.WithLog(func(l Log) {
 			for _, o := range l.Standby().Outcomes() {
-				if o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(f.IncarnationID)); o.Committed {
+				if o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(prev.IncarnationID)); o.Committed {
 					committed = append(committed, o)
 				}
 			}
@@ -155,37 +155,37 @@ func inheritedOutcomes(
 
 // missingShards returns the shards in epochs whose data the replica does not hold. Data from an earlier assignment or
 // from an aborted move does not count.
-func missingShards(d *topology.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
+func missingShards(topo *topology.Topology, replica Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
-	c.WithLog(func(l Log) {
-		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].Matches(l.Standby().Retained(n)) })
+	replica.WithLog(func(l Log) {
+		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return topo.Assignments[n].Matches(l.Standby().Retained(n)) })
 	})
 	return rest
 }
 
 // reconcile extends the local replica and the survivors' replicas to the longest of their logs, and has each survivor
 // merge the result.
-func reconcile(c Replica, survivors []*survivor) {
+func reconcile(replica Replica, survivors []*survivor) {
 	positions := map[*survivor]uint64{}
-	for _, h := range survivors {
-		c.WithLog(func(l Log) { h.msg.Position = l.Position() })
-		if response, ok := h.request(false); ok {
-			positions[h] = response.Position
-			c.WithLog(func(l Log) { extend(l, &response) })
+	for _, s := range survivors {
+		replica.WithLog(func(l Log) { s.msg.Position = l.Position() })
+		if response, ok := s.request(false); ok {
+			positions[s] = response.Position
+			replica.WithLog(func(l Log) { extend(l, &response) })
 		}
 	}
-	for _, h := range survivors {
-		if position, ok := positions[h]; ok {
-			c.WithLog(func(l Log) { h.msg.Position, h.msg.Records = l.Position(), l.After(position) })
-			h.request(true)
+	for _, s := range survivors {
+		if position, ok := positions[s]; ok {
+			replica.WithLog(func(l Log) { s.msg.Position, s.msg.Records = l.Position(), l.After(position) })
+			s.request(true)
 		}
 	}
 }
 
 // request sends the current message to a survivor, and closes its link unless it accepts.
-func (h *survivor) request(merge bool) (response Message, ok bool) {
-	if response, ok = h.Request(&h.msg, merge); !ok {
-		h.Close()
+func (s *survivor) request(merge bool) (response Message, ok bool) {
+	if response, ok = s.Request(&s.msg, merge); !ok {
+		s.Close()
 	}
 	return response, ok
 }
@@ -193,27 +193,27 @@ func (h *survivor) request(merge bool) (response Message, ok bool) {
 // Respond runs a surviving replica's side of a failover. dead is its replica of the failed incarnation, and candidate
 // is its replica of the promotion candidate, to which the caller must have exclusive access. If merge is set, dead is
 // merged into candidate. ok is false if the survivor refuses.
-func Respond(candidate *standby.Standby, dead Replica, s *Message, merge bool) (response Message, ok bool) {
+func Respond(candidate *standby.Standby, dead Replica, msg *Message, merge bool) (response Message, ok bool) {
 	if dead == nil || !dead.Freeze() {
 		return Message{}, false
 	}
 	dead.WithLog(func(l Log) {
-		if ok = hasAll(l, s.Epochs); ok {
-			extend(l, s)
-			response = Message{Position: l.Position(), Records: l.After(s.Position)}
+		if ok = hasAll(l, msg.Epochs); ok {
+			extend(l, msg)
+			response = Message{Position: l.Position(), Records: l.After(msg.Position)}
 		}
 	})
 	if ok && merge {
-		ok = response.Position == s.Position && mergeInto(candidate, dead, s.Failed, s.Epochs) == nil
+		ok = response.Position == msg.Position && mergeInto(candidate, dead, msg.Failed, msg.Epochs) == nil
 	}
 	return response, ok
 }
 
 // mergeInto finishes dead and moves the given shards and its transactions into another replica.
-func mergeInto(into *standby.Standby, dead Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
-	all, err := dead.Finish()
+func mergeInto(dst *standby.Standby, dead Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
+	state, err := dead.Finish()
 	if err == nil {
-		into.ApplyPromotion(all, uint64(failed), epochs)
+		dst.ApplyPromotion(state, uint64(failed), epochs)
 	}
 	return err
 }
@@ -230,32 +230,32 @@ func hasAll(l Log, epochs map[int]uint64) bool {
 }
 
 // extend applies the records in msg if they start exactly where l ends.
-func extend(l Log, s *Message) {
-	if len(s.Records) > 0 && s.Position-uint64(len(s.Records)) == l.Position() {
-		l.Append(s.Records)
+func extend(l Log, msg *Message) {
+	if len(msg.Records) > 0 && msg.Position-uint64(len(msg.Records)) == l.Position() {
+		l.Append(msg.Records)
 	}
 }
 
 // Needed reports whether this node must keep its replica of an incarnation, because it is the promotion candidate or
 // may be a surviving replica. The node must be a member of topo.
-func Needed(d *topology.Topology, failed topology.IncarnationID) bool {
+func Needed(topo *topology.Topology, failed topology.IncarnationID) bool {
 	survives := func(a topology.Assignment) bool {
-		return a.UnderReplicated && a.ReplicatedOn(d.LocalMember().IncarnationID)
+		return a.UnderReplicated && a.ReplicatedOn(topo.LocalMember().IncarnationID)
 	}
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
-		return f.SourceLog == failed && f.Member == d.Self
+	return slices.ContainsFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
+		return prev.SourceLog == failed && prev.Member == topo.Self
 	}) ||
-		slices.ContainsFunc(d.Assignments, survives) && d.IncarnationEnded(failed)
+		slices.ContainsFunc(topo.Assignments, survives) && topo.IncarnationEnded(failed)
 }
 
 // HoldsOutcomes reports whether a replica should be kept for a while even though it is not Needed. That is the case if
 // the incarnation had no shards when it failed. Its transaction outcomes were then not passed to any survivor, and
 // would be lost if its successor failed before logging them.
-func HoldsOutcomes(d *topology.Topology, failed topology.IncarnationID) bool {
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
-		return f.IncarnationID == failed && f.ResolvedAs == failed
+func HoldsOutcomes(topo *topology.Topology, failed topology.IncarnationID) bool {
+	return slices.ContainsFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
+		return prev.IncarnationID == failed && prev.ResolvedAs == failed
 	}) &&
-		!slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
+		!slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
 			return a.PromotedFrom == failed && !a.FromSwitchover()
 		})
 }

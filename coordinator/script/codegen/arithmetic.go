@@ -38,61 +38,61 @@ func recomputeWith(op func(a, b lua.LNumber) lua.LNumber) *lua.LFunction {
 
 // slowPath describes an operation whose result may be negative zero.
 type slowPath struct {
-	entry        label
-	op, to, a, b int
-	zero         int // an operand with the value zero
-	operation    int // the position of the regular instruction
-	resume       int // the position after the operation and its check
-	free, line   int
+	entry         label
+	op, dst, a, b int
+	zero          int // an operand with the value zero
+	operation     int // the position of the regular instruction
+	resume        int // the position after the operation and its check
+	free, line    int
 }
 
-func (f *function) arithmetic(e *ast.ArithmeticOpExpr, to int) {
+func (f *function) arithmetic(e *ast.ArithmeticOpExpr, dst int) {
 	op, native := instructions[e.Operator]
 	if !native {
-		f.helperOperation(e, to)
+		f.helperOperation(e, dst)
 		return
 	}
 	checked, product := f.mayBeNegativeZero(e, maxAnalysisDepth), op == lua.OP_MUL || op == lua.OP_DIV
-	if checked && product && f.free == to && to < maxRegisters/2 {
+	if checked && product && f.free == dst && dst < maxRegisters/2 {
 		f.reserve(1) // The result must not overwrite an operand, and there is room to avoid a move.
 	}
-	p := slowPath{op: op, to: to, line: e.Line()}
+	p := slowPath{op: op, dst: dst, line: e.Line()}
 	if _, ok := e.Lhs.(*ast.NumberExpr); ok { // Lua adds this constant last, which matters for the sign of zero.
 		p.b, p.a = f.operand(e.Rhs), f.operand(e.Lhs)
 	} else {
 		p.a, p.b = f.operand(e.Lhs), f.operand(e.Rhs)
 	}
 	if f.line = e.Line(); !checked {
-		f.emit(op, to, p.a, p.b)
+		f.emit(op, dst, p.a, p.b)
 		return
 	}
 	if f.zero == 0 {
 		f.zero = f.appendConstant(lua.LNumber(0)) + 1
 	}
-	if f.free == to {
+	if f.free == dst {
 		f.reserve(1)
 	}
 	p.zero = f.constantOperand(f.zero - 1)
 	if product { // A product can underflow, so it is the result that is checked.
-		if to == p.a || to == p.b {
-			p.to = f.reserve(1)
+		if dst == p.a || dst == p.b {
+			p.dst = f.reserve(1)
 		}
-		f.emit(op, p.to, p.a, p.b)
-		f.emit(lua.OP_EQ, 1, p.to, p.zero)
+		f.emit(op, p.dst, p.a, p.b)
+		f.emit(lua.OP_EQ, 1, p.dst, p.zero)
 		f.jump(&p.entry)
 	} else { // A sum or difference is negative zero only if both operands are zero.
 		f.emit(lua.OP_EQ, 1, p.a, p.zero)
 		f.jump(&p.entry)
 		p.operation = f.pc()
-		f.emit(op, to, p.a, p.b)
+		f.emit(op, dst, p.a, p.b)
 	}
 	p.resume, p.free = f.pc(), f.free
 	f.slowPaths = append(f.slowPaths, p)
-	f.move(to, p.to)
+	f.move(dst, p.dst)
 }
 
 // helperOperation evaluates % or ^, which the virtual machine does not compute as Lua 5.1 does.
-func (f *function) helperOperation(e *ast.ArithmeticOpExpr, to int) {
+func (f *function) helperOperation(e *ast.ArithmeticOpExpr, dst int) {
 	helper := f.Mod
 	if e.Operator == "^" {
 		helper = f.Pow
@@ -115,7 +115,7 @@ func (f *function) helperOperation(e *ast.ArithmeticOpExpr, to int) {
 	f.line = e.Line()
 	f.loadName(helper, base)
 	f.emit(lua.OP_CALL, base, 3, 2)
-	f.move(to, base)
+	f.move(dst, base)
 }
 
 // maxAnalysisDepth is how many levels of operands mayBeNegativeZero examines. The limit keeps compilation linear.
@@ -172,10 +172,10 @@ func (f *function) emitSlowPaths() {
 		f.emitWide(lua.OP_LOADK, p.free, f.constant(recompute[p.op]))
 		f.move(p.free+1, p.a)
 		if f.move(p.free+2, p.b); product {
-			f.move(p.free+3, p.to)
+			f.move(p.free+3, p.dst)
 		}
 		f.emit(lua.OP_CALL, p.free, 3+flag(product), 2)
-		f.move(p.to, p.free)
+		f.move(p.dst, p.free)
 		f.jumpBack(lua.OP_JMP, 0, p.resume)
 	}
 	f.slowPaths = f.slowPaths[:0]

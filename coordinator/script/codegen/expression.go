@@ -114,50 +114,50 @@ func (f *function) pushExactly(list []ast.Expr, count int) int {
 
 // evaluate stores the value of e in a reserved register. If that is a local variable, it is written last, so e may
 // refer to it.
-func (f *function) evaluate(e ast.Expr, to int) {
+func (f *function) evaluate(e ast.Expr, dst int) {
 	free := f.free
-	if to == free-1 && to >= len(f.locals) {
+	if dst == free-1 && dst >= len(f.locals) {
 		f.free-- // The register holds nothing yet, so it can also hold the first intermediate value.
 	}
 	f.line = max(e.Line(), 1)
 	switch e := e.(type) {
 	case *ast.NumberExpr, *ast.StringExpr:
-		f.emitWide(lua.OP_LOADK, to, f.constant(f.literal(e)))
+		f.emitWide(lua.OP_LOADK, dst, f.constant(f.literal(e)))
 	case *ast.NilExpr:
-		f.emit(lua.OP_LOADNIL, to, to, 0)
+		f.emit(lua.OP_LOADNIL, dst, dst, 0)
 	case *ast.TrueExpr:
-		f.emit(lua.OP_LOADBOOL, to, 1, 0)
+		f.emit(lua.OP_LOADBOOL, dst, 1, 0)
 	case *ast.FalseExpr:
-		f.emit(lua.OP_LOADBOOL, to, 0, 0)
+		f.emit(lua.OP_LOADBOOL, dst, 0, 0)
 	case *ast.IdentExpr:
-		f.loadName(e.Value, to)
+		f.loadName(e.Value, dst)
 	case *ast.AttrGetExpr:
-		f.getField(e, to)
+		f.getField(e, dst)
 	case *ast.FuncCallExpr, *ast.Comma3Expr:
 		f.pushResults(e, 1)
-		f.move(to, f.free-1)
+		f.move(dst, f.free-1)
 	case *ast.TableExpr:
-		f.move(to, f.pushTable(e))
+		f.move(dst, f.pushTable(e))
 	case *ast.FunctionExpr:
 		f.free = free
-		f.closure(e, to, false)
+		f.closure(e, dst, false)
 	default:
-		f.operator(e, to, free)
+		f.operator(e, dst, free)
 	}
 	f.free = free
 }
 
 // operator is the part of evaluate for operators. free is the first register that evaluate's caller does not use.
-func (f *function) operator(e ast.Expr, to, free int) {
+func (f *function) operator(e ast.Expr, dst, free int) {
 	unary := func(op int, operand ast.Expr) {
 		r := f.register(operand)
 		f.line = e.Line()
-		f.emit(op, to, r, 0)
+		f.emit(op, dst, r, 0)
 	}
 	var target label
 	switch e := e.(type) {
 	case *ast.ArithmeticOpExpr:
-		f.arithmetic(e, to)
+		f.arithmetic(e, dst)
 	case *ast.UnaryMinusOpExpr:
 		unary(lua.OP_UNM, e.Expr)
 	case *ast.UnaryNotOpExpr:
@@ -166,38 +166,38 @@ func (f *function) operator(e ast.Expr, to, free int) {
 		unary(lua.OP_LEN, e.Expr)
 	case *ast.RelationalOpExpr:
 		f.branch(e, true, &target)
-		f.emit(lua.OP_LOADBOOL, to, 0, 1) // It skips the next instruction.
+		f.emit(lua.OP_LOADBOOL, dst, 0, 1) // It skips the next instruction.
 		f.bind(target)
-		f.emit(lua.OP_LOADBOOL, to, 1, 0)
+		f.emit(lua.OP_LOADBOOL, dst, 1, 0)
 	case *ast.LogicalOpExpr:
-		f.branchWithValue(e.Lhs, e.Operator == "or", to, &target)
+		f.branchWithValue(e.Lhs, e.Operator == "or", dst, &target)
 		f.free = free
-		f.evaluate(e.Rhs, to)
+		f.evaluate(e.Rhs, dst)
 		f.bind(target)
 	default:
 		f.fail(fmt.Sprintf("unexpected expression %T", e))
 	}
 }
 
-func (f *function) loadName(name string, to int) {
+func (f *function) loadName(name string, dst int) {
 	switch v := f.resolve(name); {
 	case v == nil:
-		f.emitWide(lua.OP_GETGLOBAL, to, f.constant(lua.LString(name)))
+		f.emitWide(lua.OP_GETGLOBAL, dst, f.constant(lua.LString(name)))
 	case v.owner == f:
-		f.move(to, v.register)
+		f.move(dst, v.register)
 	default:
-		f.emit(lua.OP_GETUPVAL, to, f.upvalue(v), 0)
+		f.emit(lua.OP_GETUPVAL, dst, f.upvalue(v), 0)
 	}
 }
 
-func (f *function) getField(e *ast.AttrGetExpr, to int) {
+func (f *function) getField(e *ast.AttrGetExpr, dst int) {
 	op := lua.OP_GETTABLE
 	if _, ok := e.Key.(*ast.StringExpr); ok {
 		op = lua.OP_GETTABLEKS
 	}
 	table, key := f.register(e.Object), f.operand(e.Key)
 	f.line = e.Line()
-	f.emit(op, to, table, key)
+	f.emit(op, dst, table, key)
 }
 
 func flag(b bool) int {
@@ -208,28 +208,28 @@ func flag(b bool) int {
 }
 
 // branch jumps to target if the truth of e equals jumpIf, and falls through otherwise.
-func (f *function) branch(e ast.Expr, when bool, target *label) {
+func (f *function) branch(e ast.Expr, jumpIf bool, target *label) {
 	free := f.free
 	switch e := e.(type) {
 	case *ast.UnaryNotOpExpr:
-		f.branch(e.Expr, !when, target)
+		f.branch(e.Expr, !jumpIf, target)
 	case *ast.LogicalOpExpr:
 		var skip label
-		if (e.Operator == "or") == when {
-			f.branch(e.Lhs, when, target)
+		if (e.Operator == "or") == jumpIf {
+			f.branch(e.Lhs, jumpIf, target)
 		} else {
-			f.branch(e.Lhs, !when, &skip)
+			f.branch(e.Lhs, !jumpIf, &skip)
 		}
-		f.branch(e.Rhs, when, target)
+		f.branch(e.Rhs, jumpIf, target)
 		f.bind(skip)
 	case *ast.RelationalOpExpr:
-		f.compare(e, when)
+		f.compare(e, jumpIf)
 		f.jump(target)
 	default:
 		if v := f.literal(e); v == nil {
-			f.emit(lua.OP_TEST, f.register(e), 0, flag(when))
+			f.emit(lua.OP_TEST, f.register(e), 0, flag(jumpIf))
 			f.jump(target)
-		} else if lua.LVAsBool(v) == when {
+		} else if lua.LVAsBool(v) == jumpIf {
 			f.constant(v) // Lua loads it, which matters for the sign of zero.
 			f.jump(target)
 		}
@@ -238,41 +238,41 @@ func (f *function) branch(e ast.Expr, when bool, target *label) {
 }
 
 // branchWithValue is like branch, and stores the value of e in a register if it jumps.
-func (f *function) branchWithValue(e ast.Expr, when bool, to int, target *label) {
+func (f *function) branchWithValue(e ast.Expr, jumpIf bool, dst int, target *label) {
 	free := f.free
 	if logical, ok := e.(*ast.LogicalOpExpr); ok {
 		var skip label
-		if (logical.Operator == "or") == when {
-			f.branchWithValue(logical.Lhs, when, to, target)
+		if (logical.Operator == "or") == jumpIf {
+			f.branchWithValue(logical.Lhs, jumpIf, dst, target)
 		} else {
-			f.branch(logical.Lhs, !when, &skip)
+			f.branch(logical.Lhs, !jumpIf, &skip)
 		}
-		f.branchWithValue(logical.Rhs, when, to, target)
+		f.branchWithValue(logical.Rhs, jumpIf, dst, target)
 		f.bind(skip)
-	} else if v := f.literal(e); v == nil || lua.LVAsBool(v) == when {
-		f.emit(lua.OP_TESTSET, to, f.register(e), flag(when))
+	} else if v := f.literal(e); v == nil || lua.LVAsBool(v) == jumpIf {
+		f.emit(lua.OP_TESTSET, dst, f.register(e), flag(jumpIf))
 		f.jump(target)
 	}
 	f.free = free
 }
 
 // compare emits an instruction that skips the next one unless the result of the comparison equals jumpIf.
-func (f *function) compare(e *ast.RelationalOpExpr, when bool) {
+func (f *function) compare(e *ast.RelationalOpExpr, jumpIf bool) {
 	a, b := f.operand(e.Lhs), f.operand(e.Rhs)
 	f.line = e.Line()
 	switch e.Operator {
 	case "==":
-		f.emit(lua.OP_EQ, flag(when), a, b)
+		f.emit(lua.OP_EQ, flag(jumpIf), a, b)
 	case "~=":
-		f.emit(lua.OP_EQ, flag(!when), a, b)
+		f.emit(lua.OP_EQ, flag(!jumpIf), a, b)
 	case "<":
-		f.emit(lua.OP_LT, flag(when), a, b)
+		f.emit(lua.OP_LT, flag(jumpIf), a, b)
 	case ">":
-		f.emit(lua.OP_LT, flag(when), b, a)
+		f.emit(lua.OP_LT, flag(jumpIf), b, a)
 	case "<=":
-		f.emit(lua.OP_LE, flag(when), a, b)
+		f.emit(lua.OP_LE, flag(jumpIf), a, b)
 	default:
-		f.emit(lua.OP_LE, flag(when), b, a)
+		f.emit(lua.OP_LE, flag(jumpIf), b, a)
 	}
 }
 
@@ -352,12 +352,12 @@ func (f *function) pushTable(e *ast.TableExpr) int {
 }
 
 // closure compiles a function and creates its closure in a reserved register.
-func (f *function) closure(e *ast.FunctionExpr, to int, method bool) {
+func (f *function) closure(e *ast.FunctionExpr, dst int, method bool) {
 	inner := f.compileFunction(f, e, method)
 	if f.line = e.Line(); len(f.proto.FunctionPrototypes) > maxIndex {
 		f.failLimit(maxIndex, "functions")
 	}
-	f.emitWide(lua.OP_CLOSURE, to, len(f.proto.FunctionPrototypes))
+	f.emitWide(lua.OP_CLOSURE, dst, len(f.proto.FunctionPrototypes))
 	f.proto.FunctionPrototypes = append(f.proto.FunctionPrototypes, inner.finish())
 	captures := false
 	for _, v := range inner.upvalues {
@@ -374,7 +374,7 @@ func (f *function) closure(e *ast.FunctionExpr, to int, method bool) {
 		f.emit(lua.OP_CLOSE, 0, 0, 0)
 	}
 	if len(inner.upvalues) > largeClosure {
-		f.reportAllocation(to)
+		f.reportAllocation(dst)
 	}
 }
 

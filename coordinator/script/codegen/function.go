@@ -183,11 +183,11 @@ func Size(p *lua.FunctionProto) int {
 
 func (f *function) fail(message string) { panic(&Error{f.line, message}) }
 
-func (f *function) failLimit(limit int, what string) {
+func (f *function) failLimit(limit int, resource string) {
 	if f.parent == nil {
-		f.fail(fmt.Sprintf("main function has more than %d %s", limit, what))
+		f.fail(fmt.Sprintf("main function has more than %d %s", limit, resource))
 	}
-	f.fail(fmt.Sprintf("function at line %d has more than %d %s", f.proto.LineDefined, limit, what))
+	f.fail(fmt.Sprintf("function at line %d has more than %d %s", f.proto.LineDefined, limit, resource))
 }
 
 // reserve allocates n registers and returns the first.
@@ -295,12 +295,12 @@ func (f *function) emit(op, a, b, c int) { f.emitWide(op, a, c<<9|b) }
 func (f *function) emitWide(op, a, bx int) { f.emitWord(uint32(op<<26 | a<<18 | bx)) }
 
 // move copies an operand to a register.
-func (f *function) move(to, from int) {
+func (f *function) move(dst, src int) {
 	switch {
-	case from&constantBit != 0:
-		f.emitWide(lua.OP_LOADK, to, from&^constantBit)
-	case from != to:
-		f.emit(lua.OP_MOVE, to, from, 0)
+	case src&constantBit != 0:
+		f.emitWide(lua.OP_LOADK, dst, src&^constantBit)
+	case src != dst:
+		f.emit(lua.OP_MOVE, dst, src, 0)
 	}
 }
 
@@ -316,8 +316,8 @@ func (f *function) mergeMoves(start int) {
 // label is a position that is not known yet. It holds the jumps that lead to it.
 type label []int
 
-func (f *function) jump(to *label) {
-	*to = append(*to, f.pc())
+func (f *function) jump(dst *label) {
+	*dst = append(*dst, f.pc())
 	f.emitWide(lua.OP_JMP, 0, 0)
 }
 

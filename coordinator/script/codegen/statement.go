@@ -127,12 +127,12 @@ func (f *function) definition(s *ast.FuncDefStmt) {
 }
 
 func (f *function) ifStatement(s *ast.IfStmt) {
-	var otherwise, end label
-	f.branch(s.Condition, false, &otherwise)
+	var elseLabel, end label
+	f.branch(s.Condition, false, &elseLabel)
 	if f.block(s.Then); len(s.Else) > 0 {
 		f.jump(&end)
 	}
-	f.bind(otherwise)
+	f.bind(elseLabel)
 	f.block(s.Else)
 	f.bind(end)
 }
@@ -149,12 +149,12 @@ func (f *function) whileLoop(s *ast.WhileStmt) {
 }
 
 func (f *function) repeatLoop(s *ast.RepeatStmt) {
-	var again, end label
+	var loopStart, end label
 	start, outer := f.pc(), len(f.locals)
 	f.loopBody(s.Stmts, &end)
-	f.branch(s.Condition, false, &again)
+	f.branch(s.Condition, false, &loopStart)
 	f.closeScope(outer)
-	f.bindAt(again, start)
+	f.bindAt(loopStart, start)
 	f.bind(end)
 }
 
@@ -205,13 +205,13 @@ func (f *function) genericFor(s *ast.GenericForStmt) {
 
 func (f *function) returnStatement(s *ast.ReturnStmt) {
 	first, count := f.free, allValues
-	var only ast.Expr
+	var soleExpr ast.Expr
 	if len(s.Exprs) == 1 {
-		only = s.Exprs[0]
+		soleExpr = s.Exprs[0]
 	}
-	if call, ok := only.(*ast.FuncCallExpr); ok && !call.AdjustRet {
+	if call, ok := soleExpr.(*ast.FuncCallExpr); ok && !call.AdjustRet {
 		f.call(call, lua.OP_TAILCALL, allValues)
-	} else if v := f.local(only); v != nil {
+	} else if v := f.local(soleExpr); v != nil {
 		first, count = v.register, 1
 	} else {
 		count = f.pushAll(s.Exprs)

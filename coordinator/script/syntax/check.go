@@ -253,11 +253,11 @@ const (
 	parenthesized
 )
 
-func (p *parser) primary() (is form) {
+func (p *parser) primary() (kind form) {
 	if line := p.line; p.accept("(") {
 		p.expression(0)
 		p.close(")", "(", line)
-		is = parenthesized
+		kind = parenthesized
 	} else {
 		p.require(p.accept(name), "unexpected symbol")
 	}
@@ -265,19 +265,19 @@ func (p *parser) primary() (is form) {
 		switch {
 		case p.accept("."):
 			p.expect(name)
-			is = variable
+			kind = variable
 		case p.accept("["):
 			p.expression(0)
 			p.expect("]")
-			is = variable
+			kind = variable
 		case p.accept(":"):
 			p.expect(name)
 			fallthrough
 		case p.kind == "(", p.kind == "{", p.kind == literal:
 			p.arguments()
-			is = call
+			kind = call
 		default:
-			return is
+			return kind
 		}
 	}
 }

@@ -51,8 +51,8 @@ func (l *lexer) at(i int) byte {
 }
 
 // span returns the index of the first byte at or after i for which matches is false.
-func (l *lexer) span(i int, in func(byte) bool) int {
-	for i < len(l.rest) && in(l.rest[i]) {
+func (l *lexer) span(i int, matches func(byte) bool) int {
+	for i < len(l.rest) && matches(l.rest[i]) {
 		i++
 	}
 	return i
@@ -144,11 +144,11 @@ func (l *lexer) number() string {
 		i += 2
 	}
 	text := l.consume(l.span(i, inName))
-	inGo := strings.ToLower(text)
-	if strings.HasPrefix(inGo, "0x") && !strings.Contains(inGo, "p") {
-		inGo += "p0"
+	goLiteral := strings.ToLower(text)
+	if strings.HasPrefix(goLiteral, "0x") && !strings.Contains(goLiteral, "p") {
+		goLiteral += "p0"
 	}
-	if _, err := strconv.ParseFloat(inGo, 64); errors.Is(err, strconv.ErrSyntax) || strings.Contains(text, "_") {
+	if _, err := strconv.ParseFloat(goLiteral, 64); errors.Is(err, strconv.ErrSyntax) || strings.Contains(text, "_") {
 		l.fail("malformed number", text)
 	}
 	return text
@@ -196,7 +196,7 @@ func (l *lexer) bracket() int {
 }
 
 // long consumes a long string or comment and returns it with its brackets.
-func (l *lexer) long(what string) string {
+func (l *lexer) long(kind string) string {
 	text := []byte(l.consume(l.bracket()))
 	end := strings.ReplaceAll(string(text), "[", "]")
 	if isNewline(l.at(0)) {
@@ -209,7 +209,7 @@ func (l *lexer) long(what string) string {
 	}
 	for len(l.rest) != after {
 		if l.rest == "" {
-			l.fail("unfinished long "+what, eof)
+			l.fail("unfinished long "+kind, eof)
 		}
 		text = append(text, l.char())
 	}

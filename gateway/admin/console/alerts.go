@@ -98,26 +98,26 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 
 // notifyAlerts logs the state changes and posts them to the webhook, if one is configured.
 func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
-	for _, n := range changes {
-		if n.Cluster = cluster; n.State == "resolved" {
-			n.Text = cluster + ": resolved: " + n.Summary
-			log.Warn("alert resolved", "alert", n.Name, "summary", n.Summary)
+	for _, a := range changes {
+		if a.Cluster = cluster; a.State == "resolved" {
+			a.Text = cluster + ": resolved: " + a.Summary
+			log.Warn("alert resolved", "alert", a.Name, "summary", a.Summary)
 		} else {
-			n.Text = cluster + ": " + n.Summary + " " + n.Detail
-			if n.Command != "" {
-				n.Text += " " + n.ActionLabel + ": `" + n.Command + "`"
+			a.Text = cluster + ": " + a.Summary + " " + a.Detail
+			if a.Command != "" {
+				a.Text += " " + a.ActionLabel + ": `" + a.Command + "`"
 			}
-			log.Warn("alert firing", "alert", n.Name, "severity", n.Level, "summary", n.Summary, "detail", n.Detail,
-				"action", n.Command)
+			log.Warn("alert firing", "alert", a.Name, "severity", a.Level, "summary", a.Summary, "detail", a.Detail,
+				"action", a.Command)
 		}
 		if webhook != "" {
-			go postWebhook(webhook, n, log)
+			go postWebhook(webhook, a, log)
 		}
 	}
 }
 
-func postWebhook(webhook string, n alert, log *slog.Logger) {
-	text, err := json.Marshal(n)
+func postWebhook(webhook string, a alert, log *slog.Logger) {
+	text, err := json.Marshal(a)
 	if err != nil {
 		return // cannot happen: every field can be encoded
 	}

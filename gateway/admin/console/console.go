@@ -151,9 +151,9 @@ func (c *Console) routes() http.Handler {
 // handleReady reports whether this node is ready to receive client traffic.
 func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 	srv := c.cfg.Server
-	switch why := srv.Loading(); {
-	case why != "":
-		http.Error(w, string(why), http.StatusServiceUnavailable)
+	switch loadingErr := srv.Loading(); {
+	case loadingErr != "":
+		http.Error(w, string(loadingErr), http.StatusServiceUnavailable)
 	case srv.Stall().Description != "":
 		http.Error(w, srv.Stall().Description, http.StatusServiceUnavailable)
 	case srv.Fenced():
@@ -173,15 +173,15 @@ func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	to := http.NewResponseController(w)
+	rc := http.NewResponseController(w)
 	c.watcher.pollNodes(time.Now())
 	for v := c.currentView(r); ; {
 		user := c.guard.authenticate(r)
 		if user == nil || !c.guard.mayView(user) {
 			return
 		}
-		_ = to.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if _, err := fmt.Fprintf(w, "data: %s\n\n", redactView(user, v)); err != nil || to.Flush() != nil {
+		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout))
+		if _, err := fmt.Fprintf(w, "data: %s\n\n", redactView(user, v)); err != nil || rc.Flush() != nil {
 			return
 		}
 		select {
@@ -219,11 +219,11 @@ func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	nodes := c.watcher.gather(r.Context(), step, 0)
-	all := stats.Series{Step: step}
+	total := stats.Series{Step: step}
 	for i := range nodes {
-		all.Add(&nodes[i].History)
+		total.Add(&nodes[i].History)
 	}
-	writeJSON(w, all)
+	writeJSON(w, total)
 }
 
 // writeJSON sends v as JSON. It ignores write errors, because the client may have disconnected.
@@ -234,21 +234,21 @@ func writeJSON(w http.ResponseWriter, v any) {
 
 // handleCommands sends the cluster-wide call count and latency of each command.
 func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
-	all := map[string]*stats.Command{}
+	byName := map[string]*stats.Command{}
 	nodes := c.watcher.gather(r.Context(), 1, time.Now().Unix(), "COMMANDS")
 	for i := range nodes {
 		for _, command := range nodes[i].Commands {
-			if sum := all[command.Name]; sum != nil {
+			if sum := byName[command.Name]; sum != nil {
 				sum.Add(&command)
 			} else {
-				all[command.Name] = &command
+				byName[command.Name] = &command
 			}
 		}
 	}
 	writeJSON(w, struct {
 		At       int64                     `json:"at"`
 		Commands map[string]*stats.Command `json:"commands"`
-	}{time.Now().UnixMilli(), all})
+	}{time.Now().UnixMilli(), byName})
 }
 
 // handleHotKeys sends the most time-consuming keys between the Unix times ?from= and ?to=.
@@ -266,7 +266,7 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 // handleKeyPatterns sends the cluster-wide memory usage by key pattern. The result is partial while a node's key survey
 // is still running.
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
-	var all stats.Patterns
+	var patterns stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true
 	for _, n := range c.watcher.gather(r.Context(), 1, time.Now().Unix(), "PATTERNS") {
 		if n.KeySurvey == nil {
@@ -275,7 +275,7 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 		sum.At, complete = min(sum.At, n.KeySurvey.At), complete && n.KeySurvey.At != 0
 		sum.Seen += n.KeySurvey.Seen
 		sum.Total += n.KeySurvey.Total
-		all.Merge(n.KeySurvey.Patterns)
+		patterns.Merge(n.KeySurvey.Patterns)
 		for _, k := range n.KeySurvey.Largest {
 			sum.Largest.Add([]byte(k.Name), k.Bytes)
 		}
@@ -283,7 +283,7 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	if !complete {
 		sum.At = 0
 	}
-	sum.Patterns = filterReadable(userOf(r), all.List(), func(p stats.Pattern) string { return p.Name })
+	sum.Patterns = filterReadable(userOf(r), patterns.List(), func(p stats.Pattern) string { return p.Name })
 	sum.Largest = filterReadable(userOf(r), sum.Largest, func(k stats.KeySize) string { return k.Name })
 	writeJSON(w, sum)
 }
@@ -300,10 +300,10 @@ type logEntry struct {
 // handleLog sends the logs of all nodes and the cluster events, newest first.
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
-	d := c.cfg.Server.Env.Topology.Load()
+	topo := c.cfg.Server.Env.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, time.Now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
-		if m := d.Member(topology.MemberNumber(n.Number)); m != nil {
+		if m := topo.Member(topology.MemberNumber(n.Number)); m != nil {
 			name = m.Name
 		}
 		for _, line := range n.Log {

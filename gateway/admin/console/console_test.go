@@ -25,7 +25,7 @@ const (
 )
 
 func TestAssetsAreSmall(t *testing.T) {
-	all := 0
+	total := 0
 	err := fs.WalkDir(files, "page", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.HasSuffix(path, ".txt") {
 			return err
@@ -34,7 +34,7 @@ func TestAssetsAreSmall(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		all += cmp.Or(len(compressed()[strings.TrimPrefix(path, "page")]), len(text))
+		total += cmp.Or(len(compressed()[strings.TrimPrefix(path, "page")]), len(text))
 		if n := bytes.Count(text, []byte("\n")); n > maxModule && !strings.Contains(path, "/lib/") {
 			t.Errorf("%s has %d lines", path, n)
 		}
@@ -43,20 +43,20 @@ func TestAssetsAreSmall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if t.Logf("the console's assets total %d bytes", all); all > maxPage {
+	if t.Logf("the console's assets total %d bytes", total); total > maxPage {
 		t.Errorf("the limit is %d bytes", maxPage)
 	}
 }
 
 func TestTokens(t *testing.T) {
-	with := func(password string) *acl.Users {
+	usersWithPassword := func(password string) *acl.Users {
 		users, err := acl.Read(nil, acl.Stored{RequirePass: password})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return users
 	}
-	users, now := with("secret"), time.Now().Unix()
+	users, now := usersWithPassword("secret"), time.Now().Unix()
 	secret, err := nodeauth.Parse(nodeauth.Generate())
 	if err != nil {
 		t.Fatal(err)
@@ -75,11 +75,11 @@ func TestTokens(t *testing.T) {
 	} {
 		g, r := guard{srv: &session.Server{}, secret: secret}, httptest.NewRequest("GET", "/view", nil)
 		var limits session.Limits
-		limits.Users = with(c.password)
+		limits.Users = usersWithPassword(c.password)
 		g.srv.Limits.Store(&limits)
 		r.Header.Set("Authorization", "Bearer "+c.token)
-		if in := g.authenticate(r) != nil; in != (name == "good") {
-			t.Errorf("%s: logged in: %v", name, in)
+		if loggedIn := g.authenticate(r) != nil; loggedIn != (name == "good") {
+			t.Errorf("%s: logged in: %v", name, loggedIn)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func trusted(r *http.Request) bool { return verified(r) || isLocal(r.RemoteAddr)
 
 // checkOrigin is the outermost handler. It enforces the certificate, local-access and cross-origin rules.
 func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) http.Handler {
-	foreign := http.NewCrossOriginProtection().Handler(next)
+	protected := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if publicPaths[r.URL.Path] {
 			next.ServeHTTP(w, r)
@@ -80,7 +80,7 @@ func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) h
 			next.ServeHTTP(w, r)
 			return
 		}
-		foreign.ServeHTTP(w, r)
+		protected.ServeHTTP(w, r)
 	})
 }
 

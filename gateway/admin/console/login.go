@@ -51,23 +51,23 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 
 // newToken returns a token that consists of its expiry in Unix seconds, the user name, and a signature, so nodes need
 // not store it. A token becomes invalid early if the user is disabled or deleted, or its passwords change.
-func (g *guard) newToken(users *acl.Users, u *acl.User, until int64) string {
+func (g *guard) newToken(users *acl.Users, u *acl.User, expiry int64) string {
 	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(nodeauth.ConsoleTokens), u))
-	fmt.Fprint(mac, until)
-	return fmt.Sprintf("%d.%x.%s", until, u.Name, hex.EncodeToString(mac.Sum(nil)))
+	fmt.Fprint(mac, expiry)
+	return fmt.Sprintf("%d.%x.%s", expiry, u.Name, hex.EncodeToString(mac.Sum(nil)))
 }
 
 // validExpiry reports whether an expiry time, in Unix seconds, is in the future and could have come from a login.
-func validExpiry(until int64, now time.Time) bool {
-	return now.Unix() < until && until <= now.Add(tokenLifetime+maxClockSkew).Unix()
+func validExpiry(expiry int64, now time.Time) bool {
+	return now.Unix() < expiry && expiry <= now.Add(tokenLifetime+maxClockSkew).Unix()
 }
 
 // authenticate returns the user that a request belongs to, or nil if the client must log in.
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-	until, name := int64(0), ""
-	if _, err := fmt.Sscanf(token, "%d.%x.", &until, &name); err == nil && validExpiry(until, time.Now()) {
-		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(g.newToken(users, u, until))) {
+	expiry, name := int64(0), ""
+	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, time.Now()) {
+		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(g.newToken(users, u, expiry))) {
 			return u
 		}
 	}

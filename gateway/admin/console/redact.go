@@ -121,9 +121,9 @@ func mayReadAllArgs(u *acl.User, table *command.Table, elems []client.Value) boo
 	if truncated && info.Flags&command.MovableKeys != 0 {
 		return false // the positions of its keys depend on arguments that are missing
 	}
-	keys, wrong := command.Keys(info, args, nil)
-	return wrong == nil && len(keys) > 0 && !slices.ContainsFunc(keys, func(k command.KeyPos) bool {
-		rest := k.Pos == len(args)-1 && len(keys) > 1 && truncated
-		return !rest && !u.MayRead(args[k.Pos])
+	keys, keysErr := command.Keys(info, args, nil)
+	return keysErr == nil && len(keys) > 0 && !slices.ContainsFunc(keys, func(k command.KeyPos) bool {
+		isTruncationNote := k.Pos == len(args)-1 && len(keys) > 1 && truncated
+		return !isTruncationNote && !u.MayRead(args[k.Pos])
 	})
 }

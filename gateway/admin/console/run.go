@@ -45,34 +45,34 @@ type runResult struct {
 
 // handleRun runs one command. Unless the console is unlocked, it runs only commands that modify nothing.
 func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
-	o := runRequest{user: userOf(r), remote: r.RemoteAddr}
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&o); err != nil {
+	req := runRequest{user: userOf(r), remote: r.RemoteAddr}
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&req); err != nil {
 		http.Error(w, "malformed command request", http.StatusBadRequest)
 		return
 	}
-	release, err := c.runs.acquire(r.Context(), o.user.Name)
+	release, err := c.runs.acquire(r.Context(), req.user.Name)
 	if err != nil {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(failed("Not executed: " + err.Error())) // the client may have disconnected
 		return
 	}
 	defer release()
-	out := c.execute(&o)
+	result := c.execute(&req)
 	// The command may have outlasted the original deadline.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
-	if o.auditText != "" && !out.Failed {
-		c.cfg.Log.Warn("write command executed from the console", "command", o.auditText, "from", r.RemoteAddr, "user",
-			o.user.Name)
+	if req.auditText != "" && !result.Failed {
+		c.cfg.Log.Warn("write command executed from the console", "command", req.auditText, "from", r.RemoteAddr, "user",
+			req.user.Name)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(out) // the client may have disconnected
+	_ = json.NewEncoder(w).Encode(result) // the client may have disconnected
 }
 
 func failed(text string) runResult { return runResult{Text: text, Failed: true} }
 
-func (c *Console) execute(o *runRequest) runResult {
-	args := make([][]byte, len(o.Args))
-	for i, arg := range o.Args {
+func (c *Console) execute(req *runRequest) runResult {
+	args := make([][]byte, len(req.Args))
+	for i, arg := range req.Args {
 		args[i] = []byte(arg)
 	}
 	if len(args) == 0 {
@@ -80,31 +80,31 @@ func (c *Console) execute(o *runRequest) runResult {
 		var parser resp.Parser
 		var err *resp.ProtocolError
 		// The leading space forces inline parsing.
-		if args, _, err = parser.Next([]byte(" "+o.Line+"\n"), &limits); err != nil {
+		if args, _, err = parser.Next([]byte(" "+req.Line+"\n"), &limits); err != nil {
 			return failed("Unbalanced quotes.")
 		}
 	}
 	if len(args) == 0 {
 		return runResult{}
 	}
-	info, why := c.cfg.Server.Table.Resolve(args)
-	o.auditText = auditText(info, args)
+	info, resolveErr := c.cfg.Server.Table.Resolve(args)
+	req.auditText = auditText(info, args)
 	switch {
 	case info == nil:
-		return failed(string(why))
-	case !o.Unlocked && mayModify(info):
+		return failed(string(resolveErr))
+	case !req.Unlocked && mayModify(info):
 		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.",
 			Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
-		return c.confirmFlush(o, info, args)
+		return c.confirmFlush(req, info, args)
 	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
 		return failed("The console cannot run blocking or streaming commands. Use redis-cli for " +
 			strings.ToUpper(info.FullName))
-	case mayReveal(o.user, info):
+	case mayReveal(req.user, info):
 		return failed("The console runs " + strings.ToUpper(info.FullName) + " only for users who may read all keys, " +
 			"because its reply can contain any key.")
 	}
-	return c.send(o, args)
+	return c.send(req, args)
 }
 
 // readOnlyAdminCommands lists the administrative commands that modify nothing.
@@ -119,8 +119,8 @@ var readOnlyAdminCommands = map[string]bool{
 
 // mayModify reports whether a command may modify keys, settings, clients or the cluster.
 func mayModify(info *command.Info) bool {
-	const may = command.Write | command.Admin | command.NoScript | command.MayReplicate | command.Debugging
-	return info.Flags&may != 0 && !readOnlyAdminCommands[info.FullName]
+	const modifyingFlags = command.Write | command.Admin | command.NoScript | command.MayReplicate | command.Debugging
+	return info.Flags&modifyingFlags != 0 && !readOnlyAdminCommands[info.FullName]
 }
 
 // auditText returns the text to log for a modifying command, or "" for any other command. It omits the values of data
@@ -136,30 +136,30 @@ func auditText(info *command.Info, args [][]byte) string {
 }
 
 // confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.
-func (c *Console) confirmFlush(o *runRequest, info *command.Info, args [][]byte) runResult {
-	d := c.cfg.Server.Env.Topology.Load()
-	name := cmp.Or(d.ClusterName, "troupe")
+func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byte) runResult {
+	topo := c.cfg.Server.Env.Topology.Load()
+	name := cmp.Or(topo.ClusterName, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
-		return c.send(o, args[:last])
+		return c.send(req, args[:last])
 	}
-	keys := c.send(o, [][]byte{[]byte("dbsize")}).Text
+	keys := c.send(req, [][]byte{[]byte("dbsize")}).Text
 	return runResult{Failed: true, Locked: true,
 		Text: fmt.Sprintf("Not executed yet: this deletes %s on %d shards. To confirm, type: %s %s",
-			health.Plural(strings.TrimPrefix(keys, "(integer) "), "key"), len(d.Assignments),
+			health.Plural(strings.TrimPrefix(keys, "(integer) "), "key"), len(topo.Assignments),
 			strings.ToUpper(info.Name),
 			name)}
 }
 
 // send runs the command on this node, over a connection that is authenticated as the request's user.
-func (c *Console) send(o *runRequest, args [][]byte) runResult {
-	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(o.user, o.remote))
+func (c *Console) send(req *runRequest, args [][]byte) runResult {
+	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(req.user, req.remote))
 	if err != nil {
 		return failed("Cannot connect to this node: " + err.Error())
 	}
 	conn := client.NewConn(&limitedConn{sock, maxRunReply})
 	defer conn.Close()
-	for _, first := range setupCommands(o.DB) {
-		if v, err := conn.Do(setupTimeout, first...); err != nil || v.Kind == client.Error {
+	for _, setup := range setupCommands(req.DB) {
+		if v, err := conn.Do(setupTimeout, setup...); err != nil || v.Kind == client.Error {
 			return failed("This node rejected the console's connection: " + string(v.Text))
 		}
 	}
@@ -171,7 +171,7 @@ func (c *Console) send(o *runRequest, args [][]byte) runResult {
 	if err != nil {
 		return failed("No reply: " + err.Error())
 	}
-	redactReply(o.user, c.cfg.Server.Table, args, &v)
+	redactReply(req.user, c.cfg.Server.Table, args, &v)
 	return runResult{
 		Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == client.Error || v.Kind == client.BlobError,
 	}

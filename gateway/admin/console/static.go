@@ -41,10 +41,10 @@ func staticHandler() http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-cache") // the node may restart with a different version
 		h.Add("Vary", "Accept-Encoding")
-		if small, ok := compressed()[r.URL.Path]; ok && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		if gzipped, ok := compressed()[r.URL.Path]; ok && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			h.Set("Content-Encoding", "gzip")
 			h.Set("Content-Type", mime.TypeByExtension(path.Ext(r.URL.Path)))
-			_, _ = w.Write(small) // the client may have disconnected
+			_, _ = w.Write(gzipped) // the client may have disconnected
 			return
 		}
 		serve.ServeHTTP(w, r)

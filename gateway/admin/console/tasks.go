@@ -21,7 +21,7 @@ const (
 
 // jobsOf returns the long-running jobs of the cluster.
 func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
-	all, keys := movesOf(st), int64(0)
+	jobs, keys := movesOf(st), int64(0)
 	for i := range nodes {
 		for _, s := range nodes[i].Shards {
 			keys += s.Keys
@@ -33,28 +33,28 @@ func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
 				j.Left = max(0, keys-j.Done)
 			}
 			j.Name = health.NameOf(st, topology.MemberNumber(nodes[i].Number)) + ": " + j.Name
-			all = append(all, j)
+			jobs = append(jobs, j)
 		}
 	}
-	return all
+	return jobs
 }
 
 // movesOf returns one job for each draining node, and one for each other reason for moving shards. It includes planned
 // moves that have not started.
-func movesOf(st *session.ClusterStatus) (all []stats.Job) {
-	add := func(why string, from topology.MemberNumber, done, left int64) {
-		reason := health.MoveReason(why)
+func movesOf(st *session.ClusterStatus) (jobs []stats.Job) {
+	add := func(reasonCode string, from topology.MemberNumber, done, left int64) {
+		reason := health.MoveReason(reasonCode)
 		job := stats.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
-		if why == "evacuate" {
+		if reasonCode == "evacuate" {
 			job.Name, job.Reason = "Drain "+
 				health.NameOf(st, from), "The node is leaving, so its shards are moving to other nodes"
 		}
-		at := slices.IndexFunc(all, func(j stats.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
-		if at < 0 {
-			at, all = len(all), append(all, job)
+		index := slices.IndexFunc(jobs, func(j stats.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
+		if index < 0 {
+			index, jobs = len(jobs), append(jobs, job)
 		}
-		all[at].Done += done
-		all[at].Left += max(left, 0)
+		jobs[index].Done += done
+		jobs[index].Left += max(left, 0)
 	}
 	for i := range st.Moves {
 		m := &st.Moves[i]
@@ -71,7 +71,7 @@ func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
 	}
-	return all
+	return jobs
 }
 
 // taskTracker tracks the progress of jobs over time, to estimate how long they will take.
@@ -88,37 +88,37 @@ type taskProgress struct {
 }
 
 // update returns the progress of the jobs, and the name of a stalled one, if any.
-func (p *taskTracker) update(jobs []stats.Job, now time.Time) (all []task, stalled string) {
-	before := p.jobs
-	if now.Sub(p.updated) > taskExpiry {
+func (t *taskTracker) update(jobs []stats.Job, now time.Time) (tasks []task, stalled string) {
+	before := t.jobs
+	if now.Sub(t.updated) > taskExpiry {
 		before = nil
 	}
-	p.jobs, p.updated, all = map[string]*taskProgress{}, now, []task{}
+	t.jobs, t.updated, tasks = map[string]*taskProgress{}, now, []task{}
 	for _, j := range jobs {
-		c := before[j.Name+j.Reason]
-		if c == nil {
-			c = &taskProgress{began: now, changed: now, initialLeft: j.Left, left: j.Left}
+		progress := before[j.Name+j.Reason]
+		if progress == nil {
+			progress = &taskProgress{began: now, changed: now, initialLeft: j.Left, left: j.Left}
 		}
-		p.jobs[j.Name+j.Reason] = c
-		if c.total = max(c.total, j.Done+j.Left); j.Left != c.left {
-			c.changed, c.left = now, j.Left
+		t.jobs[j.Name+j.Reason] = progress
+		if progress.total = max(progress.total, j.Done+j.Left); j.Left != progress.left {
+			progress.changed, progress.left = now, j.Left
 		}
-		if now.Sub(c.changed) > stallAfter {
+		if now.Sub(progress.changed) > stallAfter {
 			stalled = j.Name
 		}
-		all = append(all, c.task(&j, now))
+		tasks = append(tasks, progress.task(&j, now))
 	}
-	return all, stalled
+	return tasks, stalled
 }
 
-func (c *taskProgress) task(j *stats.Job, now time.Time) task {
-	done := c.total - c.left
-	w := task{Name: j.Name, Reason: j.Reason, SecondsLeft: -1, Fraction: float64(done) / float64(max(c.total, 1)),
-		Progress: fmt.Sprintf("%s of %s %s", health.FormatCount(done), health.FormatCount(c.total), j.Unit)}
-	if c.left < c.initialLeft && now.After(c.began) {
-		rate := float64(c.initialLeft-c.left) / now.Sub(c.began).Seconds()
-		w.SecondsLeft, w.Progress =
-			float64(c.left)/rate, fmt.Sprintf("%s, %s per second", w.Progress, health.FormatCount(int64(rate)))
+func (p *taskProgress) task(j *stats.Job, now time.Time) task {
+	done := p.total - p.left
+	t := task{Name: j.Name, Reason: j.Reason, SecondsLeft: -1, Fraction: float64(done) / float64(max(p.total, 1)),
+		Progress: fmt.Sprintf("%s of %s %s", health.FormatCount(done), health.FormatCount(p.total), j.Unit)}
+	if p.left < p.initialLeft && now.After(p.began) {
+		rate := float64(p.initialLeft-p.left) / now.Sub(p.began).Seconds()
+		t.SecondsLeft, t.Progress =
+			float64(p.left)/rate, fmt.Sprintf("%s, %s per second", t.Progress, health.FormatCount(int64(rate)))
 	}
-	return w
+	return t
 }

@@ -10,9 +10,9 @@ import (
 
 // A drain is one task although its shards move one at a time, and its estimate covers all of them.
 func TestDrainIsOneTask(t *testing.T) {
-	var p taskTracker
+	var tracker taskTracker
 	began := time.Now()
-	look := func(second int, sent int64) ([]task, string) { // four shards with 1,000 keys each
+	update := func(second int, sent int64) ([]task, string) { // four shards with 1,000 keys each
 		st, moving := session.StatusOf(topology.SingleNode(topology.EvenSlots(4))), int(sent/1000)
 		st.Moves = []session.MoveStatus{
 			{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000},
@@ -21,15 +21,15 @@ func TestDrainIsOneTask(t *testing.T) {
 			st.Shards[i].Keys, st.Planned =
 				1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})
 		}
-		return p.update(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
+		return tracker.update(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
 	}
-	look(0, 0)
-	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 ||
-		w[0].Progress != "2,000 of 4,000 keys, 200 per second" {
-		t.Errorf("at the halfway point: %+v", w)
+	update(0, 0)
+	if tasks, _ := update(10, 2000); len(tasks) != 1 || tasks[0].Fraction != 0.5 || tasks[0].SecondsLeft != 10 ||
+		tasks[0].Progress != "2,000 of 4,000 keys, 200 per second" {
+		t.Errorf("at the halfway point: %+v", tasks)
 	}
 	for second := 15; second < 90; second += 5 {
-		if _, stalled := look(second, 2000); (stalled == "Drain node 1") != (second > 70) {
+		if _, stalled := update(second, 2000); (stalled == "Drain node 1") != (second > 70) {
 			t.Errorf("after %d s: stalled task = %q", second, stalled)
 		}
 	}

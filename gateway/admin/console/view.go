@@ -114,18 +114,18 @@ type task struct {
 	SecondsLeft float64 `json:"seconds_left"` // -1 if unknown
 }
 
-func newSecondStats(m *stats.Sample) secondStats {
-	if m == nil {
-		m = &stats.Sample{}
+func newSecondStats(sample *stats.Sample) secondStats {
+	if sample == nil {
+		sample = &stats.Sample{}
 	}
-	v, millis := &m.Values, func(part float64) float64 {
-		return float64(m.Latency.Percentile(part).Microseconds()) / 1000
+	v, millis := &sample.Values, func(quantile float64) float64 {
+		return float64(sample.Latency.Percentile(quantile).Microseconds()) / 1000
 	}
 	return secondStats{
 		Commands: v[stats.Commands], Reads: v[stats.Reads], Errors: v[stats.Errors], In: v[stats.BytesIn],
 		Out:    v[stats.BytesOut],
 		Memory: v[stats.Memory], Clients: v[stats.Clients], CPU: v[stats.CPU],
-		P50: millis(0.5), P99: millis(0.99), Max: millis(1), Latency: m.Latency.Pairs(),
+		P50: millis(0.5), P99: millis(0.99), Max: millis(1), Latency: sample.Latency.Pairs(),
 	}
 }
 
@@ -137,30 +137,30 @@ func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
 	}
 	c := health.Cluster{Status: st, Now: v.At, Target: w.srv.Target()}
 	v.Commands = commandsFor(c.Target, st)
-	var all stats.Sample
+	var total stats.Sample
 	machines := map[string]bool{} // hosts already counted, because several nodes may share a machine's memory
 	for i := range st.Nodes {
 		n := newNodeView(st, &st.Nodes[i])
 		if m := &st.Nodes[i]; m.ConsolePort != 0 {
 			n.Console = w.srv.Ports.ConsoleScheme() + net.JoinHostPort(m.Host, strconv.Itoa(m.ConsolePort))
 		}
-		if t := w.reports[n.Number]; t != nil {
-			n.Age = now.Sub(t.at).Milliseconds()
-			n.Version, n.Started, n.Processors = t.node.Version, t.node.Started, t.node.Processors
-			n.Limit = cmp.Or(t.node.MemoryLimit, t.node.MachineMemory)
-			if t.node.MemoryLimit != 0 || !machines[st.Nodes[i].Host] {
+		if report := w.reports[n.Number]; report != nil {
+			n.Age = now.Sub(report.at).Milliseconds()
+			n.Version, n.Started, n.Processors = report.node.Version, report.node.Started, report.node.Processors
+			n.Limit = cmp.Or(report.node.MemoryLimit, report.node.MachineMemory)
+			if report.node.MemoryLimit != 0 || !machines[st.Nodes[i].Host] {
 				v.Limit += n.Limit
 			}
 			machines[st.Nodes[i].Host] = true
-			last := t.node.History.Last()
+			last := report.node.History.Last()
 			n.Second = newSecondStats(last)
 			if n.Age < maxStatsAge.Milliseconds() {
-				c.Nodes = append(c.Nodes, *t.node)
+				c.Nodes = append(c.Nodes, *report.node)
 				if last != nil {
-					all.Add(last)
+					total.Add(last)
 				}
 			}
-			for _, s := range t.node.Shards {
+			for _, s := range report.node.Shards {
 				if s.Shard < len(v.Shards) && st.Shards[s.Shard].Primary == n.Number {
 					v.Shards[s.Shard] = shardView{Keys: s.Keys, Bytes: s.Bytes, Rate: s.Rate}
 				}
@@ -181,7 +181,7 @@ func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
 	v.Baseline = clusterBaseline(c.Nodes)
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
-	v.Second, v.Findings, v.Hot = newSecondStats(&all), health.Evaluate(&c), health.HotKeys(c.Nodes)
+	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
 	return v
 }
 

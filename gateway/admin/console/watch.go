@@ -72,10 +72,10 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		case <-t.C:
 		}
-		d, watched, wasDisconnected := w.srv.Env.Topology.Load(), w.viewerCount() > 0, disconnected
-		w.publishEvents(before, d)
-		changed := before.Epoch != d.Epoch
-		before = d
+		topo, watched, wasDisconnected := w.srv.Env.Topology.Load(), w.viewerCount() > 0, disconnected
+		w.publishEvents(before, topo)
+		changed := before.Epoch != topo.Epoch
+		before = topo
 		if n%ticksPerSecond == 0 && watched {
 			w.pollNodes(time.Now())
 		}
@@ -86,38 +86,38 @@ func (w *watcher) run(ctx context.Context) {
 			}
 		}
 		if w.srv.Loading() == "" {
-			w.checkAlerts(ctx, d, n%(alertIntervalSeconds*ticksPerSecond))
+			w.checkAlerts(ctx, topo, n%(alertIntervalSeconds*ticksPerSecond))
 		}
 	}
 }
 
 // publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers.
-func (w *watcher) publishEvents(before, d *topology.Topology) {
-	for _, e := range w.journal.Observe(d, time.Now().UnixMilli()) {
-		if e.IsLoadBalancing() && d.Leader == d.Self {
+func (w *watcher) publishEvents(before, after *topology.Topology) {
+	for _, e := range w.journal.Observe(after, time.Now().UnixMilli()) {
+		if e.IsLoadBalancing() && after.Leader == after.Self {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
 	for _, text := range w.srv.Importer.TakeEvents() {
 		w.journal.Record(health.Event{At: time.Now().UnixMilli(), Message: text, Label: "import"})
 	}
-	for _, m := range health.SentinelEvents(before, d) {
+	for _, m := range health.SentinelEvents(before, after) {
 		w.cfg.Publish(m.Channel, m.Text)
 	}
 }
 
 // checkAlerts does the alert work for one tick. Alerts are raised by the catalog leader, and by a node that has lost
 // quorum. The node that raised an alert also reports its resolution.
-func (w *watcher) checkAlerts(ctx context.Context, d *topology.Topology, tick int) {
+func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick int) {
 	if tick == 0 {
 		w.probe()
 	}
-	switch mayRaise := d.Leader == d.Self || len(d.Members) < 2 || w.srv.Fenced(); {
+	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Fenced(); {
 	case !mayRaise && w.alerts.idle():
 	case tick == 0:
 		w.pollNodes(time.Now())
 	case tick == ticksPerSecond:
-		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), d.ClusterName,
+		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), topo.ClusterName,
 			w.srv.Config.Value("alert-webhook"), w.cfg.Log)
 	}
 }
@@ -137,9 +137,9 @@ func (w *watcher) probe() {
 func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	d := w.srv.Env.Topology.Load()
-	for n, t := range w.reports {
-		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation &&
+	topo := w.srv.Env.Topology.Load()
+	for n, report := range w.reports {
+		if m := topo.Member(n); m != nil && n != topo.Self && m.IncarnationID == report.incarnation &&
 			!w.srv.PeerNet.Reachable(n) {
 			nodes = append(nodes, n)
 		}
@@ -164,8 +164,8 @@ func (w *watcher) pollNodes(now time.Time) {
 		if pending {
 			continue
 		}
-		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(a session.PeerReplies) {
-			eachNode(a, w.storeReport)
+		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(replies session.PeerReplies) {
+			eachNode(replies, w.storeReport)
 			w.mu.Lock()
 			delete(w.pending, n)
 			w.mu.Unlock()
@@ -174,8 +174,8 @@ func (w *watcher) pollNodes(now time.Time) {
 }
 
 // eachNode calls f with the stats in each node's response. It skips nodes that responded with an error.
-func eachNode(a session.PeerReplies, f func(*stats.Node)) {
-	a.Each(func(_ topology.MemberNumber, v reply.Value) {
+func eachNode(replies session.PeerReplies, f func(*stats.Node)) {
+	replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 		n := &stats.Node{}
 		if !v.IsError() && json.Unmarshal(v.Bulk, n) == nil {
 			f(n)
@@ -184,14 +184,14 @@ func eachNode(a session.PeerReplies, f func(*stats.Node)) {
 }
 
 // storeReport stores a node's stats.
-func (w *watcher) storeReport(f *stats.Node) {
+func (w *watcher) storeReport(node *stats.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := &statsReport{at: time.Now(), node: f}
-	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(f.Number)); m != nil && w.srv.Loading() == "" {
+	next := &statsReport{at: time.Now(), node: node}
+	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && w.srv.Loading() == "" {
 		next.incarnation = m.IncarnationID
 	}
-	w.reports[topology.MemberNumber(f.Number)] = next
+	w.reports[topology.MemberNumber(node.Number)] = next
 }
 
 // currentView builds a view from the latest reports.
@@ -210,17 +210,17 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
-			cut := w.disconnectedNodes()
-			st.ApplyLocalView(st.Quorum, func(n topology.MemberNumber) bool { return slices.Contains(cut, n) })
+			disconnected := w.disconnectedNodes()
+			st.ApplyLocalView(st.Quorum, func(n topology.MemberNumber) bool { return slices.Contains(disconnected, n) })
 			return st
 		}
 	}
-	d := *w.srv.Env.Topology.Load()
-	if len(d.Members) == 0 { // a standalone node
-		d.Members = []topology.Member{{Number: d.Self, Name: "this node", Status: topology.Status{State: topology.Up}}}
+	topo := *w.srv.Env.Topology.Load()
+	if len(topo.Members) == 0 { // a standalone node
+		topo.Members = []topology.Member{{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}}}
 	}
-	st := session.StatusOf(&d)
-	if self := st.Node(d.Self); self != nil {
+	st := session.StatusOf(&topo)
+	if self := st.Node(topo.Self); self != nil {
 		self.Stall = w.srv.Stall().Description
 	}
 	return st
@@ -228,22 +228,22 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 
 // gather requests stats from all nodes and waits for the responses. If they do not arrive in time, it returns only this
 // node's stats.
-func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []stats.Node {
+func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...string) []stats.Node {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 	defer cancel()
 	args := w.statsArgs(step, since)
-	for _, word := range more {
-		args = append(args, []byte(word))
+	for _, arg := range extraArgs {
+		args = append(args, []byte(arg))
 	}
-	all := []stats.Node{*info.NodeStats(w.srv, args)}
+	nodes := []stats.Node{*info.NodeStats(w.srv, args)}
 	responses := make(chan session.PeerReplies, 1)
-	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(a session.PeerReplies) { responses <- a })
+	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(replies session.PeerReplies) { responses <- replies })
 	select {
-	case a := <-responses:
-		eachNode(a, func(f *stats.Node) { all = append(all, *f) })
+	case replies := <-responses:
+		eachNode(replies, func(n *stats.Node) { nodes = append(nodes, *n) })
 	case <-ctx.Done():
 	}
-	return all
+	return nodes
 }
 
 // viewerCount returns the number of subscribers.

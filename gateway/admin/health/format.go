@@ -17,27 +17,27 @@ func DisplayName(n *session.NodeStatus) string {
 	return fmt.Sprint("node ", n.Number)
 }
 
-func countIs(n int, what string) string {
+func countIs(n int, noun string) string {
 	if n == 1 {
-		return "1 " + what + " is"
+		return "1 " + noun + " is"
 	}
-	return fmt.Sprintf("%d %ss are", n, what)
+	return fmt.Sprintf("%d %ss are", n, noun)
 }
 
 // Plural returns a formatted number followed by a noun in the singular or plural.
-func Plural(n, what string) string {
+func Plural(n, noun string) string {
 	if n == "1" {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return n + " " + what + "s"
+	return n + " " + noun + "s"
 }
 
 func joinNames(nodes []*session.NodeStatus) string {
-	var all []string
+	var names []string
 	for _, n := range nodes {
-		all = append(all, DisplayName(n))
+		names = append(names, DisplayName(n))
 	}
-	return strings.Join(all, ", ")
+	return strings.Join(names, ", ")
 }
 
 func unresponsiveNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
@@ -71,13 +71,13 @@ func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 
 // promotionCandidates names the in-sync replicas of n that are reachable.
 func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) string {
-	var all []*session.NodeStatus
+	var candidates []*session.NodeStatus
 	for _, number := range n.InSync {
 		if c := st.Node(number); c != nil && c.State != session.Unreachable {
-			all = append(all, c)
+			candidates = append(candidates, c)
 		}
 	}
-	return joinNames(all)
+	return joinNames(candidates)
 }
 
 // unresponsiveSeconds returns how long a node has been unresponsive, or -1 if that is unknown.
@@ -138,4 +138,4 @@ var moveReasons = map[string]string{
 }
 
 // MoveReason describes why a shard moves, as a sentence fragment. code is a reason code from session.MoveStatus.
-func MoveReason(why string) string { return cmp.Or(moveReasons[why], "requested by an operator") }
+func MoveReason(code string) string { return cmp.Or(moveReasons[code], "requested by an operator") }

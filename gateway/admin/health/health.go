@@ -53,33 +53,33 @@ type Cluster struct {
 // Evaluate runs all checks and returns the findings, most severe first. There is always at least one, and the first
 // summarizes the state of the cluster.
 func Evaluate(c *Cluster) []Finding {
-	var all []Finding
+	var findings []Finding
 	for _, check := range checks {
 		if f := check(c); f != nil {
 			if f.Level == Warn && c.silenced(f.Name) {
 				f.Level = Silenced
 			}
-			all = append(all, *f)
+			findings = append(findings, *f)
 		}
 	}
-	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level != Silenced }) {
+	if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Level != Silenced }) {
 		first := healthyFinding(c)
-		if len(all) > 0 {
+		if len(findings) > 0 {
 			first = Finding{Name: "healthy", Level: OK, Summary: "All data is available. There are no new alerts.",
-				Detail: countIs(len(all), "alert") + " silenced."}
+				Detail: countIs(len(findings), "alert") + " silenced."}
 		}
-		all = append(all, first)
+		findings = append(findings, first)
 	}
-	for i := range all {
-		f := &all[i]
+	for i := range findings {
+		f := &findings[i]
 		if f.Detail = c.Target.Complete(f.Detail); f.Action != "" {
 			f.Command = c.Target.Shell(f.Action)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Finding) int {
+	slices.SortStableFunc(findings, func(a, b Finding) int {
 		return cmp.Compare(severityRank[b.Level], severityRank[a.Level])
 	})
-	return all
+	return findings
 }
 
 // merge adds to f what the same check has found on another node, and returns the result. Either may be nil. A check
@@ -129,9 +129,9 @@ func (c *Cluster) silenced(name string) bool {
 	if len(c.Nodes) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(strings.Fields(c.Nodes[0].Vitals.AlertSilence), func(word string) bool {
-		at, named := strings.CutPrefix(word, name+":")
-		until, err := strconv.ParseInt(at, 10, 64)
+	return slices.ContainsFunc(strings.Fields(c.Nodes[0].Vitals.AlertSilence), func(entry string) bool {
+		expiryText, named := strings.CutPrefix(entry, name+":")
+		until, err := strconv.ParseInt(expiryText, 10, 64)
 		return named && err == nil && c.Now/1000 < until
 	})
 }
@@ -171,7 +171,7 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	}
 	f := &Finding{Name: "shards_unavailable", Level: Critical,
 		Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
-	var why []string
+	var details []string
 	for _, n := range unresponsiveNodes(st) {
 		if n.Shards == 0 || c.partitionedFrom(n.Number) {
 			continue
@@ -198,20 +198,20 @@ func checkUnavailableShards(c *Cluster) *Finding {
 			detail += " Its data has no replica."
 			detail += f.suggestRemoval("Remove it and abandon its data", n)
 		}
-		why = append(why, detail)
+		details = append(details, detail)
 	}
-	f.Detail = strings.Join(why, " ")
+	f.Detail = strings.Join(details, " ")
 	return f
 }
 
 // checkDownNodes reports unresponsive nodes that no longer have any shards.
 func checkDownNodes(c *Cluster) *Finding {
 	f := &Finding{Name: "node_down", Level: Warn}
-	var summary, why []string
+	var summary, details []string
 	for _, n := range unresponsiveNodes(c.Status) {
 		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.partitionedFrom(n.Number) {
 			summary = append(summary, DisplayName(n)+" is down.")
-			why = append(why, DisplayName(n)+" has not responded"+forSuffix(c, n)+
+			details = append(details, DisplayName(n)+" has not responded"+forSuffix(c, n)+
 				". Restart it when you can, or remove it from the cluster."+
 				f.suggestRemoval("Remove "+DisplayName(n), n))
 		}
@@ -223,9 +223,9 @@ func checkDownNodes(c *Cluster) *Finding {
 		summary = append(summary, "All data is available.")
 	}
 	if quorumCriticalNode(c.Status) != nil {
-		why = append(why, "Until then, one more failure could lose quorum.")
+		details = append(details, "Until then, one more failure could lose quorum.")
 	}
-	f.Summary, f.Detail = strings.Join(summary, " "), strings.Join(why, " ")
+	f.Summary, f.Detail = strings.Join(summary, " "), strings.Join(details, " ")
 	return f
 }
 
@@ -246,10 +246,10 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	if checkUnavailableShards(c) == nil {
 		f.Summary += " All data is available."
 	}
-	if short := underReplicated(st, func(*session.NodeStatus) bool { return true }); short > 0 &&
+	if count := underReplicated(st, func(*session.NodeStatus) bool { return true }); count > 0 &&
 		st.ReplicationFactor > 1 {
 		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.",
-			countIs(short, "shard"))
+			countIs(count, "shard"))
 	}
 	return f
 }
@@ -280,13 +280,13 @@ func checkUnderReplicated(c *Cluster) *Finding {
 	if st.ReplicationFactor < 2 || len(upDataNodes(st)) < 2 {
 		return nil
 	}
-	waits := restartingNode(st) != nil
-	short := underReplicated(st, func(primary *session.NodeStatus) bool { return !waits || len(primary.Syncing) > 0 })
-	if short == 0 {
+	restartPending := restartingNode(st) != nil
+	count := underReplicated(st, func(primary *session.NodeStatus) bool { return !restartPending || len(primary.Syncing) > 0 })
+	if count == 0 {
 		return nil
 	}
 	f := &Finding{
-		Name: "under_replicated", Level: Warn, Summary: fmt.Sprintf("%s under-replicated.", countIs(short, "shard")),
+		Name: "under_replicated", Level: Warn, Summary: fmt.Sprintf("%s under-replicated.", countIs(count, "shard")),
 		Detail: "If their primary failed now, its latest writes would be lost. Re-replication is automatic; do not " +
 			"stop any node until it finishes. A replica is created only on a node where it fits within maxmemory, so " +
 			"if this persists, raise maxmemory or add a node.",
@@ -385,7 +385,7 @@ func quorumCriticalNode(st *session.ClusterStatus) *session.NodeStatus {
 }
 
 // StopAdvice returns a summary of whether it is safe to stop a node now, and the reason.
-func StopAdvice(c *Cluster) (summary, why string) {
+func StopAdvice(c *Cluster) (summary, reason string) {
 	st := c.Status
 	alive, unreplicated := upDataNodes(st), 0
 	for _, n := range alive {

@@ -42,7 +42,7 @@ func TestEvaluate(t *testing.T) {
 		copies int
 		change func(*session.ClusterStatus)
 		level  Level
-		says   []string // substrings of the first finding's summary and detail
+		want   []string // substrings of the first finding's summary and detail
 		cure   string
 	}{
 		"healthy": {2, func(*session.ClusterStatus) {}, OK,
@@ -106,9 +106,9 @@ func TestEvaluate(t *testing.T) {
 				st.Nodes[1].State = topology.Down.String()
 			}
 			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
-			for _, says := range c.says {
-				if !strings.Contains(f.Summary+" "+f.Detail, says) {
-					t.Errorf("%q, %q does not contain %q", f.Summary, f.Detail, says)
+			for _, want := range c.want {
+				if !strings.Contains(f.Summary+" "+f.Detail, want) {
+					t.Errorf("%q, %q does not contain %q", f.Summary, f.Detail, want)
 				}
 			}
 			if f.Level != c.level || f.Action != c.cure {
@@ -121,7 +121,7 @@ func TestEvaluate(t *testing.T) {
 // During a graceful restart no re-replication starts, and neither the status nor the findings claim that it does.
 func TestGracefulRestart(t *testing.T) {
 	for _, state := range []topology.State{topology.Leaving, topology.Down} {
-		d := &topology.Topology{
+		topo := &topology.Topology{
 			Slots: topology.EvenSlots(3), ReplicationFactor: 2, Voters: []topology.MemberNumber{1, 2, 3},
 		}
 		for i, name := range []string{"a", "b", "c"} {
@@ -129,36 +129,36 @@ func TestGracefulRestart(t *testing.T) {
 				Number: topology.MemberNumber(i + 1), Name: name, Status: topology.Status{State: topology.Up},
 			}
 			m.IncarnationID = topology.IncarnationID(i + 1)
-			d.Members = append(d.Members, m)
+			topo.Members = append(topo.Members, m)
 		}
-		d.Members[1].State, d.Members[1].Restarting = state, true
-		d.Members[2].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
-		d.Assignments = []topology.Assignment{
+		topo.Members[1].State, topo.Members[1].Restarting = state, true
+		topo.Members[2].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		topo.Assignments = []topology.Assignment{
 			{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3},
 		}
-		st := session.StatusOf(d)
+		st := session.StatusOf(topo)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {
 				t.Errorf("%s: %s is reported as syncing to %v", state, n.Name, n.Syncing)
 			}
 		}
-		all := Evaluate(&Cluster{Status: st})
-		if len(all) != 1 || all[0].Name != "node_restarting" ||
-			!strings.Contains(all[0].Detail, "3 shards are under-replicated") {
-			t.Errorf("%s: %+v", state, all)
+		findings := Evaluate(&Cluster{Status: st})
+		if len(findings) != 1 || findings[0].Name != "node_restarting" ||
+			!strings.Contains(findings[0].Detail, "3 shards are under-replicated") {
+			t.Errorf("%s: %+v", state, findings)
 		}
 	}
 }
 
 func TestVitals(t *testing.T) {
 	type node = stats.Node
-	usual := &stats.Baseline{P99: stats.Range{0.5, 1}}
+	baseline := &stats.Baseline{P99: stats.Range{0.5, 1}}
 	for want, change := range map[string]func(*node){
 		"b has used 91%":                                func(n *node) { n.MemoryLimit = 100 },
 		"The cluster is healthy.":                       func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
-		"The cluster is healthy. No action":             func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 2.5 },
+		"The cluster is healthy. No action":             func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = baseline, 2.5 },
 		"b will run out of memory in 15 min":            func(n *node) { n.Vitals.Growth = 1 },
-		"b is slower than usual":                        func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 4 },
+		"b is slower than usual":                        func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = baseline, 4 },
 		"9,000 client connections; the limit is 10,000": func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has 20 MB of unread output":                    func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
 		"b is refusing writes": func(n *node) {
@@ -200,42 +200,42 @@ func TestVitals(t *testing.T) {
 
 // The journal reports what changed between two topologies.
 func TestJournal(t *testing.T) {
-	at := func(epoch uint64, change func(*topology.Topology)) *topology.Topology {
-		d := &topology.Topology{
+	topologyAt := func(epoch uint64, change func(*topology.Topology)) *topology.Topology {
+		topo := &topology.Topology{
 			Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]topology.Assignment, 6),
 		}
 		for i, name := range []string{"a", "b"} {
-			d.Members = append(d.Members, topology.Member{Number: topology.MemberNumber(i + 1), Name: name,
+			topo.Members = append(topo.Members, topology.Member{Number: topology.MemberNumber(i + 1), Name: name,
 				Incarnation: 1, Status: topology.Status{State: topology.Up}})
 		}
-		for i := range d.Assignments {
-			d.Assignments[i].Primary = 1
+		for i := range topo.Assignments {
+			topo.Assignments[i].Primary = 1
 		}
-		change(d)
-		return d
+		change(topo)
+		return topo
 	}
 	move := func(n int) func(*topology.Topology) {
-		return func(d *topology.Topology) {
+		return func(topo *topology.Topology) {
 			for i := range n {
-				d.Assignments[i].Primary, d.Assignments[i].MoveReason = 2, uint8(placement.Even)
+				topo.Assignments[i].Primary, topo.Assignments[i].MoveReason = 2, uint8(placement.Even)
 			}
 		}
 	}
 	var j Journal
-	j.Observe(at(1, move(0)), 0)
-	j.Observe(at(2, move(1)), 1000)
-	j.Observe(at(3, move(3)), 2000) // merged with the previous move
-	j.Observe(at(4, func(d *topology.Topology) {
-		move(3)(d)
-		d.Members[1].State = topology.Down
+	j.Observe(topologyAt(1, move(0)), 0)
+	j.Observe(topologyAt(2, move(1)), 1000)
+	j.Observe(topologyAt(3, move(3)), 2000) // merged with the previous move
+	j.Observe(topologyAt(4, func(topo *topology.Topology) {
+		move(3)(topo)
+		topo.Members[1].State = topology.Down
 	}), 3000)
-	j.Observe(at(5, func(d *topology.Topology) {
-		d.Failovers = []topology.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
-		d.Members[1].Incarnation = 0
+	j.Observe(topologyAt(5, func(topo *topology.Topology) {
+		topo.Failovers = []topology.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
+		topo.Members[1].Incarnation = 0
 		for i := range 3 {
-			d.Assignments[i].PromotedFrom, d.Assignments[i].Epoch = 7, 1
+			topo.Assignments[i].PromotedFrom, topo.Assignments[i].Epoch = 7, 1
 		}
-		d.Members[1].State = topology.Down
+		topo.Members[1].State = topology.Down
 	}), 4000)
 	var got []string
 	for _, e := range j.All() {
@@ -257,8 +257,8 @@ func TestStopAdvice(t *testing.T) {
 	} {
 		st := threeNodes(2)
 		change(st)
-		if summary, why := StopAdvice(&Cluster{Status: st}); summary != want {
-			t.Errorf("got %s (%s), want %s", summary, why, want)
+		if summary, reason := StopAdvice(&Cluster{Status: st}); summary != want {
+			t.Errorf("got %s (%s), want %s", summary, reason, want)
 		}
 	}
 }
@@ -271,15 +271,15 @@ func TestFindingsCoverAllNodes(t *testing.T) {
 	}
 	nodes := []stats.Node{{Number: 1}, {Number: 2}, {Number: 3}}
 	nodes[0].Vitals.DiskUsage, nodes[1].Vitals.DiskFull, nodes[2].Vitals.DiskUsage = 0.9, true, 0.95
-	var verdict string
+	var text string
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {
-		verdict += f.Summary + " " + f.Detail + " " + f.Command + "\n"
+		text += f.Summary + " " + f.Detail + " " + f.Command + "\n"
 	}
 	for _, want := range []string{
 		"disk of a", "b is refusing writes", "disk of c", "d is down", "e is down", "remove d", "remove e",
 	} {
-		if !strings.Contains(verdict, want) {
-			t.Errorf("%q is missing:\n%s", want, verdict)
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing:\n%s", want, text)
 		}
 	}
 }

@@ -6,8 +6,8 @@ import "github.com/troupedb/troupe/gateway/stats"
 // none.
 func importOf(c *Cluster) (known *stats.Import) {
 	for i := range c.Nodes {
-		if m := c.Nodes[i].Vitals.Import; m != nil && (known == nil || m.Local) {
-			known = m
+		if imp := c.Nodes[i].Vitals.Import; imp != nil && (known == nil || imp.Local) {
+			known = imp
 		}
 	}
 	return known
@@ -15,23 +15,23 @@ func importOf(c *Cluster) (known *stats.Import) {
 
 // checkImport reports that clients cannot write during an import, and offers the import's next step.
 func checkImport(c *Cluster) *Finding {
-	m := importOf(c)
-	if m == nil {
+	imp := importOf(c)
+	if imp == nil {
 		return nil
 	}
-	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster is replicating from " + m.Source + ".",
+	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster is replicating from " + imp.Source + ".",
 		Detail: "Clients can read now, and can write after the switch."}
 	switch {
-	case m.Problem != "":
-		return warning("import", "The cluster is out of sync with "+m.Source+".",
-			"Clients cannot write and may read stale values: "+m.Problem+".").
+	case imp.Problem != "":
+		return warning("import", "The cluster is out of sync with "+imp.Source+".",
+			"Clients cannot write and may read stale values: "+imp.Problem+".").
 			withAction("Stop the import", "TROUPE IMPORT STOP")
-	case !m.Following:
-		f.Summary, f.Detail = "The cluster is importing from "+m.Source+
+	case !imp.Following:
+		f.Summary, f.Detail = "The cluster is importing from "+imp.Source+
 			".", "Clients can read once the full sync has finished."
-	case m.Checking:
+	case imp.Checking:
 		f.Detail = "All keys are being compared. " + f.Detail
-	case m.Equal:
+	case imp.Equal:
 		f.Detail = "The last check found no differences. " + f.Detail
 		return f.withAction("Switch writes to this cluster", "TROUPE IMPORT SWITCH")
 	default:

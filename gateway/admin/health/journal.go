@@ -50,56 +50,56 @@ type shardMove struct {
 }
 
 // Observe records and returns the events since the previous call. now is in Unix milliseconds.
-func (j *Journal) Observe(d *topology.Topology, now int64) []Event {
+func (j *Journal) Observe(topo *topology.Topology, now int64) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	before := j.previous
-	if j.previous = d; before == nil || before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
+	if j.previous = topo; before == nil || before.Epoch == topo.Epoch || before.ClusterID != topo.ClusterID {
 		return nil
 	}
 	j.added = nil
-	for i := range d.Members {
-		m := &d.Members[i]
+	for i := range topo.Members {
+		m := &topo.Members[i]
 		if summary := describeChange(before.Member(m.Number), m); summary != "" {
 			j.add(Event{At: now, Message: m.Name + " " + summary, Label: m.Name + " " + summary})
 		}
 	}
 	for i := range before.Members {
-		if m := &before.Members[i]; d.Member(m.Number) == nil {
+		if m := &before.Members[i]; topo.Member(m.Number) == nil {
 			j.add(Event{At: now, Message: m.Name + " left the cluster", Label: m.Name + " left"})
 		}
 	}
-	for _, t := range d.Failovers {
-		if !slices.Contains(before.Failovers, t) {
-			j.add(Event{At: now, Message: describeFailover(d, before, &t)})
+	for _, failover := range topo.Failovers {
+		if !slices.Contains(before.Failovers, failover) {
+			j.add(Event{At: now, Message: describeFailover(topo, before, &failover)})
 		}
 	}
-	for _, loss := range d.Losses {
+	for _, loss := range topo.Losses {
 		if !slices.Contains(before.Losses, loss) {
 			j.add(Event{
 				At: now, Message: "Data was lost: " + DescribeLoss(session.LossStatusOf(loss)), Label: "data lost",
 			})
 		}
 	}
-	j.recordMoves(before, d, now)
-	if before.ReplicationFactor != d.ReplicationFactor {
-		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", d.ReplicationFactor)})
+	j.recordMoves(before, topo, now)
+	if before.ReplicationFactor != topo.ReplicationFactor {
+		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", topo.ReplicationFactor)})
 	}
 	return j.added
 }
 
 // describeChange describes what happened to a member, or returns "" if nothing did.
-func describeChange(before, now *topology.Member) string {
+func describeChange(before, after *topology.Member) string {
 	switch {
 	case before == nil:
 		return "joined"
-	case before.State == now.State && restarted(before, now):
+	case before.State == after.State && restarted(before, after):
 		return "restarted"
-	case before.State == now.State:
+	case before.State == after.State:
 		return ""
-	case now.State == topology.Down:
+	case after.State == topology.Down:
 		return "went down"
-	case now.State == topology.Leaving:
+	case after.State == topology.Leaving:
 		return "started draining"
 	}
 	return "is back up"
@@ -107,62 +107,62 @@ func describeChange(before, now *topology.Member) string {
 
 // restarted reports whether a member has a new incarnation. It excludes members that are down, because a failover also
 // changes their incarnation.
-func restarted(before, now *topology.Member) bool {
-	return before.Incarnation != now.Incarnation && now.State != topology.Down
+func restarted(before, after *topology.Member) bool {
+	return before.Incarnation != after.Incarnation && after.State != topology.Down
 }
 
-func describeFailover(d, before *topology.Topology, t *topology.Failover) string {
+func describeFailover(after, before *topology.Topology, failover *topology.Failover) string {
 	summary := fmt.Sprintf("%s took over %d shards from %s",
-		nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
-	if t.UnresponsiveMillis > 0 {
-		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(t.UnresponsiveMillis)/1000)
+		nameIn(after, before, failover.To), failover.Shards, nameIn(after, before, failover.From))
+	if failover.UnresponsiveMillis > 0 {
+		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(failover.UnresponsiveMillis)/1000)
 	}
 	return summary
 }
 
-func nameIn(d, before *topology.Topology, n topology.MemberNumber) string {
-	if m := cmp.Or(d.Member(n), before.Member(n)); m != nil && m.Name != "" {
+func nameIn(after, before *topology.Topology, n topology.MemberNumber) string {
+	if m := cmp.Or(after.Member(n), before.Member(n)); m != nil && m.Name != "" {
 		return m.Name
 	}
 	return fmt.Sprint("node ", n)
 }
 
 // recordMoves records the shards that moved between live nodes.
-func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
+func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 	var moves []shardMove
-	for i := range min(len(d.Assignments), len(before.Assignments)) {
-		was, is := &before.Assignments[i], &d.Assignments[i]
-		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt ||
-			is.PromotedFrom != 0 && !is.FromSwitchover() {
+	for i := range min(len(after.Assignments), len(before.Assignments)) {
+		prev, cur := &before.Assignments[i], &after.Assignments[i]
+		if prev.Primary == cur.Primary || prev.Primary == 0 || cur.Primary == 0 || cur.LostAt != prev.LostAt ||
+			cur.PromotedFrom != 0 && !cur.FromSwitchover() {
 			continue
 		}
-		why := session.MoveReason(is)
-		if is.PreferredPrimary != 0 || was.PreferredPrimary != 0 {
-			why = "restart"
+		reason := session.MoveReason(cur)
+		if cur.PreferredPrimary != 0 || prev.PreferredPrimary != 0 {
+			reason = "restart"
 		}
-		at := slices.IndexFunc(moves, func(w shardMove) bool {
-			return w.from == was.Primary && w.to == is.Primary && w.reason == why
+		index := slices.IndexFunc(moves, func(m shardMove) bool {
+			return m.from == prev.Primary && m.to == cur.Primary && m.reason == reason
 		})
-		if at < 0 {
-			at, moves = len(moves), append(moves, shardMove{from: was.Primary, to: is.Primary, reason: why, shard: i})
+		if index < 0 {
+			index, moves = len(moves), append(moves, shardMove{from: prev.Primary, to: cur.Primary, reason: reason, shard: i})
 		}
-		moves[at].shards++
+		moves[index].shards++
 	}
-	for _, w := range moves {
+	for _, m := range moves {
 		// Merge with a recent event for the same move.
 		for i := len(j.events) - 1; i >= 0 && now-j.events[i].At < coalesceMillis; i-- {
-			if last := j.events[i].move; last.from == w.from && last.to == w.to && last.reason == w.reason {
-				w.shards += last.shards
+			if last := j.events[i].move; last.from == m.from && last.to == m.to && last.reason == m.reason {
+				m.shards += last.shards
 				j.events = slices.Delete(j.events, i, i+1)
 			}
 		}
-		what := fmt.Sprintf("%d shards", w.shards)
-		if w.shards == 1 {
-			what = fmt.Sprintf("Shard %d", w.shard)
+		subject := fmt.Sprintf("%d shards", m.shards)
+		if m.shards == 1 {
+			subject = fmt.Sprintf("Shard %d", m.shard)
 		}
 		j.add(Event{
-			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", what, nameIn(d, before, w.from),
-				nameIn(d, before, w.to), MoveReason(w.reason)), move: w,
+			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", subject, nameIn(after, before, m.from),
+				nameIn(after, before, m.to), MoveReason(m.reason)), move: m,
 		})
 	}
 }

@@ -48,15 +48,15 @@ func checkHotKey(c *Cluster) *Finding {
 
 func checkHotShard(c *Cluster) *Finding {
 	var busiest stats.Shard
-	all := int64(0)
+	total := int64(0)
 	for i := range c.Nodes {
 		for _, s := range c.Nodes[i].Shards {
-			if all += s.Rate; s.Rate > busiest.Rate {
+			if total += s.Rate; s.Rate > busiest.Rate {
 				busiest = s
 			}
 		}
 	}
-	mean := float64(all) / float64(max(len(c.Status.Shards), 1))
+	mean := float64(total) / float64(max(len(c.Status.Shards), 1))
 	if busiest.Rate < topology.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean ||
 		len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
 		return nil

@@ -17,12 +17,12 @@ func checkDataLoss(c *Cluster) *Finding {
 	if len(losses) == 0 {
 		return nil
 	}
-	var why []string
+	var details []string
 	for _, loss := range losses {
-		why = append(why, fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
+		details = append(details, fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
 	}
-	why = append(why, "Check the data and restore what is missing. This is reported until you acknowledge it.")
-	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(why, " ")}
+	details = append(details, "Check the data and restore what is missing. This is reported until you acknowledge it.")
+	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " ")}
 	return f.withAction("Acknowledge the loss",
 		"TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))
 }

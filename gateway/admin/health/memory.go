@@ -10,23 +10,23 @@ import (
 )
 
 // checkMemory warns about a node that is running out of memory, and says what will happen when it does.
-func checkMemory(p *nodeStats) *Finding {
-	m := &p.Vitals.Memory
-	used, limit, why := float64(p.last[stats.Memory]), float64(p.MemoryLimit), atMaxMemory(m.Policy)
+func checkMemory(n *nodeStats) *Finding {
+	m := &n.Vitals.Memory
+	used, limit, detail := float64(n.last[stats.Memory]), float64(n.MemoryLimit), atMaxMemory(m.Policy)
 	// maxmemory only protects the node if it is reached before the limit that the operating system enforces.
-	switch physical := cmp.Or(m.Container, p.MachineMemory); {
-	case p.MemoryLimit == 0 || physical > 0 && p.MemoryLimit >= physical:
-		used, limit, why = max(used, float64(m.Resident)), float64(physical), withoutMaxMemory(m)
-	case p.Vitals.Evicts: // Being full is the normal state of a cache.
+	switch physical := cmp.Or(m.Container, n.MachineMemory); {
+	case n.MemoryLimit == 0 || physical > 0 && n.MemoryLimit >= physical:
+		used, limit, detail = max(used, float64(m.Resident)), float64(physical), withoutMaxMemory(m)
+	case n.Vitals.Evicts: // Being full is the normal state of a cache.
 		return nil
 	}
 	switch {
 	case limit == 0:
 	case used >= usageThreshold*limit:
-		return warning("memory", fmt.Sprintf("%s has used %.0f%% of its memory.", p.name, 100*used/limit), why)
-	case used+p.Vitals.Growth*memoryForecast.Seconds() > limit:
+		return warning("memory", fmt.Sprintf("%s has used %.0f%% of its memory.", n.name, 100*used/limit), detail)
+	case used+n.Vitals.Growth*memoryForecast.Seconds() > limit:
 		return warning("memory", fmt.Sprintf("At the current growth rate, %s will run out of memory in %s.",
-			p.name, FormatSeconds(int64((limit-used)/p.Vitals.Growth))), why)
+			n.name, FormatSeconds(int64((limit-used)/n.Vitals.Growth))), detail)
 	}
 	return nil
 }
@@ -56,19 +56,19 @@ func withoutMaxMemory(m *stats.MemoryVitals) string {
 const shardWarnUtilization = 0.75
 
 // checkShardCapacity reports a shard that is near its maximum size, which is independent of free memory.
-func checkShardCapacity(p *nodeStats) *Finding {
-	m := &p.Vitals.Memory
-	why := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an "+
+func checkShardCapacity(n *nodeStats) *Finding {
+	m := &n.Vitals.Memory
+	detail := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an "+
 		"OOM error, "+
 		"and still serves reads and deletions. Delete keys, or move the data to a cluster with a higher --shards.",
 		data.Capacity>>30)
 	switch {
 	case m.ShardUtilization >= 1:
 		return &Finding{Name: "shard_full", Level: Critical,
-			Summary: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Detail: why}
+			Summary: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, n.name), Detail: detail}
 	case m.ShardUtilization >= shardWarnUtilization:
 		return warning("shard_full",
-			fmt.Sprintf("Shard %d on %s is %.0f%% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
+			fmt.Sprintf("Shard %d on %s is %.0f%% full.", m.FullestShard, n.name, 100*m.ShardUtilization), detail)
 	}
 	return nil
 }

@@ -32,11 +32,11 @@ type nodeStats struct {
 func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
-			p := nodeStats{Node: &c.Nodes[i], name: NameOf(c.Status, topology.MemberNumber(c.Nodes[i].Number))}
-			if last := p.History.Last(); last != nil {
-				p.last = last.Values
+			n := nodeStats{Node: &c.Nodes[i], name: NameOf(c.Status, topology.MemberNumber(c.Nodes[i].Number))}
+			if last := n.History.Last(); last != nil {
+				n.last = last.Values
 			}
-			found = found.merge(check(&p))
+			found = found.merge(check(&n))
 		}
 		return found
 	}
@@ -52,50 +52,50 @@ func (f *Finding) withAction(label, action string) *Finding {
 	return f
 }
 
-func checkLatency(p *nodeStats) *Finding {
-	v := &p.Vitals
+func checkLatency(n *nodeStats) *Finding {
+	v := &n.Vitals
 	if v.Baseline == nil || v.Baseline.P99[1] == 0 || v.P99 < max(minSlowMillis, slowFactor*v.Baseline.P99[1]) {
 		return nil
 	}
-	return warning("high_latency", p.name+" is slower than usual.",
+	return warning("high_latency", n.name+" is slower than usual.",
 		fmt.Sprintf("Its p99 latency has been at least %.1f ms for 30 s. The usual value is at most %.2f ms.",
 			v.P99, v.Baseline.P99[1])).
 		withAction("Show slow commands", "SLOWLOG GET")
 }
 
-func checkClients(p *nodeStats) *Finding {
-	connected, limit := int64(p.last[stats.Clients]), int64(p.Vitals.MaxClients)
+func checkClients(n *nodeStats) *Finding {
+	connected, limit := int64(n.last[stats.Clients]), int64(n.Vitals.MaxClients)
 	if limit == 0 || float64(connected) <= usageThreshold*float64(limit) {
 		return nil
 	}
 	return warning("clients", fmt.Sprintf("%s has %s client connections; the limit is %s.",
-		p.name, FormatCount(connected), FormatCount(limit)),
+		n.name, FormatCount(connected), FormatCount(limit)),
 		"Connections beyond maxclients are refused. Look for an application that leaks connections, or raise "+
 			"the limit.").
 		withAction("Double maxclients", fmt.Sprint("CONFIG SET maxclients ", 2*limit))
 }
 
-func checkOutputBuffers(p *nodeStats) *Finding {
-	if p.Vitals.MaxOutputBuffer < maxOutputBuffer {
+func checkOutputBuffers(n *nodeStats) *Finding {
+	if n.Vitals.MaxOutputBuffer < maxOutputBuffer {
 		return nil
 	}
 	return warning("output_buffer",
-		fmt.Sprintf("A client of %s has %d MB of unread output.", p.name, p.Vitals.MaxOutputBuffer/1e6),
+		fmt.Sprintf("A client of %s has %d MB of unread output.", n.name, n.Vitals.MaxOutputBuffer/1e6),
 		"The output buffer uses the node's memory. Find the client with the largest omem, and make it read faster or "+
 			"disconnect it.").withAction("Show clients", "CLIENT LIST")
 }
 
-func checkDiskFull(p *nodeStats) *Finding {
-	if !p.Vitals.DiskFull {
+func checkDiskFull(n *nodeStats) *Finding {
+	if !n.Vitals.DiskFull {
 		return nil
 	}
 	return &Finding{Name: "disk_full", Level: Critical,
-		Summary: p.name + " is refusing writes, because it cannot write to its disk.",
+		Summary: n.name + " is refusing writes, because it cannot write to its disk.",
 		Detail:  "Reads still work. Free up space on that disk, and writes resume automatically."}
 }
 
-func checkMinReplicas(p *nodeStats) *Finding {
-	if !p.Vitals.TooFewReplicas {
+func checkMinReplicas(n *nodeStats) *Finding {
+	if !n.Vitals.TooFewReplicas {
 		return nil
 	}
 	return &Finding{Name: "too_few_replicas", Level: Critical,
@@ -104,25 +104,25 @@ func checkMinReplicas(p *nodeStats) *Finding {
 			"replication-factor and the number of nodes that are up."}
 }
 
-func checkDiskUsage(p *nodeStats) *Finding {
-	if p.Vitals.DiskUsage <= usageThreshold || p.Vitals.DiskFull {
+func checkDiskUsage(n *nodeStats) *Finding {
+	if n.Vitals.DiskUsage <= usageThreshold || n.Vitals.DiskFull {
 		return nil
 	}
-	return warning("disk", fmt.Sprintf("The disk of %s is %.0f%% full.", p.name, 100*p.Vitals.DiskUsage),
+	return warning("disk", fmt.Sprintf("The disk of %s is %.0f%% full.", n.name, 100*n.Vitals.DiskUsage),
 		"The node refuses writes when its disk is full. Free up space, or add a node to take over some of its keys.")
 }
 
-func checkSyncTime(p *nodeStats) *Finding {
-	if p.Vitals.SyncMillis <= maxSyncMillis {
+func checkSyncTime(n *nodeStats) *Finding {
+	if n.Vitals.SyncMillis <= maxSyncMillis {
 		return nil
 	}
-	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", p.name, p.Vitals.SyncMillis),
+	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", n.name, n.Vitals.SyncMillis),
 		"With appendfsync always, every write waits this long. With other policies, a power failure loses more "+
 			"writes. Check what else is using the disk.")
 }
 
-func checkLastSave(p *nodeStats) *Finding {
-	if !p.Vitals.SaveFailed {
+func checkLastSave(n *nodeStats) *Finding {
+	if !n.Vitals.SaveFailed {
 		return nil
 	}
 	return warning("save_failed", "The last snapshot could not be saved.",
@@ -132,12 +132,12 @@ func checkLastSave(p *nodeStats) *Finding {
 
 // checkUnloadedSnapshot reports a snapshot file with data that the cluster does not have. Typically the cluster was
 // bootstrapped on a different node from the one that saved last.
-func checkUnloadedSnapshot(p *nodeStats) *Finding {
-	file := p.Vitals.Unloaded
+func checkUnloadedSnapshot(n *nodeStats) *Finding {
+	file := n.Vitals.Unloaded
 	if file == nil {
 		return nil
 	}
-	return warning("snapshot_not_loaded", p.name+" has a snapshot with data that the cluster has not loaded.",
+	return warning("snapshot_not_loaded", n.name+" has a snapshot with data that the cluster has not loaded.",
 		fmt.Sprintf("The cluster may lack keys or serve old values. The file is %s, saved at %s, and it will not be "+
 			"overwritten. "+
 			"If you need its data, run `troupe import %s` on that machine, which replaces all keys. "+
@@ -146,22 +146,22 @@ func checkUnloadedSnapshot(p *nodeStats) *Finding {
 			suggest.Quote(file.Path)))
 }
 
-func checkCertificate(p *nodeStats) *Finding {
-	left := p.Vitals.CertExpiry - p.At
-	if p.Vitals.CertExpiry == 0 || left > certExpiryWarning.Milliseconds() {
+func checkCertificate(n *nodeStats) *Finding {
+	left := n.Vitals.CertExpiry - n.At
+	if n.Vitals.CertExpiry == 0 || left > certExpiryWarning.Milliseconds() {
 		return nil
 	}
-	when := "has expired"
+	expiry := "has expired"
 	if left > 0 {
-		when = "expires in " + FormatSeconds(left/1000)
+		expiry = "expires in " + FormatSeconds(left/1000)
 	}
-	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", p.name, when),
+	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", n.name, expiry),
 		"Other nodes will not connect to a node whose certificate has expired. Replace the --tls-cert and --tls-key "+
 			"files. No restart is needed.")
 }
 
-func checkLargeKey(p *nodeStats) *Finding {
-	k := &p.Vitals.LargestKey
+func checkLargeKey(n *nodeStats) *Finding {
+	k := &n.Vitals.LargestKey
 	if k.Bytes <= maxKeyBytes {
 		return nil
 	}
@@ -172,10 +172,10 @@ func checkLargeKey(p *nodeStats) *Finding {
 	return f
 }
 
-func checkPanics(p *nodeStats) *Finding {
-	if p.Vitals.Panics == 0 {
+func checkPanics(n *nodeStats) *Finding {
+	if n.Vitals.Panics == 0 {
 		return nil
 	}
-	return warning("panic", p.name+" recovered from a panic and is still running.",
+	return warning("panic", n.name+" recovered from a panic and is still running.",
 		"A command failed because of a bug in Troupe. Please report it and include the node's log.")
 }

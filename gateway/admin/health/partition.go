@@ -21,7 +21,7 @@ type partition struct {
 
 // partitions returns the partitions that the nodes report. It returns none without quorum, because it is then unknown
 // which nodes are up.
-func (c *Cluster) partitions() (all []partition) {
+func (c *Cluster) partitions() (found []partition) {
 	st := c.Status
 	for i := range c.Nodes {
 		from := st.Node(topology.MemberNumber(c.Nodes[i].Number))
@@ -32,35 +32,35 @@ func (c *Cluster) partitions() (all []partition) {
 			to := &st.Nodes[j]
 			if millis := c.Nodes[i].Vitals.Unreachable[int(to.Number)]; millis >= partitionMillis &&
 				to.State != topology.Down.String() {
-				all = append(all, partition{from, to, millis})
+				found = append(found, partition{from, to, millis})
 			}
 		}
 	}
-	return all
+	return found
 }
 
 // partitionedFrom reports whether node n is up but unreachable from the node that produced the status.
 func (c *Cluster) partitionedFrom(n topology.MemberNumber) bool {
-	return slices.ContainsFunc(c.partitions(), func(w partition) bool {
-		return w.from.Number == c.Status.Self && w.to.Number == n
+	return slices.ContainsFunc(c.partitions(), func(p partition) bool {
+		return p.from.Number == c.Status.Self && p.to.Number == n
 	})
 }
 
 // checkPartitions reports nodes that are up but cannot reach each other.
 func checkPartitions(c *Cluster) *Finding {
-	all := c.partitions()
-	if len(all) == 0 {
+	partitions := c.partitions()
+	if len(partitions) == 0 {
 		return nil
 	}
 	var pairs []string
-	for i, w := range all {
-		switch back := slices.IndexFunc(all, func(o partition) bool { return o.from == w.to && o.to == w.from }); {
-		case back < 0:
+	for i, p := range partitions {
+		switch reverse := slices.IndexFunc(partitions, func(o partition) bool { return o.from == p.to && o.to == p.from }); {
+		case reverse < 0:
 			pairs = append(pairs, fmt.Sprintf("%s has been unable to reach %s for %s",
-				DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
-		case back > i:
+				DisplayName(p.from), DisplayName(p.to), FormatSeconds(p.millis/1000)))
+		case reverse > i:
 			pairs = append(pairs, fmt.Sprintf("%s and %s have been unable to reach each other for %s",
-				DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
+				DisplayName(p.from), DisplayName(p.to), FormatSeconds(p.millis/1000)))
 		}
 	}
 	summary := pairs[0] + ", although both are up."

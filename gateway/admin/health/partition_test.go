@@ -11,27 +11,27 @@ import (
 )
 
 func TestPartitions(t *testing.T) {
-	type ways = map[int]map[int]int64
-	nothing := func(*session.ClusterStatus) {}
+	type unreachable = map[int]map[int]int64
+	noChange := func(*session.ClusterStatus) {}
 	for name, c := range map[string]struct {
-		lost        ways
+		lost        unreachable
 		change      func(*session.ClusterStatus)
 		first, says string
 	}{
-		"both report it": {ways{1: {2: 9000}, 2: {1: 8000}}, nothing, "network_partition",
+		"both report it": {unreachable{1: {2: 9000}, 2: {1: 8000}}, noChange, "network_partition",
 			"a and b have been unable to reach each other for 9 s, although both are up."},
-		"one reports it": {ways{3: {1: 200_000}}, nothing, "network_partition",
+		"one reports it": {unreachable{3: {1: 200_000}}, noChange, "network_partition",
 			"c has been unable to reach a for 3 min"},
-		"two partitions": {ways{1: {2: 9000, 3: 6000}}, nothing, "network_partition",
+		"two partitions": {unreachable{1: {2: 9000, 3: 6000}}, noChange, "network_partition",
 			"a has been unable to reach b for 9 s; a has been unable to reach c for 6 s."},
-		"unreachable from the queried node": {ways{1: {2: 9000}}, failSecondNode, "network_partition",
+		"unreachable from the queried node": {unreachable{1: {2: 9000}}, failSecondNode, "network_partition",
 			"a has been unable to reach b"},
-		"replica missing": {ways{1: {2: 9000}}, func(st *session.ClusterStatus) {
+		"replica missing": {unreachable{1: {2: 9000}}, func(st *session.ClusterStatus) {
 			st.Nodes[0].InSync = nil
 		}, "network_partition", "cannot sync a replica"},
-		"too brief":            {ways{1: {2: 1000}}, nothing, "healthy", ""},
-		"node may have failed": {ways{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},
-		"node is down": {ways{1: {2: 9000}}, func(st *session.ClusterStatus) {
+		"too brief":            {unreachable{1: {2: 1000}}, noChange, "healthy", ""},
+		"node may have failed": {unreachable{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},
+		"node is down": {unreachable{1: {2: 9000}}, func(st *session.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].State = topology.Down.String()
 		}, "shards_unavailable", ""},
@@ -45,9 +45,9 @@ func TestPartitions(t *testing.T) {
 					Number: n, Vitals: stats.Vitals{Connectivity: stats.Connectivity{Unreachable: c.lost[n]}},
 				})
 			}
-			all := Evaluate(cluster)
-			text := fmt.Sprint(all)
-			if all[0].Name != c.first || !strings.Contains(text, c.says) ||
+			findings := Evaluate(cluster)
+			text := fmt.Sprint(findings)
+			if findings[0].Name != c.first || !strings.Contains(text, c.says) ||
 				strings.Contains(text, "network_partition") != (c.first == "network_partition") {
 				t.Error(text)
 			}

@@ -12,37 +12,37 @@ type Message struct{ Channel, Text string }
 
 // SentinelEvents returns the messages that Redis Sentinel would publish for the change between two topologies. Each
 // node appears as a master under its own name.
-func SentinelEvents(before, d *topology.Topology) (all []Message) {
-	if before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
+func SentinelEvents(before, after *topology.Topology) (messages []Message) {
+	if before.Epoch == after.Epoch || before.ClusterID != after.ClusterID {
 		return nil
 	}
 	publish := func(m *topology.Member, channels ...string) {
 		for _, c := range channels {
-			all = append(all, Message{c, fmt.Sprintf("master %s %s %d", m.Name, m.Host, m.ClientPort)})
+			messages = append(messages, Message{c, fmt.Sprintf("master %s %s %d", m.Name, m.Host, m.ClientPort)})
 		}
 	}
-	for i := range d.Members {
-		m := &d.Members[i]
-		was := before.Member(m.Number)
-		if was == nil {
+	for i := range after.Members {
+		m := &after.Members[i]
+		prev := before.Member(m.Number)
+		if prev == nil {
 			continue
 		}
-		if was.State != topology.Down && m.State == topology.Down {
+		if prev.State != topology.Down && m.State == topology.Down {
 			publish(m, "+sdown", "+odown")
 		}
-		for _, t := range d.Failovers {
-			if to := d.Member(t.To); t.From == m.Number && to != nil && !slices.Contains(before.Failovers, t) {
-				publish(was, "+failover-end")
-				all = append(all, Message{"+switch-master",
-					fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
+		for _, failover := range after.Failovers {
+			if to := after.Member(failover.To); failover.From == m.Number && to != nil && !slices.Contains(before.Failovers, failover) {
+				publish(prev, "+failover-end")
+				messages = append(messages, Message{"+switch-master",
+					fmt.Sprintf("%s %s %d %s %d", prev.Name, prev.Host, prev.ClientPort, to.Host, to.ClientPort)})
 			}
 		}
-		if restarted(was, m) {
+		if restarted(prev, m) {
 			publish(m, "+reboot")
 		}
-		if was.State == topology.Down && m.State != topology.Down {
+		if prev.State == topology.Down && m.State != topology.Down {
 			publish(m, "-sdown", "-odown")
 		}
 	}
-	return all
+	return messages
 }

@@ -80,10 +80,10 @@ func Dashboard(w io.Writer) error {
 			"x": 0, "y": len(overview) / panelsPerRow * panelHeight, "w": panelsPerRow * panelWidth, "h": 1,
 		},
 	})
-	variable := func(label, among string, many bool) object {
-		return object{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": many,
-			"includeAll": many,
-			"query":      fmt.Sprintf("label_values(troupe_build_info%s, %s)", among, label)}
+	variable := func(label, selector string, multi bool) object {
+		return object{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": multi,
+			"includeAll": multi,
+			"query":      fmt.Sprintf("label_values(troupe_build_info%s, %s)", selector, label)}
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")

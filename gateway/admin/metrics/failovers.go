@@ -17,17 +17,17 @@ type failoverCounter struct {
 }
 
 // observe returns the number of distinct failovers in topo and in the topologies of all earlier calls.
-func (c *failoverCounter) observe(d *topology.Topology) int {
+func (c *failoverCounter) observe(topo *topology.Topology) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d.Epoch < c.epoch {
+	if topo.Epoch < c.epoch {
 		return c.total
 	}
-	for _, failover := range d.Failovers {
+	for _, failover := range topo.Failovers {
 		if !slices.Contains(c.seen, failover) {
 			c.total++
 		}
 	}
-	c.epoch, c.seen = d.Epoch, d.Failovers
+	c.epoch, c.seen = topo.Epoch, topo.Failovers
 	return c.total
 }

@@ -8,11 +8,11 @@ import (
 
 func TestFailoversAreCountedBeyondTheRecentOnes(t *testing.T) {
 	var counter failoverCounter
-	var all []topology.Failover
+	var failovers []topology.Failover
 	for i := 1; i <= 20; i++ {
-		all = append(all, topology.Failover{Shards: i})
-		d := &topology.Topology{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
-		if first, again := counter.observe(d), counter.observe(d); first != i || again != i {
+		failovers = append(failovers, topology.Failover{Shards: i})
+		topo := &topology.Topology{Epoch: uint64(i), Failovers: failovers[max(len(failovers)-8, 0):]}
+		if first, again := counter.observe(topo), counter.observe(topo); first != i || again != i {
 			t.Fatalf("after %d failovers, the counter returned %d and then %d", i, first, again)
 		}
 	}

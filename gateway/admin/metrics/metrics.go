@@ -43,16 +43,16 @@ func (s sink) emit(k kind, name, help string, value float64, labels ...string) {
 	for i := 0; i < len(labels); i += 2 {
 		names, values = append(names, labels[i]), append(values, labels[i+1])
 	}
-	of := prometheus.GaugeValue
+	valueType := prometheus.GaugeValue
 	if k == counter {
-		of = prometheus.CounterValue
+		valueType = prometheus.CounterValue
 	}
-	s.out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), of, value, values...)
+	s.out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), valueType, value, values...)
 }
 
 // Collect implements prometheus.Collector.
-func (c *collector) Collect(to chan<- prometheus.Metric) {
-	c.srv.Inspect(func() { c.collect(sink{to}) })
+func (c *collector) Collect(out chan<- prometheus.Metric) {
+	c.srv.Inspect(func() { c.collect(sink{out}) })
 }
 
 func (c *collector) collect(s sink) {
@@ -161,15 +161,15 @@ func collectLabelled(s sink, name, value string) {
 
 // collectCluster exports the cluster state from this node's topology, without contacting other nodes.
 func (c *collector) collectCluster(s sink) {
-	d := c.srv.Env.Topology.Load()
+	topo := c.srv.Env.Topology.Load()
 	states, slots, down := map[topology.State]int{}, 0, 0
-	for i := range d.Members {
-		states[d.Members[i].State]++
+	for i := range topo.Members {
+		states[topo.Members[i].State]++
 	}
-	for i := range d.Assignments {
-		_, n := topology.SlotRange(i, d.Shards())
+	for i := range topo.Assignments {
+		_, n := topology.SlotRange(i, topo.Shards())
 		slots += n
-		if m := d.Member(d.Assignments[i].Primary); m == nil || m.State == topology.Down {
+		if m := topo.Member(topo.Assignments[i].Primary); m == nil || m.State == topology.Down {
 			down += n
 		}
 	}
@@ -182,7 +182,7 @@ func (c *collector) collectCluster(s sink) {
 	s.emit(gauge, "redis_cluster_slots_ok", "Slots that are available", float64(slots-down))
 	s.emit(gauge, "redis_cluster_slots_pfail", "Always 0, because Troupe has no PFAIL state", 0)
 	s.emit(gauge, "redis_cluster_slots_fail", "Slots whose primary is down", float64(down))
-	s.emit(gauge, "redis_cluster_known_nodes", "Nodes", float64(max(len(d.Members), 1)))
+	s.emit(gauge, "redis_cluster_known_nodes", "Nodes", float64(max(len(topo.Members), 1)))
 	s.emit(gauge, "redis_cluster_size", "Nodes that serve slots", float64(max(states[topology.Up], 1)))
 	for _, state := range []topology.State{topology.Up, topology.Leaving, topology.Down} {
 		s.emit(gauge, "troupe_nodes", "Number of nodes in each state", float64(states[state]), "state", state.String())
@@ -192,24 +192,24 @@ func (c *collector) collectCluster(s sink) {
 		stalled = 1
 	}
 	s.emit(gauge, "troupe_stalled", "1 if an event loop or shard on this node is making no progress", stalled)
-	leads := 0.0
-	if d.Leader == d.Self {
-		leads = 1
+	isLeader := 0.0
+	if topo.Leader == topo.Self {
+		isLeader = 1
 	}
-	s.emit(gauge, "troupe_catalog_leader", "1 if this node is the catalog leader", leads)
-	s.emit(gauge, "troupe_catalog_epoch", "The latest catalog epoch that this node has seen", float64(d.Epoch))
+	s.emit(gauge, "troupe_catalog_leader", "1 if this node is the catalog leader", isLeader)
+	s.emit(gauge, "troupe_catalog_epoch", "The latest catalog epoch that this node has seen", float64(topo.Epoch))
 	s.emit(gauge, "troupe_unacknowledged_data_losses", "Data losses that no operator has acknowledged",
-		float64(len(d.Losses)))
+		float64(len(topo.Losses)))
 	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen",
-		float64(c.failovers.observe(d)))
+		float64(c.failovers.observe(topo)))
 }
 
 // collectShards exports the metrics of the shards that this node serves.
 func (c *collector) collectShards(s sink) {
-	d, moving := c.srv.Env.Topology.Load(), 0.0
+	topo, moving := c.srv.Env.Topology.Load(), 0.0
 	for i, h := range c.srv.Env.Shards {
-		if d.IsLocal(i) {
-			if d.Assignments[i].MoveTarget != 0 {
+		if topo.IsLocal(i) {
+			if topo.Assignments[i].MoveTarget != 0 {
 				moving++
 			}
 			shard := strconv.Itoa(i)

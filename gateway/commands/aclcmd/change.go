@@ -93,9 +93,9 @@ func runUserChange(
 			return
 		}
 		epoch := int64(currentUsers(s.Server).Epoch)
-		r.QueryUntil(s, nil, func(a session.PeerReplies) bool {
-			behind := len(a)
-			a.Each(func(_ topology.MemberNumber, v reply.Value) {
+		r.QueryUntil(s, nil, func(replies session.PeerReplies) bool {
+			behind := len(replies)
+			replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 				if v.Int >= epoch {
 					behind--
 				}
@@ -168,14 +168,14 @@ func aclSave(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its aclfile may not have been written"))
 			return
 		}
-		for i := range a {
-			if a[i].Reply[0] == '-' {
-				r.Out.Raw(a[i].Reply)
+		for i := range replies {
+			if replies[i].Reply[0] == '-' {
+				r.Out.Raw(replies[i].Reply)
 				return
 			}
 		}

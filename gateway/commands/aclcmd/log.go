@@ -25,14 +25,14 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		switch unresponsive := s.Server.Unresponsive(a); {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		switch unresponsive := s.Server.Unresponsive(replies); {
 		case unresponsive != "":
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its ACL log is unavailable"))
 		case isLogReset(r.Args):
 			aclLogForPeer(s.Server, r.Args, r.Out)
 		default:
-			list := mergeDenials(s.Server, a)
+			list := mergeDenials(s.Server, replies)
 			writeDenials(r.Out, list[:min(int64(len(list)), max(n, 0))])
 		}
 	})
@@ -57,18 +57,18 @@ func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // mergeDenials merges this node's entries with those of the peers that responded, newest first.
-func mergeDenials(srv *session.Server, a session.PeerReplies) []auth.LogEntry {
+func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEntry {
 	list := srv.ACL.Log.Entries()
-	for i := range a {
+	for i := range replies {
 		var v []reply.Value
-		reply.Elements(a[i].Reply, func(next reply.Value) { v = append(v, next) })
+		reply.Elements(replies[i].Reply, func(next reply.Value) { v = append(v, next) })
 		for ; len(v) >= denialFields; v = v[denialFields:] {
 			denial := auth.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk),
 				User: string(v[5].Bulk)}
 			list = append(list, auth.LogEntry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b auth.LogEntry) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(list, func(replies, b auth.LogEntry) int { return cmp.Compare(replies.At, b.At) })
 	slices.Reverse(list)
 	return list
 }

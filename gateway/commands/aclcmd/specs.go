@@ -118,8 +118,8 @@ var aclGetuserSpec = command.Spec{
 		{Name: "username", Type: command.ArgString},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Shows channels."},
-		{Since: "7.0.0", What: "Shows selectors, and keys and channels as rules."},
+		{Since: "6.2.0", Description: "Shows channels."},
+		{Since: "7.0.0", Description: "Shows selectors, and keys and channels as rules."},
 	},
 }
 
@@ -205,8 +205,8 @@ var aclSetuserSpec = command.Spec{
 		{Name: "rule", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes channel patterns."},
-		{Since: "7.0.0", What: "Takes selectors, and read-only or write-only key patterns."},
+		{Since: "6.2.0", Description: "Takes channel patterns."},
+		{Since: "7.0.0", Description: "Takes selectors, and read-only or write-only key patterns."},
 	},
 }
 

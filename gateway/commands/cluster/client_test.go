@@ -13,11 +13,11 @@ import (
 
 // A cluster-mode client can discover the topology and route commands using the CLUSTER replies.
 func TestClusterClient(t *testing.T) {
-	g := servertest.Start(t)
+	node := servertest.Start(t)
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
 			c := redis.NewClusterClient(&redis.ClusterOptions{
-				Addrs: []string{g.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1,
+				Addrs: []string{node.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1,
 				ReadTimeout: servertest.Timeout,
 			})
 			t.Cleanup(func() { c.Close() })
@@ -79,8 +79,8 @@ func useClusterClient(t *testing.T, c *redis.ClusterClient) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if keySlot, err := c.ClusterGetKeysInSlot(ctx, int(slot), 10).Result(); err != nil || len(keySlot) != 1 ||
-		keySlot[0] != name(7) {
-		t.Errorf("CLUSTER GETKEYSINSLOT %d: %v %v", slot, keySlot, err)
+	if slotKeys, err := c.ClusterGetKeysInSlot(ctx, int(slot), 10).Result(); err != nil || len(slotKeys) != 1 ||
+		slotKeys[0] != name(7) {
+		t.Errorf("CLUSTER GETKEYSINSLOT %d: %v %v", slot, slotKeys, err)
 	}
 }

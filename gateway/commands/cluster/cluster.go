@@ -124,7 +124,7 @@ func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
 func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
 
 func clusterMyid(s *session.Session, r *session.LocalCall) {
-	r.Out.BulkString(newClusterView(s).me.ID)
+	r.Out.BulkString(newClusterView(s).self.ID)
 }
 
 // clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. NODES, SLOTS and SHARDS do not list replicas, because
@@ -138,10 +138,10 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 	}
 	inSync := v.topo.InSyncReplicas(m.Number)
 	r.Out.Array(len(inSync))
-	for _, c := range inSync {
-		_, lastSeen := v.linkState(c)
-		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, advertisedIP(s, c),
-			advertisedPort(s, c), c.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
+	for _, replica := range inSync {
+		_, lastSeen := v.linkState(replica)
+		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", replica.ID, advertisedIP(s, replica),
+			advertisedPort(s, replica), replica.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
 	}
 }
 

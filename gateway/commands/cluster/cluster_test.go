@@ -88,34 +88,34 @@ func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 // clustered starts a node whose topology has three members: the node itself, which serves all requests in these tests,
 // a member that is up, and a member that is down.
 func clustered(t *testing.T) (*server.Node, *fakeCluster) {
-	g := servertest.Start(t)
-	topo := g.Server.Env.Topology
-	d := *topo.Load()
-	d.Epoch, d.ClusterID, d.ClusterName, d.Self, d.Leader = 40, id(9), "test", 1, 2
-	d.Voters = []topology.MemberNumber{1, 2, 3}
-	d.Members = nil
+	node := servertest.Start(t)
+	topo := node.Server.Env.Topology
+	next := *topo.Load()
+	next.Epoch, next.ClusterID, next.ClusterName, next.Self, next.Leader = 40, id(9), "test", 1, 2
+	next.Voters = []topology.MemberNumber{1, 2, 3}
+	next.Members = nil
 	for i := 1; i <= 3; i++ {
-		d.Members = append(d.Members, topology.Member{
+		next.Members = append(next.Members, topology.Member{
 			Number: topology.MemberNumber(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z",
 			Host:       fmt.Sprint("10.0.0.", i),
 			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: topology.Status{Since: 1000},
 		})
 	}
-	d.Members[0].ClusterModePort, d.Members[1].ClusterModePort = 7001, 7002 // the third member has no cluster-mode port
-	d.Members[2].State = topology.Down
-	d.Assignments = []topology.Assignment{
+	next.Members[0].ClusterModePort, next.Members[1].ClusterModePort = 7001, 7002 // the third member has no cluster-mode port
+	next.Members[2].State = topology.Down
+	next.Assignments = []topology.Assignment{
 		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
 		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
 	}
-	topo.Advance(&d)
+	topo.Advance(&next)
 	f := &fakeCluster{topology: topo.Load, links: []session.PeerLink{
 		{Peer: 2, Up: true, Since: 11, LastReceived: 22, Unsent: 5, Allocated: 64},
 		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
 		{Peer: 3, Since: 13},
 	}}
-	g.Server.Cluster = f
-	g.Server.ClientCount() // acquires the server's mutex, which publishes the change to new sessions
-	return g, f
+	node.Server.Cluster = f
+	node.Server.ClientCount() // acquires the server's mutex, which publishes the change to new sessions
+	return node, f
 }
 
 const (
@@ -132,9 +132,9 @@ const (
 )
 
 func TestClusterOfThree(t *testing.T) {
-	g, _ := clustered(t)
+	node, _ := clustered(t)
 	for _, proto := range []string{"2", "3"} {
-		c := servertest.DialAt(t, g.ClusterModeAddr())
+		c := servertest.DialAt(t, node.ClusterModeAddr())
 		c.Do("HELLO " + proto)
 		c.Expect("CLUSTER MYID", strconv.Quote(id(1)))
 		c.Expect("CLUSTER NODES", strconv.Quote(verbatim(proto, nodesOfThree)))
@@ -163,51 +163,51 @@ func TestClusterOfThree(t *testing.T) {
 // ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas. WAIT and min-replicas-to-write use the lowest
 // replica count of any primary.
 func TestReplicaCounts(t *testing.T) {
-	g, _ := clustered(t)
-	applyChange := func(change func(d *topology.Topology)) {
-		before := g.Server.Env.Topology.Load()
-		d := *before
-		d.Epoch++
-		d.Members, d.Assignments = slices.Clone(d.Members), slices.Clone(d.Assignments)
-		change(&d)
-		g.Server.Env.Topology.Advance(&d)
-		g.Server.TopologyChanged(before, &d)
+	node, _ := clustered(t)
+	applyChange := func(change func(topo *topology.Topology)) {
+		before := node.Server.Env.Topology.Load()
+		topo := *before
+		topo.Epoch++
+		topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+		change(&topo)
+		node.Server.Env.Topology.Advance(&topo)
+		node.Server.TopologyChanged(before, &topo)
 	}
-	applyChange(func(d *topology.Topology) {
-		d.ReplicationFactor = 2
-		for i := range d.Members {
-			d.Members[i].IncarnationID = topology.IncarnationID(i + 1)
+	applyChange(func(topo *topology.Topology) {
+		topo.ReplicationFactor = 2
+		for i := range topo.Members {
+			topo.Members[i].IncarnationID = topology.IncarnationID(i + 1)
 		}
-		d.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
-		d.Members[1].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
+		topo.Members[1].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
 	})
-	c, slots := servertest.Dial(t, g), servertest.DialAt(t, g.ClusterModeAddr())
+	c, clusterMode := servertest.Dial(t, node), servertest.DialAt(t, node.ClusterModeAddr())
 	c.Expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
-	slots.Expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
+	clusterMode.Expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
 	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,`+
 		`lag=0\\r\\n.*troupe_replicas_in_sync:1`)
-	slots.Expect("CLUSTER REPLICAS "+id(1),
+	clusterMode.Expect("CLUSTER REPLICAS "+id(1),
 		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
-	slots.Expect("WAIT 1 0", ":1")
+	clusterMode.Expect("WAIT 1 0", ":1")
 	c.Expect("WAIT 0 0", ":0")
 	c.Expect("WAIT 1 10", ":0") // the third node has no replica
 	c.Expect("CONFIG SET min-replicas-to-write 1", "+OK")
 	key := "key"
-	for i := 0; g.Server.Env.ShardOf([]byte(key)) > 1; i++ {
+	for i := 0; node.Server.Env.ShardOf([]byte(key)) > 1; i++ {
 		key = fmt.Sprint("key", i)
 	}
 	c.Expect("SET "+key+" v", "-NOREPLICAS Not enough good replicas to write.")
 	waiting := make(chan string)
 	go func() { waiting <- c.Do("WAIT 1 0") }()
-	for g.Server.Stats.Blocked.Load() == 0 {
+	for node.Server.Stats.Blocked.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	applyChange(func(d *topology.Topology) { d.Assignments[3].Primary = 1 })
+	applyChange(func(topo *topology.Topology) { topo.Assignments[3].Primary = 1 })
 	if got := <-waiting; got != ":1" {
 		t.Errorf("WAIT: %s", got)
 	}
 	c.Expect("SET "+key+" v", "+OK")
-	applyChange(func(d *topology.Topology) { d.Assignments[3].UnderReplicated = true })
+	applyChange(func(topo *topology.Topology) { topo.Assignments[3].UnderReplicated = true })
 	c.Expect("WAIT 1 10", ":0")
 }
 
@@ -225,8 +225,8 @@ func shard(n, port int, slots, health string) string {
 }
 
 func TestClusterForget(t *testing.T) {
-	g, f := clustered(t)
-	c := servertest.DialAt(t, g.ClusterModeAddr())
+	node, f := clustered(t)
+	c := servertest.DialAt(t, node.ClusterModeAddr())
 	c.Expect("CLUSTER FORGET x", "-ERR Unknown node x")
 	c.Expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
 	c.Match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be removed only when it is down")
@@ -243,9 +243,9 @@ func TestClusterForget(t *testing.T) {
 }
 
 func TestTroupe(t *testing.T) {
-	g, f := clustered(t)
+	node, f := clustered(t)
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 187497})
-	c := servertest.Dial(t, g)
+	c := servertest.Dial(t, node)
 	for _, s := range [][3]string{ // command, reply pattern, expected cluster operation
 		{"TROUPE REBALANCE", ":3", "rebalance"},
 		{"TROUPE DRAIN node-2", `\+OK`, "drain 2"},
@@ -298,8 +298,8 @@ func statusOf(t *testing.T, c *servertest.Client) (st session.ClusterStatus) {
 }
 
 func TestTroupeStatus(t *testing.T) {
-	g, _ := clustered(t)
-	st := statusOf(t, servertest.Dial(t, g))
+	node, _ := clustered(t)
+	st := statusOf(t, servertest.Dial(t, node))
 	if st.Epoch != 40 || st.Leader != 2 || len(st.Voters) != 3 || len(st.Nodes) != 3 || len(st.Shards) != 4 ||
 		len(st.Moves) != 1 {
 		t.Errorf("%+v", st)
@@ -318,36 +318,36 @@ func TestTroupeStatus(t *testing.T) {
 
 // A node started with --isolated presents itself as a cluster of one, at the address that the client connected to.
 func TestClusterOfOne(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.DialAt(t, g.ClusterModeAddr())
-	run, port := g.Server.RunID, g.ClusterModeAddr().Port
-	c.Expect("CLUSTER MYID", strconv.Quote(run))
+	node := servertest.Start(t)
+	c := servertest.DialAt(t, node.ClusterModeAddr())
+	runID, port := node.Server.RunID, node.ClusterModeAddr().Port
+	c.Expect("CLUSTER MYID", strconv.Quote(runID))
 	c.Expect("CLUSTER NODES",
-		strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", run, port)))
-	c.Expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, run))
+		strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", runID, port)))
+	c.Expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, runID))
 	c.Match("CLUSTER INFO", `^"cluster_state:ok\\r\\ncluster_slots_assigned:16384\\r\\ncluster_slots_ok:16384\\r\\n`)
 	c.Expect("CLUSTER LINKS", "[]")
 	for _, s := range []string{"READONLY", "READWRITE", "ASKING", "CLUSTER SAVECONFIG"} {
 		c.Expect(s, "+OK")
 	}
 	c.Match("TROUPE REBALANCE", "^-ERR this node is isolated")
-	c.Match("TROUPE DRAIN "+run, "^-ERR this node is isolated")
+	c.Match("TROUPE DRAIN "+runID, "^-ERR this node is isolated")
 	c.Do("SET a 1")
 	c.Do("SELECT 3")
 	c.Do("SET b 1")
 	st := statusOf(t, c)
-	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.ClusterModePort != port ||
+	if n := st.Node(1); n == nil || n.ID != runID || n.ClientPort != node.Addr().Port || n.ClusterModePort != port ||
 		n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("%+v", st.Nodes)
 	}
-	if at := g.Coordinator.Env.ShardOf([]byte("a")); st.Shards[at].Keys != 1 || !st.Shards[at].Up {
-		t.Errorf("shard %d: %+v", at, st.Shards[at])
+	if shardIndex := node.Coordinator.Env.ShardOf([]byte("a")); st.Shards[shardIndex].Keys != 1 || !st.Shards[shardIndex].Up {
+		t.Errorf("shard %d: %+v", shardIndex, st.Shards[shardIndex])
 	}
 }
 
 func TestKeysInSlot(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.DialAt(t, g.ClusterModeAddr())
+	node := servertest.Start(t)
+	c := servertest.DialAt(t, node.ClusterModeAddr())
 	keySlot := strconv.Itoa(int(slot.Of([]byte("foo"))))
 	c.Expect("CLUSTER KEYSLOT foo", ":"+keySlot)
 	c.Expect("CLUSTER KEYSLOT x{foo}", ":"+keySlot)
@@ -372,8 +372,8 @@ func TestKeysInSlot(t *testing.T) {
 }
 
 func TestUnsupportedClusterSubcommands(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.DialAt(t, g.ClusterModeAddr())
+	node := servertest.Start(t)
+	c := servertest.DialAt(t, node.ClusterModeAddr())
 	for _, line := range []string{
 		"ADDSLOTS 1", "ADDSLOTSRANGE 1 2", "BUMPEPOCH", "DELSLOTS 1", "DELSLOTSRANGE 1 2", "FAILOVER", "FLUSHSLOTS",
 		"MEET h 1",

@@ -15,14 +15,14 @@ import (
 func clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[topology.MemberNumber]bool{}
-	for _, sp := range v.slotRanges() {
-		primary := v.topo.Member(sp.primary)
+	for _, span := range v.slotRanges() {
+		primary := v.topo.Member(span.primary)
 		if primary == nil {
 			continue
 		}
-		n := sp.last - sp.first + 1
+		n := span.last - span.first + 1
 		assigned += n
-		size[sp.primary] = true
+		size[span.primary] = true
 		switch {
 		case primary.State == topology.Down:
 			failed += n
@@ -84,12 +84,12 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 			out = fmt.Appendf(out, ",%s", m.Announced.Hostname)
 		}
 		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, lastSeen, v.epoch(m.Number), link)
-		for _, sp := range ranges {
-			if sp.primary != m.Number {
+		for _, span := range ranges {
+			if span.primary != m.Number {
 				continue
 			}
-			if out = fmt.Appendf(out, " %d", sp.first); sp.last > sp.first {
-				out = fmt.Appendf(out, "-%d", sp.last)
+			if out = fmt.Appendf(out, " %d", span.first); span.last > span.first {
+				out = fmt.Appendf(out, "-%d", span.last)
 			}
 		}
 		out = append(out, '\n')
@@ -101,13 +101,13 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 // node. CLUSTER SHARDS and CLUSTER NODES report the failure.
 func clusterSlots(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
-	ranges := slices.DeleteFunc(v.slotRanges(), func(sp slotRange) bool { return v.member(sp.primary) == nil })
+	ranges := slices.DeleteFunc(v.slotRanges(), func(span slotRange) bool { return v.member(span.primary) == nil })
 	r.Out.Array(len(ranges))
-	for _, sp := range ranges {
-		m := v.member(sp.primary)
+	for _, span := range ranges {
+		m := v.member(span.primary)
 		r.Out.Array(3)
-		r.Out.Int(int64(sp.first))
-		r.Out.Int(int64(sp.last))
+		r.Out.Int(int64(span.first))
+		r.Out.Int(int64(span.last))
 		writeSlotsNode(s, r.Out, m)
 	}
 }
@@ -121,9 +121,9 @@ func clusterShards(s *session.Session, r *session.LocalCall) {
 	for i := range v.members {
 		m := &v.members[i]
 		var bounds []int
-		for _, sp := range ranges {
-			if sp.primary == m.Number {
-				bounds = append(bounds, sp.first, sp.last)
+		for _, span := range ranges {
+			if span.primary == m.Number {
+				bounds = append(bounds, span.first, span.last)
 			}
 		}
 		r.Out.Map(2)

@@ -13,45 +13,45 @@ import (
 )
 
 // expectMode checks that a port reports itself as being in cluster mode or standalone mode.
-func expectMode(t *testing.T, at *net.TCPAddr, cluster bool) {
+func expectMode(t *testing.T, addr *net.TCPAddr, cluster bool) {
 	t.Helper()
-	enabled, mode, confirmed := "0", "standalone", "no"
+	enabled, mode, configValue := "0", "standalone", "no"
 	if cluster {
-		enabled, mode, confirmed = "1", "cluster", "yes"
+		enabled, mode, configValue = "1", "cluster", "yes"
 	}
-	c := servertest.DialAt(t, at)
+	c := servertest.DialAt(t, addr)
 	c.ExpectInfo("cluster_enabled", enabled)
 	c.ExpectInfo("redis_mode", mode)
-	c.ExpectInfo("tcp_port", strconv.Itoa(at.Port))
+	c.ExpectInfo("tcp_port", strconv.Itoa(addr.Port))
 	c.Match("HELLO 2", `"mode" "`+mode+`"`)
-	c.Expect("CONFIG GET cluster-enabled", `["cluster-enabled" "`+confirmed+`"]`)
-	c.Expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, at.Port))
+	c.Expect("CONFIG GET cluster-enabled", `["cluster-enabled" "`+configValue+`"]`)
+	c.Expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, addr.Port))
 }
 
 // The plain port acts as a standalone Redis server, and the cluster-mode port as a Redis Cluster node.
 func TestPorts(t *testing.T) {
-	g := servertest.Start(t)
-	expectMode(t, g.Addr(), false)
-	expectMode(t, g.ClusterModeAddr(), true)
-	servertest.DialAt(t, g.Addr()).ExpectInfo("troupe_cluster_mode_port", strconv.Itoa(g.ClusterModeAddr().Port))
+	node := servertest.Start(t)
+	expectMode(t, node.Addr(), false)
+	expectMode(t, node.ClusterModeAddr(), true)
+	servertest.DialAt(t, node.Addr()).ExpectInfo("troupe_cluster_mode_port", strconv.Itoa(node.ClusterModeAddr().Port))
 }
 
 // With cluster-enabled, the plain port is in cluster mode, and a second port is opened only if one is configured.
 func TestClusterEnabled(t *testing.T) {
-	g := servertest.Start(t, func(c *server.Config) { c.ClusterEnabled = true })
-	expectMode(t, g.Addr(), true)
-	if g.ClusterModeAddr() != g.Addr() {
-		t.Errorf("a separate cluster-mode port %v was opened in addition to %v", g.ClusterModeAddr(), g.Addr())
+	node := servertest.Start(t, func(c *server.Config) { c.ClusterEnabled = true })
+	expectMode(t, node.Addr(), true)
+	if node.ClusterModeAddr() != node.Addr() {
+		t.Errorf("a separate cluster-mode port %v was opened in addition to %v", node.ClusterModeAddr(), node.Addr())
 	}
 	free, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	g = servertest.Start(t, func(c *server.Config) { c.ClusterEnabled, c.ClusterModePort = true, free[0] })
-	expectMode(t, g.Addr(), true)
-	expectMode(t, g.ClusterModeAddr(), true)
-	if g.ClusterModeAddr().Port != free[0] {
-		t.Errorf("the cluster-mode address is %v, want port %d", g.ClusterModeAddr(), free[0])
+	node = servertest.Start(t, func(c *server.Config) { c.ClusterEnabled, c.ClusterModePort = true, free[0] })
+	expectMode(t, node.Addr(), true)
+	expectMode(t, node.ClusterModeAddr(), true)
+	if node.ClusterModeAddr().Port != free[0] {
+		t.Errorf("the cluster-mode address is %v, want port %d", node.ClusterModeAddr(), free[0])
 	}
 }
 
@@ -64,9 +64,9 @@ func TestClusterModePortInUse(t *testing.T) {
 	defer l.Close()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.ClusterModePort = 0, l.Addr().(*net.TCPAddr).Port
-	g, err := server.Start(cfg)
+	node, err := server.Start(cfg)
 	if err == nil {
-		g.Stop()
+		node.Stop()
 		t.Fatal("the node started although its cluster-mode port is in use")
 	}
 	if want := fmt.Sprintf("--cluster-mode-port %d: port is already in use",
@@ -77,18 +77,18 @@ func TestClusterModePortInUse(t *testing.T) {
 
 // The password and maxclients apply across both client ports.
 func TestPortsShareLimits(t *testing.T) {
-	g := servertest.Start(t, func(c *server.Config) { c.MaxClients, c.RequirePass = 2, "secret" })
-	plain, slots := servertest.DialAt(t, g.Addr()), servertest.DialAt(t, g.ClusterModeAddr())
-	for _, c := range []*servertest.Client{plain, slots} {
+	node := servertest.Start(t, func(c *server.Config) { c.MaxClients, c.RequirePass = 2, "secret" })
+	plain, clusterMode := servertest.DialAt(t, node.Addr()), servertest.DialAt(t, node.ClusterModeAddr())
+	for _, c := range []*servertest.Client{plain, clusterMode} {
 		c.Match("GET k", "^-NOAUTH")
 		c.Expect("AUTH secret", "+OK")
 	}
 	if list := plain.Do("CLIENT LIST"); strings.Count(list, "id=") != 2 {
 		t.Errorf("CLIENT LIST does not show both clients: %s", list)
 	}
-	for _, at := range []net.Addr{g.Addr(), g.ClusterModeAddr()} {
-		if got := servertest.DialAt(t, at).Read(); got != "-ERR max number of clients reached" {
-			t.Errorf("a third client at %v was not rejected: %s", at, got)
+	for _, addr := range []net.Addr{node.Addr(), node.ClusterModeAddr()} {
+		if got := servertest.DialAt(t, addr).Read(); got != "-ERR max number of clients reached" {
+			t.Errorf("a third client at %v was not rejected: %s", addr, got)
 		}
 	}
 }

@@ -61,6 +61,6 @@ func role(s *session.Session, r *session.LocalCall) {
 
 // inSyncReplicas returns the members that hold an in-sync replica of all of this node's shards.
 func inSyncReplicas(s *session.Session) []*topology.Member {
-	d := s.Server.Env.Topology.Load()
-	return d.InSyncReplicas(d.Self)
+	topo := s.Server.Env.Topology.Load()
+	return topo.InSyncReplicas(topo.Self)
 }

@@ -62,7 +62,7 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 	case noArgs && arg == "help":
 		handler.WriteHelp(r, sentinelHelpLines)
 	case noArgs && arg == "myid":
-		r.Out.BulkString(v.me.ID)
+		r.Out.BulkString(v.self.ID)
 	case slices.Contains([]string{"monitor", "remove", "set", "config", "reset", "flushconfig"}, arg):
 		r.Out.Error(s.Server.Suggest(errNoSentinel))
 	case arg == "failover":
@@ -71,7 +71,7 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoQuorum)
 	case named && arg == "get-master-addr-by-name":
 		r.Out.Array(2)
-		handler.WriteStrings(r.Out, advertisedHost(s, v.me), strconv.Itoa(advertisedPort(s, v.me)))
+		handler.WriteStrings(r.Out, advertisedHost(s, v.self), strconv.Itoa(advertisedPort(s, v.self)))
 	case named && arg == "master":
 		v.writeMaster(s, r.Out, string(r.Args[2]))
 	case noArgs && arg == "masters":
@@ -90,14 +90,14 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 }
 
 func (v *clusterView) writeMaster(s *session.Session, w *reply.Writer, name string) {
-	writeInstance(s, w, v.me, name, "master", "role-reported", "master", "config-epoch",
-		fmt.Sprint(v.epoch(v.me.Number)),
+	writeInstance(s, w, v.self, name, "master", "role-reported", "master", "config-epoch",
+		fmt.Sprint(v.epoch(v.self.Number)),
 		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum",
 		fmt.Sprint(len(v.topo.Voters)/2+1))
 }
 
 func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
-	peers := slices.DeleteFunc(slices.Clone(v.members), func(m topology.Member) bool { return m.Number == v.me.Number })
+	peers := slices.DeleteFunc(slices.Clone(v.members), func(m topology.Member) bool { return m.Number == v.self.Number })
 	w.Array(len(peers))
 	for i := range peers {
 		m, flags := &peers[i], "sentinel"
@@ -110,9 +110,9 @@ func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
 
 // writeInstance describes a member in the format that Sentinel uses for a server. extra holds additional name-value
 // pairs.
-func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, more ...string) {
+func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, extra ...string) {
 	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)),
-		"runid", m.ID, "flags", flags}, more...)
+		"runid", m.ID, "flags", flags}, extra...)
 	w.Map(len(fields) / 2)
 	handler.WriteStrings(w, fields...)
 }

@@ -256,8 +256,8 @@ var clusterSlotsSpec = command.Spec{
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 	History: []command.Change{
-		{Since: "4.0.0", What: "Shows node IDs."},
-		{Since: "7.0.0", What: "Shows additional node metadata."},
+		{Since: "4.0.0", Description: "Shows node IDs."},
+		{Since: "7.0.0", Description: "Shows additional node metadata."},
 	},
 	Deprecated: "7.0.0",
 	ReplacedBy: "`CLUSTER SHARDS`",

@@ -64,12 +64,12 @@ func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
 		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently "+
 			"loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
 	}
-	has := "had"
+	verb := "had"
 	if n.OnDisk {
-		has = "has persisted"
+		verb = "has persisted"
 	}
 	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is "+
-		"removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, has, formatKeyCount(n.Keys),
+		"removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, verb, formatKeyCount(n.Keys),
 		n.Shards))
 }
 

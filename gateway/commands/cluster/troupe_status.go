@@ -59,10 +59,10 @@ func isolatedStatus(t *saga.Tx) {
 	node := st.Node(topo.Self)
 	node.Keys, node.Since, node.LastHeartbeat = 0, s.Server.Started.UnixMilli(), t.Call.Now
 	for i := range steps {
-		var f admin.Stats
-		f.AddReply(steps[i].Reply)
+		var shardStats admin.Stats
+		shardStats.AddReply(steps[i].Reply)
 		keys := int64(0)
-		for _, db := range f.DBs {
+		for _, db := range shardStats.DBs {
 			keys += db.Keys
 		}
 		st.Shards[i].Keys = keys

@@ -19,7 +19,7 @@ import (
 type clusterView struct {
 	topo    *topology.Topology
 	members []topology.Member
-	me      *topology.Member // this node; points into members if the node is a member
+	self    *topology.Member // this node; points into members if the node is a member
 	links   []session.PeerLink
 }
 
@@ -31,19 +31,19 @@ func newClusterView(s *session.Session) clusterView {
 	if c := s.Server.Cluster; c != nil {
 		v.links = c.Links()
 	}
-	if v.me = v.member(v.topo.Self); v.me == nil {
-		v.me = &topology.Member{Number: v.topo.Self}
+	if v.self = v.member(v.topo.Self); v.self == nil {
+		v.self = &topology.Member{Number: v.topo.Self}
 	}
-	if v.me.ID == "" {
-		v.me.ID = s.Server.RunID
+	if v.self.ID == "" {
+		v.self.ID = s.Server.RunID
 	}
-	if v.me.ClientPort == 0 {
-		v.me.ClientPort, v.me.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.ClusterMode.Number
+	if v.self.ClientPort == 0 {
+		v.self.ClientPort, v.self.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.ClusterMode.Number
 	}
-	if local, err := netip.ParseAddrPort(s.Conn.Local); v.me.Host == "" && err == nil {
-		v.me.Host = local.Addr().Unmap().String()
+	if local, err := netip.ParseAddrPort(s.Conn.Local); v.self.Host == "" && err == nil {
+		v.self.Host = local.Addr().Unmap().String()
 	}
-	v.me.Announced = config.AnnouncedAddress(s.Server.Config)
+	v.self.Announced = config.AnnouncedAddress(s.Server.Config)
 	return v
 }
 
@@ -69,16 +69,16 @@ func (v *clusterView) findMember(match func(*topology.Member) bool) *topology.Me
 // resolve finds a member by name, ID, ID prefix or address. It returns nil if there is no match or the match is
 // ambiguous.
 func (v *clusterView) resolve(arg []byte) *topology.Member {
-	const shortest = 4 // minimum length of an ID prefix
-	w := string(arg)
+	const minPrefixLen = 4 // minimum length of an ID prefix
+	query := string(arg)
 	var found []*topology.Member
 	for i := range v.members {
 		m := &v.members[i]
 		switch {
-		case m.ID == w || m.Name == w && w != "":
+		case m.ID == query || m.Name == query && query != "":
 			return m
-		case clientAddress(m) == w, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == w,
-			len(w) >= shortest && strings.HasPrefix(m.ID, w):
+		case clientAddress(m) == query, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == query,
+			len(query) >= minPrefixLen && strings.HasPrefix(m.ID, query):
 			found = append(found, m)
 		}
 	}
@@ -109,13 +109,13 @@ type slotRange struct {
 
 // slotRanges returns the maximal slot ranges in slot order.
 func (v *clusterView) slotRanges() (list []slotRange) {
-	for i, p := range v.topo.Assignments {
+	for i, assignment := range v.topo.Assignments {
 		first, count := topology.SlotRange(i, len(v.topo.Assignments))
-		if n := len(list); n > 0 && list[n-1].primary == p.Primary {
+		if n := len(list); n > 0 && list[n-1].primary == assignment.Primary {
 			list[n-1].last = first + count - 1
 			continue
 		}
-		list = append(list, slotRange{first, first + count - 1, p.Primary})
+		list = append(list, slotRange{first, first + count - 1, assignment.Primary})
 	}
 	return list
 }
@@ -123,9 +123,9 @@ func (v *clusterView) slotRanges() (list []slotRange) {
 // epoch returns the equivalent of a Redis node's configuration epoch. It is the highest epoch among the node's shards,
 // so it advances as the node is assigned shards.
 func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
-	for _, p := range v.topo.Assignments {
-		if p.Primary == n {
-			newest = max(newest, p.Epoch)
+	for _, assignment := range v.topo.Assignments {
+		if assignment.Primary == n {
+			newest = max(newest, assignment.Epoch)
 		}
 	}
 	return newest
@@ -151,9 +151,9 @@ func (v *clusterView) memberFromArg(r *session.LocalCall, i int) *topology.Membe
 		for j := range v.members {
 			known = append(known, displayName(&v.members[j]))
 		}
-		const shown = 10 // maximum number of nodes listed in the error
-		if len(known) > shown {
-			known = append(known[:shown], "...")
+		const maxListed = 10 // maximum number of nodes listed in the error
+		if len(known) > maxListed {
+			known = append(known[:maxListed], "...")
 		}
 		r.Out.Error(reply.Error("ERR unknown or ambiguous node '" + handler.OneLine(r.Args[i]) +
 			"': the known nodes are " + strings.Join(known, ", ")))

@@ -64,11 +64,11 @@ func wait(s *session.Session, r *session.LocalCall) {
 	}
 	downstreamAcks := s.Server.Downstreams.Acknowledged()
 	count := func() int64 {
-		d := s.Server.Env.Topology.Load()
+		topo := s.Server.Env.Topology.Load()
 		if s.Port.ClusterMode {
-			return int64(len(d.InSyncReplicas(d.Self)) + downstreamAcks())
+			return int64(len(topo.InSyncReplicas(topo.Self)) + downstreamAcks())
 		}
-		return int64(d.FaultTolerance() + downstreamAcks())
+		return int64(topo.FaultTolerance() + downstreamAcks())
 	}
 	r.WaitUntil(s, func() bool {
 		return count() >= wanted

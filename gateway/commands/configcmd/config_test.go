@@ -17,9 +17,9 @@ func TestSettingsReachAllShards(t *testing.T) {
 }
 
 func TestConfigGetAndSet(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
-	c.Expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, g.Addr().Port))
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
+	c.Expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, node.Addr().Port))
 	c.Expect("CONFIG GET timeout TIMEOUT nothing", `["timeout" "0" "TIMEOUT" "0"]`)
 	c.Expect("CONFIG SET timeout 5 maxclients x", "-ERR CONFIG SET failed (possibly related to argument "+
 		"'maxclients') - argument couldn't be parsed into an integer")
@@ -28,18 +28,18 @@ func TestConfigGetAndSet(t *testing.T) {
 	c.Expect("CONFIG REWRITE", "-ERR The server is running without a config file")
 	c.Match("CONFIG HELP", "CONFIG <subcommand>")
 	c.Expect("CONFIG SET maxclients 1", "+OK")
-	if got := servertest.Dial(t, g).Read(); got != "-ERR max number of clients reached" {
+	if got := servertest.Dial(t, node).Read(); got != "-ERR max number of clients reached" {
 		t.Error(got)
 	}
 }
 
 func TestMaxMemory(t *testing.T) {
-	g := servertest.Start(t)
-	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	c.Expect("SET k v", "+OK")
 	c.Expect("MULTI", "+OK")
 	c.Expect("SET k w", "+QUEUED")
-	g.Server.Sample(1)
+	node.Server.Sample(1)
 	other.Expect("CONFIG SET maxmemory 1", "+OK")
 	c.Expect("EXEC",
 		"-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.")

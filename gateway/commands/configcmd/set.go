@@ -37,12 +37,12 @@ func configSet(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(handler.ClientError(s.Server, err))
 			return
 		}
-		applied := func(a session.PeerReplies) bool {
+		applied := func(replies session.PeerReplies) bool {
 			// Keep waiting for an unresponsive node until its lease has expired, as changes to ACL users and functions
 			// do.
-			all := configApplied(s.Server, clusterWide) && s.Server.Unresponsive(a) == ""
-			a.Each(func(_ topology.MemberNumber, v reply.Value) { all = all && v.Int == 1 })
-			return all
+			allApplied := configApplied(s.Server, clusterWide) && s.Server.Unresponsive(replies) == ""
+			replies.Each(func(_ topology.MemberNumber, v reply.Value) { allApplied = allApplied && v.Int == 1 })
+			return allApplied
 		}
 		r.QueryUntil(s, toByteSlices(clusterWide), applied, func(r *session.LocalCall, _ session.PeerReplies) {
 			_, local, err := s.Server.Config.Split(r.Args[2:]) // the original arguments are no longer valid
@@ -98,8 +98,8 @@ func toByteSlices(values []string) [][]byte {
 func configResetstat(s *session.Session, r *session.LocalCall) {
 	s.FlushStats()
 	resetLocalStats(s.Server) // as in Redis, this call is counted after the reset
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its counters may not have been reset"))
 			return
 		}

@@ -43,11 +43,11 @@ var clientKillSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.8.12", What: "Takes named filters."},
-		{Since: "2.8.12", What: "Takes `ID`."},
-		{Since: "3.2.0", What: "`TYPE` knows `master`."},
-		{Since: "5.0.0", What: "`TYPE` accepts `replica` as well as `slave`."},
-		{Since: "6.2.0", What: "Takes `LADDR`."},
+		{Since: "2.8.12", Description: "Takes named filters."},
+		{Since: "2.8.12", Description: "Takes `ID`."},
+		{Since: "3.2.0", Description: "`TYPE` knows `master`."},
+		{Since: "5.0.0", Description: "`TYPE` accepts `replica` as well as `slave`."},
+		{Since: "6.2.0", Description: "Takes `LADDR`."},
 	},
 }
 
@@ -73,9 +73,9 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	then := func(r *session.LocalCall, a session.PeerReplies) {
-		killed := a.Sum() + killMatching(s.Server, f, s)
-		unresponsive := s.Server.Unresponsive(a)
+	respond := func(r *session.LocalCall, replies session.PeerReplies) {
+		killed := replies.Sum() + killMatching(s.Server, f, s)
+		unresponsive := s.Server.Unresponsive(replies)
 		switch {
 		case unresponsive != "" && (f.legacy && killed == 0 || !f.legacy):
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients were not checked; "+
@@ -89,9 +89,9 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	if f.id > 0 {
-		r.QueryNodes(s, remoteNodeOfClient(s, f.id), r.Args, then)
+		r.QueryNodes(s, remoteNodeOfClient(s, f.id), r.Args, respond)
 	} else {
-		r.QueryPeers(s, then)
+		r.QueryPeers(s, respond)
 	}
 }
 

@@ -59,12 +59,12 @@ var clientListSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.8.12", What: "Shows `id`."},
-		{Since: "5.0.0", What: "Takes `TYPE`."},
-		{Since: "6.0.0", What: "Shows `user`."},
-		{Since: "6.2.0", What: "Shows `argv-mem`, `tot-mem`, `laddr` and `redir`; takes `ID`."},
-		{Since: "7.0.0", What: "Shows `resp`, `multi-mem`, `rbs` and `rbp`."},
-		{Since: "7.0.3", What: "Shows `ssub`."},
+		{Since: "2.8.12", Description: "Shows `id`."},
+		{Since: "5.0.0", Description: "Takes `TYPE`."},
+		{Since: "6.0.0", Description: "Shows `user`."},
+		{Since: "6.2.0", Description: "Shows `argv-mem`, `tot-mem`, `laddr` and `redir`; takes `ID`."},
+		{Since: "7.0.0", Description: "Shows `resp`, `multi-mem`, `rbs` and `rbp`."},
+		{Since: "7.0.3", Description: "Shows `ssub`."},
 	},
 }
 
@@ -76,7 +76,7 @@ func clientInfo(s *session.Session, r *session.LocalCall) {
 }
 
 func clientList(s *session.Session, r *session.LocalCall) {
-	wanted, err := parseListFilter(r.Args)
+	filter, err := parseListFilter(r.Args)
 	if err != "" {
 		r.Out.Error(err)
 		return
@@ -95,15 +95,15 @@ func clientList(s *session.Session, r *session.LocalCall) {
 		s.UpdateInfo(input)
 		buf := listBuffers.Get().(*[]byte)
 		defer listBuffers.Put(buf)
-		lines, text := wanted.lines((*buf)[:0], s.Server, r)
+		lines, text := filter.lines((*buf)[:0], s.Server, r)
 		*buf = text
-		if len(a) == 0 && wanted.ids == nil {
+		if len(a) == 0 && filter.ids == nil {
 			r.Out.Verbatim("txt", text)
 			return
 		}
 		a.Each(func(_ topology.MemberNumber, v reply.Value) { lines = append(lines, parseClientLines(v.Bulk)...) })
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
-		if joined, ok := wanted.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
+		if joined, ok := filter.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
 			r.Out.Verbatim("txt", joined)
 		} else {
 			r.Out.Error(reply.ErrTooLarge)
@@ -112,12 +112,12 @@ func clientList(s *session.Session, r *session.LocalCall) {
 }
 
 func clientListForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
-	wanted, err := parseListFilter(args)
+	filter, err := parseListFilter(args)
 	if err != "" {
 		w.Error(err)
 		return
 	}
-	_, text := wanted.lines(nil, srv, nil)
+	_, text := filter.lines(nil, srv, nil)
 	w.Bulk(text)
 }
 
@@ -157,19 +157,19 @@ var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // lines appends a line to text for each matching client on this node, in ID order. It returns the individual lines and
 // the extended text.
-func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, all []byte) {
-	named := map[int64]bool{}
+func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, extended []byte) {
+	wantedIDs := map[int64]bool{}
 	for _, id := range l.ids {
-		named[id] = true
+		wantedIDs[id] = true
 	}
 	clients, now := srv.Clients(), time.Now()
 	text = slices.Grow(text, typicalLineBytes*len(clients))
 	lines = make([]clientLine, 0, len(clients))
 	for _, c := range clients {
-		if (l.kind == "" || clientType(c) == l.kind) && (l.ids == nil || named[int64(c.ID)]) {
-			from := len(text)
+		if (l.kind == "" || clientType(c) == l.kind) && (l.ids == nil || wantedIDs[int64(c.ID)]) {
+			start := len(text)
 			text = appendClientLine(text, c, r, now)
-			lines = append(lines, clientLine{int64(c.ID), text[from:]})
+			lines = append(lines, clientLine{int64(c.ID), text[start:]})
 		}
 	}
 	return lines, text
@@ -243,8 +243,8 @@ func clientType(c *session.Session) string {
 // appendClientLine appends the CLIENT LIST line for c. r is the calling command, or nil if a peer made the request.
 // Only buffers that the client owns are counted, and a client owns none between commands.
 func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now time.Time) []byte {
-	i := c.Info()
-	queued := i.Queued
+	info := c.Info()
+	queued := info.Queued
 	if r != nil && r.Tx != nil && len(r.Tx.Call.Queue) > 0 && r.Tx.Call.Local == c {
 		queued = len(r.Tx.Call.Queue)
 	}
@@ -261,47 +261,47 @@ func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now 
 	text("addr", c.Conn.Remote)
 	text("laddr", c.Conn.Local)
 	number("fd", int64(c.Conn.FD()))
-	text("name", i.Name)
-	number("age", int64(now.Sub(i.Since)/time.Second))
-	number("idle", max(0, now.UnixMilli()-i.LastActive)/1000)
-	text("flags", clientFlags(i, queued, c.Conn.IsUnix()))
-	number("db", int64(i.DB))
-	number("sub", int64(i.SubKinds[0]))
-	number("psub", int64(i.SubKinds[1]))
-	number("ssub", int64(i.SubKinds[2]))
+	text("name", info.Name)
+	number("age", int64(now.Sub(info.Since)/time.Second))
+	number("idle", max(0, now.UnixMilli()-info.LastActive)/1000)
+	text("flags", clientFlags(info, queued, c.Conn.IsUnix()))
+	number("db", int64(info.DB))
+	number("sub", int64(info.SubKinds[0]))
+	number("psub", int64(info.SubKinds[1]))
+	number("ssub", int64(info.SubKinds[2]))
 	number("multi", int64(queued))
-	number("qbuf", int64(i.Unread+i.LargeArgReceived))
-	number("qbuf-free", int64(i.LargeArgSize-i.LargeArgReceived))
-	number("argv-mem", int64(i.ArgBytes))
-	number("multi-mem", int64(i.QueuedBytes))
-	number("rbs", int64(i.Unsent))
-	number("rbp", int64(i.Unsent))
+	number("qbuf", int64(info.Unread+info.LargeArgReceived))
+	number("qbuf-free", int64(info.LargeArgSize-info.LargeArgReceived))
+	number("argv-mem", int64(info.ArgBytes))
+	number("multi-mem", int64(info.QueuedBytes))
+	number("rbs", int64(info.Unsent))
+	number("rbp", int64(info.Unsent))
 	number("obl", 0)
-	number("oll", int64(min(i.Unsent, 1)))
-	number("omem", int64(i.Unsent))
-	number("tot-mem", i.Bytes())
-	text("events", clientEvents(i))
-	text("cmd", i.Command)
-	text("user", i.User.Name)
-	number("redir", tracking.RedirectID(i.Tracking))
-	number("resp", int64(i.Proto))
-	if i.Library != [2]string{} { // omitted when unset, because Redis 7.0 does not have these fields
-		text("lib-name", i.Library[0])
-		text("lib-ver", i.Library[1])
+	number("oll", int64(min(info.Unsent, 1)))
+	number("omem", int64(info.Unsent))
+	number("tot-mem", info.Bytes())
+	text("events", clientEvents(info))
+	text("cmd", info.Command)
+	text("user", info.User.Name)
+	number("redir", tracking.RedirectID(info.Tracking))
+	number("resp", int64(info.Proto))
+	if info.Library != [2]string{} { // omitted when unset, because Redis 7.0 does not have these fields
+		text("lib-name", info.Library[0])
+		text("lib-ver", info.Library[1])
 	}
 	return append(dst, '\n')
 }
 
-func clientFlags(i session.ClientInfo, queued int, unix bool) string {
+func clientFlags(info session.ClientInfo, queued int, unix bool) string {
 	var b strings.Builder
-	t := i.Tracking
+	t := info.Tracking
 	for _, f := range []struct {
 		holds bool
 		flag  byte
-	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleDownstream), 'S'}, {i.Link.Is(session.RoleUpstream), 'M'},
-		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
+	}{{info.Monitors, 'O'}, {info.Link.Is(session.RoleDownstream), 'S'}, {info.Link.Is(session.RoleUpstream), 'M'},
+		{info.Subs > 0, 'P'}, {queued >= 0, 'x'}, {info.Blocked, 'b'},
 		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'},
-		{i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
+		{info.ReadOnly, 'r'}, {info.NoEvict, 'e'}, {info.NoTouch, 'T'}} {
 		if f.holds {
 			b.WriteByte(f.flag)
 		}
@@ -312,8 +312,8 @@ func clientFlags(i session.ClientInfo, queued int, unix bool) string {
 	return b.String()
 }
 
-func clientEvents(i session.ClientInfo) string {
-	if i.Unsent > 0 {
+func clientEvents(info session.ClientInfo) string {
+	if info.Unsent > 0 {
 		return "rw"
 	}
 	return "r"

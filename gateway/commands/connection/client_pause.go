@@ -29,7 +29,7 @@ var clientPauseSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `WRITE` and `ALL`."},
+		{Since: "6.2.0", Description: "Takes `WRITE` and `ALL`."},
 	},
 }
 
@@ -64,9 +64,9 @@ func clientPause(s *session.Session, r *session.LocalCall) {
 	if _, ok := handler.TimeoutArg(r, 2); !ok {
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		pauseClients(s.Server, r.Args)
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive,
 				"its clients may not be paused; clients of the other nodes are paused"))
 			return
@@ -86,9 +86,9 @@ func pauseClients(srv *session.Server, args [][]byte) {
 }
 
 func clientUnpause(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		s.Server.UnpauseClients()
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients may still be paused"))
 			return
 		}

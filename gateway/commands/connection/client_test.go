@@ -23,8 +23,8 @@ func TestClientNames(t *testing.T) {
 }
 
 func TestClientListAndInfo(t *testing.T) {
-	g := servertest.Start(t)
-	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	c.Expect("SELECT 3", "+OK")
 	c.Match("CLIENT INFO",
 		`^"id=\d+ addr=127.0.0.1:\d+ laddr=127.0.0.1:\d+ fd=\d+ name= age=0 idle=0 flags=N db=3 sub=0 psub=0 ssub=0 `+
@@ -43,9 +43,9 @@ func TestClientListAndInfo(t *testing.T) {
 }
 
 // lookupID returns the client's ID by running CLIENT LIST on another connection, so that nothing is sent on this one.
-func lookupID(c *servertest.Client, by *servertest.Client) string {
+func lookupID(c *servertest.Client, observer *servertest.Client) string {
 	c.T.Helper()
-	for _, line := range strings.Split(by.Do("CLIENT LIST"), `\n`) {
+	for _, line := range strings.Split(observer.Do("CLIENT LIST"), `\n`) {
 		if strings.Contains(line, "addr="+c.Conn.LocalAddr().String()+" ") {
 			return strings.TrimPrefix(strings.Trim(strings.Fields(line)[0], `"`), "id=")
 		}
@@ -55,10 +55,10 @@ func lookupID(c *servertest.Client, by *servertest.Client) string {
 }
 
 func TestClientKill(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	for range 4 { // covers both event loops
-		victim := servertest.Dial(t, g)
+		victim := servertest.Dial(t, node)
 		id := victim.ID()
 		c.Expect("CLIENT KILL ID "+id, ":1")
 		c.Expect("CLIENT LIST ID "+id, `""`)
@@ -67,7 +67,7 @@ func TestClientKill(t *testing.T) {
 			t.Error(got)
 		}
 	}
-	victim := servertest.Dial(t, g)
+	victim := servertest.Dial(t, node)
 	victim.Do("PING")
 	c.Expect("CLIENT KILL "+victim.Conn.LocalAddr().String(), "+OK")
 	c.Expect("CLIENT KILL 127.0.0.1:1", "-ERR No such client")
@@ -76,13 +76,13 @@ func TestClientKill(t *testing.T) {
 	c.Expect("CLIENT KILL TYPE x", "-ERR Unknown client type 'x'")
 	c.Expect("CLIENT KILL ID", "-ERR No such client") // parsed as the legacy form, with "ID" as the address
 	c.Expect("CLIENT KILL ID 1 SKIPME", "-ERR syntax error")
-	me := c.ID()
-	c.Expect("CLIENT KILL ID "+me, ":0")
-	c.Expect("CLIENT KILL ID "+me+" SKIPME no", ":1")
+	selfID := c.ID()
+	c.Expect("CLIENT KILL ID "+selfID, ":0")
+	c.Expect("CLIENT KILL ID "+selfID+" SKIPME no", ":1")
 	if got := c.Read(); got != "closed" {
 		t.Error(got)
 	}
-	for g.Server.ClientCount() > 0 { // the last client is removed just after its connection closes
+	for node.Server.ClientCount() > 0 { // the last client is removed just after its connection closes
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -108,10 +108,10 @@ func TestClientReply(t *testing.T) {
 }
 
 func TestClientUnblock(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	for _, withError := range []bool{false, true, false, true} { // covers both event loops
-		blocked := servertest.Dial(t, g)
+		blocked := servertest.Dial(t, node)
 		id := blocked.ID()
 		blocked.Send("BLPOP nothing 0")
 		for !strings.Contains(c.Do("CLIENT LIST ID "+id), "flags=b ") {
@@ -136,32 +136,32 @@ func TestClientUnblock(t *testing.T) {
 }
 
 func TestIdleClientsAreClosed(t *testing.T) {
-	g := servertest.Start(t)
-	idle, blocked, c := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	idle, blocked, c := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	idle.Expect("PING", "+PONG")
 	blocked.Send("BLPOP nothing 0")
 	for !strings.Contains(c.Do("CLIENT LIST"), "flags=b ") {
 		time.Sleep(time.Millisecond)
 	}
 	later := time.Now().Add(time.Hour).UnixMilli()
-	g.Server.ReapIdle(later)
+	node.Server.ReapIdle(later)
 	idle.Expect("PING", "+PONG") // the default timeout of 0 disables reaping
 	c.Expect("CONFIG SET timeout 600", "+OK")
-	g.Server.ReapIdle(time.Now().UnixMilli())
+	node.Server.ReapIdle(time.Now().UnixMilli())
 	idle.Expect("PING", "+PONG")
-	g.Server.ReapIdle(later)
+	node.Server.ReapIdle(later)
 	if got := idle.Read(); got != "closed" {
 		t.Error(got)
 	}
-	servertest.Dial(t, g).Expect("LPUSH nothing x", ":1")
+	servertest.Dial(t, node).Expect("LPUSH nothing x", ":1")
 	if got := blocked.Read(); got != `["nothing" "x"]` {
 		t.Error(got)
 	}
 }
 
 func TestOutputLimitClosesAClient(t *testing.T) {
-	g := servertest.Start(t, func(c *server.Config) { c.Loops = 1 })
-	c, greedy := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t, func(c *server.Config) { c.Loops = 1 })
+	c, greedy := servertest.Dial(t, node), servertest.Dial(t, node)
 	c.SendArgs("SET", "big", strings.Repeat("x", 100_000))
 	c.Read()
 	c.SendArgs("CONFIG", "SET", "client-output-buffer-limit", "normal 50000 0 0")
@@ -188,8 +188,8 @@ func TestClientSetinfo(t *testing.T) {
 
 // CLIENT PAUSE also holds a command with a large argument, which is read by a separate code path.
 func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
-	g := servertest.Start(t)
-	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("SET k 1", "+OK")
 	c.Expect("CLIENT PAUSE 100000 WRITE", "+OK")
 	other.Send("SET k " + strings.Repeat("x", 100000))

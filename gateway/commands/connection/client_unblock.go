@@ -46,12 +46,12 @@ func clientUnblock(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	r.QueryNodes(s, remoteNodeOfClient(s, id), r.Args, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryNodes(s, remoteNodeOfClient(s, id), r.Args, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "the client may still be blocked"))
 			return
 		}
-		r.Out.Int(a.Sum() + unblock(s.Server, id, withError))
+		r.Out.Int(replies.Sum() + unblock(s.Server, id, withError))
 	})
 }
 

@@ -26,14 +26,14 @@ func TestPingEchoSelectTime(t *testing.T) {
 }
 
 func TestQuitEndsTheConnectionAndThePipeline(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	c.Send("QUIT")
 	c.Send("SET k v")
 	if got := c.Read() + " " + c.Read(); got != "+OK closed" {
 		t.Error(got)
 	}
-	servertest.Dial(t, g).Expect("EXISTS k", ":0")
+	servertest.Dial(t, node).Expect("EXISTS k", ":0")
 }
 
 func TestReset(t *testing.T) {
@@ -50,8 +50,8 @@ func TestReset(t *testing.T) {
 }
 
 func TestAuth(t *testing.T) {
-	g := servertest.Start(t, func(c *server.Config) { c.RequirePass = "secret" })
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t, func(c *server.Config) { c.RequirePass = "secret" })
+	c := servertest.Dial(t, node)
 	c.Expect("GET k", "-NOAUTH Authentication required.")
 	c.Match("HELLO 3", "^-NOAUTH HELLO must be called with the client already authenticated")
 	c.Expect("AUTH wrong", "-WRONGPASS invalid username-password pair or user is disabled.")
@@ -64,7 +64,7 @@ func TestAuth(t *testing.T) {
 	c.Expect("GET k", "-NOAUTH Authentication required.")
 	c.Expect("AUTH default secret", "+OK")
 	c.Expect("CONFIG SET requirepass ''", "+OK")
-	servertest.Dial(t, g).Expect("GET k", "nil")
+	servertest.Dial(t, node).Expect("GET k", "nil")
 	c.Match("AUTH secret", "^-ERR AUTH <password> called without any password configured")
 	c.Expect("AUTH default anything", "+OK")
 }

@@ -31,7 +31,7 @@ var helloSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "`protover` is optional. Without arguments, the command describes the connection."},
+		{Since: "6.2.0", Description: "`protover` is optional. Without arguments, the command describes the connection."},
 	},
 }
 
@@ -74,14 +74,14 @@ func hello(s *session.Session, r *session.LocalCall) {
 
 func helloOptions(s *session.Session, r *session.LocalCall) reply.Error {
 	for i := 2; i < len(r.Args); i++ {
-		more := len(r.Args) - 1 - i
+		remaining := len(r.Args) - 1 - i
 		switch {
-		case handler.ArgIs(r, i, "auth") && more >= 2:
+		case handler.ArgIs(r, i, "auth") && remaining >= 2:
 			if err := s.Login(r, string(r.Args[i+1]), string(r.Args[i+2])); err != "" {
 				return err
 			}
 			i += 2
-		case handler.ArgIs(r, i, "setname") && more >= 1:
+		case handler.ArgIs(r, i, "setname") && remaining >= 1:
 			if err := setClientName(s, r.Args[i+1]); err != "" {
 				return err
 			}

@@ -153,9 +153,9 @@ func debugIsClusterWide(args [][]byte) bool {
 }
 
 func debugAllNodes(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		debugLocalNode(s.Server, r.Args)
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "the command may not have been applied there"))
 			return
 		}

@@ -26,8 +26,8 @@ func TestDebugIsRefusedByDefault(t *testing.T) {
 }
 
 func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {
-	g := servertest.Start(t, func(c *server.Config) { c.Loops = 1 })
-	sleeper, c := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t, func(c *server.Config) { c.Loops = 1 })
+	sleeper, c := servertest.Dial(t, node), servertest.Dial(t, node)
 	sleeper.Expect("DEBUG SLEEP 0.001", "+OK")
 	sleeper.Expect("DEBUG SLEEP -1", "+OK")
 	sleeper.Expect("MULTI", "+OK")
@@ -79,10 +79,10 @@ func TestDebugObjectAndOthers(t *testing.T) {
 }
 
 func TestActiveExpiryCanBeSuspended(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	c.Expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
-	for _, h := range g.Coordinator.Env.Shards {
+	for _, h := range node.Coordinator.Env.Shards {
 		var off bool
 		h.Call(func(e *engine.Engine) { off = e.KS.ActiveExpiryOff })
 		if !off {

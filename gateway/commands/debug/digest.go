@@ -46,8 +46,8 @@ func (d *digest) mix(b []byte) {
 
 // mixStreamEntries mixes the entries of an XRANGE reply into the digest.
 func (d *digest) mixStreamEntries(response []byte) {
-	all, rest := reply.Parse(response)
-	for range all.Len {
+	entries, rest := reply.Parse(response)
+	for range entries.Len {
 		var v reply.Value
 		_, rest = reply.Parse(rest)
 		v, rest = reply.Parse(rest)

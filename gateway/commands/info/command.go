@@ -113,7 +113,7 @@ var commandInfoSpec = command.Spec{
 		{Name: "command-name", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Returns all commands if no name is given."},
+		{Since: "7.0.0", Description: "Returns all commands if no name is given."},
 	},
 }
 

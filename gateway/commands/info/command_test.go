@@ -8,9 +8,9 @@ import (
 )
 
 func TestCommandIntrospection(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
-	c.Expect("COMMAND COUNT", fmt.Sprintf(":%d", len(g.Server.Table.Top())))
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
+	c.Expect("COMMAND COUNT", fmt.Sprintf(":%d", len(node.Server.Table.Top())))
 	c.Expect("COMMAND GETKEYS MSET a 1 b 2", `["a" "b"]`)
 	c.Expect("COMMAND LIST FILTERBY PATTERN config|se*", `["config|set"]`)
 	c.Expect("COMMAND INFO nothing", "[nil]")

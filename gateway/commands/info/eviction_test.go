@@ -37,8 +37,8 @@ func TestLatencyReportsEvictions(t *testing.T) {
 
 // The client that uses the most memory is evicted first, unless it has set NO-EVICT.
 func TestClientsAreEvicted(t *testing.T) {
-	g := servertest.Start(t)
-	c, exempt, evicted := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c, exempt, evicted := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	exempt.Expect("CLIENT NO-EVICT ON", "+OK")
 	for i, large := range []*servertest.Client{exempt, evicted} {
 		large.Expect("MULTI", "+OK")
@@ -56,9 +56,9 @@ func TestClientsAreEvicted(t *testing.T) {
 
 // A client is evicted as soon as it exceeds the limit, whether by announcing a large argument or by watching many keys.
 func TestClientsAreEvictedImmediately(t *testing.T) {
-	g := servertest.Start(t)
-	g.Server.PauseReaping(true)
-	c, large, watcher := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	node.Server.PauseReaping(true)
+	c, large, watcher := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	c.Expect("CONFIG SET maxmemory-clients 100000", "+OK")
 	if _, err := large.Conn.Write([]byte("*1\r\n$200000\r\nabc")); err != nil {
 		t.Fatal(err)
@@ -77,22 +77,22 @@ func TestClientsAreEvictedImmediately(t *testing.T) {
 // Client buffers count as overhead immediately, and stop counting when the client disconnects.
 func TestClientBuffersCountAsOverhead(t *testing.T) {
 	const queued = 30 << 20
-	g := servertest.Start(t)
-	g.Server.PauseReaping(true)
-	c, large := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	node.Server.PauseReaping(true)
+	c, large := servertest.Dial(t, node), servertest.Dial(t, node)
 	c.Expect("CONFIG SET maxmemory 100gb", "+OK")
 	large.Expect("MULTI", "+OK")
 	for range queued / 10_000 {
 		large.Expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
 	}
 	large.Expect("PING", "+QUEUED")
-	if n := g.Server.Overhead().Clients; n < queued*9/10 {
+	if n := node.Server.Overhead().Clients; n < queued*9/10 {
 		t.Errorf("only %d bytes are counted as client overhead", n)
 	}
 	large.Expect("QUIT", "+OK")
-	for deadline := time.Now().Add(time.Minute); g.Server.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); node.Server.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes are still counted after the client disconnected", g.Server.Overhead().Clients)
+			t.Fatalf("%d bytes are still counted after the client disconnected", node.Server.Overhead().Clients)
 		}
 	}
 }

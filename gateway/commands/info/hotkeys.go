@@ -147,8 +147,8 @@ func hotkeysCommand(
 				r.Out.Error(err)
 				return
 			}
-			r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+				if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 					r.Out.Error(
 						handler.ErrUnresponsive(unresponsive, "the command was applied only on the other nodes"))
 					return
@@ -240,31 +240,31 @@ type hotKeyResult struct {
 	All     float64
 }
 
-func localHotKeys(srv *session.Server) (found hotKeyResult, tracking stats.HotTracking) {
+func localHotKeys(srv *session.Server) (result hotKeyResult, tracking stats.HotTracking) {
 	srv.Metrics.HotKeys.UpdateTracking(func(t *stats.HotTracking) *stats.HotTracking {
 		if t == nil {
 			return nil
 		}
 		tracking = stats.HotTracking{Began: t.Began, Until: t.Until, Count: t.Count}
-		keys, all := t.Keys()
+		keys, totalSeconds := t.Keys()
 		for _, k := range keys {
-			found.Names, found.Seconds = append(found.Names, []byte(k.Name)), append(found.Seconds, k.Busy)
+			result.Names, result.Seconds = append(result.Names, []byte(k.Name)), append(result.Seconds, k.Busy)
 		}
-		found.All = all
+		result.All = totalSeconds
 		return t
 	})
-	return found, tracking
+	return result, tracking
 }
 
 func hotkeysGetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	found, _ := localHotKeys(srv)
-	text, _ := json.Marshal(found) // cannot fail for bytes and finite numbers
+	result, _ := localHotKeys(srv)
+	text, _ := json.Marshal(result) // cannot fail for bytes and finite numbers
 	w.Bulk(text)
 }
 
 func hotkeysGet(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its hot keys are unavailable"))
 			return
 		}
@@ -274,22 +274,22 @@ func hotkeysGet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		var keys []stats.HotKey
-		all := 0.0
+		totalSeconds := 0.0
 		add := func(t *hotKeyResult) {
 			for i := range min(len(t.Names), len(t.Seconds)) {
 				keys = append(keys, stats.HotKey{Name: string(t.Names[i]), Busy: t.Seconds[i]})
 			}
-			all += t.All
+			totalSeconds += t.All
 		}
 		add(&local)
-		a.Each(func(_ topology.MemberNumber, v reply.Value) {
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 			var t hotKeyResult
 			if json.Unmarshal(v.Bulk, &t) == nil {
 				add(&t)
 			}
 		})
-		keys = stats.SumKeys(keys, all)
-		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], all)
+		keys = stats.SumKeys(keys, totalSeconds)
+		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], totalSeconds)
 	})
 }
 

@@ -30,7 +30,7 @@ var infoSpec = command.Spec{
 		{Name: "section", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes multiple sections."},
+		{Since: "7.0.0", Description: "Takes multiple sections."},
 	},
 }
 
@@ -148,12 +148,12 @@ func info(s *session.Session, r *session.LocalCall) {
 		infoFromPeers(s, r)
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { infoWithTotals(s, r, a) })
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { infoWithTotals(s, r, replies) })
 }
 
-func infoWithTotals(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
+func infoWithTotals(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
 	if r.Tx == nil && s.Server.Fenced() {
-		infoFenced(s, r, a)
+		infoFenced(s, r, replies)
 		return
 	}
 	wanted := wantedSections(r.Args[1:])
@@ -165,7 +165,7 @@ func infoWithTotals(s *session.Session, r *session.LocalCall, a session.PeerRepl
 		return
 	}
 	cmd, args := s.Server.Env.Find(infoProgramName(s, wantsTotals(r.Args))),
-		append([][]byte{nil, sumTotals(a).encode()}, r.Args[1:]...)
+		append([][]byte{nil, sumTotals(replies).encode()}, r.Args[1:]...)
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)
 		return
@@ -187,14 +187,14 @@ func infoProgramName(s *session.Session, totals bool) string {
 
 // infoFenced implements INFO on a fenced node, without running a saga. INFO must keep working in that state, because
 // that is when an operator needs it most.
-func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
+func infoFenced(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
 	s.FlushStats()
 	w := infoReport{
-		srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes),
+		srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies), out: make([]byte, 0, typicalInfoBytes),
 	}
-	d := s.Server.Env.Topology.Load()
+	topo := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
-		if d.IsLocal(i) && h.TryLockSpin() {
+		if topo.IsLocal(i) && h.TryLockSpin() {
 			h.View().AddStatsTo(&w.portStats)
 			h.Unlock()
 		} else {
@@ -209,11 +209,11 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies)
 // unavailableShards returns the shards whose primary is down or suspected.
 func unavailableShards(srv *session.Server) map[int]bool {
 	unavailable := map[int]bool{}
-	d := srv.Env.Topology.Load()
-	for i := range d.Assignments {
-		primary := d.Assignments[i].Primary
-		if m := d.Member(primary); m == nil || m.State == topology.Down ||
-			primary != d.Self && srv.PeerNet.Suspected(primary) {
+	topo := srv.Env.Topology.Load()
+	for i := range topo.Assignments {
+		primary := topo.Assignments[i].Primary
+		if m := topo.Member(primary); m == nil || m.State == topology.Down ||
+			primary != topo.Self && srv.PeerNet.Suspected(primary) {
 			unavailable[i] = true
 		}
 	}
@@ -264,10 +264,10 @@ func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
 		}
 	}
 	t.Do(steps)
-	d := w.srv.Env.Topology.Load()
+	topo := w.srv.Env.Topology.Load()
 	for i := range steps {
 		w.clusterStats.AddReply(steps[i].Reply)
-		if d.IsLocal(steps[i].Shard) {
+		if topo.IsLocal(steps[i].Shard) {
 			w.nodeStats.AddReply(steps[i].Reply)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // other nodes, and it omits shards that stay busy for longer than shardLockTimeout.
 func LocalFields(srv *session.Server) map[string]string {
 	w := infoReport{srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes)}
-	d := srv.Env.Topology.Load()
+	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
-		if d.IsLocal(i) && lockShard(h) {
+		if topo.IsLocal(i) && lockShard(h) {
 			h.View().AddStatsTo(&w.nodeStats)
 			h.Unlock()
 		}

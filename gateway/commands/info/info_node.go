@@ -19,7 +19,7 @@ const ticksPerSecond = 10
 
 func serverSection(w *infoReport) {
 	now := time.Now()
-	up := int64(now.Sub(w.srv.Started) / time.Second)
+	uptime := int64(now.Sub(w.srv.Started) / time.Second)
 	w.fields(
 		"redis_version", version.Redis, "redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0,
 		"redis_mode", w.port.Mode(),
@@ -28,7 +28,7 @@ func serverSection(w *infoReport) {
 		"os", runtime.GOOS+" "+runtime.GOARCH, "arch_bits", strconv.IntSize,
 		"go_version", runtime.Version(), "process_id", process.ID(), "process_supervised", "no",
 		"run_id", w.srv.RunID, "tcp_port", w.port.Number,
-		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", up, "uptime_in_days", up/(24*60*60),
+		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", uptime, "uptime_in_days", uptime/(24*60*60),
 		"hz", ticksPerSecond, "configured_hz", w.srv.Config.Value("hz"),
 		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file",
 		w.srv.Config.Value(config.ConfigFile), "io_threads_active", 0,
@@ -41,7 +41,7 @@ const lruClockMask = 1<<24 - 1
 // recoveredPanics returns the number of panics recovered in shards, in commands outside shards, and in control message
 // handlers.
 func recoveredPanics(srv *session.Server) uint64 {
-	n := srv.Stats.Recovered.Load() + rejectedTraffic(srv).ControlPanic
+	n := srv.Stats.RecoveredPanics.Load() + rejectedTraffic(srv).ControlPanic
 	for _, h := range srv.Env.Shards {
 		n += h.Panics()
 	}
@@ -105,8 +105,8 @@ func memorySection(w *infoReport) {
 	}
 }
 
-func percent(part, whole int64) string {
-	return fmt.Sprintf("%.2f%%", 100*float64(part)/float64(max(whole, 1)))
+func percent(part, total int64) string {
+	return fmt.Sprintf("%.2f%%", 100*float64(part)/float64(max(total, 1)))
 }
 
 func ratio(a, b int64) string { return fmt.Sprintf("%.2f", float64(a)/float64(max(b, 1))) }

@@ -27,12 +27,12 @@ func infoFromPeers(s *session.Session, r *session.LocalCall) {
 		infoWithTotals(s, r, nil)
 		return
 	}
-	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, replies session.PeerReplies) {
 		local, epoch, ok := localShardStats(srv)
 		w := infoReport{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
 			clusterStats: local.Clone(), nodeStats: local}
-		for i := range a {
-			ok = ok && a[i].Reply != nil && w.addNode(a[i].Reply, epoch)
+		for i := range replies {
+			ok = ok && replies[i].Reply != nil && w.addNode(replies[i].Reply, epoch)
 		}
 		if !ok {
 			infoWithTotals(s, r, nil)
@@ -65,11 +65,11 @@ const shardLockAttempts = 16
 
 // localShardStats returns the sum over this node's shards, and the epoch of the topology that assigns them. ok is false
 // if a shard is busy or has just moved, or if the node is fenced.
-func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool) {
-	d := srv.Env.Topology.Load()
-	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
+func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok bool) {
+	topo := srv.Env.Topology.Load()
+	sum.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
 	for i, h := range srv.Env.Shards {
-		if !d.IsLocal(i) {
+		if !topo.IsLocal(i) {
 			continue
 		}
 		locked := false
@@ -79,25 +79,25 @@ func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool)
 			}
 		}
 		if !locked {
-			return f, 0, false
+			return sum, 0, false
 		}
 		closed := h.View().Closed() // true if the shard has just moved
-		h.View().AddStatsTo(&f)
+		h.View().AddStatsTo(&sum)
 		if h.Unlock(); closed {
-			return f, 0, false
+			return sum, 0, false
 		}
 	}
-	return f, d.Epoch, !srv.Fenced()
+	return sum, topo.Epoch, !srv.Fenced()
 }
 
 // writeShardStats replies to a peer query that carries shardStatsArg.
 func writeShardStats(srv *session.Server, w *reply.Writer) {
-	f, epoch, ok := localShardStats(srv)
+	sum, epoch, ok := localShardStats(srv)
 	if !ok {
 		w.Array(0)
 		return
 	}
 	w.Array(2)
 	w.Int(int64(epoch))
-	f.Write(w)
+	sum.Write(w)
 }

@@ -13,15 +13,15 @@ import (
 var noReplID = strings.Repeat("0", 40)
 
 func replicationSection(w *infoReport) {
-	d := w.srv.Env.Topology.Load()
-	inSync := d.InSyncReplicas(d.Self)
+	topo := w.srv.Env.Topology.Load()
+	inSync := topo.InSyncReplicas(topo.Self)
 	last, committed := LogOffsets(w.log)
 	downstream, _ := w.srv.Downstreams.Status()
 	id, last := ReportedStream(downstream, last)
 	roleFields(w)
 	w.field("connected_slaves", len(downstream)+len(inSync))
 	if w.srv.Limits.Load().MinReplicas > 0 {
-		w.fields("min_slaves_good_slaves", d.FaultTolerance())
+		w.fields("min_slaves_good_slaves", topo.FaultTolerance())
 	}
 	for i, c := range downstream {
 		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d",
@@ -39,8 +39,8 @@ func replicationSection(w *infoReport) {
 		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
 	}
 	w.fields(
-		"master_failover_state", "no-failover", "troupe_replication_factor", d.ReplicationFactor,
-		"troupe_replicas_in_sync", d.FaultTolerance()+1,
+		"master_failover_state", "no-failover", "troupe_replication_factor", topo.ReplicationFactor,
+		"troupe_replicas_in_sync", topo.FaultTolerance()+1,
 		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen",
 		0,
@@ -59,19 +59,19 @@ func ReportedStream(downstream []session.DownstreamStatus, logOffset int64) (id 
 // roleFields writes the role fields at the start of the Replication section of INFO.
 func roleFields(w *infoReport) {
 	l := w.srv.Limits.Load()
-	m := l.Upstream
-	if m == nil {
+	upstream := l.Upstream
+	if upstream == nil {
 		w.field("role", "master")
 		return
 	}
-	link, one := "down", map[bool]int{true: 1}
-	if m.EffectiveState(w.srv) == session.UpstreamUp {
+	link, asInt := "down", map[bool]int{true: 1}
+	if upstream.EffectiveState(w.srv) == session.UpstreamUp {
 		link = "up"
 	}
-	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,
-		"master_sync_in_progress", one[m.State == session.UpstreamLoading], "slave_repl_offset",
+	w.fields("role", "slave", "master_host", upstream.Host, "master_port", upstream.Port, "master_link_status", link,
+		"master_sync_in_progress", asInt[upstream.State == session.UpstreamLoading], "slave_repl_offset",
 		w.srv.Importer.Offset(),
-		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0 stops Sentinel from promoting the cluster
+		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly]) // priority 0 stops Sentinel from promoting the cluster
 }
 
 // LogOffsets returns the last position and the commit position of a node's log. Both are 0 if the log is not in use.

@@ -47,11 +47,11 @@ func persistenceSection(w *infoReport) {
 		w.fields("aof_current_size", log.Bytes, "aof_base_size", log.Stats.Bytes)
 	}
 	if r := st.Loading; w.srv.Loading() != "" && r.Read > 0 {
-		left := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
+		remaining := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
 		w.fields(
 			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
 			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))),
-			"loading_eta_seconds", int64(left/time.Second),
+			"loading_eta_seconds", int64(remaining/time.Second),
 		)
 	}
 }
@@ -106,8 +106,8 @@ func statsSection(w *infoReport) {
 		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
-		"troupe_commands_inline", st.Inline.Load(), "troupe_commands_posted", st.Posted.Load(),
-		"troupe_sagas_by_messages", st.Messages.Load(),
+		"troupe_commands_inline", st.InlineCommands.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
+		"troupe_sagas_by_messages", st.MessageSagas.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)
 }

@@ -16,7 +16,7 @@ const totalsName = "cluster_totals"
 // wantsTotals reports whether the INFO arguments select the cluster totals.
 func wantsTotals(args [][]byte) bool {
 	for _, arg := range args[1:] {
-		if w := strings.ToLower(string(arg)); w == "all" || w == "everything" || w == totalsName {
+		if name := strings.ToLower(string(arg)); name == "all" || name == "everything" || name == totalsName {
 			return true
 		}
 	}
@@ -58,17 +58,17 @@ func infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // sumTotals sums the responses of the peers.
-func sumTotals(a session.PeerReplies) (t totals) {
-	for i := range a {
-		if a[i].Reply == nil {
+func sumTotals(replies session.PeerReplies) (t totals) {
+	for i := range replies {
+		if replies[i].Reply == nil {
 			t[1]++
 			continue
 		}
 		t[0]++
-		at := 2
-		reply.Elements(a[i].Reply, func(v reply.Value) {
-			t[at] += v.Int
-			at++
+		index := 2
+		reply.Elements(replies[i].Reply, func(v reply.Value) {
+			t[index] += v.Int
+			index++
 		})
 	}
 	return t
@@ -91,13 +91,13 @@ func decodeTotals(arg []byte) (t totals) {
 // totalsSection adds this node's values to the peers' totals and reports the result. Key counts come from the shards
 // instead.
 func totalsSection(w *infoReport) {
-	d, down := w.srv.Env.Topology.Load(), 0
-	for i := range d.Members {
-		if d.Members[i].State == topology.Down {
+	topo, down := w.srv.Env.Topology.Load(), 0
+	for i := range topo.Members {
+		if topo.Members[i].State == topology.Down {
 			down++
 		}
 	}
-	w.fields("cluster_nodes", len(d.Members), "cluster_nodes_down", down,
+	w.fields("cluster_nodes", len(topo.Members), "cluster_nodes_down", down,
 		"cluster_nodes_counted", 1+w.totals[0], "cluster_nodes_unresponsive", w.totals[1])
 	for i, f := range &totalFields {
 		w.field("cluster_"+f.name, w.totals[2+i]+f.of(w.srv))

@@ -35,19 +35,19 @@ func latencyHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r
 // latencyForPeer serves DOCTOR, GRAPH, HISTORY and LATEST. For each event it writes the maximum latency, followed by
 // pairs of Unix time and milliseconds. Events are separated by eventSeparator.
 func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	var n []int64
+	var values []int64
 	for e := range stats.EventNames {
 		h := srv.Metrics.Latency.History(stats.LatencyEvent(e))
 		if e > 0 {
-			n = append(n, eventSeparator)
+			values = append(values, eventSeparator)
 		}
-		n = append(n, h.Worst)
+		values = append(values, h.Worst)
 		for _, s := range h.Spikes {
-			n = append(n, s.Second, s.Millis)
+			values = append(values, s.Second, s.Millis)
 		}
 	}
-	w.Array(len(n))
-	for _, v := range n {
+	w.Array(len(values))
+	for _, v := range values {
 		w.Int(v)
 	}
 }
@@ -58,60 +58,60 @@ const eventSeparator = -1
 type histories [len(stats.EventNames)]stats.LatencyHistory
 
 // withClusterLatencies merges the latency histories of all nodes and passes the result to respond.
-func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
+func withClusterLatencies(s *session.Session, r *session.LocalCall, respond func(r *session.LocalCall, merged *histories)) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
 		}
-		var all histories
-		for e := range all {
-			all[e] = s.Server.Metrics.Latency.History(stats.LatencyEvent(e))
+		var merged histories
+		for e := range merged {
+			merged[e] = s.Server.Metrics.Latency.History(stats.LatencyEvent(e))
 		}
 		for i := range a {
 			var n []int64
 			reply.Elements(a[i].Reply, func(v reply.Value) { n = append(n, v.Int) })
-			all.add(n)
+			merged.add(n)
 		}
-		for e := range all {
-			h := &all[e]
+		for e := range merged {
+			h := &merged[e]
 			slices.SortFunc(h.Spikes, func(a, b stats.Spike) int {
 				return cmp.Or(cmp.Compare(a.Second, b.Second), cmp.Compare(b.Millis, a.Millis))
 			})
 			h.Spikes = slices.CompactFunc(h.Spikes, func(a, b stats.Spike) bool { return a.Second == b.Second })
 			h.Spikes = h.Spikes[max(0, len(h.Spikes)-stats.MaxSpikes):]
 		}
-		then(r, &all)
+		respond(r, &merged)
 	})
 }
 
 // add merges a peer's response, in the format written by latencyForPeer, into the histories.
-func (all *histories) add(n []int64) {
-	for e := 0; e < len(all) && len(n) > 0; e++ {
-		all[e].Worst = max(all[e].Worst, n[0])
-		for n = n[1:]; len(n) > 1 && n[0] != eventSeparator; n = n[2:] {
-			all[e].Spikes = append(all[e].Spikes, stats.Spike{Second: n[0], Millis: n[1]})
+func (hs *histories) add(values []int64) {
+	for e := 0; e < len(hs) && len(values) > 0; e++ {
+		hs[e].Worst = max(hs[e].Worst, values[0])
+		for values = values[1:]; len(values) > 1 && values[0] != eventSeparator; values = values[2:] {
+			hs[e].Spikes = append(hs[e].Spikes, stats.Spike{Second: values[0], Millis: values[1]})
 		}
-		n = n[min(1, len(n)):]
+		values = values[min(1, len(values)):]
 	}
 }
 
 // byName returns the history of the named event, or an empty history if the event is unknown.
-func (all *histories) byName(name []byte) (h stats.LatencyHistory) {
+func (hs *histories) byName(name []byte) (h stats.LatencyHistory) {
 	if e := slices.Index(stats.EventNames[:], string(name)); e >= 0 {
-		h = all[e]
+		h = hs[e]
 	}
 	return h
 }
 
 func latencyLatest(s *session.Session, r *session.LocalCall) {
-	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+	withClusterLatencies(s, r, func(r *session.LocalCall, merged *histories) {
 		count := 0
-		for e := range all {
-			count += min(1, len(all[e].Spikes))
+		for e := range merged {
+			count += min(1, len(merged[e].Spikes))
 		}
 		r.Out.Array(count)
-		for e, h := range all {
+		for e, h := range merged {
 			if len(h.Spikes) == 0 {
 				continue
 			}
@@ -126,8 +126,8 @@ func latencyLatest(s *session.Session, r *session.LocalCall) {
 }
 
 func latencyHistory(s *session.Session, r *session.LocalCall) {
-	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
-		spikes := all.byName(r.Args[2]).Spikes
+	withClusterLatencies(s, r, func(r *session.LocalCall, merged *histories) {
+		spikes := merged.byName(r.Args[2]).Spikes
 		r.Out.Array(len(spikes))
 		for _, s := range spikes {
 			r.Out.Array(2)
@@ -141,8 +141,8 @@ func latencyHistory(s *session.Session, r *session.LocalCall) {
 const graphWidth, graphHeight = 80, 4
 
 func latencyGraph(s *session.Session, r *session.LocalCall) {
-	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
-		h := all.byName(r.Args[2])
+	withClusterLatencies(s, r, func(r *session.LocalCall, merged *histories) {
+		h := merged.byName(r.Args[2])
 		if len(h.Spikes) == 0 {
 			r.Out.Error(reply.Error("ERR No samples available for event '" + handler.OneLine(r.Args[2]) + "'"))
 			return
@@ -176,9 +176,9 @@ func latencyDoctor(s *session.Session, r *session.LocalCall) {
 			"latency-monitor-threshold <milliseconds>.\n"))
 		return
 	}
-	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+	withClusterLatencies(s, r, func(r *session.LocalCall, merged *histories) {
 		var text []byte
-		for e, h := range all {
+		for e, h := range merged {
 			if len(h.Spikes) == 0 {
 				continue
 			}
@@ -206,10 +206,10 @@ var latencyAdvice = [...]string{
 
 // latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared.
 func latencyReset(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		n := resetLatency(s.Server, r.Args)
-		a.Each(func(_ topology.MemberNumber, v reply.Value) { n = max(n, v.Int) })
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) { n = max(n, v.Int) })
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data may not have been reset"))
 			return
 		}
@@ -223,7 +223,7 @@ func latencyResetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 
 func resetLatency(srv *session.Server, args [][]byte) (n int64) {
 	for e, name := range stats.EventNames {
-		named := slices.ContainsFunc(args[2:], func(w []byte) bool { return string(w) == name })
+		named := slices.ContainsFunc(args[2:], func(arg []byte) bool { return string(arg) == name })
 		if (len(args) == 2 || named) && srv.Metrics.Latency.Reset(stats.LatencyEvent(e)) {
 			n++
 		}

@@ -16,24 +16,24 @@ import (
 
 // latencyHistogram implements LATENCY HISTOGRAM by summing the histograms of all nodes.
 func latencyHistogram(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
 		}
-		all := map[string]*stats.LatencyHistogram{}
+		byCommand := map[string]*stats.LatencyHistogram{}
 		for _, c := range s.Server.Metrics.List() {
 			if c.Latency.Count() > 0 {
-				all[c.Info.FullName] = &c.Latency
+				byCommand[c.Info.FullName] = &c.Latency
 			}
 		}
-		for i := range a {
-			addHistograms(all, a[i].Reply)
+		for i := range replies {
+			addHistograms(byCommand, replies[i].Reply)
 		}
 		named := namedCommands(s.Server.Table, r.Args[2:])
 		n := 0
 		for _, info := range named {
-			if all[info.FullName] != nil {
+			if byCommand[info.FullName] != nil {
 				named[n] = info
 				n++
 			}
@@ -41,7 +41,7 @@ func latencyHistogram(s *session.Session, r *session.LocalCall) {
 		r.Out.Map(n)
 		for _, info := range named[:n] {
 			r.Out.BulkString(info.FullName)
-			writeHistogram(r.Out, all[info.FullName])
+			writeHistogram(r.Out, byCommand[info.FullName])
 		}
 	})
 }
@@ -66,15 +66,15 @@ func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 // addHistograms merges a peer's response into byCommand.
-func addHistograms(all map[string]*stats.LatencyHistogram, response []byte) {
+func addHistograms(byCommand map[string]*stats.LatencyHistogram, response []byte) {
 	var h *stats.LatencyHistogram
 	bucket := int64(-1)
 	reply.Elements(response, func(v reply.Value) {
 		switch {
 		case v.Kind == '$':
-			if h = all[string(v.Bulk)]; h == nil {
+			if h = byCommand[string(v.Bulk)]; h == nil {
 				h = &stats.LatencyHistogram{}
-				all[string(v.Bulk)] = h
+				byCommand[string(v.Bulk)] = h
 			}
 			bucket = -1
 		case bucket < 0:

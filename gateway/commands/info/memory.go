@@ -113,30 +113,30 @@ func memoryDoctor(s *session.Session, r *session.LocalCall) {
 	used, resident, limit := s.Server.UsedMemory(), process.Sample().resident, s.Server.Limits.Load().MaxMemory
 	peak := samples.Peak(used)
 	unread, unsent := samples.Buffers()
-	var found []string
+	var problems []string
 	if float64(peak) > doctorMaxRatio*float64(used) {
-		found = append(found, "Peak memory: "+humanBytes(peak)+" at its highest, and "+humanBytes(used)+
+		problems = append(problems, "Peak memory: "+humanBytes(peak)+" at its highest, and "+humanBytes(used)+
 			" now. Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it "+
 			"immediately.")
 	}
 	if float64(resident-runtimeResidentBytes) > doctorMaxRatio*float64(used) {
-		found = append(found, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+
+		problems = append(problems, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+
 			humanBytes(used)+" is in use. Run MEMORY PURGE to return free memory to the system.")
 	}
 	if max(unread, unsent) > doctorMaxClientBuffer {
-		found = append(found, "Client buffers: one client has "+humanBytes(max(unread, unsent))+
+		problems = append(problems, "Client buffers: one client has "+humanBytes(max(unread, unsent))+
 			" of unread input or unsent output. Run CLIENT LIST to identify it.")
 	}
 	if counted := s.Server.Env.Memory.Used(); limit > 0 && counted > limit/10*9 {
-		found = append(found, "Limit: data uses "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
+		problems = append(problems, "Limit: data uses "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
 			". Above the limit, keys are evicted or writes are rejected, depending on maxmemory-policy.")
 	}
 	text := "No memory problems were found on this node.\n"
 	switch {
 	case used < doctorMinMemory:
 		text = "This node is empty or uses very little memory, so no diagnosis is possible.\n"
-	case len(found) > 0:
-		text = "Memory problems found on this node:\n\n * " + strings.Join(found, "\n * ") + "\n"
+	case len(problems) > 0:
+		text = "Memory problems found on this node:\n\n * " + strings.Join(problems, "\n * ") + "\n"
 	}
 	r.Out.Verbatim("txt", []byte(text))
 }
@@ -165,14 +165,14 @@ func memoryPurge(s *session.Session, r *session.LocalCall) {
 		r.Out.OK()
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		r.Async(s, func(done func(any)) {
 			go func() {
 				godebug.FreeOSMemory()
 				done(nil)
 			}()
 		}, func(r *session.LocalCall, _ any) {
-			if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 				r.Out.Error(handler.ErrUnresponsive(unresponsive, "its free memory may not have been released"))
 				return
 			}

@@ -45,7 +45,7 @@ var slowlogGetSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Optional: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Shows the client's address and name."},
+		{Since: "4.0.0", Description: "Shows the client's address and name."},
 	},
 }
 
@@ -205,12 +205,12 @@ func parseSlowlogEntries(response []byte) (list []stats.SlowCommand) {
 }
 
 func slowlogLen(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
 		}
-		r.Out.Int(int64(s.Server.Metrics.SlowLog.Len()) + a.Sum())
+		r.Out.Int(int64(s.Server.Metrics.SlowLog.Len()) + replies.Sum())
 	})
 }
 
@@ -219,9 +219,9 @@ func slowlogLenForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 func slowlogReset(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		s.Server.Metrics.SlowLog.Reset()
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log may not have been reset"))
 			return
 		}

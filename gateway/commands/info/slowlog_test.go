@@ -13,8 +13,8 @@ func slowEntry(args string) string {
 }
 
 func TestSlowlogShowsArgs(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	c.Expect("CLIENT SETNAME me", "+OK")
 	c.Expect("CONFIG SET slowlog-log-slower-than 0", "+OK")
 	c.Expect("SLOWLOG RESET", "+OK")
@@ -38,8 +38,8 @@ func TestSlowlogShowsArgs(t *testing.T) {
 
 // A blocking command is logged when it completes, and its duration excludes the time spent blocked.
 func TestSlowlogExcludesBlockedTime(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	c.Expect("CLIENT SETNAME me", "+OK")
 	c.Expect("CONFIG SET slowlog-log-slower-than 0", "+OK")
 	c.Expect("SLOWLOG RESET", "+OK")
@@ -49,8 +49,8 @@ func TestSlowlogExcludesBlockedTime(t *testing.T) {
 
 // LATENCY HISTOGRAM measures each call from its start until its reply, excluding the time spent blocked.
 func TestLatencyHistogram(t *testing.T) {
-	g := servertest.Start(t)
-	c := servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
 	c.Expect("CONFIG RESETSTAT", "+OK")
 	c.Match("LATENCY HISTOGRAM", `^\["config\|resetstat" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
 	c.Expect("SET k v", "+OK")

@@ -45,16 +45,16 @@ func troupeStats(s *session.Session, r *session.LocalCall) {
 			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		local, err := json.Marshal(NodeStats(s.Server, r.Args))
-		all := []json.RawMessage{local}
-		a.Each(func(_ topology.MemberNumber, v reply.Value) {
+		nodes := []json.RawMessage{local}
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 			if !v.IsError() {
-				all = append(all, v.Bulk)
+				nodes = append(nodes, v.Bulk)
 			}
 		})
-		text, errAll := json.Marshal(all)
-		if err != nil || errAll != nil {
+		text, errNodes := json.Marshal(nodes)
+		if err != nil || errNodes != nil {
 			r.Out.Error(reply.ErrInternal)
 			return
 		}
@@ -74,25 +74,25 @@ func troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 
 // statsRequest holds the parsed arguments of TROUPE STATS.
 type statsRequest struct {
-	resolution           int   // index into stats.Resolutions
-	since, until         int64 // Unix times; until applies only to hot keys
-	commands, log, names bool
+	resolution              int   // index into stats.Resolutions
+	since, until            int64 // Unix times; until applies only to hot keys
+	commands, log, patterns bool
 }
 
-func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
-	w.since, ok = num.ParseInt(args[3])
-	w.until = math.MaxInt64
+func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
+	req.since, ok = num.ParseInt(args[3])
+	req.until = math.MaxInt64
 	for i := 4; ok && i < len(args); i++ {
 		switch arg := strings.ToLower(string(args[i])); {
 		case arg == "commands":
-			w.commands = true
+			req.commands = true
 		case arg == "log":
-			w.log = true
+			req.log = true
 		case arg == "patterns":
-			w.names = true
+			req.patterns = true
 		case arg == "until" && i+1 < len(args):
 			i++
-			w.until, ok = num.ParseInt(args[i])
+			req.until, ok = num.ParseInt(args[i])
 		default:
 			ok = false
 		}
@@ -100,42 +100,42 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 	step, _ := num.ParseInt(args[2]) // a parse error yields 0, which matches no resolution
 	for i := range stats.Resolutions {
 		if stats.Resolutions[i].Step == step {
-			w.resolution = i
-			return w, ok
+			req.resolution = i
+			return req, ok
 		}
 	}
-	return w, false
+	return req, false
 }
 
 // NodeStats returns this node's part of the reply to TROUPE STATS with the given arguments.
 func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
-	w, _ := parseStatsRequest(args)
-	d := srv.Env.Topology.Load()
+	req, _ := parseStatsRequest(args)
+	topo := srv.Env.Topology.Load()
 	n := &stats.Node{
-		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number,
+		Number: int(topo.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number,
 		ConsolePort: int(srv.Ports.Console.Load()),
 		Processors:  runtime.NumCPU(), MemoryLimit: configuredMemoryLimit(srv), MachineMemory: process.SystemBytes(),
 		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
-		History: srv.Samples.History.Since(w.resolution, w.since),
+		History: srv.Samples.History.Since(req.resolution, req.since),
 	}
-	if w.log {
-		n.Log = srv.Samples.RecentLog.Since(w.since * 1000)
+	if req.log {
+		n.Log = srv.Samples.RecentLog.Since(req.since * 1000)
 	}
 	if srv.Loading() != "" { // the node has no shards or cluster yet
 		return n
 	}
 	saves := srv.Saver.Status()
 	n.Vitals, n.Jobs = vitals(srv, &saves), backgroundJobs(srv, &saves)
-	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(w.since, w.until)
-	if w.names {
-		found := srv.Samples.Survey.Survey(srv.Env)
-		n.KeySurvey = &found
+	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(req.since, req.until)
+	if req.patterns {
+		survey := srv.Samples.Survey.Survey(srv.Env)
+		n.KeySurvey = &survey
 	}
-	if w.commands {
+	if req.commands {
 		n.Commands = commandStats(srv)
 	}
 	for i, h := range srv.Env.Shards {
-		if d.IsLocal(i) {
+		if topo.IsLocal(i) {
 			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Stats().Keys.Load(),
 				Bytes: h.Stats().Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
 		}
@@ -162,38 +162,38 @@ func vitals(srv *session.Server, saves *session.SaveStatus) stats.Vitals {
 // unreachablePeers maps each peer that this node cannot reach to how long it has been unreachable, in milliseconds.
 // Peers that are down are omitted.
 func unreachablePeers(srv *session.Server) map[int]int64 {
-	d, all := srv.Env.Topology.Load(), map[int]int64{}
-	for i := range d.Members {
-		if m := &d.Members[i]; m.Number != d.Self && m.State != topology.Down && srv.PeerNet != nil {
+	topo, millisByPeer := srv.Env.Topology.Load(), map[int]int64{}
+	for i := range topo.Members {
+		if m := &topo.Members[i]; m.Number != topo.Self && m.State != topology.Down && srv.PeerNet != nil {
 			if ms := srv.PeerNet.UnreachableMillis(m.Number); ms > 0 {
-				all[int(m.Number)] = ms
+				millisByPeer[int(m.Number)] = ms
 			}
 		}
 	}
-	return all
+	return millisByPeer
 }
 
 // backgroundJobs returns the node's long-running tasks. Shard moves are omitted, because the catalog tracks them.
-func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (all []stats.Job) {
-	if c := replicationStats(srv); c.Unsent > 0 {
-		all = append(all, stats.Job{Name: "Full sync", Reason: "Replicating this node's shards so that its keys " +
-			"survive a failure", Unit: "keys", Done: c.Sent, Left: c.Unsent})
+func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (jobs []stats.Job) {
+	if repl := replicationStats(srv); repl.Unsent > 0 {
+		jobs = append(jobs, stats.Job{Name: "Full sync", Reason: "Replicating this node's shards so that its keys " +
+			"survive a failure", Unit: "keys", Done: repl.Sent, Left: repl.Unsent})
 	}
-	if m := srv.Importer.Stats(); m != nil && m.FullSync != nil {
-		all = append(all, *m.FullSync)
+	if importStats := srv.Importer.Stats(); importStats != nil && importStats.FullSync != nil {
+		jobs = append(jobs, *importStats.FullSync)
 	}
 	if !saves.Began.IsZero() {
-		all = append(all, stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client",
+		jobs = append(jobs, stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client",
 			Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
 	}
-	return all
+	return jobs
 }
 
 func commandStats(srv *session.Server) (list []stats.Command) {
 	for _, c := range srv.Metrics.List() {
-		took := c.Latency.Classes()
+		classes := c.Latency.Classes()
 		list = append(list, stats.Command{
-			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: took.Pairs(),
+			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: classes.Pairs(),
 		})
 	}
 	return list
@@ -205,9 +205,9 @@ func memoryVitals(srv *session.Server) stats.MemoryVitals {
 		MaxMemory: srv.Limits.Load().MaxMemory, Policy: srv.Config.Value("maxmemory-policy"),
 		Container: srv.Memory.ContainerLimit, Resident: process.Sample().resident,
 	}
-	d := srv.Env.Topology.Load()
+	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
-		if u := float64(h.Stats().Utilization.Load()) / 1000; d.IsLocal(i) && u > v.ShardUtilization {
+		if u := float64(h.Stats().Utilization.Load()) / 1000; topo.IsLocal(i) && u > v.ShardUtilization {
 			v.FullestShard, v.ShardUtilization = i, u
 		}
 	}

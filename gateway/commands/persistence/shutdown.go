@@ -30,7 +30,7 @@ var shutdownSpec = command.Spec{
 		{Name: "abort", Type: command.ArgPureToken, Token: "ABORT", Since: "7.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `NOW`, `FORCE` and `ABORT`."},
+		{Since: "7.0.0", Description: "Takes `NOW`, `FORCE` and `ABORT`."},
 	},
 }
 
@@ -43,17 +43,17 @@ const (
 // skips the handoff. If the handoff or the save fails, the node keeps running unless FORCE was given.
 func shutdown(s *session.Session, r *session.LocalCall) {
 	var abort bool
-	var o lifecycle.ShutdownOptions
+	var opts lifecycle.ShutdownOptions
 	for i := 1; i < len(r.Args); i++ {
 		switch {
 		case handler.ArgIs(r, i, "nosave"):
-			o.NoSave = true
+			opts.NoSave = true
 		case handler.ArgIs(r, i, "save"):
-			o.Save = true
+			opts.Save = true
 		case handler.ArgIs(r, i, "now"):
-			o.Now = true
+			opts.Now = true
 		case handler.ArgIs(r, i, "force"):
-			o.Force, o.IgnoreSaveError = true, true
+			opts.Force, opts.IgnoreSaveError = true, true
 		case handler.ArgIs(r, i, "abort"):
 			abort = true
 		default:
@@ -62,15 +62,15 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	switch {
-	case abort && o != (lifecycle.ShutdownOptions{}), o.Save && o.NoSave:
+	case abort && opts != (lifecycle.ShutdownOptions{}), opts.Save && opts.NoSave:
 		r.Out.Error(reply.ErrSyntax)
 	case abort:
 		abortShutdown(s)
-	case !o.NoSave && s.Server.Env.ScriptTracker.Busy():
+	case !opts.NoSave && s.Server.Env.ScriptTracker.Busy():
 		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
 	default:
 		respond := s.Postpone()
-		s.Server.Shutdown.Begin(o, func(reason reply.Error) {
+		s.Server.Shutdown.Begin(opts, func(reason reply.Error) {
 			respond(func(w *reply.Writer) { w.Error(reason) })
 		})
 	}

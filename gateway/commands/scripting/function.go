@@ -61,22 +61,22 @@ func VisibleFunctions(s *session.Session, r *session.LocalCall) *script.Function
 }
 
 func functionDump(s *session.Session, r *session.LocalCall) {
-	r.Out.Bulk(rdb.LibrariesPayload(VisibleFunctions(s, r).Codes()))
+	r.Out.Bulk(rdb.LibrariesPayload(VisibleFunctions(s, r).Sources()))
 }
 
 func functionList(s *session.Session, r *session.LocalCall) {
-	var code, named bool
+	var withCode, hasPattern bool
 	libraries := slices.Clone(VisibleFunctions(s, r).Libraries)
 	for i := 2; i < len(r.Args); i++ {
 		switch {
-		case !code && handler.ArgIs(r, i, "withcode"):
-			code = true
-		case !named && handler.ArgIs(r, i, "libraryname"):
+		case !withCode && handler.ArgIs(r, i, "withcode"):
+			withCode = true
+		case !hasPattern && handler.ArgIs(r, i, "libraryname"):
 			if i++; i == len(r.Args) {
 				r.Out.Error("ERR library name argument was not given")
 				return
 			}
-			named = true
+			hasPattern = true
 			if glob.TooComplex(r.Args[i]) {
 				r.Out.Error(reply.ErrPatternTooComplex)
 				return
@@ -91,12 +91,12 @@ func functionList(s *session.Session, r *session.LocalCall) {
 	}
 	r.Out.Array(len(libraries))
 	for _, l := range libraries {
-		writeLibrary(r.Out, l, code)
+		writeLibrary(r.Out, l, withCode)
 	}
 }
 
-func writeLibrary(w *reply.Writer, l *script.Library, code bool) {
-	if code {
+func writeLibrary(w *reply.Writer, l *script.Library, withCode bool) {
+	if withCode {
 		w.Map(4)
 	} else {
 		w.Map(3)
@@ -117,7 +117,7 @@ func writeLibrary(w *reply.Writer, l *script.Library, code bool) {
 			w.Simple(name)
 		}
 	}
-	if code {
+	if withCode {
 		handler.WriteStrings(w, "library_code", l.Code)
 	}
 }
@@ -128,14 +128,14 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(busy.BusyError())
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		call, millis := s.Server.Env.ScriptTracker.Function()
-		for _, t := range a {
-			if other, otherMillis := readFunctionCall(t.Reply); other != nil && otherMillis >= millis {
+		for _, peerReply := range replies {
+			if other, otherMillis := readFunctionCall(peerReply.Reply); other != nil && otherMillis >= millis {
 				call, millis = other, otherMillis
 			}
 		}
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && call == nil {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" && call == nil {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "it may be running a function"))
 			return
 		}

@@ -152,13 +152,13 @@ func functionFlush(s *session.Session, r *session.LocalCall) {
 }
 
 func functionRestore(s *session.Session, r *session.LocalCall) {
-	given := len(r.Args) == 4
-	flush, replace := given && handler.ArgIs(r, 3, "flush"), given && handler.ArgIs(r, 3, "replace")
+	hasPolicy := len(r.Args) == 4
+	flush, replace := hasPolicy && handler.ArgIs(r, 3, "flush"), hasPolicy && handler.ArgIs(r, 3, "replace")
 	switch {
 	case len(r.Args) > 4:
 		r.Out.Error(handler.ErrBadSubcommand("FUNCTION", r.Args[1]))
 		return
-	case given && !flush && !replace && !handler.ArgIs(r, 3, "append"):
+	case hasPolicy && !flush && !replace && !handler.ArgIs(r, 3, "append"):
 		r.Out.Error(errRestorePolicy)
 		return
 	}
@@ -193,14 +193,14 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 	}
 	// Wait for an unresponsive node until its lease has expired. It cannot renew the lease until it has applied the
 	// change.
-	allApplied := func(a session.PeerReplies) bool {
+	allApplied := func(replies session.PeerReplies) bool {
 		applied := 0
-		a.Each(func(_ topology.MemberNumber, v reply.Value) {
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 			if uint64(v.Int) >= version {
 				applied++
 			}
 		})
-		return applied == len(a)
+		return applied == len(replies)
 	}
 	handler.RunCatalogOp(s, r, handler.CatalogTimeout, swap, func(r *session.LocalCall, err error) {
 		switch {
@@ -222,7 +222,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		}
 		current := srv.Env.Scripts.Functions()
 		next, err := edit(current)
-		if err != nil || slices.Equal(current.Codes(), next.Codes()) {
+		if err != nil || slices.Equal(current.Sources(), next.Sources()) {
 			return current.Version, err
 		}
 		// The limit is enforced even without a catalog, so that the node can load its own snapshot.

@@ -23,21 +23,21 @@ import (
 const scriptStoreTimeout = 3 * time.Second
 
 func scriptExists(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		found := make([]bool, len(r.Args)-2)
 		for i, sha := range r.Args[2:] {
 			found[i] = s.Server.HasScript(sha)
 		}
-		for _, t := range a {
+		for _, peerReply := range replies {
 			i := 0
-			if t.Reply != nil {
-				reply.Elements(t.Reply, func(v reply.Value) {
+			if peerReply.Reply != nil {
+				reply.Elements(peerReply.Reply, func(v reply.Value) {
 					found[i] = found[i] || v.Int != 0
 					i++
 				})
 			}
 		}
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && slices.Contains(found, false) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" && slices.Contains(found, false) {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache could not be checked"))
 			return
 		}
@@ -69,14 +69,14 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errScriptFlushOption)
 		return
 	}
-	lib, ok := s.Server.Cluster.(session.ScriptStore)
+	store, ok := s.Server.Cluster.(session.ScriptStore)
 	if !ok || r.Tx != nil {
 		flushScriptCaches(s, r, 0)
 		return
 	}
 	var epoch uint64
 	flush := func(ctx context.Context) (err error) {
-		epoch, err = lib.FlushScripts(ctx)
+		epoch, err = store.FlushScripts(ctx)
 		return err
 	}
 	handler.RunCatalogOp(s, r, handler.CatalogTimeout, flush, func(r *session.LocalCall, err error) {
@@ -98,14 +98,14 @@ func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 		return
 	}
 	topo := s.Server.Env.Topology
-	flushed := func(a session.PeerReplies) bool {
-		all := topo.Load().Epoch >= epoch
-		a.Each(func(_ topology.MemberNumber, v reply.Value) { all = all && uint64(v.Int) >= epoch })
-		return all
+	flushed := func(replies session.PeerReplies) bool {
+		caughtUp := topo.Load().Epoch >= epoch
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) { caughtUp = caughtUp && uint64(v.Int) >= epoch })
+		return caughtUp
 	}
-	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, replies session.PeerReplies) {
 		s.Server.Env.Scripts.Flush()
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache may not have been flushed"))
 			return
 		}
@@ -165,17 +165,17 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 	sendToPeers := func(r *session.LocalCall) {
 		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
 	}
-	lib, ok := s.Server.Cluster.(session.ScriptStore)
+	store, ok := s.Server.Cluster.(session.ScriptStore)
 	if !ok || r.Tx != nil {
 		sendToPeers(r)
 		return
 	}
-	if _, stored := lib.Script(loaded.sha); stored {
+	if _, stored := store.Script(loaded.sha); stored {
 		sendToPeers(r)
 		return
 	}
 	body := bytes.Clone(r.Args[2])
-	load := func(ctx context.Context) error { return lib.LoadScript(ctx, body) }
+	load := func(ctx context.Context) error { return store.LoadScript(ctx, body) }
 	handler.RunCatalogOp(s, r, scriptStoreTimeout, load, func(r *session.LocalCall, err error) {
 		if now := time.Now().Unix() / 60; err != nil && lastWarningMinute.Swap(now) != now {
 			slog.Warn("script not stored in the catalog; it will be lost once all current nodes have restarted",

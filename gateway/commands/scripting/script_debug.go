@@ -100,16 +100,16 @@ var errDebuggerDisconnected = errors.New("ERR the client has disconnected")
 
 // run executes the script of an EVAL command and sends its result to the client.
 func (d *debugger) run(eval *saga.Call) {
-	c, out := &d.calls, eval.Out
-	c.req = script.Request{Body: eval.Args[1], Caller: c, Kill: &d.disconnected}
-	if reason := saga.ParseScriptArgs(&c.req, eval.Cmd, eval.Args); reason != "" {
+	executor, out := &d.calls, eval.Out
+	executor.req = script.Request{Body: eval.Args[1], Caller: executor, Kill: &d.disconnected}
+	if reason := saga.ParseScriptArgs(&executor.req, eval.Cmd, eval.Args); reason != "" {
 		out.Error(reason)
-	} else if err := c.finish(c.env.Scripts.Debug(&c.req, d, &c.log, out)); err != nil {
+	} else if err := executor.finish(executor.env.Scripts.Debug(&executor.req, d, &executor.log, out)); err != nil {
 		out.Buf = out.Buf[:0]
 		out.Error(reply.Error(err.Error()))
 	}
 	if d.request.done != nil {
-		d.request.done(debugReply{append(c.log.Drain(), "<endsession>"), out})
+		d.request.done(debugReply{append(executor.log.Drain(), "<endsession>"), out})
 	}
 }
 

@@ -78,91 +78,91 @@ type debuggedSaga struct {
 }
 
 // Call implements script.Caller.
-func (c *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
-	call, wasDiverged := &debuggedCall{args: argbuf.Clone(args), out: reply.Writer{Proto: w.Proto}}, c.diverged
-	if !c.sendToSaga(call) {
-		panic(script.Abort{Reason: c.takeSagaError()})
+func (e *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
+	call, wasDiverged := &debuggedCall{args: argbuf.Clone(args), out: reply.Writer{Proto: w.Proto}}, e.diverged
+	if !e.sendToSaga(call) {
+		panic(script.Abort{Reason: e.takeSagaError()})
 	}
-	if c.diverged && !wasDiverged {
-		c.log.Add(hintRepeated)
+	if e.diverged && !wasDiverged {
+		e.log.Add(hintRepeated)
 	}
-	if w.Raw(call.out.Buf); c.bytes > maxDebuggedBytes {
+	if w.Raw(call.out.Buf); e.bytes > maxDebuggedBytes {
 		panic(script.Abort{Reason: errors.New(string(errDebugHistoryFull))})
 	}
 }
 
 // CheckACL implements script.ACLChecker.
-func (c *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
-	return saga.Allows(c.env.Table, c.user, args, new([]command.KeyPos))
+func (e *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
+	return saga.Allows(e.env.Table, e.user, args, new([]command.KeyPos))
 }
 
 // sendToSaga passes the next command to the saga, or nil to end it, and waits for the result. It starts a saga if none
 // is running, and returns false if the saga has ended.
-func (c *debugExecutor) sendToSaga(call *debuggedCall) bool {
-	if c.next = call; c.saga != nil {
-		c.saga.proceed <- struct{}{}
-		return <-c.saga.served
+func (e *debugExecutor) sendToSaga(call *debuggedCall) bool {
+	if e.next = call; e.saga != nil {
+		e.saga.proceed <- struct{}{}
+		return <-e.saga.served
 	}
 	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
-	c.saga = s
-	c.request.submit(&saga.Call{Cmd: c.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out},
+	e.saga = s
+	e.request.submit(&saga.Call{Cmd: e.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: e.db, Out: &s.out},
 		func() { s.served <- false })
 	return <-s.served
 }
 
 // takeSagaError clears the finished saga and returns the error that prevented it from committing, or nil.
-func (c *debugExecutor) takeSagaError() error {
-	v, _ := reply.Parse(c.saga.out.Buf)
-	switch c.saga = nil; {
+func (e *debugExecutor) takeSagaError() error {
+	v, _ := reply.Parse(e.saga.out.Buf)
+	switch e.saga = nil; {
 	case !v.IsError():
 		return nil
-	case c.syncMode && c.diverged:
+	case e.syncMode && e.diverged:
 		return errors.New(string(errDebugDiverged))
 	}
 	return errors.New(string(v.Bulk))
 }
 
 // undo rolls back the running saga, if there is one.
-func (c *debugExecutor) undo() {
-	if c.saga != nil {
-		c.sendToSaga(nil)
-		c.saga = nil
+func (e *debugExecutor) undo() {
+	if e.saga != nil {
+		e.sendToSaga(nil)
+		e.saga = nil
 	}
 }
 
 // finish ends the saga after the script has returned. aborted is non-nil if the script was aborted. finish returns the
 // cause of the abort, or the error that prevented a required commit.
-func (c *debugExecutor) finish(aborted error) error {
-	if c.commit = aborted == nil && c.syncMode && !c.disconnected.Load(); !c.commit || c.saga == nil {
-		c.undo()
+func (e *debugExecutor) finish(aborted error) error {
+	if e.commit = aborted == nil && e.syncMode && !e.disconnected.Load(); !e.commit || e.saga == nil {
+		e.undo()
 		return errors.Unwrap(aborted)
 	}
-	c.sendToSaga(nil)
-	return c.takeSagaError()
+	e.sendToSaga(nil)
+	return e.takeSagaError()
 }
 
 // debugSagaProgram is the saga program of a debugged script. Like any program, it may be interrupted at a step and
 // restarted.
 func debugSagaProgram(t *saga.Tx) {
-	c := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
-	s, proxy := c.saga, saga.NewProxy(t, &c.req)
-	for _, call := range c.history {
+	executor := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
+	s, proxy := executor.saga, saga.NewProxy(t, &executor.req)
+	for _, call := range executor.history {
 		replayed := reply.Writer{Proto: call.out.Proto}
 		proxy.Call(call.args, &replayed)
-		c.diverged = c.diverged || !bytes.Equal(replayed.Buf, call.out.Buf)
+		executor.diverged = executor.diverged || !bytes.Equal(replayed.Buf, call.out.Buf)
 	}
-	for c.next != nil && !(c.syncMode && c.diverged) {
-		call := c.next
+	for executor.next != nil && !(executor.syncMode && executor.diverged) {
+		call := executor.next
 		call.out.Buf = nil
 		proxy.Call(call.args, &call.out)
-		if info, _ := c.env.Table.Resolve(call.args); c.syncMode || info != nil && info.Flags&command.ReadOnly == 0 {
-			c.history = append(c.history, *call)
-			c.bytes += call.size()
+		if info, _ := executor.env.Table.Resolve(call.args); executor.syncMode || info != nil && info.Flags&command.ReadOnly == 0 {
+			executor.history = append(executor.history, *call)
+			executor.bytes += call.size()
 		}
 		s.served <- true
 		<-s.proceed
 	}
-	if t.Out.OK(); !c.commit || c.diverged {
+	if t.Out.OK(); !executor.commit || executor.diverged {
 		proxy.Undo()
 	}
 }

@@ -20,15 +20,15 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 		k.killLocal(s, r)
 		return
 	}
-	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, a session.PeerReplies) {
+	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, replies session.PeerReplies) {
 		local := s.Server.Env.ScriptTracker.KillSlow(k.kind)
 		running, slow, killed, oldest, oldestNode :=
 			local.Running, local.Slow, local.Killed, local.Oldest, topology.MemberNumber(0)
-		for _, t := range a {
-			remote := parseKillResult(t.Reply)
+		for _, peerReply := range replies {
+			remote := parseKillResult(peerReply.Reply)
 			running, slow, killed = running+remote.running, slow+remote.slow, killed+remote.killed
 			if remote.running > 0 && (oldest == 0 || remote.oldest < oldest) {
-				oldest, oldestNode = remote.oldest, t.From
+				oldest, oldestNode = remote.oldest, peerReply.From
 			}
 		}
 		switch {
@@ -36,16 +36,16 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 			k.killLocal(s, r)
 		case running > 0 && slow == 0:
 			r.QueryNodes(s, []topology.MemberNumber{oldestNode}, [][]byte{killOldest},
-				func(r *session.LocalCall, a session.PeerReplies) {
-					if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+				func(r *session.LocalCall, replies session.PeerReplies) {
+					if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 						r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script may still be running"))
 						return
 					}
-					remote := parseKillResult(a[0].Reply)
+					remote := parseKillResult(replies[0].Reply)
 					k.writeReply(s, r, remote.running, remote.killed)
 				})
-		case running == 0 && s.Server.Unresponsive(a) != "":
-			r.Out.Error(handler.ErrUnresponsive(s.Server.Unresponsive(a), "it may be running a script"))
+		case running == 0 && s.Server.Unresponsive(replies) != "":
+			r.Out.Error(handler.ErrUnresponsive(s.Server.Unresponsive(replies), "it may be running a script"))
 		default:
 			k.writeReply(s, r, running, killed)
 		}
@@ -89,15 +89,15 @@ func parseKillResult(b []byte) (k killResult) {
 }
 
 func (k scriptKiller) forPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
-	var found killResult
+	var result killResult
 	if len(args) == 1 && handler.EqualFold(args[0], string(killOldest)) {
-		found.running, found.killed = srv.Env.ScriptTracker.Kill(k.kind)
+		result.running, result.killed = srv.Env.ScriptTracker.Kill(k.kind)
 	} else {
 		local := srv.Env.ScriptTracker.KillSlow(k.kind)
-		found = killResult{local.Running, local.Slow, local.Killed, local.Oldest}
+		result = killResult{local.Running, local.Slow, local.Killed, local.Oldest}
 	}
 	w.Array(4)
-	for _, n := range []int64{int64(found.running), int64(found.slow), int64(found.killed), found.oldest} {
+	for _, n := range []int64{int64(result.running), int64(result.slow), int64(result.killed), result.oldest} {
 		w.Int(n)
 	}
 }

@@ -24,7 +24,7 @@ const (
 func oneShard(c *server.Config) { c.Shards, c.Loops = 1, 1 }
 
 // awaitReply repeats a command until its reply starts with want.
-func until(c *servertest.Client, line, want string) {
+func awaitReply(c *servertest.Client, line, want string) {
 	c.T.Helper()
 	for end := time.Now().Add(servertest.Timeout); ; time.Sleep(time.Millisecond) {
 		got := c.Do(line)
@@ -66,45 +66,45 @@ func startUnkillableScript(c *servertest.Client, writer *servertest.Client) {
 
 // An endless script does not block other clients, even with a single event loop and a single shard.
 func TestEndlessScript(t *testing.T) {
-	g := servertest.Start(t, oneShard)
-	script, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t, oneShard)
+	script, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("SCRIPT KILL", notBusy)
 	script.SendArgs("EVAL", endless, "0")
 	other.Expect("SET k v", "+OK")
 	other.Expect("MSET a 1 b 2", "+OK")
 	other.Expect("EVAL return{KEYS[1]} 1 k", `["k"]`)
-	until(other, "SCRIPT KILL", "+OK")
+	awaitReply(other, "SCRIPT KILL", "+OK")
 	expectKilled(script)
 	other.Expect("SCRIPT KILL", notBusy)
 	script.Expect("GET k", `"v"`)
 
 	script.SendArgs("EVAL", "while true do pcall(function() while true do redis.call('get', 'k') end end) end", "0")
-	until(other, "SCRIPT KILL", "+OK")
+	awaitReply(other, "SCRIPT KILL", "+OK")
 	expectKilled(script)
 }
 
 func TestKillScriptOfDisconnectedClient(t *testing.T) {
-	g := servertest.Start(t, oneShard)
-	gone, killed, other := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
-	gone.SendArgs("EVAL", endless, "0")
-	gone.Conn.Close()
-	until(other, "SCRIPT KILL", "+OK")
-	until(other, "SCRIPT KILL", notBusy)
+	node := servertest.Start(t, oneShard)
+	disconnected, killed, other := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
+	disconnected.SendArgs("EVAL", endless, "0")
+	disconnected.Conn.Close()
+	awaitReply(other, "SCRIPT KILL", "+OK")
+	awaitReply(other, "SCRIPT KILL", notBusy)
 	id := killed.Do("CLIENT ID")
 	killed.SendArgs("EVAL", endless, "0")
 	other.Expect("CLIENT KILL ID "+id[1:], ":1")
-	until(other, "SCRIPT KILL", "+OK")
-	until(other, "SCRIPT KILL", notBusy)
+	awaitReply(other, "SCRIPT KILL", "+OK")
+	awaitReply(other, "SCRIPT KILL", notBusy)
 }
 
 func TestBusyReplies(t *testing.T) {
-	g := servertest.Start(t)
-	script, other, queued := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	script, other, queued := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("CONFIG SET lua-time-limit 1", "+OK")
 	queued.Expect("MULTI", "+OK")
 	queued.Expect("SET k v", "+QUEUED")
 	script.SendArgs("EVAL", endless, "0")
-	until(other, "PING", busy)
+	awaitReply(other, "PING", busy)
 	other.Expect("GET k", busy)
 	other.Expect("EVAL return 0", busy)
 	other.Expect("SCRIPT EXISTS x", busy)
@@ -122,28 +122,28 @@ func TestBusyReplies(t *testing.T) {
 
 // SCRIPT KILL kills the scripts of all clients, except for scripts that have written.
 func TestKillManyScripts(t *testing.T) {
-	g := servertest.Start(t)
-	a, b, writer, other := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	replies, b, writer, other := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("CONFIG SET busy-reply-threshold 1", "+OK")
-	for _, c := range []*servertest.Client{a, b} {
+	for _, c := range []*servertest.Client{replies, b} {
 		c.SendArgs("EVAL", endless, "0")
 	}
-	both := make(chan struct{}, 2)
-	for _, c := range []*servertest.Client{a, b} {
+	killed := make(chan struct{}, 2)
+	for _, c := range []*servertest.Client{replies, b} {
 		go func() {
 			expectKilled(c)
-			both <- struct{}{}
+			killed <- struct{}{}
 		}()
 	}
 	for ended := 0; ended < 2; { // one script may start slightly later
 		other.Do("SCRIPT KILL")
 		select {
-		case <-both:
+		case <-killed:
 			ended++
 		case <-time.After(time.Millisecond):
 		}
 	}
-	until(other, "SCRIPT KILL", notBusy)
+	awaitReply(other, "SCRIPT KILL", notBusy)
 	other.Expect("CONFIG SET busy-reply-threshold 0", "+OK")
 	startUnkillableScript(other, writer)
 	other.Expect("SET y 1", "+OK")
@@ -151,12 +151,12 @@ func TestKillManyScripts(t *testing.T) {
 
 // Stopping a node kills all of its scripts, including those that have written.
 func TestStopEndsScripts(t *testing.T) {
-	g := servertest.Start(t)
-	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	node := servertest.Start(t)
+	c, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	startUnkillableScript(other, c)
-	g.Coordinator.Env.ScriptTracker.KillAll()
+	node.Coordinator.Env.ScriptTracker.KillAll()
 	expectKilled(c)
-	if n, _ := g.Coordinator.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
+	if n, _ := node.Coordinator.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
 		t.Errorf("%d scripts are still running", n)
 	}
 }
@@ -200,8 +200,8 @@ func nodeWithPanickingCommand(t *testing.T) *server.Node {
 }
 
 func TestPanicFailsOnlyOneCommand(t *testing.T) {
-	g := nodeWithPanickingCommand(t)
-	c := servertest.Dial(t, g)
+	node := nodeWithPanickingCommand(t)
+	c := servertest.Dial(t, node)
 	for _, line := range []string{"SET k 1", "STUMBLE", "GET k", "STUMBLE", "PING"} {
 		c.Send(line)
 	}
@@ -223,7 +223,7 @@ func TestPanicFailsOnlyOneCommand(t *testing.T) {
 	if got := c.Read(); !strings.HasPrefix(got, internal) {
 		t.Errorf("in a script that runs by messages: got %s", got)
 	}
-	if n := g.Server.Stats.Recovered.Load(); n != 5 {
+	if n := node.Server.Stats.RecoveredPanics.Load(); n != 5 {
 		t.Errorf("counted %d panics, want 5", n)
 	}
 }

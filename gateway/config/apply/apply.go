@@ -95,8 +95,8 @@ func (a *applier) Apply(s *config.Snapshot) {
 	env.Memory.SetLimit(s.Engine.MaxMemory)
 	env.Memory.SetLatencyHook(nil)
 	if threshold, l := s.Limits.Slow.SpikeMillis, &srv.Metrics.Latency; threshold > 0 {
-		env.Memory.SetLatencyHook(func(all, longest time.Duration) {
-			l.Record(stats.EvictionCycleEvent, all, threshold)
+		env.Memory.SetLatencyHook(func(total, longest time.Duration) {
+			l.Record(stats.EvictionCycleEvent, total, threshold)
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}

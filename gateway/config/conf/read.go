@@ -72,11 +72,11 @@ func parseLine(line string) (d Directive, err error) {
 	if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 		return d, nil
 	}
-	all, ok := argbuf.Split(line)
+	fields, ok := argbuf.Split(line)
 	if !ok {
 		return d, errors.New("unbalanced quotes")
 	}
-	return Directive{Name: strings.ToLower(all[0]), Args: all[1:]}, nil
+	return Directive{Name: strings.ToLower(fields[0]), Args: fields[1:]}, nil
 }
 
 func (r *reader) read(path, text string) error {

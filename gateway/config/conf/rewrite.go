@@ -31,20 +31,20 @@ func Rewrite(path string, changes []Change) (string, error) {
 }
 
 func (c Change) apply(old []string) (lines []string) {
-	at, includes := -1, false
+	insertAt, includes := -1, false
 	for _, line := range old {
 		switch d, _ := parseLine(line); { // a line that cannot be parsed is preserved
 		case d.Name == c.Name, d.Name == c.Alias && c.Alias != "":
-			at = len(lines)
+			insertAt = len(lines)
 			continue
 		case d.Name == "include":
-			at, includes = -1, true
+			insertAt, includes = -1, true
 		}
 		lines = append(lines, line)
 	}
 	var added []string
-	if at < 0 {
-		if at = len(lines); !slices.Contains(lines, rewriteMarker+"\n") {
+	if insertAt < 0 {
+		if insertAt = len(lines); !slices.Contains(lines, rewriteMarker+"\n") {
 			added = append(added, rewriteMarker+"\n")
 		}
 	}
@@ -55,7 +55,7 @@ func (c Change) apply(old []string) (lines []string) {
 	for _, args := range c.Lines {
 		added = append(added, formatLine(c.Name, args))
 	}
-	return slices.Insert(lines, at, added...)
+	return slices.Insert(lines, insertAt, added...)
 }
 
 func formatLine(name string, args []string) string {
@@ -67,13 +67,13 @@ func formatLine(name string, args []string) string {
 }
 
 // quote quotes an argument, if necessary, so that parseLine reads it back unchanged.
-func quote(word string) string {
-	if word != "" &&
-		!strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\'' }) {
-		return word
+func quote(arg string) string {
+	if arg != "" &&
+		!strings.ContainsFunc(arg, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\'' }) {
+		return arg
 	}
 	out := []byte{'"'}
-	for _, c := range []byte(word) {
+	for _, c := range []byte(arg) {
 		switch {
 		case c == '"', c == '\\':
 			out = append(out, '\\', c)

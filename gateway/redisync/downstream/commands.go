@@ -61,7 +61,7 @@ var replconfSpec = command.Spec{
 }
 
 // noReplicationID is the replication ID sent by a downstream server that has never synced.
-const noStream = "?"
+const noReplicationID = "?"
 
 const (
 	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported; use `troupe import switch` to make the cluster " +
@@ -72,43 +72,43 @@ const (
 func exporterOf(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
 
 // psync implements PSYNC and SYNC. The connection receives no further replies.
-func psync(s *session.Session, r *session.LocalCall) {
-	id, next, ok, acks := noStream, int64(0), true, len(r.Args) > 1
+func psync(s *session.Session, call *session.LocalCall) {
+	id, next, ok, acks := noReplicationID, int64(0), true, len(call.Args) > 1
 	if acks {
-		id = string(r.Args[1])
-		next, ok = num.ParseInt(r.Args[2])
+		id = string(call.Args[1])
+		next, ok = num.ParseInt(call.Args[2])
 	}
 	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Upstream; {
 	case link.Role != session.RoleClient:
 	case !ok:
-		r.Out.Error(reply.ErrNotInteger)
-	case len(r.Args) > 3 && engine.IsKeyword(r.Args[3], "FAILOVER"):
-		r.Out.Error(s.Server.Suggest(errFailover))
+		call.Out.Error(reply.ErrNotInteger)
+	case len(call.Args) > 3 && engine.IsKeyword(call.Args[3], "FAILOVER"):
+		call.Out.Error(s.Server.Suggest(errFailover))
 	case master != nil && master.EffectiveState(s.Server) != session.UpstreamUp:
-		r.Out.Error(errNoMaster)
+		call.Out.Error(errNoMaster)
 	default:
-		to, resumes := exporterOf(s).register(s, acks, id, next-1)
+		f, resumes := exporterOf(s).register(s, acks, id, next-1)
 		switch {
 		case resumes:
-			r.Out.Simple("CONTINUE")
-		case acks && to.stream == nil:
-			r.Out.Simple("FULLRESYNC " + newID() + " 0")
+			call.Out.Simple("CONTINUE")
+		case acks && f.stream == nil:
+			call.Out.Simple("FULLRESYNC " + newID() + " 0")
 		case acks:
-			r.Out.Simple("FULLRESYNC " + to.stream.id + " 0")
+			call.Out.Simple("FULLRESYNC " + f.stream.id + " 0")
 		}
 		s.Replies.ProtectOutput()
 		s.Replies.Mode = session.ReplyOff
-		exporterOf(s).spawn(func() { to.serve(resumes, next-1) })
+		exporterOf(s).spawn(func() { f.serve(resumes, next-1) })
 	}
 }
 
-func replconf(s *session.Session, r *session.LocalCall) {
-	if len(r.Args)%2 == 0 {
-		r.Out.Error(reply.ErrSyntax)
+func replconf(s *session.Session, call *session.LocalCall) {
+	if len(call.Args)%2 == 0 {
+		call.Out.Error(reply.ErrSyntax)
 		return
 	}
 	link := s.LinkCopy()
-	for pair := range slices.Chunk(r.Args[1:], 2) {
+	for pair := range slices.Chunk(call.Args[1:], 2) {
 		switch {
 		case engine.IsKeyword(pair[0], "ACK"): // ACK has no reply
 			exporterOf(s).acknowledge(s, pair[1])
@@ -116,13 +116,13 @@ func replconf(s *session.Session, r *session.LocalCall) {
 		case engine.IsKeyword(pair[0], "GETACK"): // GETACK has no reply
 			return
 		}
-		if why := configure(&link, pair[0], pair[1]); why != "" {
-			r.Out.Error(why)
+		if errReply := configure(&link, pair[0], pair[1]); errReply != "" {
+			call.Out.Error(errReply)
 			return
 		}
 	}
 	s.Link = &link
-	r.Out.OK()
+	call.Out.OK()
 }
 
 // maxHost is the maximum length in bytes of the address that a downstream server announces.
@@ -164,10 +164,10 @@ func configure(link *session.ReplicationLink, option, value []byte) reply.Error 
 
 func (x *Exporter) acknowledge(s *session.Session, text []byte) {
 	x.mu.Lock()
-	r := x.followers[s.ID]
+	f := x.followers[s.ID]
 	x.mu.Unlock()
-	if offset, ok := num.ParseInt(text); ok && r != nil && r.stream != nil {
-		r.lastAck.Store(time.Now().UnixMilli())
-		r.stream.acknowledge(offset, true)
+	if offset, ok := num.ParseInt(text); ok && f != nil && f.stream != nil {
+		f.lastAck.Store(time.Now().UnixMilli())
+		f.stream.acknowledge(offset, true)
 	}
 }

@@ -36,7 +36,7 @@ func TestReplconfOptions(t *testing.T) {
 func TestFullOrPartialSync(t *testing.T) {
 	x := New(&session.Server{}, nil, nil)
 	defer x.Stop()
-	first, resumes := x.register(&session.Session{ID: 1}, true, noStream, -2)
+	first, resumes := x.register(&session.Session{ID: 1}, true, noReplicationID, -2)
 	if resumes || len(first.stream.id) != 40 {
 		t.Fatalf("a new follower got stream %q, resumes = %v", first.stream.id, resumes)
 	}
@@ -57,9 +57,9 @@ func TestFullOrPartialSync(t *testing.T) {
 	} {
 		client := &session.Session{ID: 2}
 		client.Link = &session.ReplicationLink{RDBOnly: tc.rdbOnly}
-		r, resumes := x.register(client, true, tc.id, tc.offset)
-		if resumes != tc.resumes || (r.stream == s) != tc.resumes || (r.stream == nil) != tc.rdbOnly {
-			t.Errorf("%s: resumes = %v with stream %p; the existing one is %p", tc.name, resumes, r.stream, s)
+		f, resumes := x.register(client, true, tc.id, tc.offset)
+		if resumes != tc.resumes || (f.stream == s) != tc.resumes || (f.stream == nil) != tc.rdbOnly {
+			t.Errorf("%s: resumes = %v with stream %p; the existing one is %p", tc.name, resumes, f.stream, s)
 		}
 	}
 }

@@ -58,25 +58,25 @@ func (x *Exporter) spawn(f func()) (ok bool) {
 }
 
 // streamingFollowers returns the followers that have a stream, oldest first.
-func (x *Exporter) streamingFollowers() (all []*follower) {
+func (x *Exporter) streamingFollowers() (followers []*follower) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(x.followers)) {
-		if r := x.followers[id]; r.stream != nil {
-			all = append(all, r)
+		if f := x.followers[id]; f.stream != nil {
+			followers = append(followers, f)
 		}
 	}
-	return all
+	return followers
 }
 
 // Status implements session.Downstreams.
-func (x *Exporter) Status() (all []session.DownstreamStatus, counts session.SyncCounts) {
-	for _, r := range x.streamingFollowers() {
-		all = append(all, r.status())
+func (x *Exporter) Status() (statuses []session.DownstreamStatus, counts session.SyncCounts) {
+	for _, f := range x.streamingFollowers() {
+		statuses = append(statuses, f.status())
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return all, x.counts
+	return statuses, x.counts
 }
 
 // BufferedBytes implements session.Downstreams.
@@ -95,9 +95,9 @@ func (x *Exporter) BufferedBytes() (n int64) {
 // Acknowledged implements session.Downstreams.
 func (x *Exporter) Acknowledged() (count func() int) {
 	var checks []func() bool
-	for _, r := range x.streamingFollowers() {
-		if r.acks {
-			checks = append(checks, r.stream.requestAck())
+	for _, f := range x.streamingFollowers() {
+		if f.acks {
+			checks = append(checks, f.stream.requestAck())
 		}
 	}
 	return func() (n int) {

@@ -57,15 +57,15 @@ type roundEnd struct {
 }
 
 // pump fills the stream until it ends. functionsVersion is the version of the function libraries in the snapshot.
-func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uint64) error {
-	merger := feed.NewMerger(from.Nodes(), len(srv.Env.Shards))
-	for pause, pinged := minPollInterval, time.Now(); ; time.Sleep(pause) {
+func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsVersion uint64) error {
+	merger := feed.NewMerger(sources.Nodes(), len(srv.Env.Shards))
+	for pause, lastPing := minPollInterval, time.Now(); ; time.Sleep(pause) {
 		s.rounds.Add(1)
-		feeds, err := from.Feeds(s.ctx)
+		feeds, err := sources.Feeds(s.ctx)
 		if err != nil {
 			return err
 		}
-		more, err := merger.Round(feeds)
+		commands, err := merger.Round(feeds)
 		if err != nil {
 			return err
 		}
@@ -74,23 +74,23 @@ func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uin
 		}) {
 			pause = minPollInterval
 		}
-		if now := srv.Env.Scripts.Functions(); now.Version > functions {
-			functions = now.Version
-			more = feed.AppendCommand(more, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(now.Codes()),
+		if current := srv.Env.Scripts.Functions(); current.Version > functionsVersion {
+			functionsVersion = current.Version
+			commands = feed.AppendCommand(commands, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(current.Sources()),
 				[]byte("FLUSH"))
 		}
 		l := srv.Limits.Load()
-		if time.Since(pinged) >= l.PingPeriod {
-			more, pinged = feed.AppendCommand(more, "PING"), time.Now()
+		if time.Since(lastPing) >= l.PingPeriod {
+			commands, lastPing = feed.AppendCommand(commands, "PING"), time.Now()
 		}
-		if err := s.add(more, merger.CompletedRounds(), l); err != nil {
+		if err := s.add(commands, merger.CompletedRounds(), l); err != nil {
 			return err
 		}
 	}
 }
 
 // add appends to the stream, which then contains all commits up to the given round.
-func (s *stream) add(more []byte, round uint64, l *session.Limits) error {
+func (s *stream) add(commands []byte, round uint64, l *session.Limits) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.ackedRound
@@ -98,16 +98,16 @@ func (s *stream) add(more []byte, round uint64, l *session.Limits) error {
 		last = s.pendingAcks[n-1].round
 	}
 	if min(s.ackWantedRound, round) > last {
-		s.pendingAcks = append(s.pendingAcks, roundEnd{round, s.acked + int64(len(s.backlog)+len(more))})
-		more = feed.AppendCommand(more, "REPLCONF", []byte("GETACK"), []byte("*"))
+		s.pendingAcks = append(s.pendingAcks, roundEnd{round, s.acked + int64(len(s.backlog)+len(commands))})
+		commands = feed.AppendCommand(commands, "REPLCONF", []byte("GETACK"), []byte("*"))
 	}
 	switch {
-	case int64(len(s.backlog)+len(more)) > cmp.Or(l.Output[session.ClassReplica].Hard, maxBacklog):
+	case int64(len(s.backlog)+len(commands)) > cmp.Or(l.Output[session.ClassReplica].Hard, maxBacklog):
 		return errBacklog
 	case s.reader == nil && time.Since(s.detachedAt) > min(cmp.Or(l.BacklogTTL, maxLinger), maxLinger):
 		return errDisconnected
-	case len(more) > 0:
-		s.backlog = append(s.backlog, more...)
+	case len(commands) > 0:
+		s.backlog = append(s.backlog, commands...)
 		close(s.grown)
 		s.grown = make(chan struct{})
 	}
@@ -155,19 +155,19 @@ func (s *stream) requestAck() (acked func() bool) {
 }
 
 // attach makes f the stream's reader. It cancels the previous reader, whose connection may have failed undetected.
-func (s *stream) attach(r *follower) {
+func (s *stream) attach(f *follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reader != nil {
 		s.reader.cancel(errDisconnected)
 	}
-	s.reader = r
+	s.reader = f
 }
 
-func (s *stream) detach(r *follower) {
+func (s *stream) detach(f *follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reader == r {
+	if s.reader == f {
 		s.reader, s.detachedAt = nil, time.Now()
 	}
 }

@@ -11,9 +11,9 @@ import (
 )
 
 func newFollower(t *testing.T) *follower {
-	r := &follower{}
-	r.ctx, r.cancel = context.WithCancelCause(t.Context())
-	return r
+	f := &follower{}
+	f.ctx, f.cancel = context.WithCancelCause(t.Context())
+	return f
 }
 
 // attachedStream returns an empty stream that has a follower.

@@ -39,8 +39,8 @@ func newApplier(j *job, addr string) (*applier, error) {
 	if err != nil {
 		return nil, err
 	}
-	forget := context.AfterFunc(j.Importer.ctx, func() { c.Close() })
-	return &applier{job: j, conn: c, replies: bufio.NewReader(c), stopAutoClose: forget}, nil
+	stop := context.AfterFunc(j.Importer.ctx, func() { c.Close() })
+	return &applier{job: j, conn: c, replies: bufio.NewReader(c), stopAutoClose: stop}, nil
 }
 
 func (a *applier) close() {
@@ -75,10 +75,10 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 	if err == nil {
 		a.job.updateStatus(func(s *Status) { s.Applied += int64(n) })
 	}
-	var failed fatalError
-	var why reply.Error
-	if errors.As(err, &failed) && errors.As(failed.error, &why) && isGenericError(why) {
-		if strings.Contains(string(why), "DB index is out of range") { // MOVE, COPY or SWAPDB
+	var fatal fatalError
+	var errReply reply.Error
+	if errors.As(err, &fatal) && errors.As(fatal.error, &errReply) && isGenericError(errReply) {
+		if strings.Contains(string(errReply), "DB index is out of range") { // MOVE, COPY or SWAPDB
 			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
 		}
 		return fatalError{fmt.Errorf("%w; it may use an option that is newer than Redis 7.0: %s", err, a.advice())}
@@ -87,8 +87,8 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 }
 
 // isGenericError reports whether an error has the code ERR, as all errors about a command's arguments do.
-func isGenericError(why reply.Error) bool {
-	return strings.HasPrefix(strings.TrimPrefix(string(why), execAbortPrefix), "ERR ")
+func isGenericError(errReply reply.Error) bool {
+	return strings.HasPrefix(strings.TrimPrefix(string(errReply), execAbortPrefix), "ERR ")
 }
 
 const execAbortPrefix = "EXECABORT Transaction discarded because of: "
@@ -110,32 +110,32 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	var writing sync.WaitGroup // write concurrently, because a session stops reading while its replies are unread
 	writing.Go(func() { _, _ = text.WriteTo(a.conn) })
 	defer writing.Wait()
-	each := func(i int) string { return describeCommand(commands, i) }
+	describeEach := func(i int) string { return describeCommand(commands, i) }
 	if !transaction {
-		return a.readReplies(n, each)
+		return a.readReplies(n, describeEach)
 	}
-	all := func(int) string { return "a transaction" }
-	queued := cmp.Or(a.readReplies(1, all), a.readReplies(n, each))
+	describeTxn := func(int) string { return "a transaction" }
+	queueErr := cmp.Or(a.readReplies(1, describeTxn), a.readReplies(n, describeEach))
 	if head, _ := a.replies.Peek(1); string(head) != "*" {
-		return cmp.Or(queued, a.readReplies(1, all))
+		return cmp.Or(queueErr, a.readReplies(1, describeTxn))
 	}
 	_, _ = reply.Read(a.replies, maxReplyText) // the array's header; if this fails, so does the next read
-	return a.readReplies(n, each)
+	return a.readReplies(n, describeEach)
 }
 
 // readReplies reads n replies and returns the first error. describe returns the command that reply i belongs to.
-func (a *applier) readReplies(n int, what func(i int) string) (first error) {
+func (a *applier) readReplies(n int, describe func(i int) string) (firstErr error) {
 	for i := range n {
 		switch err := reply.Skip(a.replies); {
 		case err == nil:
 		case !isErrorReply(err):
 			a.conn.Close()
-			return cmp.Or(first, fmt.Errorf("the local session for replicated commands was closed: %w", err))
-		case first == nil:
-			first = classifyError(fmt.Errorf("%s failed on this cluster: %w", what(i), err))
+			return cmp.Or(firstErr, fmt.Errorf("the local session for replicated commands was closed: %w", err))
+		case firstErr == nil:
+			firstErr = classifyError(fmt.Errorf("%s failed on this cluster: %w", describe(i), err))
 		}
 	}
-	return first
+	return firstErr
 }
 
 // describeCommand returns the name and first argument of command i.
@@ -157,11 +157,11 @@ var transientErrors = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "
 
 // classifyError marks an error as fatal if it wraps an error reply from this cluster that is not transient.
 func classifyError(err error) error {
-	var why reply.Error
-	if !errors.As(err, &why) {
+	var errReply reply.Error
+	if !errors.As(err, &errReply) {
 		return err
 	}
-	text := strings.TrimPrefix(string(why), execAbortPrefix)
+	text := strings.TrimPrefix(string(errReply), execAbortPrefix)
 	if code, _, _ := strings.Cut(text, " "); slices.Contains(transientErrors, code) {
 		return err
 	}

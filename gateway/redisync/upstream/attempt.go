@@ -30,25 +30,25 @@ type attempt struct {
 }
 
 // runAttempt runs one attempt and returns the reason why it ended.
-func (j *job) runAttempt(o *dialer) error {
-	v, err := o.inspect(j.ctx, j.currentStatus().Source.Masters)
+func (j *job) runAttempt(d *dialer) error {
+	source, err := d.inspect(j.ctx, j.currentStatus().Source.Masters)
 	if err != nil {
 		return err
 	}
-	j.updateStatus(func(s *Status) { s.Source = v.Source })
-	j.failover.addReplicas(v.replicas)
-	a := &attempt{job: j, dialer: o, sourceInfo: v, lossMarker: lossMarker(j.Server)}
+	j.updateStatus(func(s *Status) { s.Source = source.Source })
+	j.failover.addReplicas(source.replicas)
+	a := &attempt{job: j, dialer: d, sourceInfo: source, lossMarker: lossMarker(j.Server)}
 	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
-	for _, addr := range v.Masters {
+	for _, addr := range source.Masters {
 		l := &masterLink{attempt: a, addr: addr}
 		l.limit.Store(noLimit)
 		a.links = append(a.links, l)
 	}
 	j.attempt.Store(a)
 	defer j.attempt.Store(nil)
-	var all sync.WaitGroup
+	var monitors sync.WaitGroup
 	for _, l := range a.links {
-		all.Go(func() { a.cancel(a.monitorLag(l)) })
+		monitors.Go(func() { a.cancel(a.monitorLag(l)) })
 	}
 	a.eachLink((*masterLink).receive)
 	if a.ctx.Err() == nil && a.layout != "" {
@@ -60,7 +60,7 @@ func (j *job) runAttempt(o *dialer) error {
 	if a.ctx.Err() == nil {
 		a.eachLink((*masterLink).run)
 	}
-	all.Wait()
+	monitors.Wait()
 	for _, l := range a.links {
 		l.close()
 	}
@@ -69,15 +69,15 @@ func (j *job) runAttempt(o *dialer) error {
 
 // eachLink runs f for all links concurrently and waits for them. The first error cancels the attempt.
 func (a *attempt) eachLink(f func(*masterLink) error) {
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, l := range a.links {
-		all.Go(func() {
+		wg.Go(func() {
 			if err := f(l); err != nil {
 				a.cancel(err)
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 // install replaces the cluster's data with the masters' snapshots, which have already been received and verified.
@@ -127,16 +127,16 @@ func (a *attempt) monitorLag(l *masterLink) error {
 				continue // the link itself reports connection failures
 			}
 		}
-		var at position
+		var pos position
 		info, err := s.info("replication")
 		if err == nil {
-			at, _, err = parsePosition(info)
+			pos, _, err = parsePosition(info)
 		}
 		if a.layout == "" {
 			a.job.failover.addReplicas(listedReplicas(info))
 		}
 		if err == nil && !a.isTroupe {
-			l.lag.Store(max(at.offset-l.offset.Load(), 0))
+			l.lag.Store(max(pos.offset-l.offset.Load(), 0))
 			a.job.updateStatus(a.updateLag)
 			err = s.verifyLayout(a.layout)
 		}

@@ -56,7 +56,7 @@ type batchReader struct {
 // next waits for the next batch, which is valid until the next call. On an error, the batch holds the complete commands
 // that preceded it. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
 func (r *batchReader) next() (*batch, error) {
-	b, at, open, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
+	b, pos, inTxn, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
 	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > maxRetainedBytes {
 		b.text = nil
 	}
@@ -70,11 +70,11 @@ func (r *batchReader) next() (*batch, error) {
 		if malformed != nil {
 			return b, fatalError{malformed}
 		}
-		if r.parsed, at.offset = r.parsed+n, at.offset+int64(n); len(args) == 0 {
-			if !open && len(b.ends) > 0 {
+		if r.parsed, pos.offset = r.parsed+n, pos.offset+int64(n); len(args) == 0 {
+			if !inTxn && len(b.ends) > 0 {
 				return b, nil
 			}
-			if err := r.fill(open); err != nil {
+			if err := r.fill(inTxn); err != nil {
 				return b, err
 			}
 			continue
@@ -86,8 +86,8 @@ func (r *batchReader) next() (*batch, error) {
 			r.observe(args)
 		}
 		text := rest[:n]
-		if older := translate(args); older != nil {
-			args, text = older, feed.AppendCommand(nil, string(older[0]), older[1:]...)
+		if translated := translate(args); translated != nil {
+			args, text = translated, feed.AppendCommand(nil, string(translated[0]), translated[1:]...)
 		}
 		wanted, err := r.filter(args[0])
 		if err != nil {
@@ -95,14 +95,14 @@ func (r *batchReader) next() (*batch, error) {
 		}
 		switch {
 		case engine.IsKeyword(args[0], "MULTI"):
-			open = true
+			inTxn = true
 		case engine.IsKeyword(args[0], "EXEC"):
-			open, at.transactions = false, at.transactions+1
+			inTxn, pos.transactions = false, pos.transactions+1
 		case !wanted:
 		case engine.IsKeyword(args[0], "SELECT") && len(args) == 2:
 			if missingDB, _ = num.ParseInt(args[1]); missingDB < keyspace.Databases {
 				missingDB, b.text = 0, append(b.text, text...)
-				at.text, at.commands = len(b.text), at.commands+1
+				pos.text, pos.commands = len(b.text), pos.commands+1
 			}
 		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"):
 			// The database is empty, or the import would already have failed.
@@ -110,13 +110,13 @@ func (r *batchReader) next() (*batch, error) {
 			return b, fatalError{fmt.Errorf("the source wrote to database %d with %.40q: %s",
 				missingDB, args[0], databaseAdvice)}
 		default:
-			at.writes++
+			pos.writes++
 			b.text = append(b.text, text...)
-			at.text, at.commands = len(b.text), at.commands+1
+			pos.text, pos.commands = len(b.text), pos.commands+1
 		}
-		if !open {
+		if !inTxn {
 			*r.missingDB = missingDB
-			if b.ends = append(b.ends, at); len(b.text) >= readBytes {
+			if b.ends = append(b.ends, pos); len(b.text) >= readBytes {
 				return b, nil
 			}
 		}
@@ -134,7 +134,7 @@ func ignoresSelectedDB(name []byte) bool {
 }
 
 // fill reads more input. inTxn is set if a transaction is in progress.
-func (r *batchReader) fill(open bool) error {
+func (r *batchReader) fill(inTxn bool) error {
 	if len(r.batch.text) > maxBatch {
 		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxBatch)}
 	}
@@ -146,7 +146,7 @@ func (r *batchReader) fill(open bool) error {
 	buffered := len(r.buffer)
 	r.buffer, r.parsed = slices.Grow(r.buffer, readBytes), 0
 	n, err := io.ReadAtLeast(r.in, r.buffer[buffered:buffered+readBytes], 1)
-	if r.buffer = r.buffer[:buffered+n]; err == io.EOF && (open || buffered > 0) {
+	if r.buffer = r.buffer[:buffered+n]; err == io.EOF && (inTxn || buffered > 0) {
 		return io.ErrUnexpectedEOF
 	}
 	return err

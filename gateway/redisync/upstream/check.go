@@ -69,7 +69,7 @@ type checker struct {
 	local       *checkConn
 	sources     []*checkConn // in the order of the links
 	slotSources []int        // for each slot, the index of its source
-	relative    bool         // the source is older than Redis 7.0 and reports only relative TTLs
+	relativeTTL bool         // the source is older than Redis 7.0 and reports only relative TTLs
 	db          int
 	differing   map[string]bool // differing keys in db
 	slots       map[uint16]bool // slots with differing keys
@@ -107,20 +107,20 @@ func (c *checker) connect(ctx context.Context) error {
 		}
 		c.sources = append(c.sources, &checkConn{client.NewConn(s.socket), l.addr})
 	}
-	for _, to := range append([]*checkConn{c.local}, c.sources...) {
+	for _, cc := range append([]*checkConn{c.local}, c.sources...) {
 		// Servers before Redis 7.2 reject NO-TOUCH, in which case the check counts as an access to each key.
-		replies, err := to.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
+		replies, err := cc.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
 		if err != nil {
 			return err
 		}
-		c.relative = c.relative || isUnknownCommand(replies[1])
+		c.relativeTTL = c.relativeTTL || isUnknownCommand(replies[1])
 	}
 	return nil
 }
 
 // slotSources returns, for each slot, the index of its master in a layout.
 func slotSources(layout string) []int {
-	owners := make([]int, slot.Count)
+	masters := make([]int, slot.Count)
 	for i, line := range strings.Split(layout, "\n") {
 		_, ranges, _ := strings.Cut(line, " ")
 		for r := range strings.FieldsSeq(ranges) {
@@ -128,11 +128,11 @@ func slotSources(layout string) []int {
 			first, _ := strconv.ParseUint(from, 10, 16)
 			last, _ := strconv.ParseUint(cmp.Or(to, from), 10, 16)
 			for n := first; n <= min(last, slot.Count-1); n++ {
-				owners[n] = i
+				masters[n] = i
 			}
 		}
 	}
-	return owners
+	return masters
 }
 
 func (c *checker) compareLibraries() error {
@@ -197,12 +197,12 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 			return err
 		}
 		for i, p := range batch {
-			difference := p.difference(sourceReply[i], localReply[i], c.relative)
+			difference := p.difference(sourceReply[i], localReply[i], c.relativeTTL)
 			for try := 0; difference != "" && try < exactAttempts && !c.differing[p.key]; try++ {
 				if sourceReply[i], localReply[i], err = c.readExactly(source, p); err != nil {
 					return err
 				}
-				difference = p.difference(sourceReply[i], localReply[i], c.relative)
+				difference = p.difference(sourceReply[i], localReply[i], c.relativeTTL)
 			}
 			if difference != "" {
 				err = c.report(p, difference)
@@ -221,7 +221,7 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]client.Value, err error) {
 	requests := make([][]request, len(batch), len(batch)+1)
 	for i, p := range batch {
-		requests[i] = p.sourceRequests(c.relative)
+		requests[i] = p.sourceRequests(c.relativeTTL)
 	}
 	if sourceReply, err = c.sources[source].doGroups(append(requests, []request{infoReplication})); err != nil {
 		return nil, nil, err
@@ -234,7 +234,7 @@ func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]c
 		return nil, nil, err
 	}
 	for i, p := range batch {
-		requests[i] = p.localRequests(sourceReply[i], c.relative)
+		requests[i] = p.localRequests(sourceReply[i], c.relativeTTL)
 	}
 	localReply, err = c.local.doGroups(requests)
 	return sourceReply, localReply, err
@@ -244,27 +244,27 @@ var infoReplication = request{"INFO", "replication"}
 
 // readExactly returns the replies of both sides as of the same offset of the source's replication stream.
 func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []client.Value, err error) {
-	l, from, requests := c.links[source], c.sources[source], p.sourceRequests(c.relative)
+	l, conn, requests := c.links[source], c.sources[source], p.sourceRequests(c.relativeTTL)
 	l.limit.Store(holdLink)
 	defer l.limit.Store(noLimit)
-	replies, err := from.do(slices.Concat([]request{{"MULTI"}, infoReplication}, requests, []request{{"EXEC"}})...)
+	replies, err := conn.do(slices.Concat([]request{{"MULTI"}, infoReplication}, requests, []request{{"EXEC"}})...)
 	if err != nil {
 		return nil, nil, err
 	}
 	result := replies[len(replies)-1]
 	if len(result.Elems) != 1+len(requests) {
-		return nil, nil, from.failure(request{"EXEC"}, result)
+		return nil, nil, conn.failure(request{"EXEC"}, result)
 	}
 	sourceReply = result.Elems[1:]
 	offset, err := l.offsetIn(result.Elems[0])
-	if err = cmp.Or(err, from.checkErrors(requests, sourceReply)); err != nil {
+	if err = cmp.Or(err, conn.checkErrors(requests, sourceReply)); err != nil {
 		return nil, nil, err
 	}
 	l.limit.Store(offset)
 	if err := l.waitForOffset(offset); err != nil {
 		return nil, nil, err
 	}
-	groups, err := c.local.doGroups([][]request{p.localRequests(sourceReply, c.relative)})
+	groups, err := c.local.doGroups([][]request{p.localRequests(sourceReply, c.relativeTTL)})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -295,9 +295,9 @@ func (c *checker) report(p probe, difference string) error {
 		if c.differing[p.key] {
 			return nil
 		}
-		in := slot.Of([]byte(p.key))
-		c.differing[p.key], c.slots[in] = true, true
-		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, in, difference)
+		keySlot := slot.Of([]byte(p.key))
+		c.differing[p.key], c.slots[keySlot] = true, true
+		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, keySlot, difference)
 	}
 	if c.result.Differences++; len(c.result.Examples) < maxExamples {
 		c.result.Examples = append(c.result.Examples, example)
@@ -342,8 +342,8 @@ func (c *checkConn) do(requests ...request) (replies []client.Value, err error) 
 
 // doGroups is like do, but groups the replies like the requests, and fails on an unexpected error reply.
 func (c *checkConn) doGroups(groups [][]request) ([][]client.Value, error) {
-	all := slices.Concat(groups...)
-	replies, err := c.do(all...)
+	requests := slices.Concat(groups...)
+	replies, err := c.do(requests...)
 	if err != nil {
 		return nil, err
 	}
@@ -351,7 +351,7 @@ func (c *checkConn) doGroups(groups [][]request) ([][]client.Value, error) {
 	for i, g := range groups {
 		grouped[i], rest = rest[:len(g)], rest[len(g):]
 	}
-	return grouped, c.checkErrors(all, replies)
+	return grouped, c.checkErrors(requests, replies)
 }
 
 func (c *checkConn) doOne(r request) (client.Value, error) {

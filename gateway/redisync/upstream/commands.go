@@ -145,14 +145,14 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 		if err != nil {
 			return Status{}, err
 		}
-		v, err := newDialer(im.Server, u).inspect(im.ctx, nil)
+		source, err := newDialer(im.Server, u).inspect(im.ctx, nil)
 		if err != nil {
 			return Status{}, err
 		}
 		if action == "inspect" {
-			return Status{Phase: None, Source: v.Source}, nil
+			return Status{Phase: None, Source: source.Source}, nil
 		}
-		return Status{Phase: Connecting, Source: v.Source}, im.follow(u, requestedBy)
+		return Status{Phase: Connecting, Source: source.Source}, im.follow(u, requestedBy)
 	case len(args) > 0:
 	case action == "files":
 		return Status{Phase: Connecting}, im.follow(nil, requestedBy)

@@ -54,13 +54,13 @@ func newDialer(srv *session.Server, u *url.URL) *dialer {
 	} else if u.User != nil { // a lone value is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
-	o := &dialer{srv: srv, url: u}
+	d := &dialer{srv: srv, url: u}
 	if user != "" {
-		o.auth = []string{"AUTH", user, password}
+		d.auth = []string{"AUTH", user, password}
 	} else if password != "" {
-		o.auth = []string{"AUTH", password}
+		d.auth = []string{"AUTH", password}
 	}
-	return o
+	return d
 }
 
 // sourceConn is a connection to one server of the source.
@@ -73,11 +73,11 @@ type sourceConn struct {
 }
 
 // dial connects to a server and authenticates. The connection is closed when ctx is done.
-func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
+func (d *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	plain := &net.Dialer{Timeout: replyTimeout}
 	dial := plain.DialContext
-	if o.url.Scheme == "rediss" || o.srv.Config.Value("tls-replication") == "yes" {
-		config, err := auth.ClientTLSConfig(o.srv.Config.Value)
+	if d.url.Scheme == "rediss" || d.srv.Config.Value("tls-replication") == "yes" {
+		config, err := auth.ClientTLSConfig(d.srv.Config.Value)
 		if err != nil {
 			return nil, err
 		}
@@ -91,12 +91,12 @@ func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 		stopAutoClose: context.AfterFunc(ctx, func() { socket.Close() })}
 	s.in = bufio.NewReader(s)
 	hello := []string{"PING"}
-	if o.auth != nil {
-		hello = o.auth
+	if d.auth != nil {
+		hello = d.auth
 	}
 	if _, err := s.do(hello...); err != nil {
 		if s.close(); strings.Contains(err.Error(), "NOAUTH") {
-			err = fmt.Errorf("%s requires a password; use redis://:PASSWORD@%s, or set masterauth", addr, o.url.Host)
+			err = fmt.Errorf("%s requires a password; use redis://:PASSWORD@%s, or set masterauth", addr, d.url.Host)
 		}
 		return nil, err
 	}
@@ -124,15 +124,15 @@ type connError struct {
 	cause error
 }
 
-func (b connError) Error() string {
-	return fmt.Sprintf("the link to %s was lost (%v)", b.addr, b.cause)
+func (e connError) Error() string {
+	return fmt.Sprintf("the link to %s was lost (%v)", e.addr, e.cause)
 }
 
 func (s *sourceConn) send(args ...string) error {
 	var w reply.Writer
 	w.Array(len(args))
-	for _, word := range args {
-		w.BulkString(word)
+	for _, arg := range args {
+		w.BulkString(arg)
 	}
 	if _, err := s.socket.Write(w.Buf); err != nil {
 		return connError{s.addr, err}

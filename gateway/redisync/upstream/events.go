@@ -32,8 +32,8 @@ func (im *Importer) TakeEvents() (events []string) {
 
 // announce logs a change of the cluster's source and records it as a cluster event. Every node does this, and no data
 // is deleted until all nodes that are up have seen the loading state.
-func (im *Importer) announce(before, now *session.Upstream) {
-	if before != nil && (now == nil || now.ID != before.ID) {
+func (im *Importer) announce(before, after *session.Upstream) {
+	if before != nil && (after == nil || after.ID != before.ID) {
 		if before.State == session.UpstreamLoading && before.URL != "" {
 			im.Log.Error("import ended while loading; the data is incomplete", "source", before.Address())
 			im.events.add("The import from %s ended while loading, so the data is incomplete", before.Address())
@@ -43,16 +43,16 @@ func (im *Importer) announce(before, now *session.Upstream) {
 		}
 		before = nil
 	}
-	if now == nil {
+	if after == nil {
 		return
 	}
 	if before == nil {
-		im.Log.Warn("import started; client writes are refused", "source", now.Address(), "requested_by",
-			now.RequestedBy)
-		im.events.add("An import from %s started, requested by %s", now.Address(), now.RequestedBy)
+		im.Log.Warn("import started; client writes are refused", "source", after.Address(), "requested_by",
+			after.RequestedBy)
+		im.events.add("An import from %s started, requested by %s", after.Address(), after.RequestedBy)
 	}
-	if now.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {
-		im.Log.Warn("replacing all data", "source", now.Address(), "requested_by", now.RequestedBy)
-		im.events.add("All data is being replaced with data from %s", now.Address())
+	if after.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {
+		im.Log.Warn("replacing all data", "source", after.Address(), "requested_by", after.RequestedBy)
+		im.events.add("All data is being replaced with data from %s", after.Address())
 	}
 }

@@ -48,19 +48,19 @@ type hello struct {
 }
 
 // addReplicas records replicas and returns all known ones.
-func (t *failoverInfo) addReplicas(addrs []string) []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (fi *failoverInfo) addReplicas(addrs []string) []string {
+	fi.mu.Lock()
+	defer fi.mu.Unlock()
 	for _, addr := range addrs {
-		if len(t.replicas) < maxKnownPeers && !slices.Contains(t.replicas, addr) {
-			t.replicas = append(t.replicas, addr)
+		if len(fi.replicas) < maxKnownPeers && !slices.Contains(fi.replicas, addr) {
+			fi.replicas = append(fi.replicas, addr)
 		}
 	}
-	return slices.Clone(t.replicas)
+	return slices.Clone(fi.replicas)
 }
 
 // observe records a command from the replication stream if it is a Sentinel's announcement.
-func (t *failoverInfo) observe(args [][]byte) {
+func (fi *failoverInfo) observe(args [][]byte) {
 	if len(args) != 3 || string(args[1]) != helloChannel || !engine.IsKeyword(args[0], "PUBLISH") ||
 		len(args[2]) > maxHelloBytes {
 		return
@@ -71,21 +71,21 @@ func (t *failoverInfo) observe(args [][]byte) {
 		return
 	}
 	sentinel := net.JoinHostPort(fields[host], fields[port])
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.hellos == nil {
-		t.hellos = map[string]hello{}
+	fi.mu.Lock()
+	defer fi.mu.Unlock()
+	if fi.hellos == nil {
+		fi.hellos = map[string]hello{}
 	}
-	if _, known := t.hellos[sentinel]; known || len(t.hellos) < maxKnownPeers {
-		t.hellos[sentinel] = hello{net.JoinHostPort(fields[masterHost], fields[masterPort]), time.Now()}
+	if _, known := fi.hellos[sentinel]; known || len(fi.hellos) < maxKnownPeers {
+		fi.hellos[sentinel] = hello{net.JoinHostPort(fields[masterHost], fields[masterPort]), time.Now()}
 	}
 }
 
 // announcements returns the latest announcement of each Sentinel that has sent one after the given time.
-func (t *failoverInfo) announcements(after time.Time) map[string]hello {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	found := maps.Clone(t.hellos)
+func (fi *failoverInfo) announcements(after time.Time) map[string]hello {
+	fi.mu.Lock()
+	defer fi.mu.Unlock()
+	found := maps.Clone(fi.hellos)
 	maps.DeleteFunc(found, func(_ string, h hello) bool { return !h.received.After(after) })
 	return found
 }
@@ -133,7 +133,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		return nil
 	}
 	known, began := &m.link.job.failover, time.Now()
-	own := []string{m.addr, m.socket.RemoteAddr().String()}
+	masterAddrs := []string{m.addr, m.socket.RemoteAddr().String()}
 	clients, err := m.do("CLIENT", "LIST", "TYPE", "pubsub")
 	if err != nil && !isErrorReply(err) {
 		return err
@@ -143,7 +143,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		fields := parsePairs(strings.TrimSpace(line), " ")
 		if strings.HasPrefix(fields["name"], "sentinel-") && strings.HasSuffix(fields["name"], "-pubsub") {
 			connected++
-			own = append(own, fields["laddr"])
+			masterAddrs = append(masterAddrs, fields["laddr"])
 		}
 	}
 	expected := connected
@@ -161,7 +161,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 	for sentinel, h := range known.announcements(time.Time{}) {
 		m.monitored = true
 		// A Sentinel that has disconnected may have known this master under an address that is not in masterAddrs.
-		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, own) {
+		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, masterAddrs) {
 			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from "+
 				"that server (if both addresses are the same server, stop the Sentinels and switch again)",
 				m.addr, sentinel, h.master)
@@ -281,16 +281,16 @@ func (m *sourceMaster) unblockReplicas() error {
 func (m *sourceMaster) unblockAll() error { return errors.Join(m.unblockWrites(), m.unblockReplicas()) }
 
 // shutdownAdvice explains what could still make the source accept writes after a switch.
-func (all sourceMasters) shutdownAdvice() string {
-	var blocked, open []string
+func (masters sourceMasters) shutdownAdvice() string {
+	var blocked, unblocked []string
 	monitored := false
-	for _, m := range all {
+	for _, m := range masters {
 		monitored = monitored || m.monitored
 		for _, r := range m.replicas {
 			if r.blocked {
 				blocked = append(blocked, r.addr)
 			} else {
-				open = append(open, r.addr)
+				unblocked = append(unblocked, r.addr)
 			}
 		}
 	}
@@ -299,9 +299,9 @@ func (all sourceMasters) shutdownAdvice() string {
 		advice += "\nIts replicas refuse writes too (min-replicas-to-write), even if they are promoted: " +
 			strings.Join(blocked, ", ") + "."
 	}
-	if len(open) > 0 {
+	if len(unblocked) > 0 {
 		advice += "\nWarning: writes could not be blocked on these replicas, so shut them down before their master: " +
-			strings.Join(open, ", ") + "."
+			strings.Join(unblocked, ", ") + "."
 	}
 	if monitored {
 		advice += "\nStop the Sentinels first, before you shut down the source, or they will promote a replica."

@@ -98,47 +98,47 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 
 // readFiles replaces the cluster's keys with those in the upload, and then makes the cluster writable again.
 func (j *job) readFiles() error {
-	err := j.replaceByUpload()
-	node := j.Importer.ctx // the job's own context is cancelled when the setting is cleared
-	if inactiveErr := j.checkActive(node); inactiveErr != nil {
+	err := j.replaceFromUpload()
+	nodeCtx := j.Importer.ctx // the job's own context is cancelled when the setting is cleared
+	if inactiveErr := j.checkActive(nodeCtx); inactiveErr != nil {
 		return cmp.Or(err, inactiveErr)
 	}
 	switch m := j.Importer.master(); {
 	case err == nil:
 	case m != nil && m.State == session.UpstreamLoading: // partial data must not be mistaken for a complete import
-		if failed := j.flushAll(nil); failed != nil {
-			return errors.Join(err, failed)
+		if flushErr := j.flushAll(nil); flushErr != nil {
+			return errors.Join(err, flushErr)
 		}
 		err = fmt.Errorf("%w; the cluster is now empty", err)
 	default:
 		err = fmt.Errorf("%w; the cluster's data is unchanged", err)
 	}
-	return errors.Join(err, j.setClusterSetting(node, config.Upstream, ""))
+	return errors.Join(err, j.setClusterSetting(nodeCtx, config.Upstream, ""))
 }
 
-func (j *job) replaceByUpload() error {
-	to, err := newApplier(j, "files:0")
+func (j *job) replaceFromUpload() error {
+	a, err := newApplier(j, "files:0")
 	if err != nil {
 		return err
 	}
-	defer to.close()
+	defer a.close()
 	files, err := newStagedData(j)
 	if err != nil {
 		return err
 	}
 	defer files.close()
-	if err := readUpload(to, files.record(j.upload), files.verify, func(*batch) error { return nil }); err != nil {
+	if err := readUpload(a, files.record(j.upload), files.verify, func(*batch) error { return nil }); err != nil {
 		return err
 	}
-	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, to, in, true) }
+	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, true) }
 	apply := func(b *batch) error {
 		if err := j.checkActive(j.ctx); err != nil {
 			return err
 		}
-		return to.apply(b, boundary{}, b.ends[len(b.ends)-1])
+		return a.apply(b, boundary{}, b.ends[len(b.ends)-1])
 	}
 	return j.replaceData(j.ctx, []*stagedData{files}, func() error {
-		return readUpload(to, files.replay(), loadRDB, apply)
+		return readUpload(a, files.replay(), loadRDB, apply)
 	})
 }
 
@@ -149,7 +149,7 @@ func IsRDB(head []byte) bool {
 
 // readUpload passes each RDB file of an upload to readRDB, and then each batch of commands to apply.
 func readUpload(
-	to *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
+	a *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
 ) error {
 	in := bufio.NewReaderSize(upload, maxFileList)
 	list, err := in.ReadSlice('\n')
@@ -160,7 +160,7 @@ func readUpload(
 	if err != nil {
 		return fmt.Errorf("cannot read the list of files: %w", err)
 	}
-	r := uploadReader{to: to, readRDB: readRDB, apply: apply}
+	r := uploadReader{applier: a, readRDB: readRDB, apply: apply}
 	for i, f := range files {
 		content, before := &io.LimitedReader{R: in, N: f.Size}, r.snapshots+r.writes
 		err := r.readFile(content, i == len(files)-1)
@@ -184,7 +184,7 @@ func readUpload(
 
 // uploadReader reads each file of an upload separately, so that one file cannot complete a command from another.
 type uploadReader struct {
-	to      *applier
+	applier *applier
 	readRDB func(io.Reader) (*rdb.Summary, error)
 	apply   func(*batch) error
 
@@ -193,7 +193,7 @@ type uploadReader struct {
 
 // readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
 func (r *uploadReader) readFile(file io.Reader, last bool) error {
-	if err := r.to.selectDB(0); err != nil {
+	if err := r.applier.selectDB(0); err != nil {
 		return err
 	}
 	in := bufio.NewReader(file)
@@ -215,7 +215,7 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 		r.snapshots++
 		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
 	}
-	for commands := (&batchReader{in: in, filter: r.to.checkAllowed, missingDB: &r.to.missingDB}); ; {
+	for commands := (&batchReader{in: in, filter: r.applier.checkAllowed, missingDB: &r.applier.missingDB}); ; {
 		b, err := commands.next()
 		if len(b.ends) > 0 {
 			r.writes += b.ends[len(b.ends)-1].writes
@@ -229,10 +229,10 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 			return err
 		case !last:
 			return errors.New("the file ends within a command or a transaction, and it is not the last file")
-		case r.to.job.Server.Config.Value("aof-load-truncated") != "yes":
+		case r.applier.job.Server.Config.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
 		default:
-			r.to.job.updateStatus(func(s *Status) {
+			r.applier.job.updateStatus(func(s *Status) {
 				s.Note = "The AOF ends with an incomplete command or transaction, which was skipped."
 			})
 			return nil

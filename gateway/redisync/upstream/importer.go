@@ -137,25 +137,25 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 	if err := catalog.SetSettings(ctx, name, value); err != nil {
 		return err
 	}
-	lags := func(n topology.MemberNumber) bool {
+	notApplied := func(n topology.MemberNumber) bool {
 		_, err := im.callNode(ctx, n, peerRequest{What: opConfirmSetting, Name: name, Value: value})
 		return err != nil
 	}
 	return waitUntil(ctx, func() bool {
-		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), lags)
+		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied)
 	})
 }
 
 // follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
 // files. requestedBy describes the client.
 func (im *Importer) follow(u *url.URL, requestedBy string) error {
-	d := im.Server.Env.Topology.Load()
-	if d.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
-		return d.LacksCommand(n, replicaofSpec.Number)
+	topo := im.Server.Env.Topology.Load()
+	if topo.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
+		return topo.LacksCommand(n, replicaofSpec.Number)
 	}) {
 		return saga.ErrUnsupported
 	}
-	m := session.Upstream{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: requestedBy}
+	m := session.Upstream{ID: nonce(), Node: topo.Self, Host: "files", RequestedBy: requestedBy}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it

@@ -27,12 +27,12 @@ var errResharding = errors.New("the source is migrating slots between masters")
 
 // inspect queries a source about itself. others lists further servers of the source to try if its own address does not
 // respond.
-func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, error) {
+func (d *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
-	s, err := o.dial(ctx, o.url.Host)
+	s, err := d.dial(ctx, d.url.Host)
 	for i := 0; s == nil && len(others) > 1 && i < len(others); i++ {
-		s, _ = o.dial(ctx, others[i])
+		s, _ = d.dial(ctx, others[i])
 	}
 	if s == nil {
 		return nil, err
@@ -41,36 +41,36 @@ func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, err
 	if err != nil && !isErrorReply(err) { // a replication-only user may not be allowed to run INFO
 		return nil, err
 	}
-	v := &sourceInfo{Source: Source{Address: o.url.Host}, isTroupe: info["troupe_version"] != ""}
+	source := &sourceInfo{Source: Source{Address: d.url.Host}, isTroupe: info["troupe_version"] != ""}
 	switch {
-	case v.isTroupe:
-		v.Product, v.Version = "Troupe", info["troupe_version"]
+	case source.isTroupe:
+		source.Product, source.Version = "Troupe", info["troupe_version"]
 	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
 		return nil, sentinelError(s.addr, info)
 	case info["valkey_version"] != "": // Its redis_version is always 7.2.4.
-		v.Product, v.Version = "Valkey", info["valkey_version"]
+		source.Product, source.Version = "Valkey", info["valkey_version"]
 	default:
-		v.Product, v.Version = "Redis", info["redis_version"]
+		source.Product, source.Version = "Redis", info["redis_version"]
 	}
-	if info["cluster_enabled"] != "1" || v.isTroupe {
-		v.Masters, v.replicas = []string{s.addr}, listedReplicas(info)
-		v.add(info, o.srv.Table)
-		return v, nil
+	if info["cluster_enabled"] != "1" || source.isTroupe {
+		source.Masters, source.replicas = []string{s.addr}, listedReplicas(info)
+		source.add(info, d.srv.Table)
+		return source, nil
 	}
-	if v.layout, v.Masters, err = s.layout(); err != nil {
+	if source.layout, source.Masters, err = s.layout(); err != nil {
 		return nil, err
 	}
-	for _, addr := range v.Masters {
-		if s, err = o.dial(ctx, addr); err != nil {
+	for _, addr := range source.Masters {
+		if s, err = d.dial(ctx, addr); err != nil {
 			return nil, err
 		}
 		info, err = s.info("all")
-		if err := cmp.Or(err, s.verifyLayout(v.layout)); err != nil {
+		if err := cmp.Or(err, s.verifyLayout(source.layout)); err != nil {
 			return nil, err
 		}
-		v.add(info, o.srv.Table)
+		source.add(info, d.srv.Table)
 	}
-	return v, nil
+	return source, nil
 }
 
 // sentinelError returns the error for a source that is a Sentinel. It names the masters in the Sentinel's reply to
@@ -90,21 +90,21 @@ func sentinelError(addr string, info map[string]string) error {
 }
 
 // add adds the totals from one master's INFO.
-func (v *sourceInfo) add(info map[string]string, table *command.Table) {
+func (si *sourceInfo) add(info map[string]string, table *command.Table) {
 	for name, value := range info {
 		var n int64
 		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
 			if used, _, _ = strings.Cut(used, "|"); table.Lookup([]byte(used)) == nil {
-				v.UnsupportedCommands = append(v.UnsupportedCommands, strings.ToUpper(used))
+				si.UnsupportedCommands = append(si.UnsupportedCommands, strings.ToUpper(used))
 			}
 		} else if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", new(int), &n); err == nil {
-			v.Keys += n
+			si.Keys += n
 		}
 	}
 	used, _ := strconv.ParseInt(info["used_memory"], 10, 64)
-	v.Memory += used
-	slices.Sort(v.UnsupportedCommands)
-	v.UnsupportedCommands = slices.Compact(v.UnsupportedCommands)
+	si.Memory += used
+	slices.Sort(si.UnsupportedCommands)
+	si.UnsupportedCommands = slices.Compact(si.UnsupportedCommands)
 }
 
 // info returns the fields of a section of INFO.
@@ -130,19 +130,19 @@ type position struct {
 }
 
 // position returns the server's current replication position, and whether it is a master.
-func (s *sourceConn) position() (at position, master bool, err error) {
+func (s *sourceConn) position() (pos position, master bool, err error) {
 	info, err := s.info("replication")
 	if err != nil {
-		return at, false, err
+		return pos, false, err
 	}
 	return parsePosition(info)
 }
 
 // parsePosition extracts the replication position and the role from a reply to INFO.
-func parsePosition(info map[string]string) (at position, master bool, err error) {
-	at.id = info["master_replid"]
-	at.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
-	return at, info["role"] == "master", err
+func parsePosition(info map[string]string) (pos position, master bool, err error) {
+	pos.id = info["master_replid"]
+	pos.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
+	return pos, info["role"] == "master", err
 }
 
 // layout returns the assignment of slots to the masters of a Redis Cluster, and the masters' addresses. It returns
@@ -199,8 +199,8 @@ func (s *sourceConn) verifyLayout(layout string) error {
 	if layout == "" {
 		return nil
 	}
-	now, _, err := s.layout()
-	if err == nil && now != layout {
+	current, _, err := s.layout()
+	if err == nil && current != layout {
 		return errResharding
 	}
 	if err != nil {

@@ -48,13 +48,13 @@ func (l *masterLink) receive() (err error) {
 	if l.staged, err = newStagedData(l.job); err != nil {
 		return err
 	}
-	s, at, _, err := l.dialer.psync(l.ctx, l.addr, noPosition)
+	s, pos, _, err := l.dialer.psync(l.ctx, l.addr, noPosition)
 	if err != nil {
 		return err
 	}
 	l.server = s
-	l.id.Store(at.id)
-	l.offset.Store(at.offset)
+	l.id.Store(pos.id)
+	l.offset.Store(pos.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) { return l.staged.verify(l.staged.record(in)) })
 	var malformed fatalError
 	if errors.As(err, &malformed) && errors.Is(malformed.error, rdb.ErrSlotMigration) {
@@ -124,18 +124,18 @@ func (l *masterLink) run() (err error) {
 func (l *masterLink) isFirst() bool { return l == l.links[0] }
 
 // resume reconnects until the master responds, and attempts a partial resync.
-func (l *masterLink) resume(why error) (*sourceConn, error) {
-	if err := l.setLinkState(l, why); err != nil {
+func (l *masterLink) resume(cause error) (*sourceConn, error) {
+	if err := l.setLinkState(l, cause); err != nil {
 		return nil, err
 	}
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
-		s, at, full, err := l.dialer.psync(l.ctx, l.addr, position{l.id.Load().(string), l.offset.Load()})
+		s, pos, full, err := l.dialer.psync(l.ctx, l.addr, position{l.id.Load().(string), l.offset.Load()})
 		if full {
 			s.close()
 			return nil, errBacklogLost
 		}
 		if err == nil {
-			l.id.Store(at.id)
+			l.id.Store(pos.id)
 			l.job.updateStatus(func(s *Status) { s.Resumes++ })
 			return s, nil
 		}
@@ -160,11 +160,11 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 		return err
 	}
 	ackRequested := false
-	wants := func(name []byte) (bool, error) {
+	filter := func(name []byte) (bool, error) {
 		ackRequested = ackRequested || engine.IsKeyword(name, "REPLCONF")
 		return l.shouldApply(name)
 	}
-	r := &batchReader{in: in, observe: l.job.failover.observe, filter: wants, missingDB: &l.applier.missingDB}
+	r := &batchReader{in: in, observe: l.job.failover.observe, filter: filter, missingDB: &l.applier.missingDB}
 	for {
 		b, err := r.next()
 		if err := cmp.Or(l.apply(b), err); err != nil {
@@ -180,18 +180,18 @@ var errFlushed = errors.New("one of the source's masters was flushed, so a new f
 
 // shouldApply reports whether a command from the stream must be executed.
 func (l *masterLink) shouldApply(name []byte) (bool, error) {
-	is := func(word string) bool { return engine.IsKeyword(name, word) }
+	isCommand := func(word string) bool { return engine.IsKeyword(name, word) }
 	switch {
-	case is("PING"), is("REPLCONF"):
+	case isCommand("PING"), isCommand("REPLCONF"):
 		return false, nil
-	case is("CLUSTER"), is("TRIMSLOTS"): // These are steps of an atomic slot migration.
+	case isCommand("CLUSTER"), isCommand("TRIMSLOTS"): // These are steps of an atomic slot migration.
 		return false, errResharding
 	case len(l.links) == 1:
-	case is("FUNCTION"):
+	case isCommand("FUNCTION"):
 		return l.isFirst(), nil
-	case is("RESTORE-ASKING"):
+	case isCommand("RESTORE-ASKING"):
 		return false, errResharding
-	case is("FLUSHALL"), is("FLUSHDB"):
+	case isCommand("FLUSHALL"), isCommand("FLUSHDB"):
 		return false, errFlushed
 	}
 	return l.applier.checkAllowed(name)

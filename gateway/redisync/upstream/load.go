@@ -39,22 +39,22 @@ func runBring(t *saga.Tx) {
 }
 
 // rdbOptions returns the options for decoding a snapshot for this cluster.
-func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, error)) rdb.Options {
+func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
 	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards),
-		Shard: env.Slots.Shard, Emit: take}
+		Shard: env.Slots.Shard, Emit: emit}
 }
 
 // load adds the keys of a snapshot to the cluster, along with its function libraries if withFunctions is set. It then
 // selects the database in which the commands after the snapshot start.
-func load(ctx context.Context, to *applier, in io.Reader, functions bool) (*rdb.Summary, error) {
-	sum, err := loadKeys(ctx, to.job, in, true)
-	if err == nil && functions {
-		err = to.addLibraries(sum.Libraries)
+func load(ctx context.Context, a *applier, in io.Reader, withFunctions bool) (*rdb.Summary, error) {
+	sum, err := loadKeys(ctx, a.job, in, true)
+	if err == nil && withFunctions {
+		err = a.addLibraries(sum.Libraries)
 	}
 	if err == nil {
 		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
-		err = to.selectDB(int64(max(db, 0)))
+		err = a.selectDB(int64(max(db, 0)))
 	}
 	return sum, fatalIfMalformed(err)
 }
@@ -72,10 +72,10 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var queues [loaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range queues {
 		queues[i] = make(chan func() error, loaderQueue)
-		all.Go(func() {
+		wg.Go(func() {
 			for send := range queues[i] {
 				if err := send(); err != nil {
 					fail(err)
@@ -83,18 +83,18 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 			}
 		})
 	}
-	o := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
+	opts := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
 		queues[index%loaders] <- func() error { return sendOps(ctx, j, index, ops, incoming) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
 	if incoming {
-		o.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
+		opts.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
 	}
-	sum, err := rdb.Read(in, o)
+	sum, err := rdb.Read(in, opts)
 	for _, q := range queues {
 		close(q)
 	}
-	all.Wait()
+	wg.Wait()
 	return sum, cmp.Or(context.Cause(ctx), err)
 }
 
@@ -119,8 +119,8 @@ func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) e
 	if mustFit && !hasHeadroom(srv, index) {
 		return errOutOfMemory
 	}
-	if why := srv.CheckForwarded(command.Write); why != "" {
-		return classifyError(why)
+	if errReply := srv.CheckForwarded(command.Write); errReply != "" {
+		return classifyError(errReply)
 	}
 	if err := session.RunProgram(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)),
 		ops); err != nil {

@@ -47,10 +47,10 @@ func (im *Importer) callJobNode(op string) (Status, error) {
 	}
 }
 
-func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, q peerRequest) (Status, error) {
-	text, _ := json.Marshal(q) // cannot fail, because all fields are strings
+func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, req peerRequest) (Status, error) {
+	text, _ := json.Marshal(req) // cannot fail, because all fields are strings
 	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, text)
-	if err != nil && q.What == opSwitch {
+	if err != nil && req.What == opSwitch {
 		return Status{},
 			fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
 	}
@@ -58,34 +58,34 @@ func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, q 
 		return Status{}, fmt.Errorf("the import is stalled, because %w (node %d); restart that node, or run `troupe "+
 			"import stop` and start over", err, node)
 	}
-	var a peerResponse
-	if err = json.Unmarshal(text, &a); err == nil && a.Error != "" {
-		err = errors.New(a.Error)
+	var response peerResponse
+	if err = json.Unmarshal(text, &response); err == nil && response.Error != "" {
+		err = errors.New(response.Error)
 	}
-	return a.Status, err
+	return response.Status, err
 }
 
 // handlePeerMessage handles a request from another node. It is called on an event loop.
 func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, send func([]byte)) error {
-	var q peerRequest
-	if err := json.Unmarshal(content, &q); err != nil || send == nil {
+	var req peerRequest
+	if err := json.Unmarshal(content, &req); err != nil || send == nil {
 		return errors.New("malformed import request")
 	}
 	go func() {
-		st, err := im.handleRequest(q)
-		a := peerResponse{Status: st}
+		st, err := im.handleRequest(req)
+		response := peerResponse{Status: st}
 		if err != nil {
-			a.Error = err.Error()
+			response.Error = err.Error()
 		}
-		text, _ := json.Marshal(a) // cannot fail, because all numbers are finite
+		text, _ := json.Marshal(response) // cannot fail, because all numbers are finite
 		send(text)
 	}()
 	return nil
 }
 
-func (im *Importer) handleRequest(q peerRequest) (Status, error) {
-	if q.What == opConfirmSetting {
-		if q.Name != config.Upstream && q.Name != config.UpstreamState || im.Server.Config.Value(q.Name) != q.Value {
+func (im *Importer) handleRequest(req peerRequest) (Status, error) {
+	if req.What == opConfirmSetting {
+		if req.Name != config.Upstream && req.Name != config.UpstreamState || im.Server.Config.Value(req.Name) != req.Value {
 			return Status{}, errors.New("setting not applied yet")
 		}
 		return Status{}, nil
@@ -94,7 +94,7 @@ func (im *Importer) handleRequest(q peerRequest) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	switch q.What {
+	switch req.What {
 	case opCheck:
 		err = j.beginCheck()
 	case opSwitch:
@@ -107,13 +107,13 @@ func (im *Importer) handleRequest(q peerRequest) (Status, error) {
 
 // currentJob returns this node's job, and waits for it if it is just starting.
 func (im *Importer) currentJob() (j *job, err error) {
-	ours := false
+	isLocal := false
 	err = waitUntil(im.ctx, func() bool {
 		m := im.master()
-		j, ours = im.job.Load(), m != nil && m.Node == im.Server.Env.Topology.Load().Self
-		return !ours || j != nil && j.master.ID == m.ID
+		j, isLocal = im.job.Load(), m != nil && m.Node == im.Server.Env.Topology.Load().Self
+		return !isLocal || j != nil && j.master.ID == m.ID
 	})
-	if !ours {
+	if !isLocal {
 		return nil, errNoImport
 	}
 	return j, err

@@ -206,28 +206,28 @@ func (p probe) hasAll(page, found []client.Value) bool {
 
 // next returns the follow-up probes, given the source's replies.
 func (p probe) next(sourceReply []client.Value) []probe {
-	more := false
+	hasNext := false
 	switch p.kind {
 	case probeKey:
-		p.kind, more = probeKinds[string(sourceReply[0].Text)]
+		p.kind, hasNext = probeKinds[string(sourceReply[0].Text)]
 	case probeString, probeList, probeSortedSet:
 		step := int64(pageElements)
 		if p.kind == probeString {
 			step = pageBytes
 		}
 		p.offset, p.length = p.offset+step, cmp.Or(p.length, integer(sourceReply[0]))
-		more = p.offset < p.length
+		hasNext = p.offset < p.length
 	case probeSet, probeHash:
 		p.cursor = string(element(sourceReply[1], 0).Text)
-		more = p.cursor != "0" && p.cursor != ""
+		hasNext = p.cursor != "0" && p.cursor != ""
 	case probeStream:
 		return p.streamProbes(sourceReply)
 	case probeEntries, probePending:
 		if page := sourceReply[0].Elems; len(page) == pageElements {
-			p.cursor, more = nextID(string(element(page[len(page)-1], 0).Text))
+			p.cursor, hasNext = nextID(string(element(page[len(page)-1], 0).Text))
 		}
 	}
-	if !more {
+	if !hasNext {
 		return nil
 	}
 	return []probe{p}
@@ -238,14 +238,14 @@ func (p probe) streamProbes(sourceReply []client.Value) []probe {
 	if !exists {
 		return nil
 	}
-	all := []probe{{kind: probeEntries, key: p.key, cursor: "-", lastID: string(last.Text)}}
+	probes := []probe{{kind: probeEntries, key: p.key, cursor: "-", lastID: string(last.Text)}}
 	for _, g := range sourceReply[1].Elems {
 		if info := fields(g); integer(info["pending"]) > 0 {
-			all = append(all,
+			probes = append(probes,
 				probe{kind: probePending, key: p.key, group: string(info["name"].Text), cursor: "-", lastID: "+"})
 		}
 	}
-	return all
+	return probes
 }
 
 // nextID returns the stream ID that follows id, if there is one. Servers before Redis 6.2 have no exclusive ranges.
@@ -291,11 +291,11 @@ func sameFields(sourceReply, localReply client.Value, names ...string) bool {
 
 // fields returns the values of a reply that alternates between names and values.
 func fields(v client.Value) map[string]client.Value {
-	all := map[string]client.Value{}
+	byName := map[string]client.Value{}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
-		all[string(v.Elems[i].Text)] = v.Elems[i+1]
+		byName[string(v.Elems[i].Text)] = v.Elems[i+1]
 	}
-	return all
+	return byName
 }
 
 func libraryCodes(list client.Value) (codes []string) {
@@ -337,8 +337,8 @@ func registers(text string) []byte {
 	var values []byte
 	switch body, encoding := text[header:]+"\x00", text[4]; {
 	case encoding == 0 && len(body)-1 == count*bits/8: // dense
-		for at := 0; at < count*bits; at += bits {
-			values = append(values, byte((uint(body[at/8])|uint(body[at/8+1])<<8)>>(at%8))&(1<<bits-1))
+		for bit := 0; bit < count*bits; bit += bits {
+			values = append(values, byte((uint(body[bit/8])|uint(body[bit/8+1])<<8)>>(bit%8))&(1<<bits-1))
 		}
 	case encoding == 1: // sparse: runs of registers with the same value
 		for i := 0; i < len(body)-1 && len(values) <= count; i++ {

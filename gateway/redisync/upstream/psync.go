@@ -29,11 +29,11 @@ var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|uns
 
 // psync connects to a master and requests its stream from a position. If the master cannot resume from there, full is
 // true, and the master sends a snapshot as of the returned position.
-func (o *dialer) psync(
+func (d *dialer) psync(
 	ctx context.Context, addr string, from position,
-) (s *sourceConn, at position, full bool, err error) {
-	if s, err = o.dial(ctx, addr); err != nil {
-		return nil, at, false, err
+) (s *sourceConn, pos position, full bool, err error) {
+	if s, err = d.dial(ctx, addr); err != nil {
+		return nil, pos, false, err
 	}
 	// Errors are ignored, because old servers reject unknown options and a broken link surfaces at PSYNC.
 	//
@@ -41,11 +41,11 @@ func (o *dialer) psync(
 	// to the cluster and make it a replica again after the switch, which would discard every write since then.
 	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
 	_, _ = s.do("REPLCONF", "version", valkeyVersion)
-	s.timeout = o.srv.Limits.Load().Timeout
+	s.timeout = d.srv.Limits.Load().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
-	if why := reply.Error(""); errors.As(err, &why) && noReplication.MatchString(string(why)) {
+	if errReply := reply.Error(""); errors.As(err, &errReply) && noReplication.MatchString(string(errReply)) {
 		s.close()
-		return nil, at, false, fatalError{
+		return nil, pos, false, fatalError{
 			fmt.Errorf("%w; a live import needs PSYNC and REPLCONF, so allow them on the source or import its RDB file",
 				err),
 		}
@@ -53,11 +53,11 @@ func (o *dialer) psync(
 	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && from != noPosition {
 		return s, position{cmp.Or(strings.TrimSpace(id), from.id), from.offset}, false, nil
 	}
-	if _, unread := fmt.Sscanf(text, "FULLRESYNC %s %d", &at.id, &at.offset); unread != nil {
+	if _, scanErr := fmt.Sscanf(text, "FULLRESYNC %s %d", &pos.id, &pos.offset); scanErr != nil {
 		s.close()
-		return nil, at, false, cmp.Or(err, fmt.Errorf("%s replied to PSYNC with %.80q", addr, text))
+		return nil, pos, false, cmp.Or(err, fmt.Errorf("%s replied to PSYNC with %.80q", addr, text))
 	}
-	return s, at, true, nil
+	return s, pos, true, nil
 }
 
 // keepAlive sends empty lines until ctx is done, because a master drops a replica that sends nothing for repl-timeout.
@@ -89,12 +89,12 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 	}
 	rest = io.MultiReader(bytes.NewReader(sum.Rest), s.in)
 	end := "$" + strconv.FormatInt(sum.Bytes, 10)
-	if mark, marked := strings.CutPrefix(head, "$EOF:"); marked { // the master did not know the length in advance
-		again := make([]byte, len(mark))
-		if _, err := io.ReadFull(rest, again); err != nil {
+	if marker, hasMarker := strings.CutPrefix(head, "$EOF:"); hasMarker { // the master did not know the length in advance
+		trailer := make([]byte, len(marker))
+		if _, err := io.ReadFull(rest, trailer); err != nil {
 			return nil, err
 		}
-		end = "$EOF:" + string(again)
+		end = "$EOF:" + string(trailer)
 	}
 	if end != head {
 		return nil, fmt.Errorf("the snapshot from %s does not match its announced length or end marker", s.addr)

@@ -76,12 +76,12 @@ func TestPsync(t *testing.T) {
 		{exchange{"PSYNC old 42", "+CONTINUE new\r\n"}, known, position{"new", 41}, false},
 	} {
 		d, addr := scriptedMaster(t, "", handshake(tc.psync)...)
-		c, at, full, err := d.psync(t.Context(), addr, tc.from)
+		c, pos, full, err := d.psync(t.Context(), addr, tc.from)
 		if err != nil {
 			t.Fatalf("%q: %v", tc.psync, err)
 		}
-		if c.close(); at != tc.want || full != tc.full {
-			t.Errorf("%q: got %v, full = %v", tc.psync, at, full)
+		if c.close(); pos != tc.want || full != tc.full {
+			t.Errorf("%q: got %v, full = %v", tc.psync, pos, full)
 		}
 	}
 }

@@ -58,10 +58,10 @@ func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, 
 // verify decodes a whole RDB file and discards the keys.
 func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	srv := s.job.Server
-	o := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
-	o.Strict, o.MaxValue = true, o.Config.MaxMemory
-	o.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
-	sum, err := rdb.Read(in, o)
+	opts := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
+	opts.Strict, opts.MaxValue = true, opts.Config.MaxMemory
+	opts.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
+	sum, err := rdb.Read(in, opts)
 	if err != nil {
 		return nil, fatalIfMalformed(err)
 	}
@@ -82,13 +82,13 @@ func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 
 // replaceData replaces all keys and function libraries with what loadData loads from the verified parts. If it fails,
 // the cluster keeps its previous data, unless the error says otherwise.
-func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() error) error {
+func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData func() error) error {
 	if err := j.checkStaged(parts); err != nil {
 		return err
 	}
 	if m := j.Importer.master(); m != nil && m.State == session.UpstreamLoading {
 		// An earlier attempt was interrupted, so the current data is not worth keeping.
-		return j.flushAndLoad(ctx, fill)
+		return j.flushAndLoad(ctx, loadData)
 	}
 	previous, err := j.Snapshots.Take(ctx)
 	if err != nil {
@@ -96,12 +96,12 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() 
 	}
 	defer previous.Close()
 	unchanged := j.currentStatus().Unchanged
-	if err = j.flushAndLoad(ctx, fill); err == nil {
+	if err = j.flushAndLoad(ctx, loadData); err == nil {
 		return nil
 	}
-	if failed := j.rollBack(previous); failed != nil {
-		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error", failed)
-		return fmt.Errorf("%w; the previous data could not be restored: %v", err, failed)
+	if restoreErr := j.rollBack(previous); restoreErr != nil {
+		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error", restoreErr)
+		return fmt.Errorf("%w; the previous data could not be restored: %v", err, restoreErr)
 	}
 	j.Log.Warn("import failed; previous data restored", "source", j.master.Address(), "error", err)
 	j.updateStatus(func(s *Status) { s.Unchanged = unchanged })
@@ -139,7 +139,7 @@ func (j *job) checkStaged(parts []*stagedData) error {
 	return nil
 }
 
-func (j *job) flushAndLoad(ctx context.Context, fill func() error) error {
+func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (j *job) flushAndLoad(ctx context.Context, fill func() error) error {
 	if err := j.flushAll(nil); err != nil {
 		return err
 	}
-	if err := fill(); err != nil {
+	if err := loadData(); err != nil {
 		return err
 	}
 	return j.confirmKeyCount()
@@ -188,15 +188,15 @@ func (j *job) confirmKeyCount() error {
 
 // flushAll deletes all keys and replaces the function libraries with the given ones.
 func (j *job) flushAll(libraries []string) error {
-	to, err := newApplier(j, "import:0")
+	a, err := newApplier(j, "import:0")
 	if err != nil {
 		return err
 	}
-	defer to.close()
-	if err := cmp.Or(to.do("FLUSHALL", []byte("SYNC")), to.do("FUNCTION", []byte("FLUSH"))); err != nil {
+	defer a.close()
+	if err := cmp.Or(a.do("FLUSHALL", []byte("SYNC")), a.do("FUNCTION", []byte("FLUSH"))); err != nil {
 		return err
 	}
-	return to.addLibraries(libraries)
+	return a.addLibraries(libraries)
 }
 
 // rollBack restores the cluster's previous data. It uses the node's context, because it must also run after the job has

@@ -73,25 +73,25 @@ func (im *Importer) Stats() *stats.Import {
 	if m == nil {
 		return nil
 	}
-	f := &stats.Import{Source: m.Address(), Following: m.EffectiveState(im.Server) == session.UpstreamUp}
+	report := &stats.Import{Source: m.Address(), Following: m.EffectiveState(im.Server) == session.UpstreamUp}
 	if j == nil || j.master.ID != m.ID {
 		if m.Orphaned(im.Server) {
-			f.Problem = "the node that was running the import is unavailable"
+			report.Problem = "the node that was running the import is unavailable"
 		}
-		return f
+		return report
 	}
 	st := j.currentStatus()
-	if f.Local, f.Problem = true, st.Problem; st.Phase == Failed {
-		f.Problem = "the import failed; run `troupe import status` for details" // the details may name a key
+	if report.Local, report.Problem = true, st.Problem; st.Phase == Failed {
+		report.Problem = "the import failed; run `troupe import status` for details" // the details may name a key
 	}
 	if c := st.Check; c != nil {
-		if f.Checking, f.Equal = !c.Done, c.Done && c.Problem == "" && c.Differences == 0; c.Differences > 0 {
-			f.Problem = fmt.Sprintf("a check found %d differing keys", c.Differences)
+		if report.Checking, report.Equal = !c.Done, c.Done && c.Problem == "" && c.Differences == 0; c.Differences > 0 {
+			report.Problem = fmt.Sprintf("a check found %d differing keys", c.Differences)
 		}
 	}
 	if st.Phase == Copying && st.Source.Keys > 0 {
-		f.FullSync = &stats.Job{Name: "Import from " + f.Source, Reason: "Requested by an operator", Unit: "keys",
+		report.FullSync = &stats.Job{Name: "Import from " + report.Source, Reason: "Requested by an operator", Unit: "keys",
 			Done: st.Keys, Left: max(st.Source.Keys-st.Keys, 0)}
 	}
-	return f
+	return report
 }

@@ -102,14 +102,14 @@ func (j *job) switchOver() error {
 type sourceMasters []sourceMaster
 
 // each calls f for all masters concurrently.
-func (all sourceMasters) each(f func(*sourceMaster) error) error { return concurrently(all, f) }
+func (masters sourceMasters) each(f func(*sourceMaster) error) error { return concurrently(masters, f) }
 
 // concurrently calls f for all elements concurrently, and returns the first error.
-func concurrently[T any](all []T, f func(*T) error) error {
-	errs := make([]error, len(all))
+func concurrently[T any](items []T, f func(*T) error) error {
+	errs := make([]error, len(items))
 	var calls sync.WaitGroup
-	for i := range all {
-		calls.Go(func() { errs[i] = f(&all[i]) })
+	for i := range items {
+		calls.Go(func() { errs[i] = f(&items[i]) })
 	}
 	calls.Wait()
 	return cmp.Or(errs...)
@@ -117,12 +117,12 @@ func concurrently[T any](all []T, f func(*T) error) error {
 
 // stopWrites returns once the masters refuse writes and the cluster has applied all that they accepted. Writes are
 // paused first, so that clients see no errors until the switch is almost certain to succeed.
-func (all sourceMasters) stopWrites() error {
+func (masters sourceMasters) stopWrites() error {
 	for _, step := range []func(*sourceMaster) error{
 		(*sourceMaster).pause, (*sourceMaster).catchUp, (*sourceMaster).blockWrites, (*sourceMaster).catchUp,
 		(*sourceMaster).blockReplicas,
 	} {
-		if err := all.each(step); err != nil {
+		if err := masters.each(step); err != nil {
 			return err
 		}
 	}
@@ -185,18 +185,18 @@ func (s *sourceConn) setWriteBlockConfig(values []string) error {
 // catchUp waits until the link has applied everything that the master has executed so far.
 func (m *sourceMaster) catchUp() error {
 	l := m.link
-	switch at, master, err := m.position(); {
+	switch pos, master, err := m.position(); {
 	case err != nil:
 		return err
 	case !master:
 		return fmt.Errorf("%s is a replica, so writes cannot be stopped on it; import again from its master, or stop "+
 			"writes on the master and run `troupe import stop`", m.addr)
-	case at.id != l.id.Load():
+	case pos.id != l.id.Load():
 		return errOtherStream
 	default:
 		ctx, cancel := context.WithTimeoutCause(l.ctx, catchUpTimeout, ErrBehind)
 		defer cancel()
-		return cmp.Or(m.verifyLayout(l.layout), waitUntil(ctx, func() bool { return l.offset.Load() >= at.offset }),
+		return cmp.Or(m.verifyLayout(l.layout), waitUntil(ctx, func() bool { return l.offset.Load() >= pos.offset }),
 			l.checkNoLoss(), context.Cause(l.ctx))
 	}
 }

@@ -34,7 +34,7 @@ type Entry struct {
 }
 
 // List returns the backups in a directory, oldest first.
-func List(dir string) (all []Entry, err error) {
+func List(dir string) (entries []Entry, err error) {
 	path := filepath.Join(dir, indexName)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -42,11 +42,11 @@ func List(dir string) (all []Entry, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if json.Unmarshal(b, &all) != nil ||
-		slices.ContainsFunc(all, func(e Entry) bool { return e.File != filepath.Base(e.File) }) {
+	if json.Unmarshal(b, &entries) != nil ||
+		slices.ContainsFunc(entries, func(e Entry) bool { return e.File != filepath.Base(e.File) }) {
 		return nil, fmt.Errorf("%s is not a valid backup index", path)
 	}
-	return all, nil
+	return entries, nil
 }
 
 // Verify returns an error unless the backup's file in dir matches its recorded checksum.
@@ -78,21 +78,21 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := List(dir)
+	entries, err := List(dir)
 	if err != nil {
 		return nil, errors.Join(err, fs.Close())
 	}
-	return &Store{fs, all}, nil
+	return &Store{fs, entries}, nil
 }
 
 // Close unlocks the directory.
-func (f *Store) Close() error { return f.fs.Close() }
+func (s *Store) Close() error { return s.fs.Close() }
 
 // Add stores an RDB file as a new backup. It fails unless the whole file can be decoded.
-func (f *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, error) {
+func (s *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, error) {
 	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster,
 		Started: started.UTC().Truncate(time.Millisecond)}
-	err := f.writeFile(e.File, func(w io.Writer) error {
+	err := s.writeFile(e.File, func(w io.Writer) error {
 		sum := sha256.New()
 		read, err := rdb.Read(io.TeeReader(file, io.MultiWriter(w, sum)), rdb.Options{
 			Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
@@ -106,17 +106,17 @@ func (f *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, e
 	if err != nil {
 		return e, err
 	}
-	return e, f.writeIndex(append(f.entries, e))
+	return e, s.writeIndex(append(s.entries, e))
 }
 
 // Prune removes all but the newest keep backups.
-func (f *Store) Prune(keep int) error {
-	old := f.entries[:max(0, len(f.entries)-keep)]
-	if err := f.writeIndex(f.entries[len(old):]); err != nil {
+func (s *Store) Prune(keep int) error {
+	old := s.entries[:max(0, len(s.entries)-keep)]
+	if err := s.writeIndex(s.entries[len(old):]); err != nil {
 		return err
 	}
 	for _, e := range old {
-		if err := f.fs.Remove(e.File); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := s.fs.Remove(e.File); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
@@ -124,26 +124,26 @@ func (f *Store) Prune(keep int) error {
 }
 
 // writeIndex replaces the index.
-func (f *Store) writeIndex(all []Entry) error {
-	err := f.writeFile(indexName, func(w io.Writer) error {
+func (s *Store) writeIndex(entries []Entry) error {
+	err := s.writeFile(indexName, func(w io.Writer) error {
 		out := json.NewEncoder(w)
 		out.SetIndent("", "  ")
-		return out.Encode(all)
+		return out.Encode(entries)
 	})
 	if err == nil {
-		f.entries = all
+		s.entries = entries
 	}
 	return err
 }
 
 // writeFile creates a file atomically and durably.
-func (f *Store) writeFile(name string, fill func(io.Writer) error) error {
-	file, err := f.fs.Create(tempName)
+func (s *Store) writeFile(name string, write func(io.Writer) error) error {
+	file, err := s.fs.Create(tempName)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(fill(file), file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, f.fs.Remove(tempName))
+	if err := errors.Join(write(file), file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, s.fs.Remove(tempName))
 	}
-	return errors.Join(f.fs.Rename(tempName, name), f.fs.SyncDir())
+	return errors.Join(s.fs.Rename(tempName, name), s.fs.SyncDir())
 }

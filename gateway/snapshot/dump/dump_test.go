@@ -43,15 +43,15 @@ func written(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 
 // Read rejects a file that is truncated anywhere, and one with a duplicate key, which would silently lose a value.
 func TestReadAllOrNothing(t *testing.T) {
-	whole := written(t, keys("a", "b"), keys("c"))
-	c, err := dump.Read(bytes.NewReader(whole), 16, engine.DefaultConfig())
+	complete := written(t, keys("a", "b"), keys("c"))
+	c, err := dump.Read(bytes.NewReader(complete), 16, engine.DefaultConfig())
 	if err != nil || c.Keys != 3 {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	c.Close()
-	for n := range whole {
-		if _, err := dump.Read(bytes.NewReader(whole[:n]), 16, engine.DefaultConfig()); err == nil {
-			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(whole))
+	for n := range complete {
+		if _, err := dump.Read(bytes.NewReader(complete[:n]), 16, engine.DefaultConfig()); err == nil {
+			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(complete))
 		}
 	}
 	if _, err := dump.Read(bytes.NewReader(written(t, keys("a"), keys("a"))), 16,

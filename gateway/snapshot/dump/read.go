@@ -49,20 +49,20 @@ func (f *File) ReadFile(
 		return nil, err
 	}
 	defer in.Close()
-	was, err := in.Stat()
+	before, err := in.Stat()
 	if err != nil {
 		return nil, err
 	}
-	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: was.Size(), report: progress}, shards, cfg)
+	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: before.Size(), report: progress}, shards, cfg)
 	if err != nil {
 		return nil, err
 	}
-	now, err := f.inspect(f.path(0))
-	if err != nil || now.stamp != stamp(was) {
+	after, err := f.inspect(f.path(0))
+	if err != nil || after.stamp != stamp(before) {
 		c.Close()
 		return nil, errors.Join(ErrChanged, err)
 	}
-	c.Lineage = now.lineage
+	c.Lineage = after.lineage
 	return c, nil
 }
 
@@ -74,13 +74,13 @@ type progressReader struct {
 	report      func(read, of int64)
 }
 
-func (m *progressReader) Read(b []byte) (int, error) {
-	if err := m.ctx.Err(); err != nil {
+func (r *progressReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
-	n, err := m.Reader.Read(b)
-	if m.read += int64(n); m.report != nil {
-		m.report(m.read, m.total)
+	n, err := r.Reader.Read(b)
+	if r.read += int64(n); r.report != nil {
+		r.report(r.read, r.total)
 	}
 	return n, err
 }
@@ -88,10 +88,10 @@ func (m *progressReader) Read(b []byte) (int, error) {
 // Read loads an RDB file for a cluster with the given number of shards. The caller must close the result.
 func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	now := time.Now().UnixMilli()
-	f, slots := newLoader(shards, cfg, now), topology.EvenSlots(shards)
-	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: f.enqueue})
-	keys, loadErr := f.finish()
-	c := &Content{Summary: sum, Shards: f.data}
+	l, slots := newLoader(shards, cfg, now), topology.EvenSlots(shards)
+	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: l.enqueue})
+	keys, loadErr := l.finish()
+	c := &Content{Summary: sum, Shards: l.data}
 	if err == nil {
 		err = loadErr
 	}
@@ -126,79 +126,79 @@ type batch struct {
 }
 
 func newLoader(shards int, cfg *engine.Config, now int64) *loader {
-	f := &loader{
+	l := &loader{
 		data: make([]*keyspace.Keyspace, shards), imports: make([]*keyspace.Import, shards),
 		queues:      make([]chan batch, min(shards, runtime.NumCPU())),
 		freeBuffers: make(chan []byte, 2*shards),
 	}
 	makers := shard.Makers()
-	for i := range f.data {
+	for i := range l.data {
 		first, count := topology.SlotRange(i, shards)
-		f.data[i] = keyspace.New(first, count, rand.Uint64())
-		f.data[i].SetAccessPolicy(cfg.AccessPolicy)
-		f.data[i].Advance(now)
-		f.imports[i] = keyspace.NewImport(f.data[i], makers)
+		l.data[i] = keyspace.New(first, count, rand.Uint64())
+		l.data[i].SetAccessPolicy(cfg.AccessPolicy)
+		l.data[i].Advance(now)
+		l.imports[i] = keyspace.NewImport(l.data[i], makers)
 	}
-	for i := range f.queues {
-		f.queues[i] = make(chan batch, maxBatches)
-		f.done.Go(func() { f.work(f.queues[i]) })
+	for i := range l.queues {
+		l.queues[i] = make(chan batch, maxBatches)
+		l.done.Go(func() { l.work(l.queues[i]) })
 	}
-	return f
+	return l
 }
 
 // work applies the batches from a queue. After an error it only drains the queue.
-func (f *loader) work(queue chan batch) {
+func (l *loader) work(queue chan batch) {
 	var err error
 	for b := range queue {
 		if err == nil {
-			if err = f.imports[b.shard].Apply(b.ops); err != nil {
-				f.fail(err)
+			if err = l.imports[b.shard].Apply(b.ops); err != nil {
+				l.fail(err)
 			}
 		}
 		select {
-		case f.freeBuffers <- b.ops[:0]:
+		case l.freeBuffers <- b.ops[:0]:
 		default:
 		}
 	}
 }
 
-func (f *loader) fail(err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.err == nil {
-		f.err = err
+func (l *loader) fail(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err == nil {
+		l.err = err
 	}
 }
 
-func (f *loader) firstError() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.err
+func (l *loader) firstError() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
 }
 
 // enqueue queues operations for a shard and takes ownership of ops. It returns a recycled buffer, if one is available.
-func (f *loader) enqueue(shard int, ops []byte) (next []byte, err error) {
-	f.queues[shard%len(f.queues)] <- batch{shard, ops}
+func (l *loader) enqueue(shard int, ops []byte) (next []byte, err error) {
+	l.queues[shard%len(l.queues)] <- batch{shard, ops}
 	select {
-	case next = <-f.freeBuffers:
+	case next = <-l.freeBuffers:
 	default:
 	}
-	return next, f.firstError()
+	return next, l.firstError()
 }
 
 // finish waits for the workers and returns the total number of keys.
-func (f *loader) finish() (keys int, err error) {
-	for _, q := range f.queues {
+func (l *loader) finish() (keys int, err error) {
+	for _, q := range l.queues {
 		close(q)
 	}
-	f.done.Wait()
-	for i, ks := range f.data {
-		if f.err == nil {
-			f.imports[i].Finish()
+	l.done.Wait()
+	for i, ks := range l.data {
+		if l.err == nil {
+			l.imports[i].Finish()
 		}
 		for db := range keyspace.Databases {
 			keys += ks.Len(db)
 		}
 	}
-	return keys, f.err
+	return keys, l.err
 }

@@ -83,18 +83,18 @@ func (s *Spool) WithShard(ctx context.Context, index int, f func(*keyspace.Keysp
 	first, count := topology.SlotRange(index, len(s.extents))
 	ks := keyspace.New(first, count, rand.Uint64())
 	defer ks.Close()
-	m := keyspace.NewImport(ks, shard.Makers())
+	importer := keyspace.NewImport(ks, shard.Makers())
 	var ops []byte
-	for _, p := range s.extents[index] {
-		ops = slices.Grow(ops[:0], p.length)[:p.length]
-		if _, err := s.file.ReadAt(ops, p.offset); err != nil {
+	for _, ext := range s.extents[index] {
+		ops = slices.Grow(ops[:0], ext.length)[:ext.length]
+		if _, err := s.file.ReadAt(ops, ext.offset); err != nil {
 			return err
 		}
-		if err := cmp.Or(m.Apply(ops), context.Cause(ctx)); err != nil {
+		if err := cmp.Or(importer.Apply(ops), context.Cause(ctx)); err != nil {
 			return err
 		}
 	}
-	m.Finish()
+	importer.Finish()
 	return f(ks)
 }
 

@@ -14,13 +14,13 @@ const pauseFactor = 3
 
 // Pause sleeps if the node has served commands since the last call. Call it after each unit of work, which should take
 // less than a millisecond.
-func (p *Throttle) Pause() {
+func (t *Throttle) Pause() {
 	now := time.Now()
-	if load := p.CommandCount(); load != p.lastCount {
-		if !p.since.IsZero() {
-			time.Sleep(pauseFactor * now.Sub(p.since))
+	if load := t.CommandCount(); load != t.lastCount {
+		if !t.since.IsZero() {
+			time.Sleep(pauseFactor * now.Sub(t.since))
 		}
-		p.lastCount = load
+		t.lastCount = load
 	}
-	p.since = time.Now()
+	t.since = time.Now()
 }

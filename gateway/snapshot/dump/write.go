@@ -83,12 +83,12 @@ func (w *Writer) writeKey(ks *keyspace.Keyspace, r data.Ref) error {
 	var rest *rdb.Cursor
 	w.chunk, rest = w.encoder.Begin(w.chunk, ks, r)
 	w.keys++
-	for more := rest != nil; more || len(w.chunk) >= maxChunk; {
+	for hasMore := rest != nil; hasMore || len(w.chunk) >= maxChunk; {
 		if err := w.flush(); err != nil {
 			return err
 		}
-		if more {
-			w.chunk, more = w.encoder.More(w.chunk, rest, maxChunk)
+		if hasMore {
+			w.chunk, hasMore = w.encoder.More(w.chunk, rest, maxChunk)
 		}
 	}
 	return nil

@@ -8,18 +8,18 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-func full() *Envelope {
+func fullEnvelope() *Envelope {
 	return &Envelope{ClusterId: "c", FromId: "f", FromIncarnation: 1 << 60, FromAddress: "h:1", Epoch: 3, Kind: 4,
 		Sequence: 5, Correlation: 6, Reply: true, Wait: 7, Error: "e", Payload: []byte{0, 255}}
 }
 
 func TestEnvelopeRoundTrip(t *testing.T) {
-	b, err := proto.Marshal(full())
-	if err != nil || len(b) != full().Size() {
-		t.Fatalf("marshalled %d bytes, %v; Size() = %d", len(b), err, full().Size())
+	b, err := proto.Marshal(fullEnvelope())
+	if err != nil || len(b) != fullEnvelope().Size() {
+		t.Fatalf("marshalled %d bytes, %v; Size() = %d", len(b), err, fullEnvelope().Size())
 	}
 	got := &Envelope{}
-	if err := proto.Unmarshal(b, got); err != nil || !proto.Equal(got, full()) {
+	if err := proto.Unmarshal(b, got); err != nil || !proto.Equal(got, fullEnvelope()) {
 		t.Errorf("%v, %v", got, err)
 	}
 	if name := proto.MessageName(got); name != EnvelopeName {
@@ -38,11 +38,11 @@ func TestTextFields(t *testing.T) {
 
 // TestCheckEnvelope verifies that CheckEnvelope accepts exactly the inputs that can be decoded.
 func TestCheckEnvelope(t *testing.T) {
-	whole, _ := proto.Marshal(full())
+	encoded, _ := proto.Marshal(fullEnvelope())
 	random := rand.New(rand.NewPCG(1, 2))
 	bad := 0
 	for i := range 200000 {
-		b := append([]byte(nil), whole[:random.IntN(len(whole)+1)]...)
+		b := append([]byte(nil), encoded[:random.IntN(len(encoded)+1)]...)
 		for range random.IntN(4) {
 			if len(b) > 0 {
 				b[random.IntN(len(b))] = byte(random.Uint32())

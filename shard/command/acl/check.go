@@ -37,20 +37,20 @@ type Denial struct {
 // must satisfy its arity. scratch is a buffer for key positions, which Check grows as needed and the caller may reuse.
 func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPos) Denial {
 	*scratch = keysOf(info, args, (*scratch)[:0])
-	worst, at := DeniedCommand, 0
+	worst, worstPos := DeniedCommand, 0
 	for _, s := range u.Selectors {
 		reason, pos := s.check(info, args, *scratch)
 		if reason == Allowed {
 			return Denial{}
 		}
-		if reason > worst || reason == worst && pos > at {
-			worst, at = reason, pos
+		if reason > worst || reason == worst && pos > worstPos {
+			worst, worstPos = reason, pos
 		}
 	}
 	if worst == DeniedCommand {
 		return Denial{worst, info.FullName}
 	}
-	return Denial{worst, string(args[at][:min(len(args[at]), maxObject)])}
+	return Denial{worst, string(args[worstPos][:min(len(args[worstPos]), maxObject)])}
 }
 
 // MayRun reports whether the user may run a command, without checking its keys or channels. args need not satisfy the
@@ -151,11 +151,11 @@ func keysOf(info *command.Info, args [][]byte, keys []command.KeyPos) []command.
 	if info.KeyPos > 0 {
 		return keys
 	}
-	o, ok := keyOptions[info.FullName]
-	for i := o.first; ok && i < len(args)-1; i++ {
+	opts, ok := keyOptions[info.FullName]
+	for i := opts.first; ok && i < len(args)-1; i++ {
 		switch word := strings.ToLower(string(args[i])); {
-		case !slices.Contains(o.keywords, word):
-			i += o.values[word]
+		case !slices.Contains(opts.keywords, word):
+			i += opts.values[word]
 		case word == "streams":
 			for n := range (len(args) - i - 1) / 2 {
 				keys = append(keys, command.KeyPos{Pos: i + 1 + n, Access: info.Keys[0].Access})

@@ -62,9 +62,9 @@ func sign(allowed bool) string {
 func (s *Selector) describe(table *command.Table) {
 	base := s.commands.hasFutureCommands()
 	rules := []string{sign(base) + "@all"}
-	var given commandSet // the commands allowed by the rules so far
+	var covered commandSet // the commands allowed by the rules so far
 	if base {
-		given = allCommands
+		covered = allCommands
 	}
 	categories := make([][]*command.Info, len(command.CategoryNames()))
 	for i := range categories {
@@ -74,15 +74,15 @@ func (s *Selector) describe(table *command.Table) {
 	for best := closestCategory(categories, &rest, base); best >= 0; best = closestCategory(categories, &rest, base) {
 		rules = append(rules, sign(!base)+"@"+command.CategoryNames()[best])
 		for _, info := range categories[best] {
-			given.set(info, !base)
+			covered.set(info, !base)
 			rest.set(info, base)
 		}
 	}
 	for _, info := range table.All() {
 		allowed := s.commands.has(info)
-		if allowed != given.has(info) {
+		if allowed != covered.has(info) {
 			rules = append(rules, sign(allowed)+info.FullName)
-			given.set(info, allowed)
+			covered.set(info, allowed)
 		}
 		if !allowed {
 			for _, arg := range s.firstArgs[info.ID] {

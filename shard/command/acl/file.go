@@ -46,27 +46,27 @@ func (d *Draft) Load(name, text string) error {
 
 // loadLine adds the user defined by one line, or returns a description of the problem.
 func (d *Draft) loadLine(file string, number int, args []string) (problem string) {
-	at := fmt.Sprintf("%s:%d", file, number)
+	location := fmt.Sprintf("%s:%d", file, number)
 	if args[0] != "user" || len(args) < 2 {
-		return at + " should start with user keyword followed by the username."
+		return location + " should start with user keyword followed by the username."
 	}
 	name := args[1]
 	rules, unmatched := joinSelectors(args[2:])
 	switch {
 	case strings.ContainsAny(name, spaces):
-		return at + ": username contains invalid characters."
+		return location + ": username contains invalid characters."
 	case len(name) > maxUserName:
-		return fmt.Sprintf("%s: %v.", at, errLongName)
+		return fmt.Sprintf("%s: %v.", location, errLongName)
 	case d.byName[name] != nil:
 		return fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d.", name, number)
 	case unmatched != "":
-		return at + ": Unmatched parenthesis in selector definition."
+		return location + ": Unmatched parenthesis in selector definition."
 	}
 	switch rule, err := d.applyRules(d.rules.newUser(name, d.base.Epoch+1), d.dropUnsupported(name, rules)); {
 	case errors.Is(err, errUnknown):
-		return fmt.Sprintf("%s: Error in applying operation '%s': %v.", at, rule, err)
+		return fmt.Sprintf("%s: Error in applying operation '%s': %v.", location, rule, err)
 	case err != nil: // do not echo the rule, which may be a password
-		return fmt.Sprintf("%s: %v.", at, err)
+		return fmt.Sprintf("%s: %v.", location, err)
 	}
 	return ""
 }

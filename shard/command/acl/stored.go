@@ -48,14 +48,14 @@ func (d *Draft) Store(random string) Stored {
 // The returned Users are valid even if there is an error.
 func Read(table *command.Table, s Stored) (*Users, error) {
 	us := &Users{Stored: s, Default: unrestricted(DefaultName), byName: map[string]*User{}}
-	var failed error
+	var errs error
 	if s.Text != "" {
 		lines := strings.Split(s.Text, "\n")
-		_, failed = fmt.Sscan(lines[0], &us.Epoch, &us.secret)
+		_, errs = fmt.Sscan(lines[0], &us.Epoch, &us.secret)
 		for _, line := range lines[1:] {
 			u, err := readUser(table, line)
 			if err != nil {
-				u, failed = disabled(u.Name), errors.Join(failed, fmt.Errorf("user %q: %w", u.Name, err))
+				u, errs = disabled(u.Name), errors.Join(errs, fmt.Errorf("user %q: %w", u.Name, err))
 			}
 			us.byName[u.Name] = u
 		}
@@ -65,7 +65,7 @@ func Read(table *command.Table, s Stored) (*Users, error) {
 		withPassword(us.Default, s.RequirePass)
 	}
 	us.byName[DefaultName] = us.Default
-	return us, failed
+	return us, errs
 }
 
 func disabled(name string) *User {
@@ -86,15 +86,15 @@ func readUser(table *command.Table, line string) (*User, error) {
 	if len(fields) < 3 {
 		return &User{}, errSyntax
 	}
-	g, login := RuleContext{Table: table}, strings.Split(fields[1], " ")
-	created, failed := strconv.ParseUint(fields[0], 10, 64)
-	u := g.newUser(login[0], created)
+	rc, login := RuleContext{Table: table}, strings.Split(fields[1], " ")
+	created, firstErr := strconv.ParseUint(fields[0], 10, 64)
+	u := rc.newUser(login[0], created)
 	for _, rule := range login[1:] {
-		failed = cmp.Or(failed, u.apply(g, rule))
+		firstErr = cmp.Or(firstErr, u.apply(rc, rule))
 	}
 	u.Selectors = nil
 	for _, rules := range fields[2:] {
-		s := g.newSelector()
+		s := rc.newSelector()
 		var commands []string
 		for rule := range strings.SplitSeq(rules, " ") {
 			if err := s.apply(table, rule); errors.Is(err, errUnknown) {
@@ -112,5 +112,5 @@ func readUser(table *command.Table, line string) (*User, error) {
 	u.Restricted = !slices.ContainsFunc(u.Selectors, func(s *Selector) bool {
 		return s.allKeys && s.allChannels && s.commands == allCommands
 	})
-	return u, failed
+	return u, firstErr
 }

@@ -51,13 +51,13 @@ type RuleContext struct {
 	AllChannels bool // new users and selectors may use all channels (acl-pubsub-default)
 }
 
-func (g RuleContext) newSelector() *Selector { return &Selector{allChannels: g.AllChannels} }
+func (rc RuleContext) newSelector() *Selector { return &Selector{allChannels: rc.AllChannels} }
 
-func (g RuleContext) newUser(name string, epoch uint64) *User {
+func (rc RuleContext) newUser(name string, epoch uint64) *User {
 	if name == DefaultName {
 		epoch = 0
 	}
-	return &User{Name: name, Created: epoch, Selectors: []*Selector{g.newSelector()}}
+	return &User{Name: name, Created: epoch, Selectors: []*Selector{rc.newSelector()}}
 }
 
 // clone returns a copy to which rules can be applied. Only the root selector is copied, because rules never modify the
@@ -70,7 +70,7 @@ func (u *User) clone() *User {
 }
 
 // apply applies one rule. A selector in parentheses counts as one rule; see joinSelectors.
-func (u *User) apply(g RuleContext, rule string) error {
+func (u *User) apply(rc RuleContext, rule string) error {
 	switch word := strings.ToLower(rule); {
 	case word == "":
 	case word == "on" || word == "off":
@@ -82,28 +82,28 @@ func (u *User) apply(g RuleContext, rule string) error {
 	case word == "clearselectors":
 		u.Selectors = u.Selectors[:1]
 	case word == "reset":
-		*u = *g.newUser(u.Name, u.Created)
+		*u = *rc.newUser(u.Name, u.Created)
 		u.sanitize = "sanitize-payload"
 	case rule[0] == '>' || rule[0] == '<':
 		return u.setPassword(hash(rule[1:]), rule[0] == '>')
 	case rule[0] == '#' || rule[0] == '!':
 		return u.setPassword(rule[1:], rule[0] == '#')
 	case rule[0] == '(' && rule[len(rule)-1] == ')':
-		return u.addSelector(g, rule[1:len(rule)-1])
+		return u.addSelector(rc, rule[1:len(rule)-1])
 	default:
-		return u.Selectors[0].apply(g.Table, rule)
+		return u.Selectors[0].apply(rc.Table, rule)
 	}
 	return nil
 }
 
-func (u *User) addSelector(g RuleContext, rules string) error {
-	s := g.newSelector()
+func (u *User) addSelector(rc RuleContext, rules string) error {
+	s := rc.newSelector()
 	for rule := range strings.FieldsFuncSeq(rules, func(r rune) bool { return strings.ContainsRune(spaces, r) }) {
-		if err := s.apply(g.Table, rule); err != nil {
+		if err := s.apply(rc.Table, rule); err != nil {
 			return err
 		}
 	}
-	s.describe(g.Table)
+	s.describe(rc.Table)
 	u.Selectors = append(u.Selectors, s)
 	return nil
 }

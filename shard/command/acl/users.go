@@ -73,8 +73,8 @@ type Draft struct {
 }
 
 // Draft starts a change to the users.
-func (us *Users) Draft(g RuleContext) *Draft {
-	return &Draft{rules: g, base: us, byName: maps.Clone(us.byName)}
+func (us *Users) Draft(rc RuleContext) *Draft {
+	return &Draft{rules: rc, base: us, byName: maps.Clone(us.byName)}
 }
 
 const (

@@ -14,8 +14,8 @@ import (
 func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]string) {
 	t.Helper()
 	info, docs := recordings(t)
-	ownInfo := InfoRecording(replyForAll(t, table.WriteInfo))
-	ownDocs := DocsRecording(replyForAll(t, table.WriteDocs))
+	gotInfo := InfoRecording(replyForAll(t, table.WriteInfo))
+	gotDocs := DocsRecording(replyForAll(t, table.WriteDocs))
 	known := map[string]bool{}
 	for _, cmd := range table.All() {
 		if cmd.Flags&command.Internal != 0 {
@@ -24,8 +24,8 @@ func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]stri
 		name := cmd.FullName
 		known[name] = true
 		diffs := slices.Concat(
-			difference("INFO", ownInfo[name], info, name, ownInfo),
-			difference("DOCS", ownDocs[name], docs, name, ownDocs))
+			difference("INFO", gotInfo[name], info, name, gotInfo),
+			difference("DOCS", gotDocs[name], docs, name, gotDocs))
 		reason, isAllowed := allowed[name]
 		switch {
 		case len(diffs) == 0 && isAllowed:
@@ -45,16 +45,16 @@ func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]stri
 
 // difference describes how got differs from the recorded value of the named command, ignoring subcommands that table
 // lacks. It returns nil if they are equal.
-func difference(what string, own Value, recorded Recording, name string, table Recording) []string {
+func difference(label string, got Value, recorded Recording, name string, table Recording) []string {
 	want, ok := recorded[name]
 	if !ok {
-		return []string{what + ": redis-server has no such command"}
+		return []string{label + ": redis-server has no such command"}
 	}
 	want = withoutMissing(want, table)
-	if own.String() == want.String() {
+	if got.String() == want.String() {
 		return nil
 	}
-	return []string{what + "\n got  " + own.String() + "\n want " + want.String()}
+	return []string{label + "\n got  " + got.String() + "\n want " + want.String()}
 }
 
 // withoutMissing returns v without the subcommands that table lacks.

@@ -62,24 +62,24 @@ func TestRoundTrip(t *testing.T) {
 // TestImpliedCategories removes the implied categories from the specs and verifies that the table derives them again.
 func TestImpliedCategories(t *testing.T) {
 	specs := Specs(t)
-	taken := 0
+	stripped := 0
 	for _, spec := range specs {
-		for _, r := range append([]*command.Spec{spec}, spec.Subs...) {
-			before := r.ACL
-			r.ACL &^= command.CatRead | command.CatWrite | command.CatFast | command.CatSlow | command.CatBlocking
-			if r.Flags&command.Admin != 0 {
-				r.ACL &^= command.CatAdmin | command.CatDangerous
+		for _, s := range append([]*command.Spec{spec}, spec.Subs...) {
+			before := s.ACL
+			s.ACL &^= command.CatRead | command.CatWrite | command.CatFast | command.CatSlow | command.CatBlocking
+			if s.Flags&command.Admin != 0 {
+				s.ACL &^= command.CatAdmin | command.CatDangerous
 			}
-			if r.Flags&command.PubSub != 0 {
-				r.ACL &^= command.CatPubSub
+			if s.Flags&command.PubSub != 0 {
+				s.ACL &^= command.CatPubSub
 			}
-			if r.ACL != before {
-				taken++
+			if s.ACL != before {
+				stripped++
 			}
 		}
 	}
-	if taken != 366 {
-		t.Fatalf("removed categories from %d specs, want 366, because every command is fast or slow", taken)
+	if stripped != 366 {
+		t.Fatalf("removed categories from %d specs, want 366, because every command is fast or slow", stripped)
 	}
 	table, err := command.NewTable(specs)
 	if err != nil {
@@ -102,10 +102,10 @@ func (c *errorRecorder) Errorf(format string, args ...any) {
 func TestCompareRecordedFindsDifferences(t *testing.T) {
 	get := specNamed(t, "get")
 	get.Arity = 3
-	own := &command.Spec{Name: "perform", Arity: 1}
+	custom := &command.Spec{Name: "perform", Arity: 1}
 	object := specNamed(t, "object")
 	object.Subs = object.Subs[:1] // missing subcommands are not a difference
-	table, err := command.NewTable([]*command.Spec{get, own, object})
+	table, err := command.NewTable([]*command.Spec{get, custom, object})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,9 +144,9 @@ func dispatch(table *command.Table, proto uint8, strs []string) []byte {
 		args[i] = []byte(word)
 	}
 	w := &reply.Writer{Proto: proto}
-	switch info, refusal := table.Resolve(args); {
-	case refusal != "":
-		w.Error(refusal)
+	switch info, errReply := table.Resolve(args); {
+	case errReply != "":
+		w.Error(errReply)
 	case info.FullName == "command|count":
 		table.WriteCount(w)
 	case info.FullName == "command|info":

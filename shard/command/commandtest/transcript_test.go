@@ -235,14 +235,14 @@ func TestTranscript(t *testing.T) {
 		t.Fatalf("transcript has %d lines, want %d; regenerate it with -rewrite", len(lines), want)
 	}
 	for i := 0; i < len(lines); i += 2 {
-		proto, question, _ := strings.Cut(lines[i], " ")
-		args := parseArgs(question)
+		proto, request, _ := strings.Cut(lines[i], " ")
+		args := parseArgs(request)
 		want, err := strconv.Unquote(lines[i+1])
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := maskNotes(string(dispatch(table, proto[0]-'0', args))); got != want {
-			t.Errorf("RESP%s %s:\n got  %q\n want %q", proto, question, got, want)
+			t.Errorf("RESP%s %s:\n got  %q\n want %q", proto, request, got, want)
 		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 )
 
 func TestAppendMatchesBuiltin(t *testing.T) {
-	all := make([]byte, 7*chunkSize)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(all) // never fails
+	src := make([]byte, 7*chunkSize)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(src) // never fails
 	for _, first := range []int{0, 1, chunkSize - 1, chunkSize, 3*chunkSize + 1} {
 		for _, second := range []int{0, 1, chunkSize, chunkSize + 1, 3 * chunkSize} {
-			want := all[:first+second]
-			got := Append(bytes.Clone(all[:first]), want[first:])
+			want := src[:first+second]
+			got := Append(bytes.Clone(src[:first]), want[first:])
 			if !bytes.Equal(got, want) || !bytes.Equal(Append(got[:first], want[first:]), want) {
 				t.Errorf("wrong result when appending %d bytes to %d", second, first)
 			}

@@ -65,6 +65,6 @@ func asin(x float64) float64 {
 	if x >= 1 {
 		return y
 	}
-	off := doubleDouble{x, 0}.add(doubleDouble{-1, 0}.mul(sin(y)))
-	return y + off.hi/math.Cos(y)
+	residual := doubleDouble{x, 0}.add(doubleDouble{-1, 0}.mul(sin(y)))
+	return y + residual.hi/math.Cos(y)
 }

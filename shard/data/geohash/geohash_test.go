@@ -41,22 +41,22 @@ func TestRangesCover(t *testing.T) {
 		if s.Box = rapid.Bool().Draw(rt, "box"); s.Box {
 			s.Width, s.Height = 2*reach, reach
 		}
-		part := func(name string) float64 {
+		drawOffset := func(name string) float64 {
 			return rapid.Float64Range(-1, 1).Draw(rt, name) * reach / earthRadius / degree
 		}
-		p := Point{s.Center.Lon + part("east"), s.Center.Lat + part("north")}
-		score, in, all := Encode(p), 0, 0
+		p := Point{s.Center.Lon + drawOffset("east"), s.Center.Lat + drawOffset("north")}
+		score, containing, total := Encode(p), 0, 0
 		p = Decode(score)
 		s.Ranges(func(min, max float64) bool {
-			all++
+			total++
 			if min <= score && score < max {
-				in++
+				containing++
 			}
 			return true
 		})
 		ruler := s.Ruler()
-		if _, covered := ruler.Distance(p); covered && in != 1 || in > 1 || all > len(neighbors) {
-			rt.Fatalf("%v is in %d of %d ranges of %+v, covered %t", p, in, all, s, covered)
+		if _, covered := ruler.Distance(p); covered && containing != 1 || containing > 1 || total > len(neighbors) {
+			rt.Fatalf("%v is in %d of %d ranges of %+v, covered %t", p, containing, total, s, covered)
 		}
 	})
 }
@@ -74,13 +74,13 @@ func TestExactDistance(t *testing.T) {
 // TestExtremeInputs verifies that extreme values are handled safely, because a sorted set can hold any score and a
 // search can use any size.
 func TestExtremeInputs(t *testing.T) {
-	odd := []float64{math.Inf(1), math.Inf(-1), -1, 0, 1e300, 5e-324, 1 << 52, math.MaxFloat64}
-	for _, a := range odd {
+	extremes := []float64{math.Inf(1), math.Inf(-1), -1, 0, 1e300, 5e-324, 1 << 52, math.MaxFloat64}
+	for _, a := range extremes {
 		p := Decode(a)
 		if !p.Valid() {
 			t.Errorf("score %g decodes to invalid point %v", a, p)
 		}
-		for _, b := range odd {
+		for _, b := range extremes {
 			for _, s := range []Shape{
 				{Center: p, Radius: math.Abs(b)}, {Center: p, Box: true, Width: math.Abs(b), Height: math.Abs(a)},
 			} {

@@ -129,8 +129,8 @@ func (s *Shape) Ranges(f func(min, max float64) bool) {
 	a := center.area()
 	last := 0
 	var cells [len(neighbors)]cell
-	for i, to := range neighbors {
-		east, north := to[0], to[1]
+	for i, offset := range neighbors {
+		east, north := offset[0], offset[1]
 		if steps >= 2 && (north < 0 && a.south < b.south || north > 0 && a.north > b.north ||
 			east < 0 && a.west < b.west || east > 0 && a.east > b.east) {
 			continue // the shape does not extend into this cell

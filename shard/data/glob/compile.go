@@ -35,13 +35,13 @@ func Compile(pattern []byte) Pattern {
 	return c
 }
 
-func parseSegment(pattern []byte, start int) (g segment, end int) {
-	for end = start; end < len(pattern) && pattern[end] != '*'; g.n++ {
+func parseSegment(pattern []byte, start int) (seg segment, end int) {
+	for end = start; end < len(pattern) && pattern[end] != '*'; seg.n++ {
 		end, _ = matchOne(pattern, end, 0, false)
 	}
-	g.text = pattern[start:end]
-	_, g.literal = LiteralPrefix(g.text)
-	return g, end
+	seg.text = pattern[start:end]
+	_, seg.literal = LiteralPrefix(seg.text)
+	return seg, end
 }
 
 // Match reports whether the pattern matches all of s, and subtracts the steps that it took from the budget. If the
@@ -70,39 +70,39 @@ func (c *Pattern) Match(s []byte, budget *int) bool {
 }
 
 // matchesStart reports whether the segment matches the beginning of s.
-func (g *segment) matchesStart(s []byte, budget *int) bool {
-	if *budget -= segmentSteps; *budget < 0 || g.n > len(s) {
+func (seg *segment) matchesStart(s []byte, budget *int) bool {
+	if *budget -= segmentSteps; *budget < 0 || seg.n > len(s) {
 		return false
 	}
-	if g.literal {
-		*budget -= g.n / literalBytesPerStep
-		return *budget >= 0 && bytes.HasPrefix(s, g.text)
+	if seg.literal {
+		*budget -= seg.n / literalBytesPerStep
+		return *budget >= 0 && bytes.HasPrefix(s, seg.text)
 	}
 	// Each element costs at least one step, so s is truncated to the length that the remaining budget can cover.
-	read, _, ok := matchSegment(g.text, s[:min(g.n, *budget+1)], false)
+	read, _, ok := matchSegment(seg.text, s[:min(seg.n, *budget+1)], false)
 	*budget -= read
 	return ok
 }
 
 // find returns the end of the segment's leftmost match in s, or -1 if there is none or the budget runs out.
-func (g *segment) find(s []byte, budget *int) (end int) {
-	if *budget -= segmentSteps; *budget < 0 || g.n > len(s) {
+func (seg *segment) find(s []byte, budget *int) (end int) {
+	if *budget -= segmentSteps; *budget < 0 || seg.n > len(s) {
 		return -1
 	}
-	if g.literal {
-		perByte := 1 + g.n/literalBytesPerStep
+	if seg.literal {
+		perByte := 1 + seg.n/literalBytesPerStep
 		s = s[:min(len(s), *budget/perByte+1)]
-		at := bytes.Index(s, g.text)
+		at := bytes.Index(s, seg.text)
 		if at < 0 {
 			*budget -= len(s) * perByte
 			return -1
 		}
-		*budget -= (at + g.n) * perByte
-		return at + g.n
+		*budget -= (at + seg.n) * perByte
+		return at + seg.n
 	}
-	for i := 0; i+g.n <= len(s) && *budget >= 0; i++ {
-		if g.matchesStart(s[i:], budget) {
-			return i + g.n
+	for i := 0; i+seg.n <= len(s) && *budget >= 0; i++ {
+		if seg.matchesStart(s[i:], budget) {
+			return i + seg.n
 		}
 	}
 	return -1

@@ -87,17 +87,17 @@ func matchOne(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) {
 
 // matchClass matches c against the class whose contents start at p.
 func matchClass(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) {
-	not := p < len(pattern) && pattern[p] == '^'
-	if not {
+	negated := p < len(pattern) && pattern[p] == '^'
+	if negated {
 		p++
 	}
 	match := false
 	for ; p < len(pattern) && pattern[p] != ']'; p++ {
-		switch left := len(pattern) - p; {
-		case pattern[p] == '\\' && left >= 2:
+		switch remaining := len(pattern) - p; {
+		case pattern[p] == '\\' && remaining >= 2:
 			p++
 			match = match || pattern[p] == c
-		case left >= 3 && pattern[p+1] == '-':
+		case remaining >= 3 && pattern[p+1] == '-':
 			match = match || inRange(pattern[p], pattern[p+2], c, nocase)
 			p += 2
 		default:
@@ -105,7 +105,7 @@ func matchClass(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) 
 		}
 	}
 	// An unterminated class consumes the rest of the pattern, so the result is clamped to its length.
-	return min(p+1, len(pattern)), match != not
+	return min(p+1, len(pattern)), match != negated
 }
 
 // inRange reports whether c is in a range, with the semantics of Redis: bytes are signed, the ends may be in either

@@ -222,28 +222,28 @@ func oddPatterns() *rapid.Generator[string] {
 }
 
 func TestMatchAgainstRedisKeys(t *testing.T) {
-	o := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start(t))
 	keys := []string{
 		"", "a", "b", "ab", "ba", "abc", "acb", "aab", "A", "Ab", "Z", "-", "^", "]", "[", "\\", "*", "a*", "a-", "[a",
 		"[]", "a]", "_",
 		"abcabcabc", "aaaaaaaaaa", "\x00", "a\x00", "\x80", "\xff", "\x7f", "\xffa", "b\\*", "c^-]",
 	}
 	for _, k := range keys {
-		o.Send([]string{"SET", k, "v"})
-		o.Read()
+		conn.Send([]string{"SET", k, "v"})
+		conn.Read()
 	}
 	const batch = 100
 	for seed := range 40 {
 		patterns := rapid.SliceOfN(oddPatterns(), batch, batch).Example(seed)
 		for _, p := range patterns {
-			o.Send([]string{"KEYS", p})
+			conn.Send([]string{"KEYS", p})
 		}
 		for _, p := range patterns {
 			got := matching(keys, p, false)
 			if p == "*" {
 				got = slices.Sorted(slices.Values(keys)) // KEYS treats a lone star as matching every key
 			}
-			if want := slices.Sorted(slices.Values(readStrings(o))); !slices.Equal(got, want) {
+			if want := slices.Sorted(slices.Values(readStrings(conn))); !slices.Equal(got, want) {
 				t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 			}
 		}
@@ -251,24 +251,24 @@ func TestMatchAgainstRedisKeys(t *testing.T) {
 }
 
 func TestMatchNoCaseAgainstRedisCommandList(t *testing.T) {
-	o := redistest.Dial(t, redistest.Start(t))
-	o.Send([]string{"COMMAND", "LIST"})
-	names := readStrings(o)
+	conn := redistest.Dial(t, redistest.Start(t))
+	conn.Send([]string{"COMMAND", "LIST"})
+	names := readStrings(conn)
 	gen := rapid.StringMatching(
 		`(\*|\?|[A-Ea-e]|S|[gG][eE]|\[[A-Za-z\-]{1,4}\]|\[\^[A-Ga-g\-]{1,3}\]|\\[sS]|\[\\[gG]\]?){1,5}\*?`)
 	for seed := range 400 {
 		p := gen.Example(seed)
-		o.Send([]string{"COMMAND", "LIST", "FILTERBY", "PATTERN", p})
+		conn.Send([]string{"COMMAND", "LIST", "FILTERBY", "PATTERN", p})
 		if got, want :=
-			matching(names, p, true), slices.Sorted(slices.Values(readStrings(o))); !slices.Equal(got, want) {
+			matching(names, p, true), slices.Sorted(slices.Values(readStrings(conn))); !slices.Equal(got, want) {
 			t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 		}
 	}
 }
 
-func matching(all []string, pattern string, nocase bool) []string {
+func matching(candidates []string, pattern string, nocase bool) []string {
 	var got []string
-	for _, s := range all {
+	for _, s := range candidates {
 		if Match([]byte(pattern), []byte(s), nocase) {
 			got = append(got, s)
 		}

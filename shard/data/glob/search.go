@@ -89,21 +89,21 @@ func (s *byteSet) addRange(from, to byte, nocase bool) {
 func elementSet(pattern []byte, p int, nocase bool) (set byteSet, next int) {
 	next, _ = matchOne(pattern, p, 0, false)
 	var escaped byteSet // escaped bytes in a class, which ignore nocase
-	not := false
+	negated := false
 	switch pattern[p] {
 	case '?':
-		not = true
+		negated = true
 	case '[':
 		if p++; p < next && pattern[p] == '^' {
-			not = true
+			negated = true
 			p++
 		}
 		for ; p < next && pattern[p] != ']'; p++ {
-			switch left := len(pattern) - p; {
-			case pattern[p] == '\\' && left >= 2:
+			switch remaining := len(pattern) - p; {
+			case pattern[p] == '\\' && remaining >= 2:
 				p++
 				escaped.addRange(pattern[p], pattern[p], false)
-			case left >= 3 && pattern[p+1] == '-':
+			case remaining >= 3 && pattern[p+1] == '-':
 				set.addRange(pattern[p], pattern[p+2], nocase)
 				p += 2
 			default:
@@ -118,7 +118,7 @@ func elementSet(pattern []byte, p int, nocase bool) (set byteSet, next int) {
 		set[1] = set[1]&^upper | set[1]>>('a'-'A')&upper
 	}
 	for w := range set {
-		if set[w] |= escaped[w]; not {
+		if set[w] |= escaped[w]; negated {
 			set[w] = ^set[w]
 		}
 	}

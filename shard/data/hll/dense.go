@@ -37,21 +37,21 @@ func ToDense(h []byte) ([]byte, error) {
 	d := make([]byte, DenseSize)
 	copy(d, h[:headerSize])
 	d[encodingAt] = dense
-	at := 0
+	index := 0
 	for p := headerSize; p < len(h); {
 		r := runAt(h, p)
-		if at+r.len > registers {
+		if index+r.len > registers {
 			return nil, ErrCorrupted
 		}
 		if r.value > 0 {
-			for i := at; i < at+r.len; i++ {
+			for i := index; i < index+r.len; i++ {
 				SetRegister(d, i, r.value)
 			}
 		}
-		at += r.len
+		index += r.len
 		p += r.size
 	}
-	if at != registers {
+	if index != registers {
 		return nil, ErrCorrupted
 	}
 	return d, nil

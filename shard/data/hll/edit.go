@@ -17,15 +17,15 @@ func (e *Edit) Set(index int, value uint8) (changed bool, err error) {
 		return e.setDense(index, value), nil
 	}
 	if value <= maxValue {
-		f, ok := find(e.Bytes, index)
+		pos, ok := find(e.Bytes, index)
 		if !ok {
 			return false, ErrCorrupted
 		}
-		if f.value >= value {
+		if pos.value >= value {
 			return false, nil
 		}
 		e.ensureCopied()
-		if e.Bytes, ok = f.replace(e.Bytes, index, value, e.SparseLimit); ok {
+		if e.Bytes, ok = pos.replace(e.Bytes, index, value, e.SparseLimit); ok {
 			return true, nil
 		}
 	}
@@ -56,8 +56,8 @@ func (e *Edit) ensureCopied() {
 }
 
 // Merge raises each register to at least its value in src. If src is dense, the sketch becomes dense.
-func (e *Edit) Merge(from *Registers) error {
-	if from.Dense {
+func (e *Edit) Merge(src *Registers) error {
+	if src.Dense {
 		d, err := ToDense(e.Bytes)
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ func (e *Edit) Merge(from *Registers) error {
 		e.Copied = e.Copied || !IsDense(e.Bytes)
 		e.Bytes = d
 	}
-	for i, v := range from.Values {
+	for i, v := range src.Values {
 		if v == 0 {
 			continue
 		}

@@ -17,21 +17,21 @@ func (r *Registers) Add(h []byte) error {
 		}
 		return nil
 	}
-	at := 0
+	index := 0
 	for p := headerSize; p < len(h); {
 		run := runAt(h, p)
-		if at+run.len > registers {
+		if index+run.len > registers {
 			return ErrCorrupted
 		}
 		if run.value > 0 {
-			for i := at; i < at+run.len; i++ {
+			for i := index; i < index+run.len; i++ {
 				r.Values[i] = max(r.Values[i], run.value)
 			}
 		}
-		at += run.len
+		index += run.len
 		p += run.size
 	}
-	if at != registers {
+	if index != registers {
 		return ErrCorrupted
 	}
 	return nil
@@ -80,14 +80,14 @@ func Count(h []byte) (int64, error) {
 		countDense(h[headerSize:], &histogram)
 		return estimate(&histogram), nil
 	}
-	at := 0
+	index := 0
 	for p := headerSize; p < len(h); {
 		run := runAt(h, p)
 		histogram[run.value] += run.len
-		at += run.len
+		index += run.len
 		p += run.size
 	}
-	if at != registers {
+	if index != registers {
 		return 0, ErrCorrupted
 	}
 	return estimate(&histogram), nil

@@ -34,8 +34,8 @@ func SelfTest(seed uint64) error {
 			return fmt.Errorf("dense/sparse disagree: %d, %d", a, b)
 		}
 		tolerance := math.Ceil(6 * 1.04 / math.Sqrt(registers) * float64(n))
-		if off := math.Abs(float64(a) - float64(n)); off > tolerance {
-			return fmt.Errorf("%s. card:%d abserr:%.0f", "Too big error", n, off)
+		if absErr := math.Abs(float64(a) - float64(n)); absErr > tolerance {
+			return fmt.Errorf("%s. card:%d abserr:%.0f", "Too big error", n, absErr)
 		}
 	}
 	return nil

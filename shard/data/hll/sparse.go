@@ -59,8 +59,8 @@ func valueRun(value uint8, n int) byte { return 0x80 | (value-1)<<2 | byte(n-1) 
 // sparsePos locates the run of a sparse sketch that contains a register.
 type sparsePos struct {
 	run
-	first    int // the first register of the run
-	at, prev int // offsets of the run and of the previous run; prev is -1 if there is none
+	first        int // the first register of the run
+	offset, prev int // offsets of the run and of the previous run; prev is -1 if there is none
 }
 
 // runTable maps the first byte of a run to the number of registers that it represents, and to whether a second byte
@@ -76,21 +76,21 @@ var runTable = func() (table [256]struct{ registers, long int16 }) {
 // shortRuns returns the number of registers represented by the eight one-byte runs in w, or 0 if any byte starts a
 // two-byte run.
 func shortRuns(w uint64) int {
-	const each, pairs = 0x0101010101010101, 0x00ff00ff00ff00ff
-	values := w >> 7 & each
-	if w>>6&each&^values != 0 {
+	const lowBits, pairs = 0x0101010101010101, 0x00ff00ff00ff00ff
+	values := w >> 7 & lowBits
+	if w>>6&lowBits&^values != 0 {
 		return 0
 	}
-	w &= 0x3f*each ^ 0x3c*values // extract length-1: 6 bits for a zero run, 2 bits for a value run
+	w &= 0x3f*lowBits ^ 0x3c*values // extract length-1: 6 bits for a zero run, 2 bits for a value run
 	return 8 + int((w&pairs+w>>8&pairs)*0x0001000100010001>>48)
 }
 
 // skip returns the offset and first register of a run shortly before the one that contains the given register, or of
 // the first run. It sums blocks of bytes without branching, because the kinds of runs are unpredictable.
-func skip(h []byte, index int) (at, first int) {
+func skip(h []byte, index int) (offset, first int) {
 	const block = 8
-	at = headerSize
-	for next, sum := at, 0; next+block < len(h); {
+	offset = headerSize
+	for next, sum := offset, 0; next+block < len(h); {
 		n, second := shortRuns(binary.LittleEndian.Uint64(h[next:])), 0
 		if n == 0 {
 			for _, b := range h[next : next+block] {
@@ -101,43 +101,43 @@ func skip(h []byte, index int) (at, first int) {
 		if n += int(h[next+block]) & second; sum+n > index {
 			break
 		}
-		at, first = next, sum
+		offset, first = next, sum
 		next, sum = next+block-second, sum+n
 	}
-	return at, first
+	return offset, first
 }
 
 // find locates the run that contains a register. ok is false if the sketch ends before it.
-func find(h []byte, index int) (f sparsePos, ok bool) {
-	f.at, f.first = skip(h, index)
-	for f.prev = -1; f.at < len(h); f.prev, f.at, f.first = f.at, f.at+f.size, f.first+f.len {
-		if f.run = runAt(h, f.at); index < f.first+f.len {
-			return f, f.at+f.size <= len(h)
+func find(h []byte, index int) (pos sparsePos, ok bool) {
+	pos.offset, pos.first = skip(h, index)
+	for pos.prev = -1; pos.offset < len(h); pos.prev, pos.offset, pos.first = pos.offset, pos.offset+pos.size, pos.first+pos.len {
+		if pos.run = runAt(h, pos.offset); index < pos.first+pos.len {
+			return pos, pos.offset+pos.size <= len(h)
 		}
 	}
-	return f, false
+	return pos, false
 }
 
 // replace raises the register to value. It follows the same steps as Redis, so that the resulting bytes are identical.
 // If the sketch would grow beyond limit bytes, replace changes nothing and returns false.
-func (f *sparsePos) replace(h []byte, index int, value uint8, limit int) ([]byte, bool) {
+func (p *sparsePos) replace(h []byte, index int, value uint8, limit int) ([]byte, bool) {
 	var buf [5]byte
 	runs := buf[:0]
-	before, after := index-f.first, f.first+f.len-1-index
-	if f.value == 0 {
+	before, after := index-p.first, p.first+p.len-1-index
+	if p.value == 0 {
 		runs = appendZeros(runs, before)
 		runs = append(runs, valueRun(value, 1))
 		runs = appendZeros(runs, after)
 	} else {
-		runs = appendValues(runs, f.value, before)
+		runs = appendValues(runs, p.value, before)
 		runs = append(runs, valueRun(value, 1))
-		runs = appendValues(runs, f.value, after)
+		runs = appendValues(runs, p.value, after)
 	}
-	if more := len(runs) - f.size; more > 0 && len(h)+more > limit {
+	if growth := len(runs) - p.size; growth > 0 && len(h)+growth > limit {
 		return h, false
 	}
-	h = slices.Replace(h, f.at, f.at+f.size, runs...)
-	return mergeRuns(h, max(f.prev, headerSize)), true
+	h = slices.Replace(h, p.offset, p.offset+p.size, runs...)
+	return mergeRuns(h, max(p.prev, headerSize)), true
 }
 
 // mergeRuns merges adjacent runs with equal values among the five runs starting at offset p.

@@ -203,7 +203,7 @@ func TestModel(t *testing.T) {
 			probe = rapid.SampledFrom(m.want).Draw(t, "which")
 		}
 		m.check(t, probe)
-		if again := FromEntries(nil, m.p.Entries(), m.p.Len()); !bytes.Equal(again, m.p) {
+		if rebuilt := FromEntries(nil, m.p.Entries(), m.p.Len()); !bytes.Equal(rebuilt, m.p) {
 			t.Fatal("FromEntries(Entries) differs")
 		}
 	})
@@ -295,10 +295,10 @@ func TestFits(t *testing.T) {
 // TestLayoutAgainstRedisDump compares packs with Redis's DUMP of a small hash, which holds a type byte, a length and
 // the listpack.
 func TestLayoutAgainstRedisDump(t *testing.T) {
-	o := redistest.Dial(t, redistest.Start(t, "--rdbcompression", "no"))
+	conn := redistest.Dial(t, redistest.Start(t, "--rdbcompression", "no"))
 	const hashListpack = 16
-	o.Send([]string{"CONFIG", "SET", "hash-max-listpack-value", "100000"})
-	o.Text()
+	conn.Send([]string{"CONFIG", "SET", "hash-max-listpack-value", "100000"})
+	conn.Text()
 	gen := rapid.SliceOfNDistinct(texts(), 1, 12, rapid.ID[string])
 	for seed := range 200 {
 		fields := gen.Example(seed)
@@ -308,10 +308,10 @@ func TestLayoutAgainstRedisDump(t *testing.T) {
 			args = append(args, f, v)
 			p = p.Append([]byte(f)).Append([]byte(v))
 		}
-		o.Send([]string{"DEL", "h"}, args, []string{"DUMP", "h"})
-		o.Text()
-		o.Text()
-		dump := []byte(o.Text())
+		conn.Send([]string{"DEL", "h"}, args, []string{"DUMP", "h"})
+		conn.Text()
+		conn.Text()
+		dump := []byte(conn.Text())
 		if dump[0] != hashListpack {
 			t.Fatalf("unexpected RDB type %d", dump[0])
 		}

@@ -10,13 +10,13 @@ const exactIntFloat = 1 << 53
 
 // floatText is a number split into its syntactic parts, following the grammar of C's strtod.
 type floatText struct {
-	neg   bool
-	inf   bool
-	hex   bool
-	hasE  bool   // the number has an exponent
-	whole []byte // digits before the point
-	frac  []byte // digits after the point
-	exp   int    // exponent, clipped to ±maxExp
+	neg       bool
+	inf       bool
+	hex       bool
+	hasExp    bool   // the number has an exponent
+	intDigits []byte // digits before the point
+	frac      []byte // digits after the point
+	exp       int    // exponent, clipped to ±maxExp
 }
 
 // maxExp is the limit to which written exponents are clamped. It is large enough that the value is out of range for any
@@ -41,7 +41,7 @@ func ParseFloat(b []byte) (v float64, ok bool) {
 		return math.Inf(1), true
 	}
 	s := string(b)
-	if t.hex && !t.hasE {
+	if t.hex && !t.hasExp {
 		s += "p0" // strconv requires an exponent, but strtod does not
 	}
 	v, err := strconv.ParseFloat(s, 64)
@@ -52,7 +52,7 @@ func ParseFloat(b []byte) (v float64, ok bool) {
 }
 
 // isZero reports whether every digit of the mantissa is zero.
-func (t *floatText) isZero() bool { return allZero(t.whole) && allZero(t.frac) }
+func (t *floatText) isZero() bool { return allZero(t.intDigits) && allZero(t.frac) }
 
 func allZero(digits []byte) bool {
 	for _, c := range digits {
@@ -78,11 +78,11 @@ func scanFloat(b []byte) (t floatText, ok bool) {
 		t.hex, mark = true, 'p'
 		b = b[2:]
 	}
-	t.whole, b = cutDigits(b, t.hex)
+	t.intDigits, b = cutDigits(b, t.hex)
 	if len(b) > 0 && b[0] == '.' {
 		t.frac, b = cutDigits(b[1:], t.hex)
 	}
-	if len(t.whole)+len(t.frac) == 0 {
+	if len(t.intDigits)+len(t.frac) == 0 {
 		return t, false
 	}
 	if len(b) == 0 {
@@ -91,7 +91,7 @@ func scanFloat(b []byte) (t floatText, ok bool) {
 	if lower(b[0]) != mark {
 		return t, false
 	}
-	t.hasE = true
+	t.hasExp = true
 	t.exp, ok = scanExponent(b[1:])
 	return t, ok
 }

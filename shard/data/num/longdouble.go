@@ -147,8 +147,8 @@ func shiftRight(hi, lo uint64, n uint) (uint64, uint64, bool) {
 }
 
 // round sets the mantissa to m, or to m+1 if roundUp is set.
-func (v *LongDouble) round(m uint64, up bool) {
-	if up {
+func (v *LongDouble) round(m uint64, roundUp bool) {
+	if roundUp {
 		m++
 	}
 	if m == 0 {
@@ -172,8 +172,8 @@ func (v *LongDouble) append(dst []byte) []byte {
 		return n.Append(dst, 10)
 	}
 	places := uint(-v.exp) // number of fractional bits in the mantissa
-	whole := v.mant >> places
-	frac := v.mant - whole<<places
+	intPart := v.mant >> places
+	frac := v.mant - intPart<<places
 	if places < longMantissa {
 		frac, places = frac<<(longMantissa-places), longMantissa
 	}
@@ -183,12 +183,12 @@ func (v *LongDouble) append(dst []byte) []byte {
 		digits++
 	}
 	if digits == tenTo17 {
-		whole, digits = whole+1, 0
+		intPart, digits = intPart+1, 0
 	}
-	if v.neg && whole|digits != 0 {
+	if v.neg && intPart|digits != 0 {
 		dst = append(dst, '-')
 	}
-	dst = strconv.AppendUint(dst, whole, 10)
+	dst = strconv.AppendUint(dst, intPart, 10)
 	if digits == 0 {
 		return dst
 	}

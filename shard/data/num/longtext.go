@@ -19,16 +19,16 @@ const (
 // setShort sets the magnitude of v to the non-zero decimal number t, rounded to nearest even. ok is false if t is too
 // long for this fast path or has an exponent.
 func (t *floatText) setShort(v *LongDouble) (ok bool) {
-	if t.hex || t.hasE || len(t.whole)+len(t.frac) > shortDigits || len(t.frac) > shortFrac {
+	if t.hex || t.hasExp || len(t.intDigits)+len(t.frac) > shortDigits || len(t.frac) > shortFrac {
 		return false
 	}
 	var hi, lo uint64
-	for _, digits := range [2][]byte{t.whole, t.frac} {
+	for _, digits := range [2][]byte{t.intDigits, t.frac} {
 		for _, c := range digits {
-			more, carry := uint64(0), uint64(0)
-			more, lo = bits.Mul64(lo, 10)
+			overflow, carry := uint64(0), uint64(0)
+			overflow, lo = bits.Mul64(lo, 10)
 			lo, carry = bits.Add64(lo, uint64(c-'0'), 0)
-			hi = hi*10 + more + carry
+			hi = hi*10 + overflow + carry
 		}
 	}
 	den := uint64(1)
@@ -62,15 +62,15 @@ func (v *LongDouble) setQuotient(hi, lo, den uint64) {
 // on underflow to zero.
 func (t *floatText) setLong(v *LongDouble) (ok bool) {
 	z := new(big.Float).SetPrec(longMantissa)
-	digits := slices.Concat(t.whole, t.frac)
+	digits := slices.Concat(t.intDigits, t.frac)
 	base, perDigit := 10, 1
 	if t.hex {
 		base, perDigit = 16, 4
 	}
 	exp := t.exp - perDigit*len(t.frac)
-	first := len(digits) - leadingZeros(digits)
+	significant := len(digits) - leadingZeros(digits)
 	// The exponent counts bits for hexadecimal input and digits for decimal input.
-	if top := exp + perDigit*first; top > 4*longMaxDigits || top < -4*longMaxDigits {
+	if top := exp + perDigit*significant; top > 4*longMaxDigits || top < -4*longMaxDigits {
 		return false
 	}
 	m, _ := new(big.Int).SetString(string(digits), base)

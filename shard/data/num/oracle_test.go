@@ -26,18 +26,18 @@ func numberTexts() *rapid.Generator[string] {
 const oracleBatch = 200
 
 func TestFloatAgainstRedis(t *testing.T) {
-	o := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start(t))
 	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
 	// A member longer than 64 bytes keeps Redis from using a listpack, which would drop the sign of a zero score.
 	member := strings.Repeat("m", 65)
 	for seed := range 25 {
 		texts := gen.Example(seed)
 		for _, s := range texts {
-			o.Send([]string{"DEL", "z"}, []string{"ZADD", "z", s, member}, []string{"ZSCORE", "z", member})
+			conn.Send([]string{"DEL", "z"}, []string{"ZADD", "z", s, member}, []string{"ZSCORE", "z", member})
 		}
 		for _, s := range texts {
-			o.Text()
-			added, score := o.Text(), o.Text()
+			conn.Text()
+			added, score := conn.Text(), conn.Text()
 			v, ok := num.ParseFloat([]byte(s))
 			if ok != (added == "1") {
 				t.Errorf("ParseFloat(%q): ok = %v, but Redis replied %q", s, ok, added)
@@ -49,16 +49,16 @@ func TestFloatAgainstRedis(t *testing.T) {
 }
 
 func TestLongDoubleAgainstRedis(t *testing.T) {
-	o := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start(t))
 	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
 	for seed := range 25 {
 		texts := gen.Example(seed)
 		for i := 0; i+1 < len(texts); i += 2 {
-			o.Send([]string{"SET", "k", texts[i]}, []string{"INCRBYFLOAT", "k", texts[i+1]})
+			conn.Send([]string{"SET", "k", texts[i]}, []string{"INCRBYFLOAT", "k", texts[i+1]})
 		}
 		for i := 0; i+1 < len(texts); i += 2 {
-			o.Text()
-			want := o.Text()
+			conn.Text()
+			want := conn.Text()
 			got, err := num.AddLongDouble(nil, []byte(texts[i]), []byte(texts[i+1]))
 			if err != nil {
 				got = []byte("-ERR " + err.Error())

@@ -69,13 +69,13 @@ func (l *List) reserve(n *node, size int, front bool) {
 	}
 	// There is enough space, but on the other side. Some of it stays there, so that alternating pushes at both ends do
 	// not slide the run every time.
-	stay := free / 4
-	if free-stay < size {
-		stay = 0
+	retained := free / 4
+	if free-retained < size {
+		retained = 0
 	}
-	lo := stay
+	lo := retained
 	if front {
-		lo = free - stay
+		lo = free - retained
 	}
 	copy(n.buf[lo:capacity], n.buf[n.lo:])
 	n.setBounds(lo, lo+used)

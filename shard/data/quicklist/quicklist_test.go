@@ -114,13 +114,13 @@ func (m *model) deleteWhileIterating(t *rapid.T, i int, back bool) {
 		if text(&c) != m.want[i] {
 			t.Fatalf("cursor is at %q, want %q at index %d", text(&c), m.want[i], i)
 		}
-		kill := rapid.Bool().Draw(t, "delete")
+		remove := rapid.Bool().Draw(t, "delete")
 		switch {
-		case kill && back:
+		case remove && back:
 			m.l.DeleteBackward(&c)
 			m.want = slices.Delete(m.want, i, i+1)
 			i--
-		case kill:
+		case remove:
 			m.l.Delete(&c)
 			m.want = slices.Delete(m.want, i, i+1)
 		case back:

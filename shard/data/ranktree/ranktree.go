@@ -46,8 +46,8 @@ func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 	if t.root == leaf && leaf.len() == cap(leaf.scores) && leaf.len() < leafCap {
 		t.resize(leaf, min(leafCap, max(minLeafCap, leaf.len()*3/2)))
 	}
-	n, at, right := t.splitIfFull(leaf, i)
-	n.insertKey(at, score, ref)
+	n, index, right := t.splitIfFull(leaf, i)
+	n.insertKey(index, score, ref)
 	for d := p.depth - 1; d >= 0; d-- {
 		s := p.steps[d]
 		if right == nil {
@@ -59,8 +59,8 @@ func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 			continue
 		}
 		s.n.refresh(s.i)
-		parent, at, split := t.splitIfFull(s.n, s.i+1)
-		parent.insertChild(at, right)
+		parent, index, split := t.splitIfFull(s.n, s.i+1)
+		parent.insertChild(index, right)
 		right = split
 	}
 	if right != nil {
@@ -73,7 +73,7 @@ func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 
 // splitIfFull splits n if it is full. It returns the node and index that now correspond to index i of n, and the new
 // right neighbor of n, if any.
-func (t *Tree) splitIfFull(n *node, i int) (into *node, at int, right *node) {
+func (t *Tree) splitIfFull(n *node, i int) (target *node, index int, right *node) {
 	count := n.len()
 	if count < n.limit() {
 		return n, i, nil
@@ -151,14 +151,14 @@ func (t *Tree) compare(it *Iterator, score float64, member []byte) int {
 
 // DeleteRange removes up to count elements, beginning at rank start. If visit is not nil, it is called with every
 // element before that element is removed. It may free the referenced member but must not access the tree.
-func (t *Tree) DeleteRange(start, count int, each func(score float64, ref uint32)) {
+func (t *Tree) DeleteRange(start, count int, visit func(score float64, ref uint32)) {
 	count = min(count, t.length-start)
 	for count > 0 {
 		var p path
 		leaf, i := t.descendRank(start, &p)
 		n := min(count, leaf.len()-i)
-		for j := i; each != nil && j < i+n; j++ {
-			each(leaf.scores[j], leaf.refs[j])
+		for j := i; visit != nil && j < i+n; j++ {
+			visit(leaf.scores[j], leaf.refs[j])
 		}
 		t.removeAt(&p, leaf, i, n)
 		count -= n

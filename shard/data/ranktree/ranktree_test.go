@@ -309,12 +309,12 @@ func TestUpdateInPlaceKeepsKeys(t *testing.T) {
 			i := rapid.IntRange(0, n/leafCap-1).Draw(t, "leaf") * leafCap
 			it := tree.At(i)
 			score := it.Score()
-			up := score + rapid.Float64Range(-0.2, 0.2).Draw(t, "by")
-			if !tree.Update(score, tb.Member(it.Ref()), up) {
+			newScore := score + rapid.Float64Range(-0.2, 0.2).Draw(t, "by")
+			if !tree.Update(score, tb.Member(it.Ref()), newScore) {
 				t.Fatalf("Update(%v) found nothing", score)
 			}
-			if it = tree.At(i); it.Score() != up {
-				t.Fatalf("score %v, want %v", it.Score(), up)
+			if it = tree.At(i); it.Score() != newScore {
+				t.Fatalf("score %v, want %v", it.Score(), newScore)
 			}
 		}
 		if tree.root.children[0].leaf() {

@@ -179,7 +179,7 @@ func (it *Iterator) Prev() {
 }
 
 // iteratorAt returns an iterator at element i of leaf, or at the start of the next leaf if i is the length of leaf.
-func at(leaf *node, i int) Iterator {
+func iteratorAt(leaf *node, i int) Iterator {
 	if i == leaf.len() {
 		return Iterator{n: leaf.next}
 	}
@@ -196,14 +196,14 @@ func (t *Tree) At(rank int) Iterator {
 		return Iterator{}
 	}
 	var p path
-	return at(t.descendRank(rank, &p))
+	return iteratorAt(t.descendRank(rank, &p))
 }
 
 // SeekScore returns an iterator at the first element whose score is at least score, or strictly greater if after is
 // set.
 func (t *Tree) SeekScore(score float64, after bool) Iterator {
 	var p path
-	return at(t.descend(&bound{order: byScore, after: after, score: score}, &p))
+	return iteratorAt(t.descend(&bound{order: byScore, after: after, score: score}, &p))
 }
 
 // RankScore returns the number of elements before the one that SeekScore finds.
@@ -217,7 +217,7 @@ func (t *Tree) RankScore(score float64, after bool) int {
 // set. All scores in the tree must be equal.
 func (t *Tree) SeekMember(member []byte, after bool) Iterator {
 	var p path
-	return at(t.descend(&bound{order: byMember, after: after, member: member}, &p))
+	return iteratorAt(t.descend(&bound{order: byMember, after: after, member: member}, &p))
 }
 
 // RankMember returns the number of elements before the one that SeekMember finds.

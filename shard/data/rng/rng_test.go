@@ -49,18 +49,18 @@ func TestIntnIsUniform(t *testing.T) {
 // visibly biased.
 func TestIntnHasNoModuloBias(t *testing.T) {
 	const n, draws = 3 << 61, 30_000
-	r, below := New(5), 0
+	r, multiples := New(5), 0
 	for range draws {
 		v := r.Intn(n)
 		if v < 0 {
 			t.Fatal("out of range")
 		}
 		if v%3 == 0 {
-			below++
+			multiples++
 		}
 	}
-	if want := draws / 3.0; math.Abs(float64(below)-want) > 6*math.Sqrt(want) {
-		t.Errorf("got %d multiples of 3, want about %.0f", below, want)
+	if want := draws / 3.0; math.Abs(float64(multiples)-want) > 6*math.Sqrt(want) {
+		t.Errorf("got %d multiples of 3, want about %.0f", multiples, want)
 	}
 }
 

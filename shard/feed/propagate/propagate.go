@@ -66,18 +66,18 @@ func ruleOf(info *command.Info) rule {
 func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.CheckPropagated()
 	c.Detailed = r.detailed
-	from, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
+	start, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
 	// Redis also propagates a write that leaves the value as it was.
-	counts := r.always || ctx.Engine().Changes > changes+c.Expired
+	isWrite := r.always || ctx.Engine().Changes > changes+c.Expired
 	switch failed := ctx.Out.Errs > errs; {
 	case ctx.Out.Exceeded(): // the reply is incomplete, and the saga will be rolled back
-	case c.Count == 0 && (failed || !counts):
+	case c.Count == 0 && (failed || !isWrite):
 	case failed: // the command failed after a partial change
 		c.Keys = append(c.Keys, c.key)
 		changedKeys(c)
 	default:
-		c.reply = ctx.Out.Buf[from:]
+		c.reply = ctx.Out.Buf[start:]
 		r.emit(c)
 	}
 	c.MarkPropagated()
@@ -114,8 +114,8 @@ func restore(c *call, options ...[]byte) {
 	}
 	e := rdb.Encoder{NoCompression: true}
 	value, rest := e.Value(nil, c.ks, r)
-	for more := rest != nil; more; {
-		value, more = e.More(value, rest, math.MaxInt32)
+	for hasMore := rest != nil; hasMore; {
+		value, hasMore = e.More(value, rest, math.MaxInt32)
 	}
 	args := append([][]byte{integer(c.ks.Expiry(r)), rdb.AppendFooter(value)}, options...)
 	if c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("ABSTTL")) {

@@ -62,14 +62,14 @@ func renamedTo(name string, n int, flag feed.Flag) func(*call) {
 }
 
 // bulks returns the bulk strings in a reply.
-func bulks(b []byte) (all [][]byte) {
+func bulks(b []byte) (values [][]byte) {
 	for len(b) > 0 {
 		var v reply.Value
 		if v, b = reply.Parse(b); v.Kind == '$' {
-			all = append(all, v.Bulk)
+			values = append(values, v.Bulk)
 		}
 	}
-	return all
+	return values
 }
 
 func setString(c *call) {
@@ -85,8 +85,8 @@ func setString(c *call) {
 
 // setWithExpiry returns the rule for a command that sets a string and a time to live. value is the position of the
 // string among the arguments.
-func setWithExpiry(value int) func(*call) {
-	return func(c *call) { c.emit("SET", c.args[value], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
+func setWithExpiry(valuePos int) func(*call) {
+	return func(c *call) { c.emit("SET", c.args[valuePos], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
 }
 
 func expiry(c *call) {
@@ -122,23 +122,23 @@ func pop(end, ifMatch, otherwise string) func(*call) {
 }
 
 func extendSet(c *call) {
-	var all [][]byte
-	for members := set.Members(c.args[2]).Parse(); members.Left > 0; {
+	var args [][]byte
+	for members := set.Members(c.args[2]).Parse(); members.Remaining > 0; {
 		member, _ := members.Next()
-		all = append(all, member)
+		args = append(args, member)
 	}
-	if len(all) > 0 {
-		c.emit("SADD", all...)
+	if len(args) > 0 {
+		c.emit("SADD", args...)
 	}
 }
 
 func extendSortedSet(c *call) {
-	var all [][]byte
+	var args [][]byte
 	for pair := range slices.Chunk(c.args[2:], 2) {
-		all = append(all, num.AppendDouble(nil, zset.ScoreOf(pair[1])), pair[0])
+		args = append(args, num.AppendDouble(nil, zset.ScoreOf(pair[1])), pair[0])
 	}
-	if len(all) > 0 {
-		c.emit("ZADD", all...)
+	if len(args) > 0 {
+		c.emit("ZADD", args...)
 	}
 }
 

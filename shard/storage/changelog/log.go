@@ -22,7 +22,7 @@ type Log struct {
 	last      atomic.Uint64
 
 	// These settings are read for every record and rarely change.
-	asleep          atomic.Bool  // shards do not append to the log
+	disabled        atomic.Bool  // shards do not append to the log
 	hasRemoteReader atomic.Bool  // committing a record needs a round trip; see Reader.SetRemote
 	patchFrom       atomic.Int32 // see EnablePatches
 
@@ -48,11 +48,11 @@ type Log struct {
 
 // Enable activates a log that was created by NewDisabled. Each shard starts appending to it once
 // engine.Engine.EnableLog has been called.
-func (l *Log) Wake() { l.asleep.Store(false) }
+func (l *Log) Enable() { l.disabled.Store(false) }
 
 // EnablePatches allows future records to encode changes to small collections of at least minSize bytes as patches. See
 // keyspace.Recorder.PatchFrom.
-func (l *Log) EnablePatches(from int32) { l.patchFrom.Store(from) }
+func (l *Log) EnablePatches(minSize int32) { l.patchFrom.Store(minSize) }
 
 // batch is a run of complete records.
 type batch struct {
@@ -64,9 +64,9 @@ type batch struct {
 func New() *Log { return &Log{} }
 
 // NewDisabled returns a log to which no shard appends until Enable is called.
-func NewAsleep() *Log {
+func NewDisabled() *Log {
 	l := New()
-	l.asleep.Store(true)
+	l.disabled.Store(true)
 	return l
 }
 
@@ -78,7 +78,7 @@ func (l *Log) StartAt(position uint64) {
 }
 
 // Disabled reports whether the log is disabled, in which case shards do not append to it. A nil log is always disabled.
-func (l *Log) Asleep() bool { return l == nil || l.asleep.Load() }
+func (l *Log) Disabled() bool { return l == nil || l.disabled.Load() }
 
 // Last returns the position of the last record.
 func (l *Log) Last() uint64 { return l.last.Load() }
@@ -98,19 +98,19 @@ func (l *Log) setCommitted(position uint64) {
 // append appends a Changes record and returns its position. It assigns sequence numbers to the parts and then clears
 // them.
 func (l *Log) append(parts []Part) uint64 {
-	at := l.write(Changes, parts)
+	position := l.write(Changes, parts)
 	clear(parts) // do not retain the operations, which may be large
-	return at
+	return position
 }
 
 // write appends a record of any kind and returns its position. headers are written between the kind and the parts.
-func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
-	size := headBytes
-	for _, head := range heads {
-		size += len(head)
+func (l *Log) write(kind Kind, parts []Part, headers ...[]byte) uint64 {
+	size := recordHeaderSize
+	for _, header := range headers {
+		size += len(header)
 	}
 	for i := range parts {
-		size += maxPartHead + len(parts[i].Operations)
+		size += maxPartHeaderSize + len(parts[i].Operations)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,10 +124,10 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 		l.queueUnread()
 		l.chunk, l.queuedBytes = make([]byte, 0, max(size, chunkBytes)), 0
 	}
-	from := len(l.chunk)
+	start := len(l.chunk)
 	b := append(l.chunk, 0, 0, 0, 0, byte(kind))
-	for _, head := range heads {
-		b = append(b, head...)
+	for _, header := range headers {
+		b = append(b, header...)
 	}
 	for i := range parts {
 		if kind == Changes || kind&^inheritedFlag == Committed {
@@ -135,9 +135,9 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 		}
 		b = parts[i].append(b)
 	}
-	binary.LittleEndian.PutUint32(b[from:], uint32(len(b)-from-4))
+	binary.LittleEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 	l.chunk = b
-	end := l.last.Load() + uint64(len(b)-from)
+	end := l.last.Load() + uint64(len(b)-start)
 	l.last.Store(end)
 	return end
 }
@@ -182,7 +182,7 @@ func (l *Log) Flush() {
 // FlushUnlessRemoteReader calls Flush unless the log has a remote reader, in which case flushing would not commit
 // anything immediately. The caller must still call Flush at the end of its event loop iteration, so that a remote
 // reader receives the records of a whole iteration in one batch.
-func (l *Log) FlushIfLocal() {
+func (l *Log) FlushUnlessRemoteReader() {
 	if !l.hasRemoteReader.Load() {
 		l.Flush()
 	}
@@ -212,10 +212,10 @@ func (l *Log) flushLocked(last uint64) {
 	chunk := l.chunk
 	l.chunk, l.spareChunk, l.queuedBytes = l.spareChunk, nil, 0
 	l.mu.Unlock()
-	for _, p := range batches {
+	for _, b := range batches {
 		for _, r := range readers {
-			if p.end > r.from {
-				r.consume(r, p.records, p.end)
+			if b.end > r.from {
+				r.consume(r, b.records, b.end)
 			}
 		}
 	}
@@ -315,13 +315,13 @@ func (l *Log) updateReaders(change func()) {
 	if l.hasRemoteReader.Load() != remote {
 		l.hasRemoteReader.Store(remote)
 	}
-	var due []func()
+	var waiters []func()
 	if committed > l.committed.Load() {
 		l.setCommitted(committed)
-		due, l.commitWaiters = l.commitWaiters, nil
+		waiters, l.commitWaiters = l.commitWaiters, nil
 	}
 	l.mu.Unlock()
-	for _, f := range due {
+	for _, f := range waiters {
 		f()
 	}
 }

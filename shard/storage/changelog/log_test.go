@@ -16,17 +16,17 @@ type testReader struct {
 }
 
 func newTestReader(t *testing.T, l *Log) *testReader {
-	k := &testReader{t: t}
-	k.Reader = l.AddReader(func(_ *Reader, records []byte, end uint64) {
-		k.end = end
+	tr := &testReader{t: t}
+	tr.Reader = l.AddReader(func(_ *Reader, records []byte, end uint64) {
+		tr.end = end
 		if err := eachPart(records, func(p *Part) error {
-			k.text = append(k.text, p.Operations...)
+			tr.text = append(tr.text, p.Operations...)
 			return nil
 		}); err != nil {
 			t.Error(err)
 		}
 	})
-	return k
+	return tr
 }
 
 func eachPart(records []byte, f func(p *Part) error) error {
@@ -119,7 +119,7 @@ func TestRecordsAreDeliveredWhole(t *testing.T) {
 // shard commits, and that changes that were rolled back are not logged.
 func TestSagaIsOneRecord(t *testing.T) {
 	l := New()
-	k := newTestReader(t, l)
+	tr := newTestReader(t, l)
 	b := newBranches(l)
 	one, two := Saga{ID: 1, Attempt: 1}, Saga{ID: 1, Attempt: 2}
 	b.add(one, Part{Shard: 1, Operations: []byte("undone")})
@@ -134,8 +134,8 @@ func TestSagaIsOneRecord(t *testing.T) {
 		t.Errorf("the shards got different positions: %d and %d", at, again)
 	}
 	b.end(one, 2, false)
-	if l.Flush(); string(k.text) != "abclater" || len(l.sagas.live) > 0 {
-		t.Errorf("logged %q, with %d sagas remaining", k.text, len(l.sagas.live))
+	if l.Flush(); string(tr.text) != "abclater" || len(l.sagas.live) > 0 {
+		t.Errorf("logged %q, with %d sagas remaining", tr.text, len(l.sagas.live))
 	}
 }
 
@@ -157,25 +157,25 @@ func TestPreparedSagas(t *testing.T) {
 		r.Commit(end)
 	})
 	b := newBranches(l)
-	yes, no, reader := Saga{ID: 1, Attempt: 1}, Saga{ID: 2, Attempt: 1}, Saga{ID: 3, Attempt: 1}
-	b.add(yes, Part{Shard: 1, Operations: []byte("a")})
-	b.add(yes, Part{Shard: 2, Operations: []byte("b")})
-	b.add(no, Part{Shard: 1, Operations: []byte("c")})
-	l.Prepare(yes, []byte("x"))
+	committing, aborting, readOnly := Saga{ID: 1, Attempt: 1}, Saga{ID: 2, Attempt: 1}, Saga{ID: 3, Attempt: 1}
+	b.add(committing, Part{Shard: 1, Operations: []byte("a")})
+	b.add(committing, Part{Shard: 2, Operations: []byte("b")})
+	b.add(aborting, Part{Shard: 1, Operations: []byte("c")})
+	l.Prepare(committing, []byte("x"))
 	from := l.DecidedUpTo()
-	l.Prepare(no, nil)
-	l.Prepare(reader, nil)
+	l.Prepare(aborting, nil)
+	l.Prepare(readOnly, nil)
 	if from >= l.Last() || from < 100 || l.DecidedUpTo() != from {
 		t.Errorf("DecidedUpTo returned %d and then %d", from, l.DecidedUpTo())
 	}
-	l.Decide(yes, true)
+	l.Decide(committing, true)
 	at := l.Last()
-	if b.end(yes, 2, true) != at || b.end(yes, 1, true) != at {
+	if b.end(committing, 2, true) != at || b.end(committing, 1, true) != at {
 		t.Error("the shards' position differs from that of the outcome")
 	}
-	l.Decide(no, false)
-	b.end(no, 1, false)
-	l.Decide(reader, true)
+	l.Decide(aborting, false)
+	b.end(aborting, 1, false)
+	l.Decide(readOnly, true)
 	l.Flush()
 	want := "1:1:x(1.0 a)(2.0 b) 1:2:(1.0 c) 1:3: 2:1:(1.1 )(2.1 ) 3:2: 2:3: "
 	if got != want || len(l.sagas.live) > 0 || l.DecidedUpTo() != l.Last() || l.Committed() != l.Last() {
@@ -185,26 +185,26 @@ func TestPreparedSagas(t *testing.T) {
 
 // TestOutputQueue verifies that output is released in order, once its own position and all earlier ones are committed.
 func TestOutputQueue(t *testing.T) {
-	var h OutputQueue
-	h.Add([]byte("a"), 10)
-	h.Add([]byte("b"), 0)
-	h.Add([]byte("c"), 20)
-	h.Add(nil, 30)
+	var q OutputQueue
+	q.Add([]byte("a"), 10)
+	q.Add([]byte("b"), 0)
+	q.Add([]byte("c"), 20)
+	q.Add(nil, 30)
 	for _, step := range []struct {
-		safe uint64
-		want string
+		committed uint64
+		want      string
 	}{{9, ""}, {10, "ab"}, {19, ""}, {20, "c"}} {
-		if got := string(h.Release(step.safe)); got != step.want {
-			t.Errorf("Release(%d) = %q, want %q", step.safe, got, step.want)
+		if got := string(q.Release(step.committed)); got != step.want {
+			t.Errorf("Release(%d) = %q, want %q", step.committed, got, step.want)
 		}
 	}
-	if h.Empty() || h.Len() != 0 {
+	if q.Empty() || q.Len() != 0 {
 		t.Error("an empty reply is not queued")
 	}
 	for i := range 10 * maxParts {
-		h.Add([]byte{byte(i)}, 30+uint64(i))
+		q.Add([]byte{byte(i)}, 30+uint64(i))
 	}
-	if got := h.Release(30 + 10*maxParts); len(got) != 10*maxParts || got[9] != 9 || !h.Empty() {
+	if got := q.Release(30 + 10*maxParts); len(got) != 10*maxParts || got[9] != 9 || !q.Empty() {
 		t.Errorf("released %d bytes", len(got))
 	}
 }
@@ -212,18 +212,18 @@ func TestOutputQueue(t *testing.T) {
 // branches holds the branches of sagas, as engines would.
 type branches struct {
 	log *Log
-	all map[branchAt]*Branch
+	all map[branchKey]*Branch
 }
 
-type branchAt struct {
+type branchKey struct {
 	id    Saga
 	shard int
 }
 
-func newBranches(l *Log) branches { return branches{l, map[branchAt]*Branch{}} }
+func newBranches(l *Log) branches { return branches{l, map[branchKey]*Branch{}} }
 
 func (b branches) add(id Saga, p Part) {
-	at := branchAt{id, p.Shard}
+	at := branchKey{id, p.Shard}
 	if b.all[at] == nil {
 		b.all[at] = &Branch{}
 	}
@@ -231,5 +231,5 @@ func (b branches) add(id Saga, p Part) {
 }
 
 func (b branches) end(id Saga, shard int, commit bool) uint64 {
-	return b.log.endBranch(b.all[branchAt{id, shard}].saga, shard, commit)
+	return b.log.endBranch(b.all[branchKey{id, shard}].saga, shard, commit)
 }

@@ -20,24 +20,24 @@ type Limits struct {
 // Exceeded reports whether the node should stop reading from a connection that has output in queue. total is the number
 // of bytes queued for all connections of the node. The node keeps reading from connections without queued output,
 // because they do not add to the backlog.
-func (m Limits) Exceeded(queue *OutputQueue, total int64, l *Log) bool {
+func (lim Limits) Exceeded(queue *OutputQueue, total int64, l *Log) bool {
 	committed := l.Committed() // loaded first, so that it cannot exceed l.Last()
-	return queue.Len() >= m.Output || total >= m.TotalOutput || l.Last()-committed >= m.Uncommitted
+	return queue.Len() >= lim.Output || total >= lim.TotalOutput || l.Last()-committed >= lim.Uncommitted
 }
 
 // outputPart is a range of output that waits for one position.
 type outputPart struct {
-	end   int // offset in buf
-	after uint64
+	end      int // offset in buf
+	position uint64
 }
 
 // maxReusedQueueBytes is the largest buffer capacity with which a queue is worth reusing.
 const maxReusedQueueBytes = 16 << 10
 
 // Reset empties the queue and reports whether it is small enough to be worth reusing.
-func (h *OutputQueue) Reset() bool {
-	*h = OutputQueue{buf: h.buf[:0], parts: h.parts[:0]}
-	return cap(h.buf) <= maxReusedQueueBytes
+func (q *OutputQueue) Reset() bool {
+	*q = OutputQueue{buf: q.buf[:0], parts: q.parts[:0]}
+	return cap(q.buf) <= maxReusedQueueBytes
 }
 
 // maxParts limits the number of parts. Further output is merged into the last part.
@@ -45,41 +45,41 @@ const maxParts = 64
 
 // Empty reports whether the queue has no parts. A part without bytes, which stands for a suppressed reply, still
 // counts.
-func (h *OutputQueue) Empty() bool { return len(h.parts) == 0 }
+func (q *OutputQueue) Empty() bool { return len(q.parts) == 0 }
 
 // Len returns the number of queued bytes.
-func (h *OutputQueue) Len() int { return len(h.buf) - h.released }
+func (q *OutputQueue) Len() int { return len(q.buf) - q.released }
 
 // Add appends output that must not be sent until the log is committed up to position and all earlier output has been
 // sent.
-func (h *OutputQueue) Add(out []byte, after uint64) {
-	if h.released > len(h.buf)/2 {
-		h.buf = h.buf[:copy(h.buf, h.buf[h.released:])]
-		for i := range h.parts {
-			h.parts[i].end -= h.released
+func (q *OutputQueue) Add(out []byte, position uint64) {
+	if q.released > len(q.buf)/2 {
+		q.buf = q.buf[:copy(q.buf, q.buf[q.released:])]
+		for i := range q.parts {
+			q.parts[i].end -= q.released
 		}
-		h.released = 0
+		q.released = 0
 	}
-	h.buf = bulk.Append(h.buf, out)
-	if n := len(h.parts); n > 0 && (n >= maxParts || after <= h.parts[n-1].after) {
-		h.parts[n-1].end, h.parts[n-1].after = len(h.buf), max(after, h.parts[n-1].after)
+	q.buf = bulk.Append(q.buf, out)
+	if n := len(q.parts); n > 0 && (n >= maxParts || position <= q.parts[n-1].position) {
+		q.parts[n-1].end, q.parts[n-1].position = len(q.buf), max(position, q.parts[n-1].position)
 		return
 	}
-	h.parts = append(h.parts, outputPart{len(h.buf), after})
+	q.parts = append(q.parts, outputPart{len(q.buf), position})
 }
 
 // Release removes and returns the output that may be sent at the given commit position. The result is valid until the
 // next Add.
-func (h *OutputQueue) Release(committed uint64) []byte {
+func (q *OutputQueue) Release(committed uint64) []byte {
 	n := 0
-	for n < len(h.parts) && h.parts[n].after <= committed {
+	for n < len(q.parts) && q.parts[n].position <= committed {
 		n++
 	}
 	if n == 0 {
 		return nil
 	}
-	from := h.released
-	h.released = h.parts[n-1].end
-	h.parts = h.parts[:copy(h.parts, h.parts[n:])]
-	return h.buf[from:h.released]
+	from := q.released
+	q.released = q.parts[n-1].end
+	q.parts = q.parts[:copy(q.parts, q.parts[n:])]
+	return q.buf[from:q.released]
 }

@@ -17,9 +17,9 @@ import (
 // by the operations, which keyspace.Import applies. Sequence numbers count the parts of a shard within an epoch,
 // starting at 1. The time is the shard's, in Unix milliseconds.
 const (
-	headBytes   = 5
-	maxSagaHead = 4 * binary.MaxVarintLen64
-	maxPartHead = 5 * binary.MaxVarintLen64
+	recordHeaderSize  = 5
+	maxSagaHeaderSize = 4 * binary.MaxVarintLen64
+	maxPartHeaderSize = 5 * binary.MaxVarintLen64
 )
 
 // Kind is the type of a record. The values are stored on disk and must never change.
@@ -93,7 +93,7 @@ var errRecord = errors.New("changelog: malformed record")
 
 // ContainsOpened reports whether records contains an Opened record.
 func ContainsOpened(records []byte) bool {
-	for at := 0; at+headBytes <= len(records); at += 4 + int(binary.LittleEndian.Uint32(records[at:])) {
+	for at := 0; at+recordHeaderSize <= len(records); at += 4 + int(binary.LittleEndian.Uint32(records[at:])) {
 		if Kind(records[at+4]) == Opened {
 			return true
 		}
@@ -105,15 +105,15 @@ func ContainsOpened(records []byte) bool {
 func Each(records []byte, f func(r *Record) error) error {
 	var r Record
 	for at := 0; at < len(records); at = r.End {
-		if len(records)-at < headBytes {
+		if len(records)-at < recordHeaderSize {
 			return errRecord
 		}
 		kind := Kind(records[at+4])
 		r = Record{Kind: kind &^ inheritedFlag, End: at + 4 + int(binary.LittleEndian.Uint32(records[at:]))}
-		if r.End < at+headBytes || r.End > len(records) || r.Kind >= numKinds || kind != r.Kind && !r.Kind.hasSaga() {
+		if r.End < at+recordHeaderSize || r.End > len(records) || r.Kind >= numKinds || kind != r.Kind && !r.Kind.hasSaga() {
 			return errRecord
 		}
-		r.parts = records[at+headBytes : r.End]
+		r.parts = records[at+recordHeaderSize : r.End]
 		if r.Kind.hasSaga() && !r.parseSaga(kind != r.Kind) {
 			return errRecord
 		}

@@ -46,14 +46,14 @@ type sagaChanges struct {
 }
 
 // getOrCreate returns the changes of the saga id. The caller must hold t.mu.
-func (s *sagaTable) getOrCreate(id Saga) *sagaChanges {
-	c := s.live[id]
+func (t *sagaTable) getOrCreate(id Saga) *sagaChanges {
+	c := t.live[id]
 	if c == nil {
-		if s.live == nil {
-			s.live = map[Saga]*sagaChanges{}
+		if t.live == nil {
+			t.live = map[Saga]*sagaChanges{}
 		}
-		c = popOrNew(&s.spare)
-		c.id, s.live[id] = id, c
+		c = popOrNew(&t.spare)
+		c.id, t.live[id] = id, c
 	}
 	return c
 }
@@ -80,14 +80,14 @@ func (c *sagaChanges) copyOps(ops []byte) []byte {
 }
 
 // removeIfFinished removes a saga that has ended on all shards and is not awaiting a decision.
-func (s *sagaTable) removeIfFinished(c *sagaChanges) {
+func (t *sagaTable) removeIfFinished(c *sagaChanges) {
 	if c.openBranches > 0 || c.preparePos != 0 {
 		return
 	}
-	if delete(s.live, c.id); len(s.spare) < maxSpare && cap(c.parts)*maxPartHead <= maxReusedSagaBytes {
+	if delete(t.live, c.id); len(t.spare) < maxSpare && cap(c.parts)*maxPartHeaderSize <= maxReusedSagaBytes {
 		clear(c.parts[:cap(c.parts)])
 		*c = sagaChanges{parts: c.parts[:0], ops: c.ops[:0]}
-		s.spare = append(s.spare, c)
+		t.spare = append(t.spare, c)
 	}
 }
 
@@ -106,7 +106,7 @@ func (l *Log) addSagaChanges(b *Branch, id Saga, p Part) {
 
 // endBranch ends a saga on one of its shards. On commit, the first call appends a single record with the changes on all
 // shards, and every call returns the position of that record.
-func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (at uint64) {
+func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	switch {
@@ -116,9 +116,9 @@ func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (at uint64) {
 		c.parts = slices.DeleteFunc(c.parts, func(p Part) bool { return p.Shard == shard })
 	}
 	c.openBranches--
-	at = c.commitPos
+	position = c.commitPos
 	l.sagas.removeIfFinished(c)
-	return at
+	return position
 }
 
 // writeCommit appends the record that makes a saga's changes take effect.
@@ -134,7 +134,7 @@ func (l *Log) writeCommit(c *sagaChanges) {
 // Prepare logs that a saga is prepared, along with its changes on this node, and returns the record's position.
 // metadata is what the participant needs to know after a restart. The saga must not make further changes, and Decide
 // must be called later.
-func (l *Log) Prepare(id Saga, metadata []byte) (at uint64) {
+func (l *Log) Prepare(id Saga, metadata []byte) (position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	c := l.sagas.getOrCreate(id)
@@ -205,14 +205,14 @@ func (l *Log) DecidedUpTo() uint64 {
 
 // writeSaga appends a record of a prepared saga.
 func (l *Log) writeSaga(kind Kind, id Saga, metadata []byte, parts []Part) uint64 {
-	var buf [maxSagaHead]byte
-	kind, head := sagaHead(buf[:0], kind, id, metadata)
+	var buf [maxSagaHeaderSize]byte
+	kind, head := appendSagaHeader(buf[:0], kind, id, metadata)
 	return l.write(kind, parts, head, metadata)
 }
 
 // AppendSaga appends a record of a prepared saga to records, which is a plain buffer and not part of a Log.
 func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Part) []byte {
-	kind, head := sagaHead(nil, kind, id, metadata)
+	kind, head := appendSagaHeader(nil, kind, id, metadata)
 	b := append(append(append(records, 0, 0, 0, 0, byte(kind)), head...), metadata...)
 	for i := range parts {
 		b = parts[i].append(b)
@@ -223,7 +223,7 @@ func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Par
 
 // appendSagaHeader appends the fields that precede a saga's metadata to head. It returns the record's kind, with
 // inheritedFlag set if necessary, and the extended slice.
-func sagaHead(head []byte, kind Kind, id Saga, metadata []byte) (Kind, []byte) {
+func appendSagaHeader(head []byte, kind Kind, id Saga, metadata []byte) (Kind, []byte) {
 	if id.InheritedFrom != 0 {
 		kind |= inheritedFlag
 		head = binary.AppendUvarint(head, id.InheritedFrom)

@@ -9,7 +9,7 @@ import (
 
 // keyBuckets is the number of hash buckets for which a shard tracks the position of the last change. A read waits for
 // the last change to any key in its bucket.
-const keyPositions = 1024
+const keyBuckets = 1024
 
 // Shard collects the changes of one shard and turns them into a log record at the end of each command or transaction.
 // Only the holder of the shard's mailbox lock may use it.
@@ -31,9 +31,9 @@ type Shard struct {
 
 // positions holds the log positions on which a shard's replies depend.
 type positions struct {
-	last uint64               // the shard's last record
-	all  uint64               // the last change that affected all keys
-	keys [keyPositions]uint64 // the last change in each hash bucket
+	last uint64             // the shard's last record
+	all  uint64             // the last change that affected all keys
+	keys [keyBuckets]uint64 // the last change in each hash bucket
 }
 
 // touchedKeys identifies the keys that a record changes.
@@ -66,11 +66,11 @@ func (s *Shard) Attach(ks *keyspace.Keyspace) {
 }
 
 // Open logs that the node is the shard's primary under epoch, which the following records carry.
-func (s *Shard) Open(epoch uint64, from Origin, move uint64) {
+func (s *Shard) Open(epoch uint64, origin Origin, move uint64) {
 	s.epoch = epoch
 	first, slots, seed := s.ks.Params()
-	o := OpenInfo{First: first, Slots: slots, Seed: seed, From: from, Move: move}
-	p := s.part(o.Encode())
+	info := OpenInfo{First: first, Slots: slots, Seed: seed, From: origin, Move: move}
+	p := s.part(info.Encode())
 	s.last = s.log.write(Opened, []Part{p})
 	s.all = s.last
 }
@@ -87,8 +87,8 @@ func (s *Shard) Close() { s.log.write(Closed, []Part{s.part(nil)}) }
 // LogMoveStarted logs that the shard has started moving to this node. ks is the keyspace that will receive the data.
 func (s *Shard) LogMoveStarted(move uint64, ks *keyspace.Keyspace) {
 	first, slots, seed := ks.Params()
-	o := OpenInfo{First: first, Slots: slots, Seed: seed, From: Moved, Move: move}
-	s.log.write(MoveStarted, []Part{{Shard: s.number, Epoch: move, Operations: o.Encode()}})
+	info := OpenInfo{First: first, Slots: slots, Seed: seed, From: Moved, Move: move}
+	s.log.write(MoveStarted, []Part{{Shard: s.number, Epoch: move, Operations: info.Encode()}})
 }
 
 // LogShardData logs all data in ks, followed by a record that opens the shard with that data under epoch.
@@ -96,11 +96,11 @@ func (l *Log) LogShardData(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	const move, chunk = 1, 1 << 20
 	s := &Shard{log: l, number: shard, epoch: epoch, ks: ks}
 	s.LogMoveStarted(move, ks)
-	w := keyspace.NewSnapshotScan(ks, nil)
-	defer w.Close()
-	for more := true; more; {
+	scan := keyspace.NewSnapshotScan(ks, nil)
+	defer scan.Close()
+	for hasMore := true; hasMore; {
 		var ops []byte
-		if ops, more = w.Next(chunk, true); len(ops) > 0 {
+		if ops, hasMore = scan.Next(chunk, true); len(ops) > 0 {
 			s.LogMoveData(move, ks.Now(), ops)
 			l.Flush()
 		}
@@ -181,7 +181,7 @@ func (s *Shard) AppendRecord() uint64 {
 
 // AppendCombined appends a single record with the pending changes of several shards and returns its position, or 0 if
 // there were no changes. The shards must share one log, and the caller must hold all their mailbox locks.
-func AppendCombined(shards []*Shard) (at uint64) {
+func AppendCombined(shards []*Shard) (position uint64) {
 	first := shards[0]
 	first.parts = first.parts[:0]
 	for _, s := range shards {
@@ -196,20 +196,20 @@ func AppendCombined(shards []*Shard) (at uint64) {
 		}
 		return 0
 	}
-	at = first.log.append(first.parts)
+	position = first.log.append(first.parts)
 	for _, s := range shards {
 		if len(s.touched.buckets) > 0 || s.touched.allKeys {
-			s.advance(&s.touched, at)
+			s.advance(&s.touched, position)
 		}
 	}
-	return at
+	return position
 }
 
 // addFrom adds the keys that r has recorded.
 func (t *touchedKeys) addFrom(r *keyspace.Recorder) {
 	r.EachTouched(func(k *keyspace.Key) {
-		if len(t.buckets) < keyPositions {
-			t.buckets = append(t.buckets, uint16(k.Hash%keyPositions))
+		if len(t.buckets) < keyBuckets {
+			t.buckets = append(t.buckets, uint16(k.Hash%keyBuckets))
 		} else {
 			t.allKeys = true
 		}
@@ -217,15 +217,15 @@ func (t *touchedKeys) addFrom(r *keyspace.Recorder) {
 }
 
 // advance notes that the keys in t were changed by the record at position, and clears t.
-func (p *positions) advance(t *touchedKeys, at uint64) {
+func (p *positions) advance(t *touchedKeys, position uint64) {
 	for _, i := range t.buckets {
-		p.keys[i] = at
+		p.keys[i] = position
 	}
 	if t.allKeys {
-		p.all = at
+		p.all = position
 	}
 	t.clear()
-	p.last = at
+	p.last = position
 }
 
 func (t *touchedKeys) clear() { t.buckets, t.allKeys = t.buckets[:0], false }
@@ -237,11 +237,11 @@ func (s *Shard) AddDependency(k *keyspace.Key, out *reply.Writer) {
 	if s.last <= committed {
 		return
 	}
-	after := s.last
+	position := s.last
 	if len(k.Name) > 0 {
-		after = max(s.all, s.keys[k.Hash%keyPositions])
+		position = max(s.all, s.keys[k.Hash%keyBuckets])
 	}
-	if after > committed {
-		out.After = max(out.After, after)
+	if position > committed {
+		out.WaitForPosition = max(out.WaitForPosition, position)
 	}
 }

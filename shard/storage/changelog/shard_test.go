@@ -24,111 +24,111 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	r := &fixture{log: changelog.New()}
-	r.reader = r.log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
+	f := &fixture{log: changelog.New()}
+	f.reader = f.log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 		if err := changelog.Each(records, func(rec *changelog.Record) error {
 			return rec.Parts(func(p *changelog.Part) error {
-				if r.seq++; p.Shard != 3 || p.Epoch != 1 || p.Seq != r.seq || p.Time != r.Now {
-					t.Errorf("unexpected record %d: %+v", r.seq, p)
+				if f.seq++; p.Shard != 3 || p.Epoch != 1 || p.Seq != f.seq || p.Time != f.Now {
+					t.Errorf("unexpected record %d: %+v", f.seq, p)
 				}
-				return r.in.Apply(p.Operations)
+				return f.in.Apply(p.Operations)
 			})
 		}); err != nil {
 			t.Fatal(err)
 		}
-		r.in.Finish()
+		f.in.Finish()
 	})
-	r.Harness = enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = r.log.Shard(3) })
-	r.copy = r.Engine.KS.NewReplacement(1)
-	t.Cleanup(r.copy.Close)
-	r.copy.Advance(r.Now)
-	r.in = keyspace.NewImport(r.copy, shard.Makers())
-	return r
+	f.Harness = enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = f.log.Shard(3) })
+	f.copy = f.Engine.KS.NewReplacement(1)
+	t.Cleanup(f.copy.Close)
+	f.copy.Advance(f.Now)
+	f.in = keyspace.NewImport(f.copy, shard.Makers())
+	return f
 }
 
 // replyPosition runs a command and returns the position on which its reply depends.
-func (r *fixture) after(args ...string) uint64 {
+func (f *fixture) replyPosition(args ...string) uint64 {
 	out := reply.Writer{Proto: reply.RESP2}
-	q := engine.Request{Cmd: r.Table.Lookup([]byte(args[0])), Out: &out, Now: r.Now}
-	if q.Cmd == nil {
-		q.Cmd = r.Table.Internal(args[0])
+	req := engine.Request{Cmd: f.Table.Lookup([]byte(args[0])), Out: &out, Now: f.Now}
+	if req.Cmd == nil {
+		req.Cmd = f.Table.Internal(args[0])
 	}
 	for _, a := range args {
-		q.Args = append(q.Args, []byte(a))
+		req.Args = append(req.Args, []byte(a))
 	}
 	if len(args) > 1 {
-		q.Key, q.Slot = 1, slot.Of(q.Args[1])
+		req.Key, req.Slot = 1, slot.Of(req.Args[1])
 	}
-	r.Engine.Handle(&q)
-	return out.After
+	f.Engine.Handle(&req)
+	return out.WaitForPosition
 }
 
 // TestReplyDependencies verifies that the reply to a write, and any reply that reveals the write, depends on its
 // record, and that other replies do not.
 func TestReplyDependencies(t *testing.T) {
-	r := newFixture(t)
+	f := newFixture(t)
 	expect := func(got, want uint64) {
 		t.Helper()
 		if got != want {
 			t.Errorf("reply depends on position %d, want %d", got, want)
 		}
 	}
-	set := r.after("SET", "a", "1")
-	expect(set, r.log.Last())
-	expect(r.after("GET", "a"), set)
-	expect(r.after("GET", "x"), 0)
-	expect(r.after("~census"), set)
-	expect(r.after("SET", "a", "2", "NX"), set)
-	other := r.after("RPUSH", "x", "1")
-	expect(r.after("GET", "a"), set)
-	expect(r.after("LLEN", "x"), other)
-	r.log.Flush()
-	r.reader.Commit(set)
-	expect(r.after("GET", "a"), 0)
-	expect(r.after("LLEN", "x"), other)
-	flush := r.after("~flushall")
-	expect(r.after("GET", "c"), flush)
+	set := f.replyPosition("SET", "a", "1")
+	expect(set, f.log.Last())
+	expect(f.replyPosition("GET", "a"), set)
+	expect(f.replyPosition("GET", "x"), 0)
+	expect(f.replyPosition("~census"), set)
+	expect(f.replyPosition("SET", "a", "2", "NX"), set)
+	other := f.replyPosition("RPUSH", "x", "1")
+	expect(f.replyPosition("GET", "a"), set)
+	expect(f.replyPosition("LLEN", "x"), other)
+	f.log.Flush()
+	f.reader.Commit(set)
+	expect(f.replyPosition("GET", "a"), 0)
+	expect(f.replyPosition("LLEN", "x"), other)
+	flush := f.replyPosition("~flushall")
+	expect(f.replyPosition("GET", "c"), flush)
 }
 
 // TestRecordsReproduceShard verifies that applying the log's records reproduces the shard's data.
 func TestRecordsReproduceShard(t *testing.T) {
-	r := newFixture(t)
+	f := newFixture(t)
 	for _, line := range []string{
 		"SET s 1", "INCR s", "APPEND s abc", "EXPIRE s 100", "HSET h f v", "HDEL h f", "RPUSH l a b c",
 		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a", "DEL set", "GET s",
 	} {
-		r.Do(line)
+		f.Do(line)
 	}
 	var j keyspace.Journal
-	r.Journal = &j
-	r.Do("SET s other")
-	r.Engine.KS.Rollback(&j)
-	r.Journal = nil
-	r.Do("DEL l")
-	r.log.Flush()
-	if how := r.Engine.KS.Differences(r.copy, 1000); how != "" {
-		t.Error(how)
+	f.Journal = &j
+	f.Do("SET s other")
+	f.Engine.KS.Rollback(&j)
+	f.Journal = nil
+	f.Do("DEL l")
+	f.log.Flush()
+	if diff := f.Engine.KS.Differences(f.copy, 1000); diff != "" {
+		t.Error(diff)
 	}
 }
 
 // TestReloadLogsReencodedValues covers DEBUG RELOAD turning a large collection that has shrunk into a small one. That
 // must be logged, or the next patch would not apply.
 func TestReloadLogsReencodedValues(t *testing.T) {
-	r := newFixture(t)
-	r.log.EnablePatches(1)
-	r.after("HSET", "h", "long", strings.Repeat("x", 100), "a", "1")
-	r.after("HDEL", "h", "long")
+	f := newFixture(t)
+	f.log.EnablePatches(1)
+	f.replyPosition("HSET", "h", "long", strings.Repeat("x", 100), "a", "1")
+	f.replyPosition("HDEL", "h", "long")
 	other := newFixture(t)
-	other.after("HSET", "h", "a", "1")
-	reloaded := r.Engine.KS.NewReplacement(1)
+	other.replyPosition("HSET", "h", "a", "1")
+	reloaded := f.Engine.KS.NewReplacement(1)
 	if err := keyspace.NewImport(reloaded,
 		shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Drain()); err != nil {
 		t.Fatal(err)
 	}
-	if !r.Engine.Reload(reloaded) {
+	if !f.Engine.Reload(reloaded) {
 		t.Fatal("the shard was not reloaded")
 	}
-	r.Engine.Flush()
-	r.after("HSET", "h", "b", "2")
-	r.log.Flush() // the reader fails the test if a record does not apply
+	f.Engine.Flush()
+	f.replyPosition("HSET", "h", "b", "2")
+	f.log.Flush() // the reader fails the test if a record does not apply
 }

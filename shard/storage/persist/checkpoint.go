@@ -32,17 +32,17 @@ type checkpointMeta struct {
 	Keys                int
 }
 
-func (a *checkpointMeta) encode() (b []byte) {
+func (m *checkpointMeta) encode() (b []byte) {
 	for _, n := range []uint64{
-		uint64(a.Shard), uint64(a.First), uint64(a.Slots), a.Seed, a.Epoch, uint64(a.Time), a.Position, a.LogNeededFrom,
-		uint64(a.Keys),
+		uint64(m.Shard), uint64(m.First), uint64(m.Slots), m.Seed, m.Epoch, uint64(m.Time), m.Position, m.LogNeededFrom,
+		uint64(m.Keys),
 	} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	return b
 }
 
-func (a *checkpointMeta) decode(b []byte) bool {
+func (m *checkpointMeta) decode(b []byte) bool {
 	var n [9]uint64
 	if len(b) != 8*len(n) {
 		return false
@@ -53,7 +53,7 @@ func (a *checkpointMeta) decode(b []byte) bool {
 	if n[0] >= slot.Count || n[1] > slot.Count || n[2] == 0 || n[2] > slot.Count-n[1] {
 		return false
 	}
-	*a = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], n[7], int(n[8])}
+	*m = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], n[7], int(n[8])}
 	return true
 }
 
@@ -74,20 +74,20 @@ func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 // is shard.ErrShardMoved if the shard is not on this node.
 func (s *Store) checkpoint(
 	ctx context.Context, h *shard.Handle, commandCount func() uint64,
-) (a checkpointMeta, size int64, err error) {
+) (meta checkpointMeta, size int64, err error) {
 	name := tempName(h.Index)
-	f, err := s.o.FS.Create(name)
+	f, err := s.opts.FS.Create(name)
 	if err != nil {
-		return a, 0, err
+		return meta, 0, err
 	}
 	w := &checkpointFile{File: f}
 	opts := shard.SnapshotOptions{CommandCount: commandCount}
-	if d := s.o.Driver; d != nil {
+	if d := s.opts.Driver; d != nil {
 		opts.Sleep, opts.ChunkSize = d.Sleep, d.ChunkSize()
 	}
 	healthyCtx, cancel := s.syncer.untilSyncFails(ctx)
 	defer cancel()
-	if a, err = w.writeShard(healthyCtx, h, opts); errors.Is(err, context.Canceled) && ctx.Err() == nil {
+	if meta, err = w.writeShard(healthyCtx, h, opts); errors.Is(err, context.Canceled) && ctx.Err() == nil {
 		err = ErrSyncFailed
 	}
 	if err == nil {
@@ -97,22 +97,22 @@ func (s *Store) checkpoint(
 	if err == nil {
 		// A checkpoint must not be ahead of the durable log, because after a power loss the other shards recover only
 		// to the end of the log.
-		err = s.syncTo(a.Position)
+		err = s.syncTo(meta.Position)
 	}
 	if err != nil {
-		_ = s.o.FS.Remove(name)
-		return a, 0, err
+		_ = s.opts.FS.Remove(name)
+		return meta, 0, err
 	}
-	return a, w.size, nil
+	return meta, w.size, nil
 }
 
 func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix) }
 
 // publish gives checkpoints their final names, so that they supersede the previous ones, and returns those names.
 func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err error) {
-	for _, a := range checkpoints {
-		names = append(names, checkpointName(a.Shard, a.Position))
-		if err := fs.Rename(tempName(a.Shard), names[len(names)-1]); err != nil {
+	for _, meta := range checkpoints {
+		names = append(names, checkpointName(meta.Shard, meta.Position))
+		if err := fs.Rename(tempName(meta.Shard), names[len(names)-1]); err != nil {
 			return nil, err
 		}
 	}
@@ -150,25 +150,25 @@ func (w *checkpointFile) write(body []byte) error {
 // writeShard writes a snapshot of the shard.
 func (w *checkpointFile) writeShard(
 	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions,
-) (a checkpointMeta, err error) {
-	a.Shard = h.Index
+) (meta checkpointMeta, err error) {
+	meta.Shard = h.Index
 	h.Call(func(e *engine.Engine) {
-		a.First, a.Slots, a.Seed = e.KS.Params()
-		a.Epoch, a.Time = e.Epoch(), e.KS.Now()
+		meta.First, meta.Slots, meta.Seed = e.KS.Params()
+		meta.Epoch, meta.Time = e.Epoch(), e.KS.Now()
 	})
 	if _, err = w.Write([]byte(checkpointMagic)); err != nil {
-		return a, err
+		return meta, err
 	}
-	if err = w.write(a.encode()); err != nil {
-		return a, err
+	if err = w.write(meta.encode()); err != nil {
+		return meta, err
 	}
 	var last []byte
 	opts.Write = w.write
 	opts.OnConsistent = func(e *engine.Engine, finalOps []byte, at shard.SnapshotPoint) {
-		last, a.Epoch, a.Time = finalOps, e.Epoch(), e.KS.Now()
-		a.Position, a.LogNeededFrom = at.Position, at.LogNeededFrom
+		last, meta.Epoch, meta.Time = finalOps, e.Epoch(), e.KS.Now()
+		meta.Position, meta.LogNeededFrom = at.Position, at.LogNeededFrom
 		for db := range keyspace.Databases {
-			a.Keys += e.KS.Len(db)
+			meta.Keys += e.KS.Len(db)
 		}
 	}
 	err = h.Snapshot(ctx, opts)
@@ -179,23 +179,23 @@ func (w *checkpointFile) writeShard(
 		err = w.write(nil) // an empty frame precedes the final one
 	}
 	if err == nil {
-		err = w.write(a.encode())
+		err = w.write(meta.encode())
 	}
-	return a, err
+	return meta, err
 }
 
 // removeOldCheckpoints removes all checkpoints except those in keep.
 func (s *Store) removeOldCheckpoints(keep []string) error {
-	names, err := s.o.FS.List()
+	names, err := s.opts.FS.List()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if _, _, is := parseCheckpointName(name); is && !slices.Contains(keep, name) {
-			if err := s.o.FS.Remove(name); err != nil {
+		if _, _, ok := parseCheckpointName(name); ok && !slices.Contains(keep, name) {
+			if err := s.opts.FS.Remove(name); err != nil {
 				return err
 			}
 		}
 	}
-	return s.o.FS.SyncDir()
+	return s.opts.FS.SyncDir()
 }

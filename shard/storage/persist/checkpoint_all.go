@@ -45,7 +45,7 @@ const checkpointRetryDelay = 10 * time.Second
 // larger than both minBytes and the given percentage of the last checkpoints. A percent of 0 disables the size trigger.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
-	if st.Running || st.Err != nil && now(s.o.Driver).Sub(st.Started) < checkpointRetryDelay {
+	if st.Running || st.Err != nil && now(s.opts.Driver).Sub(st.Started) < checkpointRetryDelay {
 		return false
 	}
 	return s.syncer.syncFailed() || percent > 0 && s.Bytes() > max(minBytes, st.Bytes/100*percent)
@@ -57,21 +57,21 @@ var ErrRunning = errors.New("a checkpoint is already in progress")
 // Checkpoint takes a checkpoint of each shard on this node in turn, while the shards keep serving, and then removes the
 // part of the log that is no longer needed. commandCount is used as shard.SnapshotOptions.CommandCount.
 func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) error {
-	r := &s.checkpoints
-	if !r.running.TryLock() {
+	state := &s.checkpoints
+	if !state.running.TryLock() {
 		return ErrRunning
 	}
-	defer r.running.Unlock()
-	began := now(s.o.Driver)
-	r.mu.Lock()
-	r.stats.Running, r.stats.Started = true, began
-	r.mu.Unlock()
+	defer state.running.Unlock()
+	start := now(s.opts.Driver)
+	state.mu.Lock()
+	state.stats.Running, state.stats.Started = true, start
+	state.mu.Unlock()
 	bytes, keys, err := s.checkpointAll(ctx, shards, commandCount)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.stats.Running, r.stats.Duration, r.stats.Err = false, now(s.o.Driver).Sub(began), err
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	state.stats.Running, state.stats.Duration, state.stats.Err = false, now(s.opts.Driver).Sub(start), err
 	if err == nil {
-		r.stats.Bytes, r.stats.Keys = bytes, keys
+		state.stats.Bytes, state.stats.Keys = bytes, keys
 	}
 	return err
 }
@@ -83,11 +83,11 @@ func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, c
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()
 	for _, h := range shards {
-		a, _, err := s.checkpoint(ctx, h, commandCount)
+		meta, _, err := s.checkpoint(ctx, h, commandCount)
 		if err == nil {
-			_, err = publish(s.o.FS, a)
+			_, err = publish(s.opts.FS, meta)
 		}
-		if err != nil && !errors.Is(err, shard.ErrGone) {
+		if err != nil && !errors.Is(err, shard.ErrShardMoved) {
 			return err
 		}
 	}
@@ -97,14 +97,14 @@ func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, c
 func (s *Store) checkpointAll(
 	ctx context.Context, shards []*shard.Handle, commandCount func() uint64,
 ) (bytes int64, keys int, err error) {
-	all := false                    // every shard has a checkpoint from this round
+	complete := false               // every shard has a checkpoint from this round
 	failed := s.syncer.syncFailed() // checked before rotating, so that the last segment is newer than the failure
-	needed, err := s.rotate()
+	neededFrom, err := s.rotate()
 	if err != nil {
 		return 0, 0, err
 	}
 	if failed {
-		switch cut, rewriteErr := needed, s.rewriteSegments(); {
+		switch rotatedAt, rewriteErr := neededFrom, s.rewriteSegments(); {
 		case rewriteErr == nil:
 			s.finishRecovery(true)
 		case !errors.Is(rewriteErr, ErrCorrupt):
@@ -113,34 +113,34 @@ func (s *Store) checkpointAll(
 			s.syncer.setState(stateRecovering)
 			// Recovery succeeds only if every shard gets a checkpoint that needs nothing from before the rotation.
 			// Otherwise the damaged part of the log is still needed.
-			defer func() { s.finishRecovery(all && err == nil && needed == cut) }()
+			defer func() { s.finishRecovery(complete && err == nil && neededFrom == rotatedAt) }()
 		}
 	}
-	if s.o.Outcomes != nil {
-		for _, id := range s.o.Outcomes() {
-			s.o.Log.RewriteCommit(id)
+	if s.opts.Outcomes != nil {
+		for _, id := range s.opts.Outcomes() {
+			s.opts.Log.RewriteCommit(id)
 		}
 	}
-	var made []checkpointMeta
+	var written []checkpointMeta
 	done := make([]bool, len(shards))
 	for _, h := range shards {
-		a, size, err := s.checkpoint(ctx, h, commandCount)
+		meta, size, err := s.checkpoint(ctx, h, commandCount)
 		switch {
-		case errors.Is(err, shard.ErrGone):
+		case errors.Is(err, shard.ErrShardMoved):
 			continue
 		case err != nil:
 			return 0, 0, err
 		}
 		done[h.Index] = true
-		made = append(made, a)
-		needed, bytes, keys = min(needed, a.LogNeededFrom), bytes+size, keys+a.Keys
+		written = append(written, meta)
+		neededFrom, bytes, keys = min(neededFrom, meta.LogNeededFrom), bytes+size, keys+meta.Keys
 	}
-	if s.o.AwaitRecoveryPoint != nil {
-		if err := s.o.AwaitRecoveryPoint(ctx); err != nil {
+	if s.opts.AwaitRecoveryPoint != nil {
+		if err := s.opts.AwaitRecoveryPoint(ctx); err != nil {
 			return 0, 0, err
 		}
 	}
-	names, err := publish(s.o.FS, made...)
+	names, err := publish(s.opts.FS, written...)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -155,9 +155,9 @@ func (s *Store) checkpointAll(
 	if err := s.syncTo(s.log.Last()); err != nil {
 		return 0, 0, err
 	}
-	all = true
+	complete = true
 	if err := s.removeOldCheckpoints(names); err != nil {
 		return 0, 0, err
 	}
-	return bytes, keys, s.removeSegments(needed)
+	return bytes, keys, s.removeSegments(neededFrom)
 }

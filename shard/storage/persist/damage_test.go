@@ -44,10 +44,10 @@ func TestDamage(t *testing.T) {
 	}
 	names, _ := n.fs.List()
 	for _, name := range names {
-		whole, _ := n.fs.ReadFile(name)
+		original, _ := n.fs.ReadFile(name)
 		for range 40 {
 			damaged := n.fs.AfterProcessExit()
-			b := append([]byte(nil), whole...)
+			b := append([]byte(nil), original...)
 			b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
 			damaged.SetFile(name, b)
 			store, _, err := persist.Open(n.options(damaged))
@@ -82,11 +82,11 @@ func TestDamage(t *testing.T) {
 }
 
 // await waits for a condition that the store brings about in the background.
-func await(t *testing.T, what string, cond func() bool) {
+func await(t *testing.T, description string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("timed out waiting for", what)
+			t.Fatal("timed out waiting for", description)
 		}
 	}
 }
@@ -189,7 +189,7 @@ func failSync(t *testing.T, dropped bool) {
 		dropEnd(n.fs)
 	}
 	// A prepared saga may still need the damaged part.
-	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrSyncFailed) {
+	for retry := true; retry; retry = errors.Is(n.store.Sync(), persist.ErrSyncFailed) {
 		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
 			if dropped && n.Log.Committed() != committed {
 				t.Error("the log was committed before all shards were on disk")
@@ -226,10 +226,10 @@ func TestRepair(t *testing.T) {
 		if name == "identity" {
 			continue
 		}
-		whole, _ := n.fs.ReadFile(name)
+		original, _ := n.fs.ReadFile(name)
 		for range 20 {
 			damaged := n.fs.AfterProcessExit()
-			b := append([]byte(nil), whole...)
+			b := append([]byte(nil), original...)
 			for range 1 + n.rand.IntN(3) {
 				b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
 			}

@@ -34,25 +34,25 @@ var (
 	ErrNewer = errors.New("written by a newer version of Troupe")
 )
 
-func corrupt(name string, offset int64, what string) error {
-	return fmt.Errorf("%s is %w at byte %d: %s", name, ErrCorrupt, offset, what)
+func corrupt(name string, offset int64, reason string) error {
+	return fmt.Errorf("%s is %w at byte %d: %s", name, ErrCorrupt, offset, reason)
 }
 
 // appendFrame appends a frame whose body is the concatenation of the given slices.
-func appendFrame(to []byte, end, durable uint64, body ...[]byte) []byte {
-	at, size := len(to), 0
+func appendFrame(dst []byte, end, durable uint64, body ...[]byte) []byte {
+	start, size := len(dst), 0
 	for _, b := range body {
 		size += len(b)
 	}
-	to = binary.LittleEndian.AppendUint32(to, uint32(size))
-	to = append(to, 0, 0, 0, 0)
-	to = binary.LittleEndian.AppendUint64(to, end)
-	to = binary.LittleEndian.AppendUint64(to, durable)
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(size))
+	dst = append(dst, 0, 0, 0, 0)
+	dst = binary.LittleEndian.AppendUint64(dst, end)
+	dst = binary.LittleEndian.AppendUint64(dst, durable)
 	for _, b := range body {
-		to = append(to, b...)
+		dst = append(dst, b...)
 	}
-	binary.LittleEndian.PutUint32(to[at+4:], crc32.Checksum(to[at+8:], castagnoli))
-	return to
+	binary.LittleEndian.PutUint32(dst[start+4:], crc32.Checksum(dst[start+8:], castagnoli))
+	return dst
 }
 
 // frame is a decoded frame.

@@ -30,9 +30,9 @@ func FuzzOpen(f *testing.F) {
 	log.Prepare(changelog.Saga{ID: 1, Attempt: 1}, []byte("x"))
 	log.Decide(changelog.Saga{ID: 1, Attempt: 1}, true)
 	log.Flush()
-	a := checkpointMeta{Slots: 16384, Epoch: 1, Keys: 1}
+	meta := checkpointMeta{Slots: 16384, Epoch: 1, Keys: 1}
 	for _, r := range records {
-		f.Add(r, a.encode(), r)
+		f.Add(r, meta.encode(), r)
 	}
 	f.Fuzz(func(t *testing.T, records, head, ops []byte) {
 		fs := vfs.NewMemory()
@@ -45,11 +45,11 @@ func FuzzOpen(f *testing.F) {
 			fs.SetFile(checkpointName(int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...))%20000), 0), b)
 		}
 		for range 2 {
-			store, found, err := Open(Options{
+			store, restored, err := Open(Options{
 				FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler),
 			})
 			if err == nil {
-				for _, s := range found.Shards {
+				for _, s := range restored.Shards {
 					s.KS.Close()
 				}
 				if err := store.Close(); err != nil {

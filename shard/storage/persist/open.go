@@ -23,45 +23,45 @@ type Restored struct {
 }
 
 // Open recovers the state that the previous incarnation left on disk, and starts writing the log.
-func Open(o Options) (*Store, *Restored, error) {
-	names, err := o.FS.List()
+func Open(opts Options) (*Store, *Restored, error) {
+	names, err := opts.FS.List()
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{o: o, shards: map[int]*loadedShard{}, promoted: map[int]*keyspace.Keyspace{}}
+	l := &loader{opts: opts, shards: map[int]*loadedShard{}, promoted: map[int]*keyspace.Keyspace{}}
 	if err := l.find(names); err != nil {
 		return nil, nil, err
 	}
 	if err := l.readCheckpoints(); err != nil {
 		return nil, nil, err
 	}
-	found := &Restored{}
-	if err := l.readLog(found); err != nil {
+	restored := &Restored{}
+	if err := l.readLog(restored); err != nil {
 		return nil, nil, err
 	}
-	if found.ID, err = loadOrCreateID(o.FS, names); err != nil {
+	if restored.ID, err = loadOrCreateID(opts.FS, names); err != nil {
 		return nil, nil, err
 	}
-	for _, g := range l.segments {
-		if err := syncExisting(o.FS, g.name()); err != nil {
+	for _, seg := range l.segments {
+		if err := syncExisting(opts.FS, seg.name()); err != nil {
 			return nil, nil, err
 		}
-		if g.size >= int64(magicBytes) { // A process that crashed has not released the space that it had reserved.
-			if err := o.FS.Truncate(g.name(), g.size); err != nil {
+		if seg.size >= int64(magicBytes) { // A process that crashed has not released the space that it had reserved.
+			if err := opts.FS.Truncate(seg.name(), seg.size); err != nil {
 				return nil, nil, err
 			}
 		}
 	}
-	s, err := start(o, l.segments, l.end)
+	s, err := start(opts, l.segments, l.end)
 	if err != nil {
 		return nil, nil, err
 	}
 	for n, ks := range l.promoted { // iteration order does not matter
-		if d := found.Shards[n]; d.KS == ks {
-			o.Log.LogShardData(n, d.Epoch, ks)
+		if d := restored.Shards[n]; d.KS == ks {
+			opts.Log.LogShardData(n, d.Epoch, ks)
 		}
 	}
-	return s, found, s.Sync()
+	return s, restored, s.Sync()
 }
 
 // syncExisting syncs a file that a previous incarnation wrote. That process may have died before syncing it, and
@@ -76,7 +76,7 @@ func syncExisting(fs vfs.FS, name string) error {
 
 // loader reads checkpoints and the log.
 type loader struct {
-	o           Options
+	opts        Options
 	checkpoints map[int]uint64 // position of the newest checkpoint, by shard
 	segments    []segment
 	shards      map[int]*loadedShard
@@ -99,7 +99,7 @@ func (l *loader) find(names []string) error {
 	l.checkpoints = map[int]uint64{}
 	for _, name := range names {
 		if strings.HasSuffix(name, tempSuffix) {
-			if err := l.o.FS.Remove(name); err != nil {
+			if err := l.opts.FS.Remove(name); err != nil {
 				return err
 			}
 			continue
@@ -107,9 +107,9 @@ func (l *loader) find(names []string) error {
 		if n, position, ok := parseCheckpointName(name); ok {
 			l.checkpoints[n] = max(l.checkpoints[n], position)
 		}
-		var g segment
-		if _, err := fmt.Sscanf(name, "%016x.log", &g.start); err == nil && g.name() == name {
-			l.segments = append(l.segments, g)
+		var seg segment
+		if _, err := fmt.Sscanf(name, "%016x.log", &seg.start); err == nil && seg.name() == name {
+			l.segments = append(l.segments, seg)
 		}
 	}
 	slices.SortFunc(l.segments, func(a, b segment) int { return int(int64(a.start - b.start)) })
@@ -141,7 +141,7 @@ func (l *loader) readCheckpoints() error {
 
 func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 	name := checkpointName(n, position)
-	file, err := l.o.FS.Open(name)
+	file, err := l.opts.FS.Open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -151,11 +151,11 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 		return nil, incompleteCheckpoint(f, err)
 	}
 	first, err := f.next()
-	var a checkpointMeta
-	if err != nil || !a.decode(first.body) {
+	var meta checkpointMeta
+	if err != nil || !meta.decode(first.body) {
 		return nil, incompleteCheckpoint(f, err)
 	}
-	s := &loadedShard{Data: replay.NewData(l.o.Makers, a.First, a.Slots, a.Seed)}
+	s := &loadedShard{Data: replay.NewData(l.opts.Makers, meta.First, meta.Slots, meta.Seed)}
 	s.Lenient = first.durable == repairedFlag
 	for {
 		r, err := f.next()
@@ -168,15 +168,15 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 		if err := s.Apply(r.body); err != nil {
 			return nil, corrupt(name, f.offset, err.Error())
 		}
-		l.progress.add(int64(len(r.body)), l.o.Progress)
+		l.progress.add(int64(len(r.body)), l.opts.Progress)
 	}
 	s.Finish()
 	last, err := f.next()
-	if err != nil || !a.decode(last.body) || a.Position != position || a.Shard != n {
+	if err != nil || !meta.decode(last.body) || meta.Position != position || meta.Shard != n {
 		return nil, incompleteCheckpoint(f, err)
 	}
-	s.epoch, s.position, s.logNeededFrom = a.Epoch, a.Position, a.LogNeededFrom
-	s.KS.Advance(a.Time)
+	s.epoch, s.position, s.logNeededFrom = meta.Epoch, meta.Position, meta.LogNeededFrom
+	s.KS.Advance(meta.Time)
 	return s, nil
 }
 
@@ -191,12 +191,12 @@ func incompleteCheckpoint(f *frameReader, err error) error {
 
 // readLog replays the log and truncates any torn write. After a power loss, that may affect more than one segment,
 // because later segments can survive while the end of an earlier one is lost.
-func (l *loader) readLog(found *Restored) error {
-	r := replay.New(l.o.Makers, false)
+func (l *loader) readLog(restored *Restored) error {
+	r := replay.New(l.opts.Makers, false)
 	defer r.Close()
-	if r.KeepHandedOff = l.o.KeepHandedOff; l.o.PromotedData != nil {
+	if r.KeepHandedOff = l.opts.KeepHandedOff; l.opts.PromotedData != nil {
 		r.PromotedData = func(n int, epoch uint64) *keyspace.Keyspace {
-			ks := l.o.PromotedData(n, epoch)
+			ks := l.opts.PromotedData(n, epoch)
 			if ks != nil {
 				l.promoted[n] = ks
 			}
@@ -213,10 +213,10 @@ func (l *loader) readLog(found *Restored) error {
 		}
 		r.Install(n, s.Data, s.epoch, s.position)
 	}
-	for i, g := range l.segments {
-		if g.start != l.end {
+	for i, seg := range l.segments {
+		if seg.start != l.end {
 			return fmt.Errorf("%s is %w: the log has a gap before this segment, starting at position %d",
-				g.name(), ErrCorrupt, l.end)
+				seg.name(), ErrCorrupt, l.end)
 		}
 		intact, err := l.readSegment(r, &l.segments[i])
 		if err != nil {
@@ -239,13 +239,13 @@ func (l *loader) readLog(found *Restored) error {
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
-	found.State, found.TruncatedBytes = *state, l.truncated
+	restored.State, restored.TruncatedBytes = *state, l.truncated
 	return nil
 }
 
 // readSegment replays a segment and reports whether it consists entirely of intact frames.
-func (l *loader) readSegment(r *replay.Replay, g *segment) (intact bool, err error) {
-	f, err := l.open(*g)
+func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err error) {
+	f, err := l.open(*seg)
 	if err != nil && !errors.Is(err, errNoFrame) {
 		return false, err
 	}
@@ -267,33 +267,33 @@ func (l *loader) readSegment(r *replay.Replay, g *segment) (intact bool, err err
 			return false, corrupt(f.name, f.offset, err.Error())
 		}
 		l.end = next.end
-		l.progress.add(int64(len(next.body)), l.o.Progress)
+		l.progress.add(int64(len(next.body)), l.opts.Progress)
 	}
 	if !errors.Is(err, errNoFrame) {
 		return false, err
 	}
-	g.size = f.offset
+	seg.size = f.offset
 	return f.atEnd, nil
 }
 
-func (l *loader) open(g segment) (*frameReader, error) {
-	file, err := l.o.FS.Open(g.name())
+func (l *loader) open(seg segment) (*frameReader, error) {
+	file, err := l.opts.FS.Open(seg.name())
 	if err != nil {
 		return nil, err
 	}
-	return newFrameReader(g.name(), logMagic, file)
+	return newFrameReader(seg.name(), logMagic, file)
 }
 
 // truncateTail removes everything in the log after the last intact frame of segment i, provided that it can be a torn
 // write.
 func (l *loader) truncateTail(i int) error {
-	for k, g := range l.segments[i:] {
-		file, err := l.o.FS.Open(g.name())
+	for k, seg := range l.segments[i:] {
+		file, err := l.opts.FS.Open(seg.name())
 		if err != nil {
 			return err
 		}
 		if k == 0 {
-			_, err = io.CopyN(io.Discard, file, g.size)
+			_, err = io.CopyN(io.Discard, file, seg.size)
 		}
 		rest, err2 := io.ReadAll(file)
 		_ = file.Close()
@@ -306,18 +306,18 @@ func (l *loader) truncateTail(i int) error {
 		}
 		l.truncated += int64(len(rest))
 	}
-	for _, g := range slices.Backward(l.segments[i+1:]) {
-		if err := l.o.FS.Remove(g.name()); err != nil {
+	for _, seg := range slices.Backward(l.segments[i+1:]) {
+		if err := l.opts.FS.Remove(seg.name()); err != nil {
 			return err
 		}
 	}
-	g := l.segments[i]
+	seg := l.segments[i]
 	l.segments = l.segments[:i+1]
-	if g.size < int64(magicBytes) {
+	if seg.size < int64(magicBytes) {
 		l.segments = l.segments[:i]
-		return l.o.FS.Remove(g.name())
+		return l.opts.FS.Remove(seg.name())
 	}
-	return l.o.FS.Truncate(g.name(), g.size)
+	return l.opts.FS.Truncate(seg.name(), seg.size)
 }
 
 // progress reports how many bytes have been read.

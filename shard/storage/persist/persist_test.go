@@ -53,7 +53,7 @@ func (n *node) options(fs vfs.FS) persist.Options {
 func (n *node) start() {
 	n.t.Helper()
 	o := n.options(n.fs)
-	store, found, err := persist.Open(o)
+	store, restored, err := persist.Open(o)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -67,15 +67,15 @@ func (n *node) start() {
 		r.Commit(end)
 	})
 	if n.epoch > 0 {
-		n.check(found, o.Log.Last())
+		n.check(restored, o.Log.Last())
 	}
-	for _, p := range found.Prepared { // abort them, as if the other participants had not prepared
+	for _, p := range restored.Prepared { // abort them, as if the other participants had not prepared
 		o.Log.RestorePrepared(p.Saga, p.Position)
 		o.Log.Decide(p.Saga, false)
 	}
 	n.epoch++
 	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
-		if data, ok := found.Shards[i]; ok {
+		if data, ok := restored.Shards[i]; ok {
 			// The epoch may be older than the previous one, if power was lost before the Opened record was durable.
 			if data.Epoch >= n.epoch {
 				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
@@ -89,17 +89,17 @@ func (n *node) start() {
 }
 
 // expected returns the shard contents and prepared sagas that result from the records up to position end.
-func (n *node) expected(end uint64) (all []*keyspace.Keyspace, prepared []string) {
+func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace, prepared []string) {
 	for range shards {
 		ks := keyspace.New(0, slot.Count, 1)
 		ks.Advance(enginetest.StartTime)
 		n.t.Cleanup(ks.Close)
-		all = append(all, ks)
+		keyspaces = append(keyspaces, ks)
 	}
 	waiting := map[changelog.Saga][]changelog.Part{}
 	var order []changelog.Saga
 	apply := func(p *changelog.Part) error {
-		in := keyspace.NewImport(all[p.Shard], shard.Makers())
+		in := keyspace.NewImport(keyspaces[p.Shard], shard.Makers())
 		defer in.Finish()
 		return in.Apply(p.Operations)
 	}
@@ -138,11 +138,11 @@ func (n *node) expected(end uint64) (all []*keyspace.Keyspace, prepared []string
 			prepared = append(prepared, fmt.Sprintf("%d/%d", s.ID, len(parts)))
 		}
 	}
-	return all, prepared
+	return keyspaces, prepared
 }
 
 // check compares the state that the node recovered from disk with what was in its log.
-func (n *node) check(found *persist.Restored, last uint64) {
+func (n *node) check(restored *persist.Restored, last uint64) {
 	n.t.Helper()
 	end := uint64(0) // position of the last record before the restart
 	for _, r := range n.records {
@@ -150,17 +150,17 @@ func (n *node) check(found *persist.Restored, last uint64) {
 			end = r.end
 		}
 	}
-	all, prepared := n.expected(end)
-	if n.committed == 0 && len(found.Shards) < shards { // the shards' Opened records had not been committed yet
+	keyspaces, prepared := n.expected(end)
+	if n.committed == 0 && len(restored.Shards) < shards { // the shards' Opened records had not been committed yet
 		return
 	}
-	for i, ks := range all {
-		if how := found.Shards[i].KS.Differences(ks, math.MaxInt); how != "" {
-			n.t.Fatalf("shard %d: %s", i, how)
+	for i, ks := range keyspaces {
+		if diff := restored.Shards[i].KS.Differences(ks, math.MaxInt); diff != "" {
+			n.t.Fatalf("shard %d: %s", i, diff)
 		}
 	}
 	var got []string
-	for _, p := range found.Prepared {
+	for _, p := range restored.Prepared {
 		got = append(got, fmt.Sprintf("%s/%d", p.Metadata, len(p.Parts)))
 	}
 	if !slices.Equal(got, prepared) {

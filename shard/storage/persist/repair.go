@@ -34,7 +34,7 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &loader{o: Options{FS: fs}}
+	l := &loader{opts: Options{FS: fs}}
 	if err := l.find(slices.DeleteFunc(names, func(n string) bool {
 		return strings.HasSuffix(n, tempSuffix)
 	})); err != nil {
@@ -42,30 +42,30 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	}
 	for n, position := range l.checkpoints { // iteration order does not matter
 		if err := r.checkpoint(n, position); err != nil {
-			return r.found, err
+			return r.damage, err
 		}
 	}
-	slices.SortFunc(r.found, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
+	slices.SortFunc(r.damage, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
 	if err := r.log(l.segments); err != nil {
-		return r.found, err
+		return r.damage, err
 	}
 	if dryRun {
-		return r.found, nil
+		return r.damage, nil
 	}
-	return r.found, fs.SyncDir()
+	return r.damage, fs.SyncDir()
 }
 
 type repair struct {
 	fs     vfs.FS
 	dryRun bool
-	found  []Damage
+	damage []Damage
 	// maxCheckpointPos is the highest position of any checkpoint. The log must continue from there.
 	maxCheckpointPos uint64
 }
 
 // intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
 // that the frames carry increasing frame numbers instead of positions.
-func intactFrames(b []byte, magic string, sequential bool) (all []frame, lost int) {
+func intactFrames(b []byte, magic string, sequential bool) (frames []frame, lost int) {
 	at := 0
 	if bytes.HasPrefix(b, []byte(magic)) {
 		at = len(magic)
@@ -78,9 +78,9 @@ func intactFrames(b []byte, magic string, sequential bool) (all []frame, lost in
 			lost++
 			continue
 		}
-		all, last, at = append(all, f), f.end, at+size
+		frames, last, at = append(frames, f), f.end, at+size
 	}
-	return all, lost
+	return frames, lost
 }
 
 // frameAt returns the frame at the start of b and its size, which is 0 if there is no valid frame.
@@ -110,44 +110,44 @@ func (r *repair) checkpoint(n int, position uint64) error {
 		return err
 	}
 	r.maxCheckpointPos = max(r.maxCheckpointPos, position)
-	all, lost := intactFrames(b, checkpointMagic, true)
-	if lost == 0 && len(all) > 2 && all[len(all)-1].end == uint64(len(all)) && len(all[len(all)-2].body) == 0 {
+	frames, lost := intactFrames(b, checkpointMagic, true)
+	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].end == uint64(len(frames)) && len(frames[len(frames)-2].body) == 0 {
 		return nil
 	}
-	var a checkpointMeta
-	known := false
+	var meta checkpointMeta
+	hasMeta := false
 	var data [][]byte
-	for _, f := range all {
+	for _, f := range frames {
 		var other checkpointMeta
 		switch {
 		case len(f.body) == 0:
-		case (f.end == 1 || len(f.body) == len(a.encode())) && other.decode(f.body) && other.Shard == n:
-			a, known = other, true // the last metadata frame is the most complete
+		case (f.end == 1 || len(f.body) == len(meta.encode())) && other.decode(f.body) && other.Shard == n:
+			meta, hasMeta = other, true // the last metadata frame is the most complete
 		default:
 			data = append(data, f.body)
 		}
 	}
-	what := fmt.Sprintf("about %d bytes of shard %d are lost, out of %d", max(lost, 1), n, len(b))
-	if !known {
-		what = fmt.Sprintf("all keys of shard %d are lost", n)
+	description := fmt.Sprintf("about %d bytes of shard %d are lost, out of %d", max(lost, 1), n, len(b))
+	if !hasMeta {
+		description = fmt.Sprintf("all keys of shard %d are lost", n)
 	}
-	r.found = append(r.found, Damage{name, what})
+	r.damage = append(r.damage, Damage{name, description})
 	if r.dryRun {
 		return nil
 	}
-	if !known {
+	if !hasMeta {
 		return r.fs.Rename(name, name+damagedSuffix)
 	}
-	a.Position = position
-	if a.LogNeededFrom == 0 { // only the last frame has this field
-		a.LogNeededFrom = position
+	meta.Position = position
+	if meta.LogNeededFrom == 0 { // only the last frame has this field
+		meta.LogNeededFrom = position
 	}
 	return r.replace(name, func(w *checkpointFile) error {
 		if _, err := w.Write([]byte(checkpointMagic)); err != nil {
 			return err
 		}
 		w.flag = repairedFlag
-		for _, body := range slices.Concat([][]byte{a.encode()}, data, [][]byte{nil, a.encode()}) {
+		for _, body := range slices.Concat([][]byte{meta.encode()}, data, [][]byte{nil, meta.encode()}) {
 			if err := w.write(body); err != nil {
 				return err
 			}
@@ -181,32 +181,32 @@ func (r *repair) log(segments []segment) error {
 	if len(segments) > 0 {
 		end = segments[0].start
 	}
-	for i, g := range segments {
-		b, err := r.fs.ReadFile(g.name())
+	for i, seg := range segments {
+		b, err := r.fs.ReadFile(seg.name())
 		if err != nil {
 			return err
 		}
-		if truncated || g.start != end {
+		if truncated || seg.start != end {
 			truncated = true
-			r.found = append(r.found, Damage{
-				g.name(), fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of "+
+			r.damage = append(r.damage, Damage{
+				seg.name(), fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of "+
 					"the log", len(b)),
 			})
 			if !r.dryRun {
-				if err := r.fs.Rename(g.name(), g.name()+damagedSuffix); err != nil {
+				if err := r.fs.Rename(seg.name(), seg.name()+damagedSuffix); err != nil {
 					return err
 				}
 			}
 			continue
 		}
-		good, last := intactPrefix(b, end)
-		if end = last; good == len(b) || i == len(segments)-1 && isTornWrite(b[good:], end) {
+		intactLen, last := intactPrefix(b, end)
+		if end = last; intactLen == len(b) || i == len(segments)-1 && isTornWrite(b[intactLen:], end) {
 			continue
 		}
 		truncated = true
-		r.found = append(r.found,
-			Damage{g.name(), fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-good, good)})
-		if err := r.truncate(g, b[:good], end); err != nil {
+		r.damage = append(r.damage,
+			Damage{seg.name(), fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-intactLen, intactLen)})
+		if err := r.truncate(seg, b[:intactLen], end); err != nil {
 			return err
 		}
 	}
@@ -214,30 +214,30 @@ func (r *repair) log(segments []segment) error {
 }
 
 // intactPrefix returns the length of the readable prefix of a segment, and the log position at its end.
-func intactPrefix(b []byte, end uint64) (good int, last uint64) {
+func intactPrefix(b []byte, end uint64) (intactLen int, last uint64) {
 	if !bytes.HasPrefix(b, []byte(logMagic)) {
 		return 0, end
 	}
-	for good = len(logMagic); ; {
-		f, size := frameAt(b[good:], end, false)
+	for intactLen = len(logMagic); ; {
+		f, size := frameAt(b[intactLen:], end, false)
 		if size == 0 {
-			return good, end
+			return intactLen, end
 		}
-		good, end = good+size, f.end
+		intactLen, end = intactLen+size, f.end
 	}
 }
 
 // truncate replaces a segment with its readable prefix. If there are checkpoints at later positions, the log continues
 // from the latest one.
-func (r *repair) truncate(g segment, good []byte, end uint64) error {
+func (r *repair) truncate(seg segment, intact []byte, end uint64) error {
 	if r.dryRun {
 		return nil
 	}
-	return r.replace(g.name(), func(w *checkpointFile) error {
-		if len(good) == 0 {
-			good = []byte(logMagic)
+	return r.replace(seg.name(), func(w *checkpointFile) error {
+		if len(intact) == 0 {
+			intact = []byte(logMagic)
 		}
-		_, err := w.Write(appendFrame(slices.Clone(good), max(end, r.maxCheckpointPos), 0))
+		_, err := w.Write(appendFrame(slices.Clone(intact), max(end, r.maxCheckpointPos), 0))
 		return err
 	})
 }

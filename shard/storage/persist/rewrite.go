@@ -16,40 +16,40 @@ import (
 // rewriteSegments rewrites the segments that may not be durable, except for the last one, which must have been started
 // after the failure. It returns ErrCorrupt if a segment is no longer readable.
 func (s *Store) rewriteSegments() error {
-	y := &s.syncer
-	y.syncMu.Lock()
-	defer y.syncMu.Unlock()
+	sy := &s.syncer
+	sy.syncMu.Lock()
+	defer sy.syncMu.Unlock()
 	s.mu.Lock()
 	segments := slices.Clone(s.segments)
-	y.mu.Lock()
-	retired, lastDurable := y.retired, y.durableAtFailure
-	y.retired = nil
-	y.mu.Unlock()
+	sy.mu.Lock()
+	retired, lastDurable := sy.retired, sy.durableAtFailure
+	sy.retired = nil
+	sy.mu.Unlock()
 	s.mu.Unlock()
 	for _, f := range retired {
 		_ = f.Close() // its contents are about to be rewritten
 	}
-	for i, g := range segments[:len(segments)-1] {
+	for i, seg := range segments[:len(segments)-1] {
 		if segments[i+1].start <= lastDurable {
 			continue
 		}
-		if err := rewriteSegment(s.o.FS, g); err != nil {
+		if err := rewriteSegment(s.opts.FS, seg); err != nil {
 			return err
 		}
 	}
-	return s.o.FS.SyncDir()
+	return s.opts.FS.SyncDir()
 }
 
-func rewriteSegment(fs vfs.FS, g segment) error {
-	b, err := fs.ReadFile(g.name())
+func rewriteSegment(fs vfs.FS, seg segment) error {
+	b, err := fs.ReadFile(seg.name())
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
-	b = b[:min(int64(len(b)), g.size)]
-	if _, lost := intactFrames(b, logMagic, false); lost > 0 || int64(len(b)) < g.size {
-		return corrupt(g.name(), 0, "part of the segment was never written")
+	b = b[:min(int64(len(b)), seg.size)]
+	if _, lost := intactFrames(b, logMagic, false); lost > 0 || int64(len(b)) < seg.size {
+		return corrupt(seg.name(), 0, "part of the segment was never written")
 	}
-	name := g.name() + tempSuffix
+	name := seg.name() + tempSuffix
 	f, err := fs.Create(name)
 	if err != nil {
 		return err
@@ -61,16 +61,16 @@ func rewriteSegment(fs vfs.FS, g segment) error {
 		_ = fs.Remove(name)
 		return err
 	}
-	return fs.Rename(name, g.name())
+	return fs.Rename(name, seg.name())
 }
 
 // untilSyncFails returns a context that is canceled when a sync fails, so that a checkpoint does not wait for sagas
 // that can then no longer finish. Only one such context may be in use at a time.
-func (y *syncer) untilSyncFails(ctx context.Context) (context.Context, context.CancelFunc) {
+func (sy *syncer) untilSyncFails(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	if y.abort = cancel; y.state == stateFailed {
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	if sy.abort = cancel; sy.state == stateFailed {
 		cancel()
 	}
 	return ctx, cancel

@@ -38,7 +38,7 @@ func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
 	s, continues := &Spool{fs: fs}, true
 	for _, name := range names {
 		n := 0
-		if _, other := fmt.Sscanf(name, spoolName, &n); other != nil || err != nil {
+		if _, parseErr := fmt.Sscanf(name, spoolName, &n); parseErr != nil || err != nil {
 			continue
 		}
 		if continues = continues && (s.first == 0 || n == s.last+1); continues {
@@ -159,8 +159,8 @@ func (s *Spool) Sync() error {
 	defer s.syncing.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files, named, last, frames, err := s.files, s.dirSynced, s.last, s.frames, s.err
-	if err != nil || named && frames == s.durable {
+	files, dirSynced, last, frames, err := s.files, s.dirSynced, s.last, s.frames, s.err
+	if err != nil || dirSynced && frames == s.durable {
 		return err
 	}
 	s.mu.Unlock() // let writers continue during the sync
@@ -170,7 +170,7 @@ func (s *Spool) Sync() error {
 	for _, f := range files[:len(files)-1] {
 		err = errors.Join(err, f.Close())
 	}
-	if !named {
+	if !dirSynced {
 		err = errors.Join(err, s.fs.SyncDir())
 	}
 	s.mu.Lock()

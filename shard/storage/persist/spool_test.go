@@ -60,8 +60,8 @@ func TestSpoolAfterKill(t *testing.T) {
 	}
 	killed := open(fs)
 	err := killed.Append([]byte("one"))
-	_, cut := killed.Rotate()
-	if err = errors.Join(err, cut, killed.Append([]byte("two")), open(fs).Sync()); err != nil {
+	_, rotateErr := killed.Rotate()
+	if err = errors.Join(err, rotateErr, killed.Append([]byte("two")), open(fs).Sync()); err != nil {
 		t.Fatal(err)
 	}
 	if open(fs.AfterPowerLoss(1)); pieces != 2 {

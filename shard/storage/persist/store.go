@@ -72,7 +72,7 @@ type Options struct {
 
 // Store writes a node's log and the checkpoints of its shards to disk.
 type Store struct {
-	o           Options
+	opts        Options
 	log         *changelog.Log
 	reader      *changelog.Reader
 	policy      atomic.Int32
@@ -107,14 +107,14 @@ func (s *Store) SetPolicy(p Policy) {
 }
 
 // start creates a Store that continues the log at position end, and starts writing.
-func start(o Options, segments []segment, end uint64) (*Store, error) {
-	o.SegmentSize = cmp.Or(o.SegmentSize, segmentBytes)
-	s := &Store{o: o, log: o.Log, segments: segments, end: end}
-	s.policy.Store(int32(o.Policy))
+func start(opts Options, segments []segment, end uint64) (*Store, error) {
+	opts.SegmentSize = cmp.Or(opts.SegmentSize, segmentBytes)
+	s := &Store{opts: opts, log: opts.Log, segments: segments, end: end}
+	s.policy.Store(int32(opts.Policy))
 	if err := s.startSegment(); err != nil {
 		return nil, err
 	}
-	if err := o.FS.SyncDir(); err != nil {
+	if err := opts.FS.SyncDir(); err != nil {
 		return nil, err
 	}
 	s.log.StartAt(end)
@@ -134,7 +134,7 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.o.FS, s.segments = fs, nil
+	s.opts.FS, s.segments = fs, nil
 	if err := s.startSegment(); err != nil {
 		return 0, err
 	}
@@ -144,13 +144,13 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 // startSegment starts a new segment. The caller must hold s.mu if s is already shared.
 func (s *Store) startSegment() error {
 	next := segment{start: s.end}
-	f, err := s.o.FS.Create(next.name())
+	f, err := s.opts.FS.Create(next.name())
 	if err != nil {
 		return err
 	}
 	if _, err := f.Write([]byte(logMagic)); err != nil {
 		_ = f.Close()
-		_ = s.o.FS.Remove(next.name())
+		_ = s.opts.FS.Remove(next.name())
 		return err
 	}
 	if s.file != nil {
@@ -168,27 +168,27 @@ func (s *Store) startSegment() error {
 // reserve preallocates space for upcoming writes. The caller must hold s.mu.
 func (s *Store) reserve() {
 	last := &s.segments[len(s.segments)-1]
-	enough := s.reserved-last.size >= reserveBelow
-	if s.failed.err != nil || s.syncer.syncFailed() || enough && !s.full.Load() {
+	hasSpace := s.reserved-last.size >= reserveBelow
+	if s.failed.err != nil || s.syncer.syncFailed() || hasSpace && !s.full.Load() {
 		return
 	}
 	var err error
-	if !enough {
+	if !hasSpace {
 		if err = s.file.Reserve(reserveBytes); err == nil {
 			s.reserved = last.size + reserveBytes
 		}
 	}
 	if err != nil && !s.full.Load() {
-		s.o.Logger.Warn("no disk space for the log; rejecting writes until space is freed", "error", err)
+		s.opts.Logger.Warn("no disk space for the log; rejecting writes until space is freed", "error", err)
 	} else if err == nil && s.full.Load() {
-		s.o.Logger.Warn("log disk is writable again; accepting writes")
+		s.opts.Logger.Warn("log disk is writable again; accepting writes")
 	}
 	s.setFull(err != nil)
 }
 
 func (s *Store) setFull(full bool) {
-	if s.full.Swap(full) != full && s.o.Full != nil {
-		s.o.Full(full)
+	if s.full.Swap(full) != full && s.opts.Full != nil {
+		s.opts.Full(full)
 	}
 }
 
@@ -222,7 +222,7 @@ func (s *Store) commitWritten(r *changelog.Reader) {
 // write writes records as one frame. The caller must hold s.mu.
 func (s *Store) write(records []byte, end uint64) error {
 	last := &s.segments[len(s.segments)-1]
-	if last.size >= s.o.SegmentSize {
+	if last.size >= s.opts.SegmentSize {
 		if err := s.startSegment(); err != nil {
 			return err
 		}
@@ -258,7 +258,7 @@ func (s *Store) Close() error {
 		return err
 	}
 	last := s.segments[len(s.segments)-1]
-	return s.o.FS.Truncate(last.name(), last.size) // releases the preallocated space
+	return s.opts.FS.Truncate(last.name(), last.size) // releases the preallocated space
 }
 
 // writeCloseMarker writes an empty frame that declares the log durable up to its end, and closes the file. Corruption
@@ -278,8 +278,8 @@ func (s *Store) writeCloseMarker() error {
 func (s *Store) Bytes() (size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, g := range s.segments {
-		size += g.size
+	for _, seg := range s.segments {
+		size += seg.size
 	}
 	return size
 }
@@ -308,13 +308,13 @@ func (s *Store) removeSegments(upTo uint64) error {
 	}
 	old := slices.Clone(s.segments[:n])
 	s.mu.Unlock()
-	for _, g := range old { // oldest first, so that an interruption leaves no gap
-		if err := s.o.FS.Remove(g.name()); err != nil {
+	for _, seg := range old { // oldest first, so that an interruption leaves no gap
+		if err := s.opts.FS.Remove(seg.name()); err != nil {
 			return err
 		}
 		s.mu.Lock()
 		s.segments = s.segments[1:]
 		s.mu.Unlock()
 	}
-	return s.o.FS.SyncDir()
+	return s.opts.FS.SyncDir()
 }

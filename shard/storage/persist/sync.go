@@ -45,136 +45,136 @@ const (
 var ErrSyncFailed = errors.New("log sync failed: recent writes may not be on disk until the next checkpoint")
 
 // syncFailed reports whether a sync has failed and the store has not recovered yet.
-func (y *syncer) syncFailed() bool {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	return y.state != stateHealthy
+func (sy *syncer) syncFailed() bool {
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	return sy.state != stateHealthy
 }
 
-func (y *syncer) setState(t syncState) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	if y.state == stateHealthy {
-		y.durableAtFailure = y.durable.Load()
+func (sy *syncer) setState(state syncState) {
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	if sy.state == stateHealthy {
+		sy.durableAtFailure = sy.durable.Load()
 	}
-	if y.state = t; t == stateFailed && y.abort != nil {
-		y.abort()
+	if sy.state = state; state == stateFailed && sy.abort != nil {
+		sy.abort()
 	}
 }
 
-func (y *syncer) start(s *Store, durable uint64) {
-	y.durable.Store(durable)
-	if y.driver, y.syncMu = s.o.Driver, s.o.Driver; y.driver != nil {
+func (sy *syncer) start(s *Store, durable uint64) {
+	sy.durable.Store(durable)
+	if sy.driver, sy.syncMu = s.opts.Driver, s.opts.Driver; sy.driver != nil {
 		return
 	}
-	y.syncMu = &sync.Mutex{}
-	y.wakeCh, y.quit, y.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
-	go y.run(s)
+	sy.syncMu = &sync.Mutex{}
+	sy.wakeCh, sy.quit, sy.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
+	go sy.run(s)
 }
 
 // wake makes the syncer check for work now.
-func (y *syncer) wake() {
-	if y.driver != nil {
-		y.driver.Wake()
+func (sy *syncer) wake() {
+	if sy.driver != nil {
+		sy.driver.Wake()
 		return
 	}
 	select {
-	case y.wakeCh <- struct{}{}:
+	case sy.wakeCh <- struct{}{}:
 	default:
 	}
 }
 
 // stop stops the syncer after a final sync.
-func (y *syncer) stop(s *Store) {
-	if y.driver != nil {
+func (sy *syncer) stop(s *Store) {
+	if sy.driver != nil {
 		s.maintain(true)
 		return
 	}
-	close(y.quit)
-	<-y.done
+	close(sy.quit)
+	<-sy.done
 }
 
 // retire takes ownership of a finished segment's file, which the next sync closes.
-func (y *syncer) retire(f vfs.File) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	y.retired = append(y.retired, f)
+func (sy *syncer) retire(f vfs.File) {
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	sy.retired = append(sy.retired, f)
 }
 
-func (y *syncer) run(s *Store) {
-	defer close(y.done)
+func (sy *syncer) run(s *Store) {
+	defer close(sy.done)
 	ticker := time.NewTicker(syncInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-y.quit:
+		case <-sy.quit:
 			s.maintain(true)
 			return
 		case <-ticker.C:
 			s.Maintain(true)
-		case <-y.wakeCh:
+		case <-sy.wakeCh:
 			s.Maintain(false)
 		}
 	}
 }
 
 // maintain reserves disk space for the log, and syncs the log if syncDue is set or the policy is Always.
-func (s *Store) maintain(due bool) {
+func (s *Store) maintain(syncDue bool) {
 	s.mu.Lock()
 	s.reserve()
 	s.mu.Unlock()
-	if due || Policy(s.policy.Load()) == Always {
+	if syncDue || Policy(s.policy.Load()) == Always {
 		if err := s.Sync(); err != nil {
-			s.o.Logger.Error("log sync failed", "error", err)
+			s.opts.Logger.Error("log sync failed", "error", err)
 		}
 	}
 }
 
 // takeRetired removes and returns the retired segments. If syncing them fails, the caller puts them back with
 // restoreRetired.
-func (y *syncer) takeRetired() (retired []vfs.File, state syncState) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	if y.state != stateFailed {
-		retired, y.retired = y.retired, nil
+func (sy *syncer) takeRetired() (retired []vfs.File, state syncState) {
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	if sy.state != stateFailed {
+		retired, sy.retired = sy.retired, nil
 	}
-	return retired, y.state
+	return retired, sy.state
 }
 
-func (y *syncer) restoreRetired(retired []vfs.File) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	y.retired = append(retired, y.retired...)
+func (sy *syncer) restoreRetired(retired []vfs.File) {
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	sy.retired = append(retired, sy.retired...)
 }
 
 // Sync makes everything written so far durable.
 func (s *Store) Sync() error {
-	y := &s.syncer
-	y.syncMu.Lock()
-	defer y.syncMu.Unlock()
+	sy := &s.syncer
+	sy.syncMu.Lock()
+	defer sy.syncMu.Unlock()
 	s.mu.Lock()
 	file, end, err := s.file, s.end, s.failed.err
 	s.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	retired, state := y.takeRetired()
+	retired, state := sy.takeRetired()
 	if state == stateFailed {
 		return ErrSyncFailed
 	}
-	if end == y.durable.Load() && len(retired) == 0 {
-		y.lastDuration.Store(0)
+	if end == sy.durable.Load() && len(retired) == 0 {
+		sy.lastDuration.Store(0)
 		return nil
 	}
-	defer func(began time.Time) { y.lastDuration.Store(int64(time.Since(began))) }(time.Now())
+	defer func(start time.Time) { sy.lastDuration.Store(int64(time.Since(start))) }(time.Now())
 	if err := s.syncFiles(retired, file); err != nil {
-		y.restoreRetired(retired)
+		sy.restoreRetired(retired)
 		return err
 	}
 	for _, f := range retired {
 		_ = f.Close()
 	}
-	if y.durable.Store(end); state == stateHealthy {
+	if sy.durable.Store(end); state == stateHealthy {
 		s.reader.Commit(end)
 	}
 	return nil
@@ -190,20 +190,20 @@ func (s *Store) syncFiles(retired []vfs.File, file vfs.File) error {
 		}
 	}
 	if len(retired) > 0 { // a new file has been created
-		return s.o.FS.SyncDir()
+		return s.opts.FS.SyncDir()
 	}
 	return nil
 }
 
 // finishRecovery ends an attempt to recover from a failed sync. If it succeeded, every shard's data is on disk again,
 // and the written records count as committed.
-func (s *Store) finishRecovery(all bool) {
-	if !all {
+func (s *Store) finishRecovery(succeeded bool) {
+	if !succeeded {
 		s.syncer.setState(stateFailed)
 		return
 	}
 	s.syncer.setState(stateHealthy)
-	s.o.Logger.Warn("recovered from failed log sync; all shards are on disk")
+	s.opts.Logger.Warn("recovered from failed log sync; all shards are on disk")
 	s.reader.Commit(s.syncer.durable.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,7 +16,7 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if err != nil {
 		return err
 	}
-	l := &loader{o: Options{FS: fs}}
+	l := &loader{opts: Options{FS: fs}}
 	if err := l.find(names); err != nil {
 		return err
 	}
@@ -28,11 +28,11 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if len(l.segments) == 0 || l.segments[0].start > position {
 		return fmt.Errorf("the log no longer contains position %d", position)
 	}
-	for _, g := range slices.Backward(l.segments) {
-		if g.start <= position {
-			return l.truncateSegment(g, position, end)
+	for _, seg := range slices.Backward(l.segments) {
+		if seg.start <= position {
+			return l.truncateSegment(seg, position, end)
 		}
-		if err := errors.Join(fs.Remove(g.name()), fs.SyncDir()); err != nil {
+		if err := errors.Join(fs.Remove(seg.name()), fs.SyncDir()); err != nil {
 			return err
 		}
 	}
@@ -40,21 +40,21 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 }
 
 // truncateSegment truncates what is now the last segment.
-func (l *loader) truncateSegment(g segment, position, end uint64) error {
-	f, err := l.open(g)
+func (l *loader) truncateSegment(seg segment, position, end uint64) error {
+	f, err := l.open(seg)
 	if f != nil {
 		defer f.close()
 	}
 	for next := (frame{}); err == nil && next.end <= position; next, err = f.next() {
-		g.size = f.offset
+		seg.size = f.offset
 	}
 	if err != nil && !errors.Is(err, errNoFrame) {
 		return err
 	}
-	if err := l.o.FS.Truncate(g.name(), g.size); err != nil {
+	if err := l.opts.FS.Truncate(seg.name(), seg.size); err != nil {
 		return err
 	}
-	file, err := l.o.FS.Append(g.name())
+	file, err := l.opts.FS.Append(seg.name())
 	if err != nil {
 		return err
 	}

@@ -28,8 +28,8 @@ func (f *writeFailure) buffer(records []byte, end uint64) {
 func (f *writeFailure) startRetrying(s *Store, err error) {
 	f.err = err
 	s.setFull(true)
-	s.o.Logger.Error("log write failed; delaying pending writes and rejecting new ones", "error", err)
-	if s.o.Driver != nil {
+	s.opts.Logger.Error("log write failed; delaying pending writes and rejecting new ones", "error", err)
+	if s.opts.Driver != nil {
 		return
 	}
 	go func() {
@@ -41,7 +41,7 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 				return
 			case <-ticker.C:
 				if s.retry() {
-					s.o.Logger.Warn("log writes resumed; no data was lost")
+					s.opts.Logger.Warn("log writes resumed; no data was lost")
 					return
 				}
 			}
@@ -54,11 +54,11 @@ func (s *Store) retry() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.segments[len(s.segments)-1]
-	if err := s.o.FS.Truncate(last.name(), last.size); err != nil { // drop any partially written frame
+	if err := s.opts.FS.Truncate(last.name(), last.size); err != nil { // drop any partially written frame
 		s.failed.err = err
 		return false
 	}
-	file, err := s.o.FS.Append(last.name())
+	file, err := s.opts.FS.Append(last.name())
 	if err != nil {
 		s.failed.err = err
 		return false

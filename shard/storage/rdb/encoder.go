@@ -33,22 +33,22 @@ type Cursor struct {
 }
 
 // Resume returns a Cursor for the large value in record r, at a position returned by Cursor.Position.
-func Resume(ks *keyspace.Keyspace, r data.Ref, at uint64) *Cursor {
-	remaining := &Cursor{ks: ks, pos: at, object: ks.Object(r)}
-	if remaining.object == nil {
-		remaining.text = ks.Arena.Val(r)
+func Resume(ks *keyspace.Keyspace, r data.Ref, pos uint64) *Cursor {
+	cursor := &Cursor{ks: ks, pos: pos, object: ks.Object(r)}
+	if cursor.object == nil {
+		cursor.text = ks.Arena.Val(r)
 	}
-	return remaining
+	return cursor
 }
 
 // Position returns the progress of the encoding, for use with Resume.
-func (r *Cursor) Position() uint64 { return r.pos }
+func (c *Cursor) Position() uint64 { return c.pos }
 
 // Key appends the key of record r and its entire value.
 func (e *Encoder) Key(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
-	dst, remaining := e.Begin(dst, ks, r)
-	for more := remaining != nil; more; {
-		dst, more = e.More(dst, remaining, 1<<30)
+	dst, cursor := e.Begin(dst, ks, r)
+	for more := cursor != nil; more; {
+		dst, more = e.More(dst, cursor, 1<<30)
 	}
 	return dst
 }
@@ -56,8 +56,8 @@ func (e *Encoder) Key(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
 // Begin appends the key of record r and its value. For a large value it appends only the start and returns a non-nil
 // Cursor, which must be passed to More.
 func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
-	if at := ks.Expiry(r); at != 0 {
-		dst = binary.LittleEndian.AppendUint64(append(dst, opExpiryMillis), uint64(at))
+	if expiry := ks.Expiry(r); expiry != 0 {
+		dst = binary.LittleEndian.AppendUint64(append(dst, opExpiryMillis), uint64(expiry))
 	}
 	switch {
 	case e.Access && e.LFU:
@@ -114,35 +114,35 @@ func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 const scanBatch = 128
 
 // More appends approximately limit more bytes of a large value. more is false once the value is complete.
-func (e *Encoder) More(dst []byte, remaining *Cursor, limit int) (out []byte, more bool) {
+func (e *Encoder) More(dst []byte, cursor *Cursor, limit int) (out []byte, more bool) {
 	end := len(dst) + limit
-	switch object := remaining.object.(type) {
+	switch object := cursor.object.(type) {
 	case nil:
-		part := remaining.text[remaining.pos:]
+		part := cursor.text[cursor.pos:]
 		part = part[:min(limit, len(part))]
-		remaining.pos += uint64(len(part))
-		return append(dst, part...), remaining.pos < uint64(len(remaining.text))
+		cursor.pos += uint64(len(part))
+		return append(dst, part...), cursor.pos < uint64(len(cursor.text))
 	case *list.Long:
-		object.EachNode(int(remaining.pos), func(entries []byte, n int, plain bool) bool {
+		object.EachNode(int(cursor.pos), func(entries []byte, n int, plain bool) bool {
 			dst = e.node(dst, entries, n, plain)
-			remaining.pos += uint64(n)
+			cursor.pos += uint64(n)
 			return len(dst) < end
 		})
-		return dst, remaining.pos < uint64(object.Len())
+		return dst, cursor.pos < uint64(object.Len())
 	case *stream.Stream:
-		for ; remaining.pos < uint64(object.Nodes()); remaining.pos++ {
+		for ; cursor.pos < uint64(object.Nodes()); cursor.pos++ {
 			if len(dst) >= end {
 				return dst, true
 			}
-			dst = e.streamNode(dst, object, int(remaining.pos))
+			dst = e.streamNode(dst, object, int(cursor.pos))
 		}
 		return e.streamTrailer(dst, object), false
 	}
-	object := remaining.object.(keyspace.TableObject)
-	arena, done := remaining.ks.Arena, false
+	object := cursor.object.(keyspace.TableObject)
+	arena, done := cursor.ks.Arena, false
 	for !done && len(dst) < end {
 		e.refs = e.refs[:0]
-		remaining.pos, done = object.Table().Scan(arena, remaining.ks.Hasher(), remaining.pos, scanBatch,
+		cursor.pos, done = object.Table().Scan(arena, cursor.ks.Hasher(), cursor.pos, scanBatch,
 			func(r data.Ref) { e.refs = append(e.refs, r) })
 		for _, r := range e.refs {
 			dst = e.Element(dst, object.Kind(), arena.Key(r), arena.Val(r))

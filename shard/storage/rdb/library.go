@@ -18,13 +18,15 @@ var (
 )
 
 // Libraries writes the source code of function libraries.
-func (w *Writer) Libraries(codes []string) { w.write(encodeLibraries(&w.e, codes)) }
+func (w *Writer) Libraries(sources []string) { w.write(encodeLibraries(&w.e, sources)) }
 
 // LibrariesPayload returns the FUNCTION DUMP payload for libraries with the given source code.
-func LibrariesPayload(codes []string) []byte { return AppendFooter(encodeLibraries(&Encoder{}, codes)) }
+func LibrariesPayload(sources []string) []byte {
+	return AppendFooter(encodeLibraries(&Encoder{}, sources))
+}
 
-func encodeLibraries(e *Encoder, codes []string) (b []byte) {
-	for _, code := range codes {
+func encodeLibraries(e *Encoder, sources []string) (b []byte) {
+	for _, code := range sources {
 		b = e.text(append(b, opFunction), []byte(code))
 	}
 	return b
@@ -32,41 +34,41 @@ func encodeLibraries(e *Encoder, codes []string) (b []byte) {
 
 // ReadLibraries returns the source code of the libraries in a FUNCTION DUMP payload. It returns ErrFooter if the
 // version or checksum is invalid.
-func ReadLibraries(payload []byte) (codes []string, err error) {
+func ReadLibraries(payload []byte) (sources []string, err error) {
 	if !hasFooter(payload) {
 		return nil, ErrFooter
 	}
 	d := decoder{source: source{buf: payload[:len(payload)-footerBytes], budget: budget{limit: maxLibraryBytes}}}
-	for d.err == nil && d.at < len(d.buf) {
+	for d.err == nil && d.pos < len(d.buf) {
 		op := d.byte()
 		if op != opFunction && op != opOldFunction {
 			return nil, errNoLibrary
 		}
-		codes = appendLibrary(codes, &d, op)
+		sources = appendLibrary(sources, &d, op)
 	}
 	if errors.Is(d.err, ErrTooLarge) {
 		return nil, errLibraries
 	}
-	return codes, d.err
+	return sources, d.err
 }
 
 // appendLibrary reads the library that follows op.
-func appendLibrary(codes []string, d *decoder, op byte) []string {
-	first := ""
+func appendLibrary(sources []string, d *decoder, op byte) []string {
+	shebang := ""
 	if op == opOldFunction { // the Redis 7.0 release candidates wrote name, engine and description separately
 		name := string(d.text())
-		first = "#!" + string(d.text()) + " name=" + name + "\n"
+		shebang = "#!" + string(d.text()) + " name=" + name + "\n"
 		if d.length() != 0 {
 			d.text()
 		}
 	}
-	codes = append(codes, first+string(d.text()))
+	sources = append(sources, shebang+string(d.text()))
 	size := 0
-	for _, code := range codes {
+	for _, code := range sources {
 		size += len(code)
 	}
-	if len(codes) > maxLibraries || size > maxLibraryBytes {
+	if len(sources) > maxLibraries || size > maxLibraryBytes {
 		d.fail("%w", errLibraries)
 	}
-	return codes
+	return sources
 }

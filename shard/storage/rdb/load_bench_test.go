@@ -21,7 +21,7 @@ func BenchmarkLoad(b *testing.B) {
 	}
 	const shards = 16
 	for b.Loop() {
-		began := time.Now()
+		start := time.Now()
 		type job struct {
 			shard int
 			ops   []byte
@@ -29,11 +29,11 @@ func BenchmarkLoad(b *testing.B) {
 		workers := runtime.GOMAXPROCS(0)
 		jobs, done := make([]chan job, workers), make(chan error, workers)
 		free := make(chan []byte, 100)
-		all, imports := make([]*keyspace.Keyspace, shards), make([]*keyspace.Import, shards)
-		for i := range all {
-			all[i] = keyspace.New(i*slot.Count/shards, slot.Count/shards, 1)
-			all[i].Advance(1)
-			imports[i] = keyspace.NewImport(all[i], shard.Makers())
+		keyspaces, imports := make([]*keyspace.Keyspace, shards), make([]*keyspace.Import, shards)
+		for i := range keyspaces {
+			keyspaces[i] = keyspace.New(i*slot.Count/shards, slot.Count/shards, 1)
+			keyspaces[i].Advance(1)
+			imports[i] = keyspace.NewImport(keyspaces[i], shard.Makers())
 		}
 		for w := range jobs {
 			jobs[w] = make(chan job, 8)
@@ -52,7 +52,7 @@ func BenchmarkLoad(b *testing.B) {
 			b.Fatal(err)
 		}
 		s, err := rdb.Read(f, rdb.Options{Config: engine.DefaultConfig(), Now: 1, Shards: shards,
-			Shard: func(in uint16) int { return int(in) * shards / slot.Count },
+			Shard: func(slotNum uint16) int { return int(slotNum) * shards / slot.Count },
 			Emit: func(i int, ops []byte) ([]byte, error) {
 				jobs[i%workers] <- job{i, ops}
 				select {
@@ -62,15 +62,15 @@ func BenchmarkLoad(b *testing.B) {
 					return nil, nil
 				}
 			}})
-		read := time.Since(began)
+		read := time.Since(start)
 		for _, c := range jobs {
 			close(c)
 		}
 		for range jobs {
 			<-done
 		}
-		b.Logf("%d keys: read in %v, applied in %v, error %v", s.Keys, read, time.Since(began), err)
-		for _, ks := range all {
+		b.Logf("%d keys: read in %v, applied in %v, error %v", s.Keys, read, time.Since(start), err)
+		for _, ks := range keyspaces {
 			ks.Close()
 		}
 		f.Close()

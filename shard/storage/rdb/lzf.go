@@ -30,7 +30,7 @@ type compressor struct {
 
 // append appends the compressed form of src to dst. It returns nil if compression does not save at least minSaved
 // bytes.
-func (c *compressor) append(dst, src []byte, spare int) []byte {
+func (c *compressor) append(dst, src []byte, minSaved int) []byte {
 	if uint64(c.base)+uint64(len(src))+1 > 1<<32-1 {
 		*c = compressor{}
 	}
@@ -38,21 +38,21 @@ func (c *compressor) append(dst, src []byte, spare int) []byte {
 		*c = compressor{last: make([]uint32, 1<<bits)}
 	}
 	shift := 33 - bits.Len(uint(len(c.last)))
-	limit := len(dst) + len(src) - spare
+	limit := len(dst) + len(src) - minSaved
 	literal := 0 // start of the current literal run
 	i := 0
 	for ; i+minMatch < len(src) && len(dst)+i-literal < limit; i++ {
 		word := binary.LittleEndian.Uint32(src[i:]) << 8
 		slot := &c.last[word*2654435761>>shift]
-		at := int(*slot) - int(c.base) - 1
+		matchPos := int(*slot) - int(c.base) - 1
 		*slot = c.base + uint32(i) + 1
-		if at < 0 || i-at > maxDistance || src[at] != src[i] || src[at+1] != src[i+1] || src[at+2] != src[i+2] {
+		if matchPos < 0 || i-matchPos > maxDistance || src[matchPos] != src[i] || src[matchPos+1] != src[i+1] || src[matchPos+2] != src[i+2] {
 			continue
 		}
 		n := minMatch
-		for limit := min(maxMatch, len(src)-i); n < limit && src[at+n] == src[i+n]; n++ {
+		for limit := min(maxMatch, len(src)-i); n < limit && src[matchPos+n] == src[i+n]; n++ {
 		}
-		dst = appendMatch(appendLiteral(dst, src[literal:i]), i-at-1, n)
+		dst = appendMatch(appendLiteral(dst, src[literal:i]), i-matchPos-1, n)
 		i += n - 1
 		literal = i + 1
 	}
@@ -83,11 +83,11 @@ func appendMatch(dst []byte, distance, n int) []byte {
 // decompress appends the decompressed form of src to dst. It returns false if src is malformed or does not expand to
 // exactly n bytes.
 func decompress(dst, src []byte, n int) ([]byte, bool) {
-	from := len(dst)
+	start := len(dst)
 	for len(src) > 0 {
 		c := int(src[0])
 		if c < maxLiteral {
-			if len(src) < c+2 || len(dst)-from+c+1 > n {
+			if len(src) < c+2 || len(dst)-start+c+1 > n {
 				return dst, false
 			}
 			dst = append(dst, src[1:c+2]...)
@@ -105,19 +105,19 @@ func decompress(dst, src []byte, n int) ([]byte, bool) {
 			size += int(src[1])
 		}
 		size += 2
-		at := len(dst) - (c&0x1f<<8 | int(src[head-1])) - 1
-		if at < from || len(dst)-from+size > n {
+		matchPos := len(dst) - (c&0x1f<<8 | int(src[head-1])) - 1
+		if matchPos < start || len(dst)-start+size > n {
 			return dst, false
 		}
 		src = src[head:]
-		if at+size <= len(dst) {
-			dst = append(dst, dst[at:at+size]...)
+		if matchPos+size <= len(dst) {
+			dst = append(dst, dst[matchPos:matchPos+size]...)
 			continue
 		}
 		for ; size > 0; size-- {
-			dst = append(dst, dst[at])
-			at++
+			dst = append(dst, dst[matchPos])
+			matchPos++
 		}
 	}
-	return dst, len(dst)-from == n
+	return dst, len(dst)-start == n
 }

@@ -28,11 +28,11 @@ func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) e
 		return err
 	}
 	for _, ops := range parts {
-		m := keyspace.NewImport(ks, shard.Makers())
-		if err := m.Apply(ops); err != nil {
+		imp := keyspace.NewImport(ks, shard.Makers())
+		if err := imp.Apply(ops); err != nil {
 			panic(err)
 		}
-		m.Finish()
+		imp.Finish()
 	}
 	return nil
 }
@@ -93,15 +93,15 @@ func TestMalformedPayloads(t *testing.T) {
 	cfg := engine.DefaultConfig()
 	ks := keyspace.New(0, 1<<14, 1)
 	defer ks.Close()
-	for what, value := range malformedValues {
+	for name, value := range malformedValues {
 		err := restorePayload(ks, rdb.AppendFooter([]byte(value)), cfg)
 		if !errors.As(err, new(*rdb.Error)) || ks.Len(0) != 0 {
-			t.Errorf("%s: not rejected cleanly: %v", what, err)
+			t.Errorf("%s: not rejected cleanly: %v", name, err)
 		}
-		t.Logf("%s: %v", what, err)
-		if unsupported := strings.HasPrefix(what, "a module") ||
-			strings.HasSuffix(what, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
-			t.Errorf("%s: %v", what, err)
+		t.Logf("%s: %v", name, err)
+		if unsupported := strings.HasPrefix(name, "a module") ||
+			strings.HasSuffix(name, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
@@ -124,9 +124,9 @@ func TestMemoryBoundedByInput(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for what, value := range malformedValues {
+	for name, value := range malformedValues {
 		if err := read(strings.NewReader("REDIS0010"+value[:1]+"\x01k"+value[1:]), 1<<20); err == nil {
-			t.Errorf("%s: accepted", what)
+			t.Errorf("%s: accepted", name)
 		}
 	}
 	if err := read(io.MultiReader(strings.NewReader("REDIS0010\x02\x01k\x81\x0f\xff\xff\xff\xff\xff\xff\xff"), zeros{}),
@@ -167,12 +167,12 @@ func FuzzPayload(f *testing.F) {
 		}
 		var k keyspace.Key
 		ks.Key(&k, 0, []byte("key"))
-		again, remaining := new(rdb.Encoder).Value(nil, ks, ks.Peek(&k))
-		for more := remaining != nil; more; {
-			again, more = new(rdb.Encoder).More(again, remaining, 100)
+		encoded, cursor := new(rdb.Encoder).Value(nil, ks, ks.Peek(&k))
+		for more := cursor != nil; more; {
+			encoded, more = new(rdb.Encoder).More(encoded, cursor, 100)
 		}
-		if err := restorePayload(ks, rdb.AppendFooter(again), h.Config); err != nil {
-			t.Errorf("%q was re-encoded as %q, which fails to load: %v", value, again, err)
+		if err := restorePayload(ks, rdb.AppendFooter(encoded), h.Config); err != nil {
+			t.Errorf("%q was re-encoded as %q, which fails to load: %v", value, encoded, err)
 		}
 	})
 }
@@ -185,8 +185,8 @@ func FuzzFile(f *testing.F) {
 	}
 	f.Add(save(f, h.Engine.KS, &rdb.Encoder{Access: true}, 100))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		all, _, err := load(file, h.Now, h.Config)
-		for _, ks := range all {
+		keyspaces, _, err := load(file, h.Now, h.Config)
+		for _, ks := range keyspaces {
 			ks.Close()
 		}
 		if err != nil && !errors.As(err, new(*rdb.Error)) {

@@ -57,7 +57,7 @@ func ReadPayload(
 	case d.err != nil:
 	case empty:
 		d.fail("empty %v", d.kind)
-	case d.at < len(d.buf):
+	case d.pos < len(d.buf):
 		d.fail("unexpected bytes after the value")
 	}
 	if d.err != nil {

@@ -30,10 +30,10 @@ func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, chunk int) []byte
 		w.Database(db, ks.Len(db), ks.Volatile(db))
 		for pos := uint64(0); pos < keyspace.ScanEnd; {
 			pos = ks.Scan(db, pos, 100, func(r data.Ref) {
-				b, remaining := e.Begin(nil, ks, r)
+				b, cursor := e.Begin(nil, ks, r)
 				_, _ = w.Write(b)
-				for more := remaining != nil; more; {
-					b, more = e.More(b[:0], remaining, chunk)
+				for more := cursor != nil; more; {
+					b, more = e.More(b[:0], cursor, chunk)
 					_, _ = w.Write(b)
 				}
 			})
@@ -47,32 +47,32 @@ func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, chunk int) []byte
 
 const testShards = 4
 
-func shardOf(in uint16) int { return int(in) * testShards / slot.Count }
+func shardOf(slotNum uint16) int { return int(slotNum) * testShards / slot.Count }
 
 // load reads an RDB file into testShards keyspaces, using the same seed as the engine tests.
 func load(file []byte, now int64, cfg *engine.Config) ([]*keyspace.Keyspace, *rdb.Summary, error) {
-	all, imports := make([]*keyspace.Keyspace, testShards), make([]*keyspace.Import, testShards)
-	for i := range all {
-		all[i] = keyspace.New(i*slot.Count/testShards, slot.Count/testShards, 1)
-		all[i].Advance(now)
-		imports[i] = keyspace.NewImport(all[i], shard.Makers())
+	keyspaces, imports := make([]*keyspace.Keyspace, testShards), make([]*keyspace.Import, testShards)
+	for i := range keyspaces {
+		keyspaces[i] = keyspace.New(i*slot.Count/testShards, slot.Count/testShards, 1)
+		keyspaces[i].Advance(now)
+		imports[i] = keyspace.NewImport(keyspaces[i], shard.Makers())
 	}
 	s, err := rdb.Read(bytes.NewReader(file), rdb.Options{
 		Config: cfg, Now: now, Shards: testShards, Shard: shardOf,
 		Emit: func(i int, ops []byte) ([]byte, error) { return ops, imports[i].Apply(ops) },
 	})
-	for _, m := range imports {
-		m.Finish()
+	for _, imp := range imports {
+		imp.Finish()
 	}
-	return all, s, err
+	return keyspaces, s, err
 }
 
 // checkSameKeys verifies that the loaded keyspaces together hold exactly the keys of ks.
-func checkSameKeys(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace) {
+func checkSameKeys(t *testing.T, ks *keyspace.Keyspace, keyspaces []*keyspace.Keyspace) {
 	t.Helper()
 	for db := range keyspace.Databases {
 		keys := 0
-		for _, other := range all {
+		for _, other := range keyspaces {
 			keys += other.Len(db)
 		}
 		if keys != ks.Len(db) {
@@ -82,7 +82,7 @@ func checkSameKeys(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace
 			pos = ks.Scan(db, pos, 100, func(r data.Ref) {
 				var k keyspace.Key
 				ks.Key(&k, db, ks.Arena.Key(r))
-				if d := ks.Difference(all[shardOf(k.Slot)], &k, 1<<30); d != "" {
+				if d := ks.Difference(keyspaces[shardOf(k.Slot)], &k, 1<<30); d != "" {
 					t.Error(d)
 				}
 			})
@@ -96,9 +96,9 @@ type seedCommand struct {
 }
 
 // seedCommands returns commands that create keys of every type and encoding.
-func seedCommands(now int64) (all []seedCommand) {
+func seedCommands(now int64) (cmds []seedCommand) {
 	at := func(seconds int64) string { return fmt.Sprint(now + 1000*seconds) }
-	do := func(words ...string) { all = append(all, seedCommand{0, words}) }
+	do := func(args ...string) { cmds = append(cmds, seedCommand{0, args}) }
 	long := strings.Repeat("abcdefgh 0123456789 ", 20000)
 	texts := []string{"", "a", "7", "-129", "40000", "-70000", "9223372036854775807", "007", "12345678901",
 		"-2147483649", "0.5", "127", "4095",
@@ -109,20 +109,20 @@ func seedCommands(now int64) (all []seedCommand) {
 	}
 	do("SET", strings.Repeat("name", 5000), "v", "PXAT", at(100))
 	for i, n := range []int{1, 3, 100, 128, 129, 512, 513, 3000} {
-		words := map[string][]string{}
+		args := map[string][]string{}
 		for j := range n {
 			text, number := fmt.Sprintf("element %d", j), fmt.Sprint(j*j*j*997-5)
 			// Push singly, because a batch would convert the encoding earlier.
 			do("RPUSH", fmt.Sprintf("list of %d", i), text)
-			words["texts"] = append(words["texts"], text, number)
-			words["HSET"] = append(words["HSET"], text, number, number, text)
-			words["SADD"] = append(words["SADD"], number)
-			words["ZADD"] = append(words["ZADD"], fmt.Sprint(j%7), text, fmt.Sprint(float64(j)/3), number)
+			args["texts"] = append(args["texts"], text, number)
+			args["HSET"] = append(args["HSET"], text, number, number, text)
+			args["SADD"] = append(args["SADD"], number)
+			args["ZADD"] = append(args["ZADD"], fmt.Sprint(j%7), text, fmt.Sprint(float64(j)/3), number)
 		}
 		for _, command := range []string{"HSET", "SADD", "ZADD"} {
-			do(append([]string{command, fmt.Sprintf("%s of %d", command, i)}, words[command]...)...)
+			do(append([]string{command, fmt.Sprintf("%s of %d", command, i)}, args[command]...)...)
 		}
-		do(append([]string{"SADD", fmt.Sprintf("texts of %d", i)}, words["texts"]...)...)
+		do(append([]string{"SADD", fmt.Sprintf("texts of %d", i)}, args["texts"]...)...)
 	}
 	for i, val := range texts {
 		do("RPUSH", "texts", val)
@@ -145,16 +145,16 @@ func seedCommands(now int64) (all []seedCommand) {
 	do("XGROUP", "CREATE", "empty stream", "g", "$", "MKSTREAM")
 	do("ZADD", "scores", "inf", "a", "-inf", "b", "1e300", "c", "-0.1", "d", "1e-5", "e", "17", "f", "0", "g")
 	do("PEXPIREAT", "scores", at(1000))
-	all = append(all, seedCommand{3, []string{"SET", "12", "v", "PXAT", at(50)}},
+	cmds = append(cmds, seedCommand{3, []string{"SET", "12", "v", "PXAT", at(50)}},
 		seedCommand{15, []string{"SADD", "s", "a", "b"}})
-	return all
+	return cmds
 }
 
 // fill populates a shard with keys of every type and encoding.
 func fill(h *enginetest.Harness) {
-	for _, l := range seedCommands(h.Now) {
-		h.DB = l.db
-		h.DoArgs(l.args...)
+	for _, cmd := range seedCommands(h.Now) {
+		h.DB = cmd.db
+		h.DoArgs(cmd.args...)
 	}
 	h.DB = 0
 }
@@ -174,14 +174,14 @@ func TestFileRoundTrip(t *testing.T) {
 		fill(h)
 		deliver(h)
 		file := save(t, h.Engine.KS, e, 10000)
-		all, s, err := load(file, h.Now, h.Config)
+		keyspaces, s, err := load(file, h.Now, h.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if s.Version != rdb.Version || s.Properties["redis-ver"] != "7.0.15" || s.Bytes != int64(len(file)) {
 			t.Errorf("%+v", s)
 		}
-		checkSameKeys(t, h.Engine.KS, all)
+		checkSameKeys(t, h.Engine.KS, keyspaces)
 		if _, s, err := load(file, h.Now+50000, h.Config); err != nil || s.Expired != 1 {
 			t.Errorf("%d keys expired, want 1 (error %v)", s.Expired, err)
 		}

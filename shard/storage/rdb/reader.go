@@ -66,11 +66,11 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	at := ""
+	location := ""
 	if e.Key != "" {
-		at = fmt.Sprintf(", at key %q of database %d", e.Key, e.DB)
+		location = fmt.Sprintf(", at key %q of database %d", e.Key, e.DB)
 	}
-	return fmt.Sprintf("rdb: byte %d%s: %v", e.Offset, at, e.Err)
+	return fmt.Sprintf("rdb: byte %d%s: %v", e.Offset, location, e.Err)
 }
 
 func (e *Error) Unwrap() error { return e.Err }
@@ -82,7 +82,7 @@ type reader struct {
 	Summary
 	batches   [][]byte // pending operations, by shard
 	shard     int      // shard of the current key
-	from      int      // offset of the current key's operations in its batch
+	keyStart  int      // offset of the current key's operations in its batch
 	key       []byte   // the current key
 	idle      int64    // idle time of the next key, or -1 if unknown
 	frequency int
@@ -91,11 +91,11 @@ type reader struct {
 
 // Read reads an RDB file written by Redis 2.4 to 8.8 or by Valkey up to 9.1. It may read past the end of the file; see
 // Summary.Rest. Errors from Options.Emit are returned unchanged, and all others are of type *Error.
-func Read(in io.Reader, o Options) (*Summary, error) {
-	r := &reader{Options: o, batches: make([][]byte, o.Shards)}
-	r.cfg, r.in, r.buf = o.Config, in, make([]byte, 0, readBuffer)
-	r.flush, r.strict, r.budget.limit = r.flushPartial, o.Strict, o.MaxValue
-	r.Memory = make([]int64, o.Shards)
+func Read(in io.Reader, opts Options) (*Summary, error) {
+	r := &reader{Options: opts, batches: make([][]byte, opts.Shards)}
+	r.cfg, r.in, r.buf = opts.Config, in, make([]byte, 0, readBuffer)
+	r.flush, r.strict, r.budget.limit = r.flushPartial, opts.Strict, opts.MaxValue
+	r.Memory = make([]int64, opts.Shards)
 	r.Properties = map[string]string{}
 	r.readHeader()
 	for r.err == nil && r.next() {
@@ -105,7 +105,7 @@ func Read(in io.Reader, o Options) (*Summary, error) {
 	}
 	r.Bytes = r.offset()
 	if r.err == nil {
-		r.Rest = r.buf[r.at:]
+		r.Rest = r.buf[r.pos:]
 		return &r.Summary, nil
 	}
 	var emitErr emitError
@@ -196,7 +196,7 @@ func (r *reader) next() bool {
 var ErrSlotMigration = errors.New("the source was in the middle of a slot migration: retry after it has finished")
 
 // setExpiry sets the expiry of the next key. A time before 1970 is clamped so that it still counts as expired.
-func (r *reader) setExpiry(at int64) { r.Expiry = max(at, 1) }
+func (r *reader) setExpiry(expiry int64) { r.Expiry = max(expiry, 1) }
 
 func (r *reader) readAux() {
 	name := string(r.text())
@@ -237,12 +237,12 @@ func (r *reader) entry(kind byte) {
 	}
 	r.shard = r.Shard(slot.Of(r.key))
 	r.ops = r.batches[r.shard]
-	r.from = len(r.ops)
+	r.keyStart = len(r.ops)
 	switch empty := r.value(kind); {
 	case empty:
 		r.Empty++
 	case r.expired():
-		r.ops = r.ops[:r.from]
+		r.ops = r.ops[:r.keyStart]
 		r.Expired++
 	default:
 		r.Keys++
@@ -264,11 +264,11 @@ func (r *reader) expired() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !
 func (r *reader) flushPartial() {
 	switch {
 	case r.expired():
-		r.ops = r.ops[:r.from]
+		r.ops = r.ops[:r.keyStart]
 	case len(r.ops) >= batchBytes:
 		r.batches[r.shard] = r.ops
 		r.flushShard(r.shard)
-		r.ops, r.from = r.AppendMore(r.batches[r.shard], r.kind, r.cfg.ListMaxSize), 0
+		r.ops, r.keyStart = r.AppendMore(r.batches[r.shard], r.kind, r.cfg.ListMaxSize), 0
 	}
 }
 

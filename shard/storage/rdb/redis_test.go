@@ -44,15 +44,15 @@ func saveRedis(t *testing.T, c *redis.Client, dir string) []byte {
 }
 
 // run sends the commands to redis-server in one pipeline.
-func run(t *testing.T, c *redis.Client, all []seedCommand) {
+func run(t *testing.T, c *redis.Client, cmds []seedCommand) {
 	t.Helper()
 	_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
-		for _, l := range all {
-			args := make([]any, len(l.args))
-			for i, w := range l.args {
-				args[i] = w
+		for _, cmd := range cmds {
+			args := make([]any, len(cmd.args))
+			for i, arg := range cmd.args {
+				args[i] = arg
 			}
-			p.Do(t.Context(), "SELECT", l.db)
+			p.Do(t.Context(), "SELECT", cmd.db)
 			p.Do(t.Context(), args...)
 		}
 		return nil
@@ -72,11 +72,11 @@ func TestRedisReadsTroupeFiles(t *testing.T) {
 	for _, e := range []*rdb.Encoder{{}, {NoCompression: true, Access: true}} {
 		file := save(t, h.Engine.KS, e, 10000)
 		c, dir := startRedis(t, file)
-		all, _, err := load(saveRedis(t, c, dir), h.Now, h.Config)
+		keyspaces, _, err := load(saveRedis(t, c, dir), h.Now, h.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkSameKeys(t, h.Engine.KS, all)
+		checkSameKeys(t, h.Engine.KS, keyspaces)
 		if out, err := exec.Command("redis-check-rdb", filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
 			t.Errorf("redis-check-rdb: %v\n%s", err, out)
 		}
@@ -95,13 +95,13 @@ func TestTroupeReadsRedisFiles(t *testing.T) {
 		h.Now = time.Now().UnixMilli()
 		fill(h)
 		run(t, c, seedCommands(h.Now))
-		all, s, err := load(saveRedis(t, c, dir), h.Now, h.Config)
+		keyspaces, s, err := load(saveRedis(t, c, dir), h.Now, h.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if s.Properties["redis-bits"] != "64" {
 			t.Errorf("%+v", s)
 		}
-		checkSameKeys(t, h.Engine.KS, all)
+		checkSameKeys(t, h.Engine.KS, keyspaces)
 	}
 }

@@ -19,16 +19,16 @@ const (
 // sequence iterates over the strings of a compactly encoded collection. The two most recently returned strings are
 // valid at the same time.
 type sequence struct {
-	rest   []byte
-	head   []byte // the header; needed only for ziplists and zipmaps
-	form   byte
-	bad    bool // the input is malformed
-	odd    int
-	digits [2][num.MaxIntLen]byte
+	rest      []byte
+	head      []byte // the header; needed only for ziplists and zipmaps
+	form      byte
+	malformed bool // the input is malformed
+	odd       int
+	digits    [2][num.MaxIntLen]byte
 
-	n       int // number of strings read so far
-	prevLen int // size of the previous ziplist entry
-	at      int // offset of that entry
+	n          int // number of strings read so far
+	prevLen    int // size of the previous ziplist entry
+	prevOffset int // offset of that entry
 }
 
 // headerSizes is the header size in bytes of each encoding.
@@ -40,16 +40,16 @@ const terminator = 0xFF
 // newSequence returns an iterator over the strings in b, which may be malformed.
 func newSequence(form byte, b []byte) *sequence {
 	s := &sequence{form: form}
-	s.bad = len(b) <= headerSizes[form] || b[len(b)-1] != terminator
+	s.malformed = len(b) <= headerSizes[form] || b[len(b)-1] != terminator
 	switch {
-	case s.bad:
+	case s.malformed:
 	case form == formListpack:
-		s.bad = !listpack.Valid(b)
+		s.malformed = !listpack.Valid(b)
 	case form == formZiplist:
-		s.bad = binary.LittleEndian.Uint32(b) != uint32(len(b))
+		s.malformed = binary.LittleEndian.Uint32(b) != uint32(len(b))
 	}
-	if !s.bad {
-		s.head, s.rest, s.at = b[:headerSizes[form]], b[headerSizes[form]:len(b)-1], headerSizes[form]
+	if !s.malformed {
+		s.head, s.rest, s.prevOffset = b[:headerSizes[form]], b[headerSizes[form]:len(b)-1], headerSizes[form]
 	}
 	return s
 }
@@ -58,11 +58,11 @@ func newSequence(form byte, b []byte) *sequence {
 // string.
 func (s *sequence) complete() bool {
 	switch {
-	case s.bad:
+	case s.malformed:
 		return false
 	case s.form == formZiplist:
 		count := int(binary.LittleEndian.Uint16(s.head[8:]))
-		return int(binary.LittleEndian.Uint32(s.head[4:])) == s.at && (count == s.n || count == math.MaxUint16)
+		return int(binary.LittleEndian.Uint32(s.head[4:])) == s.prevOffset && (count == s.n || count == math.MaxUint16)
 	case s.form == formZipmap:
 		return s.n%2 == 0 && (int(s.head[0]) == s.n/2 || s.head[0] >= longLength)
 	}
@@ -71,7 +71,7 @@ func (s *sequence) complete() bool {
 
 // next returns the next string. ok is false at the end, or if the input is malformed.
 func (s *sequence) next() (text []byte, ok bool) {
-	if len(s.rest) == 0 || s.bad {
+	if len(s.rest) == 0 || s.malformed {
 		return nil, false
 	}
 	s.odd = 1 - s.odd
@@ -86,13 +86,13 @@ func (s *sequence) next() (text []byte, ok bool) {
 		return v.Str, true
 	case formZiplist:
 		left := len(s.rest)
-		s.at += s.prevLen
+		s.prevOffset += s.prevLen
 		text = s.ziplistEntry()
 		s.prevLen = left - len(s.rest)
 	default:
 		text = s.zipmapEntry()
 	}
-	return text, !s.bad
+	return text, !s.malformed
 }
 
 func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.odd][:0], n) }
@@ -100,7 +100,7 @@ func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.odd
 // cut consumes and returns the next n bytes.
 func (s *sequence) cut(n uint64) []byte {
 	if n > uint64(len(s.rest)) {
-		s.bad, s.rest = true, nil
+		s.malformed, s.rest = true, nil
 		return make([]byte, min(n, 8))
 	}
 	b := s.rest[:n:n]
@@ -129,9 +129,9 @@ func (s *sequence) ziplistEntry() []byte {
 	if prevLen == longLength {
 		prevLen = int(binary.LittleEndian.Uint32(s.cut(4)))
 	}
-	s.bad = s.bad || prevLen != s.prevLen
+	s.malformed = s.malformed || prevLen != s.prevLen
 	switch b := s.cut(1)[0]; {
-	case s.bad:
+	case s.malformed:
 		return nil
 	case b < 0x40:
 		return s.cut(uint64(b))
@@ -153,7 +153,7 @@ func (s *sequence) ziplistEntry() []byte {
 	case b >= zipShort && b < zipInt8:
 		return s.integer(int64(b - zipShort))
 	}
-	s.bad = true
+	s.malformed = true
 	return nil
 }
 
@@ -164,7 +164,7 @@ func (s *sequence) zipmapEntry() []byte {
 	case n == longLength:
 		n = uint64(binary.LittleEndian.Uint32(s.cut(4)))
 	case n > longLength:
-		s.bad = true
+		s.malformed = true
 	}
 	if s.odd == 1 {
 		return s.cut(n)

@@ -26,7 +26,7 @@ var errTruncated = errors.New("the input ends too early")
 type source struct {
 	in          io.Reader // nil if buf holds the entire input
 	buf         []byte
-	at          int   // index of the next byte in buf
+	pos         int   // index of the next byte in buf
 	base        int64 // offset of buf in the input
 	crc         uint64
 	checksummed int // number of bytes of buf that crc covers
@@ -39,18 +39,18 @@ type source struct {
 }
 
 // offset returns the position of the next byte in the input.
-func (s *source) offset() int64 { return s.base + int64(s.at) }
+func (s *source) offset() int64 { return s.base + int64(s.pos) }
 
 func (s *source) fail(format string, args ...any) {
 	if s.err == nil {
 		s.err = fmt.Errorf(format, args...)
 		s.base = s.offset()
-		s.in, s.buf, s.at, s.checksummed = nil, nil, 0, 0
+		s.in, s.buf, s.pos, s.checksummed = nil, nil, 0, 0
 	}
 }
 
 // ensure makes n more bytes available in buf and reports whether it succeeded. n must not exceed the capacity of buf.
-func (s *source) ensure(n int) bool { return len(s.buf)-s.at >= n || s.fill(n) }
+func (s *source) ensure(n int) bool { return len(s.buf)-s.pos >= n || s.fill(n) }
 
 func (s *source) fill(n int) bool {
 	if s.in == nil {
@@ -58,14 +58,14 @@ func (s *source) fill(n int) bool {
 		return false
 	}
 	s.updateChecksum()
-	s.base += int64(s.at)
-	s.buf = s.buf[:copy(s.buf[:cap(s.buf)], s.buf[s.at:])]
-	s.at, s.checksummed = 0, 0
+	s.base += int64(s.pos)
+	s.buf = s.buf[:copy(s.buf[:cap(s.buf)], s.buf[s.pos:])]
+	s.pos, s.checksummed = 0, 0
 	got, err := io.ReadAtLeast(s.in, s.buf[len(s.buf):cap(s.buf)], n-len(s.buf))
 	s.buf = s.buf[:len(s.buf)+got]
 	switch {
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
-		s.at = len(s.buf)
+		s.pos = len(s.buf)
 		s.fail("%w", errTruncated)
 	case err != nil:
 		s.fail("%w", err)
@@ -75,16 +75,16 @@ func (s *source) fill(n int) bool {
 
 // updateChecksum adds the bytes consumed so far to crc.
 func (s *source) updateChecksum() {
-	s.crc = checksum(s.crc, s.buf[s.checksummed:s.at])
-	s.checksummed = s.at
+	s.crc = checksum(s.crc, s.buf[s.checksummed:s.pos])
+	s.checksummed = s.pos
 }
 
 func (s *source) byte() byte {
 	if !s.ensure(1) {
 		return 0
 	}
-	s.at++
-	return s.buf[s.at-1]
+	s.pos++
+	return s.buf[s.pos-1]
 }
 
 // bytes returns the next n bytes. n must not exceed 8.
@@ -92,8 +92,8 @@ func (s *source) bytes(n int) []byte {
 	if !s.ensure(n) {
 		return make([]byte, n)
 	}
-	s.at += n
-	return s.buf[s.at-n : s.at]
+	s.pos += n
+	return s.buf[s.pos-n : s.pos]
 }
 
 func (s *source) uint64() uint64 { return binary.LittleEndian.Uint64(s.bytes(8)) }
@@ -185,18 +185,18 @@ func (s *source) compressed() []byte {
 
 // raw reads n bytes. It allocates memory only as the data arrives.
 func (s *source) raw(n int) []byte {
-	if n <= len(s.buf)-s.at || s.in != nil && n <= cap(s.buf) {
+	if n <= len(s.buf)-s.pos || s.in != nil && n <= cap(s.buf) {
 		if !s.ensure(n) {
 			return nil
 		}
-		s.at += n
-		return s.buf[s.at-n : s.at : s.at]
+		s.pos += n
+		return s.buf[s.pos-n : s.pos : s.pos]
 	}
 	s.longBuf = s.longBuf[:0]
 	for len(s.longBuf) < n && s.ensure(1) {
-		part := s.buf[s.at:min(len(s.buf), s.at+n-len(s.longBuf))]
+		part := s.buf[s.pos:min(len(s.buf), s.pos+n-len(s.longBuf))]
 		s.longBuf = append(s.longBuf, part...)
-		s.at += len(part)
+		s.pos += len(part)
 	}
 	return s.longBuf
 }

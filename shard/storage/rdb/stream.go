@@ -56,17 +56,17 @@ func (e *Encoder) streamNode(dst []byte, s *stream.Stream, i int) []byte {
 	}
 	p = p.AppendInt(0)
 	for i := range entries {
-		en := &entries[i]
-		flags, size := int64(entrySameFields), int64(en.Fields+3)
-		if !en.SameFields() {
-			flags, size = 0, int64(2*en.Fields+4)
+		entry := &entries[i]
+		flags, size := int64(entrySameFields), int64(entry.Fields+3)
+		if !entry.SameFields() {
+			flags, size = 0, int64(2*entry.Fields+4)
 		}
-		p = p.AppendInt(flags).AppendInt(int64(en.ID.Ms - base.Ms)).AppendInt(int64(en.ID.Seq - base.Seq))
-		if !en.SameFields() {
-			p = p.AppendInt(int64(en.Fields))
+		p = p.AppendInt(flags).AppendInt(int64(entry.ID.Ms - base.Ms)).AppendInt(int64(entry.ID.Seq - base.Seq))
+		if !entry.SameFields() {
+			p = p.AppendInt(int64(entry.Fields))
 		}
-		en.Each(func(name, val []byte) {
-			if !en.SameFields() {
+		entry.Each(func(name, val []byte) {
+			if !entry.SameFields() {
 				p = p.Append(name)
 			}
 			p = p.Append(val)
@@ -123,7 +123,7 @@ type streamReader struct {
 	names [][]byte // field names of the node's first entry
 	texts []byte   // encoded fields and values of the current entry
 	// sameFieldsRun counts the consecutive entries that have the fields in names.
-	shared int
+	sameFieldsRun int
 }
 
 func (d *decoder) stream(kind byte) {
@@ -161,14 +161,14 @@ func (r *streamReader) producers() {
 }
 
 // uniqueName reads the name of a group or a consumer, which must not be in seen, and adds it to seen.
-func (r *streamReader) uniqueName(what string, seen map[string]bool) string {
+func (r *streamReader) uniqueName(kind string, seen map[string]bool) string {
 	text := r.text()
 	if !r.charge(0, len(text)) {
 		return ""
 	}
 	name := string(text)
 	if seen[name] {
-		r.fail("duplicate stream %s %.100q", what, name)
+		r.fail("duplicate stream %s %.100q", kind, name)
 	}
 	seen[name] = true
 	return name
@@ -187,32 +187,32 @@ type items struct{ *sequence }
 func (s items) number() int64 {
 	text, _ := s.next()
 	n, ok := num.ParseInt(text)
-	s.bad = s.bad || !ok
+	s.malformed = s.malformed || !ok
 	return n
 }
 
-func (r *streamReader) node(base stream.ID, from *sequence) {
-	s := items{from}
+func (r *streamReader) node(base stream.ID, seq *sequence) {
+	s := items{seq}
 	live, deleted := s.number(), s.number()
-	r.names, r.shared = r.names[:0], 0
-	for i := s.fieldCount(r); i > 0 && !s.bad; i-- {
+	r.names, r.sameFieldsRun = r.names[:0], 0
+	for i := s.fieldCount(r); i > 0 && !s.malformed; i-- {
 		name, ok := s.next()
-		s.bad = s.bad || !ok
+		s.malformed = s.malformed || !ok
 		r.names = append(r.names, slices.Clone(name))
 	}
-	s.bad = s.bad || s.number() != 0
-	for !s.bad && len(s.rest) > 0 && r.err == nil {
+	s.malformed = s.malformed || s.number() != 0
+	for !s.malformed && len(s.rest) > 0 && r.err == nil {
 		flags := s.number()
 		id := stream.ID{Ms: base.Ms + uint64(s.number()), Seq: base.Seq + uint64(s.number())}
 		fields, stored := r.entry(s, flags&entrySameFields != 0)
 		s.number() // the entry's element count, used only for reading backward
 		if flags&entryDeleted != 0 {
 			deleted--
-			r.shared = 0
+			r.sameFieldsRun = 0
 			r.charge(len(r.texts), 0)
 			continue
 		}
-		if s.bad = s.bad || fields == 0; s.bad || !r.charge(idBytes+len(r.texts), stored) {
+		if s.malformed = s.malformed || fields == 0; s.malformed || !r.charge(idBytes+len(r.texts), stored) {
 			break
 		}
 		if id.Compare(r.last) <= 0 {
@@ -227,7 +227,7 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 		live--
 		r.element(r.build.Entry(id, r.texts))
 	}
-	if s.bad || live != 0 || deleted != 0 {
+	if s.malformed || live != 0 || deleted != 0 {
 		r.fail("corrupt stream node")
 	}
 }
@@ -235,38 +235,38 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 // fieldCount reads a field count and checks that it fits both the rest of the node and the budget.
 func (s items) fieldCount(r *streamReader) int {
 	n := s.number()
-	if s.bad = s.bad || n < 0 || n > int64(len(s.rest)) || !r.canAfford(int(n)*fieldOverhead); s.bad {
+	if s.malformed = s.malformed || n < 0 || n > int64(len(s.rest)) || !r.canAfford(int(n)*fieldOverhead); s.malformed {
 		return 0
 	}
 	return int(n)
 }
 
 // entry reads the fields of an entry into r.texts. It returns their number and an estimate of the entry's memory.
-func (r *streamReader) entry(s items, same bool) (fields, stored int) {
+func (r *streamReader) entry(s items, sameFields bool) (fields, stored int) {
 	r.texts = r.texts[:0]
-	if fields = len(r.names); !same {
+	if fields = len(r.names); !sameFields {
 		fields = s.fieldCount(r)
 	}
 	nameBytes := 0
-	for i := 0; i < fields && !s.bad; i++ {
-		if same {
+	for i := 0; i < fields && !s.malformed; i++ {
+		if sameFields {
 			r.texts = stream.AppendText(r.texts, r.names[i])
 			nameBytes += len(r.names[i])
 		} else {
 			name, ok := s.next()
-			s.bad = s.bad || !ok
+			s.malformed = s.malformed || !ok
 			r.texts = stream.AppendText(r.texts, name)
 		}
 		val, ok := s.next()
-		s.bad = s.bad || !ok
+		s.malformed = s.malformed || !ok
 		r.texts = stream.AppendText(r.texts, val)
 	}
 	stored = len(r.texts) - nameBytes + packedOverhead
-	if perNode := min(max((nodeBytes-nameBytes)/stored, 1), nodeEntries); r.shared%perNode == 0 {
+	if perNode := min(max((nodeBytes-nameBytes)/stored, 1), nodeEntries); r.sameFieldsRun%perNode == 0 {
 		stored += nameBytes
 	}
-	if r.shared++; !same {
-		r.shared = 0
+	if r.sameFieldsRun++; !sameFields {
+		r.sameFieldsRun = 0
 	}
 	return fields, stored
 }

@@ -17,8 +17,8 @@ func TestStreamFormatVersions(t *testing.T) {
 	h.Do("XADD key 1-2 a 1")
 	h.Do("XGROUP CREATE key group 0")
 	h.Do("~xreadgroup key > 1 group alice")
-	value, remaining := new(rdb.Encoder).Value(nil, h.Engine.KS, h.Record("key"))
-	value, _ = new(rdb.Encoder).More(value, remaining, 1<<20)
+	value, cursor := new(rdb.Encoder).Value(nil, h.Engine.KS, h.Record("key"))
+	value, _ = new(rdb.Encoder).More(value, cursor, 1<<20)
 	const counters = "\x02\x01\x02\x01\x01\x00\x00\x02" // length, last ID, first ID, max deleted ID, entries added
 	seen := string(value[strings.Index(string(value), "alice")+5:][:8])
 	older := strings.Replace(string(value), counters, counters[:3], 1)

@@ -50,130 +50,130 @@ type valueBuilder struct {
 }
 
 // str emits a string value.
-func (o *valueBuilder) str(val []byte) {
+func (b *valueBuilder) str(val []byte) {
 	if n, ok := num.ParseInt(val); ok {
-		o.ops = o.AppendInt(o.ops, n)
+		b.ops = b.AppendInt(b.ops, n)
 		return
 	}
 	if len(val) <= batchBytes {
-		o.ops = o.AppendString(o.ops, val)
+		b.ops = b.AppendString(b.ops, val)
 		return
 	}
-	o.kind = keyspace.String
-	o.ops = o.AppendLarge(o.ops, o.kind, 0)
+	b.kind = keyspace.String
+	b.ops = b.AppendLarge(b.ops, b.kind, 0)
 	for at := 0; at < len(val); {
 		part := val[at:min(len(val), at+batchBytes)]
-		o.ops = keyspace.AppendBytes(o.ops, at, part)
+		b.ops = keyspace.AppendBytes(b.ops, at, part)
 		at += len(part)
-		o.flush()
+		b.flush()
 	}
 }
 
 // begin starts a collection.
-func (o *valueBuilder) begin(kind keyspace.Kind) {
-	o.kind, o.large, o.n, o.names, o.nextCheck = kind, false, 0, o.names[:0], firstDuplicateCheck
+func (b *valueBuilder) begin(kind keyspace.Kind) {
+	b.kind, b.large, b.n, b.names, b.nextCheck = kind, false, 0, b.names[:0], firstDuplicateCheck
 	switch kind {
 	case keyspace.Set:
-		o.ints = intset.Init(o.ints)
+		b.ints = intset.Init(b.ints)
 	case keyspace.SortedSet:
-		o.zset.Reset()
+		b.zset.Reset()
 	default:
-		o.pack = listpack.Init(o.pack)
+		b.pack = listpack.Init(b.pack)
 	}
 }
 
 // add adds an element. val is a hash field's value, or a member's score as a binary double.
-func (o *valueBuilder) add(name, val []byte) error {
-	o.n++
-	if o.kind != keyspace.List && (o.strict || !o.large) {
-		if o.names = append(o.names, xxh3.Hash(name)); len(o.names) >= o.nextCheck && o.hasDuplicate() {
+func (b *valueBuilder) add(name, val []byte) error {
+	b.n++
+	if b.kind != keyspace.List && (b.strict || !b.large) {
+		if b.names = append(b.names, xxh3.Hash(name)); len(b.names) >= b.nextCheck && b.hasDuplicate() {
 			return errDuplicate
 		}
 	}
-	if o.kind == keyspace.SortedSet && math.IsNaN(zset.ScoreOf(val)) {
+	if b.kind == keyspace.SortedSet && math.IsNaN(zset.ScoreOf(val)) {
 		return errNaN
 	}
-	if !o.large {
-		if o.addSmall(name, val) {
+	if !b.large {
+		if b.addSmall(name, val) {
 			return nil
 		}
-		o.convertToLarge()
+		b.convertToLarge()
 	}
-	o.element(name, val)
+	b.element(name, val)
 	return nil
 }
 
 // addSmall adds an element to a compactly encoded collection. It returns false if the element would exceed the limits
 // of that encoding.
-func (o *valueBuilder) addSmall(name, val []byte) bool {
-	switch o.kind {
+func (b *valueBuilder) addSmall(name, val []byte) bool {
+	switch b.kind {
 	case keyspace.Hash:
-		if o.n > o.cfg.HashMaxEntries || max(len(name), len(val)) > o.cfg.HashMaxValue ||
-			!o.pack.Fits(len(name)+len(val)) {
+		if b.n > b.cfg.HashMaxEntries || max(len(name), len(val)) > b.cfg.HashMaxValue ||
+			!b.pack.Fits(len(name)+len(val)) {
 			return false
 		}
-		o.pack = o.pack.Append(name).Append(val)
+		b.pack = b.pack.Append(name).Append(val)
 	case keyspace.List:
-		if !list.FitsPack(o.cfg, o.pack, 1, len(name)) {
+		if !list.FitsPack(b.cfg, b.pack, 1, len(name)) {
 			return false
 		}
-		o.pack = o.pack.Append(name)
+		b.pack = b.pack.Append(name)
 	case keyspace.SortedSet:
-		return o.zset.Add(o.cfg, name, zset.ScoreOf(val))
+		return b.zset.Add(b.cfg, name, zset.ScoreOf(val))
 	case keyspace.Set:
 		v, ok := num.ParseInt(name)
-		if !ok || o.n > min(o.cfg.SetMaxIntset, intset.MaxLen) {
+		if !ok || b.n > min(b.cfg.SetMaxIntset, intset.MaxLen) {
 			return false
 		}
-		o.ints, _ = o.ints.Add(v)
+		b.ints, _ = b.ints.Add(v)
 	}
 	return true
 }
 
 // convertToLarge switches the collection from the compact to the large encoding.
-func (o *valueBuilder) convertToLarge() {
-	o.large = true
-	o.ops = o.AppendLarge(o.ops, o.kind, o.cfg.ListMaxSize)
-	switch o.kind {
+func (b *valueBuilder) convertToLarge() {
+	b.large = true
+	b.ops = b.AppendLarge(b.ops, b.kind, b.cfg.ListMaxSize)
+	switch b.kind {
 	case keyspace.Set:
-		o.ints.All(func(v int64) bool {
-			o.element(num.AppendInt(nil, v), nil)
+		b.ints.All(func(v int64) bool {
+			b.element(num.AppendInt(nil, v), nil)
 			return true
 		})
 	case keyspace.SortedSet:
 		var text [zset.ScoreBytes]byte // not b.score, which may hold the score of the element that is being added
-		o.zset.Each(func(member []byte, score float64) { o.element(member, zset.AppendScore(text[:0], score)) })
+		b.zset.Each(func(member []byte, score float64) { b.element(member, zset.AppendScore(text[:0], score)) })
 	default:
-		items := sequence{rest: o.pack.Entries(), form: formListpack}
+		items := sequence{rest: b.pack.Entries(), form: formListpack}
 		for name, ok := items.next(); ok; name, ok = items.next() {
 			var val []byte
-			if o.kind == keyspace.Hash {
+			if b.kind == keyspace.Hash {
 				val, _ = items.next()
 			}
-			o.element(name, val)
+			b.element(name, val)
 		}
 	}
 }
 
 // element adds an element to a large collection.
-func (o *valueBuilder) element(name, val []byte) {
-	if o.kind == keyspace.List {
-		o.ops = keyspace.AppendItem(o.ops, name)
+func (b *valueBuilder) element(name, val []byte) {
+	if b.kind == keyspace.List {
+		b.ops = keyspace.AppendItem(b.ops, name)
 	} else {
-		o.ops = keyspace.AppendElement(o.ops, name, val)
+		b.ops = keyspace.AppendElement(b.ops, name, val)
 	}
-	if len(o.ops) >= batchBytes {
-		o.flush()
+	if len(b.ops) >= batchBytes {
+		b.flush()
 	}
 }
 
 // hasDuplicate reports whether any element occurs twice. It is called periodically, so that input which repeats
 // elements endlessly is rejected before it uses much memory.
-func (o *valueBuilder) hasDuplicate() bool {
-	slices.Sort(o.names)
-	o.nextCheck = max(firstDuplicateCheck, 4*len(o.names))
-	for i := 1; i < len(o.names); i++ {
-		if o.names[i] == o.names[i-1] {
+func (b *valueBuilder) hasDuplicate() bool {
+	slices.Sort(b.names)
+	b.nextCheck = max(firstDuplicateCheck, 4*len(b.names))
+	for i := 1; i < len(b.names); i++ {
+		if b.names[i] == b.names[i-1] {
 			return true
 		}
 	}
@@ -181,29 +181,29 @@ func (o *valueBuilder) hasDuplicate() bool {
 }
 
 // end finishes a collection, which must not be empty.
-func (o *valueBuilder) end() error {
-	if (o.strict || !o.large) && o.hasDuplicate() {
+func (b *valueBuilder) end() error {
+	if (b.strict || !b.large) && b.hasDuplicate() {
 		return errDuplicate
 	}
 	switch {
-	case o.large && o.kind != keyspace.List:
-		o.ops = keyspace.AppendCount(o.ops, o.n)
-	case o.large:
-	case o.kind == keyspace.Set:
-		o.ops = o.AppendPacked(o.ops, o.kind, o.ints)
-	case o.kind == keyspace.SortedSet:
-		o.ops = o.AppendPacked(o.ops, o.kind, o.zset.Pack())
+	case b.large && b.kind != keyspace.List:
+		b.ops = keyspace.AppendCount(b.ops, b.n)
+	case b.large:
+	case b.kind == keyspace.Set:
+		b.ops = b.AppendPacked(b.ops, b.kind, b.ints)
+	case b.kind == keyspace.SortedSet:
+		b.ops = b.AppendPacked(b.ops, b.kind, b.zset.Pack())
 	default:
-		o.ops = o.AppendPacked(o.ops, o.kind, o.pack)
+		b.ops = b.AppendPacked(b.ops, b.kind, b.pack)
 	}
 	return nil
 }
 
 // parseScore converts a score from text to a binary double.
-func (o *valueBuilder) parseScore(text []byte) ([]byte, error) {
+func (b *valueBuilder) parseScore(text []byte) ([]byte, error) {
 	score, ok := num.ParseFloat(text)
 	if !ok {
 		return nil, errNaN
 	}
-	return binary.LittleEndian.AppendUint64(o.score[:0], math.Float64bits(score)), nil
+	return binary.LittleEndian.AppendUint64(b.score[:0], math.Float64bits(score)), nil
 }

@@ -148,7 +148,7 @@ func (d *decoder) hashWithExpiry(kind byte) {
 		d.name = append(d.name[:0], name...)
 		value, _ = s.next()
 		expiry, complete := s.next()
-		if s.bad = !complete; complete {
+		if s.malformed = !complete; complete {
 			add(value, string(expiry) != "0")
 		}
 	}
@@ -206,7 +206,7 @@ func (d *decoder) sequence(s *sequence) {
 		var val []byte
 		if d.kind == keyspace.Hash || d.kind == keyspace.SortedSet {
 			if val, ok = s.next(); !ok {
-				s.bad = true
+				s.malformed = true
 				break
 			}
 		}

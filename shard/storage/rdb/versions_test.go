@@ -42,11 +42,11 @@ func TestFilesFromOtherRedisVersions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			all, s, err := load(file, h.Now, h.Config)
+			keyspaces, s, err := load(file, h.Now, h.Config)
 			if err != nil {
 				t.Fatal(err)
 			}
-			checkSameKeys(t, h.Engine.KS, all)
+			checkSameKeys(t, h.Engine.KS, keyspaces)
 			t.Logf("%+v", *s)
 		})
 	}

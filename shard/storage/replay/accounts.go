@@ -82,21 +82,21 @@ const chargeGranularity = 16 << 10
 
 // charge updates the ledger if the size of the data has changed by at least granularity bytes.
 func (d *Data) charge(l *ledger, granularity int64) {
-	now := usage{data: d.KS.Arena.Footprint()}
+	current := usage{data: d.KS.Arena.Footprint()}
 	if d.inTransit {
-		now = usage{transit: now.data}
+		current = usage{transit: current.data}
 	} else if d.KS.HasGarbage() {
-		now.freeing = 1
+		current.freeing = 1
 	}
-	change := now.minus(d.charged)
+	change := current.minus(d.charged)
 	if change.freeing != 0 || max(change.data, -change.data, change.transit, -change.transit) >= granularity {
 		l.add(change)
-		d.charged = now
+		d.charged = current
 	}
 }
 
 // uncharge removes data that the Replay no longer holds from the ledger.
-func (d *Data) credit(l *ledger) {
+func (d *Data) uncharge(l *ledger) {
 	l.add(usage{}.minus(d.charged))
 	d.charged = usage{}
 }
@@ -107,7 +107,7 @@ func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {
 	if d == nil {
 		return
 	}
-	r.workers.send(n, change{do: func() {
+	r.workers.send(n, change{fn: func() {
 		d.inTransit = inTransit
 		d.charge(&r.workers.ledger, 1)
 	}})

@@ -9,30 +9,30 @@ import (
 
 // adopt wraps a keyspace whose contents did not come from the log.
 func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
-	return &Data{KS: ks, in: keyspace.NewImport(ks, makers), Unsaved: true}
+	return &Data{KS: ks, importer: keyspace.NewImport(ks, makers), Unsaved: true}
 }
 
 // ApplyPromotion mirrors a failover in which the primary of this log is promoted in place of failedIncarnation. src is
 // the result of replaying failedIncarnation's log. r receives the shards listed in epochs, under those epochs, and all
 // sagas. The rest of src is freed. position is the current position of r's log.
-func (r *Replay) ApplyPromotion(from *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
+func (r *Replay) ApplyPromotion(src *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
 	for n, epoch := range epochs { // iteration order does not matter
-		if s, ok := from.Shards[n]; ok {
+		if s, ok := src.Shards[n]; ok {
 			d := adopt(s.KS, r.makers)
 			r.ApplySnapshot(n, d, 0, nil) // charges its memory
 			r.Install(n, d, epoch, 0)
-			delete(from.Shards, n)
+			delete(src.Shards, n)
 		}
 	}
-	for _, p := range from.Prepared {
+	for _, p := range src.Prepared {
 		p.InheritedFrom, p.Position = cmp.Or(p.InheritedFrom, failedIncarnation), max(position, 1)
 		r.addPrepared(p)
 	}
-	for _, o := range from.Outcomes {
+	for _, o := range src.Outcomes {
 		o.InheritedFrom, o.Position = cmp.Or(o.InheritedFrom, failedIncarnation), position
 		r.outcomes = append(r.outcomes, o)
 	}
-	from.Close()
+	src.Close()
 }
 
 // MarkHandedOff stops applying records to a shard, as Detach does, but keeps its data as that of a shard that was

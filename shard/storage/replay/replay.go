@@ -64,7 +64,7 @@ func (r *Replay) Install(n int, d *Data, epoch, position uint64) {
 
 // ApplySnapshot applies snapshot operations to d, which will later be passed to Install for shard n.
 func (r *Replay) ApplySnapshot(n int, d *Data, time int64, ops []byte) {
-	r.workers.send(n, change{to: d, time: time, ops: ops})
+	r.workers.send(n, change{target: d, time: time, ops: ops})
 }
 
 // Discard frees data that was never installed.
@@ -82,25 +82,25 @@ func (r *Replay) shard(n int) *shard {
 
 // Epochs returns the epoch of each shard whose data is present.
 func (r *Replay) Epochs() map[int]uint64 {
-	all := map[int]uint64{}
+	epochs := map[int]uint64{}
 	for n, s := range r.shards {
 		if s.data != nil {
-			all[n] = s.epoch
+			epochs[n] = s.epoch
 		}
 	}
-	return all
+	return epochs
 }
 
 // Arriving returns the shards that are moving to the log's node and whose data has been received from the start of the
 // move.
-func (r *Replay) Arriving() (all []int) {
+func (r *Replay) Arriving() (shards []int) {
 	for n, s := range r.shards {
 		if s.arriving != nil {
-			all = append(all, n)
+			shards = append(shards, n)
 		}
 	}
-	slices.Sort(all)
-	return all
+	slices.Sort(shards)
+	return shards
 }
 
 // Data returns the data of a shard, or nil if it is not present under this epoch. Only functions run by Do may use its
@@ -128,7 +128,7 @@ func (r *Replay) Detach(n int) (Shard, error) {
 	}
 	return Shard{Epoch: s.epoch, KS: data.KS}, r.DoAndWait(n, func() {
 		data.Finish()
-		data.credit(&r.workers.ledger)
+		data.uncharge(&r.workers.ledger)
 	})
 }
 
@@ -144,7 +144,7 @@ func (r *Replay) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 
 // Do runs f on the worker of shard n, after all earlier operations on the shard and before all later ones.
 func (r *Replay) Do(n int, f func()) {
-	r.workers.send(n, change{do: f})
+	r.workers.send(n, change{fn: f})
 	r.workers.flush()
 }
 
@@ -177,45 +177,45 @@ func (r *Replay) Finish() (*State, error) {
 	}
 	r.closed = true
 	r.compact()
-	all := &State{Shards: map[int]Shard{}, HandedOff: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
+	state := &State{Shards: map[int]Shard{}, HandedOff: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
 	for n, s := range r.shards {
 		if s.handedOff != nil && r.KeepHandedOff {
 			s.handedOff.Finish()
-			all.HandedOff[n] = Shard{Epoch: s.epoch, KS: s.handedOff.KS}
+			state.HandedOff[n] = Shard{Epoch: s.epoch, KS: s.handedOff.KS}
 		} else if s.handedOff != nil {
 			s.handedOff.KS.Close()
 		}
 		switch {
 		case s.data != nil:
 			s.data.Finish()
-			all.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS}
+			state.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS}
 		case s.finishedMove != 0:
 			s.arriving.Finish()
-			all.Shards[n] = Shard{Move: s.finishedMove, KS: s.arriving.KS}
+			state.Shards[n] = Shard{Move: s.finishedMove, KS: s.arriving.KS}
 			continue
 		}
 		if s.arriving != nil {
 			s.arriving.KS.Close()
 		}
 	}
-	return all, nil
+	return state, nil
 }
 
 // Apply applies records, the last of which ends at position end. The caller must not modify their memory afterwards.
 func (r *Replay) Apply(records []byte, end uint64) error {
 	start := end - uint64(len(records))
 	return changelog.Each(records, func(rec *changelog.Record) error {
-		at := start + uint64(rec.End)
+		position := start + uint64(rec.End)
 		switch rec.Kind {
 		case changelog.Prepared:
-			return r.prepare(rec, at)
+			return r.prepare(rec, position)
 		case changelog.Committed, changelog.Aborted:
-			return r.applyOutcome(rec, at)
+			return r.applyOutcome(rec, position)
 		case changelog.OutcomesExpired:
 			r.ExpireOutcomes(rec.Until)
 			return nil
 		}
-		return rec.Parts(func(p *changelog.Part) error { return r.applyPart(rec.Kind, p, at) })
+		return rec.Parts(func(p *changelog.Part) error { return r.applyPart(rec.Kind, p, position) })
 	})
 }
 
@@ -241,7 +241,7 @@ const collectBatch = 2000
 // Collect frees part of the memory of deleted values on the calling goroutine, and reports whether more remains.
 // Applying records also frees memory, but a shard may receive none for a long time. Collect does nothing while records
 // are being applied.
-func (r *Replay) Collect() (more bool) {
+func (r *Replay) Collect() (hasMore bool) {
 	if r.closed || !r.workers.idle() {
 		return false
 	}
@@ -250,10 +250,10 @@ func (r *Replay) Collect() (more bool) {
 			d.KS.Collect(collectBatch)
 			d.KS.Trim()
 			d.charge(&r.workers.ledger, 1) // also covers data from PromotedData that has not changed since
-			more = more || d.KS.HasGarbage()
+			hasMore = hasMore || d.KS.HasGarbage()
 		}
 	}
-	return more
+	return hasMore
 }
 
 // Flush sends the buffered operations to the workers and returns any error that they have encountered so far.
@@ -263,12 +263,12 @@ func (r *Replay) Flush() error {
 }
 
 // applyPart applies one part of a record that is not a Prepared, Committed or Aborted record.
-func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) error {
+func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint64) error {
 	s := r.shard(p.Shard)
 	if kind == changelog.Closed {
 		r.dropPreparedParts(p.Shard)
 	}
-	if at <= s.position {
+	if position <= s.position {
 		return nil
 	}
 	switch kind {
@@ -289,12 +289,12 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) er
 		r.drop(p.Shard, &s.data)
 		s.missing, s.changesWithoutData = false, false
 	case changelog.MoveStarted:
-		o, err := changelog.ParseOpenInfo(p.Operations)
+		info, err := changelog.ParseOpenInfo(p.Operations)
 		if err != nil {
 			return err
 		}
 		r.drop(p.Shard, &s.arriving)
-		s.arriving, s.finishedMove = NewData(r.makers, o.First, o.Slots, o.Seed), 0
+		s.arriving, s.finishedMove = NewData(r.makers, info.First, info.Slots, info.Seed), 0
 		s.arriving.inTransit = true
 	case changelog.MoveData:
 		if s.arriving != nil { // otherwise the move started before the first record
@@ -322,43 +322,43 @@ func (r *Replay) checkComplete() error {
 	return nil
 }
 
-func (r *Replay) apply(to *Data, p *changelog.Part) error {
-	if to == nil {
+func (r *Replay) apply(target *Data, p *changelog.Part) error {
+	if target == nil {
 		return errNoShard
 	}
-	r.workers.send(p.Shard, change{to: to, time: p.Time, ops: p.Operations})
+	r.workers.send(p.Shard, change{target: target, time: p.Time, ops: p.Operations})
 	return nil
 }
 
 // drop frees *d on the shard's worker and sets it to nil.
 func (r *Replay) drop(n int, d **Data) {
 	if *d != nil {
-		gone := *d
-		r.workers.send(n, change{do: func() {
-			gone.credit(&r.workers.ledger)
-			gone.KS.Close()
+		dropped := *d
+		r.workers.send(n, change{fn: func() {
+			dropped.uncharge(&r.workers.ledger)
+			dropped.KS.Close()
 		}})
 		*d = nil
 	}
 }
 
 func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
-	o, err := changelog.ParseOpenInfo(p.Operations)
+	info, err := changelog.ParseOpenInfo(p.Operations)
 	if err != nil {
 		return err
 	}
-	promoted := o.From == changelog.Promoted && s.epoch == p.Epoch
-	if s.epoch = p.Epoch; s.data != nil && (o.From == changelog.Retained || promoted) {
+	promoted := info.From == changelog.Promoted && s.epoch == p.Epoch
+	if s.epoch = p.Epoch; s.data != nil && (info.From == changelog.Retained || promoted) {
 		return nil
 	}
 	r.drop(p.Shard, &s.data)
 	r.drop(p.Shard, &s.handedOff)
 	s.missing, s.changesWithoutData = false, false
 	switch {
-	case o.From == changelog.Empty:
-		s.data = NewData(r.makers, o.First, o.Slots, o.Seed)
-	case o.From == changelog.Promoted, s.finishedMove == 0 && r.partial:
-		if r.PromotedData != nil && o.From == changelog.Promoted {
+	case info.From == changelog.Empty:
+		s.data = NewData(r.makers, info.First, info.Slots, info.Seed)
+	case info.From == changelog.Promoted, s.finishedMove == 0 && r.partial:
+		if r.PromotedData != nil && info.From == changelog.Promoted {
 			if ks := r.PromotedData(p.Shard, p.Epoch-1); ks != nil {
 				s.data = adopt(ks, r.makers)
 			}

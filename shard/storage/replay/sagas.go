@@ -8,8 +8,8 @@ import (
 )
 
 // prepare buffers a saga's changes until its outcome is known.
-func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
-	p := Prepared{Saga: rec.Saga, RecordCopy: r.spares.get(), Position: at}
+func (r *Replay) prepare(rec *changelog.Record, position uint64) error {
+	p := Prepared{Saga: rec.Saga, RecordCopy: r.spares.get(), Position: position}
 	if err := p.Set(rec); err != nil {
 		return err
 	}
@@ -29,18 +29,18 @@ const (
 	spareBytes = 128 << 10
 )
 
-func (s *copyPool) get() (c changelog.RecordCopy) {
-	if s.free > 0 {
-		s.free--
-		c = s.list[s.free]
-		s.list = slices.Delete(s.list, s.free, s.free+1)
+func (p *copyPool) get() (c changelog.RecordCopy) {
+	if p.free > 0 {
+		p.free--
+		c = p.list[p.free]
+		p.list = slices.Delete(p.list, p.free, p.free+1)
 	}
 	return c
 }
 
-func (s *copyPool) put(c changelog.RecordCopy) {
-	if len(s.list) < maxSpares && c.Size() <= spareBytes {
-		s.list = append(s.list, c)
+func (p *copyPool) put(c changelog.RecordCopy) {
+	if len(p.list) < maxSpares && c.Size() <= spareBytes {
+		p.list = append(p.list, c)
 	}
 }
 
@@ -64,9 +64,9 @@ func (r *Replay) dropPreparedParts(n int) {
 }
 
 // applyOutcome records the outcome of a saga, and applies its changes if it committed.
-func (r *Replay) applyOutcome(rec *changelog.Record, at uint64) error {
+func (r *Replay) applyOutcome(rec *changelog.Record, position uint64) error {
 	i, known := r.sagas[rec.Saga]
-	r.outcomes = append(r.outcomes, Outcome{rec.Saga, rec.Kind == changelog.Committed, at})
+	r.outcomes = append(r.outcomes, Outcome{rec.Saga, rec.Kind == changelog.Committed, position})
 	if !known {
 		return nil // prepared before the snapshots, which already contain its changes
 	}
@@ -83,7 +83,7 @@ func (r *Replay) applyOutcome(rec *changelog.Record, at uint64) error {
 		return nil
 	}
 	for i := range p.Parts {
-		if err := r.applyPart(changelog.Changes, &p.Parts[i], at); err != nil {
+		if err := r.applyPart(changelog.Changes, &p.Parts[i], position); err != nil {
 			return err
 		}
 	}

@@ -57,8 +57,8 @@ type Data struct {
 	// Lenient skips operations that cannot be applied. It is set when part of the data is known to be lost.
 	Lenient bool
 	// Unsaved means that the data cannot be rebuilt from the frames on disk; see standby.Standby.Save.
-	Unsaved bool
-	in      *keyspace.Import
+	Unsaved  bool
+	importer *keyspace.Import
 	// inTransit and charged belong to the worker that applies the shard's operations. See charge.
 	inTransit bool
 	charged   usage
@@ -67,18 +67,18 @@ type Data struct {
 // NewData returns a Data with an empty keyspace. first, slots and seed are as in keyspace.New.
 func NewData(makers *keyspace.Makers, first, slots int, seed uint64) *Data {
 	ks := keyspace.New(first, slots, seed)
-	return &Data{KS: ks, in: keyspace.NewImport(ks, makers)}
+	return &Data{KS: ks, importer: keyspace.NewImport(ks, makers)}
 }
 
 // Apply applies a sequence of operations.
 func (d *Data) Apply(ops []byte) error {
-	err := d.in.Apply(ops)
+	err := d.importer.Apply(ops)
 	if err != nil && d.Lenient {
-		d.in.Finish()
+		d.importer.Finish()
 		return nil
 	}
 	return err
 }
 
 // Finish completes the last operation, so that the keyspace can be used.
-func (d *Data) Finish() { d.in.Finish() }
+func (d *Data) Finish() { d.importer.Finish() }

@@ -37,10 +37,10 @@ type worker struct {
 
 // change is a unit of work for a shard.
 type change struct {
-	to   *Data // the data of the shard or of a move
-	time int64
-	ops  []byte
-	do   func() // if not nil, called instead of applying ops
+	target *Data // the data of the shard or of a move
+	time   int64
+	ops    []byte
+	fn     func() // if not nil, called instead of applying ops
 }
 
 const (
@@ -51,11 +51,11 @@ const (
 	workQueue   = 8
 )
 
-func (l *workers) start() {
+func (p *workers) start() {
 	for range runtime.GOMAXPROCS(0) {
-		w := &worker{ledger: &l.ledger, work: make(chan []change, workQueue)}
-		l.list = append(l.list, w)
-		l.done.Go(w.run)
+		w := &worker{ledger: &p.ledger, work: make(chan []change, workQueue)}
+		p.list = append(p.list, w)
+		p.done.Go(w.run)
 	}
 }
 
@@ -89,17 +89,17 @@ func (w *worker) containPanic() {
 
 func (w *worker) prefetch(changes []change) {
 	for i := range changes {
-		data.PrefetchAll(changes[i].to)
+		data.PrefetchAll(changes[i].target)
 	}
 	for i := range changes {
-		if c := &changes[i]; c.do == nil {
-			c.to.KS.PrefetchFields()
-			data.PrefetchAll(c.to.in)
+		if c := &changes[i]; c.fn == nil {
+			c.target.KS.PrefetchFields()
+			data.PrefetchAll(c.target.importer)
 		}
 	}
 	for i := range changes {
-		if c := &changes[i]; c.do == nil {
-			w.prefetcher.AddFirstOp(c.to.in, c.ops)
+		if c := &changes[i]; c.fn == nil {
+			w.prefetcher.AddFirstOp(c.target.importer, c.ops)
 		}
 	}
 	w.prefetcher.Fetch()
@@ -108,26 +108,26 @@ func (w *worker) prefetch(changes []change) {
 func (w *worker) apply(c *change) {
 	switch {
 	case w.err.Load() != nil:
-	case c.do != nil:
-		c.do()
+	case c.fn != nil:
+		c.fn()
 	default:
-		c.to.KS.Advance(c.time)
-		if err := c.to.Apply(c.ops); err != nil {
+		c.target.KS.Advance(c.time)
+		if err := c.target.Apply(c.ops); err != nil {
 			w.err.Store(new(err))
 		}
-		c.to.charge(w.ledger, chargeGranularity)
+		c.target.charge(w.ledger, chargeGranularity)
 	}
 }
 
 // send queues a change for the shard's worker.
-func (l *workers) send(shard int, c change) {
-	if l.inline {
-		if l.inlineBatch = append(l.inlineBatch, c); len(l.inlineBatch) == keyspace.MaxPrefetch {
-			l.applyInline()
+func (p *workers) send(shard int, c change) {
+	if p.inline {
+		if p.inlineBatch = append(p.inlineBatch, c); len(p.inlineBatch) == keyspace.MaxPrefetch {
+			p.applyInline()
 		}
 		return
 	}
-	w := l.list[shard%len(l.list)]
+	w := p.list[shard%len(p.list)]
 	w.next = append(w.next, c)
 	if w.size += len(c.ops); w.size >= workBytes || len(w.next) >= workChanges {
 		w.flush()
@@ -135,10 +135,10 @@ func (l *workers) send(shard int, c change) {
 }
 
 // applyInline applies the changes that were queued in inline mode.
-func (l *workers) applyInline() {
-	l.list[0].applyBatch(l.inlineBatch)
-	clear(l.inlineBatch) // the operations point into the caller's memory
-	l.inlineBatch = l.inlineBatch[:0]
+func (p *workers) applyInline() {
+	p.list[0].applyBatch(p.inlineBatch)
+	clear(p.inlineBatch) // the operations point into the caller's memory
+	p.inlineBatch = p.inlineBatch[:0]
 }
 
 func (w *worker) flush() {
@@ -150,21 +150,21 @@ func (w *worker) flush() {
 }
 
 // flush sends all partial batches to the workers.
-func (l *workers) flush() {
-	for _, w := range l.list {
+func (p *workers) flush() {
+	for _, w := range p.list {
 		w.flush()
 	}
 }
 
 // wait blocks until done is closed or a worker fails, and returns any worker error. A worker that has failed runs
 // nothing more, so done might never be closed.
-func (l *workers) wait(done chan struct{}) error {
+func (p *workers) wait(done chan struct{}) error {
 	for {
 		select {
 		case <-done:
-			return l.err()
+			return p.err()
 		case <-time.After(errorPollInterval):
-			if err := l.err(); err != nil {
+			if err := p.err(); err != nil {
 				return err
 			}
 		}
@@ -175,8 +175,8 @@ func (l *workers) wait(done chan struct{}) error {
 const errorPollInterval = 10 * time.Millisecond
 
 // idle reports whether all operations have been applied.
-func (l *workers) idle() bool {
-	for _, w := range l.list {
+func (p *workers) idle() bool {
+	for _, w := range p.list {
 		if len(w.next) > 0 || w.inFlight.Load() > 0 {
 			return false
 		}
@@ -185,8 +185,8 @@ func (l *workers) idle() bool {
 }
 
 // err returns the first error of any worker.
-func (l *workers) err() error {
-	for _, w := range l.list {
+func (p *workers) err() error {
+	for _, w := range p.list {
 		if err := w.err.Load(); err != nil {
 			return *err
 		}
@@ -195,13 +195,13 @@ func (l *workers) err() error {
 }
 
 // close waits until all operations have been applied and the workers have exited.
-func (l *workers) close() {
-	if l.list == nil {
+func (p *workers) close() {
+	if p.list == nil {
 		return
 	}
-	for _, w := range l.list {
+	for _, w := range p.list {
 		w.flush()
 		close(w.work)
 	}
-	l.done.Wait()
+	p.done.Wait()
 }

@@ -37,22 +37,22 @@ const (
 var errFrame = errors.New("standby: malformed frame")
 
 // appendHeader appends the kind and header fields of a frame.
-func appendHeader(to []byte, kind byte, numbers ...uint64) []byte {
-	to = append(to, kind)
+func appendHeader(dst []byte, kind byte, numbers ...uint64) []byte {
+	dst = append(dst, kind)
 	for _, n := range numbers {
-		to = binary.LittleEndian.AppendUint64(to, n)
+		dst = binary.LittleEndian.AppendUint64(dst, n)
 	}
-	return to
+	return dst
 }
 
 // AppendRecordsHeader appends the header of a frame of log records that end at position end.
-func AppendRecordsHeader(to []byte, end uint64) []byte { return appendHeader(to, frameRecords, end) }
+func AppendRecordsHeader(dst []byte, end uint64) []byte { return appendHeader(dst, frameRecords, end) }
 
 // frame is a parsed frame.
 type frame struct {
-	kind byte
-	n    [4]uint64
-	body []byte
+	kind   byte
+	fields [4]uint64
+	body   []byte
 }
 
 func parse(b []byte) (f frame, err error) {
@@ -62,9 +62,9 @@ func parse(b []byte) (f frame, err error) {
 	}
 	f.kind, f.body = b[0], b[1:]
 	for i := range headerFields[f.kind] {
-		f.n[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[numberBytes:]
+		f.fields[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[numberBytes:]
 	}
-	if f.kind != frameRecords && f.kind != frameExpireOutcomes && f.kind != frameSagas && f.n[0] >= slot.Count {
+	if f.kind != frameRecords && f.kind != frameExpireOutcomes && f.kind != frameSagas && f.fields[0] >= slot.Count {
 		return f, errFrame
 	}
 	return f, nil
@@ -73,7 +73,7 @@ func parse(b []byte) (f frame, err error) {
 // ParseRecords returns the log records in a frame and the position at their end. end is 0 for any other kind of frame.
 func ParseRecords(frame []byte) (records []byte, end uint64) {
 	if f, err := parse(frame); err == nil && f.kind == frameRecords {
-		return f.body, f.n[0]
+		return f.body, f.fields[0]
 	}
 	return nil, 0
 }

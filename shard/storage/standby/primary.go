@@ -27,7 +27,7 @@ const fullSyncPauseFactor = 20
 // FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The standby must
 // be receiving the records of log over the same link. commandCount is used as shard.SnapshotOptions.CommandCount. The
 // error is shard.ErrShardMoved or comes from ctx or the link.
-func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, commandCount func() uint64) error {
+func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, link Link, commandCount func() uint64) error {
 	from := log.From()
 	for done := false; !done; {
 		var begin []byte
@@ -40,17 +40,17 @@ func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Li
 			}
 			time.Sleep(undecidedPollInterval)
 		}
-		if err := to.Send(begin); err != nil {
+		if err := link.Send(begin); err != nil {
 			return err
 		}
 		var buf []byte
 		err := h.Snapshot(ctx, shard.SnapshotOptions{CommandCount: commandCount, PauseFactor: fullSyncPauseFactor,
 			Write: func(ops []byte) error {
 				buf = AppendSnapshotData(buf[:0], h.Index, ops)
-				return to.Send(buf)
-			}, OnConsistent: func(e *engine.Engine, finalOps []byte, at shard.SnapshotPoint) {
-				if done = at.LogNeededFrom >= from; done {
-					to.Enqueue(SnapshotEndFrame(h.Index, e, finalOps, at.Position))
+				return link.Send(buf)
+			}, OnConsistent: func(e *engine.Engine, finalOps []byte, point shard.SnapshotPoint) {
+				if done = point.LogNeededFrom >= from; done {
+					link.Enqueue(SnapshotEndFrame(h.Index, e, finalOps, point.Position))
 				}
 			}})
 		if err != nil {
@@ -66,8 +66,8 @@ func SnapshotBeginFrame(n int, e *engine.Engine) []byte {
 }
 
 // AppendSnapshotData appends a frame with operations of a snapshot of shard n.
-func AppendSnapshotData(to []byte, n int, ops []byte) []byte {
-	return append(appendHeader(to, frameSnapshotData, uint64(n)), ops...)
+func AppendSnapshotData(dst []byte, n int, ops []byte) []byte {
+	return append(appendHeader(dst, frameSnapshotData, uint64(n)), ops...)
 }
 
 // SnapshotEndFrame returns the frame with the last operations of a snapshot, which make it consistent at the given log
@@ -83,18 +83,18 @@ func DigestFrame(n int, e *engine.Engine, slot int) []byte {
 }
 
 // SendExpireOutcomes makes the standby drop the saga outcomes that were logged before position.
-func SendExpireOutcomes(position uint64, to Link) {
-	to.Enqueue(appendHeader(nil, frameExpireOutcomes, position))
+func SendExpireOutcomes(position uint64, link Link) {
+	link.Enqueue(appendHeader(nil, frameExpireOutcomes, position))
 }
 
 // SendDigest makes the standby compare a slot with the primary's; see Standby.Diverged. It does nothing if the shard is
 // closed or has any saga locks.
-func SendDigest(h *shard.Handle, slot int, log *changelog.Log, to Link) {
+func SendDigest(h *shard.Handle, slot int, log *changelog.Log, link Link) {
 	h.Call(func(e *engine.Engine) {
 		if e.Closed() || e.AnyLocked() {
 			return
 		}
 		frame := DigestFrame(h.Index, e, slot)
-		log.Barrier(func(uint64) { to.Enqueue(frame) })
+		log.Barrier(func(uint64) { link.Enqueue(frame) })
 	})
 }

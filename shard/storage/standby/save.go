@@ -44,24 +44,24 @@ func (s *Standby) Save() (frame []byte, err error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	v := s.saving
-	if v == nil || s.replay.Data(v.shard, v.epoch) != v.data {
+	st := s.saving
+	if st == nil || s.replay.Data(st.shard, st.epoch) != st.data {
 		return s.beginSaving()
 	}
 	frame = appendHeader(nil, frameLocal, 0)
-	s.err = s.replay.DoAndWait(v.shard, func() {
-		v.data.Finish()
-		if v.scan.Remaining() > 0 {
-			ops, _ := v.scan.Next(saveChunk, false)
-			frame = append(appendHeader(frame, frameSnapshotData, uint64(v.shard)), ops...)
+	s.err = s.replay.DoAndWait(st.shard, func() {
+		st.data.Finish()
+		if st.scan.Remaining() > 0 {
+			ops, _ := st.scan.Next(saveChunk, false)
+			frame = append(appendHeader(frame, frameSnapshotData, uint64(st.shard)), ops...)
 			return
 		}
-		frame = appendHeader(frame, frameSnapshotEnd, uint64(v.shard), v.epoch, uint64(v.data.KS.Now()), s.position)
+		frame = appendHeader(frame, frameSnapshotEnd, uint64(st.shard), st.epoch, uint64(st.data.KS.Now()), s.position)
 		// Always consistent, because no saga locks keys on a replica.
-		v.scan.Finish(func(ops []byte) { frame = append(frame, ops...) })
-		v.data.Unsaved = false
+		st.scan.Finish(func(ops []byte) { frame = append(frame, ops...) })
+		st.data.Unsaved = false
 	})
-	if !v.data.Unsaved {
+	if !st.data.Unsaved {
 		s.endSaving()
 	}
 	return frame, s.err
@@ -95,8 +95,8 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 }
 
 func (s *Standby) endSaving() {
-	if v := s.saving; v != nil {
-		s.saving, s.err = nil, cmp.Or(s.err, s.replay.DoAndWait(v.shard, v.scan.Close))
+	if st := s.saving; st != nil {
+		s.saving, s.err = nil, cmp.Or(s.err, s.replay.DoAndWait(st.shard, st.scan.Close))
 	}
 }
 
@@ -142,14 +142,14 @@ func (l *Loader) Apply(b []byte) error {
 	case err != nil || l.pastLimit:
 		return err
 	case f.kind == frameSagas:
-		l.s.position = f.n[0]
-		return l.s.replay.RestoreSagas(f.body, f.n[0])
+		l.s.position = f.fields[0]
+		return l.s.replay.RestoreSagas(f.body, f.fields[0])
 	case f.kind == frameRecords:
-		if l.pastLimit = f.n[0] > l.until; l.pastLimit {
-			f.body, f.n[0] = f.body[:uint64(len(f.body))-min(f.n[0]-l.until, uint64(len(f.body)))], l.until
+		if l.pastLimit = f.fields[0] > l.until; l.pastLimit {
+			f.body, f.fields[0] = f.body[:uint64(len(f.body))-min(f.fields[0]-l.until, uint64(len(f.body)))], l.until
 		}
 	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) &&
-		l.s.snapshots[snapshotKey{int(f.n[0]), local}] == nil:
+		l.s.snapshots[snapshotKey{int(f.fields[0]), local}] == nil:
 		return nil // the snapshot's start was removed, so the shard was saved again later
 	}
 	return l.s.applyFrame(&f, local)

@@ -53,8 +53,8 @@ func (s *Standby) TryApplyInline(b []byte) (done bool, err error) {
 		return false, nil
 	}
 	if err == nil {
-		done, err = s.replay.TryApplyInline(f.body, f.n[0])
-		s.position = f.n[0] // if done is false, the caller calls Apply next
+		done, err = s.replay.TryApplyInline(f.body, f.fields[0])
+		s.position = f.fields[0] // if done is false, the caller calls Apply next
 	}
 	s.err = err
 	return done, err
@@ -75,11 +75,11 @@ func (s *Standby) Apply(b []byte) error {
 }
 
 func (s *Standby) applyFrame(f *frame, local bool) error {
-	n := snapshotKey{int(f.n[0]), local}
+	key := snapshotKey{int(f.fields[0]), local}
 	switch f.kind {
 	case frameRecords:
-		s.position = f.n[0]
-		if err := s.replay.Apply(f.body, f.n[0]); err != nil {
+		s.position = f.fields[0]
+		if err := s.replay.Apply(f.body, f.fields[0]); err != nil {
 			return err
 		}
 	case frameSnapshotBegin:
@@ -87,14 +87,14 @@ func (s *Standby) applyFrame(f *frame, local bool) error {
 		if err != nil {
 			return err
 		}
-		s.discard(n)
-		s.snapshots[n] = replay.NewData(s.makers, o.First, o.Slots, o.Seed)
+		s.discard(key)
+		s.snapshots[key] = replay.NewData(s.makers, o.First, o.Slots, o.Seed)
 	case frameExpireOutcomes:
-		s.replay.ExpireOutcomes(f.n[0])
+		s.replay.ExpireOutcomes(f.fields[0])
 	case frameDigest:
-		s.checkDigest(n.shard, f)
+		s.checkDigest(key.shard, f)
 	case frameSnapshotData, frameSnapshotEnd:
-		if err := s.applySnapshot(n, f); err != nil {
+		if err := s.applySnapshot(key, f); err != nil {
 			return err
 		}
 	default:
@@ -106,11 +106,11 @@ func (s *Standby) applyFrame(f *frame, local bool) error {
 // checkDigest compares a slot with the primary's digest. It does nothing if the shard is missing or has since been
 // replaced.
 func (s *Standby) checkDigest(n int, f *frame) {
-	d := s.replay.Data(n, f.n[1])
+	d := s.replay.Data(n, f.fields[1])
 	if d == nil {
 		return
 	}
-	ks, slot, want := d.KS, int(f.n[2]), f.n[3]
+	ks, slot, want := d.KS, int(f.fields[2]), f.fields[3]
 	if first, slots, _ := ks.Params(); slot < first || slot >= first+slots {
 		return
 	}
@@ -122,8 +122,8 @@ func (s *Standby) checkDigest(n int, f *frame) {
 }
 
 // applySnapshot applies the operations in a snapshot frame.
-func (s *Standby) applySnapshot(from snapshotKey, f *frame) error {
-	n, d := from.shard, s.snapshots[from]
+func (s *Standby) applySnapshot(key snapshotKey, f *frame) error {
+	n, d := key.shard, s.snapshots[key]
 	if d == nil {
 		return errFrame
 	}
@@ -131,35 +131,35 @@ func (s *Standby) applySnapshot(from snapshotKey, f *frame) error {
 		s.replay.ApplySnapshot(n, d, 0, f.body)
 	}
 	if f.kind == frameSnapshotEnd {
-		if f.n[2] > math.MaxInt64 {
+		if f.fields[2] > math.MaxInt64 {
 			return errFrame
 		}
-		s.replay.ApplySnapshot(n, d, int64(f.n[2]), nil)
-		s.replay.Install(n, d, f.n[1], f.n[3])
-		delete(s.snapshots, from)
+		s.replay.ApplySnapshot(n, d, int64(f.fields[2]), nil)
+		s.replay.Install(n, d, f.fields[1], f.fields[3])
+		delete(s.snapshots, key)
 	}
 	return nil
 }
 
 // discard frees an incomplete snapshot.
-func (s *Standby) discard(n snapshotKey) {
-	if d := s.snapshots[n]; d != nil {
-		s.replay.Discard(n.shard, d)
-		delete(s.snapshots, n)
+func (s *Standby) discard(key snapshotKey) {
+	if d := s.snapshots[key]; d != nil {
+		s.replay.Discard(key.shard, d)
+		delete(s.snapshots, key)
 	}
 }
 
 // discardSnapshots abandons all snapshots that are being received or saved.
 func (s *Standby) discardSnapshots() {
 	s.endSaving()
-	for n := range s.snapshots { // iteration order does not matter
-		s.discard(n)
+	for key := range s.snapshots { // iteration order does not matter
+		s.discard(key)
 	}
 }
 
 // ApplyPromotion calls replay.Replay.ApplyPromotion at the standby's current position.
-func (s *Standby) ApplyPromotion(from *replay.State, failedIncarnation uint64, epochs map[int]uint64) {
-	s.replay.ApplyPromotion(from, failedIncarnation, epochs, s.position)
+func (s *Standby) ApplyPromotion(src *replay.State, failedIncarnation uint64, epochs map[int]uint64) {
+	s.replay.ApplyPromotion(src, failedIncarnation, epochs, s.position)
 	s.err = cmp.Or(s.err, s.replay.Flush())
 }
 
@@ -202,7 +202,7 @@ func (s *Standby) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 }
 
 // Collect frees part of the memory of deleted values and reports whether more remains; see replay.Replay.Collect.
-func (s *Standby) Collect() (more bool) { return s.err == nil && s.replay.Collect() }
+func (s *Standby) Collect() (hasMore bool) { return s.err == nil && s.replay.Collect() }
 
 // Used returns the size of the replica in bytes. It may be called from any goroutine.
 func (s *Standby) Used() int64 { return s.replay.Used() }
@@ -231,9 +231,9 @@ func (s *Standby) Finish() (*replay.State, error) {
 		return nil, errors.Join(ErrDamaged, s.err)
 	}
 	s.discardSnapshots()
-	all, err := s.replay.Finish()
+	state, err := s.replay.Finish()
 	if err != nil {
 		return nil, errors.Join(ErrDamaged, err)
 	}
-	return all, nil
+	return state, nil
 }

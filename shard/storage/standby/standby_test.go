@@ -23,15 +23,15 @@ var seeds = flag.Uint64("seeds", 12, "how many histories TestStandby tries")
 
 // directLink delivers frames to a standby synchronously.
 type directLink struct {
-	t  *testing.T
-	to *standby.Standby
+	t       *testing.T
+	replica *standby.Standby
 }
 
 func (l *directLink) Send(frame []byte) error {
-	if done, err := l.to.TryApplyInline(frame); done || err != nil {
+	if done, err := l.replica.TryApplyInline(frame); done || err != nil {
 		return err
 	}
-	return l.to.Apply(slices.Clone(frame))
+	return l.replica.Apply(slices.Clone(frame))
 }
 
 func (l *directLink) Enqueue(frame []byte) {
@@ -79,8 +79,8 @@ func TestStandby(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		log := changelog.New()
 		n := nodetest.New(t, r, log, 3, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
-		work := func(most int) {
-			for range r.IntN(most) {
+		work := func(limit int) {
+			for range r.IntN(limit) {
 				n.RandomOp()
 			}
 			log.Flush()
@@ -119,12 +119,12 @@ func TestStandby(t *testing.T) {
 		}
 		work(50)
 		reader.Close()
-		all, err := s.Finish()
+		state, err := s.Finish()
 		if err != nil || s.Diverged.Load() {
 			t.Fatalf("seed %d: error %v, diverged = %v", seed, err, s.Diverged.Load())
 		}
 		var prepared []changelog.Saga
-		for _, p := range all.Prepared {
+		for _, p := range state.Prepared {
 			prepared = append(prepared, p.Saga)
 		}
 		if want := n.Prepared(); !slices.Equal(prepared, want) {
@@ -132,12 +132,12 @@ func TestStandby(t *testing.T) {
 		}
 		n.DecideAll(false)
 		for i, c := range n.Clients {
-			if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" ||
-				all.Shards[i].Epoch != c.Engine.Epoch() {
-				t.Fatalf("seed %d, shard %d, epoch %d: %s", seed, i, all.Shards[i].Epoch, d)
+			if d := c.Engine.KS.Differences(state.Shards[i].KS, math.MaxInt); d != "" ||
+				state.Shards[i].Epoch != c.Engine.Epoch() {
+				t.Fatalf("seed %d, shard %d, epoch %d: %s", seed, i, state.Shards[i].Epoch, d)
 			}
 		}
-		all.Close()
+		state.Close()
 	}
 }
 

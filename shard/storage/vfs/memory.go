@@ -61,12 +61,12 @@ func (m *Memory) SetFail(f func(op, name string) error) {
 }
 
 // change applies a directory operation immediately. It becomes durable with the next SyncDir.
-func (m *Memory) change(op, name string, do func(map[string]*memFile)) error {
+func (m *Memory) change(op, name string, apply func(map[string]*memFile)) error {
 	if err := m.injectedError(op, name); err != nil {
 		return err
 	}
-	do(m.files)
-	m.unsyncedOps = append(m.unsyncedOps, do)
+	apply(m.files)
+	m.unsyncedOps = append(m.unsyncedOps, apply)
 	return nil
 }
 

@@ -99,7 +99,7 @@ type fieldOp struct {
 	overflow overflowMode
 	signed   bool
 	width    uint // in bits
-	at       int64
+	offset   int64
 	operand  int64
 }
 
@@ -119,7 +119,7 @@ func runFields(c *engine.Ctx, readOnly bool) {
 	last := int64(-1) // the highest bit written
 	for i := range ops {
 		if op := &ops[i]; op.verb != fieldGet {
-			last = max(last, op.at+int64(op.width)-1)
+			last = max(last, op.offset+int64(op.width)-1)
 		}
 	}
 	grew := false
@@ -173,13 +173,13 @@ func (op *fieldOp) run(c *engine.Ctx, grew bool) (changed bool) {
 	if sum == old {
 		return grew
 	}
-	writeBits(edit(c, op.at, op.width), op.at, op.width, uint64(sum))
+	writeBits(edit(c, op.offset, op.width), op.offset, op.width, uint64(sum))
 	return true
 }
 
 // read returns the field's value in s.
 func (op *fieldOp) read(s []byte) int64 {
-	v := readBits(s, op.at, op.width)
+	v := readBits(s, op.offset, op.width)
 	if op.signed {
 		return int64(v<<(64-op.width)) >> (64 - op.width)
 	}
@@ -276,7 +276,7 @@ func (op *fieldOp) parse(c *engine.Ctx, i int) (ok bool) {
 		c.Out.Error(errFieldType)
 		return false
 	}
-	if op.at, ok = offset(c, c.Args[i+2], int64(op.width)); !ok {
+	if op.offset, ok = offset(c, c.Args[i+2], int64(op.width)); !ok {
 		return false
 	}
 	if op.verb != fieldGet {

@@ -32,18 +32,18 @@ const (
 
 // offset parses a bit offset. If width is not 0, it also accepts "#n", which means n*width. On failure it writes the
 // error reply.
-func offset(c *engine.Ctx, arg []byte, width int64) (at int64, ok bool) {
-	times := int64(1)
+func offset(c *engine.Ctx, arg []byte, width int64) (bitOffset int64, ok bool) {
+	multiplier := int64(1)
 	if width > 0 && len(arg) > 0 && arg[0] == '#' {
-		arg, times = arg[1:], width
+		arg, multiplier = arg[1:], width
 	}
 	n, ok := num.ParseInt(arg)
 	// n is checked against the limit first, because the multiplication could overflow.
-	if !ok || n < 0 || n>>3 >= c.Cfg.MaxBulkLen || n*times>>3 >= c.Cfg.MaxBulkLen {
+	if !ok || n < 0 || n>>3 >= c.Cfg.MaxBulkLen || n*multiplier>>3 >= c.Cfg.MaxBulkLen {
 		c.Out.Error(errBitOffset)
 		return 0, false
 	}
-	return n * times, true
+	return n * multiplier, true
 }
 
 // growToBit creates or extends the key's string so that it contains bit number last. It returns the string and whether
@@ -69,8 +69,8 @@ func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 }
 
 // edit returns the key's string for modifying bits [pos, pos+n), which must already exist.
-func edit(c *engine.Ctx, at int64, n uint) []byte {
-	return str.Edit(c, c.Find(), int(at>>3), int((at+int64(n)-1)>>3)+1)
+func edit(c *engine.Ctx, pos int64, n uint) []byte {
+	return str.Edit(c, c.Find(), int(pos>>3), int((pos+int64(n)-1)>>3)+1)
 }
 
 // text returns the string in record r, or nil if r is 0.

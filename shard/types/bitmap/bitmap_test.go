@@ -89,13 +89,13 @@ func TestBitsModel(t *testing.T) {
 		h := newHarness(t)
 		text := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 0, 0xFF, 0xFF, 0x10, 0xEF}), 1, 90).Draw(rt, "string")
 		h.DoArgs("SET", "k", string(text))
-		one := func(i int) bool { return i < len(text)*8 && text[i/8]>>(7-i%8)&1 == 1 }
+		isSet := func(i int) bool { return i < len(text)*8 && text[i/8]>>(7-i%8)&1 == 1 }
 		from := rapid.IntRange(0, len(text)*8-1).Draw(rt, "from")
 		to := rapid.IntRange(from, len(text)*8-1).Draw(rt, "to")
 		count, first := 0, [2]int{-1, -1}
 		for i := from; i <= to; i++ {
 			bit := 0
-			if one(i) {
+			if isSet(i) {
 				bit = 1
 				count++
 			}
@@ -111,17 +111,17 @@ func TestBitsModel(t *testing.T) {
 		var v uint64
 		for i := range width {
 			v <<= 1
-			if one(from + i) {
+			if isSet(from + i) {
 				v |= 1
 			}
 		}
 		expect(rt, h, fmt.Sprintf("BITFIELD k GET u%d %d GET i%d %d", width, from, width, from),
 			fmt.Sprintf("*2 :%d :%d", v, int64(v<<(64-width))>>(64-width)))
-		all := 0
+		total := 0
 		for _, b := range text {
-			all += bits.OnesCount8(b)
+			total += bits.OnesCount8(b)
 		}
-		expect(rt, h, "BITCOUNT k", fmt.Sprintf(":%d", all))
+		expect(rt, h, "BITCOUNT k", fmt.Sprintf(":%d", total))
 	})
 }
 
@@ -168,17 +168,17 @@ func TestNoAllocations(t *testing.T) {
 	h := newHarness(t)
 	h.Config.Notify = 0
 	h.Do("SETBIT k 80000 1")
-	for _, words := range [][]string{
+	for _, cmd := range [][]string{
 		{"SETBIT", "k", "77", "0"}, {"SETBIT", "k", "77", "1"}, {"GETBIT", "k", "9"}, {"BITCOUNT", "k"},
 		{"BITPOS", "k", "1"},
 		{"BITFIELD", "k", "INCRBY", "u8", "0", "1", "GET", "i5", "3"},
 	} {
 		var args [][]byte
-		for _, w := range words {
+		for _, w := range cmd {
 			args = append(args, []byte(w))
 		}
 		if n := testing.AllocsPerRun(50, func() { h.Raw(args) }); n != 0 {
-			t.Errorf("%v: %v allocations", words, n)
+			t.Errorf("%v: %v allocations", cmd, n)
 		}
 	}
 }

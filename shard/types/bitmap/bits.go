@@ -80,25 +80,25 @@ func firstDifferent(s []byte, b byte) int64 {
 
 // readBits returns the n ≤ 64 bits starting at bit offset pos as an unsigned integer, most significant bit first. Bits
 // past the end of s are zero.
-func readBits(s []byte, at int64, n uint) uint64 {
+func readBits(s []byte, pos int64, n uint) uint64 {
 	var window [9]byte
-	if i := at >> 3; i < int64(len(s)) {
+	if i := pos >> 3; i < int64(len(s)) {
 		copy(window[:], s[i:])
 	}
-	shift := uint(at & 7)
+	shift := uint(pos & 7)
 	word := binary.BigEndian.Uint64(window[:])<<shift | uint64(window[8])>>(8-shift)
 	return word >> (64 - n)
 }
 
 // writeBits writes the low n ≤ 64 bits of v to s at bit offset pos. s must be long enough.
-func writeBits(s []byte, at int64, n uint, v uint64) {
+func writeBits(s []byte, pos int64, n uint, v uint64) {
 	for n > 0 {
-		i, within := at>>3, uint(at&7)
-		count := min(8-within, n)
-		shift := 8 - within - count
+		i, bitInByte := pos>>3, uint(pos&7)
+		count := min(8-bitInByte, n)
+		shift := 8 - bitInByte - count
 		mask := byte(1<<count-1) << shift
 		s[i] = s[i]&^mask | byte(v>>(n-count))<<shift&mask
-		at += int64(count)
+		pos += int64(count)
 		n -= count
 	}
 }

@@ -24,7 +24,7 @@ var getbitSpec = command.Spec{
 }
 
 func getbit(c *engine.Ctx) {
-	at, ok := offset(c, c.Args[2], 0)
+	pos, ok := offset(c, c.Args[2], 0)
 	if !ok {
 		return
 	}
@@ -33,5 +33,5 @@ func getbit(c *engine.Ctx) {
 		return
 	}
 	var scratch [20]byte
-	c.Out.Int(int64(readBits(text(c, r, &scratch), at, 1)))
+	c.Out.Int(int64(readBits(text(c, r, &scratch), pos, 1)))
 }

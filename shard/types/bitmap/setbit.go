@@ -25,7 +25,7 @@ var setbitSpec = command.Spec{
 }
 
 func setbit(c *engine.Ctx) {
-	at, ok := offset(c, c.Args[2], 0)
+	pos, ok := offset(c, c.Args[2], 0)
 	if !ok {
 		return
 	}
@@ -34,13 +34,13 @@ func setbit(c *engine.Ctx) {
 		return
 	}
 	bit := uint64(c.Args[3][0] & 1)
-	val, grew, ok := growToBit(c, at)
+	val, grew, ok := growToBit(c, pos)
 	if !ok {
 		return
 	}
-	old := readBits(val, at, 1)
+	old := readBits(val, pos, 1)
 	if grew || old != bit {
-		writeBits(edit(c, at, 1), at, 1, bit)
+		writeBits(edit(c, pos, 1), pos, 1, bit)
 		c.Changed(engine.NotifyString, "setbit")
 	}
 	c.Out.Int(int64(old))

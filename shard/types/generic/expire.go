@@ -32,7 +32,7 @@ var expireSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
 	},
 }
 
@@ -59,7 +59,7 @@ var pexpireSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
 	},
 }
 
@@ -86,7 +86,7 @@ var expireatSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
 	},
 }
 
@@ -113,7 +113,7 @@ var pexpireatSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
 	},
 }
 
@@ -144,66 +144,66 @@ func setExpiry(c *engine.Ctx, base, unit int64) {
 	if !ok {
 		return
 	}
-	when, ok := c.Int(2)
+	expiry, ok := c.Int(2)
 	if !ok {
 		return
 	}
-	if when > math.MaxInt64/unit || when < math.MinInt64/unit || when*unit > math.MaxInt64-base {
+	if expiry > math.MaxInt64/unit || expiry < math.MinInt64/unit || expiry*unit > math.MaxInt64-base {
 		c.Out.Error(reply.InvalidExpire(c.Name))
 		return
 	}
-	when = when*unit + base
+	expiry = expiry*unit + base
 	r := c.Find()
-	if r == 0 || !conditions.allow(c.KS.Expiry(r), when) {
+	if r == 0 || !conditions.allow(c.KS.Expiry(r), expiry) {
 		c.Out.Int(0)
 		return
 	}
-	if when <= 0 || when <= c.Now() && !c.Cfg.NoExpiry {
+	if expiry <= 0 || expiry <= c.Now() && !c.Cfg.NoExpiry {
 		c.KS.Remove(&c.Key, r)
 		c.Changed(engine.NotifyGeneric, "del")
 	} else {
-		c.KS.SetExpiry(&c.Key, r, when)
+		c.KS.SetExpiry(&c.Key, r, expiry)
 		c.Changed(engine.NotifyGeneric, "expire")
 	}
 	c.Out.Int(1)
 }
 
-func parseConditions(c *engine.Ctx) (o expireConditions, ok bool) {
+func parseConditions(c *engine.Ctx) (cond expireConditions, ok bool) {
 	for i := 3; i < len(c.Args); i++ {
 		switch {
 		case c.ArgIs(i, "NX"):
-			o.nx = true
+			cond.nx = true
 		case c.ArgIs(i, "XX"):
-			o.xx = true
+			cond.xx = true
 		case c.ArgIs(i, "GT"):
-			o.gt = true
+			cond.gt = true
 		case c.ArgIs(i, "LT"):
-			o.lt = true
+			cond.lt = true
 		default:
 			c.Out.Error(unsupported(c.Args[i]))
-			return o, false
+			return cond, false
 		}
 	}
 	switch {
-	case o.nx && (o.xx || o.gt || o.lt):
+	case cond.nx && (cond.xx || cond.gt || cond.lt):
 		c.Out.Error(errExpireNX)
-		return o, false
-	case o.gt && o.lt:
+		return cond, false
+	case cond.gt && cond.lt:
 		c.Out.Error(errExpireGTLT)
-		return o, false
+		return cond, false
 	}
-	return o, true
+	return cond, true
 }
 
 // allow reports whether the conditions allow replacing the key's current expiry with the given one. A current value of
 // 0 means no expiry, which counts as later than any time.
-func (o *expireConditions) allow(current, when int64) bool {
+func (cond *expireConditions) allow(current, expiry int64) bool {
 	switch {
-	case o.nx && current != 0, o.xx && current == 0:
+	case cond.nx && current != 0, cond.xx && current == 0:
 		return false
-	case o.gt && (current == 0 || when <= current):
+	case cond.gt && (current == 0 || expiry <= current):
 		return false
-	case o.lt && current != 0 && when >= current:
+	case cond.lt && current != 0 && expiry >= current:
 		return false
 	}
 	return true

@@ -157,11 +157,11 @@ func TestImages(t *testing.T) {
 			if i%2 == 0 {
 				h.Do("PEXPIRE " + key + " 5000")
 			}
-			was := content(h, key)
+			want := content(h, key)
 			image := h.Raw([][]byte{[]byte("~image"), []byte(key)})
 			image = slices.Clone(image[slices.Index(image, '\n')+1 : len(image)-2])
-			if got := content(h, key); got != was {
-				t.Errorf("%d: creating an image changed %s\n got %s\nwant %s", n, key, got, was)
+			if got := content(h, key); got != want {
+				t.Errorf("%d: creating an image changed %s\n got %s\nwant %s", n, key, got, want)
 			}
 			h.Events = h.Events[:0]
 			h.Raw([][]byte{[]byte("~put"), []byte("to"), image, []byte("copy_to")})
@@ -169,8 +169,8 @@ func TestImages(t *testing.T) {
 			h.Do("~drop " + key + " rename_from")
 			h.ExpectEvents("rename_from " + key)
 			clear(image) // the stored value must not alias the image
-			if got := content(h, "to"); got != was {
-				t.Errorf("%d: copy of %s differs\n got %s\nwant %s", n, key, got, was)
+			if got := content(h, "to"); got != want {
+				t.Errorf("%d: copy of %s differs\n got %s\nwant %s", n, key, got, want)
 			}
 		}
 	}
@@ -181,22 +181,22 @@ func TestImages(t *testing.T) {
 func TestRenameAndMoveInOneShard(t *testing.T) {
 	h := newHarness(t)
 	for _, key := range fill(h, 300) {
-		was := content(h, key)
+		want := content(h, key)
 		h.Do("SET there x EX 99")
 		h.Events = h.Events[:0]
 		h.Expect("~rename "+key+" there NX", ":0")
 		h.ExpectEvents()
 		h.Expect("~rename "+key+" there", ":1")
 		h.ExpectEvents("rename_from "+key, "rename_to there")
-		if got := content(h, "there"); got != was {
-			t.Errorf("%s differs after rename\n got %s\nwant %s", key, got, was)
+		if got := content(h, "there"); got != want {
+			t.Errorf("%s differs after rename\n got %s\nwant %s", key, got, want)
 		}
 		h.Expect("~move there 5", ":1")
 		h.ExpectEvents("move_from there", "move_to there")
 		h.Expect("~move there 5", ":0")
 		h.DB = 5
-		if got := content(h, "there"); got != was {
-			t.Errorf("%s differs after move\n got %s\nwant %s", key, got, was)
+		if got := content(h, "there"); got != want {
+			t.Errorf("%s differs after move\n got %s\nwant %s", key, got, want)
 		}
 		h.Expect("~move there 6", ":1")
 		h.DB = 0

@@ -196,8 +196,8 @@ func objectRefcount(c *engine.Ctx) {
 
 // Refcount returns what OBJECT REFCOUNT reports for a key's record.
 func Refcount(c *engine.Ctx, r data.Ref) int64 {
-	if shares := c.Cfg.MaxMemory == 0 ||
-		!c.Cfg.Policy.UsesAccessClock(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
+	if sharingEnabled := c.Cfg.MaxMemory == 0 ||
+		!c.Cfg.Policy.UsesAccessClock(); sharingEnabled && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
 		if n, _ := c.IntOf(r); n >= 0 && n < sharedIntegers {
 			return sharedRefcount
 		}

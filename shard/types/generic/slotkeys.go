@@ -34,13 +34,13 @@ func stepSlotKeys(c *engine.Ctx) {
 		return
 	}
 	slotNum, db := uint16(n), int(c.Key.DB)
-	left := int(min(count, int64(c.KS.SlotLen(db, slotNum))))
+	limit := int(min(count, int64(c.KS.SlotLen(db, slotNum))))
 	var found []data.Ref
 	pos, end := uint64(slotNum)<<data.ScanBits, uint64(slotNum+1)<<data.ScanBits
-	for pos < end && len(found) < left {
+	for pos < end && len(found) < limit {
 		// A scan may run past the end of the slot.
-		pos = c.KS.Scan(db, pos, left-len(found), func(r data.Ref) {
-			if len(found) < left && slot.Of(c.KS.Arena.Key(r)) == slotNum {
+		pos = c.KS.Scan(db, pos, limit-len(found), func(r data.Ref) {
+			if len(found) < limit && slot.Of(c.KS.Arena.Key(r)) == slotNum {
 				found = append(found, r)
 			}
 		})

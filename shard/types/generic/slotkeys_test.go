@@ -17,11 +17,11 @@ func TestSlotKeys(t *testing.T) {
 		next = fmt.Sprint("n", i)
 	}
 	query := func(name string, args ...any) []byte {
-		words := [][]byte{[]byte(name)}
+		argv := [][]byte{[]byte(name)}
 		for _, a := range args {
-			words = append(words, fmt.Append(nil, a))
+			argv = append(argv, fmt.Append(nil, a))
 		}
-		return h.Raw(words)
+		return h.Raw(argv)
 	}
 	h.Expect(fmt.Sprint("~slotlen ", slotNum), ":0")
 	if got := string(query("~slotkeys", slotNum, 10)); got != "*0\r\n" {

@@ -42,11 +42,11 @@ var stepImportChunkSpec = keyStep(466, "~fill", -3, command.Write|command.DenyOO
 
 func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {
 	c.KS.Peek(&c.Key) // expires the key first if it is due
-	m := keyspace.NewImport(c.KS, makers)
-	if err := m.Apply(c.Args[2]); err != nil {
+	imp := keyspace.NewImport(c.KS, makers)
+	if err := imp.Apply(c.Args[2]); err != nil {
 		panic(err) // the operations were generated internally
 	}
-	if m.Finish(); len(c.Args) > 3 {
+	if imp.Finish(); len(c.Args) > 3 {
 		notifyStored(c, c.Key, string(c.Args[3]))
 	}
 }

@@ -31,22 +31,22 @@ func stepDump(c *engine.Ctx) {
 	cursor, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	var e rdb.Encoder
 	var rest *rdb.Cursor
-	part := make([]byte, DumpHeader, DumpHeader+64)
+	chunk := make([]byte, DumpHeader, DumpHeader+64)
 	if cursor == 0 {
-		part, rest = e.Value(part, c.KS, r)
+		chunk, rest = e.Value(chunk, c.KS, r)
 	} else {
 		rest = rdb.Resume(c.KS, r, uint64(cursor-1))
 	}
 	if rest != nil {
 		var more bool
-		if part, more = e.More(part, rest, dumpChunkBytes); more {
-			binary.LittleEndian.PutUint64(part, rest.Position()+1)
+		if chunk, more = e.More(chunk, rest, dumpChunkBytes); more {
+			binary.LittleEndian.PutUint64(chunk, rest.Position()+1)
 		}
 	}
-	if at := c.KS.Expiry(r); at != 0 {
-		binary.LittleEndian.PutUint64(part[8:], uint64(at-c.KS.Now()))
+	if expiry := c.KS.Expiry(r); expiry != 0 {
+		binary.LittleEndian.PutUint64(chunk[8:], uint64(expiry-c.KS.Now()))
 	}
-	c.Out.Bulk(part)
+	c.Out.Bulk(chunk)
 }
 
 // ~load <key> <operations> [<ttl> <access> <option> ...] applies operations produced by rdb.ReadPayload to the key. It
@@ -59,11 +59,11 @@ var stepLoadSpec = keyStep(321, "~load", -3, command.Write|command.DenyOOM, comm
 
 func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	c.KS.Peek(&c.Key) // expires the key first if it is due
-	m := keyspace.NewImport(c.KS, makers)
-	if err := m.Apply(c.Args[2]); err != nil {
+	imp := keyspace.NewImport(c.KS, makers)
+	if err := imp.Apply(c.Args[2]); err != nil {
 		panic(err) // the operations were generated internally
 	}
-	m.Finish()
+	imp.Finish()
 	if len(c.Args) < 5 {
 		return
 	}

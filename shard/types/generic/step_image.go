@@ -27,11 +27,11 @@ func stepImage(c *engine.Ctx) {
 	case len(c.Args) > 3 && !withinImageLimits(c, r):
 		c.Out.Int(0)
 	default:
-		end := c.KS.Expiry(r)
-		if end != 0 && len(c.Args) > 3 {
-			end -= c.KS.Now()
+		expiry := c.KS.Expiry(r)
+		if expiry != 0 && len(c.Args) > 3 {
+			expiry -= c.KS.Now()
 		}
-		c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(end)), r))
+		c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(expiry)), r))
 	}
 }
 
@@ -39,7 +39,7 @@ func stepImage(c *engine.Ctx) {
 func ImageExpiry(image []byte) int64 { return int64(binary.LittleEndian.Uint64(image)) }
 
 // SetImageExpiry sets the expiry in an image's header.
-func SetImageExpiry(image []byte, at int64) { binary.LittleEndian.PutUint64(image, uint64(at)) }
+func SetImageExpiry(image []byte, expiry int64) { binary.LittleEndian.PutUint64(image, uint64(expiry)) }
 
 // withinImageLimits reports whether a key satisfies the size and TTL arguments of ~image.
 func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
@@ -52,8 +52,8 @@ func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
 		}
 		size = o.MemBytes()
 	}
-	end := c.KS.Expiry(r)
-	return size <= limit && (end == 0 || end >= c.KS.Now()+minTTL)
+	expiry := c.KS.Expiry(r)
+	return size <= limit && (expiry == 0 || expiry >= c.KS.Now()+minTTL)
 }
 
 // ~put <key> <image> <event> stores the image at the key, replacing any existing value. It writes no reply.

@@ -33,8 +33,8 @@ func stepTouch(c *engine.Ctx) {
 	c.Out.Int(boolToInt(c.Find() != 0))
 }
 
-func boolToInt(is bool) int64 {
-	if is {
+func boolToInt(b bool) int64 {
+	if b {
 		return 1
 	}
 	return 0
@@ -51,19 +51,19 @@ func stepRename(c *engine.Ctx) {
 		c.Out.Error(reply.ErrNoSuchKey)
 		return
 	}
-	var to keyspace.Key
-	c.KS.Key(&to, int(c.Key.DB), c.Args[2])
-	existing := c.KS.Peek(&to)
+	var dst keyspace.Key
+	c.KS.Key(&dst, int(c.Key.DB), c.Args[2])
+	existing := c.KS.Peek(&dst)
 	if existing != 0 {
 		if len(c.Args) > 3 {
 			c.Out.Int(0)
 			return
 		}
-		c.KS.Remove(&to, existing)
+		c.KS.Remove(&dst, existing)
 	}
-	c.KS.Move(&c.Key, r, &to)
+	c.KS.Move(&c.Key, r, &dst)
 	c.Changed(engine.NotifyGeneric, "rename_from")
-	notifyStored(c, to, "rename_to")
+	notifyStored(c, dst, "rename_to")
 	c.Out.Int(1)
 }
 
@@ -77,22 +77,22 @@ func stepMove(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	to := c.Key
-	to.DB = uint8(db)
+	dst := c.Key
+	dst.DB = uint8(db)
 	r := c.Find()
-	if r == 0 || c.KS.Peek(&to) != 0 {
+	if r == 0 || c.KS.Peek(&dst) != 0 {
 		c.Out.Int(0)
 		return
 	}
-	c.KS.Move(&c.Key, r, &to)
+	c.KS.Move(&c.Key, r, &dst)
 	c.Changed(engine.NotifyGeneric, "move_from")
-	notifyStored(c, to, "move_to")
+	notifyStored(c, dst, "move_to")
 	c.Out.Int(1)
 }
 
 // notifyStored reports that a value was stored at the given key, and wakes the clients blocked on it.
-func notifyStored(c *engine.Ctx, to keyspace.Key, event string) {
-	c.Key = to
+func notifyStored(c *engine.Ctx, key keyspace.Key, event string) {
+	c.Key = key
 	c.Changed(engine.NotifyGeneric, event)
 	c.SignalReady()
 }

@@ -47,8 +47,8 @@ func stepSwapDB(c *engine.Ctx) {
 var stepKeysSpec = shardStep(286, "~keys", 2, command.ReadOnly)
 
 func stepKeys(c *engine.Ctx) {
-	from := len(c.Out.Buf)
-	c.Out.ArrayAt(from, c.Engine().WriteKeys(c.Out, int(c.Key.DB), c.Args[1]))
+	start := len(c.Out.Buf)
+	c.Out.ArrayAt(start, c.Engine().WriteKeys(c.Out, int(c.Key.DB), c.Args[1]))
 }
 
 func writeKeys(c *engine.Ctx, refs []data.Ref) {
@@ -69,12 +69,12 @@ func stepScan(c *engine.Ctx) {
 		return
 	}
 	pattern, kind := c.Args[3], c.Args[4]
-	everything := string(pattern) == "*"
+	matchAll := string(pattern) == "*"
 	visited := 0
 	var found []data.Ref
 	next := c.KS.ScanExpiring(int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
 		visited++
-		if (everything || glob.Match(pattern, c.KS.Arena.Key(r), false)) &&
+		if (matchAll || glob.Match(pattern, c.KS.Arena.Key(r), false)) &&
 			(len(kind) == 0 || sameType(kind, c.KS.Kind(r))) {
 			found = append(found, r)
 		}
@@ -87,15 +87,15 @@ func stepScan(c *engine.Ctx) {
 
 // sameType reports whether name is the name of kind. Like SCAN, it ignores case.
 func sameType(name []byte, kind keyspace.Kind) bool {
-	word := kind.String()
-	if len(name) != len(word) {
+	kindName := kind.String()
+	if len(name) != len(kindName) {
 		return false
 	}
 	for i, b := range name {
 		if 'A' <= b && b <= 'Z' {
 			b += 'a' - 'A'
 		}
-		if b != word[i] {
+		if b != kindName[i] {
 			return false
 		}
 	}
@@ -126,12 +126,12 @@ func stepSnapshotPoint(c *engine.Ctx) {
 var stepImportSpec = shardStep(591, "~import", 2, command.Write|command.DenyOOM)
 
 func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
-	m := keyspace.NewImport(c.KS, makers)
-	err := m.Apply(c.Args[1])
-	if m.Finish(); err != nil {
+	imp := keyspace.NewImport(c.KS, makers)
+	err := imp.Apply(c.Args[1])
+	if imp.Finish(); err != nil {
 		c.Out.Error(reply.Error("ERR " + err.Error()))
 		return
 	}
-	c.Engine().Changes += uint64(m.Keys())
+	c.Engine().Changes += uint64(imp.Keys())
 	c.Out.OK()
 }

@@ -22,7 +22,7 @@ var ttlSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 	},
 	History: []command.Change{
-		{Since: "2.8.0", What: "Returns -2 if the key does not exist."},
+		{Since: "2.8.0", Description: "Returns -2 if the key does not exist."},
 	},
 }
 
@@ -43,7 +43,7 @@ var pttlSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 	},
 	History: []command.Change{
-		{Since: "2.8.0", What: "Returns -2 if the key does not exist."},
+		{Since: "2.8.0", Description: "Returns -2 if the key does not exist."},
 	},
 }
 
@@ -100,16 +100,16 @@ func writeExpiry(c *engine.Ctx, absolute bool, unit int64) {
 		c.Out.Int(noKey)
 		return
 	}
-	when := c.KS.Expiry(r)
-	if when == 0 {
+	expiry := c.KS.Expiry(r)
+	if expiry == 0 {
 		c.Out.Int(noExpiry)
 		return
 	}
 	if !absolute {
-		when = max(when-c.Now(), 0)
+		expiry = max(expiry-c.Now(), 0)
 	}
 	if unit > 1 {
-		when = when/unit + when%unit/(unit/2) // rounds without overflowing
+		expiry = expiry/unit + expiry%unit/(unit/2) // rounds without overflowing
 	}
-	c.Out.Int(when)
+	c.Out.Int(expiry)
 }

@@ -36,13 +36,13 @@ type Chunk struct {
 const chunkHeaderBytes = 1 + 3*8 + 1 + 8
 
 // ParseChunk parses a reply of ChunkStep, which must not be an error.
-func ParseChunk(b []byte) (s Chunk) {
+func ParseChunk(b []byte) (c Chunk) {
 	if b[0] == 1 {
-		s.Next = b[1:25]
+		c.Next = b[1:25]
 	}
-	s.Any, s.Farthest = b[25]&1 != 0, b[25]&2 != 0
-	s.Count, s.Found = int64(binary.LittleEndian.Uint64(b[26:])), b[chunkHeaderBytes:]
-	return s
+	c.Any, c.Farthest = b[25]&1 != 0, b[25]&2 != 0
+	c.Count, c.Found = int64(binary.LittleEndian.Uint64(b[26:])), b[chunkHeaderBytes:]
+	return c
 }
 
 // searchCursor is the position at which a search resumes: the index of a cell's score range, a score in it, and the
@@ -105,32 +105,32 @@ func (o *options) searchChunk(c *engine.Ctx, z *zset.ZSet, from searchCursor, li
 		if cell <= from.cell {
 			return true
 		}
-		at, here := z.Seek(min), searchCursor{cell: cell - 1}
+		it, pos := z.Seek(min), searchCursor{cell: cell - 1}
 		if from.skip > 0 {
-			at, here, from.skip = z.Seek(from.score), from, 0
-			for range here.skip {
-				at.Next()
+			it, pos, from.skip = z.Seek(from.score), from, 0
+			for range pos.skip {
+				it.Next()
 			}
 		}
-		for ; at.Valid() && at.Score() < max; at.Next() {
+		for ; it.Valid() && it.Score() < max; it.Next() {
 			if limit--; limit < 0 {
-				next = &here
+				next = &pos
 				return false
 			}
-			if here.score != at.Score() {
-				here.score, here.skip = at.Score(), 0
+			if pos.score != it.Score() {
+				pos.score, pos.skip = it.Score(), 0
 			}
-			here.skip++
-			p := geohash.Decode(at.Score())
+			pos.skip++
+			p := geohash.Decode(it.Score())
 			d, ok := ruler.Distance(p)
 			if !ok {
 				continue
 			}
-			score := at.Score()
+			score := it.Score()
 			if o.storeDist {
 				score = geohash.ExactDistance(o.shape.Center, p) / o.meters
 			}
-			c.Out.Bulk(at.Member())
+			c.Out.Bulk(it.Member())
 			c.Out.Bulk(zset.AppendScore(scratch[:0], score))
 			c.Out.Bulk(zset.AppendScore(scratch[:0], d))
 		}

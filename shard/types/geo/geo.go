@@ -37,11 +37,11 @@ func find(c *engine.Ctx) (z zset.ZSet, exists, ok bool) {
 
 // pointOf returns the coordinates of a member.
 func pointOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
-	at := z.Find(member)
-	if !at.Found {
+	found := z.Find(member)
+	if !found.Found {
 		return p, false
 	}
-	return geohash.Decode(at.Score), true
+	return geohash.Decode(found.Score), true
 }
 
 const errUnit reply.Error = "ERR unsupported unit provided. please use M, KM, FT, MI"

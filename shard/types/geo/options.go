@@ -140,7 +140,7 @@ func length(c *engine.Ctx, i int, errReply reply.Error) (float64, bool) {
 
 // parseOption parses the option at argument i and returns the number of arguments that it consumed.
 func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (consumed int, ok bool) {
-	left := len(c.Args) - 1 - i
+	remaining := len(c.Args) - 1 - i
 	switch {
 	case c.ArgIs(i, "WITHDIST"):
 		o.withDist = true
@@ -154,19 +154,19 @@ func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (
 		o.order = nearest
 	case c.ArgIs(i, "DESC"):
 		o.order = farthest
-	case c.ArgIs(i, "COUNT") && left >= 1:
+	case c.ArgIs(i, "COUNT") && remaining >= 1:
 		if o.count, ok = c.Int(i + 1); ok && o.count <= 0 {
 			c.Out.Error(errCount)
 			ok = false
 		}
 		return 2, ok
-	case !o.isSearch && !o.readOnly && left >= 1 && (c.ArgIs(i, "STORE") || c.ArgIs(i, "STOREDIST")):
+	case !o.isSearch && !o.readOnly && remaining >= 1 && (c.ArgIs(i, "STORE") || c.ArgIs(i, "STOREDIST")):
 		o.store, o.storeDist = true, c.ArgIs(i, "STOREDIST")
 		return 2, true
 	case o.isSearch && o.store && c.ArgIs(i, "STOREDIST"):
 		o.storeDist = true
 	case o.isSearch:
-		return o.parseArea(c, z, exists, i, left)
+		return o.parseArea(c, z, exists, i, remaining)
 	default:
 		c.Out.Error(reply.ErrSyntax)
 		return 0, false
@@ -176,20 +176,20 @@ func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (
 
 // parseArea parses an option that sets the center or shape of a GEOSEARCH. A center or shape may be repeated only with
 // the same option.
-func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, left int) (consumed int, ok bool) {
+func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, remaining int) (consumed int, ok bool) {
 	byMember, box := o.byMember, o.shape.Box
 	switch {
-	case c.ArgIs(i, "FROMMEMBER") && left >= 1 && (!o.hasCenter || byMember):
+	case c.ArgIs(i, "FROMMEMBER") && remaining >= 1 && (!o.hasCenter || byMember):
 		o.hasCenter, o.byMember = true, true
 		return 2, !exists || o.parseMember(c, z, i+1)
-	case c.ArgIs(i, "FROMLONLAT") && left >= 2 && !byMember:
+	case c.ArgIs(i, "FROMLONLAT") && remaining >= 2 && !byMember:
 		o.hasCenter = true
 		o.shape.Center, ok = point(c, i+1)
 		return 3, ok
-	case c.ArgIs(i, "BYRADIUS") && left >= 2 && !box:
+	case c.ArgIs(i, "BYRADIUS") && remaining >= 2 && !box:
 		o.hasShape = true
 		return 3, o.parseRadius(c, i+1)
-	case c.ArgIs(i, "BYBOX") && left >= 3 && (!o.hasShape || box):
+	case c.ArgIs(i, "BYBOX") && remaining >= 3 && (!o.hasShape || box):
 		o.hasShape = true
 		return 4, o.parseBox(c, i+1)
 	}
@@ -199,10 +199,10 @@ func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, left in
 
 // check returns the error for missing or incompatible options, if any.
 func (o *options) check(c *engine.Ctx) reply.Error {
-	switch with := o.withDist || o.withHash || o.withCoord; {
-	case with && o.store && o.isSearch:
+	switch hasWithOption := o.withDist || o.withHash || o.withCoord; {
+	case hasWithOption && o.store && o.isSearch:
 		return errSearchWith
-	case with && o.store:
+	case hasWithOption && o.store:
 		return errStoreWith
 	case o.isSearch && !o.hasCenter:
 		return errCenterRequired + reply.Error(reply.Text(c.Args[0]))

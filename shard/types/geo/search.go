@@ -64,16 +64,16 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 	scores := z.ScoreSeeker(make([]zset.ScoreOffset, 0, 128))
 	ruler := o.shape.Ruler()
 	o.shape.Ranges(func(min, max float64) bool {
-		for at := scores.Seek(min); at.Valid() && at.Score() < max; at.Next() {
+		for it := scores.Seek(min); it.Valid() && it.Score() < max; it.Next() {
 			if visited++; visited%costCheckInterval == 0 && c.ExceedsBudget(visited*candidateCost) {
 				ok = false
 				return false
 			}
-			p := geohash.Decode(at.Score())
+			p := geohash.Decode(it.Score())
 			if d, ok := ruler.Distance(p); ok {
 				from := len(r.names)
-				r.names = append(r.names, at.Member()...)
-				r.list = append(r.list, match{from, len(r.names), at.Score(), d, p})
+				r.names = append(r.names, it.Member()...)
+				r.list = append(r.list, match{from, len(r.names), it.Score(), d, p})
 				if enough() {
 					return false
 				}
@@ -93,26 +93,26 @@ const (
 
 func (r *results) write(c *engine.Ctx, o *options) {
 	parts := 1
-	for _, with := range []bool{o.withDist, o.withHash, o.withCoord} {
-		if with {
+	for _, enabled := range []bool{o.withDist, o.withHash, o.withCoord} {
+		if enabled {
 			parts++
 		}
 	}
 	c.Out.Array(len(r.list))
 	for i := range r.list {
-		f := &r.list[i]
+		m := &r.list[i]
 		if parts > 1 {
 			c.Out.Array(parts)
 		}
-		c.Out.Bulk(r.names[f.from:f.to])
+		c.Out.Bulk(r.names[m.from:m.to])
 		if o.withDist {
-			writeDistance(c, f.distance/o.meters)
+			writeDistance(c, m.distance/o.meters)
 		}
 		if o.withHash {
-			c.Out.Int(int64(f.score))
+			c.Out.Int(int64(m.score))
 		}
 		if o.withCoord {
-			writePoint(c, f.point)
+			writePoint(c, m.point)
 		}
 	}
 }
@@ -122,12 +122,12 @@ func (r *results) writeEntries(c *engine.Ctx, o *options) {
 	c.Out.Array(2 * len(r.list))
 	var scratch [zset.ScoreBytes]byte
 	for i := range r.list {
-		f := &r.list[i]
-		score := f.score
+		m := &r.list[i]
+		score := m.score
 		if o.storeDist {
-			score = geohash.ExactDistance(o.shape.Center, f.point) / o.meters
+			score = geohash.ExactDistance(o.shape.Center, m.point) / o.meters
 		}
-		c.Out.Bulk(r.names[f.from:f.to])
+		c.Out.Bulk(r.names[m.from:m.to])
 		c.Out.Bulk(zset.AppendScore(scratch[:0], score))
 	}
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // byteArgs converts arguments to byte slices in advance, so that measured runs do not allocate.
-func byteArgs(words ...string) (args [][]byte) {
-	for _, w := range words {
+func byteArgs(strs ...string) (args [][]byte) {
+	for _, w := range strs {
 		args = append(args, []byte(w))
 	}
 	return args
@@ -51,9 +51,9 @@ type bench struct {
 func newBench(b *testing.B, args [][]byte) *bench {
 	h := newHarness(b)
 	h.Config.Notify = 0
-	info, refusal := h.Table.Resolve(args)
-	if refusal != "" {
-		b.Fatal(refusal)
+	info, errReply := h.Table.Resolve(args)
+	if errReply != "" {
+		b.Fatal(errReply)
 	}
 	x := &bench{h: h, req: engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Now: h.Now}}
 	x.req.Out = &x.out

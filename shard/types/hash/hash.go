@@ -87,11 +87,11 @@ func (h *Hash) Each(f func(field, value Value) bool) {
 	}
 	p := h.pack
 	for off := p.First(); off != listpack.None; {
-		at := p.Next(off)
-		if !f(p.Get(off), p.Get(at)) {
+		valueOff := p.Next(off)
+		if !f(p.Get(off), p.Get(valueOff)) {
 			return
 		}
-		off = p.Next(at)
+		off = p.Next(valueOff)
 	}
 }
 

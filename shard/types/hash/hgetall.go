@@ -79,7 +79,7 @@ func writeFields(c *engine.Ctx, fields, values bool) {
 			c.Out.Array(h.Len())
 		}
 	}
-	one := func(field, value Value) bool {
+	writePair := func(field, value Value) bool {
 		if fields {
 			write(c, field)
 		}
@@ -89,19 +89,19 @@ func writeFields(c *engine.Ctx, fields, values bool) {
 		return true
 	}
 	if c.Slice != nil && h.dict != nil {
-		h.eachInChunk(c.Slice, one)
+		h.eachInChunk(c.Slice, writePair)
 		return
 	}
-	h.Each(one)
+	h.Each(writePair)
 }
 
 // eachInChunk calls f with the fields in one chunk of a large hash.
-func (h *Hash) eachInChunk(part *engine.Slice, f func(field, value Value) bool) {
-	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), part.From, part.MaxElements, func(r data.Ref) {
+func (h *Hash) eachInChunk(chunk *engine.Slice, f func(field, value Value) bool) {
+	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), chunk.From, chunk.MaxElements, func(r data.Ref) {
 		name, val := h.dict.Record(r)
 		f(Value{Str: name}, Value{Str: val})
 	})
 	if !done {
-		part.Next = next
+		chunk.Next = next
 	}
 }

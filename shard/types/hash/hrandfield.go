@@ -117,7 +117,7 @@ func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Valu
 
 // writeWithRepeats writes n random fields, which may repeat.
 func (h *Hash) writeWithRepeats(w *fieldWriter, n int64) {
-	l, ok := sample.Start(w.c, n)
+	draws, ok := sample.Start(w.c, n)
 	if !ok {
 		return
 	}
@@ -125,7 +125,7 @@ func (h *Hash) writeWithRepeats(w *fieldWriter, n int64) {
 	if w.c.Slice.IsFirst() {
 		w.header(int(n))
 	}
-	for l.Next() {
+	for draws.Next() {
 		w.pair(h.random(intn, next))
 	}
 }

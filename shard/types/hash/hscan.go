@@ -43,15 +43,15 @@ func hscan(c *engine.Ctx) {
 		scan.Header(c, 0, 0)
 		return
 	}
-	o, ok := scan.Parse(c, 3)
+	opts, ok := scan.Parse(c, 3)
 	if !ok {
 		return
 	}
 	if h.dict == nil {
-		h.scanPack(c, &o)
+		h.scanPack(c, &opts)
 		return
 	}
-	next, found := o.Table(c, h.dict.Table(), cursor)
+	next, found := opts.Table(c, h.dict.Table(), cursor)
 	scan.Header(c, next, 2*len(found))
 	for _, r := range found {
 		c.Out.Bulk(c.KS.Arena.Key(r))
@@ -60,11 +60,11 @@ func hscan(c *engine.Ctx) {
 }
 
 // scanPack replies with all matching fields of a listpack-encoded hash.
-func (h *Hash) scanPack(c *engine.Ctx, o *scan.Options) {
+func (h *Hash) scanPack(c *engine.Ctx, opts *scan.Options) {
 	var found []Value
 	var scratch [num.MaxIntLen]byte
 	h.Each(func(field, value Value) bool {
-		if o.Matches(text(field, &scratch)) {
+		if opts.Matches(text(field, &scratch)) {
 			found = append(found, field, value)
 		}
 		return true

@@ -11,12 +11,12 @@ import (
 // bulks splits a flat RESP2 array of bulk strings.
 func bulks(t *testing.T, r string) (values []string) {
 	t.Helper()
-	words := strings.Split(r, " ")
-	if words[0][0] != '*' || words[0] != fmt.Sprintf("*%d", len(words)/2) {
+	tokens := strings.Split(r, " ")
+	if tokens[0][0] != '*' || tokens[0] != fmt.Sprintf("*%d", len(tokens)/2) {
 		t.Fatalf("not an array: %s", r)
 	}
-	for i := 2; i < len(words); i += 2 {
-		values = append(values, words[i])
+	for i := 2; i < len(tokens); i += 2 {
+		values = append(values, tokens[i])
 	}
 	return values
 }
@@ -115,10 +115,10 @@ func TestScanTable(t *testing.T) {
 	for _, options := range []string{"", "COUNT 1", "COUNT 700", "COUNT 9223372036854775807"} {
 		seen, cursor, calls := map[string]string{}, "0", 0
 		for {
-			words := strings.Split(h.Do("HSCAN h "+cursor+" "+options), " ")
-			cursor = words[2]
-			for i := 5; i < len(words); i += 4 {
-				seen[words[i]] = words[i+2]
+			tokens := strings.Split(h.Do("HSCAN h "+cursor+" "+options), " ")
+			cursor = tokens[2]
+			for i := 5; i < len(tokens); i += 4 {
+				seen[tokens[i]] = tokens[i+2]
 			}
 			if calls++; cursor == "0" || calls > 4*n {
 				break
@@ -153,10 +153,10 @@ func TestScanHonorsCount(t *testing.T) {
 			h.Do(fmt.Sprintf("HSET h f%d %s", i, strings.Repeat("v", 65)))
 		}
 		for cursor, left := "0", c.fields; left > 0; left -= c.count {
-			words := strings.Split(h.Do(fmt.Sprintf("HSCAN h %s COUNT %d", cursor, c.count)), " ")
-			cursor = words[2]
-			if want := fmt.Sprint("*", 2*min(left, c.count)); words[3] != want || left < c.count && cursor != "0" {
-				t.Fatalf("%+v, %d left: %s values and cursor %s, want %s", c, left, words[3], cursor, want)
+			tokens := strings.Split(h.Do(fmt.Sprintf("HSCAN h %s COUNT %d", cursor, c.count)), " ")
+			cursor = tokens[2]
+			if want := fmt.Sprint("*", 2*min(left, c.count)); tokens[3] != want || left < c.count && cursor != "0" {
+				t.Fatalf("%+v, %d left: %s values and cursor %s, want %s", c, left, tokens[3], cursor, want)
 			}
 		}
 	}

@@ -110,16 +110,16 @@ func TestModel(t *testing.T) {
 		field := rapid.SampledFrom(sampleValues)
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
 			f, v := field.Draw(rt, "field"), field.Draw(rt, "value")
-			_, had := model[f]
+			_, existed := model[f]
 			want := ":0"
 			if rapid.Bool().Draw(rt, "set") {
-				if !had {
+				if !existed {
 					want = ":1"
 				}
 				model[f] = v
 				check(rt, h.DoArgs("HSET", "h", f, v), want)
 			} else {
-				if had {
+				if existed {
 					want = ":1"
 				}
 				delete(model, f)

@@ -36,12 +36,12 @@ func TestRollback(t *testing.T) {
 			}
 		}
 		run("before")
-		was := h.Snapshot()
+		want := h.Snapshot()
 		h.Journal = new(keyspace.Journal)
 		run("undone")
 		h.Engine.KS.Rollback(h.Journal)
-		if now := h.Snapshot(); now != was {
-			rt.Fatalf("after rollback\n%s\nbefore\n%s", now, was)
+		if got := h.Snapshot(); got != want {
+			rt.Fatalf("after rollback\n%s\nbefore\n%s", got, want)
 		}
 	})
 }

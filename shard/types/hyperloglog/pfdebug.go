@@ -68,10 +68,10 @@ func pfdebug(c *engine.Ctx) {
 }
 
 func writeRegisters(c *engine.Ctx, h []byte) {
-	n := hll.Registers{}
-	_ = n.Add(h) // cannot fail for a dense sketch
-	c.Out.Array(len(n.Values))
-	for _, v := range n.Values {
+	regs := hll.Registers{}
+	_ = regs.Add(h) // cannot fail for a dense sketch
+	c.Out.Array(len(regs.Values))
+	for _, v := range regs.Values {
 		c.Out.Int(int64(v))
 	}
 }

@@ -29,28 +29,28 @@ func FitsPack(cfg *engine.Config, p listpack.Pack, n, bytes int) bool {
 }
 
 // Push pushes vals onto the given end, in order.
-func (l *List) Push(cfg *engine.Config, at end, vals ...[]byte) {
+func (l *List) Push(cfg *engine.Config, side end, vals ...[]byte) {
 	if l.long == nil {
 		bytes := 0
 		for _, v := range vals {
 			bytes += len(v)
 		}
 		if l.fitsPack(cfg, len(vals), bytes) {
-			l.pushPacked(at, vals)
+			l.pushPacked(side, vals)
 			return
 		}
 		l.convertToLong(cfg)
 	}
-	l.long.Push(l.ks, at, vals...)
+	l.long.Push(l.ks, side, vals...)
 }
 
-func (l *List) pushPacked(at end, vals [][]byte) {
+func (l *List) pushPacked(side end, vals [][]byte) {
 	l.edit()
 	for _, v := range vals {
 		e := listpack.Str(v)
 		l.pack = l.ks.GrowPacked(l.pack, e.Size())
 		off := l.pack.End()
-		if at == left {
+		if side == left {
 			off = listpack.Start
 		}
 		l.pack = l.pack.Splice(off, 0, e)
@@ -98,14 +98,14 @@ func (l *List) convertToLong(cfg *engine.Config) {
 }
 
 // Drop removes n elements from the given end. n must not exceed Len.
-func (l *List) Drop(at end, n int) {
+func (l *List) Drop(side end, n int) {
 	switch {
 	case n == 0:
 	case l.long != nil:
-		l.long.Drop(l.ks, at, n)
+		l.long.Drop(l.ks, side, n)
 	default:
 		l.edit()
-		if at == left {
+		if side == left {
 			l.pack = l.pack.DeleteRange(0, n)
 		} else {
 			l.pack = l.pack.DeleteRange(-n, n)

@@ -21,11 +21,11 @@ func (l *List) at(i int) cursor {
 }
 
 // cursorFrom returns a cursor at the element at the given end.
-func (l *List) cursorFrom(at end) cursor {
+func (l *List) cursorFrom(side end) cursor {
 	switch {
 	case l.long != nil:
-		return cursor{long: l.long.cursorFrom(at)}
-	case at == left:
+		return cursor{long: l.long.cursorFrom(side)}
+	case side == left:
 		return cursor{pack: l.pack, off: l.pack.First()}
 	}
 	return cursor{pack: l.pack, off: l.pack.Last()}
@@ -66,18 +66,18 @@ func (c *cursor) Prev() {
 }
 
 // cursorFrom returns a cursor at the element at the given end.
-func (l *Long) cursorFrom(at end) quicklist.Cursor {
-	if at == left {
+func (l *Long) cursorFrom(side end) quicklist.Cursor {
+	if side == left {
 		return l.items.Front()
 	}
 	return l.items.Back()
 }
 
 // walk calls f with n elements, moving inward from the given end. n must not exceed Len.
-func (l *List) walk(at end, n int, f func(listpack.Value)) {
-	for c := l.cursorFrom(at); n > 0; n-- {
+func (l *List) walk(side end, n int, f func(listpack.Value)) {
+	for c := l.cursorFrom(side); n > 0; n-- {
 		f(c.Value())
-		c.step(at)
+		c.step(side)
 	}
 }
 

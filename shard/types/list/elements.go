@@ -9,12 +9,12 @@ import (
 
 // WriteElements writes up to n elements starting at index start, and returns the number written. It stops early once it
 // has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
-func (l *List) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) (written int) {
-	origin, from := left, len(w.Buf)
+func (l *List) WriteElements(w *reply.Writer, start, n int, reverse bool, limit int) (written int) {
+	origin, bufStart := left, len(w.Buf)
 	if reverse {
-		origin, at = right, l.Len()-1-at
+		origin, start = right, l.Len()-1-start
 	}
-	for c := l.at(at); written < n && len(w.Buf)-from < limit; written++ {
+	for c := l.at(start); written < n && len(w.Buf)-bufStart < limit; written++ {
 		writeValue(w, c.Value())
 		c.step(origin)
 	}

@@ -36,10 +36,10 @@ func lindex(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	at := l.at(int(i))
-	if !at.Valid() {
+	cur := l.at(int(i))
+	if !cur.Valid() {
 		c.Out.Null()
 		return
 	}
-	writeValue(c.Out, at.Value())
+	writeValue(c.Out, cur.Value())
 }

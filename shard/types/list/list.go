@@ -42,7 +42,7 @@ const (
 )
 
 // parseEnd parses the LEFT or RIGHT argument of an internal step, which is always valid.
-func parseEnd(word []byte) end { return end(word[0] == 'R') }
+func parseEnd(arg []byte) end { return end(arg[0] == 'R') }
 
 func (e end) pushEvent() string {
 	if e == left {
@@ -115,11 +115,11 @@ func newNeedle(text []byte) needle {
 	return needle{text, n, isInt}
 }
 
-func (s *needle) matches(v listpack.Value) bool {
+func (n *needle) matches(v listpack.Value) bool {
 	if v.IsInt() {
-		return s.isInt && v.Int == s.n
+		return n.isInt && v.Int == n.n
 	}
-	return bytes.Equal(v.Str, s.text)
+	return bytes.Equal(v.Str, n.text)
 }
 
 func writeValue(w *reply.Writer, v listpack.Value) {

@@ -109,14 +109,14 @@ func TestRollbackOfRemoval(t *testing.T) {
 	for _, count := range []string{"0", "2", "3", "-2", "-3"} {
 		h := enginetest.New(t, Commands)
 		h.Do("RPUSH l a 1 a a 2 3 a 4 a")
-		was := h.Do("LRANGE l 0 -1")
+		want := h.Do("LRANGE l 0 -1")
 		var j keyspace.Journal
 		h.Journal = &j
 		h.Do("LREM l " + count + " a")
 		h.Do("LREM l " + count + " 3")
 		h.Journal = nil
 		h.Engine.KS.Rollback(&j)
-		h.Expect("LRANGE l 0 -1", was)
+		h.Expect("LRANGE l 0 -1", want)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestImage(t *testing.T) {
 			h.DoArgs("RPUSH", "l", fmt.Sprint(i*i*i*1000), strings.Repeat("x", i*7%200), fmt.Sprint(-i))
 		}
 		h.DoArgs("RPUSH", "l", strings.Repeat("big", 5000), "", strings.Repeat("b", 100_000), "01", "-0")
-		was := h.Do("LRANGE l 0 -1")
+		want := h.Do("LRANGE l 0 -1")
 		var key keyspace.Key
 		ks := h.Engine.KS
 		ks.Key(&key, 0, []byte("l"))
@@ -178,7 +178,7 @@ func TestImage(t *testing.T) {
 		if got := ks.Object(ks.Peek(&key)).(*Long).Fill(); got != fill {
 			t.Errorf("fill %d became %d", fill, got)
 		}
-		if got := h.Do("LRANGE copy 0 -1"); got != was {
+		if got := h.Do("LRANGE copy 0 -1"); got != want {
 			t.Errorf("fill %d: the copy differs", fill)
 		}
 	}
@@ -190,12 +190,12 @@ func TestFill(t *testing.T) {
 	mem := func(key string) int64 {
 		return h.Engine.KS.MemBytes(h.Record(key))
 	}
-	words := append([]string{"RPUSH", "many"}, strings.Fields(strings.Repeat("x ", 1000))...)
+	args := append([]string{"RPUSH", "many"}, strings.Fields(strings.Repeat("x ", 1000))...)
 	h.Config.ListMaxSize = 1
-	h.DoArgs(words...)
+	h.DoArgs(args...)
 	h.Config.ListMaxSize = -2
-	words[1] = "few"
-	h.DoArgs(words...)
+	args[1] = "few"
+	h.DoArgs(args...)
 	if many, few := mem("many"), mem("few"); many < 10*few {
 		t.Errorf("1000 nodes need %d bytes, one needs %d", many, few)
 	}
@@ -246,12 +246,12 @@ func run(h *enginetest.Harness, r *engine.Request) {
 	h.Engine.Handle(r)
 }
 
-func request(h *enginetest.Harness, words ...string) *engine.Request {
+func request(h *enginetest.Harness, args ...string) *engine.Request {
 	r := &engine.Request{
-		Cmd: h.Table.Lookup([]byte(words[0])), Key: 1, Slot: slot.Of([]byte(words[1])),
+		Cmd: h.Table.Lookup([]byte(args[0])), Key: 1, Slot: slot.Of([]byte(args[1])),
 		Out: &reply.Writer{}, Now: h.Now,
 	}
-	for _, w := range words {
+	for _, w := range args {
 		r.Args = append(r.Args, []byte(w))
 	}
 	return r

@@ -39,9 +39,9 @@ func (l *Long) charge(ks *keyspace.Keyspace) { ks.SetHeapBytes(&l.Link, l.MemByt
 func (*Long) Release(int) bool { return true }
 
 // Push pushes vals onto the given end, in order.
-func (l *Long) Push(ks *keyspace.Keyspace, at end, vals ...[]byte) {
+func (l *Long) Push(ks *keyspace.Keyspace, side end, vals ...[]byte) {
 	for _, v := range vals {
-		if at == left {
+		if side == left {
 			ks.WillInsert(l, 0, v)
 			l.items.PushFront(v)
 		} else {
@@ -53,14 +53,14 @@ func (l *Long) Push(ks *keyspace.Keyspace, at end, vals ...[]byte) {
 }
 
 // Drop removes n elements from the given end. n must not exceed Len.
-func (l *Long) Drop(ks *keyspace.Keyspace, at end, n int) {
+func (l *Long) Drop(ks *keyspace.Keyspace, side end, n int) {
 	first := 0
-	if at == right {
+	if side == right {
 		first = l.Len() - n
 	}
 	ks.WillRemove(l, first, n)
 	switch {
-	case n == 1 && at == left:
+	case n == 1 && side == left:
 		l.items.PopFront()
 	case n == 1:
 		l.items.PopBack()

@@ -131,10 +131,10 @@ func (q *posQuery) maxCompared(length int64) int64 {
 func (l *List) positions(q *posQuery, text []byte, found []int64) []int64 {
 	want, length := newNeedle(text), int64(l.Len())
 	matches := int64(0)
-	compare := q.maxCompared(length)
-	at := l.cursorFrom(q.from)
-	for i := int64(0); i < compare; i++ {
-		if want.matches(at.Value()) {
+	limit := q.maxCompared(length)
+	cur := l.cursorFrom(q.from)
+	for i := int64(0); i < limit; i++ {
+		if want.matches(cur.Value()) {
 			matches++
 			if matches >= q.rank {
 				found = append(found, q.index(i, length))
@@ -143,7 +143,7 @@ func (l *List) positions(q *posQuery, text []byte, found []int64) []int64 {
 				break
 			}
 		}
-		at.step(q.from)
+		cur.step(q.from)
 	}
 	return found
 }

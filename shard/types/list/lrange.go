@@ -49,9 +49,9 @@ func lrange(c *engine.Ctx) {
 	if n == 0 {
 		return
 	}
-	for at := l.at(first + skip); n > 0; n-- {
-		writeValue(c.Out, at.Value())
-		at.Next()
+	for cur := l.at(first + skip); n > 0; n-- {
+		writeValue(c.Out, cur.Value())
+		cur.Next()
 	}
 }
 

@@ -15,27 +15,27 @@ import (
 // redis-server.
 func TestRepliesMatchRedis(t *testing.T) {
 	slowtest.Skip(t)
-	o := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start(t))
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
 		h := enginetest.New(outer, Commands)
 		h.Proto = rapid.SampledFrom([]uint8{2, 3}).Draw(t, "protocol")
-		o.Raw("HELLO", strconv.Itoa(int(h.Proto)))
-		o.Raw("DEL", "a", "b")
+		conn.Raw("HELLO", strconv.Itoa(int(h.Proto)))
+		conn.Raw("DEL", "a", "b")
 		for range rapid.IntRange(1, 40).Draw(t, "commands") {
-			words := drawCommand(t)
-			if words[0][0] == '~' {
+			args := drawCommand(t)
+			if args[0][0] == '~' {
 				continue
 			}
 			if rapid.IntRange(0, 20).Draw(t, "odd") == 0 {
-				at := rapid.IntRange(2, len(words)).Draw(t, "at")
-				odd := rapid.SampledFrom([]string{"", "1.5", "9223372036854775808", "COUNT", "RANK", "x y"}).Draw(t,
+				at := rapid.IntRange(2, len(args)).Draw(t, "at")
+				badArg := rapid.SampledFrom([]string{"", "1.5", "9223372036854775808", "COUNT", "RANK", "x y"}).Draw(t,
 					"word")
-				words = append(words[:at:at], append([]string{odd}, words[at:]...)...)
+				args = append(args[:at:at], append([]string{badArg}, args[at:]...)...)
 			}
-			want := strings.TrimSuffix(strings.ReplaceAll(string(o.Raw(words...)), "\r\n", " "), " ")
-			if got := h.DoArgs(words...); got != want {
-				t.Fatalf("%.300q\n got %.300q\nwant %.300q", words, got, want)
+			want := strings.TrimSuffix(strings.ReplaceAll(string(conn.Raw(args...)), "\r\n", " "), " ")
+			if got := h.DoArgs(args...); got != want {
+				t.Fatalf("%.300q\n got %.300q\nwant %.300q", args, got, want)
 			}
 		}
 	})

@@ -24,7 +24,7 @@ var lpopSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "6.2.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `count`."},
+		{Since: "6.2.0", Description: "Takes `count`."},
 	},
 }
 
@@ -45,7 +45,7 @@ var rpopSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "6.2.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `count`."},
+		{Since: "6.2.0", Description: "Takes `count`."},
 	},
 }
 
@@ -55,7 +55,7 @@ func rpop(c *engine.Ctx) { pop(c, right) }
 
 // pop removes one element and replies with a bulk string or, if a count is given, removes up to that many and replies
 // with an array.
-func pop(c *engine.Ctx, at end) {
+func pop(c *engine.Ctx, side end) {
 	if len(c.Args) > 3 {
 		c.Out.Error(reply.WrongArity(c.Name))
 		return
@@ -77,33 +77,33 @@ func pop(c *engine.Ctx, at end) {
 	case n == 0:
 		c.Out.Array(0)
 	case hasCount:
-		popArray(c, &l, at, n)
+		popArray(c, &l, side, n)
 	default:
-		popOne(c, &l, at)
+		popOne(c, &l, side)
 	}
 }
 
-func popOne(c *engine.Ctx, l *List, at end) {
-	outermost := l.cursorFrom(at)
+func popOne(c *engine.Ctx, l *List, side end) {
+	outermost := l.cursorFrom(side)
 	writeValue(c.Out, outermost.Value())
-	removeFromEnd(c, l, at, 1)
+	removeFromEnd(c, l, side, 1)
 }
 
 // popArray removes up to n > 0 elements and replies with them in the order of removal.
-func popArray(c *engine.Ctx, l *List, at end, n int64) {
+func popArray(c *engine.Ctx, l *List, side end, n int64) {
 	count := int(min(n, int64(l.Len())))
 	c.Out.Array(count)
-	l.walk(at, count, func(v listpack.Value) { writeValue(c.Out, v) })
-	removeFromEnd(c, l, at, count)
+	l.walk(side, count, func(v listpack.Value) { writeValue(c.Out, v) })
+	removeFromEnd(c, l, side, count)
 }
 
 // removeFromEnd removes n elements from the given end, and deletes the key if none would remain.
-func removeFromEnd(c *engine.Ctx, l *List, at end, n int) {
+func removeFromEnd(c *engine.Ctx, l *List, side end, n int) {
 	if n < l.Len() {
-		l.Drop(at, n)
-		c.Changed(engine.NotifyList, at.popEvent())
+		l.Drop(side, n)
+		c.Changed(engine.NotifyList, side.popEvent())
 		return
 	}
-	c.Changed(engine.NotifyList, at.popEvent())
+	c.Changed(engine.NotifyList, side.popEvent())
 	c.DeleteEmpty()
 }

@@ -22,7 +22,7 @@ var lpushSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes multiple elements."},
+		{Since: "2.4.0", Description: "Takes multiple elements."},
 	},
 }
 
@@ -43,7 +43,7 @@ var rpushSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes multiple elements."},
+		{Since: "2.4.0", Description: "Takes multiple elements."},
 	},
 }
 
@@ -64,7 +64,7 @@ var lpushxSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes multiple elements."},
+		{Since: "4.0.0", Description: "Takes multiple elements."},
 	},
 }
 
@@ -85,7 +85,7 @@ var rpushxSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes multiple elements."},
+		{Since: "4.0.0", Description: "Takes multiple elements."},
 	},
 }
 
@@ -98,7 +98,7 @@ func lpushx(c *engine.Ctx) { push(c, left, true) }
 func rpushx(c *engine.Ctx) { push(c, right, true) }
 
 // push pushes the arguments onto the given end of the list. It creates the list if necessary, unless mustExist is set.
-func push(c *engine.Ctx, at end, mustExist bool) {
+func push(c *engine.Ctx, side end, mustExist bool) {
 	l, r, ok := find(c)
 	if !ok {
 		return
@@ -107,8 +107,8 @@ func push(c *engine.Ctx, at end, mustExist bool) {
 		c.Out.Int(0)
 		return
 	}
-	l.Push(c.Cfg, at, c.Args[2:]...)
-	c.Changed(engine.NotifyList, at.pushEvent())
+	l.Push(c.Cfg, side, c.Args[2:]...)
+	c.Changed(engine.NotifyList, side.pushEvent())
 	c.SignalReady()
 	c.Out.Int(int64(l.Len()))
 }

@@ -92,7 +92,7 @@ func TestRollback(t *testing.T) {
 		if r := h.Engine.KS.Peek(&key); r != 0 {
 			h.Engine.KS.SetExpiry(&key, r, h.Now+1000)
 		}
-		was := contents(h)
+		want := contents(h)
 		var j keyspace.Journal
 		h.Journal = &j
 		for range rapid.IntRange(1, 15).Draw(t, "steps") {
@@ -100,8 +100,8 @@ func TestRollback(t *testing.T) {
 		}
 		h.Journal = nil
 		h.Engine.KS.Rollback(&j)
-		if got := contents(h); got != was {
-			t.Fatalf("after rollback\n%.2000s\nbefore\n%.2000s", got, was)
+		if got := contents(h); got != want {
+			t.Fatalf("after rollback\n%.2000s\nbefore\n%.2000s", got, want)
 		}
 	})
 }

@@ -38,8 +38,8 @@ func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 
 // Draws counts down the remaining draws with repetition.
 type Draws struct {
-	out  *reply.Writer
-	left int
+	out       *reply.Writer
+	remaining int
 }
 
 // drawCost is the cost of one random draw from a listpack, measured in sequential element reads.
@@ -48,22 +48,22 @@ const drawCost = 16
 // Start returns a Draws for n draws, or for the part of them that c.Slice selects. If ok is false, the command must
 // return, because either an error was written or the command is too slow for an event loop and will be rerun in chunks.
 // The caller writes the reply header only for the first chunk.
-func Start(c *engine.Ctx, n int64) (l Draws, ok bool) {
+func Start(c *engine.Ctx, n int64) (d Draws, ok bool) {
 	if n > MaxDraws {
 		c.Out.Error(reply.ErrOutOfRange)
-		return l, false
+		return d, false
 	}
 	if c.ExceedsBudget(int(n) * drawCost) {
-		return l, false
+		return d, false
 	}
 	_, count := c.Slice.Window(int(n))
-	return Draws{out: c.Out, left: count}, true
+	return Draws{out: c.Out, remaining: count}, true
 }
 
 // Next reports whether another element should be drawn.
-func (l *Draws) Next() bool {
-	l.left--
-	return l.left >= 0 && !l.out.Exceeded()
+func (d *Draws) Next() bool {
+	d.remaining--
+	return d.remaining >= 0 && !d.out.Exceeded()
 }
 
 // PreferDraws reports whether selecting n distinct elements out of size is cheaper with repeated draws than with a
@@ -72,22 +72,22 @@ func PreferDraws(n, size int) bool { return n <= size/drawFactor }
 
 // Chooser selects random elements in one pass over a collection.
 type Chooser struct {
-	rand       *rng.Rand
-	left, need int
+	rand              *rng.Rand
+	remaining, needed int
 }
 
 // Choose returns a Chooser that selects n out of size elements. n must not exceed size.
-func Choose(r *rng.Rand, n, size int) Chooser { return Chooser{rand: r, left: size, need: n} }
+func Choose(r *rng.Rand, n, size int) Chooser { return Chooser{rand: r, remaining: size, needed: n} }
 
 // Select reports whether the next element of the pass is selected.
 func (c *Chooser) Select() bool {
-	if c.need == 0 {
+	if c.needed == 0 {
 		return false
 	}
-	selected := c.rand.Intn(c.left) < c.need
-	c.left--
+	selected := c.rand.Intn(c.remaining) < c.needed
+	c.remaining--
 	if selected {
-		c.need--
+		c.needed--
 	}
 	return selected
 }

@@ -93,8 +93,8 @@ func filter(c *engine.Ctx, keepPresent bool) {
 		return
 	}
 	members := Members(c.Args[2]).Parse()
-	found := NewBuilder(c.Out.Buf, members.Left)
-	for members.Left > 0 {
+	found := NewBuilder(c.Out.Buf, members.Remaining)
+	for members.Remaining > 0 {
 		member, encoded := members.Next()
 		if s.Has(member) == keepPresent {
 			found.Add(encoded)
@@ -106,7 +106,7 @@ func filter(c *engine.Ctx, keepPresent bool) {
 func store(c *engine.Ctx) {
 	r := c.Find()
 	members := Members(c.Args[2]).Parse()
-	if members.Left == 0 {
+	if members.Remaining == 0 {
 		if r != 0 {
 			c.KS.Remove(&c.Key, r)
 			c.Changed(engine.NotifyGeneric, "del")
@@ -131,7 +131,7 @@ func extend(c *engine.Ctx) {
 
 // addAll adds members. It must be followed by store or put.
 func (s *Set) addAll(c *engine.Ctx, members Reader) {
-	for members.Left > 0 {
+	for members.Remaining > 0 {
 		member, _ := members.Next()
 		s.add(c.Cfg.SetMaxIntset, member)
 	}

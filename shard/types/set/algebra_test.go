@@ -16,10 +16,10 @@ func TestFilterSteps(t *testing.T) {
 			h.Do("SADD s x")
 		}
 		in := encode("5", "3", "a", "1", "01")
-		check := func(want string, words ...string) {
+		check := func(want string, args ...string) {
 			t.Helper()
-			if got := h.DoArgs(words...); got != want {
-				t.Errorf("table %v: %q = %s, want %s", table, words, got, want)
+			if got := h.DoArgs(args...); got != want {
+				t.Errorf("table %v: %q = %s, want %s", table, args, got, want)
 			}
 		}
 		check("*2 $1 3 $1 1", set.InterStep, "s", in)
@@ -72,8 +72,8 @@ func TestBuilder(t *testing.T) {
 
 func TestReader(t *testing.T) {
 	r := set.Members(encode("", "abc", "\r\n")).Parse()
-	if r.Left != 3 {
-		t.Fatalf("%d members, want 3", r.Left)
+	if r.Remaining != 3 {
+		t.Fatalf("%d members, want 3", r.Remaining)
 	}
 	for _, want := range []string{"", "abc", "\r\n"} {
 		member, encoded := r.Next()
@@ -81,8 +81,8 @@ func TestReader(t *testing.T) {
 			t.Errorf("got member %q encoded as %q, want %q", member, encoded, want)
 		}
 	}
-	if r.Left != 0 || len(r.Rest()) != 0 {
-		t.Errorf("left over: %d members, %q", r.Left, r.Rest())
+	if r.Remaining != 0 || len(r.Rest()) != 0 {
+		t.Errorf("left over: %d members, %q", r.Remaining, r.Rest())
 	}
 }
 
@@ -91,17 +91,17 @@ func TestExistingMembersDoNotAllocate(t *testing.T) {
 		h := newHarness(t)
 		h.Config.Notify = 0
 		addMany(h, prefix, 300)
-		for _, words := range [][]string{
+		for _, cmd := range [][]string{
 			{"SADD", "s", prefix + "5"}, {"SISMEMBER", "s", prefix + "5"}, {"SMISMEMBER", "s", prefix + "5", "z"},
 			{"SCARD", "s"}, {"SREM", "s", "z"}, {set.InterStep, "s", encode(prefix+"1", "z")},
 		} {
 			var args [][]byte
-			for _, w := range words {
+			for _, w := range cmd {
 				args = append(args, []byte(w))
 			}
 			h.Raw(args)
 			if got := testing.AllocsPerRun(100, func() { h.Raw(args) }); got != 0 {
-				t.Errorf("%q: %q allocates %v times", prefix, words, got)
+				t.Errorf("%q: %q allocates %v times", prefix, cmd, got)
 			}
 		}
 	}

@@ -11,9 +11,9 @@ const scanBatch = 1024
 // WriteChunk writes approximately n members starting at position pos, which is 0 for the first chunk. It stops early
 // after about limit bytes. It returns the number written and the next position, which is 0 at the end. Positions are
 // valid until the set is modified.
-func (s *Set) WriteChunk(w *reply.Writer, at uint64, n, limit int) (written int, next uint64) {
+func (s *Set) WriteChunk(w *reply.Writer, pos uint64, n, limit int) (written int, next uint64) {
 	if s.dict == nil {
-		for i := int(at); i < s.ints.Len(); i++ {
+		for i := int(pos); i < s.ints.Len(); i++ {
 			if written == n {
 				return written, uint64(i)
 			}
@@ -22,15 +22,15 @@ func (s *Set) WriteChunk(w *reply.Writer, at uint64, n, limit int) (written int,
 		}
 		return written, 0
 	}
-	from := len(w.Buf)
-	for written < n && len(w.Buf)-from < limit {
-		to, done := s.dict.Table().Scan(s.ks.Arena, s.ks.Hasher(), at, min(n-written, scanBatch), func(r data.Ref) {
+	start := len(w.Buf)
+	for written < n && len(w.Buf)-start < limit {
+		resume, done := s.dict.Table().Scan(s.ks.Arena, s.ks.Hasher(), pos, min(n-written, scanBatch), func(r data.Ref) {
 			w.Bulk(s.ks.Arena.Key(r))
 			written++
 		})
-		if at = to; done {
+		if pos = resume; done {
 			return written, 0
 		}
 	}
-	return written, at
+	return written, pos
 }

@@ -11,14 +11,14 @@ const maxHeaderBytes = 1 + 20 + 2
 
 // Parse returns a Reader for the members. Its Remaining field holds their number.
 func (m Members) Parse() Reader {
-	n, at := length(m)
-	return Reader{Left: n, rest: m[at:]}
+	n, offset := length(m)
+	return Reader{Remaining: n, rest: m[offset:]}
 }
 
 // Reader iterates over Members.
 type Reader struct {
-	Left int
-	rest []byte
+	Remaining int
+	rest      []byte
 }
 
 // Rest returns the encoded members that have not been read yet, without a header.
@@ -26,41 +26,41 @@ func (r *Reader) Rest() []byte { return r.rest }
 
 // Next returns the next member and its encoded form. It must be called only while Remaining is positive.
 func (r *Reader) Next() (member, encoded []byte) {
-	n, at := length(r.rest)
-	end := at + n + 2
-	member, encoded = r.rest[at:at+n], r.rest[:end]
+	n, offset := length(r.rest)
+	end := offset + n + 2
+	member, encoded = r.rest[offset:offset+n], r.rest[:end]
 	r.rest = r.rest[end:]
-	r.Left--
+	r.Remaining--
 	return member, encoded
 }
 
 // EachChunk splits the members into arrays of at most n members and about maxBytes bytes, and calls f with each. f must
 // not retain its argument.
 func (m Members) EachChunk(n, maxBytes int, f func(Members)) {
-	r, part := m.Parse(), []byte(nil)
-	if r.Left <= n && len(m) <= maxBytes {
+	r, chunk := m.Parse(), []byte(nil)
+	if r.Remaining <= n && len(m) <= maxBytes {
 		f(m)
 		return
 	}
-	for r.Left > 0 {
-		from, maxMembers, members := r.rest, min(n, r.Left), 0
-		for members < maxMembers && len(from)-len(r.rest) < maxBytes {
+	for r.Remaining > 0 {
+		start, maxMembers, members := r.rest, min(n, r.Remaining), 0
+		for members < maxMembers && len(start)-len(r.rest) < maxBytes {
 			r.Next()
 			members++
 		}
-		b := NewBuilder(part[:0], members)
-		b.AddAll(members, from[:len(from)-len(r.rest)])
-		part = b.End('*')
-		f(part)
+		b := NewBuilder(chunk[:0], members)
+		b.AddAll(members, start[:len(start)-len(r.rest)])
+		chunk = b.End('*')
+		f(chunk)
 	}
 }
 
 // length parses the number in the header line at the start of b, and returns it with the offset of the next line.
-func length(b []byte) (n, at int) {
-	for at = 1; b[at] != '\r'; at++ {
-		n = n*10 + int(b[at]-'0')
+func length(b []byte) (n, offset int) {
+	for offset = 1; b[offset] != '\r'; offset++ {
+		n = n*10 + int(b[offset]-'0')
 	}
-	return n, at + 2
+	return n, offset + 2
 }
 
 // Builder builds an array of members whose count is not known in advance.

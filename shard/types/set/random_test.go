@@ -13,12 +13,12 @@ import (
 // bulks splits a flat RESP2 array of bulk strings.
 func bulks(t *testing.T, r string) (values []string) {
 	t.Helper()
-	words := strings.Split(r, " ")
-	if words[0] != fmt.Sprintf("*%d", len(words)/2) {
+	tokens := strings.Split(r, " ")
+	if tokens[0] != fmt.Sprintf("*%d", len(tokens)/2) {
 		t.Fatalf("not an array: %s", r)
 	}
-	for i := 2; i < len(words); i += 2 {
-		values = append(values, words[i])
+	for i := 2; i < len(tokens); i += 2 {
+		values = append(values, tokens[i])
 	}
 	return values
 }

@@ -140,10 +140,10 @@ func TestScanTable(t *testing.T) {
 	for _, options := range []string{"", "COUNT 1", "COUNT 700", "COUNT 9223372036854775807 MATCH m*"} {
 		seen, cursor := map[string]bool{}, "0"
 		for calls := 0; ; calls++ {
-			words := strings.Split(h.Do("SSCAN s "+cursor+" "+options), " ")
-			cursor = words[2]
-			for i := 5; i < len(words); i += 2 {
-				seen[words[i]] = true
+			tokens := strings.Split(h.Do("SSCAN s "+cursor+" "+options), " ")
+			cursor = tokens[2]
+			for i := 5; i < len(tokens); i += 2 {
+				seen[tokens[i]] = true
 			}
 			if cursor == "0" || calls > 4*n {
 				break

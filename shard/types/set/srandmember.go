@@ -26,7 +26,7 @@ var srandmemberSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "2.6.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "2.6.0", What: "Takes `count`."},
+		{Since: "2.6.0", Description: "Takes `count`."},
 	},
 }
 
@@ -72,14 +72,14 @@ func srandmemberCount(c *engine.Ctx) {
 
 // writeWithRepeats writes n random members, which may repeat.
 func (s *Set) writeWithRepeats(c *engine.Ctx, n int64) {
-	l, ok := sample.Start(c, n)
+	draws, ok := sample.Start(c, n)
 	if !ok {
 		return
 	}
 	if c.Slice.IsFirst() {
 		c.Out.Array(int(n))
 	}
-	for l.Next() {
+	for draws.Next() {
 		c.Out.Bulk(s.Random(c.Rand))
 	}
 }

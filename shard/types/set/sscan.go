@@ -44,15 +44,15 @@ func sscan(c *engine.Ctx) {
 		scan.Header(c, 0, 0)
 		return
 	}
-	o, ok := scan.Parse(c, 3)
+	opts, ok := scan.Parse(c, 3)
 	if !ok {
 		return
 	}
 	if s.dict == nil {
-		s.scanInts(c, &o)
+		s.scanInts(c, &opts)
 		return
 	}
-	next, found := o.Table(c, s.dict.Table(), cursor)
+	next, found := opts.Table(c, s.dict.Table(), cursor)
 	scan.Header(c, next, len(found))
 	for _, r := range found {
 		c.Out.Bulk(c.KS.Arena.Key(r))
@@ -60,10 +60,10 @@ func sscan(c *engine.Ctx) {
 }
 
 // scanInts replies with all matching members of an intset.
-func (s *Set) scanInts(c *engine.Ctx, o *scan.Options) {
+func (s *Set) scanInts(c *engine.Ctx, opts *scan.Options) {
 	var found [][]byte
 	s.Each(func(member []byte) bool {
-		if o.Matches(member) {
+		if opts.Matches(member) {
 			found = append(found, bytes.Clone(member))
 		}
 		return true

@@ -46,15 +46,15 @@ type ChunkHeader struct {
 const chunkHeaderBytes = 1 + 3*8
 
 // ParseChunk splits a reply of ElementsStep into its header and elements. The reply must not be empty or an error.
-func ParseChunk(out []byte) (p ChunkHeader, elements []byte) {
+func ParseChunk(out []byte) (h ChunkHeader, elements []byte) {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(out[1+8*i:]) }
 	return ChunkHeader{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))},
 		out[chunkHeaderBytes:]
 }
 
-func (p ChunkHeader) put(head []byte) {
-	head[0] = byte(p.Kind)
-	for i, v := range []uint64{uint64(p.Elements), p.Next, uint64(p.Len)} {
+func (h ChunkHeader) put(head []byte) {
+	head[0] = byte(h.Kind)
+	for i, v := range []uint64{uint64(h.Elements), h.Next, uint64(h.Len)} {
 		binary.LittleEndian.PutUint64(head[1+8*i:], v)
 	}
 }
@@ -76,24 +76,24 @@ func elements(c *engine.Ctx) {
 	if r == 0 {
 		return
 	}
-	p, start := ChunkHeader{Kind: c.KS.Kind(r)}, len(c.Out.Buf)
-	switch p.Kind {
+	h, start := ChunkHeader{Kind: c.KS.Kind(r)}, len(c.Out.Buf)
+	switch h.Kind {
 	case keyspace.List:
 		l := list.At(c.KS, &c.Key, r)
-		p.read(c, &l, arg)
+		h.read(c, &l, arg)
 	case keyspace.SortedSet:
 		z := zset.At(c.KS, &c.Key, r)
-		p.read(c, &z, arg)
+		h.read(c, &z, arg)
 	case keyspace.Set:
 		s := set.At(c.KS, &c.Key, r)
-		p.Len = s.Len()
-		begin(c, min(p.Len, int(arg[1])))
-		p.Elements, p.Next = s.WriteChunk(c.Out, uint64(arg[0]), int(arg[1]), maxChunkBytes)
+		h.Len = s.Len()
+		begin(c, min(h.Len, int(arg[1])))
+		h.Elements, h.Next = s.WriteChunk(c.Out, uint64(arg[0]), int(arg[1]), maxChunkBytes)
 	default:
 		c.Out.Error(reply.ErrWrongType)
 		return
 	}
-	p.put(c.Out.Buf[start:])
+	h.put(c.Out.Buf[start:])
 }
 
 // typicalElementBytes is the estimated encoded size of an element of a large collection.
@@ -106,18 +106,18 @@ func begin(c *engine.Ctx, n int) {
 }
 
 // read writes the chunk of a sequence that arg selects. arg holds the step's arguments after the key.
-func (p *ChunkHeader) read(c *engine.Ctx, from sequence, arg [5]int64) {
-	at, maxElements, skip, count, reverse := arg[0], arg[1], max(arg[2], 0), arg[3], arg[4] == 1
-	p.Len = from.Len()
-	left := max(int64(p.Len)-skip, 0)
+func (h *ChunkHeader) read(c *engine.Ctx, seq sequence, arg [5]int64) {
+	cursor, maxElements, skip, count, reverse := arg[0], arg[1], max(arg[2], 0), arg[3], arg[4] == 1
+	h.Len = seq.Len()
+	total := max(int64(h.Len)-skip, 0)
 	if count >= 0 {
-		left = min(left, count)
+		total = min(total, count)
 	}
-	begin(c, int(max(min(left-at, maxElements), 0)))
-	if left > at {
-		p.Elements = from.WriteElements(c.Out, int(skip+at), int(min(left-at, maxElements)), reverse, maxChunkBytes)
+	begin(c, int(max(min(total-cursor, maxElements), 0)))
+	if total > cursor {
+		h.Elements = seq.WriteElements(c.Out, int(skip+cursor), int(min(total-cursor, maxElements)), reverse, maxChunkBytes)
 	}
-	if next := at + int64(p.Elements); next < left {
-		p.Next = uint64(next)
+	if next := cursor + int64(h.Elements); next < total {
+		h.Next = uint64(next)
 	}
 }

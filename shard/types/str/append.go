@@ -48,8 +48,8 @@ func appendTo(c *engine.Ctx) {
 
 // fits reports whether n bytes can be written at the given offset without exceeding the maximum string length. If not,
 // it writes the error reply.
-func fits(c *engine.Ctx, at int64, n int) bool {
-	if total := at + int64(n); total < at || total > c.Cfg.MaxBulkLen {
+func fits(c *engine.Ctx, offset int64, n int) bool {
+	if total := offset + int64(n); total < offset || total > c.Cfg.MaxBulkLen {
 		c.Out.Error(reply.ErrStringTooLong)
 		return false
 	}

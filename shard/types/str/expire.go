@@ -44,7 +44,7 @@ func (o *expireOption) parse(c *engine.Ctx, i int) bool {
 
 // expiry returns the expiry in Unix milliseconds, or 0 if the option was not given. On failure it writes the error
 // reply.
-func (o *expireOption) at(c *engine.Ctx) (expiry int64, ok bool) {
+func (o *expireOption) expiry(c *engine.Ctx) (expiry int64, ok bool) {
 	if o.unit == 0 {
 		return 0, true
 	}

@@ -47,7 +47,7 @@ func getex(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
-	expiry, ok := expire.at(c)
+	expiry, ok := expire.expiry(c)
 	if !ok {
 		return
 	}

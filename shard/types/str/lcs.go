@@ -96,14 +96,14 @@ type lcsDirections struct {
 	width int
 }
 
-func (t *lcsDirections) set(i, j int) {
-	at := i*t.width + j
-	t.bits[at/64] |= 1 << (at % 64)
+func (d *lcsDirections) set(i, j int) {
+	bit := i*d.width + j
+	d.bits[bit/64] |= 1 << (bit % 64)
 }
 
-func (t *lcsDirections) has(i, j int) bool {
-	at := i*t.width + j
-	return t.bits[at/64]>>(at%64)&1 != 0
+func (d *lcsDirections) has(i, j int) bool {
+	bit := i*d.width + j
+	return d.bits[bit/64]>>(bit%64)&1 != 0
 }
 
 // lcsTable returns the length of the longest common subsequence and the directions for reconstructing it.
@@ -163,25 +163,25 @@ func lcsText(a []byte, matches []lcsMatch, length int) []byte {
 }
 
 func (l *LCS) writeMatches(out *reply.Writer, matches []lcsMatch, length int) {
-	long := matches[:0]
+	kept := matches[:0]
 	for _, m := range matches {
 		if int64(m.n) >= l.minMatch {
-			long = append(long, m)
+			kept = append(kept, m)
 		}
 	}
 	out.Map(2)
 	out.BulkString("matches")
-	out.Array(len(long))
-	for _, m := range long {
+	out.Array(len(kept))
+	for _, m := range kept {
 		if l.matchLen {
 			out.Array(3)
 		} else {
 			out.Array(2)
 		}
-		for _, from := range []int{m.a, m.b} {
+		for _, start := range []int{m.a, m.b} {
 			out.Array(2)
-			out.Int(int64(from))
-			out.Int(int64(from + m.n - 1))
+			out.Int(int64(start))
+			out.Int(int64(start + m.n - 1))
 		}
 		if l.matchLen {
 			out.Int(int64(m.n))

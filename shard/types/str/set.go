@@ -39,10 +39,10 @@ var setSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.6.12", What: "Takes `EX`, `PX`, `NX` and `XX`."},
-		{Since: "6.0.0", What: "Takes `KEEPTTL`."},
-		{Since: "6.2.0", What: "Takes `GET`, `EXAT` and `PXAT`."},
-		{Since: "7.0.0", What: "`NX` and `GET` can be combined."},
+		{Since: "2.6.12", Description: "Takes `EX`, `PX`, `NX` and `XX`."},
+		{Since: "6.0.0", Description: "Takes `KEEPTTL`."},
+		{Since: "6.2.0", Description: "Takes `GET`, `EXAT` and `PXAT`."},
+		{Since: "7.0.0", Description: "`NX` and `GET` can be combined."},
 	},
 }
 
@@ -63,7 +63,7 @@ func set(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	expiry, ok := o.expire.at(c)
+	expiry, ok := o.expire.expiry(c)
 	if !ok {
 		return
 	}

@@ -134,8 +134,8 @@ func TestTTLPreservation(t *testing.T) {
 		h.Do("SET k 1 PX 100")
 		h.Do(line)
 		h.Now += 100
-		if gone := h.Do("GET k") == "$-1"; gone != kept {
-			t.Errorf("%s: TTL preserved = %v, want %v", line, gone, kept)
+		if expired := h.Do("GET k") == "$-1"; expired != kept {
+			t.Errorf("%s: TTL preserved = %v, want %v", line, expired, kept)
 		}
 	}
 }

@@ -10,8 +10,8 @@ const (
 	// ErrID is the reply to a malformed ID.
 	ErrID reply.Error = "ERR Invalid stream ID specified as stream command argument"
 
-	errFrom reply.Error = "ERR invalid start ID for the interval"
-	errTo   reply.Error = "ERR invalid end ID for the interval"
+	errStartID reply.Error = "ERR invalid start ID for the interval"
+	errEndID   reply.Error = "ERR invalid end ID for the interval"
 )
 
 // find returns the key's stream, or nil if the key does not exist. If the key holds another type, it writes the error.
@@ -51,12 +51,12 @@ func parseIDArgs(c *engine.Ctx, i int) (ids []ID, ok bool) {
 // parseRangeStart parses argument i as the start of a range, which is exclusive if prefixed with "(". On failure it
 // writes the error reply.
 func parseRangeStart(c *engine.Ctx, i int) (ID, bool) {
-	return parseRangeBound(c, i, 0, ID.Next, errFrom)
+	return parseRangeBound(c, i, 0, ID.Next, errStartID)
 }
 
 // parseRangeEnd is like parseRangeStart for the end of a range.
 func parseRangeEnd(c *engine.Ctx, i int) (ID, bool) {
-	return parseRangeBound(c, i, maxID.Seq, ID.prev, errTo)
+	return parseRangeBound(c, i, maxID.Seq, ID.prev, errEndID)
 }
 
 func parseRangeBound(

@@ -3,11 +3,11 @@ package stream
 // This file exposes the parts of a stream that package rdb needs.
 
 // Nodes returns the number of nodes that hold the stream's entries.
-func (s *Stream) Nodes() int { return len(s.entries.all) }
+func (s *Stream) Nodes() int { return len(s.entries.list) }
 
 // Node returns the base ID of node i, the field names of its original first entry, and its entries.
 func (s *Stream) Node(i int) (base ID, names [][]byte, entries []Entry) {
-	n := &s.entries.all[i]
+	n := &s.entries.list[i]
 	r := s.entries.read(n)
 	head := r.names
 	for range uvarint(&head) {

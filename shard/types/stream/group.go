@@ -55,13 +55,13 @@ type consumer struct {
 type groups []*group
 
 func (s groups) find(name []byte) *group {
-	if i, found := s.at(name); found {
+	if i, found := s.search(name); found {
 		return s[i]
 	}
 	return nil
 }
 
-func (s groups) at(name []byte) (i int, found bool) {
+func (s groups) search(name []byte) (i int, found bool) {
 	return slices.BinarySearchFunc(s, string(name), func(g *group, name string) int {
 		return cmp.Compare(g.name, name)
 	})

@@ -77,11 +77,11 @@ func ParseID(text []byte, seq uint64) (id ID, ok bool) {
 	if len(text) > maxIDText {
 		return id, false
 	}
-	ms, rest, both := bytes.Cut(text, []byte{'-'})
+	ms, rest, hasSeq := bytes.Cut(text, []byte{'-'})
 	if id.Ms, ok = parseUint(ms); !ok {
 		return id, false
 	}
-	if id.Seq = seq; both {
+	if id.Seq = seq; hasSeq {
 		id.Seq, ok = parseUint(rest)
 	}
 	return id, ok

@@ -49,24 +49,24 @@ func (x *index[T]) seek(id ID) (p indexPos, found bool) {
 	if p.block == len(x.blocks) {
 		return p, false
 	}
-	p.at, found = slices.BinarySearchFunc(x.blocks[p.block], id, func(i item[T], id ID) int { return i.id.Compare(id) })
+	p.offset, found = slices.BinarySearchFunc(x.blocks[p.block], id, func(i item[T], id ID) int { return i.id.Compare(id) })
 	return p, found
 }
 
 // indexPos is the position of an item in an index. Any modification of the index invalidates it.
-type indexPos struct{ block, at int }
+type indexPos struct{ block, offset int }
 
 // at returns the item at p, or nil if p is past the last item.
 func (x *index[T]) at(p indexPos) *item[T] {
 	if p.block == len(x.blocks) {
 		return nil
 	}
-	return &x.blocks[p.block][p.at]
+	return &x.blocks[p.block][p.offset]
 }
 
 // after returns the position that follows p.
 func (x *index[T]) after(p indexPos) indexPos {
-	if p.at++; p.at == len(x.blocks[p.block]) {
+	if p.offset++; p.offset == len(x.blocks[p.block]) {
 		return indexPos{p.block + 1, 0}
 	}
 	return p
@@ -98,7 +98,7 @@ func (x *index[T]) put(id ID, val T) {
 		if p.block--; p.block < 0 || len(x.blocks[p.block]) == maxBlock {
 			x.blocks, p = append(x.blocks, nil), indexPos{p.block + 1, 0}
 		} else {
-			p.at = len(x.blocks[p.block])
+			p.offset = len(x.blocks[p.block])
 		}
 	}
 	if b := x.blocks[p.block]; len(b) == maxBlock {
@@ -106,11 +106,11 @@ func (x *index[T]) put(id ID, val T) {
 		x.blocks = slices.Insert(x.blocks, p.block+1, nil)
 		x.setBlock(p.block+1, slices.Clone(b[half:]))
 		x.blocks[p.block] = b[:half]
-		if p.at > half {
-			p = indexPos{p.block + 1, p.at - half}
+		if p.offset > half {
+			p = indexPos{p.block + 1, p.offset - half}
 		}
 	}
-	x.setBlock(p.block, slices.Insert(x.blocks[p.block], p.at, item[T]{id, val}))
+	x.setBlock(p.block, slices.Insert(x.blocks[p.block], p.offset, item[T]{id, val}))
 }
 
 // drop removes id if it is present.
@@ -120,7 +120,7 @@ func (x *index[T]) drop(id ID) {
 		return
 	}
 	x.n--
-	b := slices.Delete(x.blocks[p.block], p.at, p.at+1)
+	b := slices.Delete(x.blocks[p.block], p.offset, p.offset+1)
 	x.blocks[p.block] = b
 	switch next := p.block + 1; {
 	case len(b) == 0:

@@ -20,23 +20,23 @@ func (s *Stream) hasTombstonesFrom(id ID) bool {
 
 // entriesAddedUpTo returns the number of entries that had been added when id was the last ID, or unknown.
 func (s *Stream) entriesAddedUpTo(id ID) int64 {
-	switch at := id.Compare(s.last); {
+	switch order := id.Compare(s.last); {
 	case s.added == 0:
 		return 0
-	case at == 0, at < 0 && s.entries.n == 0:
+	case order == 0, order < 0 && s.entries.n == 0:
 		return s.added
-	case at > 0:
+	case order > 0:
 		return unknown
 	}
 	first := s.entries.edgeID(false)
 	if s.deleted != (ID{}) && s.deleted.Compare(first) >= 0 {
 		return unknown
 	}
-	switch before := s.added - int64(s.entries.n); id.Compare(first) {
+	switch trimmed := s.added - int64(s.entries.n); id.Compare(first) {
 	case -1:
-		return before
+		return trimmed
 	case 0:
-		return before + 1
+		return trimmed + 1
 	}
 	return unknown
 }

@@ -41,16 +41,16 @@ func listpackHeaderSize(head []byte) uint32 {
 }
 
 // listpackEntrySize returns the encoded size of an entry. If sameFields is true, the field names are omitted.
-func listpackEntrySize(same bool, base, id ID, pairs [][]byte) uint32 {
+func listpackEntrySize(sameFields bool, base, id ID, pairs [][]byte) uint32 {
 	fields := uint64(len(pairs) / 2)
 	elements := fields + 3
 	n := listpackIntSize(0) + listpackIntSize(id.Ms-base.Ms) + listpackIntSize(id.Seq-base.Seq)
-	if !same {
+	if !sameFields {
 		elements += fields + 1
 		n += listpackIntSize(fields)
 	}
 	for i, text := range pairs {
-		if i%2 == 1 || !same {
+		if i%2 == 1 || !sameFields {
 			n += listpackStringSize(text)
 		}
 	}

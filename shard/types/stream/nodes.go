@@ -36,7 +36,7 @@ const maxNode = 4080
 // nodes holds the entries of a stream.
 type nodes struct {
 	ks    *keyspace.Keyspace
-	all   []node
+	list  []node
 	n     int   // number of entries
 	bytes int64 // memory used in the arena
 	// slots is the length of the array that backs list. It exceeds cap(list) after nodes are removed from the front.
@@ -48,22 +48,22 @@ func (s *nodes) heapBytes() int64 { return int64(s.slots) * int64(unsafe.Sizeof(
 
 // insert adds a node at position i.
 func (s *nodes) insert(i int, n node) {
-	grows := len(s.all) == cap(s.all)
-	if s.all = slices.Insert(s.all, i, n); grows {
-		s.slots = cap(s.all)
+	grows := len(s.list) == cap(s.list)
+	if s.list = slices.Insert(s.list, i, n); grows {
+		s.slots = cap(s.list)
 	}
 }
 
 // delete removes the node at position i, and shrinks the list when most of it is unused.
 func (s *nodes) delete(i int) {
 	if i == 0 {
-		s.all = s.all[1:]
+		s.list = s.list[1:]
 	} else {
-		s.all = slices.Delete(s.all, i, i+1)
+		s.list = slices.Delete(s.list, i, i+1)
 	}
-	if 4*len(s.all) < s.slots {
-		s.all = append([]node(nil), s.all...)
-		s.slots = cap(s.all)
+	if 4*len(s.list) < s.slots {
+		s.list = append([]node(nil), s.list...)
+		s.slots = cap(s.list)
 	}
 }
 
@@ -152,19 +152,19 @@ func (r *reader) next() (e Entry, ok bool) {
 
 // appendEntry appends an entry in node encoding. If sameFields is true, its field names are those in the node's header
 // and are omitted.
-func appendEntry(dst []byte, same bool, base, id ID, pairs [][]byte) []byte {
+func appendEntry(dst []byte, sameFields bool, base, id ID, pairs [][]byte) []byte {
 	seq := id.Seq
 	if id.Ms == base.Ms {
 		seq -= base.Seq
 	}
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, id.Ms-base.Ms), seq)
-	if !same {
+	if !sameFields {
 		dst = binary.AppendUvarint(dst, uint64(len(pairs)))
 	} else {
 		dst = binary.AppendUvarint(dst, uint64(len(pairs))+1)
 	}
 	for i, text := range pairs {
-		if i%2 == 1 || !same {
+		if i%2 == 1 || !sameFields {
 			dst = appendText(dst, text)
 		}
 	}
@@ -186,10 +186,10 @@ func hasNames(head []byte, pairs [][]byte) bool {
 
 // find returns the index of the node that contains or would contain id, or -1 if id precedes all nodes.
 func (s *nodes) find(id ID) int {
-	if last := len(s.all) - 1; last >= 0 && s.all[last].base.Compare(id) <= 0 { // fast path for new entries
+	if last := len(s.list) - 1; last >= 0 && s.list[last].base.Compare(id) <= 0 { // fast path for new entries
 		return last
 	}
-	i, found := slices.BinarySearchFunc(s.all, id, func(n node, id ID) int { return n.base.Compare(id) })
+	i, found := slices.BinarySearchFunc(s.list, id, func(n node, id ID) int { return n.base.Compare(id) })
 	if found {
 		return i
 	}
@@ -199,10 +199,10 @@ func (s *nodes) find(id ID) int {
 // get returns the entry with the given ID.
 func (s *nodes) get(id ID) (e Entry, ok bool) {
 	i := s.find(id)
-	if i < 0 || s.all[i].last.Compare(id) < 0 {
+	if i < 0 || s.list[i].last.Compare(id) < 0 {
 		return e, false
 	}
-	r := s.read(&s.all[i])
+	r := s.read(&s.list[i])
 	for e, ok = r.next(); ok && e.ID.Compare(id) < 0; e, ok = r.next() {
 	}
 	return e, ok && e.ID == id
@@ -216,8 +216,8 @@ func (s *nodes) each(from, to ID, reverse bool, f func(e *Entry) bool) {
 		return
 	}
 	e, ok := Entry{}, false // declared once, because passing it to f makes it escape
-	for i := max(s.find(from), 0); i < len(s.all); i++ {
-		r := s.read(&s.all[i])
+	for i := max(s.find(from), 0); i < len(s.list); i++ {
+		r := s.read(&s.list[i])
 		for e, ok = r.next(); ok; e, ok = r.next() {
 			if e.ID.Compare(from) < 0 {
 				continue
@@ -233,17 +233,17 @@ func (s *nodes) eachReverse(from, to ID, f func(e *Entry) bool) {
 	var buf [128]int32 // enough for a node of the default size
 	e, ok := Entry{}, false
 	for i := s.find(to); i >= 0; i-- {
-		r, offsets := s.read(&s.all[i]), buf[:0]
-		whole := r.rest
+		r, offsets := s.read(&s.list[i]), buf[:0]
+		body := r.rest
 		for {
-			at := len(whole) - len(r.rest)
+			offset := len(body) - len(r.rest)
 			if e, ok = r.next(); !ok || e.ID.Compare(to) > 0 {
 				break
 			}
-			offsets = append(offsets, int32(at))
+			offsets = append(offsets, int32(offset))
 		}
-		for _, at := range slices.Backward(offsets) {
-			r.rest = whole[at:]
+		for _, offset := range slices.Backward(offsets) {
+			r.rest = body[offset:]
 			if e, _ = r.next(); e.ID.Compare(from) < 0 || !f(&e) {
 				return
 			}
@@ -253,14 +253,14 @@ func (s *nodes) eachReverse(from, to ID, f func(e *Entry) bool) {
 
 // edgeID returns the ID of the first or the last entry, or 0-0 if there are no entries.
 func (s *nodes) edgeID(last bool) (id ID) {
-	if len(s.all) == 0 {
+	if len(s.list) == 0 {
 		return id
 	}
-	at := 0
+	i := 0
 	if last {
-		at = len(s.all) - 1
+		i = len(s.list) - 1
 	}
-	r := s.read(&s.all[at])
+	r := s.read(&s.list[i])
 	for e, ok := r.next(); ok; e, ok = r.next() {
 		if id = e.ID; !last {
 			break
@@ -277,22 +277,22 @@ func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 		size += len(text)
 	}
 	maxSize := size + len(pairs)*binary.MaxVarintLen32 + 3*binary.MaxVarintLen64
-	if last := len(s.all) - 1; last >= 0 {
-		n := &s.all[last]
+	if last := len(s.list) - 1; last >= 0 {
+		n := &s.list[last]
 		used := len(s.ks.Arena.Val(n.ref))
 		if !full(int(n.count+n.removed), n.listpackSize()+size) && used+maxSize <= maxNode {
 			b := s.ks.GrowPacked(s.ks.Arena.ValWithCap(n.ref), maxSize)
 			head, _ := cutText(b)
-			same := hasNames(head, pairs)
-			n.packBytes += listpackEntrySize(same, n.base, id, pairs)
+			sameFields := hasNames(head, pairs)
+			n.packBytes += listpackEntrySize(sameFields, n.base, id, pairs)
 			n.last = id
 			n.count++
 			s.n++
-			s.store(n, appendEntry(b, same, n.base, id, pairs))
+			s.store(n, appendEntry(b, sameFields, n.base, id, pairs))
 			return
 		}
 	}
-	s.insert(len(s.all), s.newNode(id, id, pairs))
+	s.insert(len(s.list), s.newNode(id, id, pairs))
 }
 
 // newNode creates a node with one entry.
@@ -319,37 +319,37 @@ func (s *nodes) store(n *node, b []byte) {
 
 // put inserts an entry in ID order. The ID must not be present.
 func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
-	at := s.find(id)
-	if len(s.all) == 0 || at == len(s.all)-1 && (s.all[at].last.Compare(id) < 0 || s.edgeID(true).Compare(id) < 0) {
+	i := s.find(id)
+	if len(s.list) == 0 || i == len(s.list)-1 && (s.list[i].last.Compare(id) < 0 || s.edgeID(true).Compare(id) < 0) {
 		s.add(id, pairs, full)
 		return
 	}
-	if at < 0 {
+	if i < 0 {
 		s.putFirst(id, pairs, full)
 		return
 	}
 	// Move the later entries of the node to a new node, and append the entry to what remains.
-	if rest := s.split(at, id); rest.count > 0 {
-		s.insert(at+1, rest)
+	if rest := s.split(i, id); rest.count > 0 {
+		s.insert(i+1, rest)
 	}
-	n := &s.all[at]
+	n := &s.list[i]
 	b := s.ks.Arena.Val(n.ref)
 	head, _ := cutText(b)
-	same := hasNames(head, pairs)
-	if grown := appendEntry(slices.Clone(b), same, n.base, id, pairs); len(grown) <= maxNode || n.count == 0 {
-		n.packBytes += listpackEntrySize(same, n.base, id, pairs)
+	sameFields := hasNames(head, pairs)
+	if grown := appendEntry(slices.Clone(b), sameFields, n.base, id, pairs); len(grown) <= maxNode || n.count == 0 {
+		n.packBytes += listpackEntrySize(sameFields, n.base, id, pairs)
 		n.last = id
 		n.count++
 		s.n++
 		s.store(n, grown)
 		return
 	}
-	s.insert(at+1, s.newNode(id, id, pairs))
+	s.insert(i+1, s.newNode(id, id, pairs))
 }
 
 // putFirst inserts an entry before all others.
 func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
-	n, first := s.newNode(id, id, pairs), &s.all[0]
+	n, first := s.newNode(id, id, pairs), &s.list[0]
 	b := slices.Clone(s.ks.Arena.Val(n.ref))
 	if size := len(b) + len(s.ks.Arena.Val(first.ref)); full(int(first.count),
 		first.listpackSize()+int(n.packBytes)) || size > maxNode {
@@ -364,7 +364,7 @@ func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bo
 	n.last = first.last
 	n.count += first.count
 	s.free(first)
-	s.all[0] = n
+	s.list[0] = n
 }
 
 // appendRest re-encodes the remaining entries for a node with the given header and base, and appends them to dst. It
@@ -374,17 +374,17 @@ func (r *reader) appendRest(dst, head []byte, base ID) (out []byte, pack uint32)
 	for e, ok := r.next(); ok; e, ok = r.next() {
 		pairs = pairs[:0]
 		e.Each(func(name, val []byte) { pairs = append(pairs, name, val) })
-		same := hasNames(head, pairs)
-		dst = appendEntry(dst, same, base, e.ID, pairs)
-		pack += listpackEntrySize(same, base, e.ID, pairs)
+		sameFields := hasNames(head, pairs)
+		dst = appendEntry(dst, sameFields, base, e.ID, pairs)
+		pack += listpackEntrySize(sameFields, base, e.ID, pairs)
 	}
 	return dst, pack
 }
 
 // split moves the entries at or after id out of a node and returns them as a new node.
-func (s *nodes) split(at int, id ID) (rest node) {
-	r := s.read(&s.all[at])
-	kept, end := uint32(0), s.all[at].base
+func (s *nodes) split(i int, id ID) (rest node) {
+	r := s.read(&s.list[i])
+	kept, end := uint32(0), s.list[i].base
 	for {
 		before := r.rest
 		e, ok := r.next()
@@ -396,14 +396,14 @@ func (s *nodes) split(at int, id ID) (rest node) {
 			end = e.ID
 			continue
 		}
-		b := s.ks.Arena.Val(s.all[at].ref)
+		b := s.ks.Arena.Val(s.list[i].ref)
 		cut := len(b) - len(before)
 		rest = s.rebuild(e.ID, b, r.base, cut)
-		rest.count = s.all[at].count - kept
-		rest.last, s.all[at].last = s.all[at].last, end
-		s.all[at].packBytes -= min(rest.packBytes-listpackHeaderSize(r.names), s.all[at].packBytes)
-		s.all[at].count = kept
-		s.store(&s.all[at], slices.Clone(b[:cut]))
+		rest.count = s.list[i].count - kept
+		rest.last, s.list[i].last = s.list[i].last, end
+		s.list[i].packBytes -= min(rest.packBytes-listpackHeaderSize(r.names), s.list[i].packBytes)
+		s.list[i].count = kept
+		s.store(&s.list[i], slices.Clone(b[:cut]))
 		return rest
 	}
 }
@@ -421,22 +421,22 @@ func (s *nodes) rebuild(base ID, b []byte, old ID, from int) (n node) {
 
 // remove removes an entry, which must exist.
 func (s *nodes) remove(id ID) {
-	at := s.find(id)
-	r := s.read(&s.all[at])
+	i := s.find(id)
+	r := s.read(&s.list[i])
 	e, _ := r.next()
 	for e.ID != id {
 		e, _ = r.next()
 	}
-	s.cut(at, len(s.ks.Arena.Val(s.all[at].ref))-len(r.rest), e.size, 1)
+	s.cut(i, len(s.ks.Arena.Val(s.list[i].ref))-len(r.rest), e.size, 1)
 }
 
 // cut removes count entries from a node. They occupy the size bytes before offset end.
-func (s *nodes) cut(at, end, size int, count uint32) {
-	n := &s.all[at]
+func (s *nodes) cut(i, end, size int, count uint32) {
+	n := &s.list[i]
 	s.n -= int(count)
 	if n.count == count {
 		s.free(n)
-		s.delete(at)
+		s.delete(i)
 		return
 	}
 	n.count -= count
@@ -453,10 +453,10 @@ func (s *nodes) free(n *node) {
 // release frees approximately the given number of entries and reports whether none remain. After the first call, only
 // release may be called.
 func (s *nodes) release(entries int) bool {
-	for ; entries > 0 && len(s.all) > 0; s.all = s.all[:len(s.all)-1] {
-		n := &s.all[len(s.all)-1]
+	for ; entries > 0 && len(s.list) > 0; s.list = s.list[:len(s.list)-1] {
+		n := &s.list[len(s.list)-1]
 		entries -= int(n.count)
 		s.free(n)
 	}
-	return len(s.all) == 0
+	return len(s.list) == 0
 }

@@ -62,24 +62,24 @@ func cutName(b []byte) (text, rest []byte, ok bool) {
 // partEncoder encodes the names and values of parts. Each result is valid until the next name or value is encoded.
 type partEncoder struct{ name, val []byte }
 
-func (s *partEncoder) entryName(id ID) []byte {
-	s.name = id.pack(append(s.name[:0], partEntry))
-	return s.name
+func (enc *partEncoder) entryName(id ID) []byte {
+	enc.name = id.pack(append(enc.name[:0], partEntry))
+	return enc.name
 }
 
-func (s *partEncoder) groupName(name []byte) []byte {
-	s.name = append(appendName(append(s.name[:0], partGroup), name), groupState)
-	return s.name
+func (enc *partEncoder) groupName(name []byte) []byte {
+	enc.name = append(appendName(append(enc.name[:0], partGroup), name), groupState)
+	return enc.name
 }
 
-func (s *partEncoder) consumerName(g *group, name []byte) []byte {
-	s.name = append(append(appendName(append(s.name[:0], partGroup), []byte(g.name)), groupConsumer), name...)
-	return s.name
+func (enc *partEncoder) consumerName(g *group, name []byte) []byte {
+	enc.name = append(append(appendName(append(enc.name[:0], partGroup), []byte(g.name)), groupConsumer), name...)
+	return enc.name
 }
 
-func (s *partEncoder) pendingName(g *group, id ID) []byte {
-	s.name = id.pack(append(appendName(append(s.name[:0], partGroup), []byte(g.name)), groupPending))
-	return s.name
+func (enc *partEncoder) pendingName(g *group, id ID) []byte {
+	enc.name = id.pack(append(appendName(append(enc.name[:0], partGroup), []byte(g.name)), groupPending))
+	return enc.name
 }
 
 // part is a decoded part name.
@@ -128,38 +128,38 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-func (s *partEncoder) stateValue(st *state) []byte {
-	s.val = appendNumbers(s.val[:0], st.last.Ms, st.last.Seq, st.deleted.Ms, st.deleted.Seq, uint64(st.added))
-	return s.val
+func (enc *partEncoder) stateValue(st *state) []byte {
+	enc.val = appendNumbers(enc.val[:0], st.last.Ms, st.last.Seq, st.deleted.Ms, st.deleted.Seq, uint64(st.added))
+	return enc.val
 }
 
 // maxRetainedValue is the size in bytes of the largest buffer that a partEncoder keeps. Every stream has one, so it
 // must not retain a second copy of a large entry.
 const maxRetainedValue = 1 << 10
 
-func (s *partEncoder) entryValue(e *Entry) []byte {
-	b := s.val[:0]
+func (enc *partEncoder) entryValue(e *Entry) []byte {
+	b := enc.val[:0]
 	e.Each(func(name, val []byte) { b = appendText(appendText(b, name), val) })
 	if cap(b) <= maxRetainedValue {
-		s.val = b
+		enc.val = b
 	}
 	return b
 }
 
-func (s *partEncoder) groupValue(g *group) []byte {
-	s.val = appendNumbers(s.val[:0], g.lastDelivered.Ms, g.lastDelivered.Seq, uint64(g.entriesRead+1))
-	return s.val
+func (enc *partEncoder) groupValue(g *group) []byte {
+	enc.val = appendNumbers(enc.val[:0], g.lastDelivered.Ms, g.lastDelivered.Seq, uint64(g.entriesRead+1))
+	return enc.val
 }
 
-func (s *partEncoder) consumerValue(c *consumer) []byte {
-	s.val = appendNumbers(s.val[:0], uint64(c.seen))
-	return s.val
+func (enc *partEncoder) consumerValue(c *consumer) []byte {
+	enc.val = appendNumbers(enc.val[:0], uint64(c.seen))
+	return enc.val
 }
 
-func (s *partEncoder) pendingValue(g *group, d *delivery) []byte {
-	s.val = appendNumbers(appendText(s.val[:0], []byte(g.byNumber[d.consumerNum].name)), uint64(d.time),
+func (enc *partEncoder) pendingValue(g *group, d *delivery) []byte {
+	enc.val = appendNumbers(appendText(enc.val[:0], []byte(g.byNumber[d.consumerNum].name)), uint64(d.time),
 		uint64(d.count))
-	return s.val
+	return enc.val
 }
 
 // Part implements keyspace.OrderedObject.
@@ -207,7 +207,7 @@ func (s *Stream) Parts(from []byte, f func(name, val []byte) bool) {
 			return more
 		})
 	}
-	i, _ := s.groups.at(p.group)
+	i, _ := s.groups.search(p.group)
 	for _, g := range s.groups[i:] {
 		if !more {
 			return
@@ -232,26 +232,26 @@ func (s *Stream) groupParts(g *group, p *part, f func(name, val []byte) bool) bo
 			}
 		}
 	}
-	at, _ := g.pending.seek(p.id)
-	for i := g.pending.at(at); i != nil; i = g.pending.at(at) {
+	pos, _ := g.pending.seek(p.id)
+	for i := g.pending.at(pos); i != nil; i = g.pending.at(pos) {
 		if !f(s.scratch.pendingName(g, i.id), s.scratch.pendingValue(g, &i.val)) {
 			return false
 		}
-		at = g.pending.after(at)
+		pos = g.pending.after(pos)
 	}
 	return true
 }
 
 // valueReader decodes the value of a part, which may be malformed.
 type valueReader struct {
-	rest []byte
-	bad  bool
+	rest      []byte
+	malformed bool
 }
 
 func (v *valueReader) number() uint64 {
 	n, size := binary.Uvarint(v.rest)
 	if size <= 0 {
-		v.bad, v.rest = true, nil
+		v.malformed, v.rest = true, nil
 		return 0
 	}
 	v.rest = v.rest[size:]
@@ -261,7 +261,7 @@ func (v *valueReader) number() uint64 {
 func (v *valueReader) text() []byte {
 	n := v.number()
 	if n > uint64(len(v.rest)) {
-		v.bad, v.rest = true, nil
+		v.malformed, v.rest = true, nil
 		return nil
 	}
 	text := v.rest[:n:n]
@@ -278,11 +278,11 @@ func (s *Stream) Put(name, val []byte) bool {
 	v := valueReader{rest: val}
 	switch p.kind {
 	case partState:
-		to := state{last: ID{v.number(), v.number()}, deleted: ID{v.number(), v.number()}, added: int64(v.number())}
+		newState := state{last: ID{v.number(), v.number()}, deleted: ID{v.number(), v.number()}, added: int64(v.number())}
 		if !v.complete() {
 			return false
 		}
-		s.setState(to)
+		s.setState(newState)
 		return true
 	case partEntry:
 		return s.putEntry(p.id, &v)
@@ -291,14 +291,14 @@ func (s *Stream) Put(name, val []byte) bool {
 }
 
 // complete reports whether the value was well-formed and has been read to its end.
-func (v *valueReader) complete() bool { return !v.bad && len(v.rest) == 0 }
+func (v *valueReader) complete() bool { return !v.malformed && len(v.rest) == 0 }
 
 func (s *Stream) putEntry(id ID, v *valueReader) bool {
 	pairs := make([][]byte, 0, 16)
 	for len(v.rest) > 0 {
 		pairs = append(pairs, v.text(), v.text())
 	}
-	if v.bad {
+	if v.malformed {
 		return false
 	}
 	if _, exists := s.entries.get(id); exists {
@@ -324,13 +324,13 @@ func (s *Stream) putGroup(p *part, v *valueReader) bool {
 			s.touchConsumer(s.ensureGroup(p.group), p.consumer, seen)
 		}
 	default:
-		to := slices.Clone(v.text())
+		consumerName := slices.Clone(v.text())
 		d := delivery{time: int64(v.number()), count: int64(v.number())}
 		if v.complete() {
 			g := s.ensureGroup(p.group)
-			c := g.consumer(to)
+			c := g.consumer(consumerName)
 			if c == nil {
-				c = s.touchConsumer(g, to, 0)
+				c = s.touchConsumer(g, consumerName, 0)
 			}
 			d.consumerNum = c.number
 			s.deliver(g, p.id, d)

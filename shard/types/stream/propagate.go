@@ -18,12 +18,12 @@ func (s *Stream) ExactTrimArgs() [][]byte {
 // to s. Both argument lists start after the key.
 func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 	for {
-		switch word := args[0]; {
-		case engine.IsKeyword(word, "NOMKSTREAM"):
+		switch arg := args[0]; {
+		case engine.IsKeyword(arg, "NOMKSTREAM"):
 			args = args[1:]
-		case engine.IsKeyword(word, "LIMIT"):
+		case engine.IsKeyword(arg, "LIMIT"):
 			args = args[2:]
-		case engine.IsKeyword(word, "MAXLEN"), engine.IsKeyword(word, "MINID"):
+		case engine.IsKeyword(arg, "MAXLEN"), engine.IsKeyword(arg, "MINID"):
 			if sign := string(args[1]); sign == "~" || sign == "=" {
 				args = args[1:]
 			}

@@ -14,20 +14,20 @@ import (
 
 // drawCommand returns a random command on one of two keys.
 func drawCommand(t *rapid.T) []string {
-	word := func(of ...string) string { return rapid.SampledFrom(of).Draw(t, "word") }
+	pick := func(choices ...string) string { return rapid.SampledFrom(choices).Draw(t, "word") }
 	id := func() string { return fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "id")) }
-	key, group, consumer := word("a", "b"), word("g", "h", "g\x00"), word("x", "y", "")
+	key, group, consumer := pick("a", "b"), pick("g", "h", "g\x00"), pick("x", "y", "")
 	switch rapid.IntRange(0, 12).Draw(t, "command") {
 	case 0, 1, 2, 3:
-		return []string{"XADD", key, "MAXLEN", word("3", "50"), word("*", "*", id()), word("f", "e"), id(), "g", "v"}
+		return []string{"XADD", key, "MAXLEN", pick("3", "50"), pick("*", "*", id()), pick("f", "e"), id(), "g", "v"}
 	case 4:
 		return []string{"XDEL", key, id(), id()}
 	case 5:
-		return []string{"XTRIM", key, word("MAXLEN", "MINID"), id()}
+		return []string{"XTRIM", key, pick("MAXLEN", "MINID"), id()}
 	case 6:
-		return []string{"XGROUP", "CREATE", key, group, word("0", "$", id()), "MKSTREAM"}
+		return []string{"XGROUP", "CREATE", key, group, pick("0", "$", id()), "MKSTREAM"}
 	case 7:
-		return []string{"~xreadgroup", key, word(">", ">", id()), word("0", "1", "5"), group, consumer}
+		return []string{"~xreadgroup", key, pick(">", ">", id()), pick("0", "1", "5"), group, consumer}
 	case 8:
 		return []string{"XACK", key, group, id(), id(), id()}
 	case 9:
@@ -35,7 +35,7 @@ func drawCommand(t *rapid.T) []string {
 	case 10:
 		return []string{"XAUTOCLAIM", key, group, consumer, "0", id(), "COUNT", "3"}
 	case 11:
-		return []string{"XGROUP", word("DESTROY", "DELCONSUMER", "CREATECONSUMER"), key, group, consumer}
+		return []string{"XGROUP", pick("DESTROY", "DELCONSUMER", "CREATECONSUMER"), key, group, consumer}
 	default:
 		return []string{"XSETID", key, id(), "ENTRIESADDED", "100"}
 	}
@@ -54,7 +54,7 @@ func contents(h *enginetest.Harness) string {
 func TestRecordAndRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
-		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Maker()}, func(how string) { t.Fatal(how) })
+		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Maker()}, func(diff string) { t.Fatal(diff) })
 		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = replica })
 		h.Config.StreamMaxEntries = rapid.IntRange(1, 9).Draw(t, "node")
 		step := func() {

@@ -104,13 +104,13 @@ const NewEntries = ">"
 
 // readNew delivers new entries to the consumer and writes them to the reply.
 func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
-	to := s.activeConsumer(c, g, c.Args[5])
+	cons := s.activeConsumer(c, g, c.Args[5])
 	if count == 0 {
 		count = math.MaxInt64
 	}
 	last, read := g.lastDelivered, g.entriesRead
 	from, _ := last.Next()
-	d := delivery{time: c.Now(), count: 1, consumerNum: to.number}
+	d := delivery{time: c.Now(), count: 1, consumerNum: cons.number}
 	n, start := int64(0), len(c.Out.Buf)
 	s.entries.each(from, maxID, false, func(e *Entry) bool {
 		if read != unknown && !s.hasTombstonesFrom(e.ID) {
@@ -133,7 +133,7 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 // readPending redelivers the consumer's pending entries after the given ID and writes them to the reply. For a deleted
 // entry it writes only the ID.
 func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
-	to := s.activeConsumer(c, g, c.Args[5])
+	cons := s.activeConsumer(c, g, c.Args[5])
 	if count == 0 {
 		count = math.MaxInt64
 	}
@@ -142,7 +142,7 @@ func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
 	if !ok {
 		from = ID{}
 	}
-	to.pending.each(from, func(id ID, _ *struct{}) bool {
+	cons.pending.each(from, func(id ID, _ *struct{}) bool {
 		if n == count {
 			return false
 		}
@@ -165,8 +165,8 @@ func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
 
 // Errors that unblock a client waiting in XREADGROUP.
 const (
-	ErrKeyGone   reply.Error = "UNBLOCKED the stream key no longer exists"
-	ErrGroupGone reply.Error = "NOGROUP the consumer group this client was blocked on no longer exists"
+	ErrKeyDeleted   reply.Error = "UNBLOCKED the stream key no longer exists"
+	ErrGroupDeleted reply.Error = "NOGROUP the consumer group this client was blocked on no longer exists"
 )
 
 // ~xserve runs ~xread or ~xreadgroup, depending on its arguments, for a blocked client. Its output is the client's
@@ -182,10 +182,10 @@ func serve(c *engine.Ctx) {
 	start := len(c.Out.Buf)
 	if len(c.Args) > 4 {
 		if r := c.KS.Peek(&c.Key); r == 0 || c.KS.Kind(r) != keyspace.Stream {
-			c.Out.Error(ErrKeyGone)
+			c.Out.Error(ErrKeyDeleted)
 			return
 		} else if c.KS.Object(r).(*Stream).groups.find(c.Args[4]) == nil {
-			c.Out.Error(ErrGroupGone)
+			c.Out.Error(ErrGroupDeleted)
 			return
 		}
 	}

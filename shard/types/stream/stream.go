@@ -58,8 +58,8 @@ func (s *Stream) heapBytes() int64 {
 func (s *Stream) charge() { s.ks.SetHeapBytes(&s.Link, s.heapBytes()) }
 
 // chargeGroup is like charge after a change to g. oldBytes is the group's previous heapBytes.
-func (s *Stream) chargeGroup(g *group, before int64) {
-	s.groupBytes += g.heapBytes() - before
+func (s *Stream) chargeGroup(g *group, oldBytes int64) {
+	s.groupBytes += g.heapBytes() - oldBytes
 	s.charge()
 }
 
@@ -81,10 +81,10 @@ var defaultLimits = (*limits)(engine.DefaultConfig())
 
 // The methods below modify a stream. Each reports the change to the keyspace before making it.
 
-func (s *Stream) setState(to state) {
-	if to != s.state {
+func (s *Stream) setState(newState state) {
+	if newState != s.state {
 		s.ks.WillSetPart(s, stateName)
-		s.state = to
+		s.state = newState
 	}
 }
 
@@ -92,9 +92,9 @@ func (s *Stream) setState(to state) {
 func (s *Stream) add(cfg *engine.Config, id ID, pairs [][]byte) {
 	s.ks.WillSetPart(s, s.scratch.entryName(id))
 	s.entries.add(id, pairs, (*limits)(cfg).full)
-	to := s.state
-	to.last, to.added = id, to.added+1
-	s.setState(to)
+	newState := s.state
+	newState.last, newState.added = id, newState.added+1
+	s.setState(newState)
 	s.charge()
 }
 
@@ -107,7 +107,7 @@ func (s *Stream) remove(id ID) {
 
 // removeFirst removes the first count entries of the first node, which must have at least that many.
 func (s *Stream) removeFirst(count int) {
-	n := &s.entries.all[0]
+	n := &s.entries.list[0]
 	r := s.entries.read(n)
 	size := len(r.rest)
 	for range count {
@@ -129,7 +129,7 @@ func (s *Stream) setGroup(name []byte, last ID, read int64) *group {
 }
 
 func (s *Stream) findOrAddGroup(name []byte) *group {
-	i, found := s.groups.at(name)
+	i, found := s.groups.search(name)
 	if !found {
 		s.groups = slices.Insert(s.groups, i, &group{name: string(name), entriesRead: unknown})
 		s.parts++
@@ -144,7 +144,7 @@ func (s *Stream) destroyGroup(g *group) {
 		s.removeConsumer(g, g.consumers[len(g.consumers)-1])
 	}
 	s.ks.WillSetPart(s, s.scratch.groupName([]byte(g.name)))
-	i, _ := s.groups.at([]byte(g.name))
+	i, _ := s.groups.search([]byte(g.name))
 	s.groups = slices.Delete(s.groups, i, i+1)
 	s.parts--
 	s.groupBytes -= g.heapBytes()
@@ -160,11 +160,11 @@ func (s *Stream) touchConsumer(g *group, name []byte, now int64) *consumer {
 }
 
 func (s *Stream) findOrAddConsumer(g *group, name []byte) *consumer {
-	oldCount, before := len(g.consumers), g.heapBytes()
+	oldCount, oldBytes := len(g.consumers), g.heapBytes()
 	c := g.addConsumer(name)
 	if len(g.consumers) > oldCount {
 		s.parts++
-		s.chargeGroup(g, before)
+		s.chargeGroup(g, oldBytes)
 	}
 	return c
 }
@@ -174,26 +174,26 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 		s.acknowledge(g, c.pending.last())
 	}
 	s.ks.WillSetPart(s, s.scratch.consumerName(g, []byte(c.name)))
-	before := g.heapBytes()
+	oldBytes := g.heapBytes()
 	g.dropConsumer(c)
 	s.parts--
-	s.chargeGroup(g, before)
+	s.chargeGroup(g, oldBytes)
 }
 
 // deliver marks an entry as pending, or updates its delivery state.
 func (s *Stream) deliver(g *group, id ID, d delivery) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
-	oldCount, before := g.pending.n, g.heapBytes()
+	oldCount, oldBytes := g.pending.n, g.heapBytes()
 	g.deliver(id, d)
 	s.parts += g.pending.n - oldCount
-	s.chargeGroup(g, before)
+	s.chargeGroup(g, oldBytes)
 }
 
 // acknowledge removes a pending entry, which must exist.
 func (s *Stream) acknowledge(g *group, id ID) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
-	before := g.heapBytes()
+	oldBytes := g.heapBytes()
 	g.drop(id)
 	s.parts--
-	s.chargeGroup(g, before)
+	s.chargeGroup(g, oldBytes)
 }

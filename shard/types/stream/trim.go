@@ -25,7 +25,7 @@ const (
 
 // trim holds the trimming options of XTRIM and XADD.
 type trim struct {
-	by       int
+	strategy int
 	approx   bool // remove whole nodes only
 	maxLen   int64
 	minID    ID
@@ -44,9 +44,9 @@ const (
 // parseOption parses the trimming option at argument i and returns the index of the next argument, or i if this is not
 // a trimming option. On failure it writes the error reply.
 func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
-	more := len(c.Args) - 1 - i
+	remaining := len(c.Args) - 1 - i
 	switch {
-	case more > 0 && c.ArgIs(i, "MAXLEN"):
+	case remaining > 0 && c.ArgIs(i, "MAXLEN"):
 		if i, ok = t.threshold(c, i, trimMaxLen); !ok {
 			return i, false
 		}
@@ -55,13 +55,13 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 			return i, false
 		}
 		return i + 1, ok
-	case more > 0 && c.ArgIs(i, "MINID"):
+	case remaining > 0 && c.ArgIs(i, "MINID"):
 		if i, ok = t.threshold(c, i, trimMinID); !ok {
 			return i, false
 		}
 		t.minID, ok = parseIDArg(c, i)
 		return i + 1, ok
-	case more > 0 && c.ArgIs(i, "LIMIT"):
+	case remaining > 0 && c.ArgIs(i, "LIMIT"):
 		t.hasLimit = true
 		if t.limit, ok = c.Int(i + 1); ok && t.limit < 0 {
 			c.Out.Error(errLimit)
@@ -74,14 +74,14 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 
 // threshold parses the optional "=" or "~" after the option at argument i, and returns the index of the threshold
 // argument.
-func (t *trim) threshold(c *engine.Ctx, i, by int) (at int, ok bool) {
-	if t.by != trimNone {
+func (t *trim) threshold(c *engine.Ctx, i, strategy int) (next int, ok bool) {
+	if t.strategy != trimNone {
 		c.Out.Error(errTwoTrims)
 		return i, false
 	}
 	i++
 	exact := string(c.Args[i]) == "="
-	if t.by, t.approx = by, string(c.Args[i]) == "~"; (t.approx || exact) && i+1 < len(c.Args) {
+	if t.strategy, t.approx = strategy, string(c.Args[i]) == "~"; (t.approx || exact) && i+1 < len(c.Args) {
 		return i + 1, true
 	}
 	t.approx = false
@@ -91,7 +91,7 @@ func (t *trim) threshold(c *engine.Ctx, i, by int) (at int, ok bool) {
 // check validates the options and fills in defaults. On failure it writes the error reply.
 func (t *trim) check(c *engine.Ctx) bool {
 	switch {
-	case t.limit != 0 && t.by == trimNone:
+	case t.limit != 0 && t.strategy == trimNone:
 		c.Out.Error(errLimitWithoutStrategy)
 		return false
 	case !t.approx && c.Cfg.HasUpstream(): // an upstream Redis rewrites ~ to = but keeps LIMIT
@@ -110,17 +110,17 @@ func (t *trim) check(c *engine.Ctx) bool {
 
 // run trims the stream and returns the number of entries removed.
 func (t *trim) run(s *Stream) (removed int64) {
-	for len(s.entries.all) > 0 && (t.by == trimMinID || t.by == trimMaxLen && int64(s.entries.n) > t.maxLen) {
-		n := &s.entries.all[0]
+	for len(s.entries.list) > 0 && (t.strategy == trimMinID || t.strategy == trimMaxLen && int64(s.entries.n) > t.maxLen) {
+		n := &s.entries.list[0]
 		count := int64(n.count)
 		if t.limit > 0 && removed+count > t.limit {
 			break
 		}
 		excess := min(count, int64(s.entries.n)-t.maxLen)
-		if t.by == trimMinID {
+		if t.strategy == trimMinID {
 			excess = s.entries.countBefore(n, t.minID)
 		}
-		if t.approx && (excess < count || t.by == trimMinID && n.last.Compare(t.minID) >= 0) {
+		if t.approx && (excess < count || t.strategy == trimMinID && n.last.Compare(t.minID) >= 0) {
 			break
 		}
 		if excess > 0 {

@@ -42,8 +42,8 @@ func (s *nodes) writeRange(w *reply.Writer, from, to ID, reverse bool, count int
 
 // writeForward writes up to count entries in the inclusive range [from, to] and returns the number written.
 func (s *nodes) writeForward(w *reply.Writer, from, to ID, count int64) (n int64) {
-	for i := max(s.find(from), 0); i < len(s.all); i++ {
-		r := s.read(&s.all[i])
+	for i := max(s.find(from), 0); i < len(s.list); i++ {
+		r := s.read(&s.list[i])
 		for e, ok := r.next(); ok; e, ok = r.next() {
 			if e.ID.Compare(from) < 0 {
 				continue

@@ -41,12 +41,12 @@ func xack(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	done := int64(0)
+	acked := int64(0)
 	for _, id := range ids {
 		if g.pending.get(id) != nil {
 			s.acknowledge(g, id)
-			done++
+			acked++
 		}
 	}
-	c.Out.Int(done)
+	c.Out.Int(acked)
 }

@@ -47,8 +47,8 @@ var xaddSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `NOMKSTREAM`, `MINID` and `LIMIT`."},
-		{Since: "7.0.0", What: "Takes an ID of the form `<ms>-*`."},
+		{Since: "6.2.0", Description: "Takes `NOMKSTREAM`, `MINID` and `LIMIT`."},
+		{Since: "7.0.0", Description: "Takes an ID of the form `<ms>-*`."},
 	},
 }
 

@@ -31,7 +31,7 @@ var xautoclaimSpec = command.Spec{
 		{Name: "justid", Type: command.ArgPureToken, Token: "JUSTID", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Also returns the IDs of deleted entries, and removes them from the pending entries."},
+		{Since: "7.0.0", Description: "Also returns the IDs of deleted entries, and removes them from the pending entries."},
 	},
 }
 
@@ -80,7 +80,7 @@ func xautoclaim(c *engine.Ctx) {
 			return
 		}
 	}
-	k, ok := newClaim(c)
+	cl, ok := newClaim(c)
 	if !ok {
 		return
 	}
@@ -88,48 +88,48 @@ func xautoclaim(c *engine.Ctx) {
 		c.Out.Error(errAutoMemory)
 		return
 	}
-	k.minIdle, k.justID = idle, justID
-	k.autoClaim(c, from, count)
+	cl.minIdle, cl.justID = idle, justID
+	cl.autoClaim(c, from, count)
 }
 
 // autoClaim claims up to count entries, starting at from. It replies with the next cursor, the claimed entries, and the
 // IDs of the deleted entries that it removed from the pending list.
-func (k *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
+func (cl *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 	var deleted []ID
 	var claimed reply.Writer
-	head := c.Out
-	claimed.Proto = head.Proto
+	out := c.Out
+	claimed.Proto = out.Proto
 	c.Out = &claimed
-	n, tries, pending := 0, count*autoAttemptsFactor, &k.group.pending
-	at, _ := pending.seek(from)
-	for ; tries > 0 && count > 0 && pending.at(at) != nil; tries-- {
-		i := *pending.at(at)
+	n, tries, pending := 0, count*autoAttemptsFactor, &cl.group.pending
+	pos, _ := pending.seek(from)
+	for ; tries > 0 && count > 0 && pending.at(pos) != nil; tries-- {
+		i := *pending.at(pos)
 		from = i.id
-		if _, exists := k.s.entries.get(from); !exists {
-			k.s.acknowledge(k.group, from)
+		if _, exists := cl.s.entries.get(from); !exists {
+			cl.s.acknowledge(cl.group, from)
 			deleted = append(deleted, from)
 			count--
-		} else if k.minIdle <= 0 || c.Now()-i.val.time >= k.minIdle {
-			k.claimEntry(c, from, &i.val)
+		} else if cl.minIdle <= 0 || c.Now()-i.val.time >= cl.minIdle {
+			cl.claimEntry(c, from, &i.val)
 			n++
 			count--
 		}
-		var same bool
-		if at, same = pending.seek(from); same {
-			at = pending.after(at)
+		var stillPending bool
+		if pos, stillPending = pending.seek(from); stillPending {
+			pos = pending.after(pos)
 		}
 	}
 	next := ID{}
-	if i := pending.at(at); i != nil {
+	if i := pending.at(pos); i != nil {
 		next = i.id
 	}
-	c.Out = head
-	head.Array(3)
-	writeID(head, next)
-	head.Array(n)
-	head.Raw(claimed.Buf)
-	head.Array(len(deleted))
+	c.Out = out
+	out.Array(3)
+	writeID(out, next)
+	out.Array(n)
+	out.Raw(claimed.Buf)
+	out.Array(len(deleted))
 	for _, id := range deleted {
-		writeID(head, id)
+		writeID(out, id)
 	}
 }

@@ -45,22 +45,22 @@ const (
 
 // claim transfers pending entries to a consumer.
 type claim struct {
-	s       *Stream
-	group   *group
-	to      *consumer // nil until the first entry is claimed
-	minIdle int64     // in milliseconds
-	time    int64     // delivery time to record, in Unix milliseconds
-	count   int64     // delivery count to record, or unknown to increment it
-	force   bool      // also claim entries that are not pending
-	justID  bool      // reply with IDs only and do not increment the delivery count
+	s        *Stream
+	group    *group
+	consumer *consumer // nil until the first entry is claimed
+	minIdle  int64     // in milliseconds
+	time     int64     // delivery time to record, in Unix milliseconds
+	count    int64     // delivery count to record, or unknown to increment it
+	force    bool      // also claim entries that are not pending
+	justID   bool      // reply with IDs only and do not increment the delivery count
 }
 
 func xclaim(c *engine.Ctx) {
-	k, ok := newClaim(c)
+	cl, ok := newClaim(c)
 	if !ok {
 		return
 	}
-	if k.minIdle, ok = parseNumber(c, 4, errClaimIdle); !ok {
+	if cl.minIdle, ok = parseNumber(c, 4, errClaimIdle); !ok {
 		return
 	}
 	var ids []ID
@@ -72,29 +72,29 @@ func xclaim(c *engine.Ctx) {
 		}
 		ids = append(ids, id)
 	}
-	last, ok := k.parseOptions(c, i)
-	if !ok || !k.justID && hasDuplicates(ids) && !c.ReplyFits(func(w *reply.Writer) { k.s.writeEntries(w, ids) }) {
+	last, ok := cl.parseOptions(c, i)
+	if !ok || !cl.justID && hasDuplicates(ids) && !c.ReplyFits(func(w *reply.Writer) { cl.s.writeEntries(w, ids) }) {
 		return
 	}
-	if last.Compare(k.group.lastDelivered) > 0 {
-		k.s.setGroup(c.Args[2], last, k.group.entriesRead)
+	if last.Compare(cl.group.lastDelivered) > 0 {
+		cl.s.setGroup(c.Args[2], last, cl.group.entriesRead)
 	}
 	n, start := 0, len(c.Out.Buf)
 	for _, id := range ids {
 		if c.Out.Exceeded() {
 			return // happens only in a saga, which is rolled back
 		}
-		d := k.group.pending.get(id)
-		if _, exists := k.s.entries.get(id); !exists {
+		d := cl.group.pending.get(id)
+		if _, exists := cl.s.entries.get(id); !exists {
 			if d != nil {
-				k.s.acknowledge(k.group, id)
+				cl.s.acknowledge(cl.group, id)
 			}
 			continue
 		}
-		if d == nil && !k.force || d != nil && k.minIdle > 0 && c.Now()-d.time < k.minIdle {
+		if d == nil && !cl.force || d != nil && cl.minIdle > 0 && c.Now()-d.time < cl.minIdle {
 			continue
 		}
-		k.claimEntry(c, id, d)
+		cl.claimEntry(c, id, d)
 		n++
 	}
 	c.Out.ArrayAt(start, n)
@@ -115,42 +115,42 @@ func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 }
 
 // newClaim returns a claim on the group named in the arguments. On failure it writes the error reply.
-func newClaim(c *engine.Ctx) (k claim, ok bool) {
-	if k.s, ok = find(c); !ok || !checkName(c, 3) {
-		return k, false
+func newClaim(c *engine.Ctx) (cl claim, ok bool) {
+	if cl.s, ok = find(c); !ok || !checkName(c, 3) {
+		return cl, false
 	}
-	if k.s != nil {
-		k.group = k.s.groups.find(c.Args[2])
+	if cl.s != nil {
+		cl.group = cl.s.groups.find(c.Args[2])
 	}
-	if k.group == nil {
+	if cl.group == nil {
 		c.Out.Error(errNoGroup(c.Args[1], c.Args[2]))
-		return k, false
+		return cl, false
 	}
-	k.time, k.count = c.Now(), unknown
-	return k, true
+	cl.time, cl.count = c.Now(), unknown
+	return cl, true
 }
 
 // parseOptions parses the options of XCLAIM. last is the LASTID argument, a lower bound for the group's last delivered
 // ID. On failure it writes the error reply.
-func (k *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
-	at := int64(-1)
+func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
+	deliveryTime := int64(-1)
 	for ; i < len(c.Args); i++ {
-		more := i+1 < len(c.Args)
+		hasValue := i+1 < len(c.Args)
 		switch ok = true; {
 		case c.ArgIs(i, "FORCE"):
-			k.force = true
+			cl.force = true
 			continue
 		case c.ArgIs(i, "JUSTID"):
-			k.justID = true
+			cl.justID = true
 			continue
-		case more && c.ArgIs(i, "IDLE"):
-			at, ok = parseNumber(c, i+1, errIdleOption)
-			at = c.Now() - at
-		case more && c.ArgIs(i, "TIME"):
-			at, ok = parseNumber(c, i+1, errTimeOption)
-		case more && c.ArgIs(i, "RETRYCOUNT"):
-			k.count, ok = parseNumber(c, i+1, errRetryCount)
-		case more && c.ArgIs(i, "LASTID"):
+		case hasValue && c.ArgIs(i, "IDLE"):
+			deliveryTime, ok = parseNumber(c, i+1, errIdleOption)
+			deliveryTime = c.Now() - deliveryTime
+		case hasValue && c.ArgIs(i, "TIME"):
+			deliveryTime, ok = parseNumber(c, i+1, errTimeOption)
+		case hasValue && c.ArgIs(i, "RETRYCOUNT"):
+			cl.count, ok = parseNumber(c, i+1, errRetryCount)
+		case hasValue && c.ArgIs(i, "LASTID"):
 			last, ok = parseIDArg(c, i+1)
 		default:
 			c.Out.Error("ERR Unrecognized XCLAIM option '" + reply.Error(reply.Text(c.Args[i])) + "'")
@@ -160,34 +160,34 @@ func (k *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 			return last, false
 		}
 	}
-	if at >= 0 {
-		k.time = min(at, k.time)
+	if deliveryTime >= 0 {
+		cl.time = min(deliveryTime, cl.time)
 	}
 	return last, true
 }
 
 // claimEntry assigns an existing entry to the consumer and writes it to the reply. d is the entry's previous delivery
 // state, or nil if it was not pending.
-func (k *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
-	if k.to == nil {
-		k.to = k.s.activeConsumer(c, k.group, c.Args[3])
+func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
+	if cl.consumer == nil {
+		cl.consumer = cl.s.activeConsumer(c, cl.group, c.Args[3])
 	}
-	to := delivery{time: k.time, consumerNum: k.to.number, count: 1}
+	updated := delivery{time: cl.time, consumerNum: cl.consumer.number, count: 1}
 	if d != nil {
-		to.count = d.count
+		updated.count = d.count
 	}
 	switch {
-	case k.count >= 0:
-		to.count = k.count
-	case !k.justID:
-		to.count++
+	case cl.count >= 0:
+		updated.count = cl.count
+	case !cl.justID:
+		updated.count++
 	}
-	k.s.deliver(k.group, id, to)
-	if k.justID {
+	cl.s.deliver(cl.group, id, updated)
+	if cl.justID {
 		writeID(c.Out, id)
 		return
 	}
-	e, _ := k.s.entries.get(id)
+	e, _ := cl.s.entries.get(id)
 	writeEntry(c.Out, &e)
 }
 

@@ -36,17 +36,17 @@ func xdel(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	removed, to := int64(0), s.state
+	removed, newState := int64(0), s.state
 	for _, id := range ids {
 		if _, exists := s.entries.get(id); !exists {
 			continue
 		}
 		s.remove(id)
-		if removed++; id.Compare(to.deleted) > 0 {
-			to.deleted = id
+		if removed++; id.Compare(newState.deleted) > 0 {
+			newState.deleted = id
 		}
 	}
-	if s.setState(to); removed > 0 {
+	if s.setState(newState); removed > 0 {
 		c.Changed(engine.NotifyStream, "xdel")
 	}
 	c.Out.Int(removed)

@@ -50,7 +50,7 @@ var xgroupCreateSpec = command.Spec{
 		{Name: "entries_read", Type: command.ArgInteger, Token: "ENTRIESREAD", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `ENTRIESREAD`."},
+		{Since: "7.0.0", Description: "Takes `ENTRIESREAD`."},
 	},
 }
 
@@ -78,7 +78,7 @@ var xgroupSetidSpec = command.Spec{
 		{Name: "entries_read", Type: command.ArgInteger, Token: "ENTRIESREAD", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `ENTRIESREAD`."},
+		{Since: "7.0.0", Description: "Takes `ENTRIESREAD`."},
 	},
 }
 
@@ -162,7 +162,7 @@ const (
 	errEntriesRead reply.Error = "ERR value for ENTRIESREAD must be positive or -1"
 	errNoKey       reply.Error = "ERR The XGROUP subcommand requires the key to exist. " +
 		"Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
-	errBusy reply.Error = "BUSYGROUP Consumer Group name already exists"
+	errBusyGroup reply.Error = "BUSYGROUP Consumer Group name already exists"
 )
 
 // groupOptions holds the options that follow the ID in XGROUP CREATE and XGROUP SETID.
@@ -248,7 +248,7 @@ func xgroupCreate(c *engine.Ctx) {
 		return
 	}
 	if s != nil && s.groups.find(c.Args[3]) != nil {
-		c.Out.Error(errBusy)
+		c.Out.Error(errBusyGroup)
 		return
 	}
 	if s == nil {
@@ -315,9 +315,9 @@ func xgroupDelconsumer(c *engine.Ctx) {
 		return
 	}
 	pending := 0
-	if member := g.consumer(c.Args[4]); member != nil {
-		pending = member.pending.n
-		s.removeConsumer(g, member)
+	if cons := g.consumer(c.Args[4]); cons != nil {
+		pending = cons.pending.n
+		s.removeConsumer(g, cons)
 		c.Notify(engine.NotifyStream, "xgroup-delconsumer")
 	}
 	c.Out.Int(int64(pending))

@@ -62,7 +62,7 @@ var xinfoGroupsSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Also returns `entries-read` and `lag`."},
+		{Since: "7.0.0", Description: "Also returns `entries-read` and `lag`."},
 	},
 }
 
@@ -100,14 +100,14 @@ func xinfoConsumers(c *engine.Ctx) {
 		return
 	}
 	c.Out.Array(len(g.consumers))
-	for _, member := range g.consumers {
+	for _, cons := range g.consumers {
 		c.Out.Map(3)
 		c.Out.BulkString("name")
-		c.Out.BulkString(member.name)
+		c.Out.BulkString(cons.name)
 		c.Out.BulkString("pending")
-		c.Out.Int(int64(member.pending.n))
+		c.Out.Int(int64(cons.pending.n))
 		c.Out.BulkString("idle")
-		c.Out.Int(max(c.Now()-member.seen, 0))
+		c.Out.Int(max(c.Now()-cons.seen, 0))
 	}
 }
 

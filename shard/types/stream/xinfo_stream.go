@@ -29,8 +29,8 @@ var xinfoStreamSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "Takes `FULL`."},
-		{Since: "7.0.0", What: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
+		{Since: "6.0.0", Description: "Takes `FULL`."},
+		{Since: "7.0.0", Description: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
 			"`entries-read` and `lag`."},
 	},
 }
@@ -83,7 +83,7 @@ func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	w.BulkString("length")
 	w.Int(int64(s.entries.n))
 	w.BulkString("radix-tree-keys")
-	w.Int(int64(len(s.entries.all)))
+	w.Int(int64(len(s.entries.list)))
 	w.BulkString("radix-tree-nodes")
 	w.Int(s.entries.radixNodes())
 	w.BulkString("last-generated-id")
@@ -117,16 +117,16 @@ func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 	})
 	w.BulkString("consumers")
 	w.Array(len(g.consumers))
-	for _, member := range g.consumers {
+	for _, cons := range g.consumers {
 		w.Map(4)
 		w.BulkString("name")
-		w.BulkString(member.name)
+		w.BulkString(cons.name)
 		w.BulkString("seen-time")
-		w.Int(member.seen)
+		w.Int(cons.seen)
 		w.BulkString("pel-count")
-		w.Int(int64(member.pending.n))
+		w.Int(int64(cons.pending.n))
 		w.BulkString("pending")
-		writeFirstN(w, &member.pending, count, func(id ID, _ *struct{}) {
+		writeFirstN(w, &cons.pending, count, func(id ID, _ *struct{}) {
 			d := g.pending.get(id)
 			w.Array(3)
 			writeID(w, id)
@@ -154,13 +154,13 @@ func writeFirstN[T any](w *reply.Writer, items *index[T], count int64, write fun
 // radixNodes returns the number of nodes in the radix tree that Redis would build over the base IDs. That tree has a
 // node at each branch point or leaf, and a node for each run of bytes without a branch.
 func (s *nodes) radixNodes() int64 {
-	if len(s.all) == 0 {
+	if len(s.list) == 0 {
 		return 1
 	}
 	count := int64(0)
-	var edges func(all []node, from int)
-	edges = func(all []node, from int) {
-		first, last := all[0].base, all[len(all)-1].base
+	var edges func(subtree []node, from int)
+	edges = func(subtree []node, from int) {
+		first, last := subtree[0].base, subtree[len(subtree)-1].base
 		to := from
 		for to < idBytes && first.byteAt(to) == last.byteAt(to) {
 			to++
@@ -172,19 +172,19 @@ func (s *nodes) radixNodes() int64 {
 		if to == idBytes {
 			return
 		}
-		for len(all) > 0 {
-			b, end := all[0].base.byteAt(to), 1
-			for end < len(all) && all[end].base.byteAt(to) == b {
+		for len(subtree) > 0 {
+			b, end := subtree[0].base.byteAt(to), 1
+			for end < len(subtree) && subtree[end].base.byteAt(to) == b {
 				end++
 			}
 			if end == 1 && to+1 < idBytes {
 				count += 2 // the suffix of a single key, and its leaf
 			} else {
-				edges(all[:end], to+1)
+				edges(subtree[:end], to+1)
 			}
-			all = all[end:]
+			subtree = subtree[end:]
 		}
 	}
-	edges(s.all, 0)
+	edges(s.list, 0)
 	return count
 }

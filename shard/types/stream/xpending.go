@@ -31,7 +31,7 @@ var xpendingSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `IDLE` and exclusive ranges."},
+		{Since: "6.2.0", Description: "Takes `IDLE` and exclusive ranges."},
 	},
 }
 
@@ -117,8 +117,8 @@ func (f *pendingFilter) write(c *engine.Ctx, g *group) {
 	}
 	if f.consumer == nil {
 		g.pending.each(f.from, list)
-	} else if member := g.consumer(f.consumer); member != nil {
-		member.pending.each(f.from, func(id ID, _ *struct{}) bool { return list(id, g.pending.get(id)) })
+	} else if cons := g.consumer(f.consumer); cons != nil {
+		cons.pending.each(f.from, func(id ID, _ *struct{}) bool { return list(id, g.pending.get(id)) })
 	}
 	c.Out.ArrayAt(start, int(n))
 }
@@ -137,12 +137,12 @@ func writeSummary(w *reply.Writer, g *group) {
 	writeID(w, g.pending.blocks[0][0].id)
 	writeID(w, g.pending.last())
 	n, start := 0, len(w.Buf)
-	for _, member := range g.consumers {
-		if member.pending.n > 0 {
+	for _, cons := range g.consumers {
+		if cons.pending.n > 0 {
 			n++
 			w.Array(2)
-			w.BulkString(member.name)
-			w.BulkInt(int64(member.pending.n))
+			w.BulkString(cons.name)
+			w.BulkInt(int64(cons.pending.n))
 		}
 	}
 	w.ArrayAt(start, n)

@@ -25,7 +25,7 @@ var xsetidSpec = command.Spec{
 		{Name: "max_deleted_entry_id", Type: command.ArgString, Token: "MAXDELETEDID", Since: "7.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes `ENTRIESADDED` and `MAXDELETEDID`."},
+		{Since: "7.0.0", Description: "Takes `ENTRIESADDED` and `MAXDELETEDID`."},
 	},
 }
 
@@ -39,7 +39,7 @@ const (
 )
 
 func xsetid(c *engine.Ctx) {
-	to, ok := parseSetID(c)
+	newState, ok := parseSetID(c)
 	if !ok {
 		return
 	}
@@ -48,48 +48,48 @@ func xsetid(c *engine.Ctx) {
 	case !ok:
 	case s == nil:
 		c.Out.Error(reply.ErrNoSuchKey)
-	case s.entries.n > 0 && to.last.Compare(s.entries.edgeID(true)) < 0:
+	case s.entries.n > 0 && newState.last.Compare(s.entries.edgeID(true)) < 0:
 		c.Out.Error(errSetSmall)
-	case s.entries.n > 0 && to.added != unknown && int64(s.entries.n) > to.added:
+	case s.entries.n > 0 && newState.added != unknown && int64(s.entries.n) > newState.added:
 		c.Out.Error(errAddedTooSmall)
 	default:
-		if to.added == unknown {
-			to.added = s.added
+		if newState.added == unknown {
+			newState.added = s.added
 		}
-		if to.deleted == (ID{}) {
-			to.deleted = s.deleted
+		if newState.deleted == (ID{}) {
+			newState.deleted = s.deleted
 		}
-		s.setState(to)
+		s.setState(newState)
 		c.Out.OK()
 		c.Notify(engine.NotifyStream, "xsetid")
 	}
 }
 
 // parseSetID parses the ID and options of XSETID. On failure it writes the error reply.
-func parseSetID(c *engine.Ctx) (to state, ok bool) {
-	if to.last, ok = parseIDArg(c, 2); !ok {
-		return to, false
+func parseSetID(c *engine.Ctx) (newState state, ok bool) {
+	if newState.last, ok = parseIDArg(c, 2); !ok {
+		return newState, false
 	}
-	to.added = unknown
+	newState.added = unknown
 	for i := 3; i < len(c.Args); i += 2 {
-		switch more := i+1 < len(c.Args); {
-		case more && c.ArgIs(i, "ENTRIESADDED"):
-			if to.added, ok = c.Int(i + 1); ok && to.added < 0 {
+		switch hasValue := i+1 < len(c.Args); {
+		case hasValue && c.ArgIs(i, "ENTRIESADDED"):
+			if newState.added, ok = c.Int(i + 1); ok && newState.added < 0 {
 				c.Out.Error(errAdded)
-				return to, false
+				return newState, false
 			}
-		case more && c.ArgIs(i, "MAXDELETEDID"):
-			if to.deleted, ok = parseIDArg(c, i+1); ok && to.last.Compare(to.deleted) < 0 {
+		case hasValue && c.ArgIs(i, "MAXDELETEDID"):
+			if newState.deleted, ok = parseIDArg(c, i+1); ok && newState.last.Compare(newState.deleted) < 0 {
 				c.Out.Error(errMaxDeletedTooLarge)
-				return to, false
+				return newState, false
 			}
 		default:
 			c.Out.Error(reply.ErrSyntax)
-			return to, false
+			return newState, false
 		}
 		if !ok {
-			return to, false
+			return newState, false
 		}
 	}
-	return to, true
+	return newState, true
 }

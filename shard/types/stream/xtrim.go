@@ -35,7 +35,7 @@ var xtrimSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `MINID` and `LIMIT`."},
+		{Since: "6.2.0", Description: "Takes `MINID` and `LIMIT`."},
 	},
 }
 
@@ -52,7 +52,7 @@ func xtrim(c *engine.Ctx) {
 		}
 		i = next
 	}
-	if t.by == trimNone && t.limit == 0 {
+	if t.strategy == trimNone && t.limit == 0 {
 		c.Out.Error(errNoTrim)
 		return
 	}

@@ -19,10 +19,10 @@ type bench struct {
 	out reply.Writer
 }
 
-func newBench(b *testing.B, argc ...string) *bench {
+func newBench(b *testing.B, cmd ...string) *bench {
 	h := enginetest.New(b, zset.Commands)
 	h.Config.Notify = 0
-	args := byteArgs(argc...)
+	args := byteArgs(cmd...)
 	info, errReply := h.Table.Resolve(args)
 	if errReply != "" {
 		b.Fatal(errReply)

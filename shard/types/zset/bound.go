@@ -98,11 +98,11 @@ func parseLexBound(b []byte) (bound lexBound, ok bool) {
 	if len(b) == 0 {
 		return bound, false
 	}
-	alone := len(b) == 1 || b[1] == 0 // Redis checks for the end of a C string
+	singleChar := len(b) == 1 || b[1] == 0 // Redis checks for the end of a C string
 	switch {
-	case b[0] == '-' && alone:
+	case b[0] == '-' && singleChar:
 		return lexBound{limit: minusInf, open: true}, true
-	case b[0] == '+' && alone:
+	case b[0] == '+' && singleChar:
 		return lexBound{limit: plusInf, open: true}, true
 	case b[0] == '(':
 		return lexBound{text: b[1:], open: true}, true

@@ -12,13 +12,13 @@ import (
 
 // Add adds a member that Find did not find. The set is converted to the large encoding if its size or the member's
 // length exceeds the limits of the small one.
-func (z *ZSet) Add(cfg *engine.Config, at Position, member []byte, score float64) {
+func (z *ZSet) Add(cfg *engine.Config, pos Position, member []byte, score float64) {
 	if z.large == nil && !z.fitsPack(cfg, member) {
 		z.convertToLarge()
-		at.hash = z.ks.HashOf(member)
+		pos.hash = z.ks.HashOf(member)
 	}
 	if z.large != nil {
-		z.large.Add(at.hash, member, score)
+		z.large.Add(pos.hash, member, score)
 		return
 	}
 	z.edit()
@@ -26,24 +26,24 @@ func (z *ZSet) Add(cfg *engine.Config, at Position, member []byte, score float64
 }
 
 // Rescore changes the score of the member at the given position.
-func (z *ZSet) Rescore(at Position, member []byte, score float64) {
+func (z *ZSet) Rescore(pos Position, member []byte, score float64) {
 	if z.large != nil {
-		z.large.Rescore(at, member, score)
+		z.large.Rescore(pos, member, score)
 		return
 	}
 	z.edit()
-	z.pack = packDelete(z.pack, at.off)
+	z.pack = packDelete(z.pack, pos.off)
 	z.insert(member, score)
 }
 
 // Remove removes the member at the given position.
-func (z *ZSet) Remove(at Position, member []byte) {
+func (z *ZSet) Remove(pos Position, member []byte) {
 	if z.large != nil {
-		z.large.Remove(at, member)
+		z.large.Remove(pos, member)
 		return
 	}
 	z.edit()
-	z.pack = packDelete(z.pack, at.off)
+	z.pack = packDelete(z.pack, pos.off)
 }
 
 // RemoveWindow removes the elements in w.

@@ -4,12 +4,12 @@ import "github.com/troupedb/troupe/shard/reply"
 
 // WriteElements writes up to n elements starting at index start, and returns the number written. It stops early once it
 // has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
-func (z *ZSet) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) (written int) {
-	part, from := Window{First: at, N: n}, len(w.Buf)
+func (z *ZSet) WriteElements(w *reply.Writer, start, n int, reverse bool, limit int) (written int) {
+	window, bufStart := Window{First: start, N: n}, len(w.Buf)
 	if reverse {
-		part.First = z.Len() - at - n
+		window.First = z.Len() - start - n
 	}
-	for e := z.walk(part, reverse); e.left > 0 && len(w.Buf)-from < limit; e.advance() {
+	for e := z.walk(window, reverse); e.remaining > 0 && len(w.Buf)-bufStart < limit; e.advance() {
 		w.Bulk(e.Member())
 		written++
 	}

@@ -50,13 +50,13 @@ func (l *large) Len() int { return l.ranks.Len() }
 // Member implements ranktree.Members.
 func (l *large) Member(ref uint32) []byte { return l.arena.Key(data.Ref(ref)) }
 
-func (l *large) find(member []byte) (at Position) {
-	at.hash = l.ks.HashOf(member)
-	at.ref = l.members.Find(l.arena, at.hash, member)
-	if at.Found = at.ref != 0; at.Found {
-		at.Score = l.score(at.ref)
+func (l *large) find(member []byte) (pos Position) {
+	pos.hash = l.ks.HashOf(member)
+	pos.ref = l.members.Find(l.arena, pos.hash, member)
+	if pos.Found = pos.ref != 0; pos.Found {
+		pos.Score = l.score(pos.ref)
 	}
-	return at
+	return pos
 }
 
 func (l *large) score(r data.Ref) float64 {

@@ -12,15 +12,15 @@ func (l *large) Add(hash uint64, member []byte, score float64) {
 }
 
 // Rescore changes the score of the member at the given position.
-func (l *large) Rescore(at Position, member []byte, score float64) {
-	l.ks.WillSet(l, at.hash, member, at.ref)
-	l.rescore(at.ref, score)
+func (l *large) Rescore(pos Position, member []byte, score float64) {
+	l.ks.WillSet(l, pos.hash, member, pos.ref)
+	l.rescore(pos.ref, score)
 }
 
 // Remove removes the member at the given position.
-func (l *large) Remove(at Position, member []byte) {
-	l.ks.WillSet(l, at.hash, member, at.ref)
-	l.remove(at.ref, at.hash)
+func (l *large) Remove(pos Position, member []byte) {
+	l.ks.WillSet(l, pos.hash, member, pos.ref)
+	l.remove(pos.ref, pos.hash)
 }
 
 // RemoveRange removes n elements, starting at rank first.

@@ -55,26 +55,26 @@ func (m model) check(t *rapid.T, z *ZSet) {
 	if z.Len() != len(m) {
 		t.Fatalf("%d elements, want %d", z.Len(), len(m))
 	}
-	up := z.walk(Window{0, len(m)}, false)
+	forward := z.walk(Window{0, len(m)}, false)
 	reverse := z.walk(Window{0, len(m)}, true)
 	for i, want := range m {
 		last := m[len(m)-1-i]
-		if !bytes.Equal(up.Member(), want.member) || up.Score() != want.score {
-			t.Fatalf("rank %d is %q %v, want %q %v", i, up.Member(), up.Score(), want.member, want.score)
+		if !bytes.Equal(forward.Member(), want.member) || forward.Score() != want.score {
+			t.Fatalf("rank %d is %q %v, want %q %v", i, forward.Member(), forward.Score(), want.member, want.score)
 		}
 		if !bytes.Equal(reverse.Member(), last.member) {
 			t.Fatalf("rank %d from the end is %q, want %q", i, reverse.Member(), last.member)
 		}
-		if at := z.Find(want.member); !at.Found || at.Score != want.score {
+		if pos := z.Find(want.member); !pos.Found || pos.Score != want.score {
 			t.Fatalf("%q not found with score %v", want.member, want.score)
 		}
 		if rank, ok := z.Rank(want.member); !ok || rank != i {
 			t.Fatalf("%q has rank %d, want %d", want.member, rank, i)
 		}
-		up.advance()
+		forward.advance()
 		reverse.advance()
 	}
-	if up.Valid() || reverse.Valid() {
+	if forward.Valid() || reverse.Valid() {
 		t.Fatal("iterator is valid past the last element")
 	}
 }
@@ -100,22 +100,22 @@ func (m *model) step(t *rapid.T, cfg *engine.Config, z *ZSet) {
 		"", "a", "b", "c", "12", "-3", "d", "e", "f", "g", "007", "a long member, too long for a listpack",
 	}).Draw(t, "member"))
 	score := float64(rapid.IntRange(-2, 2).Draw(t, "score"))
-	at := z.Find(member)
+	pos := z.Find(member)
 	switch op := rapid.IntRange(0, 9).Draw(t, "op"); {
 	case op == 9 && len(*m) > 1:
 		first := rapid.IntRange(0, len(*m)-1).Draw(t, "first")
 		n := rapid.IntRange(0, min(3, len(*m)-first)).Draw(t, "n")
 		z.RemoveWindow(Window{first, n})
 		*m = slices.Delete(*m, first, first+n)
-	case op >= 7 && at.Found:
-		z.Remove(at, member)
+	case op >= 7 && pos.Found:
+		z.Remove(pos, member)
 		i := m.find(member)
 		*m = slices.Delete(*m, i, i+1)
-	case at.Found:
-		z.Rescore(at, member, score)
+	case pos.Found:
+		z.Rescore(pos, member, score)
 		m.put(member, score)
 	default:
-		z.Add(cfg, at, member, score)
+		z.Add(cfg, pos, member, score)
 		m.put(member, score)
 	}
 }

@@ -65,27 +65,27 @@ type Position struct {
 }
 
 // Find looks up member.
-func (z *ZSet) Find(member []byte) (at Position) {
+func (z *ZSet) Find(member []byte) (pos Position) {
 	if z.large != nil {
 		return z.large.find(member)
 	}
-	at.off = z.pack.Find(z.pack.First(), member, 1)
-	if at.Found = at.off != listpack.None; at.Found {
-		at.Score = packScore(z.pack, at.off)
+	pos.off = z.pack.Find(z.pack.First(), member, 1)
+	if pos.Found = pos.off != listpack.None; pos.Found {
+		pos.Score = packScore(z.pack, pos.off)
 	}
-	return at
+	return pos
 }
 
 // Rank returns the number of elements before member.
 func (z *ZSet) Rank(member []byte) (rank int, ok bool) {
-	at := z.Find(member)
-	if !at.Found {
+	pos := z.Find(member)
+	if !pos.Found {
 		return 0, false
 	}
 	if z.large != nil {
-		return z.large.ranks.Rank(at.Score, member)
+		return z.large.ranks.Rank(pos.Score, member)
 	}
-	for off := z.pack.First(); off != at.off; off = packNext(z.pack, off) {
+	for off := z.pack.First(); off != pos.off; off = packNext(z.pack, off) {
 		rank++
 	}
 	return rank, true

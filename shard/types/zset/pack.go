@@ -22,13 +22,13 @@ func packScore(p listpack.Pack, off int) float64 {
 
 // packStep combines packScore and packNext for iteration. next is p.End() after the last element.
 func packStep(p listpack.Pack, off int) (score float64, next int) {
-	at := p[off+listpack.SizeAt(p[off:]):]
-	if v := listpack.ValueAt(at); v.IsInt() {
+	rest := p[off+listpack.SizeAt(p[off:]):]
+	if v := listpack.ValueAt(rest); v.IsInt() {
 		score = float64(v.Int)
 	} else {
 		score = scoreOf(v)
 	}
-	return score, len(p) - len(at) + listpack.SizeAt(at)
+	return score, len(p) - len(rest) + listpack.SizeAt(rest)
 }
 
 func scoreOf(v listpack.Value) float64 {

@@ -22,7 +22,7 @@ type rangeQuery struct {
 	store      bool // for ZRANGESTORE
 	withScores bool
 
-	hasBy         bool // BYSCORE or BYLEX was given
+	hasRangeType  bool // BYSCORE or BYLEX was given
 	offset, count int64
 	start, stop   int64
 	scores        scoreRange
@@ -70,10 +70,10 @@ func (q *rangeQuery) parseOption(c *engine.Ctx, i int) bool {
 	switch {
 	case c.ArgIs(i, "REV") && !q.reverse:
 		q.reverse = true
-	case c.ArgIs(i, "BYLEX") && !q.hasBy:
-		q.by, q.hasBy = byLex, true
-	case c.ArgIs(i, "BYSCORE") && !q.hasBy:
-		q.by, q.hasBy = byScore, true
+	case c.ArgIs(i, "BYLEX") && !q.hasRangeType:
+		q.by, q.hasRangeType = byLex, true
+	case c.ArgIs(i, "BYSCORE") && !q.hasRangeType:
+		q.by, q.hasRangeType = byScore, true
 	default:
 		return false
 	}

@@ -35,8 +35,8 @@ func (s *ScoreSeeker) Seek(score float64) Cursor {
 	if s.z.large != nil {
 		return s.z.Seek(score)
 	}
-	i, _ := slices.BinarySearchFunc(s.list, score, func(at ScoreOffset, score float64) int {
-		if at.score < score {
+	i, _ := slices.BinarySearchFunc(s.list, score, func(e ScoreOffset, score float64) int {
+		if e.score < score {
 			return -1
 		}
 		return 1

@@ -66,9 +66,9 @@ func chunk(c *engine.Ctx) {
 	limit, _ := num.ParseInt(c.Args[3])
 	n, start := uint64(0), len(c.Out.Buf)
 	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
-	at := z.walk(Window{int(first), min(int(limit), z.Len()-int(first))}, false)
-	for ; at.left > 0 && len(c.Out.Buf)-start < maxChunkBytes; at.advance() {
-		writeEntry(c, &at.Cursor)
+	it := z.walk(Window{int(first), min(int(limit), z.Len()-int(first))}, false)
+	for ; it.remaining > 0 && len(c.Out.Buf)-start < maxChunkBytes; it.advance() {
+		writeEntry(c, &it.Cursor)
 		n++
 	}
 	binary.LittleEndian.PutUint64(c.Out.Buf[start:], n)
@@ -118,15 +118,15 @@ func smallEntries(c *engine.Ctx) {
 
 func writeEntries(c *engine.Ctx, z *ZSet, w Window) {
 	c.Out.Array(2 * w.N)
-	for at := z.walk(w, false); at.left > 0; at.advance() {
-		writeEntry(c, &at.Cursor)
+	for it := z.walk(w, false); it.remaining > 0; it.advance() {
+		writeEntry(c, &it.Cursor)
 	}
 }
 
-func writeEntry(c *engine.Ctx, at *Cursor) {
+func writeEntry(c *engine.Ctx, cur *Cursor) {
 	var scratch [ScoreBytes]byte
-	c.Out.Bulk(at.Member())
-	c.Out.Bulk(AppendScore(scratch[:0], at.Score()))
+	c.Out.Bulk(cur.Member())
+	c.Out.Bulk(AppendScore(scratch[:0], cur.Score()))
 }
 
 // scores (~zscores key member …) replies with the score of each member, or null if it is missing.
@@ -139,8 +139,8 @@ func scores(c *engine.Ctx) {
 	var scratch [ScoreBytes]byte
 	for _, member := range c.Args[2:] {
 		if r != 0 {
-			if at := z.Find(member); at.Found {
-				c.Out.Bulk(AppendScore(scratch[:0], at.Score))
+			if pos := z.Find(member); pos.Found {
+				c.Out.Bulk(AppendScore(scratch[:0], pos.Score))
 				continue
 			}
 		}
@@ -220,12 +220,12 @@ func popOne(c *engine.Ctx) {
 	if !ok || r == 0 {
 		return
 	}
-	from := popEnd(c.ArgIs(2, MaxArg))
-	w := z.popWindow(from, 1)
+	side := popEnd(c.ArgIs(2, MaxArg))
+	w := z.popWindow(side, 1)
 	c.Out.Array(3)
 	c.Out.Bulk(c.Args[1])
 	writeFlat(c, &z, w)
-	removePopped(c, &z, w, from)
+	removePopped(c, &z, w, side)
 }
 
 // popMany (~zmpop key MIN|MAX count) pops up to count elements and replies with the key and member and score pairs. It
@@ -239,15 +239,15 @@ func popMany(c *engine.Ctx) {
 	if !ok {
 		panic("zset: ~zmpop called with a non-numeric count")
 	}
-	from := popEnd(c.ArgIs(2, MaxArg))
-	w := z.popWindow(from, count)
+	side := popEnd(c.ArgIs(2, MaxArg))
+	w := z.popWindow(side, count)
 	c.Out.Array(2)
 	c.Out.Bulk(c.Args[1])
 	c.Out.Array(w.N)
-	for at := z.walk(w, bool(from)); at.left > 0; at.advance() {
+	for it := z.walk(w, bool(side)); it.remaining > 0; it.advance() {
 		c.Out.Array(2)
-		c.Out.Bulk(at.Member())
-		c.Out.Double(at.Score())
+		c.Out.Bulk(it.Member())
+		c.Out.Double(it.Score())
 	}
-	removePopped(c, &z, w, from)
+	removePopped(c, &z, w, side)
 }

@@ -61,17 +61,17 @@ func (l *large) Put(member, value []byte) bool {
 	if math.IsNaN(score) {
 		return false
 	}
-	if at := l.find(member); at.Found {
-		l.Rescore(at, member, score)
+	if pos := l.find(member); pos.Found {
+		l.Rescore(pos, member, score)
 	} else {
-		l.Add(at.hash, member, score)
+		l.Add(pos.hash, member, score)
 	}
 	return true
 }
 
 // Drop implements keyspace.NamedObject.
 func (l *large) Drop(member []byte) {
-	if at := l.find(member); at.Found {
-		l.Remove(at, member)
+	if pos := l.find(member); pos.Found {
+		l.Remove(pos, member)
 	}
 }

@@ -32,12 +32,12 @@ func (w Window) limit(offset, count int64, reverse bool) Window {
 	if offset < 0 || offset >= int64(w.N) {
 		return Window{}
 	}
-	left := int64(w.N) - offset
-	if count < 0 || count > left {
-		count = left
+	remaining := int64(w.N) - offset
+	if count < 0 || count > remaining {
+		count = remaining
 	}
 	if reverse {
-		return Window{First: w.First + int(left-count), N: int(count)}
+		return Window{First: w.First + int(remaining-count), N: int(count)}
 	}
 	return Window{First: w.First + int(offset), N: int(count)}
 }
@@ -47,8 +47,8 @@ func (w Window) limit(offset, count int64, reverse bool) Window {
 //	for it := z.walk(w, reverse); it.remaining > 0; it.advance() { … }
 type walker struct {
 	Cursor
-	left    int
-	reverse bool
+	remaining int
+	reverse   bool
 }
 
 // walk returns a walker at the first element of a window, or at the last one if reverse is set.
@@ -57,11 +57,11 @@ func (z *ZSet) walk(w Window, reverse bool) walker {
 	if reverse {
 		rank += w.N - 1
 	}
-	return walker{Cursor: z.At(rank), left: w.N, reverse: reverse}
+	return walker{Cursor: z.At(rank), remaining: w.N, reverse: reverse}
 }
 
 func (w *walker) advance() {
-	w.left--
+	w.remaining--
 	if w.reverse {
 		w.Prev()
 	} else {

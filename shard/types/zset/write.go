@@ -36,15 +36,15 @@ func writeWindow(c *engine.Ctx, z *ZSet, w Window, reverse, withScores bool) {
 	} else {
 		w = Window{w.First + first, n}
 	}
-	for at := z.walk(w, reverse); at.left > 0; at.advance() {
-		writeElement(c, &at.Cursor, withScores)
+	for it := z.walk(w, reverse); it.remaining > 0; it.advance() {
+		writeElement(c, &it.Cursor, withScores)
 	}
 }
 
 // writeScore replies with a member's score, or with null if the member is missing.
 func writeScore(c *engine.Ctx, z *ZSet, member []byte) {
-	if at := z.Find(member); at.Found {
-		c.Out.Double(at.Score)
+	if pos := z.Find(member); pos.Found {
+		c.Out.Double(pos.Score)
 		return
 	}
 	c.Out.Null()

@@ -37,9 +37,9 @@ var zaddSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes multiple members."},
-		{Since: "3.0.2", What: "Takes `XX`, `NX`, `CH` and `INCR`."},
-		{Since: "6.2.0", What: "Takes `GT` and `LT`."},
+		{Since: "2.4.0", Description: "Takes multiple members."},
+		{Since: "3.0.2", Description: "Takes `XX`, `NX`, `CH` and `INCR`."},
+		{Since: "6.2.0", Description: "Takes `GT` and `LT`."},
 	},
 }
 
@@ -182,29 +182,29 @@ const (
 
 // add adds or updates one member, and returns the outcome and the new score.
 func (o *addOptions) add(c *engine.Ctx, z *ZSet, member []byte, score float64) (outcome, float64) {
-	at := z.Find(member)
-	if !at.Found {
+	pos := z.Find(member)
+	if !pos.Found {
 		if o.xx {
 			return skipped, 0
 		}
-		z.Add(c.Cfg, at, member, score)
+		z.Add(c.Cfg, pos, member, score)
 		return inserted, score
 	}
 	if o.nx {
 		return skipped, 0
 	}
 	if o.incr {
-		score += at.Score
+		score += pos.Score
 		if math.IsNaN(score) {
 			return notANumber, 0
 		}
 	}
-	if o.lt && score >= at.Score || o.gt && score <= at.Score {
+	if o.lt && score >= pos.Score || o.gt && score <= pos.Score {
 		return skipped, 0
 	}
-	if score == at.Score {
+	if score == pos.Score {
 		return unchanged, score
 	}
-	z.Rescore(at, member, score)
+	z.Rescore(pos, member, score)
 	return rescored, score
 }

@@ -45,7 +45,7 @@ func (e popEnd) event() string {
 }
 
 // pop implements ZPOPMIN and ZPOPMAX. If a count is given, the elements are returned as pairs in RESP3.
-func pop(c *engine.Ctx, from popEnd) {
+func pop(c *engine.Ctx, side popEnd) {
 	if len(c.Args) > 3 {
 		c.Out.Error(reply.ErrSyntax)
 		return
@@ -66,23 +66,23 @@ func pop(c *engine.Ctx, from popEnd) {
 		c.Out.Array(0)
 		return
 	}
-	w := z.popWindow(from, count)
+	w := z.popWindow(side, count)
 	if len(c.Args) == 3 {
-		writeWindow(c, &z, w, bool(from), true)
+		writeWindow(c, &z, w, bool(side), true)
 	} else {
 		c.Out.Array(2)
 		writeFlat(c, &z, w)
 	}
-	removePopped(c, &z, w, from)
+	removePopped(c, &z, w, side)
 }
 
 // popWindow returns the window of up to count elements at the given end.
-func (z *ZSet) popWindow(from popEnd, count int64) Window {
+func (z *ZSet) popWindow(side popEnd, count int64) Window {
 	n := z.Len()
 	if count > int64(n) {
 		count = int64(n)
 	}
-	if from == popMax {
+	if side == popMax {
 		return Window{First: n - int(count), N: int(count)}
 	}
 	return Window{First: 0, N: int(count)}
@@ -95,9 +95,9 @@ func writeFlat(c *engine.Ctx, z *ZSet, w Window) {
 	c.Out.Double(cur.Score())
 }
 
-func removePopped(c *engine.Ctx, z *ZSet, w Window, from popEnd) {
+func removePopped(c *engine.Ctx, z *ZSet, w Window, side popEnd) {
 	z.RemoveWindow(w)
 	z.Store()
-	c.Changed(engine.NotifyZSet, from.event())
+	c.Changed(engine.NotifyZSet, side.event())
 	deleteIfEmpty(c, z)
 }

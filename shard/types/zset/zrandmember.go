@@ -79,9 +79,9 @@ func zrandmemberCount(c *engine.Ctx) {
 		writeDistinct(c, &z, int(count), withScores)
 	default:
 		writeHeader(c, int(count), withScores)
-		choice := sample.Choose(c.Rand, int(count), z.Len())
+		chooser := sample.Choose(c.Rand, int(count), z.Len())
 		for cur := z.At(0); cur.Valid(); cur.Next() {
-			if choice.Select() {
+			if chooser.Select() {
 				writeElement(c, &cur, withScores)
 			}
 		}
@@ -108,7 +108,7 @@ func writeDistinct(c *engine.Ctx, z *ZSet, count int, withScores bool) {
 	drawn := make(map[int]struct{}, count)
 	for len(drawn) < count {
 		rank := c.Rand.Intn(z.Len())
-		if _, again := drawn[rank]; again {
+		if _, seen := drawn[rank]; seen {
 			continue
 		}
 		drawn[rank] = struct{}{}

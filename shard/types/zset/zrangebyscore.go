@@ -28,7 +28,7 @@ var zrangebyscoreSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.0.0", What: "Takes `WITHSCORES`."},
+		{Since: "2.0.0", Description: "Takes `WITHSCORES`."},
 	},
 	Deprecated: "6.2.0",
 	ReplacedBy: "`ZRANGE` with `BYSCORE`",

@@ -22,7 +22,7 @@ var zremSpec = command.Spec{
 		{Name: "member", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes multiple members."},
+		{Since: "2.4.0", Description: "Takes multiple members."},
 	},
 }
 
@@ -34,8 +34,8 @@ func zrem(c *engine.Ctx) {
 	removed := 0
 	if r != 0 {
 		for _, member := range c.Args[2:] {
-			if at := z.Find(member); at.Found {
-				z.Remove(at, member)
+			if pos := z.Find(member); pos.Found {
+				z.Remove(pos, member)
 				removed++
 			}
 		}

@@ -28,7 +28,7 @@ var zrevrangebyscoreSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.1.6", What: "`min` and `max` may be exclusive."},
+		{Since: "2.1.6", Description: "`min` and `max` may be exclusive."},
 	},
 	Deprecated: "6.2.0",
 	ReplacedBy: "`ZRANGE` with `REV` and `BYSCORE`",

@@ -15,8 +15,8 @@ import (
 )
 
 // byteArgs converts arguments to byte slices in advance, so that measured runs do not allocate.
-func byteArgs(argc ...string) (args [][]byte) {
-	for _, w := range argc {
+func byteArgs(strs ...string) (args [][]byte) {
+	for _, w := range strs {
 		args = append(args, []byte(w))
 	}
 	return args
@@ -150,9 +150,9 @@ func TestWrongType(t *testing.T) {
 		if strings.Contains(c.Spec.Name, "lex") {
 			low, high = "-", "+"
 		}
-		argc := []string{c.Spec.Name, "text", low, high}[:max(c.Spec.Arity, -c.Spec.Arity)]
-		if got := h.DoArgs(argc...); !strings.HasPrefix(got, "-WRONGTYPE") {
-			t.Errorf("%q: %s", argc, got)
+		args := []string{c.Spec.Name, "text", low, high}[:max(c.Spec.Arity, -c.Spec.Arity)]
+		if got := h.DoArgs(args...); !strings.HasPrefix(got, "-WRONGTYPE") {
+			t.Errorf("%q: %s", args, got)
 		}
 	}
 }
@@ -195,12 +195,12 @@ func TestScanReturnsAllMembers(t *testing.T) {
 	}
 	seen, cursor := map[string]string{}, "0"
 	for calls := 0; ; calls++ {
-		argc := strings.Fields(h.Do("ZSCAN z " + cursor + " COUNT 50 MATCH m*"))
-		for i := 5; i < len(argc); i += 4 {
-			seen[argc[i]] = argc[i+2]
+		tokens := strings.Fields(h.Do("ZSCAN z " + cursor + " COUNT 50 MATCH m*"))
+		for i := 5; i < len(tokens); i += 4 {
+			seen[tokens[i]] = tokens[i+2]
 		}
 		h.Do(fmt.Sprintf("ZADD z 1 other%d", calls)) // grow the table during the scan
-		if cursor = argc[2]; cursor == "0" {
+		if cursor = tokens[2]; cursor == "0" {
 			break
 		}
 	}
@@ -214,8 +214,8 @@ func TestScanReturnsAllMembers(t *testing.T) {
 	}
 	h.Expect("ZSCAN z 0 COUNT 0", "-ERR syntax error")
 	h.Expect("ZSCAN z x", "-ERR invalid cursor")
-	if argc := strings.Fields(h.Do("ZSCAN z 0 COUNT 9223372036854775807")); argc[2] != "0" {
-		t.Errorf("scan with the maximum COUNT returned cursor %s, want 0", argc[2])
+	if tokens := strings.Fields(h.Do("ZSCAN z 0 COUNT 9223372036854775807")); tokens[2] != "0" {
+		t.Errorf("scan with the maximum COUNT returned cursor %s, want 0", tokens[2])
 	}
 }
 
@@ -229,10 +229,10 @@ func TestRandmember(t *testing.T) {
 		for count := range 20 {
 			seen := map[string]bool{}
 			for range 40 {
-				argc := strings.Fields(h.Do(fmt.Sprintf("ZRANDMEMBER z %d", count)))
-				got := argc[1:]
-				if len(got) != 2*count || argc[0] != "*"+strconv.Itoa(count) {
-					t.Fatalf("count %d: got %q", count, argc)
+				tokens := strings.Fields(h.Do(fmt.Sprintf("ZRANDMEMBER z %d", count)))
+				got := tokens[1:]
+				if len(got) != 2*count || tokens[0] != "*"+strconv.Itoa(count) {
+					t.Fatalf("count %d: got %q", count, tokens)
 				}
 				slices.Sort(got)
 				if len(slices.Compact(slices.Clone(got[count:]))) != count {

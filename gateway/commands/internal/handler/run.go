@@ -20,17 +20,17 @@ func RunProgram(s *session.Session, r *session.LocalCall, name string) {
 
 // RunCatalogOp pauses the client and runs op, which waits for the catalog, on a new goroutine with a timeout. It passes
 // the result to respond on the session's event loop.
-func RunCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
-	then func(r *session.LocalCall, err error)) {
+func RunCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, op func(context.Context) error,
+	respond func(r *session.LocalCall, err error)) {
 	r.Async(s, func(done func(any)) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			defer cancel()
-			done(do(ctx))
+			done(op(ctx))
 		}()
 	}, func(r *session.LocalCall, v any) {
 		err, _ := v.(error)
-		then(r, err)
+		respond(r, err)
 	})
 }
 
