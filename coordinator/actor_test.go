@@ -175,7 +175,9 @@ func (r *fixture) single(argv ...string) string {
 	done := make(chan struct{})
 	keySlot := slot.Of(args[info.KeyPos])
 	r.node.Env.Shards[r.node.Env.Slots.Shard(keySlot)].Send(&engine.Request{
-		Cmd: info, DB: r.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() { close(done) },
+		Cmd: info, DB: r.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() {
+			close(done)
+		},
 	})
 	<-done
 	return flattenReply(out.Buf)

@@ -185,7 +185,9 @@ func (u usedKeys) add(call *saga.Call) usedKeys {
 func (u usedKeys) compatibleWith(call *saga.Call) bool {
 	var scratch [8]usedKey
 	for _, k := range usedKeys(scratch[:0]).add(call) {
-		if slices.ContainsFunc(u, func(other usedKey) bool { return other.hash == k.hash && (other.writes || k.writes) }) {
+		if slices.ContainsFunc(u, func(other usedKey) bool {
+			return other.hash == k.hash && (other.writes || k.writes)
+		}) {
 			return false
 		}
 	}
@@ -272,7 +274,8 @@ func (inst *instance) distributeReplies(out []byte) {
 		m.driver.Done(m.ticket, out[from:to:to])
 		from = to
 	}
-	inst.queue.maxCalls = max(1, min(2*inst.queue.maxCalls, maxBatchCalls, maxBatchBytes*len(inst.members)/max(1, len(out))))
+	inst.queue.maxCalls = max(1,
+		min(2*inst.queue.maxCalls, maxBatchCalls, maxBatchBytes*len(inst.members)/max(1, len(out))))
 }
 
 // failBatch handles a batch whose saga has failed. If the saga had no effect, each call is retried individually,

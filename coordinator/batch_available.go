@@ -66,5 +66,6 @@ func (a *shardAvailability) allowsKey(cs *Coordinators, key []byte) bool {
 
 // unavailable reports whether another member is down, suspected to be down, or partitioned from this node.
 func (cs *Coordinators) unavailable(m *topology.Member) bool {
-	return m.State == topology.Down || cs.peers != nil && (cs.peers.Suspected(m.Number) || partitioned(cs.peers, m.Number))
+	return m.State == topology.Down ||
+		cs.peers != nil && (cs.peers.Suspected(m.Number) || partitioned(cs.peers, m.Number))
 }

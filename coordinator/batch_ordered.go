@@ -64,7 +64,9 @@ type sequentialDriver struct {
 
 // Done implements Driver.
 func (d *sequentialDriver) Done(ticket uint64, out []byte) {
-	if n := slices.IndexFunc(d.batch.members[d.index+1:], func(m batchMember) bool { return m.driver == d.Driver }); n >= 0 {
+	if n := slices.IndexFunc(d.batch.members[d.index+1:], func(m batchMember) bool {
+		return m.driver == d.Driver
+	}); n >= 0 {
 		defer d.batch.driveSequentially(d.index + 1 + n) // Deferred so that the next call starts even after a panic.
 	}
 	d.Driver.Done(ticket, out)

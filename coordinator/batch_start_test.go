@@ -41,7 +41,8 @@ func (l *stuckLoop) task(kind engine.TaskKind) {
 func (l *stuckLoop) iterate(calls int, key string, millis int64) bool {
 	for range calls {
 		l.tickets++
-		l.batcher.Add(l.batchLoop, l.tickets, l.fixture.call([]string{"MSET", key, "1", fmt.Sprint("own", l.tickets), "2"}))
+		l.batcher.Add(l.batchLoop, l.tickets,
+			l.fixture.call([]string{"MSET", key, "1", fmt.Sprint("own", l.tickets), "2"}))
 	}
 	l.fixture.now += millis
 	l.batcher.StartReady(l.fixture.now)

@@ -99,7 +99,8 @@ func (cs *Coordinators) recycle(inst *instance) {
 		inst.recycleBatch(referenced)
 		return
 	}
-	if referenced || inst.call != &inst.ownCall || inst.args.Size() > maxPooledBytes || inst.coordinator.Memory() > maxPooledBytes {
+	if referenced || inst.call != &inst.ownCall || inst.args.Size() > maxPooledBytes ||
+		inst.coordinator.Memory() > maxPooledBytes {
 		return
 	}
 	inst.reset()

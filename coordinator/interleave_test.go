@@ -61,7 +61,8 @@ func TestConflictingCallsUseSeparateBatches(t *testing.T) {
 	batcher, c := r.sagas.NewBatcher(), newBatchLoop()
 	batcher.queues[programWrites].maxCalls = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
-		if batcher.Add(c, uint64(i), r.call(fields(line))); len(batcher.queues[programWrites].collecting.members) != i%2+1 {
+		if batcher.Add(c, uint64(i),
+			r.call(fields(line))); len(batcher.queues[programWrites].collecting.members) != i%2+1 {
 			t.Errorf("after %s, the batch has %d calls", line, len(batcher.queues[programWrites].collecting.members))
 		}
 	}

@@ -78,7 +78,9 @@ func Start(opts Options) (*Node, error) {
 	n.Env.Config.Store(opts.Config)
 	n.Env.Tracking = opts.Tracking
 	n.Env.NewWorkspace = func() *engine.Engine {
-		return engine.New(engine.Options{Slots: slot.Count, Seed: opts.Seed, Handlers: n.handlers, Effects: noopEffects{}})
+		return engine.New(engine.Options{
+			Slots: slot.Count, Seed: opts.Seed, Handlers: n.handlers, Effects: noopEffects{},
+		})
 	}
 	if opts.Shards > 0 {
 		return n, n.Open(opts.Shards, nil)

@@ -23,8 +23,9 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	for i := range shards {
 		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
-			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers, Effects: n.opts.Effects,
-			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.opts.Log.Shard(i),
+			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
+			Effects: n.opts.Effects,
+			Config:  n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.opts.Log.Shard(i),
 			Closed:   n.opts.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,

@@ -50,7 +50,8 @@ func (r *fixture) waitFor(description string, cond func() bool) {
 // mset starts an MSET of one local and one remote key, and returns the channel for its reply.
 func (r *fixture) mset(value string) chan string {
 	call, replied :=
-		r.call([]string{"MSET", r.keyOnShard(localShard), value, r.keyOnShard(remoteShard), value}), make(chan string, 1)
+		r.call([]string{"MSET", r.keyOnShard(localShard), value, r.keyOnShard(remoteShard), value}),
+		make(chan string, 1)
 	call.Now = time.Now().UnixMilli()
 	r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 	return replied
@@ -163,7 +164,8 @@ func TestCrossNodeReadsNeedLease(t *testing.T) {
 	var fenced atomic.Bool
 	r.sagas.env.Liveness.Fenced = fenced.Load
 	for _, want := range []string{"*2 $-1 $-1", "-" + string(saga.ErrDown)} {
-		call, replied := r.call([]string{"MGET", r.keyOnShard(localShard), r.keyOnShard(remoteShard)}), make(chan string, 1)
+		call, replied :=
+			r.call([]string{"MGET", r.keyOnShard(localShard), r.keyOnShard(remoteShard)}), make(chan string, 1)
 		call.Now = time.Now().UnixMilli()
 		r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 		r.waitFor("the reply", func() bool {

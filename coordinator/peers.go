@@ -194,7 +194,8 @@ func (cs *Coordinators) deliver(id engine.SagaID, message any) bool {
 // orphanRequest returns the request that ends a participant whose saga has already ended.
 func (cs *Coordinators) orphanRequest(resp *engine.SagaResponse) *engine.SagaRequest {
 	req := &engine.SagaRequest{
-		Kind: engine.RequestAbort, Saga: resp.Saga, Attempt: resp.Attempt, Era: cs.env.Eras.Current(), Now: cs.runtime.Now(),
+		Kind: engine.RequestAbort, Saga: resp.Saga, Attempt: resp.Attempt, Era: cs.env.Eras.Current(),
+		Now:        cs.runtime.Now(),
 		EndOptions: engine.EndOptions{NoResponse: true},
 	}
 	cs.mu.Lock()

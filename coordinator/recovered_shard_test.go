@@ -68,7 +68,9 @@ func TestOpenRecoveredShard(t *testing.T) {
 func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 	r := newTopologyFixture(t, remoteAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	r.onShard(0, func(*engine.Engine) { r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
+	r.onShard(0, func(*engine.Engine) {
+		r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+	})
 	r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.expect(false, 0, 0)
 }
@@ -77,7 +79,9 @@ func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 func TestRemovedNodeKeepsData(t *testing.T) {
 	r := newTopologyFixture(t, localAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	r.onShard(0, func(*engine.Engine) { r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
+	r.onShard(0, func(*engine.Engine) {
+		r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+	})
 	r.put()
 	r.applyNext(func(topo *topology.Topology) {
 		topo.Self, topo.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}

@@ -39,7 +39,8 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 	}
 	delete(r.shards, shard)
 	return RecoveredShard{
-		StoredShard: topology.StoredShard{Shard: shard, Epoch: replayed.Epoch, MoveID: replayed.Move}, Data: replayed.KS, Txns: r.txns,
+		StoredShard: topology.StoredShard{Shard: shard, Epoch: replayed.Epoch, MoveID: replayed.Move},
+		Data:        replayed.KS, Txns: r.txns,
 	}
 }
 
@@ -48,11 +49,14 @@ func (r *RecoveredState) RestoreParticipants(cs *Coordinators) { r.txns.RestoreP
 
 // promotedState returns the recovered state of a failed primary that this node replaces in topo. It returns nil if
 // incarnation is 0.
-func (n *Node) promotedState(topo *topology.Topology, incarnation topology.IncarnationID, replicas Replicas) *RecoveredState {
+func (n *Node) promotedState(
+	topo *topology.Topology, incarnation topology.IncarnationID, replicas Replicas,
+) *RecoveredState {
 	if r, known := n.promoted[incarnation]; known || incarnation == 0 || replicas == nil {
 		return r
 	}
-	r := replicas.Promote(incarnation) // The result is nil if a previous incarnation of this node performed the failover.
+	// The result is nil if a previous incarnation of this node performed the failover.
+	r := replicas.Promote(incarnation)
 	if n.promoted == nil {
 		n.promoted = map[topology.IncarnationID]*RecoveredState{}
 	}

@@ -134,7 +134,9 @@ var makers = shard.Makers()
 // RestoreParticipants restores the participants as soon as no shard is pending. For this node's previous incarnation,
 // call it before the Coordinators are used for anything else.
 func (r *RecoveredTxns) RestoreParticipants(cs *Coordinators) {
-	sets := map[topology.IncarnationID]*participant.Participants{r.incarnation: cs.participants.adopt(r.incarnation, cs)}
+	sets := map[topology.IncarnationID]*participant.Participants{
+		r.incarnation: cs.participants.adopt(r.incarnation, cs),
+	}
 	for _, txn := range r.prepared {
 		sets[txn.Incarnation] = cs.participants.adopt(txn.Incarnation, cs)
 	}
@@ -174,7 +176,8 @@ func (r *RecoveredTxns) RestoreParticipants(cs *Coordinators) {
 func (cs *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
 	topo := cs.env.Topology.Load()
 	for _, previous := range topo.PreviousIncarnations {
-		if previous.ResolvedAs != 0 && previous.SourceLog == log && previous.Member == topo.Self && cs.participants.lookup(previous.ResolvedAs) == nil {
+		if previous.ResolvedAs != 0 && previous.SourceLog == log && previous.Member == topo.Self &&
+			cs.participants.lookup(previous.ResolvedAs) == nil {
 			cs.participants.adopt(previous.ResolvedAs, cs).Resume()
 		}
 	}

@@ -15,7 +15,8 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 	r, _ := newPeerFixture(t)
 	topo := *r.node.Env.Topology.Load()
 	topo.Epoch++
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7},
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7,
+		SourceLog: 7},
 		{IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
 	r.node.ApplyTopology(&topo, nil)
 	responds := func(p topology.IncarnationID) bool {
@@ -27,7 +28,8 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if txns.RestoreParticipants(r.sagas); responds(7) != (incarnation == 7) || responds(8) {
-			t.Errorf("after reading the log of %d, the node responds for 7: %v, for 8: %v", incarnation, responds(7), responds(8))
+			t.Errorf("after reading the log of %d, the node responds for 7: %v, for 8: %v",
+				incarnation, responds(7), responds(8))
 		}
 	}
 	if r.sagas.AdoptWithoutVotes(8); !responds(8) {

@@ -46,7 +46,8 @@ func (port *manualPort) advanceEras() uint32 {
 // changeTopology applies a topology that f has modified.
 func (r *fixture) changeTopology(f func(*topology.Topology)) {
 	topo := *r.node.Env.Topology.Load()
-	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+
+		1, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	f(&topo)
 	r.node.ApplyTopology(&topo, nil)
 }
@@ -61,7 +62,9 @@ func newSagaWithThreeParticipants(t *testing.T) (*manualPort, *fakePeers) {
 	})
 	h := &manualPort{fixture: r}
 	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1),
-		r.call([]string{"MSET", r.keyOnShard(remoteShard), "1", r.keyOnShard(downShard), "2", r.keyOnShard(unassignedShard), "3"}),
+		r.call([]string{
+			"MSET", r.keyOnShard(remoteShard), "1", r.keyOnShard(downShard), "2", r.keyOnShard(unassignedShard), "3",
+		}),
 		h, nil)
 	h.Start()
 	return h, p
@@ -138,7 +141,8 @@ func TestAbandonedWhileCommitting(t *testing.T) {
 	r, p := newPeerFixture(t)
 	setThirdMemberState(r, topology.Up)
 	r.sagas.SetPeers(panickingPeers{p})
-	r.sagas.Submit(nil, r.call([]string{"MSET", r.keyOnShard(remoteShard), "2", r.keyOnShard(downShard), "3"}), func() {})
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.keyOnShard(remoteShard), "2", r.keyOnShard(downShard), "3"}),
+		func() {})
 	var runs []*engine.SagaRequest
 	r.waitFor("the prepare requests", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	vote(r, runs)

@@ -44,7 +44,8 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
 	for i, h := range n.Env.Shards {
-		if assigned := topo.Assignments[i]; assigned.Primary != topo.Self && (first || prev.Assignments[i] != assigned) {
+		if assigned := topo.Assignments[i]; assigned.Primary != topo.Self &&
+			(first || prev.Assignments[i] != assigned) {
 			primary := remotePrimary(assigned.Primary)
 			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
 			if n.opts.RecoverShard != nil && topo.Self == 0 &&
@@ -59,13 +60,15 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 	// Switchovers must be accepted before failovers, because a failover consumes the replica. They must be accepted
 	// after shards are told to close, because this node's replicas of other nodes may wait for those shards to close.
 	switchedOver := n.switchoverStates(prev, topo, replicas)
-	for _, previous := range topo.PreviousIncarnations { // Even an incarnation without shards may have prepared transactions.
+	// Even an incarnation without shards may have prepared transactions.
+	for _, previous := range topo.PreviousIncarnations {
 		if previous.Member == topo.Self {
 			n.promotedState(topo, previous.SourceLog, replicas)
 		}
 	}
 	for i, h := range n.Env.Shards {
-		if assigned := topo.Assignments[i]; assigned.Primary == topo.Self && (first || prev.Assignments[i] != assigned) {
+		if assigned := topo.Assignments[i]; assigned.Primary == topo.Self &&
+			(first || prev.Assignments[i] != assigned) {
 			state := switchedOver[assigned.PromotedFrom]
 			if !assigned.FromSwitchover() {
 				state = n.promotedState(topo, assigned.PromotedFrom, replicas)

@@ -135,7 +135,9 @@ func TestShardOpensAfterMove(t *testing.T) {
 		{"lost and possibly written after the move", all, func(topo *topology.Topology) {
 			topo.Assignments[0].SourceMoveID = 0
 		}, true, 0},
-		{"lost with nothing imported", nil, func(topo *topology.Topology) { topo.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"lost with nothing imported", nil, func(topo *topology.Topology) {
+			topo.Assignments[0].SourceMoveID = 0
+		}, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newTopologyFixture(t, remoteAssignment)

@@ -50,7 +50,8 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 			}
 			ks := h.Engine.KS
 			if got, limit := int(ks.Arena.Used())/keys, (c.bytes+40)*9/8; got > limit {
-				t.Errorf("%s (one element at a time: %v): %d bytes per key, want at most %d", c.line, single, got, limit)
+				t.Errorf("%s (one element at a time: %v): %d bytes per key, want at most %d",
+					c.line, single, got, limit)
 			}
 			if o := ks.Object(h.Record(strings.Fields(fmt.Sprintf(c.line, 7))[1])); o != nil {
 				t.Errorf("%s: stored as an object on the Go heap", c.line)

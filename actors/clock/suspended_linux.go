@@ -10,7 +10,8 @@ import (
 // does not.
 func suspended() (time.Duration, bool) {
 	var awake, sinceBoot unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &awake) != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &sinceBoot) != nil {
+	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &awake) != nil ||
+		unix.ClockGettime(unix.CLOCK_BOOTTIME, &sinceBoot) != nil {
 		return 0, false
 	}
 	return time.Duration(sinceBoot.Nano() - awake.Nano()), true

@@ -34,7 +34,8 @@ func TestClustersNeverMerge(t *testing.T) {
 		}
 		eventually(t, "the other side also refuses", func() bool { return to.Stats().Refused > before })
 	}
-	expectRefusal(two, one, `belongs to cluster "blue" (id `+id("1")+`), but this node belongs to "blue" (id `+id("2")+`)`)
+	expectRefusal(two, one,
+		`belongs to cluster "blue" (id `+id("1")+`), but this node belongs to "blue" (id `+id("2")+`)`)
 	expectRefusal(other, one, `belongs to cluster "blue" (id `+id("1"), `this node belongs to "red" (no id yet)`)
 	// A node without a cluster ID can join one cluster, but then no other.
 	joiner := startNode("d", "blue", "")

@@ -54,7 +54,8 @@ func TestMembers(t *testing.T) {
 		t.Error("lookup of an unknown member succeeded")
 	}
 	if topo.LocalMember().ID != "a" || !topo.IsLocal(0) || topo.IsLocal(1) {
-		t.Errorf("LocalMember() = %v, IsLocal(0) = %v, IsLocal(1) = %v", topo.LocalMember(), topo.IsLocal(0), topo.IsLocal(1))
+		t.Errorf("LocalMember() = %v, IsLocal(0) = %v, IsLocal(1) = %v",
+			topo.LocalMember(), topo.IsLocal(0), topo.IsLocal(1))
 	}
 	if (&Topology{Self: 3}).LocalMember() != nil {
 		t.Error("LocalMember() is not nil for a non-member")

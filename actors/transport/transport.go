@@ -160,7 +160,8 @@ func (t *Transport) isOwnAddr(addr string) bool {
 	ctx, cancel := context.WithTimeout(t.ctx, connectTimeout)
 	defer cancel()
 	advertised, _, _ := net.SplitHostPort(t.addr)
-	advertisedIPs, _ := net.DefaultResolver.LookupIP(ctx, "ip", advertised) // A name that does not resolve matches nothing.
+	// A name that does not resolve matches nothing.
+	advertisedIPs, _ := net.DefaultResolver.LookupIP(ctx, "ip", advertised)
 	return slices.ContainsFunc(advertisedIPs, net.ParseIP(host).Equal)
 }
 

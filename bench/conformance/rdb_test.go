@@ -74,11 +74,14 @@ func (s server) populate() {
 				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint(i), "e" + binary + fmt.Sprint(i)} })...)
 			add([]string{"SADD", "ints" + id},
 				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint(i * 70_000)} })...)
-			add([]string{"SADD", "set" + id}, repeatArgs(n, func(i int) []string { return []string{fmt.Sprint("m", i)} })...)
+			add([]string{"SADD", "set" + id},
+				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint("m", i)} })...)
 			add([]string{"HSET", "hash" + id},
 				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint("f", i), fmt.Sprint(i)} })...)
 			add([]string{"ZADD", "zset" + id},
-				repeatArgs(n, func(i int) []string { return []string{fmt.Sprint(float64(i) / 3), fmt.Sprint("m", i)} })...)
+				repeatArgs(n, func(i int) []string {
+					return []string{fmt.Sprint(float64(i) / 3), fmt.Sprint("m", i)}
+				})...)
 		}
 		s.do("RPUSH", "listlong", strings.Repeat("y", 20_000), "short")
 		s.do("ZADD", "zinf", "inf", "a", "-inf", "b", "0", "c")

@@ -172,7 +172,8 @@ func TestPrometheus(t *testing.T) {
 		defer v.Close()
 		info, _ := v.Do(waitTimeout, "INFO", "keyspace")
 		nodeSamples := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(urls[1], "http://")))
-		if len(nodeSamples) != 1 || !strings.Contains(string(info.Text), fmt.Sprintf("keys=%.0f,", nodeSamples[0].number())) {
+		if len(nodeSamples) != 1 ||
+			!strings.Contains(string(info.Text), fmt.Sprintf("keys=%.0f,", nodeSamples[0].number())) {
 			t.Errorf("Prometheus reports %v, but INFO reports %s", nodeSamples, info.Text)
 		}
 	}

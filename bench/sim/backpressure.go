@@ -129,7 +129,8 @@ func (g *gatedConns) release(committed uint64) {
 		for left := len(conn.held.Release(committed)); left > 0; {
 			f := conn.frames[0]
 			if conn.frames, left = conn.frames[1:], left-f.size; f.position > committed {
-				conn.p.w.fail("node %d sends output that depends on position %d, but the log is committed only up to %d",
+				conn.p.w.fail("node %d sends output that depends on position %d, but the log is committed only "+
+					"up to %d",
 					conn.p.number, f.position, committed)
 			}
 			f.send()
@@ -180,7 +181,8 @@ func (w *World) checkLimits() {
 			connHeld := 0
 			for _, f := range conn.frames {
 				if f.reads < conn.reads {
-					connHeld, uncommitted = connHeld+f.size, uncommitted+f.wrote.to-min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
+					connHeld, uncommitted = connHeld+f.size, uncommitted+f.wrote.to-
+						min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
 				}
 			}
 			if held += int64(connHeld); connHeld >= tightLimits.Output {

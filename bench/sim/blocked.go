@@ -87,7 +87,8 @@ func (p *process) anyRemote(keys [][]byte) bool {
 // resume returns a new op that continues the blocked op o.
 func (o *op) resume(p *process) *op {
 	return &op{
-		client: o.client, proc: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs(),
+		client: o.client, proc: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now,
+		epochs: p.epochs(),
 	}
 }
 

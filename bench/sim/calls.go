@@ -173,7 +173,8 @@ func (c *client) sorted() *op {
 		[]string{"SORT", key, "BY", "nosort", "GET", "account*", "STORE", c.list()},
 		[]string{"EVAL", "return redis.call('SORT', KEYS[1], 'BY', 'account*', 'GET', 'account*')", "1", key},
 		[]string{saga.ExecName},
-	).withQueue(c, []string{"INCRBY", c.account(), c.number()}, []string{"SORT", key, "BY", "account*", "GET", "account*"})
+	).withQueue(c, []string{"INCRBY", c.account(), c.number()},
+		[]string{"SORT", key, "BY", "account*", "GET", "account*"})
 }
 
 func (c *client) readAll() *op {

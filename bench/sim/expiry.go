@@ -147,7 +147,8 @@ func (s *shardNode) earlyExpiries() (expiries []earlyExpiry) {
 			if entry.expiredKey == name && (entry.proc.dead || entry.proc.superseded) {
 				expiries = append(expiries, earlyExpiry{entry, expiry})
 			}
-			if entry.expiredKey == name || entry.op != nil && entry.definite && strings.Contains(entry.op.String(), name) {
+			if entry.expiredKey == name ||
+				entry.op != nil && entry.definite && strings.Contains(entry.op.String(), name) {
 				break
 			}
 		}

@@ -127,7 +127,8 @@ func (p *process) promoteFrom(id topology.IncarnationID) *replay.State {
 // merged into the replica.
 func (r *replica) finalizeLog() {
 	primary, w := r.primary, r.primary.w
-	w.trace("node %d holds the log of node %d up to %d of %d", r.host.number, primary.number, r.position, primary.last())
+	w.trace("node %d holds the log of node %d up to %d of %d",
+		r.host.number, primary.number, r.position, primary.last())
 	if r.position < primary.written {
 		w.fail("node %d is promoted with the log of node %d up to %d, but it was committed up to %d",
 			r.host.number, primary.number, r.position, primary.written)

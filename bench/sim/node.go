@@ -279,7 +279,8 @@ func (p *process) applyTopology(topo *topology.Topology) {
 	}
 	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(topo.Epoch) }) }
 	if !p.joined() {
-		if self := before.LocalMember(); p.w.opts.Faults.CloseOnFailover && self != nil && self.Incarnation == p.incarnation {
+		if self := before.LocalMember(); p.w.opts.Faults.CloseOnFailover && self != nil &&
+			self.Incarnation == p.incarnation {
 			p.stepDown()
 		}
 		applied()
@@ -365,7 +366,8 @@ func (p *process) updatePeers(topo *topology.Topology) {
 		if m.Number == p.number {
 			continue
 		}
-		if conn := p.peers[m.Number]; conn != nil && (m.State == topology.Down || conn.to.incarnation != m.Incarnation) {
+		if conn := p.peers[m.Number]; conn != nil &&
+			(m.State == topology.Down || conn.to.incarnation != m.Incarnation) {
 			p.dropPeer(m.Number, false)
 		}
 		if m.State == topology.Down {

@@ -61,7 +61,8 @@ type recoveryRound struct {
 func (c *realCatalog) startRecoveryPoint() {
 	w, topo := c.w, &c.w.control.topo
 	m := &recoveryRound{
-		c: c, leader: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold},
+		c: c, leader: c.leader.p, began: w.now,
+		request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold},
 	}
 	m.nodes = slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.State == topology.Down

@@ -64,7 +64,8 @@ func (p *process) tickReplication() {
 	for _, n := range wanted {
 		ref, to := topology.Replica{Member: n, IncarnationID: topo.Member(n).IncarnationID}, p.connTo(n)
 		i := slices.IndexFunc(p.senders, func(rs *replicaSender) bool { return rs.ref == ref })
-		if i < 0 && to != nil && to.to.incarnation == topo.Member(n).Incarnation && topo.Member(n).State != topology.Down {
+		if i < 0 && to != nil && to.to.incarnation == topo.Member(n).Incarnation &&
+			topo.Member(n).State != topology.Down {
 			p.senders = append(p.senders, newReplicaSender(p, ref, to.to))
 		}
 		ready = ready && i >= 0 && p.senders[i].inSync
@@ -124,7 +125,8 @@ func (rs *replicaSender) tick() {
 		rs.deadline = p.w.now + maxSilence
 		p.log.Flush()
 		rs.queryShards(func(epochs map[int]uint64, arriving []int) {
-			if rs.deadline = 0; !rs.removing && rs.sync == nil && p.env.Topology.Load().LayoutVersion() == topo.LayoutVersion() {
+			if rs.deadline = 0; !rs.removing && rs.sync == nil &&
+				p.env.Topology.Load().LayoutVersion() == topo.LayoutVersion() {
 				rs.onShardList(epochs, arriving)
 			}
 		})

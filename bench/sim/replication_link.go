@@ -135,7 +135,8 @@ func (l *replicationLink) open() bool {
 		before.end().Close()
 	}
 	l.replica = &replica{
-		primary: l.from, host: l.to, standby: standby.New(shard.Makers(), l.to.handedOverData(l.to.w)), position: l.begin,
+		primary: l.from, host: l.to, standby: standby.New(shard.Makers(), l.to.handedOverData(l.to.w)),
+		position: l.begin,
 	}
 	l.to.replicas[l.from] = l.replica
 	return true

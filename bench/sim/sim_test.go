@@ -100,7 +100,8 @@ var scenarios = slices.Concat([]scenario{
 	{"catalog disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", with(cluster(
-		Faults{MachineFaults: MachineFaults{ClusterPowerLoss: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02,
+		Faults{MachineFaults: MachineFaults{ClusterPowerLoss: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05,
+			Slow:      0.02,
 			Duplicate: 0.02, Skew: 2000},
 	), func(o *Options) { o.RealCatalog, o.Disks, o.ThinkTime, o.Calls = true, true, 40, 60 })},
 	{"all", 6, "Dropped Duplicated Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed ",

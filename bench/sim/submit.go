@@ -99,7 +99,8 @@ func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
 		w.postponeUntilLoss(o)
 		// A process aborted the saga and died before logging the abort. Reads on that process may have seen the data
 		// without the saga, so move its linearization point to the end of the history.
-		if entry := o.point; entry.wrote && entry.abortedBy != nil && (entry.abortedBy.dead || entry.abortedBy.superseded) {
+		if entry := o.point; entry.wrote && entry.abortedBy != nil &&
+			(entry.abortedBy.dead || entry.abortedBy.superseded) {
 			w.retractEffect(o)
 			o.point, w.history = entry, append(w.history, entry)
 		}

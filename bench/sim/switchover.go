@@ -154,7 +154,9 @@ func (p *process) switchBack() {
 
 // hasEpochs reports whether epochs matches the epoch of each of the shards.
 func hasEpochs(epochs map[int]uint64, shards []topology.StoredShard) bool {
-	return !slices.ContainsFunc(shards, func(stored topology.StoredShard) bool { return epochs[stored.Shard] != stored.Epoch })
+	return !slices.ContainsFunc(shards, func(stored topology.StoredShard) bool {
+		return epochs[stored.Shard] != stored.Epoch
+	})
 }
 
 // startSwitchover starts switching the shards over to the replica.

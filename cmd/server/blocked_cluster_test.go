@@ -162,7 +162,8 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 		for i := range got {
 			got[i] = make(chan string, 1)
 			go func() {
-				key, v, err := client.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i],
+				key, v, err := client.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2],
+					[]int64{1, 10, 10, 1}[i],
 					first, second).Result()
 				got[i] <- fmt.Sprint(key[:min(len(key), 1)], v, err)
 			}()

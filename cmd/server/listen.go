@@ -39,7 +39,8 @@ func (c *Config) deriveInternalPorts(l *gateway.ListenInfo) (err error) {
 	if c.Cluster != nil && !c.Cluster.Isolated { // No other node needs to know an isolated node's internal ports.
 		clusterCfg := *c.Cluster // Do not modify the caller's ClusterConfig.
 		c.Cluster = &clusterCfg
-		ports["gossip-port"], ports["actor-port"], ports["peer-port"] = &clusterCfg.GossipPort, &clusterCfg.ActorPort, &clusterCfg.PeerPort
+		ports["gossip-port"], ports["actor-port"], ports["peer-port"] =
+			&clusterCfg.GossipPort, &clusterCfg.ActorPort, &clusterCfg.PeerPort
 	}
 	for _, flag := range c.DerivedPorts {
 		if port := ports[flag]; port != nil {

@@ -504,7 +504,8 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 			}
 		}
 		if len(seen) != keys || localCount != 1 {
-			t.Errorf("node %d: got events for %d keys, and %d keyspace events for k7", nodeIndex+1, len(seen), localCount)
+			t.Errorf("node %d: got events for %d keys, and %d keyspace events for k7",
+				nodeIndex+1, len(seen), localCount)
 		}
 	}
 	// The events of one shard arrive in order.

@@ -103,7 +103,8 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 				t.Errorf("seed %d, %s: the values differ: %v, %v", seed, key, digests, err)
 			}
 			want := redisClient.ObjectEncoding(ctx, key).Val()
-			if a, b := redisClient.ObjectEncoding(ctx, "ours").Val(), troupeClient.ObjectEncoding(ctx, "theirs").Val(); a != want ||
+			if a, b := redisClient.ObjectEncoding(ctx, "ours").Val(),
+				troupeClient.ObjectEncoding(ctx, "theirs").Val(); a != want ||
 				b != want {
 				t.Errorf("seed %d, %s: want encoding %s, got %s from Troupe's payload and %s from Redis's",
 					seed, key, want, a, b)

@@ -171,7 +171,8 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	awaitStableTopology(t, primary) // calls to ApplyTopology must not overlap
 	before := primary.Coordinator.Env.Topology.Load()
 	topo := *before
-	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+1000, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+
+		1000, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	topo.LocalMember().IncarnationID, topo.LocalMember().Incarnation = topo.LastIncarnationID+1, 0
 	for i := range topo.Assignments {
 		topo.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self

@@ -85,7 +85,9 @@ func (c *observedCluster) topologyOf(i int) *topology.Topology {
 
 // index returns the position of a member in nodes.
 func (c *observedCluster) index(n topology.MemberNumber) int {
-	return slices.IndexFunc(c.nodes, func(node *server.Node) bool { return node.Coordinator.Env.Topology.Load().Self == n })
+	return slices.IndexFunc(c.nodes, func(node *server.Node) bool {
+		return node.Coordinator.Env.Topology.Load().Self == n
+	})
 }
 
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.

@@ -174,7 +174,9 @@ func restore(run *importRun, path string) error {
 		dir, name = filepath.Split(path)
 	}
 	entries, err := backup.List(dir)
-	if entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return name != "" && e.File != name }); len(entries) == 0 {
+	if entries = slices.DeleteFunc(entries, func(e backup.Entry) bool {
+		return name != "" && e.File != name
+	}); len(entries) == 0 {
 		return cmp.Or(err, fmt.Errorf("%s is not a backup created by `troupe backup`; use `troupe import FILE` to "+
 			"load any other RDB file", path))
 	}

@@ -26,7 +26,8 @@ func formatError(err error) string {
 	text := "troupe: " + err.Error() + "\n"
 	var usageErr *usageError
 	if errors.As(err, &usageErr) {
-		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n", useLine(usageErr.cmd), withProgramName(usageErr.cmd.CommandPath()))
+		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n",
+			useLine(usageErr.cmd), withProgramName(usageErr.cmd.CommandPath()))
 	}
 	return text
 }
@@ -157,7 +158,8 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(envName(f.Name))
 		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
-		if _, noEnv := f.Annotations[noEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil || service ||
+		if _, noEnv := f.Annotations[noEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil ||
+			service ||
 			f.Name == "help" || f.Name == "version" {
 			return // container images may set TROUPE_VERSION
 		}

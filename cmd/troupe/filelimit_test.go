@@ -58,7 +58,8 @@ func TestLowOpenFileLimit(t *testing.T) {
 			t.Fatalf("client %d of %d: %q %v\n%s", i+1, maxClients, v.Text, err, out.String())
 		}
 	}
-	if low := maxClients < 10000; low != strings.Contains(out.String(), "maxclients reduced to fit the open file limit") {
+	if low := maxClients < 10000; low != strings.Contains(out.String(),
+		"maxclients reduced to fit the open file limit") {
 		t.Errorf("maxclients is %d:\n%s", maxClients, out.String())
 	}
 }

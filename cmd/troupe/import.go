@@ -167,7 +167,8 @@ func (r *importRun) fromServer(source string, confirm func() error) error {
 		description = fmt.Sprintf("a %s cluster with %d masters", description, len(s.Masters))
 	}
 	if s.Version != "" {
-		r.printf("%s is %s: %s keys in %s MB.", s.Address, description, formatCount(s.Keys), formatCount(s.Memory>>20+1))
+		r.printf("%s is %s: %s keys in %s MB.",
+			s.Address, description, formatCount(s.Keys), formatCount(s.Memory>>20+1))
 	}
 	if len(s.UnsupportedCommands) > 0 {
 		r.printf("Its clients have used commands that Troupe does not support: %s.",

@@ -203,7 +203,8 @@ func restartReason(cfg *server.Config) string {
 // printStarted prints the node's addresses, followed by the banner unless the node is a child of `troupe dev`.
 func printStarted(cmd *cobra.Command, cfg *server.Config, node *server.Node, child bool) {
 	addrs := strings.Join(listenAddresses(node.ListenInfo()), ", ")
-	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n", addrs, len(node.Coordinator.Env.Shards))
+	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n",
+		addrs, len(node.Coordinator.Env.Shards))
 	if !child {
 		printBanner(cmd.OutOrStdout(), node, cfg)
 	}

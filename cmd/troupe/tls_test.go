@@ -77,8 +77,9 @@ func TestEncryptedCluster(t *testing.T) {
 	ports := findPorts(t, 8)
 	var outs []*buffer
 	for i := range 2 {
-		out, _ := startNodeInBackground(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d "+
-			"--cluster-mode-port %d --cluster encrypted --join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2",
+		out, _ := startNodeInBackground(t,
+			"--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d "+
+				"--cluster-mode-port %d --cluster encrypted --join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2",
 			ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
 		outs = append(outs, out)
 	}
@@ -193,7 +194,8 @@ func TestTLSWithRedis(t *testing.T) {
 		"%[1]s/ca.pem --tls-replication yes", dir)
 	target.StartRedis(t,
 		strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
-	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s", ports[1], files)
+	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s",
+		ports[1], files)
 	out.await(t, "Ctrl-C")
 	redisNode := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
 	troupeNode := nodeClient{host: "127.0.0.1", port: ports[1], tls: redisNode.tls}

@@ -58,7 +58,8 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 		if f := cmd.Flags().Lookup(name); f != nil {
 			placeholder, usage := pflag.UnquoteUsage(f)
 			usage, _, _ = strings.Cut(usage, "\n")
-			fmt.Fprintf(out, "  %-*s%s\n", flagColumn-2, strings.TrimSpace("--"+name+" "+placeholder), usage+defaultSuffix(f))
+			fmt.Fprintf(out, "  %-*s%s\n",
+				flagColumn-2, strings.TrimSpace("--"+name+" "+placeholder), usage+defaultSuffix(f))
 		}
 	}
 	fmt.Fprintf(out, "\nAll flags and multi-machine setup: %s\n", style.Bold(program+" node --help"))

@@ -155,7 +155,8 @@ func (w *clusterWorld) checkLoss(before []topology.Assignment, replicated []bool
 			continue
 		}
 		if replicated[i] {
-			w.t.Fatalf("seed %d: %v lost shard %d even though it has a replica: %+v, then %+v", w.seed, e, i, prev, current)
+			w.t.Fatalf("seed %d: %v lost shard %d even though it has a replica: %+v, then %+v",
+				w.seed, e, i, prev, current)
 		}
 		// After a promotion, the process may have ended before the shard reached its disk.
 		if join.GetDiskId() != 0 && w.written[i] > 0 && prev.PromotedFrom == 0 {

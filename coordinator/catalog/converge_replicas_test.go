@@ -107,7 +107,8 @@ func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 		current := w.s.Assignment(i)
 		promoted := w.s.ByNumber(current.Primary)
 		for _, c := range promoted.InSync {
-			if to := w.processOf(c.Member); to != nil && current.Epoch != prev.Epoch && current.ReplicatedOn(c.IncarnationID) {
+			if to := w.processOf(c.Member); to != nil && current.Epoch != prev.Epoch &&
+				current.ReplicatedOn(c.IncarnationID) {
 				(&replicaLink{to: to}).standby(
 					promoted.IncarnationID).data[i] = to.replication.standby[current.PromotedFrom].get(i, &prev)
 				if p := w.processOf(promoted.Number); p != nil && p.links[c] != nil {
@@ -177,7 +178,8 @@ func (w *clusterWorld) fullSync(p *process, m, to *Member, link *replicaLink) {
 		present = append(present, k)
 		onAllReplicas := true // on every in-sync replica; others may be about to be added
 		for _, replica := range m.InSync {
-			onAllReplicas = onAllReplicas && (replica.Member == 0 || p.links[replica] != nil && p.links[replica].shards[i] == a.Epoch)
+			onAllReplicas = onAllReplicas &&
+				(replica.Member == 0 || p.links[replica] != nil && p.links[replica].shards[i] == a.Epoch)
 		}
 		if a.UnderReplicated && onAllReplicas {
 			underReplicated = append(underReplicated, k)

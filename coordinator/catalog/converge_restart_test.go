@@ -41,7 +41,8 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 		link := p.links[replica]
 		present := func(i int) bool { return link.shards[i] == w.s.Assignment(i).Epoch }
 		if to := w.s.ByNumber(replica.Member); to != nil && m.HasInSyncReplica(&to.Member) && link.connected(w.now) &&
-			!link.closing && !slices.ContainsFunc(handoff, func(i int) bool { return !present(i) }) && len(handoff) > 0 {
+			!link.closing && !slices.ContainsFunc(handoff, func(i int) bool { return !present(i) }) &&
+			len(handoff) > 0 {
 			w.switchover(p, m, link.to, handoff, true)
 			return
 		}

@@ -47,7 +47,8 @@ func (h *incarnationHistory) transferPrevious(m *Member, successor topology.Memb
 		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if prev := &previous[i]; prev.Member == m.Number {
-			prev.Member, prev.ResolvedAs, prev.SourceLog = successor, cmp.Or(prev.ResolvedAs, m.IncarnationID), m.IncarnationID
+			prev.Member, prev.ResolvedAs, prev.SourceLog =
+				successor, cmp.Or(prev.ResolvedAs, m.IncarnationID), m.IncarnationID
 		}
 	}
 	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
@@ -66,7 +67,9 @@ func (h *incarnationHistory) dropPrevious(n topology.MemberNumber) {
 }
 
 func (h *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
-	return slices.ContainsFunc(h.previous, func(prev topology.PreviousIncarnation) bool { return prev.IncarnationID == n })
+	return slices.ContainsFunc(h.previous, func(prev topology.PreviousIncarnation) bool {
+		return prev.IncarnationID == n
+	})
 }
 
 func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
@@ -76,8 +79,9 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, failover := range h.failovers {
 		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
-			From: uint32(failover.From), To: uint32(failover.To), At: failover.At, UnresponsiveMillis: failover.UnresponsiveMillis,
-			Shards: uint32(failover.Shards),
+			From: uint32(failover.From), To: uint32(failover.To), At: failover.At,
+			UnresponsiveMillis: failover.UnresponsiveMillis,
+			Shards:             uint32(failover.Shards),
 		})
 	}
 	for _, prev := range h.previous {
@@ -103,7 +107,8 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			return false
 		}
 		h.failovers = append(h.failovers, topology.Failover{
-			From: topology.MemberNumber(failover.GetFrom()), To: topology.MemberNumber(failover.GetTo()), At: failover.GetAt(),
+			From: topology.MemberNumber(failover.GetFrom()), To: topology.MemberNumber(failover.GetTo()),
+			At:                 failover.GetAt(),
 			UnresponsiveMillis: failover.GetUnresponsiveMillis(), Shards: int(failover.GetShards()),
 		})
 	}
@@ -113,9 +118,11 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			return false
 		}
 		h.previous = append(h.previous, topology.PreviousIncarnation{
-			IncarnationID: topology.IncarnationID(prev.GetIncarnationId()), Member: topology.MemberNumber(prev.GetMember()),
-			ResolvedAs: topology.IncarnationID(prev.GetResolvedAs()), SourceLog: topology.IncarnationID(prev.GetSourceLog()),
-			TruncateAt: prev.GetTruncateAt(),
+			IncarnationID: topology.IncarnationID(prev.GetIncarnationId()),
+			Member:        topology.MemberNumber(prev.GetMember()),
+			ResolvedAs:    topology.IncarnationID(prev.GetResolvedAs()),
+			SourceLog:     topology.IncarnationID(prev.GetSourceLog()),
+			TruncateAt:    prev.GetTruncateAt(),
 		})
 	}
 	return true

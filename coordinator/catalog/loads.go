@@ -92,7 +92,8 @@ func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 		if i >= len(s.shards) || s.shards[i].Primary != n || report.reporter == 0 {
 			continue
 		}
-		reported := report.reporter == n && report.incarnation == m.Incarnation && report.assignment.Epoch == s.shards[i].Epoch
+		reported := report.reporter == n && report.incarnation == m.Incarnation &&
+			report.assignment.Epoch == s.shards[i].Epoch
 		if reported || report.reporter != n && report.onlyMovedSince(s) {
 			keys = append(keys, KeyCount{Shard: i, Keys: report.Keys})
 		}

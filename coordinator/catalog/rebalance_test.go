@@ -53,8 +53,9 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
 	r.expectActions(0, "")
-	r.expectActions(sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from "+
-		"member 2 to member 1: load")
+	r.expectActions(sizeImbalanceTime,
+		"move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from "+
+			"member 2 to member 1: load")
 	r.expectActions(sizeImbalanceTime+1, "")
 	r.apply(NewMoveCommit(2, r.s.Assignment(2).MoveID))
 	r.expectActions(sizeImbalanceTime+2, "")
@@ -63,8 +64,9 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r.expectActions(sizeImbalanceTime+3, "")
 	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "")
 	r.control.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
-	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "move shard 0 at epoch 3 from member 1 to member 2: load; move shard "+
-		"1 at epoch 2 from member 2 to member 1: load")
+	r.expectActions(sizeImbalanceTime+loadMoveInterval-1,
+		"move shard 0 at epoch 3 from member 1 to member 2: load; move shard "+
+			"1 at epoch 2 from member 2 to member 1: load")
 }
 
 // TestLoadMovesRequireSustainedImbalance simulates a benchmark that repeatedly deletes and rewrites all data. Reports
@@ -105,8 +107,9 @@ func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
 	r.report(100, 100, 900, 900)
 	r.expectActions(0, "")
 	r.control.Rebalance(1)
-	r.expectActions(1, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to "+
-		"member 1: load")
+	r.expectActions(1,
+		"move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to "+
+			"member 1: load")
 
 	r = newBalanceTest(t)
 	r.report(500, 500, 500, 500)
@@ -123,8 +126,9 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 	r.expectNoActions(0, 2*loadMoveInterval)
 	r.report(1, 1, 33, 34)
 	r.expectActions(2*loadMoveInterval, "")
-	r.expectActions(2*loadMoveInterval+sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard "+
-		"0 at epoch 2 from member 2 to member 1: load")
+	r.expectActions(2*loadMoveInterval+sizeImbalanceTime,
+		"move shard 2 at epoch 1 from member 1 to member 2: load; move shard "+
+			"0 at epoch 2 from member 2 to member 1: load")
 }
 
 // reportOps reports equal-sized shards with the given rates, in thousands of commands per second.
@@ -139,8 +143,9 @@ func TestMovesForCommandRate(t *testing.T) {
 	r := newBalanceTest(t)
 	r.reportOps(1, 1, 50, 50)
 	r.expectNoActions(0, opsImbalanceTime)
-	r.expectActions(opsImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
-		"member 2 to member 1: busy")
+	r.expectActions(opsImbalanceTime,
+		"move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
+			"member 2 to member 1: busy")
 
 	// None of these causes a move: a single hot shard, light traffic, or nearly balanced traffic.
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {

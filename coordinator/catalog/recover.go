@@ -36,7 +36,8 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 			return nil, Malformed
 		}
 		sh := &next.shards[storedShard.Shard]
-		sh.SinceEpoch, sh.Epoch, sh.SourceMoveID = max(storedShard.Epoch, 1), max(storedShard.Epoch, 1)+1, storedShard.MoveID
+		sh.SinceEpoch, sh.Epoch, sh.SourceMoveID = max(storedShard.Epoch, 1), max(storedShard.Epoch, 1)+
+			1, storedShard.MoveID
 		next.applied = max(next.applied, storedShard.MoveID)
 	}
 	next.recordLoss(topology.Loss{

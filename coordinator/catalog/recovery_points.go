@@ -114,7 +114,8 @@ func (r RestartInfo) AddTo(join *Entry) {
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
 	previousBootID := last.PositionOf(m.IncarnationID).BootID
-	return previousBootID != 0 && e.GetBootId() != 0 && e.GetBootId() != previousBootID && e.GetCleanShutdown() != m.Incarnation
+	return previousBootID != 0 && e.GetBootId() != 0 && e.GetBootId() != previousBootID &&
+		e.GetCleanShutdown() != m.Incarnation
 }
 
 // allDataNodesDown reports whether every member other than the witnesses is down.

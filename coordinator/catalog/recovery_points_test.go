@@ -36,7 +36,8 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	addReplicas(t, s, apply, "ab")
 	point := s.LastRecoveryPoint()
 	point.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
-	if first, twice := apply(NewRecoveryPoint(point)), apply(NewRecoveryPoint(point)); first.Err() != nil || first.Changed ||
+	if first, twice := apply(NewRecoveryPoint(point)), apply(NewRecoveryPoint(point)); first.Err() != nil ||
+		first.Changed ||
 		twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
 	}
@@ -76,7 +77,8 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			return HeartbeatInfo{}, m.ID[:1] == c.heard
 		}}
-		if truncated := s.Prerequisite(e, v).GetTruncate() != nil; truncated != c.truncated || !truncated && s.MustAwaitPeers(e, v) != c.waits {
+		if truncated := s.Prerequisite(e, v).GetTruncate() != nil; truncated != c.truncated ||
+			!truncated && s.MustAwaitPeers(e, v) != c.waits {
 			t.Errorf("%s: truncate = %v, wait = %v", c.name, truncated, s.MustAwaitPeers(e, v))
 		}
 	}

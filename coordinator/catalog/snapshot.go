@@ -29,9 +29,10 @@ func (s *State) Snapshot() []byte {
 			Primary: uint32(sh.Primary), Epoch: sh.Epoch, MoveTarget: uint32(sh.MoveTarget), Move: sh.MoveID,
 			Keys: sh.keys, LostAt: sh.LostAt, LostKeys: sh.LostKeys, Since: sh.SinceEpoch, SourceMove: sh.SourceMoveID,
 			PromotedFrom: uint32(sh.PromotedFrom), UnderReplicated: sh.UnderReplicated,
-			PreferredPrimary: uint32(sh.PreferredPrimary), SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
-			MoveReason: uint32(sh.MoveReason),
-			StaleEpoch: sh.StaleEpoch,
+			PreferredPrimary:  uint32(sh.PreferredPrimary),
+			SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
+			MoveReason:        uint32(sh.MoveReason),
+			StaleEpoch:        sh.StaleEpoch,
 		})
 	}
 	for _, v := range s.settings {
@@ -63,7 +64,8 @@ func (m *Member) encode() *troupev1.CatalogMember {
 func encodeReplicas(set replicaSet) (e []*troupev1.CatalogReplica) {
 	for _, replica := range set {
 		if replica != (topology.Replica{}) {
-			e = append(e, &troupev1.CatalogReplica{Member: uint32(replica.Member), IncarnationId: uint32(replica.IncarnationID)})
+			e = append(e,
+				&troupev1.CatalogReplica{Member: uint32(replica.Member), IncarnationId: uint32(replica.IncarnationID)})
 		}
 	}
 	return e
@@ -85,7 +87,8 @@ func (s *State) Restore(data []byte) error {
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(),
 		clusterVersion: e.GetClusterVersion(),
 	}
-	next.settingsEpoch, next.scriptsEpoch, next.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
+	next.settingsEpoch, next.scriptsEpoch, next.flushEpoch =
+		e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
 	if !next.incarnationHistory.restore(e) {
 		return errors.New("restore catalog: invalid incarnation history")
 	}
@@ -136,7 +139,8 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool 
 			return false
 		}
 		set[i] = topology.Replica{
-			Member: topology.MemberNumber(replica.GetMember()), IncarnationID: topology.IncarnationID(replica.GetIncarnationId()),
+			Member:        topology.MemberNumber(replica.GetMember()),
+			IncarnationID: topology.IncarnationID(replica.GetIncarnationId()),
 		}
 	}
 	return true

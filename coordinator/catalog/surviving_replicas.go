@@ -49,7 +49,8 @@ func (s *State) pruneSurvivingReplicas() {
 		sh := &s.shards[i]
 		for pos, replica := range sh.SurvivingReplicas {
 			matches := func(ref topology.Replica) bool { return ref.IncarnationID == replica }
-			if replica != 0 && (!sh.UnderReplicated || !slices.ContainsFunc(s.ByNumber(sh.Primary).InSync[:], matches)) {
+			if replica != 0 &&
+				(!sh.UnderReplicated || !slices.ContainsFunc(s.ByNumber(sh.Primary).InSync[:], matches)) {
 				sh.SurvivingReplicas[pos] = 0
 			}
 		}

@@ -76,7 +76,9 @@ func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredSh
 	ld.store.read(func(s *catalog.State) {
 		for _, i := range searched {
 			a := s.Assignment(i)
-			stored = slices.DeleteFunc(stored, func(sh topology.StoredShard) bool { return sh.Shard == i && !a.Matches(sh) })
+			stored = slices.DeleteFunc(stored, func(sh topology.StoredShard) bool {
+				return sh.Shard == i && !a.Matches(sh)
+			})
 			if !slices.ContainsFunc(stored, func(sh topology.StoredShard) bool { return sh.Shard == i }) {
 				stored = append(stored, topology.StoredShard{Shard: i})
 			}

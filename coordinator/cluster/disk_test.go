@@ -252,7 +252,8 @@ func TestSimultaneousShutdown(t *testing.T) {
 	g.startTogether(opts...)
 	g.waitOneCluster(3)
 	if emptied := lostShards(g.nodes[0].Topology()); len(emptied) > 0 {
-		t.Errorf("shards %v were lost, the first being %+v; %q", emptied, g.nodes[0].Topology().Assignments[emptied[0]], storedBefore)
+		t.Errorf("shards %v were lost, the first being %+v; %q",
+			emptied, g.nodes[0].Topology().Assignments[emptied[0]], storedBefore)
 	}
 }
 
@@ -404,10 +405,12 @@ func TestRebuild(t *testing.T) {
 	g.add(n)
 	after := n.Topology()
 	if id, r := n.store.origin(); id != before.ClusterID || r.Count != 1 || after.ClusterID == before.ClusterID {
-		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s", after.ClusterID, before.ClusterID, r.Count, id)
+		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s",
+			after.ClusterID, before.ClusterID, r.Count, id)
 	}
 	for i, p := range after.Assignments {
-		if !p.Matches(topology.StoredShard{Epoch: before.Assignments[i].Epoch}) || p.Epoch <= before.Assignments[i].Epoch {
+		if !p.Matches(topology.StoredShard{Epoch: before.Assignments[i].Epoch}) ||
+			p.Epoch <= before.Assignments[i].Epoch {
 			t.Errorf("shard %d was %+v, now %+v", i, before.Assignments[i], p)
 		}
 	}

@@ -95,7 +95,8 @@ func commitMove(ctx context.Context, proposer *node, topo *topology.Topology, sh
 	for _, n := range nodes {
 		if disk, ok := n.opts.Disk.(*fakeDisk); ok && n.opts.Name == topo.Member(begun.MoveTarget).Name {
 			disk.mu.Lock()
-			if disk.shards[shard].Epoch <= begun.Epoch { // Otherwise topo is outdated, and the shard has already arrived.
+			// Otherwise topo is outdated, and the shard has already arrived.
+			if disk.shards[shard].Epoch <= begun.Epoch {
 				disk.arrived[shard] = begun
 			}
 			disk.mu.Unlock()

@@ -104,7 +104,8 @@ func (l leaver) markLeaving(ctx context.Context) error {
 func (l leaver) mustStay() bool {
 	topo := l.c.store.topology()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
-		return m.AcceptsShards() || m.State == topology.Leaving && m.Number < topo.Self && shardCount(topo, m.Number) > 0
+		return m.AcceptsShards() ||
+			m.State == topology.Leaving && m.Number < topo.Self && shardCount(topo, m.Number) > 0
 	})
 }
 

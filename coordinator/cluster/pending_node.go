@@ -21,7 +21,8 @@ func (p PendingNode) Topology() *topology.Topology {
 	self.Number = 1
 	topo := &topology.Topology{
 		Slots: topology.EvenSlots(p.c.self.id.Shards), ClusterID: p.c.self.id.Cluster, ClusterName: p.c.opts.Cluster,
-		Self: self.Number, Members: []topology.Member{self}, Assignments: make([]topology.Assignment, p.c.self.id.Shards),
+		Self: self.Number, Members: []topology.Member{self},
+		Assignments: make([]topology.Assignment, p.c.self.id.Shards),
 	}
 	for _, stored := range p.c.data.storedShards() {
 		if stored.Shard < len(topo.Assignments) {

@@ -78,7 +78,8 @@ func TestFailover(t *testing.T) {
 	}
 	g.wait("the failover", func() bool { return failedOver(candidate) && failedOver(other) })
 	topo := candidate.Topology()
-	if successor, resolvedAs := topo.Successor(before.IncarnationID); successor.Number != topo.Self || resolvedAs != before.IncarnationID ||
+	if successor, resolvedAs := topo.Successor(before.IncarnationID); successor.Number != topo.Self ||
+		resolvedAs != before.IncarnationID ||
 		topo.Member(before.Number).State != topology.Down {
 		t.Errorf("%+v, %+v", topo.PreviousIncarnations, topo.Members)
 	}
@@ -97,7 +98,8 @@ func TestFailover(t *testing.T) {
 	o := g.restartOptions(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if after := n.Topology().LocalMember(); after.Number != before.Number || after.IncarnationID == before.IncarnationID ||
+	if after := n.Topology().LocalMember(); after.Number != before.Number ||
+		after.IncarnationID == before.IncarnationID ||
 		n.ShardCount() != 0 {
 		t.Errorf("member is %+v, was %+v", after, before)
 	}

@@ -202,7 +202,8 @@ func (w *catalogWatcher) logFailovers(topo *topology.Topology) {
 	for _, failover := range topo.Failovers {
 		if w.last != nil && !slices.Contains(w.last.Failovers, failover) {
 			w.opts.Logger.Warn("failover complete", "node", name(failover.To), "from", name(failover.From),
-				"shards", failover.Shards, "unresponsive_for", time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
+				"shards", failover.Shards, "unresponsive_for",
+				time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
 		}
 	}
 }

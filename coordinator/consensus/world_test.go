@@ -115,8 +115,9 @@ func (m *machine) Restore(data []byte) error {
 
 func newWorld(t testing.TB, seed uint64, f faults) *world {
 	w := &world{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 7)), f: f,
-		nodes: map[uint64]*node{}, cut: map[[2]uint64]bool{}, chain: map[uint64]uint64{}, appliedAt: map[string]uint64{},
-		leaders: map[uint64]uint64{}, acked: map[string]bool{}, dropped: map[string]bool{}}
+		nodes: map[uint64]*node{}, cut: map[[2]uint64]bool{}, chain: map[uint64]uint64{},
+		appliedAt: map[string]uint64{},
+		leaders:   map[uint64]uint64{}, acked: map[string]bool{}, dropped: map[string]bool{}}
 	w.add().start(true)
 	return w
 }

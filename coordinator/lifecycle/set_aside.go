@@ -63,7 +63,8 @@ func (s *Storage) pruneSetAside(topo *topology.Topology) {
 	s.wg.Go(func() {
 		dirs, waiting := listSetAside(s.dir, topo), false
 		for i, old := range dirs {
-			if len(dirs)-i <= maxSetAside && (!old.redundant || topo.ReplicationFactor > 1 && topo.FaultTolerance() == 0) {
+			if len(dirs)-i <= maxSetAside &&
+				(!old.redundant || topo.ReplicationFactor > 1 && topo.FaultTolerance() == 0) {
 				waiting = waiting || old.redundant
 			} else if err := persist.Remove(old.path); err != nil {
 				s.logger.Warn("cannot remove an outdated data directory", "directory", old.path, "error", err)

@@ -117,19 +117,23 @@ func formatResponse(resp *engine.SagaResponse) string {
 }
 
 // run requests a round on the given shards. If prepare is set, the request also asks to prepare.
-func (n *testCluster) run(incarnation topology.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
+func (n *testCluster) run(
+	incarnation topology.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int,
+) string {
 	req := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
 	if prepare {
 		req.Participants = []topology.IncarnationID{1, 2}
 	}
 	for _, s := range shards {
-		req.Work = append(req.Work, engine.Work{Shard: s, Epoch: 1, Locks: []engine.Lock{{Key: locks.Key{Name: "a key"}}}})
+		req.Work = append(req.Work,
+			engine.Work{Shard: s, Epoch: 1, Locks: []engine.Lock{{Key: locks.Key{Name: "a key"}}}})
 	}
 	return formatResponse(n.nodes[incarnation].Handle(req))
 }
 
 func (n *testCluster) end(incarnation topology.IncarnationID, kind engine.RequestKind, attempt uint64) string {
-	return formatResponse(n.nodes[incarnation].Handle(&engine.SagaRequest{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
+	return formatResponse(
+		n.nodes[incarnation].Handle(&engine.SagaRequest{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
 }
 
 func (n *testCluster) tick(ms int64) {

@@ -77,7 +77,8 @@ func New(
 	ps := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
 	ps.onTaskDone = ps.taskDone
 	for i := range ps.stripes {
-		ps.stripes[i].live, ps.stripes[i].eras = map[engine.SagaID]*participant{}, map[topology.IncarnationID]*eraState{}
+		ps.stripes[i].live, ps.stripes[i].eras =
+			map[engine.SagaID]*participant{}, map[topology.IncarnationID]*eraState{}
 	}
 	return ps
 }
@@ -145,7 +146,9 @@ func (ps *Participants) run(s *stripe, req *engine.SagaRequest) *engine.SagaResp
 	}
 	if p == nil && req.Round != 1 {
 		s.mu.Unlock()
-		return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round}
+		return &engine.SagaResponse{
+			Kind: engine.ResponseWrongNode, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round,
+		}
 	}
 	if p == nil {
 		p = newParticipant(req)
@@ -287,7 +290,9 @@ func (ps *Participants) commit(s *stripe, req *engine.SagaRequest) *engine.SagaR
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
-	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: req.Saga, Attempt: req.Attempt, OutcomeRetained: retained}
+	return &engine.SagaResponse{
+		Kind: engine.ResponseCommitted, Saga: req.Saga, Attempt: req.Attempt, OutcomeRetained: retained,
+	}
 }
 
 // abort rolls the attempt back, unless its participants are deciding among themselves.

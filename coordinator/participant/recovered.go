@@ -60,7 +60,8 @@ func (ps *Participants) Outcomes() (outcomes []changelog.Saga) {
 			}
 		}
 		for id, attempt := range s.committed {
-			outcomes = append(outcomes, changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(ps.incarnation)})
+			outcomes = append(outcomes,
+				changelog.Saga{ID: uint64(id), Attempt: attempt, InheritedFrom: uint64(ps.incarnation)})
 		}
 		s.mu.Unlock()
 	}

@@ -227,7 +227,8 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		left := slices.Clone(members)
 		leaver := rapid.IntRange(0, len(left)-1).Draw(t, "leaver")
 		left[leaver].State = topology.Leaving
-		if moves, shardCount := Plan(shards, left, 0), counts(shards)[left[leaver].Number]; countMoves(moves) != shardCount {
+		if moves, shardCount :=
+			Plan(shards, left, 0), counts(shards)[left[leaver].Number]; countMoves(moves) != shardCount {
 			t.Fatalf("a leave causes moves %v, but the member had %d shards", moves, shardCount)
 		}
 	})
@@ -252,7 +253,8 @@ func TestZonesShareInProportion(t *testing.T) {
 		for z, n := range size {
 			// Require |zoneShards - shards*n/members| < 2, because rounding can occur twice.
 			if d := zoneShards[z]*len(members) - len(shards)*n; d >= 2*len(members) || -d >= 2*len(members) {
-				t.Fatalf("zone %s, with %d of %d members, has %d of %d shards", z, n, len(members), zoneShards[z], len(shards))
+				t.Fatalf("zone %s, with %d of %d members, has %d of %d shards",
+					z, n, len(members), zoneShards[z], len(shards))
 			}
 		}
 	})

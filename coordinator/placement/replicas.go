@@ -62,7 +62,9 @@ func CanDropReplica(topo *topology.Topology, replica *topology.Member, ready boo
 func replicaToEvict(topo *topology.Topology, m *topology.Member) topology.MemberNumber {
 	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
 	if slices.Contains(m.InSync[:], topology.Replica{}) ||
-		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(topo.Member(n)) }) {
+		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool {
+			return !m.HasInSyncReplica(topo.Member(n))
+		}) {
 		return 0
 	}
 	for _, replica := range m.InSync {
@@ -83,7 +85,8 @@ func hasChainedReplicas(topo *topology.Topology, m *topology.Member) bool {
 			return slices.Contains(wanted, n) && m.HasInSyncReplica(topo.Member(n)) &&
 				candidate.HasInSyncReplica(topo.Member(n))
 		}
-		if m.HasInSyncReplica(candidate) && slices.ContainsFunc(Replicas(topo.Members, n, topo.ReplicationFactor-1), holds) {
+		if m.HasInSyncReplica(candidate) &&
+			slices.ContainsFunc(Replicas(topo.Members, n, topo.ReplicationFactor-1), holds) {
 			return true
 		}
 	}

@@ -54,7 +54,8 @@ func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	switch free := slices.Index(local.InSync[:], topology.Replica{}); {
 	case slices.Contains(wanted, other) && !local.HasInSyncReplica(replica) && free >= 0:
 		local.InSync[free] = ref
-	case !slices.Contains(wanted, other) && local.HasInSyncReplica(replica) && CanDropReplica(&c.Topology, replica, ready):
+	case !slices.Contains(wanted, other) && local.HasInSyncReplica(replica) &&
+		CanDropReplica(&c.Topology, replica, ready):
 		local.InSync[slices.Index(local.InSync[:], ref)] = topology.Replica{}
 	default:
 		return false

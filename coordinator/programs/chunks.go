@@ -25,7 +25,8 @@ func runTransient(t *saga.Tx, name string, args ...[]byte) []byte {
 func readChunks(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
 	limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
 	for next, noLimit := uint64(0), []byte("-1"); ; {
-		resp := runTransient(t, sort.ElementsStep, nil, key, num.AppendInt(nil, int64(next)), limit, zero, noLimit, zero)
+		resp := runTransient(t, sort.ElementsStep, nil, key, num.AppendInt(nil, int64(next)), limit, zero, noLimit,
+			zero)
 		if len(resp) == 0 {
 			return
 		}

@@ -167,7 +167,9 @@ func restore(t *saga.Tx) {
 			t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}
 	case parts == 1:
-		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, finalArgs...), Key: 1}})
+		t.DoAtPrepare([]saga.Step{
+			{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, finalArgs...), Key: 1},
+		})
 	default:
 		loadParts(t, &entry, parts, finalArgs)
 	}

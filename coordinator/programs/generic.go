@@ -87,7 +87,7 @@ var existsSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.3", Description: "Takes multiple keys."},
+		{Since: "3.0.3", Description: "Accepts multiple keys."},
 	},
 }
 

@@ -37,7 +37,7 @@ var georadiusSpec = command.Spec{
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 	History: []command.Change{
 		{Since: "6.2.0", Description: "Takes `ANY` with `COUNT`."},
-		{Since: "7.0.0", Description: "Takes uppercase units."},
+		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }
 
@@ -58,7 +58,7 @@ var georadiusbymemberSpec = command.Spec{
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes uppercase units."},
+		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }
 
@@ -121,7 +121,7 @@ var geosearchstoreSpec = command.Spec{
 		{Name: "storedist", Type: command.ArgPureToken, Token: "STOREDIST", Optional: true},
 	}),
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes uppercase units."},
+		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }
 

@@ -173,7 +173,8 @@ func (g *zsetGrammar) query() []string {
 	case 1:
 		return cat([]string{"ZREVRANGE", g.input(), g.int(), g.int()}, withScores)
 	case 2:
-		return cat([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()}, withScores, limit)
+		return cat([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()}, withScores,
+			limit)
 	case 3:
 		return cat([]string{pick(g, "ZRANGEBYLEX", "ZREVRANGEBYLEX"), "l", g.lexBound(), g.lexBound()}, limit)
 	case 4:

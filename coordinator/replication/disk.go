@@ -182,7 +182,8 @@ func (dm diskManager) saveForSwitchback(topo *topology.Topology) {
 		returning := func(a topology.Assignment) bool {
 			return a.Primary == m.Number && a.PreferredPrimary != 0 && a.PreferredPrimary == topo.Self
 		}
-		if replica := dm.findLocal(m.IncarnationID); replica != nil && slices.ContainsFunc(topo.Assignments, returning) {
+		if replica := dm.findLocal(m.IncarnationID); replica != nil &&
+			slices.ContainsFunc(topo.Assignments, returning) {
 			replica.whenApplied(func() {
 				if replica.disk.files == nil && dm.rewriteDue(replica) {
 					dm.startRewrite(replica)
@@ -248,7 +249,8 @@ func isInSync(topo *topology.Topology, replica *localReplica) bool {
 // a disk error is due. The caller must hold replica.mu.
 func (dm diskManager) rewriteDue(replica *localReplica) bool {
 	if f := replica.disk.files; f != nil {
-		return f.Bytes() > max(dm.opts.Disk.MinRewriteSize(), 2*replica.disk.savedBytes, 2*replica.standbyRef.Load().Used())
+		return f.Bytes() > max(dm.opts.Disk.MinRewriteSize(), 2*replica.disk.savedBytes,
+			2*replica.standbyRef.Load().Used())
 	}
 	return !replica.disk.failedAt.IsZero() && time.Since(replica.disk.failedAt) > diskRetryDelay
 }

@@ -131,7 +131,8 @@ func (mgr *Manager) SyncProgress() (moves []cluster.Move) {
 			age := time.Since(st.began)
 			estimated := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)
 			moves = append(moves, cluster.Move{
-				Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + estimated, KeysLeft: st.keysLeft - estimated,
+				Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + estimated,
+				KeysLeft: st.keysLeft - estimated,
 			})
 		}
 	}

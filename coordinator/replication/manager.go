@@ -298,7 +298,8 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 	for incarnation, replica := range mgr.local {
 		m := topo.Member(replica.primary.Member)
 		switch {
-		case failover.Needed(topo, incarnation), failover.HoldsOutcomes(topo, incarnation) && !replica.disconnectedFor(outcomeRetention):
+		case failover.Needed(topo, incarnation),
+			failover.HoldsOutcomes(topo, incarnation) && !replica.disconnectedFor(outcomeRetention):
 		case m != nil && m.IncarnationID == incarnation &&
 			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !replica.disconnectedFor(disconnectedRetention)):
 		case m == nil && !replica.disconnectedFor(disconnectedRetention),

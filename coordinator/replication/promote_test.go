@@ -121,11 +121,14 @@ func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 	topo.Members = []topology.Member{
 		{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3},
 	}
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{
+		{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1},
+	}
 	r.replica.mu.Lock()
 	r.replica.prune(&topo)
 	r.replica.mu.Unlock()
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2},
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1,
+		SourceLog: 2},
 		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
 	r.topo.Advance(&topo)
 	all, err := r.replica.Promote(2)

@@ -341,7 +341,8 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 		r.warnFull()
 		return nil
 	}
-	if err == nil && topo.ReplicationFactor > 2 { // it counts as a surviving replica until the others hold the shards too
+	// It counts as a surviving replica until the others hold the shards too.
+	if err == nil && topo.ReplicationFactor > 2 {
 		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 	}
 	if err != nil {

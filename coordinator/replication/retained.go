@@ -26,7 +26,8 @@ func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if a := topo.Assignments[shard]; mgr.retained == nil || !replicates(topo, a.Primary) && a.PreferredPrimary != topo.Self {
+	if a := topo.Assignments[shard]; mgr.retained == nil ||
+		!replicates(topo, a.Primary) && a.PreferredPrimary != topo.Self {
 		go ks.Close() // freeing a large keyspace is slow
 		return
 	}
@@ -73,7 +74,8 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 	}
 	a := topo.Assignments[shard]
 	from, replica := topo.ByIncarnation(a.PromotedFrom), mgr.findLocal(a.PromotedFrom)
-	if a.Epoch != epoch+1 || !a.FromSwitchover() || from == nil || !from.HasInSyncReplica(topo.LocalMember()) || replica == nil {
+	if a.Epoch != epoch+1 || !a.FromSwitchover() || from == nil || !from.HasInSyncReplica(topo.LocalMember()) ||
+		replica == nil {
 		return nil, a.Epoch <= epoch
 	}
 	replica.mu.Lock()

@@ -228,7 +228,8 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 		keySlot = slot.Of(s.Args[s.Key])
 		shardIndex = r.env.Slots.Shard(keySlot)
 	}
-	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex) { // A computed key can lead to a shard that is not locked yet.
+	// A computed key can lead to a shard that is not locked yet.
+	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex) {
 		return false
 	}
 	if s.Wait != nil {

@@ -53,7 +53,8 @@ func (c *Coordinator) findParticipants() bool {
 		if s.Key > 0 && s.Each == nil {
 			shard = c.env.ShardOf(s.Args[s.Key])
 		}
-		c.locations = append(c.locations, stepLocation{participant: int32(c.participantFor(shard)), shard: int32(shard)})
+		c.locations = append(c.locations,
+			stepLocation{participant: int32(c.participantFor(shard)), shard: int32(shard)})
 	}
 	return true
 }

@@ -140,7 +140,9 @@ func (st *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 			slow = append(slow, SlowScript{s.client, s.executed, s.kind()})
 		}
 	}
-	maps.DeleteFunc(st.busyPeers, func(_ topology.MemberNumber, n busyNode) bool { return now-n.reportedAt > peerBusyTimeout })
+	maps.DeleteFunc(st.busyPeers, func(_ topology.MemberNumber, n busyNode) bool {
+		return now-n.reportedAt > peerBusyTimeout
+	})
 	st.updateBusy()
 	return slow
 }

@@ -67,7 +67,8 @@ func (r *run) loadKeys(names [][]byte) {
 			ws.put(t, steps[i].Args[1], v.Bulk)
 		}
 	}
-	ws.baseJournalLen, ws.baseChanges = ws.baseJournalLen+ws.journal.Len()-before, ws.baseChanges+ws.engine.Changes-changes
+	ws.baseJournalLen, ws.baseChanges = ws.baseJournalLen+ws.journal.Len()-before, ws.baseChanges+ws.engine.Changes-
+		changes
 }
 
 // ensureWorkspace returns the script's workspace, and opens an empty one if there is none.

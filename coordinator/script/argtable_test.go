@@ -62,7 +62,8 @@ func TestShortScriptsAllocateNothing(t *testing.T) {
 		"if redis.call('GET', KEYS[1]) == 1 then return ARGV[1] end",
 	} {
 		req := Request{
-			Body: []byte(body), Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("x")}, Caller: noopCaller{},
+			Body: []byte(body), Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("x")},
+			Caller: noopCaller{},
 		}
 		var out reply.Writer
 		run := func() {

@@ -89,7 +89,8 @@ func TestRetainedArgumentsAreCopied(t *testing.T) {
 func TestComputedFunctionNamesCountTowardLimits(t *testing.T) {
 	var sources []string
 	for _, name := range strings.Split("abcdef", "") {
-		sources = append(sources, "#!lua name="+name+"\nredis.register_function(('"+name+"'):rep(200000), function() end)")
+		sources = append(sources,
+			"#!lua name="+name+"\nredis.register_function(('"+name+"'):rep(200000), function() end)")
 	}
 	e := New(Options{})
 	set, err := e.RestoreLibraries(sources[:1])

@@ -327,7 +327,8 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 			if b != nil {
 				b.posted--
 			}
-			c.conn.W.WaitForPosition = out.WaitForPosition // wait for this reply's position only; Post defaults to the end of the log
+			// Wait for this reply's position only; Post defaults to the end of the log.
+			c.conn.W.WaitForPosition = out.WaitForPosition
 			switch {
 			case deferred:
 				c.writeFrame(kindDeferred, id, content)

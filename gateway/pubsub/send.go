@@ -73,9 +73,12 @@ const messageHeaderBytes = 16
 // deliverLocal delivers a message to the subscribers on this node, and may retain it. remoteEvent is true for a
 // keyspace event or MONITOR line from another node. Cluster-mode clients do not receive those, because they subscribe
 // to each node separately. The caller must hold h.mu.
-func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, remoteEvent bool) (receivers, steps int) {
+func (h *Hub) deliverLocal(
+	k kind, name, message []byte, self *session.Session, remoteEvent bool,
+) (receivers, steps int) {
 	d := delivery{
-		self: self, remoteEvent: remoteEvent, limit: &h.server.Limits.Load().Output[session.ClassPubSub], budget: h.maxFanOut(),
+		self: self, remoteEvent: remoteEvent, limit: &h.server.Limits.Load().Output[session.ClassPubSub],
+		budget: h.maxFanOut(),
 	}
 	if t := h.topics[k][string(name)]; t != nil && len(t.subs) > 0 {
 		d.deliver(t, func() []byte {

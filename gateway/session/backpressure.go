@@ -40,7 +40,8 @@ func (f *inflight) deferRequest(
 		f.fail(ticket, errNodeUnreachable) // the peer did not echo the request intact
 		return
 	}
-	pending.deferred, pending.deadline = true, time.Time{} // time spent waiting for the client does not count toward routeTimeout
+	// Time spent waiting for the client does not count toward routeTimeout.
+	pending.deferred, pending.deadline = true, time.Time{}
 	if f.retries != nil {
 		f.retries.delay, f.retries.due = 0, time.Time{}
 	}

@@ -284,7 +284,8 @@ type PeerLink struct {
 // StatusOf returns a ClusterStatus with the fields that can be derived from the topology alone.
 func StatusOf(topo *topology.Topology) *ClusterStatus {
 	st := &ClusterStatus{
-		ID: topo.ClusterID, Name: topo.ClusterName, Epoch: topo.Epoch, Self: topo.Self, Leader: topo.Leader, Quorum: true,
+		ID: topo.ClusterID, Name: topo.ClusterName, Epoch: topo.Epoch, Self: topo.Self, Leader: topo.Leader,
+		Quorum: true,
 		Voters: append([]topology.MemberNumber{}, topo.Voters...),
 		Nodes:  make([]NodeStatus, len(topo.Members)), Shards: make([]ShardStatus, len(topo.Assignments)),
 		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},
@@ -302,14 +303,17 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 		first, count := topology.SlotRange(i, topo.Shards())
 		primary := topo.Member(assignment.Primary)
 		st.Shards[i] = ShardStatus{
-			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: assignment.Primary, Epoch: assignment.Epoch,
-			Up: primary != nil && primary.State != topology.Down, Keys: Unknown,
-			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget, UnderReplicated: assignment.UnderReplicated,
+			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: assignment.Primary,
+			Epoch: assignment.Epoch,
+			Up:    primary != nil && primary.State != topology.Down, Keys: Unknown,
+			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget,
+			UnderReplicated: assignment.UnderReplicated,
 		}
 		shardCounts[assignment.Primary]++
 		if assignment.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: assignment.MoveID, Shard: i, From: assignment.Primary, To: assignment.MoveTarget, Reason: MoveReason(&assignment), KeysLeft: Unknown,
+				ID: assignment.MoveID, Shard: i, From: assignment.Primary, To: assignment.MoveTarget,
+				Reason: MoveReason(&assignment), KeysLeft: Unknown,
 				BytesLeft: Unknown,
 			})
 		}

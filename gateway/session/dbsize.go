@@ -67,7 +67,9 @@ func (sizer *dbSizer) poll() {
 	for i := range topo.Members {
 		tally := nodeTally{node: topo.Members[i].Number}
 		switch {
-		case !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == tally.node }):
+		case !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
+			return a.Primary == tally.node
+		}):
 			continue
 		case tally.node != topo.Self:
 			if w.loop.RequestKeyCounts(tally.node, sizer, uint64(len(sizer.tallies))) {
@@ -104,7 +106,8 @@ func (sizer *dbSizer) onResponse() {
 func (sizer *dbSizer) coversAllShards() bool {
 	openShards := int64(0)
 	for i := range sizer.tallies {
-		if openShards += sizer.tallies[i].counts.Open; sizer.tallies[i].epoch == 0 || sizer.tallies[i].epoch != sizer.tallies[0].epoch {
+		if openShards += sizer.tallies[i].counts.Open; sizer.tallies[i].epoch == 0 ||
+			sizer.tallies[i].epoch != sizer.tallies[0].epoch {
 			return false
 		}
 	}

@@ -116,7 +116,8 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 
 // Unknown implements peer.ReplyHandler.
 func (d *delegatedCall) Unknown(ticket uint64, request []byte) {
-	if pending := d.s.Replies.find(ticket); len(request) > 0 && pending != nil && pending.info.CannotWrite() && pending.startProbation() {
+	if pending := d.s.Replies.find(ticket); len(request) > 0 && pending != nil && pending.info.CannotWrite() &&
+		pending.startProbation() {
 		d.Refused(ticket, request)
 		return
 	}

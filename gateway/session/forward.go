@@ -132,7 +132,8 @@ func (f *inflight) Refused(ticket uint64, request []byte) {
 // Unknown implements peer.ReplyHandler. A read-only command cannot have changed anything, so it may be resent.
 func (f *inflight) Unknown(ticket uint64, request []byte) {
 	pending := f.s.Replies.find(ticket)
-	if readOnly := pending != nil && pending.info.CannotWrite(); readOnly && len(request) > 0 && pending.startProbation() {
+	if readOnly := pending != nil && pending.info.CannotWrite(); readOnly && len(request) > 0 &&
+		pending.startProbation() {
 		f.Refused(ticket, request)
 		return
 	} else if readOnly {

@@ -40,7 +40,8 @@ func (t *transaction) postpone(queue []saga.Queued) (postponedCmds []postponed) 
 	}
 	for i := range queue {
 		if q := &queue[i]; q.Cmd.Route == command.RouteLocal && s.Server.isClusterWide(q.Cmd, q.Args) {
-			postponedCmds = append(postponedCmds, postponed{i, LocalCall{Cmd: q.Cmd, Args: argbuf.Clone(q.Args), DB: &s.DB}})
+			postponedCmds = append(postponedCmds,
+				postponed{i, LocalCall{Cmd: q.Cmd, Args: argbuf.Clone(q.Args), DB: &s.DB}})
 		}
 	}
 	t.postponing = len(postponedCmds) > 0

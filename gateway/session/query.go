@@ -143,7 +143,8 @@ func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 // Query asks the given nodes for their part of a command. It calls done exactly once, on any goroutine, as soon as all
 // nodes have responded, isSufficient returns true for a response, or queryTimeout has elapsed. isSufficient may be nil.
 func (srv *Server) Query(
-	nodes []topology.MemberNumber, cmd *command.Info, args [][]byte, isSufficient func(reply.Value) bool, done func(PeerReplies),
+	nodes []topology.MemberNumber, cmd *command.Info, args [][]byte, isSufficient func(reply.Value) bool,
+	done func(PeerReplies),
 ) {
 	if len(nodes) == 0 {
 		done(nil)
@@ -168,8 +169,12 @@ type pendingQuery struct {
 	finished  bool
 }
 
-func newPendingQuery(nodes []topology.MemberNumber, isSufficient func(reply.Value) bool, done func(PeerReplies)) *pendingQuery {
-	q := &pendingQuery{replies: make(PeerReplies, len(nodes)), remaining: len(nodes), isSufficient: isSufficient, done: done}
+func newPendingQuery(
+	nodes []topology.MemberNumber, isSufficient func(reply.Value) bool, done func(PeerReplies),
+) *pendingQuery {
+	q := &pendingQuery{
+		replies: make(PeerReplies, len(nodes)), remaining: len(nodes), isSufficient: isSufficient, done: done,
+	}
 	for i, n := range nodes {
 		q.replies[i].From = n
 	}
@@ -266,7 +271,8 @@ func (r *LocalCall) QueryNodes(
 // QueryUntil queries all other nodes repeatedly, until satisfied returns true for their responses or queryTimeout has
 // elapsed.
 func (r *LocalCall) QueryUntil(
-	s *Session, args [][]byte, satisfied func(replies PeerReplies) bool, respond func(r *LocalCall, replies PeerReplies),
+	s *Session, args [][]byte, satisfied func(replies PeerReplies) bool,
+	respond func(r *LocalCall, replies PeerReplies),
 ) {
 	peers := s.Server.Peers()
 	cmd, owned := r.Cmd, argbuf.Clone(args)

@@ -88,7 +88,8 @@ func (svc *Service) startSource(name string, streams bool) error {
 // finishScan ends a scan and starts the shard's feed. It runs on the shard while one saga holds locks on all keys of
 // the cluster.
 func (s *source) finishScan(scan *shardScan, e *engine.Engine) (exact bool) {
-	exact = !scan.active.Invalidated() && scan.active.Finish(func(ops []byte) { scan.finalOps = append(scan.finalOps, ops...) })
+	exact = !scan.active.Invalidated() &&
+		scan.active.Finish(func(ops []byte) { scan.finalOps = append(scan.finalOps, ops...) })
 	scan.active.End()
 	scan.changes, scan.functions = e.Changes, s.svc.srv.Env.Scripts.Functions()
 	if scan.active = nil; exact && s.reader != nil {

@@ -77,7 +77,8 @@ func (t *Top) Significant() Top {
 	significant := Top{total: t.total}
 	for _, k := range t.keys {
 		if k.busy-k.overestimate >= hotKeyThreshold*t.total {
-			significant.keys = append(significant.keys, topEntry{k.hash, bytes.Clone(k.name), k.busy - k.overestimate, k.calls, 0})
+			significant.keys = append(significant.keys,
+				topEntry{k.hash, bytes.Clone(k.name), k.busy - k.overestimate, k.calls, 0})
 		}
 	}
 	return significant

@@ -123,7 +123,8 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 	}
 	if target := mode.Redirect; target != 0 && r.Tx == nil && nodeOf(target) != s.Server.Env.Topology.Load().Self {
 		r.QueryNodes(s,
-			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(target) }), r.Args,
+			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(target) }),
+			r.Args,
 			func(r *session.LocalCall, replies session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive +

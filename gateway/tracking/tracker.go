@@ -83,7 +83,9 @@ func (t *Tracker) setMode(s *session.Session, mode *session.Tracking) {
 	t.active.Store(len(t.clients) > 0)
 	wasBroadcast, isBroadcast := prev != nil && prev.Broadcast, mode != nil && mode.Broadcast
 	if wasBroadcast && !isBroadcast {
-		t.broadcastClients = slices.DeleteFunc(t.broadcastClients, func(other *session.Session) bool { return other == s })
+		t.broadcastClients = slices.DeleteFunc(t.broadcastClients, func(other *session.Session) bool {
+			return other == s
+		})
 	} else if isBroadcast && !wasBroadcast {
 		t.broadcastClients = append(t.broadcastClients, s)
 	}

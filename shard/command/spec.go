@@ -5,8 +5,8 @@ package command
 type Spec struct {
 	Name string // lower case; for a subcommand, without the container's name
 	// Number identifies the command between nodes and must never change, because nodes of other versions rely on it. A
-	// new command gets the next free number; see cmd/server/testdata/numbers.txt. Only tests, whose nodes share one table,
-	// may leave it 0, in which case the table assigns a number above all others.
+	// new command gets the next free number; see cmd/server/testdata/numbers.txt. Only tests, whose nodes share one
+	// table, may leave it 0, in which case the table assigns a number above all others.
 	Number     uint16
 	Group      Group
 	Since      string // Redis version that introduced the command

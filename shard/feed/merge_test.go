@@ -48,7 +48,8 @@ func (sim *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()
 			sim.shards[n].BeginSagaTask()
 			sim.shards[n].Add(Plain, 0, name)
 			if sim.shards[n].EndSagaTask(id, false); sim.skew == 0 && n == nodes[len(nodes)-1] {
-				sim.after[name], sim.acknowledged = append(sim.after[name], sim.acknowledged...), append(sim.acknowledged, name)
+				sim.after[name], sim.acknowledged =
+					append(sim.after[name], sim.acknowledged...), append(sim.acknowledged, name)
 			}
 		})
 	}
@@ -65,7 +66,10 @@ func (sim *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()
 func newMergeSim(t *testing.T, nodes int) *mergeSim {
 	sim := &mergeSim{committed: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
 	for i := range nodes {
-		f, ks := &Feed{Now: func() int64 { sim.now++; return sim.now + int64(i)*sim.skew }}, keyspace.New(0, slot.Count, 1)
+		f, ks := &Feed{Now: func() int64 {
+			sim.now++
+			return sim.now + int64(i)*sim.skew
+		}}, keyspace.New(0, slot.Count, 1)
 		t.Cleanup(ks.Close)
 		sim.readers, sim.shards = append(sim.readers, f.NewReader()), append(sim.shards, f.Shard(i, ks))
 	}
@@ -112,7 +116,8 @@ func TestMerge(t *testing.T) {
 				n = slices.Index(rest, "EXEC")
 				name, rest = rest[0], rest[n+1:]
 			}
-			if sim.parts[name] != n || slices.ContainsFunc(sim.after[name], func(s string) bool { return sim.parts[s] > 0 }) {
+			if sim.parts[name] != n ||
+				slices.ContainsFunc(sim.after[name], func(s string) bool { return sim.parts[s] > 0 }) {
 				t.Fatalf("seed %d: saga %s should have %d parts and follow %v, but the stream is %v",
 					seed, name, sim.parts[name], sim.after[name], stream)
 			}

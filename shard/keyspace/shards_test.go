@@ -25,7 +25,8 @@ func TestManyShardsTakeLittleMore(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(1, 2))
 		for i := range keys {
 			name := fmt.Sprintf("key:%d", i)
-			put(all[int(slot.Of([]byte(name)))*shards/slot.Count], 0, name, value[:minSize+rnd.IntN(maxSize-minSize+1)], 0)
+			put(all[int(slot.Of([]byte(name)))*shards/slot.Count], 0, name, value[:minSize+rnd.IntN(maxSize-minSize+1)],
+				0)
 		}
 		for _, ks := range all {
 			bytes += ks.Arena.Resident()

@@ -77,7 +77,9 @@ func (x *index) makeSpares(nameLen int) {
 	entries := make([]entry, min(max(x.len, 1), maxSpare))
 	sharers, names := make([]uint64, len(entries)), make([]byte, len(entries)*nameLen)
 	for i := range entries {
-		entries[i] = entry{sharers: sharers[i : i : i+1], name: names[i*nameLen : i*nameLen : (i+1)*nameLen], next: x.spare}
+		entries[i] = entry{
+			sharers: sharers[i : i : i+1], name: names[i*nameLen : i*nameLen : (i+1)*nameLen], next: x.spare,
+		}
 		x.spare = &entries[i]
 	}
 	x.spares = len(entries)

@@ -182,7 +182,8 @@ func TestAllocationIsBoundedByInput(t *testing.T) {
 					}
 				})
 				if limit := uint64(maxAllocFactor*len(in)) + 4096; bytes > limit {
-					t.Errorf("%s with count %d and %d bytes of input: allocated %d bytes", name, count, available, bytes)
+					t.Errorf("%s with count %d and %d bytes of input: allocated %d bytes",
+						name, count, available, bytes)
 				}
 			}
 		}

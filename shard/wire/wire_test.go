@@ -293,7 +293,8 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 						t.Fatalf("%x of %x: %v", encoded[:i], encoded, err)
 					}
 				}
-				if _, err := c.parse(append(encoded[:len(encoded):len(encoded)], 0)); !errors.Is(err, wire.ErrMalformed) {
+				if _, err := c.parse(append(encoded[:len(encoded):len(encoded)], 0)); !errors.Is(err,
+					wire.ErrMalformed) {
 					t.Fatalf("%x with a trailing byte: %v", encoded, err)
 				}
 				changed := bytes.Clone(encoded)

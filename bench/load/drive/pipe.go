@@ -52,7 +52,8 @@ func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (req
 		return 0, false, fmt.Errorf("the server sent %d replies, but only %d were expected", replies, p.pending)
 	}
 	repliesPerRequest := p.template.Replies / p.template.Requests
-	requests = (p.template.Replies-p.pending+replies)/repliesPerRequest - (p.template.Replies-p.pending)/repliesPerRequest
+	requests = (p.template.Replies-p.pending+replies)/repliesPerRequest -
+		(p.template.Replies-p.pending)/repliesPerRequest
 	p.pending -= replies
 	if requests > 0 {
 		took := min(now.Sub(p.sentAt), highestLatency)

@@ -75,8 +75,9 @@ func (r *Report) watchLayout() chart {
 	c.addCurve(latency, w.Seconds, "peer0", func(s WatchSecond) float64 { return s.MaxMicros / 1000 })
 	c.addCurve(latency, w.Seconds, "peer1", func(s WatchSecond) float64 { return s.P99Micros / 1000 })
 	c.addCurve(latency, w.Seconds, "target", func(s WatchSecond) float64 { return s.P50Micros / 1000 })
-	c.addThroughput(plotArea{seconds: seconds, high: maxCount, top: chartHeaderHeight + watchLatencyHeight + watchPanelGap,
-		height: watchRateHeight}, w.Seconds)
+	c.addThroughput(
+		plotArea{seconds: seconds, high: maxCount, top: chartHeaderHeight + watchLatencyHeight + watchPanelGap,
+			height: watchRateHeight}, w.Seconds)
 	return c
 }
 

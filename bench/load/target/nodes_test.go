@@ -153,7 +153,8 @@ func TestStartNodesLifecycle(t *testing.T) {
 			join = args[2]
 		}
 		joinAddrs := strings.Split(join, ",")
-		if len(args) != 4 || len(joinAddrs) != 3 || args[2] != join || joinAddrs[i] != "127.0.0.1:"+args[0] || args[3] != "3" ||
+		if len(args) != 4 || len(joinAddrs) != 3 || args[2] != join || joinAddrs[i] != "127.0.0.1:"+args[0] ||
+			args[3] != "3" ||
 			strings.Contains(string(recorded), "{") {
 			t.Errorf("node %d received the arguments %q", i, recorded)
 		}

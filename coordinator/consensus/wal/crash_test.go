@@ -145,7 +145,8 @@ func TestCrashes(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	t.Logf("recovered unsynced updates %d times, truncated %d bytes, reached %d segments", unsyncedRecovered, truncated, rotated)
+	t.Logf("recovered unsynced updates %d times, truncated %d bytes, reached %d segments",
+		unsyncedRecovered, truncated, rotated)
 	if unsyncedRecovered == 0 || truncated == 0 || rotated < 5 {
 		t.Error("the seeds did not cover all scenarios")
 	}

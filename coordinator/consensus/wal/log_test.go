@@ -189,7 +189,8 @@ func TestLargeUpdate(t *testing.T) {
 		es = append(es, Entry{Index: uint64(i + 1), Term: 1, Data: bytes.Repeat([]byte{byte(i)}, 1<<20)})
 	}
 	save(t, l, 1, Update{Entries: es, HardState: HardState{1, 1, 12}, Sync: true})
-	expectState(t, load(t, open(t, fs.AfterPowerLoss(3), segment), 1), State{HardState: HardState{1, 1, 12}, Entries: es})
+	expectState(t, load(t, open(t, fs.AfterPowerLoss(3), segment), 1),
+		State{HardState: HardState{1, 1, 12}, Entries: es})
 
 	data, _ := fs.ReadFile(segmentName(1))
 	for _, size := range []int{len(data) - 1, len(data) / 2, len(data)/3 + 100} {

@@ -119,7 +119,8 @@ func (m *mover) begin(assignment topology.Assignment) {
 	m.sealedAt.Store(0)
 	m.proposedAt, m.pacer = 0, pacer{}
 	m.commandDelta() // ignore commands that ran before the move
-	m.opts.Logger.Info("shard move started", "shard", m.shard, "move", assignment.MoveID, "from", assignment.Primary, "to", assignment.MoveTarget)
+	m.opts.Logger.Info("shard move started", "shard", m.shard, "move", assignment.MoveID, "from", assignment.Primary,
+		"to", assignment.MoveTarget)
 }
 
 // finish logs the outcome of the current move and clears its state.

@@ -124,7 +124,9 @@ func collectShards(
 		found, rest := missing, missingShards(topo, earlier, missing)
 		maps.DeleteFunc(found, func(n int, _ uint64) bool { return rest[n] != 0 })
 		if missing = rest; len(found) > 0 {
-			replica.WithLog(func(l Log) { err = errors.Join(err, mergeInto(l.Standby(), earlier, prev.IncarnationID, found)) })
+			replica.WithLog(func(l Log) {
+				err = errors.Join(err, mergeInto(l.Standby(), earlier, prev.IncarnationID, found))
+			})
 		}
 	}
 	state, finishErr := replica.Finish()
@@ -139,7 +141,8 @@ func inheritedOutcomes(
 ) (committed []replay.Outcome) {
 	for _, prev := range topo.PreviousIncarnations {
 		earlier := lookup(prev.IncarnationID)
-		if prev.SourceLog != failed || prev.IncarnationID == failed || prev.ResolvedAs != prev.IncarnationID || earlier == nil {
+		if prev.SourceLog != failed || prev.IncarnationID == failed || prev.ResolvedAs != prev.IncarnationID ||
+			earlier == nil {
 			continue
 		}
 		earlier.WithLog(func(l Log) {
@@ -158,7 +161,9 @@ func inheritedOutcomes(
 func missingShards(topo *topology.Topology, replica Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	replica.WithLog(func(l Log) {
-		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return topo.Assignments[n].Matches(l.Standby().Retained(n)) })
+		maps.DeleteFunc(rest, func(n int, _ uint64) bool {
+			return topo.Assignments[n].Matches(l.Standby().Retained(n))
+		})
 	})
 	return rest
 }

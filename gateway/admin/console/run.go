@@ -61,7 +61,8 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	// The command may have outlasted the original deadline.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if req.auditText != "" && !result.Failed {
-		c.cfg.Log.Warn("write command executed from the console", "command", req.auditText, "from", r.RemoteAddr, "user",
+		c.cfg.Log.Warn("write command executed from the console", "command", req.auditText, "from", r.RemoteAddr,
+			"user",
 			req.user.Name)
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -217,7 +217,9 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 	}
 	topo := *w.srv.Env.Topology.Load()
 	if len(topo.Members) == 0 { // a standalone node
-		topo.Members = []topology.Member{{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}}}
+		topo.Members = []topology.Member{
+			{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}},
+		}
 	}
 	st := session.StatusOf(&topo)
 	if self := st.Node(topo.Self); self != nil {

@@ -281,7 +281,9 @@ func checkUnderReplicated(c *Cluster) *Finding {
 		return nil
 	}
 	restartPending := restartingNode(st) != nil
-	count := underReplicated(st, func(primary *session.NodeStatus) bool { return !restartPending || len(primary.Syncing) > 0 })
+	count := underReplicated(st, func(primary *session.NodeStatus) bool {
+		return !restartPending || len(primary.Syncing) > 0
+	})
 	if count == 0 {
 		return nil
 	}

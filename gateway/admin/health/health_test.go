@@ -154,11 +154,15 @@ func TestVitals(t *testing.T) {
 	type node = stats.Node
 	baseline := &stats.Baseline{P99: stats.Range{0.5, 1}}
 	for want, change := range map[string]func(*node){
-		"b has used 91%":                                func(n *node) { n.MemoryLimit = 100 },
-		"The cluster is healthy.":                       func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
-		"The cluster is healthy. No action":             func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = baseline, 2.5 },
-		"b will run out of memory in 15 min":            func(n *node) { n.Vitals.Growth = 1 },
-		"b is slower than usual":                        func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = baseline, 4 },
+		"b has used 91%":          func(n *node) { n.MemoryLimit = 100 },
+		"The cluster is healthy.": func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
+		"The cluster is healthy. No action": func(n *node) {
+			n.Vitals.Baseline, n.Vitals.P99 = baseline, 2.5
+		},
+		"b will run out of memory in 15 min": func(n *node) { n.Vitals.Growth = 1 },
+		"b is slower than usual": func(n *node) {
+			n.Vitals.Baseline, n.Vitals.P99 = baseline, 4
+		},
 		"9,000 client connections; the limit is 10,000": func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has 20 MB of unread output":                    func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
 		"b is refusing writes": func(n *node) {

@@ -144,7 +144,8 @@ func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 			return m.from == prev.Primary && m.to == cur.Primary && m.reason == reason
 		})
 		if index < 0 {
-			index, moves = len(moves), append(moves, shardMove{from: prev.Primary, to: cur.Primary, reason: reason, shard: i})
+			index, moves =
+				len(moves), append(moves, shardMove{from: prev.Primary, to: cur.Primary, reason: reason, shard: i})
 		}
 		moves[index].shards++
 	}

@@ -19,7 +19,8 @@ func checkDataLoss(c *Cluster) *Finding {
 	}
 	var details []string
 	for _, loss := range losses {
-		details = append(details, fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
+		details = append(details,
+			fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
 	}
 	details = append(details, "Check the data and restore what is missing. This is reported until you acknowledge it.")
 	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " ")}

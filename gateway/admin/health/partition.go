@@ -54,7 +54,9 @@ func checkPartitions(c *Cluster) *Finding {
 	}
 	var pairs []string
 	for i, p := range partitions {
-		switch reverse := slices.IndexFunc(partitions, func(o partition) bool { return o.from == p.to && o.to == p.from }); {
+		switch reverse := slices.IndexFunc(partitions, func(o partition) bool {
+			return o.from == p.to && o.to == p.from
+		}); {
 		case reverse < 0:
 			pairs = append(pairs, fmt.Sprintf("%s has been unable to reach %s for %s",
 				DisplayName(p.from), DisplayName(p.to), FormatSeconds(p.millis/1000)))

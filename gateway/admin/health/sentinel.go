@@ -31,7 +31,8 @@ func SentinelEvents(before, after *topology.Topology) (messages []Message) {
 			publish(m, "+sdown", "+odown")
 		}
 		for _, failover := range after.Failovers {
-			if to := after.Member(failover.To); failover.From == m.Number && to != nil && !slices.Contains(before.Failovers, failover) {
+			if to := after.Member(failover.To); failover.From == m.Number && to != nil &&
+				!slices.Contains(before.Failovers, failover) {
 				publish(prev, "+failover-end")
 				messages = append(messages, Message{"+switch-master",
 					fmt.Sprintf("%s %s %d %s %d", prev.Name, prev.Host, prev.ClientPort, to.Host, to.ClientPort)})

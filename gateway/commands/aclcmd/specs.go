@@ -205,8 +205,8 @@ var aclSetuserSpec = command.Spec{
 		{Name: "rule", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes channel patterns."},
-		{Since: "7.0.0", Description: "Takes selectors, and read-only or write-only key patterns."},
+		{Since: "6.2.0", Description: "Accepts channel patterns."},
+		{Since: "7.0.0", Description: "Accepts selectors, and read-only or write-only key patterns."},
 	},
 }
 

@@ -101,7 +101,8 @@ func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: topology.Status{Since: 1000},
 		})
 	}
-	next.Members[0].ClusterModePort, next.Members[1].ClusterModePort = 7001, 7002 // the third member has no cluster-mode port
+	// The third member has no cluster-mode port.
+	next.Members[0].ClusterModePort, next.Members[1].ClusterModePort = 7001, 7002
 	next.Members[2].State = topology.Down
 	next.Assignments = []topology.Assignment{
 		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
@@ -340,7 +341,8 @@ func TestClusterOfOne(t *testing.T) {
 		n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("%+v", st.Nodes)
 	}
-	if shardIndex := node.Coordinator.Env.ShardOf([]byte("a")); st.Shards[shardIndex].Keys != 1 || !st.Shards[shardIndex].Up {
+	if shardIndex := node.Coordinator.Env.ShardOf([]byte("a")); st.Shards[shardIndex].Keys != 1 ||
+		!st.Shards[shardIndex].Up {
 		t.Errorf("shard %d: %+v", shardIndex, st.Shards[shardIndex])
 	}
 }

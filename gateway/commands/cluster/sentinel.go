@@ -97,7 +97,9 @@ func (v *clusterView) writeMaster(s *session.Session, w *reply.Writer, name stri
 }
 
 func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
-	peers := slices.DeleteFunc(slices.Clone(v.members), func(m topology.Member) bool { return m.Number == v.self.Number })
+	peers := slices.DeleteFunc(slices.Clone(v.members), func(m topology.Member) bool {
+		return m.Number == v.self.Number
+	})
 	w.Array(len(peers))
 	for i := range peers {
 		m, flags := &peers[i], "sentinel"

@@ -156,7 +156,7 @@ var clusterMeetSpec = command.Spec{
 		{Name: "cluster_bus_port", Type: command.ArgInteger, Since: "4.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", Description: "Takes the cluster bus port."},
+		{Since: "4.0.0", Description: "Accepts the cluster bus port."},
 	},
 }
 

@@ -44,7 +44,7 @@ var configGetSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes multiple patterns."},
+		{Since: "7.0.0", Description: "Accepts multiple patterns."},
 	},
 }
 
@@ -102,7 +102,7 @@ var configSetSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes multiple settings."},
+		{Since: "7.0.0", Description: "Accepts multiple settings."},
 	},
 }
 

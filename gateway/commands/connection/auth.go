@@ -23,7 +23,7 @@ var authSpec = command.Spec{
 		{Name: "password", Type: command.ArgString},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", Description: "Takes a user name before the password."},
+		{Since: "6.0.0", Description: "Accepts a user name before the password."},
 	},
 }
 

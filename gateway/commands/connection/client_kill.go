@@ -43,7 +43,7 @@ var clientKillSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.8.12", Description: "Takes named filters."},
+		{Since: "2.8.12", Description: "Accepts named filters."},
 		{Since: "2.8.12", Description: "Takes `ID`."},
 		{Since: "3.2.0", Description: "`TYPE` knows `master`."},
 		{Since: "5.0.0", Description: "`TYPE` accepts `replica` as well as `slave`."},

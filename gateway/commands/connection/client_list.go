@@ -157,7 +157,9 @@ var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // lines appends a line to text for each matching client on this node, in ID order. It returns the individual lines and
 // the extended text.
-func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, extended []byte) {
+func (l *listFilter) lines(
+	text []byte, srv *session.Server, r *session.LocalCall,
+) (lines []clientLine, extended []byte) {
 	wantedIDs := map[int64]bool{}
 	for _, id := range l.ids {
 		wantedIDs[id] = true

@@ -31,7 +31,8 @@ var helloSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "`protover` is optional. Without arguments, the command describes the connection."},
+		{Since: "6.2.0",
+			Description: "`protover` is optional. Without arguments, the command describes the connection."},
 	},
 }
 

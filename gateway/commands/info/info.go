@@ -30,7 +30,7 @@ var infoSpec = command.Spec{
 		{Name: "section", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes multiple sections."},
+		{Since: "7.0.0", Description: "Accepts multiple sections."},
 	},
 }
 
@@ -190,7 +190,8 @@ func infoProgramName(s *session.Session, totals bool) string {
 func infoFenced(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
 	s.FlushStats()
 	w := infoReport{
-		srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies), out: make([]byte, 0, typicalInfoBytes),
+		srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies),
+		out: make([]byte, 0, typicalInfoBytes),
 	}
 	topo := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {

@@ -71,7 +71,8 @@ func roleFields(w *infoReport) {
 	w.fields("role", "slave", "master_host", upstream.Host, "master_port", upstream.Port, "master_link_status", link,
 		"master_sync_in_progress", asInt[upstream.State == session.UpstreamLoading], "slave_repl_offset",
 		w.srv.Importer.Offset(),
-		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly]) // priority 0 stops Sentinel from promoting the cluster
+		// Priority 0 stops Sentinel from promoting the cluster.
+		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly])
 }
 
 // LogOffsets returns the last position and the commit position of a node's log. Both are 0 if the log is not in use.

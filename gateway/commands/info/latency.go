@@ -58,7 +58,9 @@ const eventSeparator = -1
 type histories [len(stats.EventNames)]stats.LatencyHistory
 
 // withClusterLatencies merges the latency histories of all nodes and passes the result to respond.
-func withClusterLatencies(s *session.Session, r *session.LocalCall, respond func(r *session.LocalCall, merged *histories)) {
+func withClusterLatencies(
+	s *session.Session, r *session.LocalCall, respond func(r *session.LocalCall, merged *histories),
+) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))

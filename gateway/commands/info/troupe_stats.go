@@ -183,8 +183,9 @@ func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (jobs []stat
 		jobs = append(jobs, *importStats.FullSync)
 	}
 	if !saves.Began.IsZero() {
-		jobs = append(jobs, stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client",
-			Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
+		jobs = append(jobs,
+			stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client",
+				Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
 	}
 	return jobs
 }
@@ -193,7 +194,8 @@ func commandStats(srv *session.Server) (list []stats.Command) {
 	for _, c := range srv.Metrics.List() {
 		classes := c.Latency.Classes()
 		list = append(list, stats.Command{
-			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: classes.Pairs(),
+			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos,
+			Latency: classes.Pairs(),
 		})
 	}
 	return list

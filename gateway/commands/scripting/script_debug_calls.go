@@ -155,7 +155,8 @@ func debugSagaProgram(t *saga.Tx) {
 		call := executor.next
 		call.out.Buf = nil
 		proxy.Call(call.args, &call.out)
-		if info, _ := executor.env.Table.Resolve(call.args); executor.syncMode || info != nil && info.Flags&command.ReadOnly == 0 {
+		if info, _ := executor.env.Table.Resolve(call.args); executor.syncMode ||
+			info != nil && info.Flags&command.ReadOnly == 0 {
 			executor.history = append(executor.history, *call)
 			executor.bytes += call.size()
 		}

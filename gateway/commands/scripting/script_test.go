@@ -123,7 +123,8 @@ func TestBusyReplies(t *testing.T) {
 // SCRIPT KILL kills the scripts of all clients, except for scripts that have written.
 func TestKillManyScripts(t *testing.T) {
 	node := servertest.Start(t)
-	replies, b, writer, other := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
+	replies, b, writer, other :=
+		servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("CONFIG SET busy-reply-threshold 1", "+OK")
 	for _, c := range []*servertest.Client{replies, b} {
 		c.SendArgs("EVAL", endless, "0")

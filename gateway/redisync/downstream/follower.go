@@ -104,7 +104,8 @@ func (f *follower) serve(resumes bool, offset int64) {
 		}
 	}
 	if err != nil && !errors.Is(err, errDisconnected) && f.exporter.ctx.Err() == nil {
-		f.exporter.log.Warn("downstream link closed; the server will resync", "downstream", f.session.Conn.Remote, "error",
+		f.exporter.log.Warn("downstream link closed; the server will resync", "downstream", f.session.Conn.Remote,
+			"error",
 			err)
 	}
 	f.cancel(err)

@@ -76,7 +76,8 @@ func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsV
 		}
 		if current := srv.Env.Scripts.Functions(); current.Version > functionsVersion {
 			functionsVersion = current.Version
-			commands = feed.AppendCommand(commands, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(current.Sources()),
+			commands = feed.AppendCommand(commands, "FUNCTION", []byte("RESTORE"),
+				rdb.LibrariesPayload(current.Sources()),
 				[]byte("FLUSH"))
 		}
 		l := srv.Limits.Load()

@@ -89,7 +89,8 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 	}
 	rest = io.MultiReader(bytes.NewReader(sum.Rest), s.in)
 	end := "$" + strconv.FormatInt(sum.Bytes, 10)
-	if marker, hasMarker := strings.CutPrefix(head, "$EOF:"); hasMarker { // the master did not know the length in advance
+	// The master did not know the length in advance.
+	if marker, hasMarker := strings.CutPrefix(head, "$EOF:"); hasMarker {
 		trailer := make([]byte, len(marker))
 		if _, err := io.ReadFull(rest, trailer); err != nil {
 			return nil, err

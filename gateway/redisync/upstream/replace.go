@@ -100,7 +100,8 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData fun
 		return nil
 	}
 	if restoreErr := j.rollBack(previous); restoreErr != nil {
-		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error", restoreErr)
+		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error",
+			restoreErr)
 		return fmt.Errorf("%w; the previous data could not be restored: %v", err, restoreErr)
 	}
 	j.Log.Warn("import failed; previous data restored", "source", j.master.Address(), "error", err)

@@ -90,7 +90,8 @@ func (im *Importer) Stats() *stats.Import {
 		}
 	}
 	if st.Phase == Copying && st.Source.Keys > 0 {
-		report.FullSync = &stats.Job{Name: "Import from " + report.Source, Reason: "Requested by an operator", Unit: "keys",
+		report.FullSync = &stats.Job{Name: "Import from " + report.Source, Reason: "Requested by an operator",
+			Unit: "keys",
 			Done: st.Keys, Left: max(st.Source.Keys-st.Keys, 0)}
 	}
 	return report

@@ -75,7 +75,8 @@ func specOf(info, docs Value) *command.Spec {
 	}
 	history, _ := docs.Get("history")
 	for _, change := range history.Elems {
-		spec.History = append(spec.History, command.Change{Since: change.Elems[0].Text, Description: change.Elems[1].Text})
+		spec.History = append(spec.History,
+			command.Change{Since: change.Elems[0].Text, Description: change.Elems[1].Text})
 	}
 	flags, _ := docs.Get("doc_flags")
 	spec.SysCmd = slices.ContainsFunc(flags.Elems, func(v Value) bool { return v.Text == "syscmd" })

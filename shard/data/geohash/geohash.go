@@ -60,7 +60,8 @@ func (c cell) area() area {
 	lat, lon := gather(c.bits), gather(c.bits>>1)
 	fraction := 1 / float64(uint64(1)<<c.steps) // a power of two, so multiplying by it is an exact division
 	coordinate := func(i uint32, limit float64) float64 { return -limit + float64(float64(i)*fraction*(2*limit)) }
-	return area{coordinate(lat, MaxLatitude), coordinate(lat+1, MaxLatitude), coordinate(lon, MaxLongitude), coordinate(lon+1, MaxLongitude)}
+	return area{coordinate(lat, MaxLatitude), coordinate(lat+1, MaxLatitude), coordinate(lon, MaxLongitude),
+		coordinate(lon+1, MaxLongitude)}
 }
 
 // move returns the cell that is the given number of columns east and rows north of c, wrapping around the edges of the

@@ -110,7 +110,8 @@ func skip(h []byte, index int) (offset, first int) {
 // find locates the run that contains a register. ok is false if the sketch ends before it.
 func find(h []byte, index int) (pos sparsePos, ok bool) {
 	pos.offset, pos.first = skip(h, index)
-	for pos.prev = -1; pos.offset < len(h); pos.prev, pos.offset, pos.first = pos.offset, pos.offset+pos.size, pos.first+pos.len {
+	for pos.prev = -1; pos.offset < len(h); pos.prev, pos.offset, pos.first = pos.offset, pos.offset+
+		pos.size, pos.first+pos.len {
 		if pos.run = runAt(h, pos.offset); index < pos.first+pos.len {
 			return pos, pos.offset+pos.size <= len(h)
 		}

@@ -110,7 +110,8 @@ func Each(records []byte, f func(r *Record) error) error {
 		}
 		kind := Kind(records[at+4])
 		r = Record{Kind: kind &^ inheritedFlag, End: at + 4 + int(binary.LittleEndian.Uint32(records[at:]))}
-		if r.End < at+recordHeaderSize || r.End > len(records) || r.Kind >= numKinds || kind != r.Kind && !r.Kind.hasSaga() {
+		if r.End < at+recordHeaderSize || r.End > len(records) || r.Kind >= numKinds ||
+			kind != r.Kind && !r.Kind.hasSaga() {
 			return errRecord
 		}
 		r.parts = records[at+recordHeaderSize : r.End]

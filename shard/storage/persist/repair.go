@@ -111,7 +111,8 @@ func (r *repair) checkpoint(n int, position uint64) error {
 	}
 	r.maxCheckpointPos = max(r.maxCheckpointPos, position)
 	frames, lost := intactFrames(b, checkpointMagic, true)
-	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].end == uint64(len(frames)) && len(frames[len(frames)-2].body) == 0 {
+	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].end == uint64(len(frames)) &&
+		len(frames[len(frames)-2].body) == 0 {
 		return nil
 	}
 	var meta checkpointMeta
@@ -189,7 +190,8 @@ func (r *repair) log(segments []segment) error {
 		if truncated || seg.start != end {
 			truncated = true
 			r.damage = append(r.damage, Damage{
-				seg.name(), fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of "+
+				seg.name(),
+				fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of "+
 					"the log", len(b)),
 			})
 			if !r.dryRun {
@@ -205,7 +207,8 @@ func (r *repair) log(segments []segment) error {
 		}
 		truncated = true
 		r.damage = append(r.damage,
-			Damage{seg.name(), fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-intactLen, intactLen)})
+			Damage{seg.name(),
+				fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-intactLen, intactLen)})
 		if err := r.truncate(seg, b[:intactLen], end); err != nil {
 			return err
 		}

@@ -46,7 +46,8 @@ func (c *compressor) append(dst, src []byte, minSaved int) []byte {
 		slot := &c.last[word*2654435761>>shift]
 		matchPos := int(*slot) - int(c.base) - 1
 		*slot = c.base + uint32(i) + 1
-		if matchPos < 0 || i-matchPos > maxDistance || src[matchPos] != src[i] || src[matchPos+1] != src[i+1] || src[matchPos+2] != src[i+2] {
+		if matchPos < 0 || i-matchPos > maxDistance || src[matchPos] != src[i] || src[matchPos+1] != src[i+1] ||
+			src[matchPos+2] != src[i+2] {
 			continue
 		}
 		n := minMatch

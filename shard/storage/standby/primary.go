@@ -27,7 +27,9 @@ const fullSyncPauseFactor = 20
 // FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The standby must
 // be receiving the records of log over the same link. commandCount is used as shard.SnapshotOptions.CommandCount. The
 // error is shard.ErrShardMoved or comes from ctx or the link.
-func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, link Link, commandCount func() uint64) error {
+func FullSync(
+	ctx context.Context, h *shard.Handle, log *changelog.Reader, link Link, commandCount func() uint64,
+) error {
 	from := log.From()
 	for done := false; !done; {
 		var begin []byte

@@ -22,7 +22,7 @@ var geosearchSpec = command.Spec{
 	Args: slices.Concat([]command.Arg{{Name: "key", Type: command.ArgKey}}, ShapeArgs, orderArgs, countArgs(""),
 		withArgs),
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes uppercase units."},
+		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }
 

@@ -22,7 +22,7 @@ var hdelSpec = command.Spec{
 		{Name: "field", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", Description: "Takes multiple fields."},
+		{Since: "2.4.0", Description: "Accepts multiple fields."},
 	},
 }
 

@@ -26,7 +26,7 @@ var hsetSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", Description: "Takes multiple field and value pairs."},
+		{Since: "4.0.0", Description: "Accepts multiple field and value pairs."},
 	},
 }
 

@@ -22,7 +22,7 @@ var lpushSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", Description: "Takes multiple elements."},
+		{Since: "2.4.0", Description: "Accepts multiple elements."},
 	},
 }
 
@@ -43,7 +43,7 @@ var rpushSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", Description: "Takes multiple elements."},
+		{Since: "2.4.0", Description: "Accepts multiple elements."},
 	},
 }
 
@@ -64,7 +64,7 @@ var lpushxSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", Description: "Takes multiple elements."},
+		{Since: "4.0.0", Description: "Accepts multiple elements."},
 	},
 }
 
@@ -85,7 +85,7 @@ var rpushxSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", Description: "Takes multiple elements."},
+		{Since: "4.0.0", Description: "Accepts multiple elements."},
 	},
 }
 

@@ -22,7 +22,7 @@ var saddSpec = command.Spec{
 		{Name: "member", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", Description: "Takes multiple members."},
+		{Since: "2.4.0", Description: "Accepts multiple members."},
 	},
 }
 

@@ -115,7 +115,8 @@ func (h *ChunkHeader) read(c *engine.Ctx, seq sequence, arg [5]int64) {
 	}
 	begin(c, int(max(min(total-cursor, maxElements), 0)))
 	if total > cursor {
-		h.Elements = seq.WriteElements(c.Out, int(skip+cursor), int(min(total-cursor, maxElements)), reverse, maxChunkBytes)
+		h.Elements = seq.WriteElements(c.Out, int(skip+cursor), int(min(total-cursor, maxElements)), reverse,
+			maxChunkBytes)
 	}
 	if next := cursor + int64(h.Elements); next < total {
 		h.Next = uint64(next)

@@ -49,7 +49,9 @@ func (x *index[T]) seek(id ID) (p indexPos, found bool) {
 	if p.block == len(x.blocks) {
 		return p, false
 	}
-	p.offset, found = slices.BinarySearchFunc(x.blocks[p.block], id, func(i item[T], id ID) int { return i.id.Compare(id) })
+	p.offset, found = slices.BinarySearchFunc(x.blocks[p.block], id, func(i item[T], id ID) int {
+		return i.id.Compare(id)
+	})
 	return p, found
 }
 

@@ -278,7 +278,9 @@ func (s *Stream) Put(name, val []byte) bool {
 	v := valueReader{rest: val}
 	switch p.kind {
 	case partState:
-		newState := state{last: ID{v.number(), v.number()}, deleted: ID{v.number(), v.number()}, added: int64(v.number())}
+		newState := state{
+			last: ID{v.number(), v.number()}, deleted: ID{v.number(), v.number()}, added: int64(v.number()),
+		}
 		if !v.complete() {
 			return false
 		}

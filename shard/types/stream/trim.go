@@ -110,7 +110,8 @@ func (t *trim) check(c *engine.Ctx) bool {
 
 // run trims the stream and returns the number of entries removed.
 func (t *trim) run(s *Stream) (removed int64) {
-	for len(s.entries.list) > 0 && (t.strategy == trimMinID || t.strategy == trimMaxLen && int64(s.entries.n) > t.maxLen) {
+	for len(s.entries.list) > 0 &&
+		(t.strategy == trimMinID || t.strategy == trimMaxLen && int64(s.entries.n) > t.maxLen) {
 		n := &s.entries.list[0]
 		count := int64(n.count)
 		if t.limit > 0 && removed+count > t.limit {

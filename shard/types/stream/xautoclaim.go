@@ -31,7 +31,8 @@ var xautoclaimSpec = command.Spec{
 		{Name: "justid", Type: command.ArgPureToken, Token: "JUSTID", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Also returns the IDs of deleted entries, and removes them from the pending entries."},
+		{Since: "7.0.0",
+			Description: "Also returns the IDs of deleted entries, and removes them from the pending entries."},
 	},
 }
 

@@ -30,8 +30,9 @@ var xinfoStreamSpec = command.Spec{
 	},
 	History: []command.Change{
 		{Since: "6.0.0", Description: "Takes `FULL`."},
-		{Since: "7.0.0", Description: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
-			"`entries-read` and `lag`."},
+		{Since: "7.0.0",
+			Description: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
+				"`entries-read` and `lag`."},
 	},
 }
 

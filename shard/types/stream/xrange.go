@@ -25,7 +25,7 @@ var xrangeSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes exclusive ranges."},
+		{Since: "6.2.0", Description: "Accepts exclusive ranges."},
 	},
 }
 

@@ -24,7 +24,7 @@ var xrevrangeSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes exclusive ranges."},
+		{Since: "6.2.0", Description: "Accepts exclusive ranges."},
 	},
 }
 

@@ -37,7 +37,7 @@ var zaddSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", Description: "Takes multiple members."},
+		{Since: "2.4.0", Description: "Accepts multiple members."},
 		{Since: "3.0.2", Description: "Takes `XX`, `NX`, `CH` and `INCR`."},
 		{Since: "6.2.0", Description: "Takes `GT` and `LT`."},
 	},
