@@ -122,7 +122,8 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	defer l.Close()
 	_, out = startProcess(t, home, "--isolated --port %d", taken)
 	out.await(t,
-		fmt.Sprintf("the default --cluster-mode-port is %d (client port %d + 1200), which is taken", taken+1200, taken))
+		fmt.Sprintf("the default --cluster-mode-port is %d (client port %d + 1200), which is already in use",
+			taken+1200, taken))
 	_, out = startProcess(t, home, "--isolated --port 65123")
 	out.await(t, "which is out of range")
 }

@@ -100,7 +100,7 @@ func TestSuggestedCommands(t *testing.T) {
 	commands, actions := suggestionsInSource(t)
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/client", "cert")
-	ports := findPorts(t, 9)
+	ports := findPorts(t, 8)
 	var outs [3]*buffer
 	var stops [3]func()
 	for i := range outs {
@@ -139,7 +139,7 @@ func TestSuggestedCommands(t *testing.T) {
 	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s",
 		"drain n2", "SHARD", "0",
 		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
-		"HOST:PORT", fmt.Sprint("127.0.0.1:", ports[6]), "old:6379", fmt.Sprint("127.0.0.1:", ports[6]),
+		"HOST:PORT", source, "old:6379", source,
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
 	for _, action := range actions {
 		runSuggestion(t, target.Shell(fill.Replace(action)))
@@ -157,7 +157,7 @@ func TestSuggestedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	startNodeInBackground(t, "%s --witness --name joined --port %d --gossip-port %d --console-port 0",
-		strings.TrimPrefix(st.JoinCommand, "troupe"), ports[7], ports[8])
+		strings.TrimPrefix(st.JoinCommand, "troupe"), ports[6], ports[7])
 	awaitOutput(t, status, "\njoined ")
 }
 
@@ -225,8 +225,8 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
 		ast.Inspect(file, func(n ast.Node) bool {
-			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
-				value, _ := strconv.Unquote(literal.Value)
+			value, isConstant := constantString(n)
+			if isConstant {
 				for _, match := range quoted.FindAllStringSubmatch(value, -1) {
 					found[match[1]] = true
 				}
@@ -234,7 +234,7 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 					actions = append(actions, value+actionArguments[value])
 				}
 			}
-			return true
+			return !isConstant
 		})
 		return err
 	})
@@ -253,6 +253,20 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 		t.Fatalf("found only %d commands and %d actions: %v", len(found), len(actions), err)
 	}
 	return slices.Sorted(maps.Keys(found)), actions
+}
+
+// constantString returns the value of a string literal, or of a concatenation of string literals.
+func constantString(n ast.Node) (value string, ok bool) {
+	switch n := n.(type) {
+	case *ast.BasicLit:
+		value, _ = strconv.Unquote(n.Value)
+		return value, n.Kind == token.STRING
+	case *ast.BinaryExpr:
+		left, leftOK := constantString(n.X)
+		right, rightOK := constantString(n.Y)
+		return left + right, n.Op == token.ADD && leftOK && rightOK
+	}
+	return "", false
 }
 
 // actionArguments holds the arguments that findings append to their actions at run time.

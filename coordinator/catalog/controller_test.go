@@ -219,19 +219,19 @@ func TestMovesBegin(t *testing.T) {
 	at(0, "")
 	at(settleTime-1, "")
 	// Only one shard at a time moves between two members.
-	begin := at(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: even")
+	begin := at(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: shard_count")
 	at(settleTime+1, "")
 	apply(begin[0].(Propose).Entry)
 	at(settleTime+reproposeInterval, "")
 	commit(0)
-	begin = at(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: even")
+	begin = at(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: shard_count")
 	apply(begin[0].(Propose).Entry)
 	// A third member receives its share after settleTime.
 	apply(NewJoin(testMember("c", 1, 'c'), nil, 1))
 	raft = group("a", "a-b.c")
 	at(10_000, "")
 	at(10_000+settleTime-1, "")
-	begin = at(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: even")
+	begin = at(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: shard_count")
 	apply(begin[0].(Propose).Entry)
 	// The target fails.
 	apply(NewDown(s.ByID(id("c")), 0, nil, 1))
@@ -256,7 +256,7 @@ func TestMovesBegin(t *testing.T) {
 	commit(4)
 	at(30_000, "")
 	apply(NewBalance(false))
-	begin = at(30_001, "move shard 3 at epoch 1 from member 1 to member 3: even")
+	begin = at(30_001, "move shard 3 at epoch 1 from member 1 to member 3: shard_count")
 	apply(begin[0].(Propose).Entry)
 	commit(3)
 	at(30_002, "") // a has 3 shards, b has 3 and c has 2.

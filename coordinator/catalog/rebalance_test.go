@@ -54,8 +54,8 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r.report(100, 100, 900, 900)
 	r.expectActions(0, "")
 	r.expectActions(sizeImbalanceTime,
-		"move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from "+
-			"member 2 to member 1: load")
+		"move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard 0 at epoch 2 from "+
+			"member 2 to member 1: data_size")
 	r.expectActions(sizeImbalanceTime+1, "")
 	r.apply(NewMoveCommit(2, r.s.Assignment(2).MoveID))
 	r.expectActions(sizeImbalanceTime+2, "")
@@ -65,15 +65,16 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "")
 	r.control.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
 	r.expectActions(sizeImbalanceTime+loadMoveInterval-1,
-		"move shard 0 at epoch 3 from member 1 to member 2: load; move shard "+
-			"1 at epoch 2 from member 2 to member 1: load")
+		"move shard 0 at epoch 3 from member 1 to member 2: data_size; move shard "+
+			"1 at epoch 2 from member 2 to member 1: data_size")
 }
 
 // TestLoadMovesRequireSustainedImbalance simulates a benchmark that repeatedly deletes and rewrites all data. Reports
 // taken at different times keep looking unbalanced, which must not trigger moves.
 func TestLoadMovesRequireSustainedImbalance(t *testing.T) {
-	const moves = "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to " +
-		"member 1: load"
+	const moves = "move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard 0 at epoch 2 from " +
+		"member 2 to " +
+		"member 1: data_size"
 	r := newBalanceTest(t)
 	now := int64(0)
 	for ; now < 100_000; now += 1000 {
@@ -108,8 +109,8 @@ func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
 	r.expectActions(0, "")
 	r.control.Rebalance(1)
 	r.expectActions(1,
-		"move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to "+
-			"member 1: load")
+		"move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard 0 at epoch 2 from member 2 to "+
+			"member 1: data_size")
 
 	r = newBalanceTest(t)
 	r.report(500, 500, 500, 500)
@@ -127,8 +128,8 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 	r.report(1, 1, 33, 34)
 	r.expectActions(2*loadMoveInterval, "")
 	r.expectActions(2*loadMoveInterval+sizeImbalanceTime,
-		"move shard 2 at epoch 1 from member 1 to member 2: load; move shard "+
-			"0 at epoch 2 from member 2 to member 1: load")
+		"move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard "+
+			"0 at epoch 2 from member 2 to member 1: data_size")
 }
 
 // reportOps reports equal-sized shards with the given rates, in thousands of commands per second.
@@ -144,8 +145,8 @@ func TestMovesForCommandRate(t *testing.T) {
 	r.reportOps(1, 1, 50, 50)
 	r.expectNoActions(0, opsImbalanceTime)
 	r.expectActions(opsImbalanceTime,
-		"move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
-			"member 2 to member 1: busy")
+		"move shard 2 at epoch 1 from member 1 to member 2: command_load; move shard 0 at epoch 2 from "+
+			"member 2 to member 1: command_load")
 
 	// None of these causes a move: a single hot shard, light traffic, or nearly balanced traffic.
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {
