@@ -22,7 +22,7 @@ linters:
       require-specific: true
     staticcheck:
       # The QF checks are editor suggestions, not findings.
-      checks: [all, -QF*, -ST1000, -ST1003]
+      checks: [all, -QF*, -ST1000, -ST1003, -ST1016]
 
 formatters:
   enable:

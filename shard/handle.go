@@ -81,7 +81,7 @@ func (h *Handle) TryRun(f Func) (ran bool) {
 	return true
 }
 
-// TryTask is like TryRun for a saga task.
+// TryTask is like TryRun for a saga task, except that it spins briefly if the mailbox is locked.
 func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 	if !h.mailbox.TryLockSpin() {
 		return false

@@ -55,7 +55,7 @@ func TestWitnessEnablesFailover(t *testing.T) {
 	}
 	for _, n := range c.nodes {
 		client := redis.NewClient(&redis.Options{Addr: n.clusterModeAddr(), ReadTimeout: waitTimeout})
-		//lint:ignore SA1019 most clients still use CLUSTER SLOTS
+		//nolint:staticcheck // Most clients still use the deprecated CLUSTER SLOTS.
 		slots, err := client.ClusterSlots(t.Context()).Result()
 		_ = client.Close()
 		if err != nil || len(slots) == 0 {

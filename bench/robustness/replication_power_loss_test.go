@@ -103,7 +103,7 @@ func (n *node) simulateReboot() {
 	n.wrap = func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, name) }
 }
 
-var durablePositionPattern = regexp.MustCompile("syncing log for recovery point.*position\\D+(\\d+)")
+var durablePositionPattern = regexp.MustCompile(`syncing log for recovery point.*position\D+(\d+)`)
 
 // truncateUnsyncedLog truncates a killed node's log at a random offset after the last position that it reported as
 // durable.

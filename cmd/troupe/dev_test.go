@@ -51,7 +51,7 @@ func TestDev(t *testing.T) {
 	out.await(t, "node-1 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
 	out.await(t, "node-2 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
 	out.await(t, "Nodes running: 2.")
-	match := regexp.MustCompile("port (\\d+) for cluster-mode clients").FindStringSubmatch(out.String())
+	match := regexp.MustCompile(`port (\d+) for cluster-mode clients`).FindStringSubmatch(out.String())
 	if match == nil {
 		t.Fatalf("the banner has no cluster-mode port:\n%s", out.String())
 	}

@@ -145,7 +145,7 @@ func (n *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 func (n *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 	voter, learner := slices.Contains(n.conf.Voters, c.ID), slices.Contains(n.conf.Learners, c.ID)
 	var kind pb.ConfChangeType
-	valid := true
+	var valid bool
 	switch c.Kind {
 	case AddLearner:
 		kind, valid = pb.ConfChangeAddLearnerNode, !voter && !learner

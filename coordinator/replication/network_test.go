@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
+//nolint:gochecknoinits // The internal tests need this network, but importing it there would be a cycle.
 func init() {
 	replication.NewTestNetwork = func(t testing.TB, portable bool) replication.Network {
 		return peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver {

@@ -133,7 +133,7 @@ type frozenReplica struct{ replica *localReplica }
 func (f frozenReplica) Freeze() bool { return f.replica.freeze() }
 
 // WithLog implements failover.Replica.
-func (r frozenReplica) WithLog(f func(failover.Log)) { r.replica.whenApplied(func() { f(r) }) }
+func (f frozenReplica) WithLog(use func(failover.Log)) { f.replica.whenApplied(func() { use(f) }) }
 
 // Finish implements failover.Replica.
 func (f frozenReplica) Finish() (*replay.State, error) {

@@ -54,7 +54,7 @@ type meter struct {
 
 // The reasons for terminating a run.
 var (
-	//lint:ignore ST1005 the text is Redis's
+	//nolint:staticcheck // The text is that of Redis.
 	errKilled = errors.New("Script killed by user with SCRIPT KILL...")
 	errMemory = errors.New("not enough memory")
 	errSteps  = errors.New("Script exceeded its limit of executed instructions")

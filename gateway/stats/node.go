@@ -80,7 +80,7 @@ type Job struct {
 	Left   int64  `json:"left"`
 }
 
-// RemainingKeys, as the value of Job.Left, stands for the cluster's total number of keys minus Done.
+// RemainingKeys is a special value of Job.Left that stands for the total number of keys in the cluster minus Done.
 const RemainingKeys = -1
 
 // Details holds the parts of a report that are included only on request.

@@ -20,7 +20,7 @@ const (
 
 // ErrUnsupported is wrapped by errors about features that Troupe does not support yet, such as certain value types.
 //
-//lint:ignore ST1005 it begins with a name
+//nolint:staticcheck // The text begins with a proper noun.
 var ErrUnsupported = errors.New("Troupe does not support yet")
 
 // Options configures Read.

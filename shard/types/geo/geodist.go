@@ -28,12 +28,13 @@ var geodistSpec = command.Spec{
 }
 
 func geodist(c *engine.Ctx) {
-	meters, ok := 1.0, true
+	meters := 1.0
 	if len(c.Args) > 5 {
 		c.Out.Error(reply.ErrSyntax)
 		return
 	}
 	if len(c.Args) == 5 {
+		var ok bool
 		if meters, ok = unit(c, 4); !ok {
 			return
 		}

@@ -136,7 +136,7 @@ func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 	deliveryTime := int64(-1)
 	for ; i < len(c.Args); i++ {
 		hasValue := i+1 < len(c.Args)
-		switch ok = true; {
+		switch {
 		case c.ArgIs(i, "FORCE"):
 			cl.force = true
 			continue
