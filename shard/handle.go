@@ -107,7 +107,7 @@ func (h *Handle) TryLock() bool { return h.mailbox.TryLock() }
 // TryLockSpin is like TryLock, but retries for about a microsecond.
 func (h *Handle) TryLockSpin() bool { return h.mailbox.TryLockSpin() }
 
-// Execute runs the actor with r on the calling goroutine, which must hold the lock. The outcome is in r. If the command
+// Execute processes r on the calling goroutine, which must hold the lock. The outcome is in r. If the command
 // panics, Execute escalates to the shard's supervisor and returns false, and the caller must unlock the shard.
 func (h *Handle) Execute(r *engine.Request) (ok bool) { return h.mailbox.Invoke(r) }
 

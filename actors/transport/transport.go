@@ -30,7 +30,7 @@ const portAttempts = 16
 // Kind identifies the type of a message's payload.
 type Kind uint32
 
-// Joining is a flag for kinds that a node may send before it belongs to a cluster.
+// Joining is a flag for message kinds that a node may send before it belongs to a cluster.
 const Joining Kind = 1 << 16
 
 // Foreign is a flag for kinds that may cross between clusters. It is needed because a recovered cluster has a new ID,

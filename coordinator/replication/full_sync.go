@@ -12,11 +12,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// fullSync sends the replica the shards that it is missing until it holds all of them, and returns its final inventory.
+// fullSync sends missing shards until the replica has them all, and returns the replica's inventory.
 func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInventory, error) {
 	for {
-		// The replica may acquire a shard as soon as it sees the record that the shard has opened, so check for open
-		// shards before requesting its inventory.
+		// The replica may acquire a shard as soon as it receives the log record of the shard's opening, so check for
+		// open shards before requesting its inventory.
 		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
 		r.mgr.opts.Log.Flush()
 		b, err := l.request(ctx, frameGetInventory)

@@ -314,7 +314,7 @@ func (l *replicaLink) checkLiveness(suspected bool) {
 const (
 	suspectedTimeoutTicks = 3
 	maxTimeoutTicks       = 15
-	// slowAckHalfLife is the number of ticks after which the slowest recent acknowledgement counts half as much.
+	// slowAckHalfLife is the number of ticks after which the slowest recent acknowledgement is halved.
 	slowAckHalfLife = 300
 )
 

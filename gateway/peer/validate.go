@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// stepCommands returns, indexed by command ID, whether shards execute each command. Only those commands may be steps of
-// a saga request.
+// stepCommands returns a table, indexed by command ID, of the commands that run on shards. Only those commands may be
+// steps of a saga request.
 func stepCommands(table *command.Table) []bool {
 	specs := map[*command.Spec]bool{}
 	for _, c := range shard.Commands() {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// This helper returns an n-byte string whose contents depend on seed.
+// sizedString returns an n-byte string whose contents depend on seed.
 func sizedString(seed, n int) string {
 	piece := fmt.Sprintf("%d,", seed)
 	return strings.Repeat(piece, n/len(piece)+1)[:n]

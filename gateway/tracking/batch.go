@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// batchTimeout is the longest time for which a batch is held before it is delivered. maxBatchedKeys limits the total
+// batchTimeout is the maximum time that a batch is held before it is delivered. maxBatchedKeys limits the total
 // number of keys in all batches; a saga that would exceed it runs without a batch.
 const (
 	batchTimeout   = 20 * time.Millisecond
@@ -87,7 +87,7 @@ func (s *batches) open(keys []string) *batch {
 	return b
 }
 
-// absorb adds the changes to batched keys to their batches, and returns the remaining changes.
+// absorb moves each change whose key is batched into that batch, and returns the remaining changes.
 func (s *batches) absorb(changes []engine.Invalidation, broadcast bool) (others []engine.Invalidation) {
 	if !s.nonEmpty.Load() {
 		return changes

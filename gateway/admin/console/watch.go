@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// maxStatsAge is the age up to which a node's stats count as current.
+	// maxStatsAge is how old a node's stats may be before they are stale.
 	maxStatsAge = 2500 * time.Millisecond
 	// statusTimeout is how long to wait for the catalog leader, which knows the progress of moves.
 	statusTimeout = 300 * time.Millisecond
@@ -132,8 +132,8 @@ func (w *watcher) probe() {
 	}
 }
 
-// disconnectedNodes returns the nodes whose current incarnation has reported before but that have no peer connection
-// now. This detects a killed process immediately, seconds before gossip does.
+// disconnectedNodes returns the nodes that have reported stats since their last restart but are now disconnected. This
+// detects a killed process immediately, seconds before gossip does.
 func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

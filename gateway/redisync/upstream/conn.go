@@ -51,7 +51,7 @@ func newDialer(srv *session.Server, u *url.URL) *dialer {
 	user, password := l.MasterUser, l.MasterAuth
 	if given, ok := u.User.Password(); ok {
 		user, password = u.User.Username(), given
-	} else if u.User != nil { // a lone value is the password, as in redis-cli
+	} else if u.User != nil { // userinfo without a colon is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
 	d := &dialer{srv: srv, url: u}

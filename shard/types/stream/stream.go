@@ -57,7 +57,7 @@ func (s *Stream) heapBytes() int64 {
 // charge reports the stream's memory usage to its keyspace. Every method that changes that usage calls it last.
 func (s *Stream) charge() { s.ks.SetHeapBytes(&s.Link, s.heapBytes()) }
 
-// chargeGroup is like charge after a change to g. oldBytes is the group's previous heapBytes.
+// chargeGroup updates the memory accounting after g changes. oldBytes is the group's previous heapBytes.
 func (s *Stream) chargeGroup(g *group, oldBytes int64) {
 	s.groupBytes += g.heapBytes() - oldBytes
 	s.charge()
@@ -69,7 +69,7 @@ func (s *Stream) Release(n int) bool {
 	return s.entries.release(n)
 }
 
-// limits decides from the configuration when a node is full.
+// limits holds the configured size limits of a stream node, which is a block of entries.
 type limits engine.Config
 
 func (l *limits) full(entries, bytes int) bool {
