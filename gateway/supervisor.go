@@ -45,8 +45,13 @@ func Start(o Options) (*Supervisor, error) {
 		return nil, err
 	}
 	s := &Supervisor{driver: driver, root: o.System.Root, stopped: make(chan struct{})}
-	parent := &supervisorActor{loops: driver.Runners(), server: o.Server, escalate: o.Escalate, stopped: s.stopped}
+	started := make(chan struct{})
+	parent := &supervisorActor{
+		loops: driver.Runners(), server: o.Server, escalate: o.Escalate, started: started, stopped: s.stopped,
+	}
 	s.pid = s.root.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return parent }), "gateways")
+	// Spawning reads the actor system's address, which changes when the caller goes on to join a cluster.
+	<-started
 	s.stopTicker = startTicker(s.root, s.pid)
 	return s, nil
 }
@@ -67,6 +72,7 @@ type supervisorActor struct {
 	server   *session.Server
 	escalate func(error)
 	stopping bool
+	started  chan<- struct{} // closed once all children have been spawned
 	stopped  chan<- struct{} // closed once all children have stopped
 }
 
@@ -78,6 +84,7 @@ func (s *supervisorActor) Receive(ctx actor.Context) {
 			child := &gatewayActor{loop: loop, server: s.server} // shared by all incarnations of the actor
 			ctx.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return child }), "gateway-"+strconv.Itoa(i))
 		}
+		close(s.started)
 	case tick:
 		for _, child := range ctx.Children() {
 			ctx.Forward(child)

@@ -44,7 +44,8 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 		go func() { defer close(stopped); tc.stop(1) }()
 		tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 	})
-	<-stopped
+	// Fail over without waiting for the node to stop, which can take longer than the gateway retries the requests.
+	defer func() { <-stopped }()
 	tc.change(func(topo *topology.Topology) {
 		topo.Members[1].State, topo.Members[1].InSync, topo.Members[1].IncarnationID =
 			topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
