@@ -1,4 +1,4 @@
-// Package slowtest marks the tests that `go test -short` leaves out, so that a short run finishes in about a minute.
+// Package slowtest marks the slow tests that `go test -short` leaves out.
 package slowtest
 
 import "testing"
