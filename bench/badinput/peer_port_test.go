@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/slot"
 	streamwire "github.com/troupedb/troupe/shard/wire"
@@ -30,7 +30,7 @@ import (
 // peerTarget is a two-node cluster, together with everything that an attacker can learn about it as a client.
 type peerTarget struct {
 	*node    // the node under attack
-	status   session.ClusterStatus
+	status   control.ClusterStatus
 	peerPort int
 	table    *command.Table
 }
@@ -62,7 +62,7 @@ func startPeerTarget(t *testing.T) *peerTarget {
 	n.observer = c
 	s := &peerTarget{node: n}
 	await(t, "two nodes with shards", func() bool {
-		s.status = session.ClusterStatus{}
+		s.status = control.ClusterStatus{}
 		if json.Unmarshal(n.do(t, "TROUPE", "STATUS").Text, &s.status) != nil || len(s.status.Nodes) != 2 ||
 			len(s.status.Moves) > 0 {
 			return false
@@ -114,7 +114,7 @@ func peerFrame(kind byte, id uint64, content []byte) []byte {
 
 // helloFrame returns the hello frame that the other node would send.
 func (s *peerTarget) helloFrame() []byte {
-	var other session.NodeStatus
+	var other control.NodeStatus
 	for _, n := range s.status.Nodes {
 		if n.Number != s.status.Self {
 			other = n

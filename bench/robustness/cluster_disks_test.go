@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // TestClusterKeepsDataAcrossRestarts kills or terminates one, two or all persistent nodes at nearly the same time,
@@ -68,7 +68,7 @@ func (c *cluster) awaitAllShardsUp() {
 			if err != nil || len(st.Nodes) != len(c.nodes) {
 				return fmt.Sprint(st, err)
 			}
-			if i := slices.IndexFunc(st.Shards, func(s session.ShardStatus) bool { return !s.Up }); i >= 0 {
+			if i := slices.IndexFunc(st.Shards, func(s control.ShardStatus) bool { return !s.Up }); i >= 0 {
 				return fmt.Sprintf("%+v", st.Shards[i])
 			}
 			for _, s := range st.Shards {

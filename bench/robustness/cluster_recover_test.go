@@ -10,11 +10,11 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // survivingData returns the number of keys and shards that the node reporting st holds, as a primary or as a replica.
-func survivingData(st *session.ClusterStatus) (keys int64, shards int) {
+func survivingData(st *control.ClusterStatus) (keys int64, shards int) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.InSync, st.Self) {
 			keys, shards = keys+n.Keys, shards+n.Shards
@@ -67,7 +67,7 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	}
 	survivor.mustDo("TROUPE", "RECOVER", "YES")
 	c.await("all shards to be available", func() string {
-		if st := survivor.mustStatus(); slices.ContainsFunc(st.Shards, func(s session.ShardStatus) bool {
+		if st := survivor.mustStatus(); slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool {
 			return !s.Up
 		}) {
 			return "some shards are unavailable"

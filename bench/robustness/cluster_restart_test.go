@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // startWithDirs starts a cluster in which each node has a data directory.
@@ -25,7 +25,7 @@ func startWithDirs(t *testing.T, n int, flags ...string) *cluster {
 }
 
 // identities returns the cluster and node identifiers, which must survive a restart.
-func identities(st *session.ClusterStatus) []string {
+func identities(st *control.ClusterStatus) []string {
 	all := []string{st.ID, st.Name}
 	for _, n := range st.Nodes {
 		all = append(all, fmt.Sprintf("%s is %s, number %d", n.Name, n.ID, n.Number))
@@ -73,7 +73,7 @@ func checkSurvivesTwoVoterFailures(t *testing.T, c *cluster) {
 		!strings.Contains(string(v.Text), "on its disk") {
 		t.Errorf("GET of a key on a node that is down: %s, %v", v.Text, err)
 	}
-	shard := slices.IndexFunc(via.mustStatus().Shards, func(s session.ShardStatus) bool {
+	shard := slices.IndexFunc(via.mustStatus().Shards, func(s control.ShardStatus) bool {
 		return s.Primary == memberOf(via.mustStatus(), via.name).Number
 	})
 	via.mustDo("TROUPE", "MOVE", fmt.Sprint(shard), to.name)

@@ -18,12 +18,11 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 const (
@@ -298,12 +297,12 @@ func (n *node) mustDo(args ...string) string {
 }
 
 // status returns the node's view of the cluster.
-func (n *node) status() (*session.ClusterStatus, error) {
+func (n *node) status() (*control.ClusterStatus, error) {
 	v, err := n.do("TROUPE", "STATUS")
 	if err == nil && v.Kind == client.Error {
 		err = fmt.Errorf("%s", v.Text)
 	}
-	st := &session.ClusterStatus{}
+	st := &control.ClusterStatus{}
 	if err == nil {
 		err = json.Unmarshal(v.Text, st)
 	}
@@ -311,7 +310,7 @@ func (n *node) status() (*session.ClusterStatus, error) {
 }
 
 // mustStatus is like status, but fails the test on an error.
-func (n *node) mustStatus() *session.ClusterStatus {
+func (n *node) mustStatus() *control.ClusterStatus {
 	n.c.t.Helper()
 	st, err := n.status()
 	if err != nil {
@@ -335,7 +334,7 @@ func (c *cluster) awaitBalanced(nodes ...*node) {
 	}
 }
 
-func imbalance(st *session.ClusterStatus, nodes []*node) string {
+func imbalance(st *control.ClusterStatus, nodes []*node) string {
 	if len(st.Nodes) != len(nodes) || st.Leader == 0 {
 		return fmt.Sprintf("%d nodes, leader %d", len(st.Nodes), st.Leader)
 	}
@@ -366,7 +365,7 @@ func imbalance(st *session.ClusterStatus, nodes []*node) string {
 }
 
 // memberOf returns the node with the given name in st, or nil if there is none.
-func memberOf(st *session.ClusterStatus, name string) *session.NodeStatus {
+func memberOf(st *control.ClusterStatus, name string) *control.NodeStatus {
 	for i := range st.Nodes {
 		if st.Nodes[i].Name == name {
 			return &st.Nodes[i]

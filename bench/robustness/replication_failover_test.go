@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 var kills = flag.Int("kills", 4, "number of nodes that TestFailoverKeepsAcknowledgedWrites kills, one at a time")
@@ -223,7 +223,7 @@ func TestWatchAcrossFailover(t *testing.T) {
 }
 
 // missingReplicas describes the first missing replica in st. It returns "" if the cluster is fully replicated.
-func missingReplicas(st *session.ClusterStatus) string {
+func missingReplicas(st *control.ClusterStatus) string {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; !n.Witness && (len(n.InSync) < st.ReplicationFactor-1 || len(n.Syncing) > 0) {
 			return fmt.Sprintf("%s has in-sync replicas %v and syncing replicas %v", n.Name, n.InSync, n.Syncing)

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // clusterTimeout bounds waits in cluster tests. Only a failing test reaches it.
@@ -91,10 +91,10 @@ func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 	return configs
 }
 
-func status(t testing.TB, c *redis.Client) *session.ClusterStatus {
+func status(t testing.TB, c *redis.Client) *control.ClusterStatus {
 	t.Helper()
 	text, err := c.Do(t.Context(), "TROUPE", "STATUS").Text()
-	st := &session.ClusterStatus{}
+	st := &control.ClusterStatus{}
 	if err == nil {
 		err = json.Unmarshal([]byte(text), st)
 	}
@@ -139,7 +139,7 @@ func TestClusterMembership(t *testing.T) {
 			st := status(t, c)
 			sum := int64(0)
 			for _, n := range st.Nodes {
-				if n.LastHeartbeat == 0 || n.Keys == session.Unknown || n.Shards != 4 {
+				if n.LastHeartbeat == 0 || n.Keys == control.Unknown || n.Shards != 4 {
 					return false
 				}
 				sum += n.Keys

@@ -13,8 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/snapshot/backup"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -121,11 +120,11 @@ func (b *backupRun) backUpOnce() error {
 	return nil
 }
 
-// totalKeys returns the number of keys that the nodes have reported, or session.Unknown.
-func totalKeys(st *session.ClusterStatus) (keys int64) {
+// totalKeys returns the number of keys that the nodes have reported, or control.Unknown.
+func totalKeys(st *control.ClusterStatus) (keys int64) {
 	for i := range st.Nodes {
-		if st.Nodes[i].Keys == session.Unknown {
-			return session.Unknown
+		if st.Nodes[i].Keys == control.Unknown {
+			return control.Unknown
 		}
 		keys += st.Nodes[i].Keys
 	}

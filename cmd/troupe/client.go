@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -155,12 +155,12 @@ func (n *nodeClient) explainError(text string) error {
 	return errors.New(text)
 }
 
-func (n *nodeClient) status() (*session.ClusterStatus, error) {
+func (n *nodeClient) status() (*control.ClusterStatus, error) {
 	text, err := n.call("TROUPE", "STATUS")
 	if err != nil {
 		return nil, err
 	}
-	st := &session.ClusterStatus{}
+	st := &control.ClusterStatus{}
 	if err := json.Unmarshal([]byte(text), st); err != nil {
 		return nil, fmt.Errorf("cannot parse the status from the node at %s (%w); check that this program and the "+
 			"node are the same version", n.addr(), err)

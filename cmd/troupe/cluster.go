@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // clusterCommand returns `troupe cluster`. Its subcommands can connect to any node.
@@ -74,7 +74,7 @@ func statusCommand(node *nodeClient) *cobra.Command {
 	return cmd
 }
 
-func showJSON(w io.Writer, st *session.ClusterStatus, _ time.Time) error {
+func showJSON(w io.Writer, st *control.ClusterStatus, _ time.Time) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(st)
@@ -192,9 +192,9 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	return nil
 }
 
-// formatKeys formats a number of keys, which may be session.Unknown.
+// formatKeys formats a number of keys, which may be control.Unknown.
 func formatKeys(keys int64) string {
-	if keys == session.Unknown {
+	if keys == control.Unknown {
 		return "an unknown number of keys"
 	}
 	if keys == 1 {
@@ -278,7 +278,7 @@ func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer)
 }
 
 // drainLine returns a line that describes the progress of a drain.
-func drainLine(st *session.ClusterStatus, n *session.NodeStatus) string {
+func drainLine(st *control.ClusterStatus, n *control.NodeStatus) string {
 	if n.Shards == 0 {
 		return nodeName(n) + ": no shards left, transferring its vote"
 	}
@@ -293,8 +293,8 @@ func drainLine(st *session.ClusterStatus, n *session.NodeStatus) string {
 
 // findNode resolves a node the way the server does: by name, ID, ID prefix or address. It returns nil if there is no
 // unique match.
-func findNode(st *session.ClusterStatus, query string) *session.NodeStatus {
-	var found *session.NodeStatus
+func findNode(st *control.ClusterStatus, query string) *control.NodeStatus {
+	var found *control.NodeStatus
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		if n.ID == query || n.Name == query {
@@ -343,7 +343,7 @@ func (p *progressLine) finish(err error, messages ...string) error {
 // watchStatus shows the status every second until ctx is done. If the node does not respond, it shows the error and
 // keeps trying.
 func watchStatus(
-	ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *session.ClusterStatus, time.Time) error,
+	ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *control.ClusterStatus, time.Time) error,
 ) error {
 	live := terminal.IsTerminal(out)
 	for {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -20,7 +20,7 @@ func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 const exitUnavailable exitCode = 2
 
 // allServed reports whether all keys are available.
-func allServed(st *session.ClusterStatus) bool {
+func allServed(st *control.ClusterStatus) bool {
 	return st.Quorum && servedShards(st) == len(st.Shards)
 }
 
@@ -41,7 +41,7 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []s
 }
 
 // printHealth writes the health findings, which are the same ones that the console and alerts show.
-func (v *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []stats.Node, now time.Time) {
+func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes []stats.Node, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{
 		Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: v.target,
 	}) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // recoverTimeout is how long the surviving nodes have to resume service. They normally find each other within seconds.
@@ -85,7 +85,7 @@ func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error
 	}
 }
 
-func servedShards(st *session.ClusterStatus) (n int) {
+func servedShards(st *control.ClusterStatus) (n int) {
 	for i := range st.Shards {
 		if st.Shards[i].Up {
 			n++

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 func shrinkCommand(node *nodeClient) *cobra.Command {
@@ -26,7 +26,7 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			nodes := slices.DeleteFunc(sortedNodes(st.Nodes), func(n *session.NodeStatus) bool { return n.Witness })
+			nodes := slices.DeleteFunc(sortedNodes(st.Nodes), func(n *control.NodeStatus) bool { return n.Witness })
 			if len(nodes) <= keep {
 				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", plural(len(nodes), "node"))
 				return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -29,7 +29,7 @@ type statusView struct {
 }
 
 // show writes the health summary, followed by the nodes, moves and recent failovers.
-func (v *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
+func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time) error {
 	var nodes []stats.Node
 	var err error
 	if v.node != nil {
@@ -50,7 +50,7 @@ func (v *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time)
 	return t.Flush()
 }
 
-func showCatalog(w io.Writer, st *session.ClusterStatus) {
+func showCatalog(w io.Writer, st *control.ClusterStatus) {
 	if st.ID == "" {
 		return
 	}
@@ -68,8 +68,8 @@ func showCatalog(w io.Writer, st *session.ClusterStatus) {
 
 // printNodes writes the table of nodes. The state is the last column, because its color codes would distort the column
 // widths.
-func (v *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
-	zones := slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Zone != "" })
+func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, now time.Time) {
+	zones := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Zone != "" })
 	zone := func(text string) string {
 		if !zones {
 			return ""
@@ -85,7 +85,7 @@ func (v *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("REPLICAS"))
 	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(n, now)
-		if n.State == topology.Down.String() || n.State == session.Unreachable {
+		if n.State == topology.Down.String() || n.State == control.Unreachable {
 			state = v.style.Bad(state)
 		}
 		if n.Stall != "" {
@@ -106,7 +106,7 @@ func (v *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 }
 
 // replicaList names a node's in-sync replicas and the replicas that are still syncing.
-func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
+func replicaList(st *control.ClusterStatus, n *control.NodeStatus) string {
 	var names []string
 	for _, replica := range n.InSync {
 		names = append(names, nameOf(st, replica))
@@ -127,7 +127,7 @@ func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 // failoverDisplayPeriod is how long a failover stays in the status output.
 const failoverDisplayPeriod = 24 * time.Hour
 
-func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
+func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	lines := 0
 	for _, failover := range st.Failovers {
 		if now.Sub(time.UnixMilli(failover.At)) > failoverDisplayPeriod {
@@ -147,11 +147,11 @@ func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 }
 
 // sortedNodes returns the nodes sorted by name, with node-2 before node-10.
-func sortedNodes(nodes []session.NodeStatus) (sorted []*session.NodeStatus) {
+func sortedNodes(nodes []control.NodeStatus) (sorted []*control.NodeStatus) {
 	for i := range nodes {
 		sorted = append(sorted, &nodes[i])
 	}
-	slices.SortFunc(sorted, func(a, b *session.NodeStatus) int {
+	slices.SortFunc(sorted, func(a, b *control.NodeStatus) int {
 		nameA, nameB := nodeName(a), nodeName(b)
 		return cmp.Or(cmp.Compare(len(nameA), len(nameB)), cmp.Compare(nameA, nameB))
 	})
@@ -159,7 +159,7 @@ func sortedNodes(nodes []session.NodeStatus) (sorted []*session.NodeStatus) {
 }
 
 // nodeState returns a node's state, with its duration unless the node is up.
-func nodeState(n *session.NodeStatus, now time.Time) string {
+func nodeState(n *control.NodeStatus, now time.Time) string {
 	if n.State == topology.Up.String() || n.Since == 0 {
 		return n.State
 	}
@@ -170,7 +170,7 @@ func nodeState(n *session.NodeStatus, now time.Time) string {
 	return state
 }
 
-func showMoves(w io.Writer, st *session.ClusterStatus) {
+func showMoves(w io.Writer, st *control.ClusterStatus) {
 	if len(st.Moves) == 0 {
 		return
 	}
@@ -183,7 +183,7 @@ func showMoves(w io.Writer, st *session.ClusterStatus) {
 }
 
 // moveFraction returns the completed fraction of a move, from 0 to 1.
-func moveFraction(m *session.MoveStatus) (done float64, known bool) {
+func moveFraction(m *control.MoveStatus) (done float64, known bool) {
 	switch {
 	case m.KeysLeft >= 0 && m.KeysSent+m.KeysLeft > 0:
 		return float64(m.KeysSent) / float64(m.KeysSent+m.KeysLeft), true
@@ -193,14 +193,14 @@ func moveFraction(m *session.MoveStatus) (done float64, known bool) {
 	return 0, false
 }
 
-func movePercent(m *session.MoveStatus) string {
+func movePercent(m *control.MoveStatus) string {
 	if done, known := moveFraction(m); known {
 		return fmt.Sprintf("%.0f%%", 100*done)
 	}
 	return "?"
 }
 
-func moveBar(m *session.MoveStatus) string {
+func moveBar(m *control.MoveStatus) string {
 	const width = 12
 	done, _ := moveFraction(m)
 	n := int(done * width)
@@ -211,7 +211,7 @@ func moveBar(m *session.MoveStatus) string {
 // the same state share a line.
 const maxUngroupedShards = 32
 
-func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
+func showShards(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	replicas := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
@@ -227,7 +227,7 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 			last = &st.Shards[i]
 			epoch = max(epoch, last.Epoch)
 			if keys += last.Keys; last.Keys < 0 {
-				keys = session.Unknown
+				keys = control.Unknown
 			}
 		}
 		shards := strconv.Itoa(first.Shard)
@@ -240,14 +240,14 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	}
 }
 
-func sameShardState(a, b *session.ShardStatus) bool {
+func sameShardState(a, b *control.ShardStatus) bool {
 	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 &&
 		b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
 // shardReplicas names the replicas of a shard. For a shard that is under-replicated after a failover, all are shown as
 // syncing.
-func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
+func shardReplicas(st *control.ClusterStatus, s *control.ShardStatus) string {
 	n := st.Node(s.Primary)
 	switch {
 	case n == nil:
@@ -260,7 +260,7 @@ func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
 	return replicaList(st, &syncing)
 }
 
-func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time) string {
+func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time) string {
 	state := "up"
 	if !s.Up {
 		state = "DOWN"
@@ -280,7 +280,7 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 	return state
 }
 
-func nameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
+func nameOf(st *control.ClusterStatus, number topology.MemberNumber) string {
 	if number == 0 {
 		return "none"
 	}
@@ -291,14 +291,14 @@ func nameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
 }
 
 // nodeName returns a node's name, or its address if it has none.
-func nodeName(n *session.NodeStatus) string {
+func nodeName(n *control.NodeStatus) string {
 	if n.Name != "" {
 		return n.Name
 	}
 	return nodeAddress(n)
 }
 
-func nodeAddress(n *session.NodeStatus) string {
+func nodeAddress(n *control.NodeStatus) string {
 	return net.JoinHostPort(n.Host, strconv.Itoa(n.ClientPort))
 }
 

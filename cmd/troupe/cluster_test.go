@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 const testTime = 1_700_000_000_000 // Unix milliseconds
@@ -25,7 +25,7 @@ const testTime = 1_700_000_000_000 // Unix milliseconds
 func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
 // threeNodes returns the status of a cluster with one node down and one shard moving.
-func threeNodes() *session.ClusterStatus {
+func threeNodes() *control.ClusterStatus {
 	topo := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
 		Voters: []topology.MemberNumber{1, 2, 3},
@@ -41,14 +41,14 @@ func threeNodes() *session.ClusterStatus {
 		})
 	}
 	topo.Members[1].State, topo.Members[2].State = topology.Leaving, topology.Down
-	st := session.StatusOf(topo)
+	st := control.StatusOf(topo)
 	st.Nodes[0].Keys, st.Nodes[0].LastHeartbeat = 1_234_567, testTime-200
 	st.Nodes[1].Keys, st.Nodes[1].LastHeartbeat = 10, testTime-100
 	st.Nodes[2].Keys, st.Nodes[2].LastHeartbeat = 187_497, testTime-300_000
 	st.Shards[0].Keys, st.Shards[1].Keys, st.Shards[2].Keys = 1_234_000, 567, 10
 	st.Moves[0].KeysSent, st.Moves[0].KeysLeft, st.Moves[0].Bytes, st.Moves[0].Phase = 450, 550, 3<<20, "copying"
-	st.Planned = []session.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "command_load"}}
-	st.Links = []session.PeerLink{{Peer: 2, Up: true}, {Peer: 3}}
+	st.Planned = []control.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "command_load"}}
+	st.Links = []control.PeerLink{{Peer: 2, Up: true}, {Peer: 3}}
 	return st
 }
 
@@ -105,7 +105,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 	st.ReplicationFactor = 2
 	st.Nodes[0].InSync, st.Nodes[1].Syncing = []topology.MemberNumber{2}, []topology.MemberNumber{1}
 	st.Shards[1].UnderReplicated = true
-	st.Failovers = []session.FailoverStatus{
+	st.Failovers = []control.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9},
 		{From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
@@ -128,22 +128,22 @@ func TestStatusShowsReplicas(t *testing.T) {
 
 // The first line of the status summarizes the cluster's health.
 func TestHealthSummary(t *testing.T) {
-	makeHealthy := func(st *session.ClusterStatus) {
+	makeHealthy := func(st *control.ClusterStatus) {
 		st.Moves = nil
 		st.Nodes[2].State, st.Shards[3].Up = "up", true
 	}
-	for want, change := range map[string]func(*session.ClusterStatus){
+	for want, change := range map[string]func(*control.ClusterStatus){
 		"The cluster is healthy.": makeHealthy,
-		"The cluster is healthy. No action is needed.": func(st *session.ClusterStatus) {
+		"The cluster is healthy. No action is needed.": func(st *control.ClusterStatus) {
 			moves := st.Moves
 			makeHealthy(st)
 			st.Moves = moves
 		},
-		"This node has lost quorum.": func(st *session.ClusterStatus) {
+		"This node has lost quorum.": func(st *control.ClusterStatus) {
 			makeHealthy(st)
 			st.ApplyLocalView(false, func(topology.MemberNumber) bool { return true })
 		},
-		"2 of 4 shards are unavailable.": func(st *session.ClusterStatus) { // before the catalog marks the node as down
+		"2 of 4 shards are unavailable.": func(st *control.ClusterStatus) { // before the catalog marks the node as down
 			st.ApplyLocalView(true, func(n topology.MemberNumber) bool { return n == 2 })
 		},
 	} {
@@ -158,7 +158,7 @@ func TestHealthSummary(t *testing.T) {
 }
 
 func TestManyShardsShareLines(t *testing.T) {
-	st := session.StatusOf(topology.SingleNode(topology.EvenSlots(1024)))
+	st := control.StatusOf(topology.SingleNode(topology.EvenSlots(1024)))
 	for i := range st.Shards {
 		st.Shards[i].Keys, st.Shards[i].Epoch = 1, uint64(i)
 	}
@@ -181,7 +181,7 @@ func TestManyShardsShareLines(t *testing.T) {
 // fakeCluster is a cluster in which a drain advances by one shard per status request, and then transfers the vote.
 type fakeCluster struct {
 	mu    sync.Mutex
-	st    *session.ClusterStatus
+	st    *control.ClusterStatus
 	calls []string
 	fail  error
 }
@@ -201,11 +201,11 @@ func (f *fakeCluster) takeCalls() string {
 	return strings.Join(f.calls, ", ")
 }
 
-func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
+func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	copied := *f.st
-	copied.Nodes = append([]session.NodeStatus(nil), f.st.Nodes...)
+	copied.Nodes = append([]control.NodeStatus(nil), f.st.Nodes...)
 	if len(f.calls) > 0 && f.calls[0] == "drain 1" {
 		if f.st.Nodes[0].Shards == 0 {
 			f.st.Voters = f.st.Voters[1:]
@@ -233,10 +233,10 @@ func (f *fakeCluster) Recover(context.Context) error {
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
 	return f.record("move %d to %d", shard, to)
 }
-func (f *fakeCluster) Links() []session.PeerLink { return nil }
+func (f *fakeCluster) Links() []control.PeerLink { return nil }
 
 // clusterNode starts an in-process node and returns its port.
-func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)) string {
+func clusterNode(t *testing.T, c control.Cluster, change ...func(*server.Config)) string {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 1
@@ -289,7 +289,7 @@ func TestClusterCommands(t *testing.T) {
 		}
 	}
 	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
-	st := &session.ClusterStatus{}
+	st := &control.ClusterStatus{}
 	if !errors.Is(err, exitUnavailable) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" ||
 		len(st.Shards) != 4 {
 		t.Errorf("--json: %v\n%s", err, out)
@@ -344,7 +344,7 @@ func TestRecoverCommand(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	f.st.Quorum, f.st.Missing =
-		false, &session.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
+		false, &control.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
 	out, err := runCommand(context.Background(), "cluster", "recover", "--port", port)
 	if want := "Missing nodes: node-2, node-3, with 2 shards and 187,507 keys that no other node has."; err == nil ||
 		!strings.Contains(err.Error(), want) {
@@ -403,7 +403,7 @@ func TestNumberFormatting(t *testing.T) {
 			t.Errorf("length(%v) = %s", d, got)
 		}
 	}
-	for m, want := range map[*session.MoveStatus]string{
+	for m, want := range map[*control.MoveStatus]string{
 		{KeysLeft: -1, BytesLeft: -1}: "?", {KeysSent: 1, KeysLeft: 3}: "25%",
 		{KeysLeft: -1, Bytes: 1, BytesLeft: 1}: "50%",
 		{}:                                     "?", {KeysSent: 5}: "100%",

@@ -24,7 +24,7 @@ import (
 	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -152,7 +152,7 @@ func TestSuggestedCommands(t *testing.T) {
 	}
 
 	out, _ := paste(t, status+" --json")
-	var st session.ClusterStatus
+	var st control.ClusterStatus
 	if err := json.Unmarshal([]byte(out), &st); err != nil {
 		t.Fatal(err)
 	}

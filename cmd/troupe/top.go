@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -51,7 +51,7 @@ type top struct {
 	previousAt time.Time
 }
 
-func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) error {
+func (t *top) show(out io.Writer, st *control.ClusterStatus, now time.Time) error {
 	nodes, err := fetchStats(t.node, now, "COMMANDS")
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 }
 
 // showLoad writes a line for each node that responded, and a total.
-func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
+func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
 	var total stats.Sample
 	line := func(name string, sample *stats.Sample, processors int) {

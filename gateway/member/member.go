@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -29,7 +30,7 @@ type Options struct {
 	JoinCommand string
 }
 
-// Member implements session.Cluster, and the optional interfaces that commands look for in it.
+// Member implements control.Cluster, and the optional interfaces that commands look for in it.
 type Member struct {
 	*cluster.Cluster
 	srv *session.Server
@@ -38,17 +39,17 @@ type Member struct {
 
 // Commands look for these interfaces with type assertions, so a missing method would otherwise go unnoticed.
 var _ interface {
-	session.Cluster
-	session.CatalogLog
-	session.ClusterSettings
-	session.FlusherSource
-	session.FunctionStore
-	session.Joinable
-	session.LossAcknowledger
-	session.RejectionCounter
-	session.ReplicaSource
-	session.ScriptStore
-	session.SettingsSwapper
+	control.Cluster
+	control.CatalogLog
+	control.ClusterSettings
+	control.FlusherSource
+	control.FunctionStore
+	control.Joinable
+	control.LossAcknowledger
+	control.RejectionCounter
+	control.ReplicaSource
+	control.ScriptStore
+	control.SettingsSwapper
 } = (*Member)(nil)
 
 // New returns the Member of a node that has joined c.
@@ -84,37 +85,37 @@ func (m *Member) MoveProgress() (moves []cluster.Move) {
 	return append(moves, m.o.Replication.SyncProgress()...)
 }
 
-// JoinCommand implements session.Joinable.
+// JoinCommand implements control.Joinable.
 func (m *Member) JoinCommand() string { return m.o.JoinCommand }
 
-// Links implements session.Cluster.
-func (m *Member) Links() []session.PeerLink {
-	var links []session.PeerLink
+// Links implements control.Cluster.
+func (m *Member) Links() []control.PeerLink {
+	var links []control.PeerLink
 	for _, l := range m.o.Peers.Links() {
-		links = append(links, session.PeerLink{
+		links = append(links, control.PeerLink{
 			Peer: l.Peer, Inbound: l.Inbound, Up: l.Up, Since: l.Since, Unsent: l.Unsent, Allocated: l.Unsent,
 		})
 	}
 	return links
 }
 
-// SwapFunctions implements session.FunctionStore.
+// SwapFunctions implements control.FunctionStore.
 func (m *Member) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
 	return m.o.Functions.SwapFunctions(ctx, prev, next)
 }
 
-// Flusher implements session.FlusherSource.
+// Flusher implements control.FlusherSource.
 func (m *Member) Flusher() *recovery.Flusher { return m.o.Recovery.Flusher() }
 
-// ReplicationStats implements session.ReplicaSource.
+// ReplicationStats implements control.ReplicaSource.
 func (m *Member) ReplicationStats() replication.Stats { return m.o.Replication.Stats() }
 
-// HasRecoveryPoint implements session.ReplicaSource.
+// HasRecoveryPoint implements control.ReplicaSource.
 func (m *Member) HasRecoveryPoint() bool {
 	return len(cluster.RecoveryPoints{Cluster: m.Cluster}.LastPoint().Positions) > 0
 }
 
-// ViewReplica implements session.ReplicaSource.
+// ViewReplica implements control.ReplicaSource.
 func (m *Member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
 	return m.o.Replication.Peek(shard, f)
 }

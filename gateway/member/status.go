@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
-// Status implements session.Cluster. The details that members report in their heartbeats come from the catalog leader,
+// Status implements control.Cluster. The details that members report in their heartbeats come from the catalog leader,
 // and are missing if the leader does not respond.
-func (m *Member) Status(ctx context.Context) (*session.ClusterStatus, error) {
+func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
-	st := session.StatusOf(m.Topology())
+	st := control.StatusOf(m.Topology())
 	addReport(st, &r, time.Now().UnixMilli())
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.srv.Stall().Description
@@ -31,17 +31,17 @@ func (m *Member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 }
 
 // addMissing records the missing nodes and their shards in st.
-func addMissing(st *session.ClusterStatus, missing cluster.Missing) {
-	st.Missing = &session.MissingStatus{Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys}
+func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
+	st.Missing = &control.MissingStatus{Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys}
 	for i := range st.Nodes { // a new incarnation of a missing node may be running without its data
 		if n := &st.Nodes[i]; slices.Contains(missing.Nodes, n.Name) && n.State != topology.Down.String() {
-			n.State, n.Since = session.Unreachable, 0
+			n.State, n.Since = control.Unreachable, 0
 		}
 	}
 }
 
 // addReport merges the catalog leader's report into st.
-func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
+func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 	for i := range st.Shards {
 		if i < len(r.Keys) && r.Keys[i] != cluster.Unknown {
 			st.Shards[i].Keys = r.Keys[i]
@@ -57,7 +57,7 @@ func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, m := range r.Plan {
 		st.Planned = append(st.Planned,
-			session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
+			control.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
 	}
 	for _, move := range r.Moves {
 		if move.ID == 0 && move.Keys > 0 && move.Shard < len(st.Shards) {
@@ -74,13 +74,13 @@ func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 }
 
-// nodeKeyCount returns the number of keys in the shards of node n, or session.Unknown if any shard's count is unknown.
-func nodeKeyCount(st *session.ClusterStatus, n topology.MemberNumber) (keys int64) {
+// nodeKeyCount returns the number of keys in the shards of node n, or control.Unknown if any shard's count is unknown.
+func nodeKeyCount(st *control.ClusterStatus, n topology.MemberNumber) (keys int64) {
 	for i := range st.Shards {
 		switch s := &st.Shards[i]; {
 		case s.Primary != n:
-		case s.Keys == session.Unknown:
-			return session.Unknown
+		case s.Keys == control.Unknown:
+			return control.Unknown
 		default:
 			keys += s.Keys
 		}
@@ -88,16 +88,16 @@ func nodeKeyCount(st *session.ClusterStatus, n topology.MemberNumber) (keys int6
 	return keys
 }
 
-// Waiting implements session.Recoverer for a restarted node that is waiting for the other members of its cluster.
+// Waiting implements control.Recoverer for a restarted node that is waiting for the other members of its cluster.
 type Waiting struct{ cluster.PendingNode }
 
-// Status implements session.Recoverer.
-func (w Waiting) Status(context.Context) (*session.ClusterStatus, error) {
+// Status implements control.Recoverer.
+func (w Waiting) Status(context.Context) (*control.ClusterStatus, error) {
 	topo := w.Topology()
 	if topo == nil {
 		return nil, errors.New("this node no longer has any cluster state and is joining as a new member")
 	}
-	st := session.StatusOf(topo)
+	st := control.StatusOf(topo)
 	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
 	addMissing(st, w.Missing())
 	return st, nil

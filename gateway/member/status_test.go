@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // TestAddReport verifies that reported values appear in the status, and that unreported ones are marked unknown.
@@ -18,7 +18,7 @@ func TestAddReport(t *testing.T) {
 			{Primary: 2, Epoch: 1, MoveTarget: 1, MoveID: 8}, {Primary: 2, Epoch: 1},
 		},
 	}
-	st := session.StatusOf(topo)
+	st := control.StatusOf(topo)
 	addReport(st, &cluster.Report{
 		Heartbeats: []cluster.HeartbeatAge{{Member: 1, Age: 200}, {Member: 9, Age: 1}},
 		Keys:       []int64{10, 5, 3, cluster.Unknown},
@@ -29,14 +29,14 @@ func TestAddReport(t *testing.T) {
 	if st.Nodes[0].LastHeartbeat != 49_800 || st.Nodes[1].LastHeartbeat != 0 {
 		t.Errorf("last heartbeats are at %d and %d", st.Nodes[0].LastHeartbeat, st.Nodes[1].LastHeartbeat)
 	}
-	if st.Nodes[0].Keys != 15 || st.Nodes[1].Keys != session.Unknown || st.Nodes[2].Keys != 0 {
+	if st.Nodes[0].Keys != 15 || st.Nodes[1].Keys != control.Unknown || st.Nodes[2].Keys != 0 {
 		t.Errorf("keys %d, %d, %d", st.Nodes[0].Keys, st.Nodes[1].Keys, st.Nodes[2].Keys)
 	}
-	want := session.MoveStatus{
+	want := control.MoveStatus{
 		ID: 7, Shard: 1, From: 1, To: 2, Phase: "tail", Started: 49_000,
-		Bytes: 99, KeysSent: 4, KeysLeft: 1, BytesLeft: session.Unknown,
+		Bytes: 99, KeysSent: 4, KeysLeft: 1, BytesLeft: control.Unknown,
 	}
-	if len(st.Moves) != 2 || st.Moves[0] != want || st.Moves[1].KeysLeft != session.Unknown {
+	if len(st.Moves) != 2 || st.Moves[0] != want || st.Moves[1].KeysLeft != control.Unknown {
 		t.Errorf("moves %+v", st.Moves)
 	}
 }

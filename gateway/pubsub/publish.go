@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -50,7 +51,7 @@ var spublishSpec = command.Spec{
 func publish(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		h, name, message := hubOf(s), r.Args[1], r.Args[2]
-		if reason := h.checkPublish(k, name, message); reason != "" && s.Link.Is(session.RoleUpstream) {
+		if reason := h.checkPublish(k, name, message); reason != "" && s.Link.Is(redisync.RoleUpstream) {
 			r.Out.Int(0) // an error would end the import from the upstream server that relayed the message
 			return
 		} else if reason != "" {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+
+	"github.com/troupedb/troupe/gateway/redisync"
 )
 
 // clientEviction serializes the evictions that enforce maxmemory-clients.
@@ -33,7 +35,7 @@ func (i *ClientInfo) Bytes() int64 {
 // limitedBytes returns the bytes that count toward maxmemory-clients, given the size of the client's unsent output.
 // Replication links to Redis servers do not count, because they have their own limits.
 func (i *ClientInfo) limitedBytes(unsent int) int64 {
-	if !i.Link.Is(RoleClient) {
+	if !i.Link.Is(redisync.RoleClient) {
 		return 0
 	}
 	return i.Bytes() + int64(unsent-i.Unsent)

@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -166,7 +167,8 @@ func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 	if s.User.Restricted {
 		call.User = s.User
 	}
-	if s.Link.Is(RoleUpstream) { // the upstream server has already executed the command, so it must not be refused
+	if s.Link.Is(redisync.RoleUpstream) {
+		// The upstream server has already executed the command, so it must not be refused.
 		call.Allowance = engine.Unlimited
 	}
 	if s.Port.ClusterMode {

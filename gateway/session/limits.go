@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -31,7 +32,7 @@ func (s *Session) endIteration() {
 }
 
 func (s *Session) enforceLimits() {
-	if !s.Link.Is(RoleClient) {
+	if !s.Link.Is(redisync.RoleClient) {
 		return // a downstream server's pending output is limited in its replication stream
 	}
 	class := ClassNormal
@@ -235,7 +236,8 @@ func (srv *Server) ReapIdle(now int64) {
 			if s.shared.info.authExpired(srv.Limits.Load(), now) {
 				s.Conn.Close()
 			}
-			if s.input.lastActive < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors && s.Link.Is(RoleClient) {
+			if s.input.lastActive < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors &&
+				s.Link.Is(redisync.RoleClient) {
 				s.Conn.Close()
 			}
 			s.enforceLimits()

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -14,7 +15,7 @@ import (
 type loading struct {
 	reason atomic.Pointer[reply.Error] // the error for rejected commands, or nil once the node is serving
 	// cluster provides the operations that are available to an operator while the node is loading. It may be nil.
-	cluster atomic.Pointer[Recoverer]
+	cluster atomic.Pointer[control.Recoverer]
 	// mu is read-locked by sessions that run while the node is loading, and write-locked while the node opens its
 	// shards. It is not used once the node is serving.
 	mu sync.RWMutex
@@ -27,12 +28,12 @@ func (srv *Server) SetLoading(reason string) {
 }
 
 // SetRecoverer sets the operations that are available to an operator while the node is waiting for other nodes.
-func (srv *Server) SetRecoverer(c Recoverer) { srv.loading.cluster.Store(&c) }
+func (srv *Server) SetRecoverer(c control.Recoverer) { srv.loading.cluster.Store(&c) }
 
 // Recoverer returns the interface through which an operator can inspect and recover the cluster, whether the node is
 // serving or still waiting for other nodes. It returns nil if the node was started with --isolated or does not know its
 // cluster yet.
-func (srv *Server) Recoverer() Recoverer {
+func (srv *Server) Recoverer() control.Recoverer {
 	if srv.Loading() == "" {
 		if srv.Cluster == nil {
 			return nil

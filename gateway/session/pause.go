@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -109,7 +110,7 @@ func (in *input) clearHeld(s *Session) {
 // UNPAUSE is never paused.
 func (p *pause) blocks(s *Session, args [][]byte) bool {
 	info, err := s.resolve(args)
-	if err != "" || info.FullName == "client|unpause" || s.Link.Is(RoleDownstream) {
+	if err != "" || info.FullName == "client|unpause" || s.Link.Is(redisync.RoleDownstream) {
 		return false
 	}
 	flags := s.Server.Env.FlagsOf(info, args)

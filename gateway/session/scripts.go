@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -70,7 +71,7 @@ func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
 		return true
 	}
-	store, ok := srv.Cluster.(ScriptStore)
+	store, ok := srv.Cluster.(control.ScriptStore)
 	if !ok || len(sha) != script.SHALength {
 		return false
 	}

@@ -14,7 +14,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -86,7 +88,7 @@ type Sagas interface {
 // SET replaces it as a whole.
 type Limits struct {
 	Access
-	Replication
+	redisync.Replication
 	MaxClients    int
 	MaxBulk       int64 // proto-max-bulk-len
 	MaxQuery      int64 // client-query-buffer-limit
@@ -116,7 +118,7 @@ const (
 
 // Config is the interface through which CONFIG accesses the node's settings.
 type Config interface {
-	SettingsSwapper
+	control.SettingsSwapper
 	// Get returns the settings whose names match one of the patterns.
 	Get(patterns [][]byte) []ConfigPair
 	// Set atomically applies pairs of name and value. It returns the error reply for the client, or "" on success.
@@ -172,7 +174,7 @@ type Server struct {
 	ACL         AccessControl
 	Hub         Hub
 	Config      Config
-	Cluster     Cluster // nil on a node started with --isolated
+	Cluster     control.Cluster // nil on a node started with --isolated
 	Shutdown    Shutdown
 	Saver       Saver
 	Downstreams Downstreams

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -52,10 +53,10 @@ type ConnSettings struct {
 	// kind.
 	Subs     int
 	SubKinds [3]int
-	SubBytes int              // total length of the subscribed names
-	Monitors bool             // the client is in MONITOR mode
-	Debugger Debugger         // nil unless SCRIPT DEBUG is on
-	Link     *ReplicationLink // nil for ordinary clients; replaced, never modified
+	SubBytes int            // total length of the subscribed names
+	Monitors bool           // the client is in MONITOR mode
+	Debugger Debugger       // nil unless SCRIPT DEBUG is on
+	Link     *redisync.Link // nil for ordinary clients; replaced, never modified
 }
 
 // sharedState is the part of a session that other goroutines may access.

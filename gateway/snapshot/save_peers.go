@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -76,7 +77,7 @@ func (sv *Saver) queryPeers(request byte) [][]byte {
 // so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the first to
 // start after a crash, so every node that has a file replaces it.
 func (sv *Saver) OnFlushAll(call *saga.Call) (beforeReply func(done func())) {
-	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleUpstream) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
 		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
 	}
 	if !sv.HasSavePoints() && len(sv.srv.Peers()) == 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 const (
@@ -51,10 +51,10 @@ func clusterReady(addr string) bool {
 		return false
 	}
 	defer c.Close()
-	var st session.ClusterStatus
+	var st control.ClusterStatus
 	v, _ := c.Do(waitTimeout, "TROUPE", "STATUS")
 	return json.Unmarshal(v.Text, &st) == nil && len(st.Nodes) == nodes && len(st.Moves) == 0 &&
-		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool {
+		!slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool {
 			return n.Shards < len(st.Shards)/nodes || len(n.InSync) == 0
 		})
 }

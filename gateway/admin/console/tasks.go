@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -20,7 +20,7 @@ const (
 )
 
 // jobsOf returns the long-running jobs of the cluster.
-func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
+func jobsOf(st *control.ClusterStatus, nodes []stats.Node) []stats.Job {
 	jobs, keys := movesOf(st), int64(0)
 	for i := range nodes {
 		for _, s := range nodes[i].Shards {
@@ -41,7 +41,7 @@ func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
 
 // movesOf returns one job for each draining node, and one for each other reason for moving shards. It includes planned
 // moves that have not started.
-func movesOf(st *session.ClusterStatus) (jobs []stats.Job) {
+func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	add := func(reasonCode string, from topology.MemberNumber, done, left int64) {
 		reason := health.MoveReason(reasonCode)
 		job := stats.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
@@ -58,7 +58,7 @@ func movesOf(st *session.ClusterStatus) (jobs []stats.Job) {
 	}
 	for i := range st.Moves {
 		m := &st.Moves[i]
-		if m.KeysLeft == session.Unknown {
+		if m.KeysLeft == control.Unknown {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		} else {
 			add(m.Reason, m.From, m.KeysSent, m.KeysLeft)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // A drain is one task although its shards move one at a time, and its estimate covers all of them.
@@ -13,13 +13,13 @@ func TestDrainIsOneTask(t *testing.T) {
 	var tracker taskTracker
 	began := time.Now()
 	update := func(second int, sent int64) ([]task, string) { // four shards with 1,000 keys each
-		st, moving := session.StatusOf(topology.SingleNode(topology.EvenSlots(4))), int(sent/1000)
-		st.Moves = []session.MoveStatus{
+		st, moving := control.StatusOf(topology.SingleNode(topology.EvenSlots(4))), int(sent/1000)
+		st.Moves = []control.MoveStatus{
 			{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000},
 		}
 		for i := moving + 1; i < 4; i++ {
 			st.Shards[i].Keys, st.Planned =
-				1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})
+				1000, append(st.Planned, control.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})
 		}
 		return tracker.update(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -28,7 +28,7 @@ type view struct {
 	Events     []health.Event   `json:"events"`   // newest first
 	Hot        []stats.HotKey   `json:"hot_keys"` // the most time-consuming keys
 	// The moves that a rebalance would make, with readable reasons.
-	Planned           []session.PlannedMove `json:"planned"`
+	Planned           []control.PlannedMove `json:"planned"`
 	Baseline          *stats.Baseline       `json:"baseline"` // nil until every node has a baseline
 	ReplicationFactor int                   `json:"replication_factor"`
 	Limit             int64                 `json:"memory_limit"` // total memory limit of all nodes, in bytes
@@ -43,7 +43,7 @@ type shellCommands struct {
 	Preview string `json:"preview"`
 }
 
-func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
+func commandsFor(t suggest.Target, st *control.ClusterStatus) shellCommands {
 	c := shellCommands{Connect: t.RedisCLI(), Join: st.JoinCommand, Preview: t.Troupe("cluster rebalance --dry-run")}
 	if !t.TLS && t.Socket == "" { // The benchmark supports only plain TCP.
 		c.Bench = t.Troupe("bench --peer")
@@ -130,7 +130,7 @@ func newSecondStats(sample *stats.Sample) secondStats {
 }
 
 // buildView combines the cluster status with the nodes' latest reports. The caller must hold w.mu.
-func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
+func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v := &view{
 		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.journal.Latest(),
 		Shards: make([]shardView, len(st.Shards)), Planned: plannedMoves(st),
@@ -185,7 +185,7 @@ func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
 	return v
 }
 
-func plannedMoves(st *session.ClusterStatus) []session.PlannedMove {
+func plannedMoves(st *control.ClusterStatus) []control.PlannedMove {
 	moves := slices.Clone(st.Planned)
 	for i := range moves {
 		moves[i].Reason = health.MoveReason(moves[i].Reason)
@@ -207,7 +207,7 @@ func clusterBaseline(nodes []stats.Node) *stats.Baseline {
 	return sum
 }
 
-func newNodeView(st *session.ClusterStatus, m *session.NodeStatus) nodeView {
+func newNodeView(st *control.ClusterStatus, m *control.NodeStatus) nodeView {
 	n := nodeView{
 		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.State, Since: m.Since,
 		IsLeader: m.Number == st.Leader, Witness: m.Witness,

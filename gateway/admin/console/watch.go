@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -205,7 +206,7 @@ func (w *watcher) currentView(ctx context.Context) *view {
 
 // status returns the cluster status. Details that only the catalog leader knows are missing unless it responds within
 // statusTimeout.
-func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
+func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 	if c := w.srv.Recoverer(); c != nil {
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
@@ -221,7 +222,7 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 			{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}},
 		}
 	}
-	st := session.StatusOf(&topo)
+	st := control.StatusOf(&topo)
 	if self := st.Node(topo.Self); self != nil {
 		self.Stall = w.srv.Stall().Description
 	}

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // DisplayName returns a node's name, or its number if it has no name.
-func DisplayName(n *session.NodeStatus) string {
+func DisplayName(n *control.NodeStatus) string {
 	if n.Name != "" {
 		return n.Name
 	}
@@ -32,7 +32,7 @@ func Plural(n, noun string) string {
 	return n + " " + noun + "s"
 }
 
-func joinNames(nodes []*session.NodeStatus) string {
+func joinNames(nodes []*control.NodeStatus) string {
 	var names []string
 	for _, n := range nodes {
 		names = append(names, DisplayName(n))
@@ -40,9 +40,9 @@ func joinNames(nodes []*session.NodeStatus) string {
 	return strings.Join(names, ", ")
 }
 
-func unresponsiveNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
+func unresponsiveNodes(st *control.ClusterStatus) (nodes []*control.NodeStatus) {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == topology.Down.String() || n.State == session.Unreachable {
+		if n := &st.Nodes[i]; n.State == topology.Down.String() || n.State == control.Unreachable {
 			nodes = append(nodes, n)
 		}
 	}
@@ -50,7 +50,7 @@ func unresponsiveNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) 
 }
 
 // dataNodeCount returns the number of nodes that are not witnesses.
-func dataNodeCount(st *session.ClusterStatus) (nodes int) {
+func dataNodeCount(st *control.ClusterStatus) (nodes int) {
 	for i := range st.Nodes {
 		if !st.Nodes[i].Witness {
 			nodes++
@@ -60,7 +60,7 @@ func dataNodeCount(st *session.ClusterStatus) (nodes int) {
 }
 
 // upDataNodes returns the nodes that are up and are not witnesses.
-func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
+func upDataNodes(st *control.ClusterStatus) (nodes []*control.NodeStatus) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.State == topology.Up.String() && !n.Witness {
 			nodes = append(nodes, n)
@@ -70,10 +70,10 @@ func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 }
 
 // promotionCandidates names the in-sync replicas of n that are reachable.
-func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) string {
-	var candidates []*session.NodeStatus
+func promotionCandidates(st *control.ClusterStatus, n *control.NodeStatus) string {
+	var candidates []*control.NodeStatus
 	for _, number := range n.InSync {
-		if c := st.Node(number); c != nil && c.State != session.Unreachable {
+		if c := st.Node(number); c != nil && c.State != control.Unreachable {
 			candidates = append(candidates, c)
 		}
 	}
@@ -81,21 +81,21 @@ func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) strin
 }
 
 // unresponsiveSeconds returns how long a node has been unresponsive, or -1 if that is unknown.
-func unresponsiveSeconds(c *Cluster, n *session.NodeStatus) int64 {
+func unresponsiveSeconds(c *Cluster, n *control.NodeStatus) int64 {
 	if at := cmp.Or(n.LastHeartbeat, n.Since); at > 0 {
 		return max(c.Now-at, 0) / 1000
 	}
 	return -1
 }
 
-func agoSuffix(c *Cluster, n *session.NodeStatus) string {
+func agoSuffix(c *Cluster, n *control.NodeStatus) string {
 	if s := unresponsiveSeconds(c, n); s >= 0 {
 		return " " + FormatSeconds(s) + " ago"
 	}
 	return ""
 }
 
-func forSuffix(c *Cluster, n *session.NodeStatus) string {
+func forSuffix(c *Cluster, n *control.NodeStatus) string {
 	if s := unresponsiveSeconds(c, n); s >= 0 {
 		return " for " + FormatSeconds(s)
 	}
@@ -116,8 +116,8 @@ func FormatSeconds(seconds int64) string {
 }
 
 // NameOf returns the display name of the node with the given number.
-func NameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
-	return DisplayName(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
+func NameOf(st *control.ClusterStatus, number topology.MemberNumber) string {
+	return DisplayName(cmp.Or(st.Node(number), &control.NodeStatus{Number: number}))
 }
 
 // FormatCount formats a non-negative number with thousands separators.
@@ -128,7 +128,7 @@ func FormatCount(n int64) string {
 	return fmt.Sprintf("%s,%03d", FormatCount(n/1000), n%1000)
 }
 
-// moveReasons maps the reason codes of session.MoveStatus to descriptions.
+// moveReasons maps the reason codes of control.MoveStatus to descriptions.
 var moveReasons = map[string]string{
 	"evacuate":     "a node is leaving",
 	"restart":      "a node is restarting",
@@ -137,5 +137,5 @@ var moveReasons = map[string]string{
 	"command_load": "evening out command load",
 }
 
-// MoveReason describes why a shard moves, as a sentence fragment. code is a reason code from session.MoveStatus.
+// MoveReason describes why a shard moves, as a sentence fragment. code is a reason code from control.MoveStatus.
 func MoveReason(code string) string { return cmp.Or(moveReasons[code], "requested by an operator") }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -42,7 +42,7 @@ type Finding struct {
 
 // Cluster is the input to the health checks.
 type Cluster struct {
-	Status  *session.ClusterStatus
+	Status  *control.ClusterStatus
 	Nodes   []stats.Node // the nodes that have reported recently
 	Stalled string       // a task that has made no progress for a minute, if any
 	Now     int64        // Unix milliseconds
@@ -103,7 +103,7 @@ func (f *Finding) merge(other *Finding) *Finding {
 
 // suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down
 // cannot be removed. The first suggestion becomes the finding's action, and later ones are returned as a sentence.
-func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence string) {
+func (f *Finding) suggestRemoval(label string, n *control.NodeStatus) (sentence string) {
 	switch {
 	case n.State != topology.Down.String():
 	case f.Action == "":
@@ -246,7 +246,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	if checkUnavailableShards(c) == nil {
 		f.Summary += " All data is available."
 	}
-	if count := underReplicated(st, func(*session.NodeStatus) bool { return true }); count > 0 &&
+	if count := underReplicated(st, func(*control.NodeStatus) bool { return true }); count > 0 &&
 		st.ReplicationFactor > 1 {
 		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.",
 			countIs(count, "shard"))
@@ -255,8 +255,8 @@ func checkRestartingNodes(c *Cluster) *Finding {
 }
 
 // restartingNode returns a node that is in a graceful restart, or nil if there is none.
-func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
-	if i := slices.IndexFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Restarting }); i >= 0 {
+func restartingNode(st *control.ClusterStatus) *control.NodeStatus {
+	if i := slices.IndexFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Restarting }); i >= 0 {
 		return &st.Nodes[i]
 	}
 	return nil
@@ -264,7 +264,7 @@ func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
 
 // underReplicated counts the available shards that have no in-sync replica. It considers a shard only if include
 // returns true for the shard's primary.
-func underReplicated(st *session.ClusterStatus, include func(primary *session.NodeStatus) bool) (shards int) {
+func underReplicated(st *control.ClusterStatus, include func(primary *control.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
 		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up &&
 			(len(n.InSync) == 0 || st.Shards[i].UnderReplicated) {
@@ -281,7 +281,7 @@ func checkUnderReplicated(c *Cluster) *Finding {
 		return nil
 	}
 	restartPending := restartingNode(st) != nil
-	count := underReplicated(st, func(primary *session.NodeStatus) bool {
+	count := underReplicated(st, func(primary *control.NodeStatus) bool {
 		return !restartPending || len(primary.Syncing) > 0
 	})
 	if count == 0 {
@@ -333,7 +333,7 @@ func healthyFinding(c *Cluster) Finding {
 		f.Detail = fmt.Sprintf("%s available on %d of %d nodes. Replication is off: if a node fails, its keys become "+
 			"unavailable or are lost.", shards, nodes, nodes)
 		f.Action, f.ActionLabel = "CONFIG SET replication-factor 2", "Enable replication"
-	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.Syncing) > 0 }):
+	case slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return len(n.Syncing) > 0 }):
 		f.Summary = "All data is available. No action is needed."
 		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. More replicas are still syncing. "+
 			"Until they finish, the cluster tolerates fewer failures than the replication factor implies.", shards,
@@ -354,7 +354,7 @@ func healthyFinding(c *Cluster) Finding {
 }
 
 // drainedNodeMessage returns a sentence about a fully drained node, or "" if there is none.
-func drainedNodeMessage(st *session.ClusterStatus) string {
+func drainedNodeMessage(st *control.ClusterStatus) string {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.State == topology.Leaving.String() && st.Drained(n) {
 			return DisplayName(n) + " is drained and safe to stop."
@@ -373,8 +373,8 @@ func (c *Cluster) totalKeys() (keys int64) {
 }
 
 // quorumCriticalNode returns a voter whose loss would leave the catalog without quorum, or nil if there is none.
-func quorumCriticalNode(st *session.ClusterStatus) *session.NodeStatus {
-	var voters []*session.NodeStatus
+func quorumCriticalNode(st *control.ClusterStatus) *control.NodeStatus {
+	var voters []*control.NodeStatus
 	for _, n := range st.Voters {
 		if v := st.Node(n); v != nil && v.State == topology.Up.String() {
 			voters = append(voters, v)

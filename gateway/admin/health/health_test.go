@@ -6,20 +6,20 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // threeNodes returns a cluster of three nodes with four shards each, at the given replication factor.
-func threeNodes(replicationFactor int) *session.ClusterStatus {
-	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3},
-		ReplicationStatus: session.ReplicationStatus{ReplicationFactor: replicationFactor}}
+func threeNodes(replicationFactor int) *control.ClusterStatus {
+	st := &control.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3},
+		ReplicationStatus: control.ReplicationStatus{ReplicationFactor: replicationFactor}}
 	for i := range 12 {
-		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: topology.MemberNumber(i%3 + 1), Up: true})
+		st.Shards = append(st.Shards, control.ShardStatus{Shard: i, Primary: topology.MemberNumber(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
-		n := session.NodeStatus{
-			Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4},
+		n := control.NodeStatus{
+			Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: control.NodeData{Shards: 4},
 		}
 		if replicationFactor > 1 {
 			n.InSync = []topology.MemberNumber{topology.MemberNumber((i+1)%3 + 1)}
@@ -30,8 +30,8 @@ func threeNodes(replicationFactor int) *session.ClusterStatus {
 }
 
 // failSecondNode makes the second node unreachable.
-func failSecondNode(st *session.ClusterStatus) {
-	st.Nodes[1].State, st.Nodes[1].LastHeartbeat = session.Unreachable, 98_000
+func failSecondNode(st *control.ClusterStatus) {
+	st.Nodes[1].State, st.Nodes[1].LastHeartbeat = control.Unreachable, 98_000
 	for i := range st.Shards {
 		st.Shards[i].Up = st.Shards[i].Primary != 2
 	}
@@ -40,46 +40,46 @@ func failSecondNode(st *session.ClusterStatus) {
 func TestEvaluate(t *testing.T) {
 	for name, c := range map[string]struct {
 		copies int
-		change func(*session.ClusterStatus)
+		change func(*control.ClusterStatus)
 		level  Level
 		want   []string // substrings of the first finding's summary and detail
 		cure   string
 	}{
-		"healthy": {2, func(*session.ClusterStatus) {}, OK,
+		"healthy": {2, func(*control.ClusterStatus) {}, OK,
 			[]string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
-		"one voter": {2, func(st *session.ClusterStatus) {
+		"one voter": {2, func(st *control.ClusterStatus) {
 			st.Voters = []topology.MemberNumber{2}
 		}, OK, []string{"Losing b would lose quorum"}, ""},
-		"just bootstrapped": {2, func(st *session.ClusterStatus) {
+		"just bootstrapped": {2, func(st *control.ClusterStatus) {
 			st.Voters = []topology.MemberNumber{1, 2}
 		}, OK, []string{"until more nodes become voters"}, ""},
-		"second replica syncing": {3, func(st *session.ClusterStatus) {
+		"second replica syncing": {3, func(st *control.ClusterStatus) {
 			st.Nodes[0].Syncing = []topology.MemberNumber{3}
 		}, OK, []string{"still syncing"}, ""},
-		"two nodes and a witness": {2, func(st *session.ClusterStatus) {
-			st.Nodes[2] = session.NodeStatus{
-				Number: 3, Name: "c", State: "up", NodeData: session.NodeData{Witness: true},
+		"two nodes and a witness": {2, func(st *control.ClusterStatus) {
+			st.Nodes[2] = control.NodeStatus{
+				Number: 3, Name: "c", State: "up", NodeData: control.NodeData{Witness: true},
 			}
 			for i := range st.Shards {
 				st.Shards[i].Primary = topology.MemberNumber(i%2 + 1)
 			}
 		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node can fail"}, ""},
-		"replication off": {1, func(*session.ClusterStatus) {}, OK,
+		"replication off": {1, func(*control.ClusterStatus) {}, OK,
 			[]string{"No action is needed", "Replication is off"}, "CONFIG SET replication-factor 2"},
 		"failed with a replica": {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable",
 			"b stopped responding 2 s ago", "c has an in-sync replica and will take over", "No action is needed"}, ""},
 		"failed without a replica": {1, failSecondNode, Critical, []string{"4 of 12 shards", "has no replica"},
 			"TROUPE REMOVE b"},
-		"failed with data on disk": {1, func(st *session.ClusterStatus) {
+		"failed with data on disk": {1, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].OnDisk = true
 		}, Critical, []string{"Restart it", "disk"}, "TROUPE REMOVE b"},
-		"failed together with its replica": {2, func(st *session.ClusterStatus) {
+		"failed together with its replica": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)
-			st.Nodes[2].State = session.Unreachable
+			st.Nodes[2].State = control.Unreachable
 		}, Critical, []string{"replicas are not responding"}, ""},
-		"gone": {2, func(st *session.ClusterStatus) {
+		"gone": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].Shards = 0
 			for i := range st.Shards {
@@ -88,13 +88,13 @@ func TestEvaluate(t *testing.T) {
 				}
 			}
 		}, Warn, []string{"b is down. All data is available."}, "TROUPE REMOVE b"},
-		"more nodes than shards": {2, func(st *session.ClusterStatus) {
+		"more nodes than shards": {2, func(st *control.ClusterStatus) {
 			st.Shards = st.Shards[:2]
 		}, Warn, []string{"1 of 3 nodes cannot be the primary", "--shards"}, ""},
-		"replica missing": {2, func(st *session.ClusterStatus) {
+		"replica missing": {2, func(st *control.ClusterStatus) {
 			st.Nodes[0].InSync = nil
 		}, Warn, []string{"4 shards are under-replicated", "Re-replication is automatic"}, ""},
-		"no quorum": {2, func(st *session.ClusterStatus) {
+		"no quorum": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Quorum = false
 		}, Critical, []string{"lost quorum", "b"}, "TROUPE RECOVER"},
@@ -136,7 +136,7 @@ func TestGracefulRestart(t *testing.T) {
 		topo.Assignments = []topology.Assignment{
 			{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3},
 		}
-		st := session.StatusOf(topo)
+		st := control.StatusOf(topo)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {
 				t.Errorf("%s: %s is reported as syncing to %v", state, n.Name, n.Syncing)
@@ -253,11 +253,11 @@ func TestJournal(t *testing.T) {
 }
 
 func TestStopAdvice(t *testing.T) {
-	for want, change := range map[string]func(*session.ClusterStatus){
-		"Any one node can be stopped now.": func(*session.ClusterStatus) {},
+	for want, change := range map[string]func(*control.ClusterStatus){
+		"Any one node can be stopped now.": func(*control.ClusterStatus) {},
 		"Do not stop another node.":        failSecondNode,
-		"Do not stop any node.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
-		"Do not power off a.":              func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
+		"Do not stop any node.":            func(st *control.ClusterStatus) { st.Nodes[2].InSync = nil },
+		"Do not power off a.":              func(st *control.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
 	} {
 		st := threeNodes(2)
 		change(st)
@@ -271,7 +271,7 @@ func TestStopAdvice(t *testing.T) {
 func TestFindingsCoverAllNodes(t *testing.T) {
 	st := threeNodes(2)
 	for i, name := range []string{"d", "e"} {
-		st.Nodes = append(st.Nodes, session.NodeStatus{Number: topology.MemberNumber(4 + i), Name: name, State: "down"})
+		st.Nodes = append(st.Nodes, control.NodeStatus{Number: topology.MemberNumber(4 + i), Name: name, State: "down"})
 	}
 	nodes := []stats.Node{{Number: 1}, {Number: 2}, {Number: 3}}
 	nodes[0].Vitals.DiskUsage, nodes[1].Vitals.DiskFull, nodes[2].Vitals.DiskUsage = 0.9, true, 0.95

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // Event is something that happened in the cluster.
@@ -77,7 +77,7 @@ func (j *Journal) Observe(topo *topology.Topology, now int64) []Event {
 	for _, loss := range topo.Losses {
 		if !slices.Contains(before.Losses, loss) {
 			j.add(Event{
-				At: now, Message: "Data was lost: " + DescribeLoss(session.LossStatusOf(loss)), Label: "data lost",
+				At: now, Message: "Data was lost: " + DescribeLoss(control.LossStatusOf(loss)), Label: "data lost",
 			})
 		}
 	}
@@ -136,7 +136,7 @@ func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 			cur.PromotedFrom != 0 && !cur.FromSwitchover() {
 			continue
 		}
-		reason := session.MoveReason(cur)
+		reason := control.MoveReason(cur)
 		if cur.PreferredPrimary != 0 || prev.PreferredPrimary != 0 {
 			reason = "restart"
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // checkDataLoss reports the data losses that no operator has acknowledged. The finding is Critical so that it alerts
@@ -29,7 +29,7 @@ func checkDataLoss(c *Cluster) *Finding {
 }
 
 // DescribeLoss describes a data loss, as a sentence without the final period.
-func DescribeLoss(loss session.LossStatus) string {
+func DescribeLoss(loss control.LossStatus) string {
 	shards := Plural(strconv.Itoa(loss.Shards), "shard") + " of " + cmp.Or(loss.Node, "the cluster")
 	switch {
 	case loss.Kind == topology.LossStaleReplica.String():

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // partitionMillis is how long a node must be unreachable to indicate a partition. A failed node would have been marked
@@ -15,7 +15,7 @@ const partitionMillis = 5000
 
 // partition is a loss of connectivity from one node to another while both are up.
 type partition struct {
-	from, to *session.NodeStatus
+	from, to *control.NodeStatus
 	millis   int64
 }
 

@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
 func TestPartitions(t *testing.T) {
 	type unreachable = map[int]map[int]int64
-	noChange := func(*session.ClusterStatus) {}
+	noChange := func(*control.ClusterStatus) {}
 	for name, c := range map[string]struct {
 		lost        unreachable
-		change      func(*session.ClusterStatus)
+		change      func(*control.ClusterStatus)
 		first, says string
 	}{
 		"both report it": {unreachable{1: {2: 9000}, 2: {1: 8000}}, noChange, "network_partition",
@@ -26,12 +26,12 @@ func TestPartitions(t *testing.T) {
 			"a has been unable to reach b for 9 s; a has been unable to reach c for 6 s."},
 		"unreachable from the queried node": {unreachable{1: {2: 9000}}, failSecondNode, "network_partition",
 			"a has been unable to reach b"},
-		"replica missing": {unreachable{1: {2: 9000}}, func(st *session.ClusterStatus) {
+		"replica missing": {unreachable{1: {2: 9000}}, func(st *control.ClusterStatus) {
 			st.Nodes[0].InSync = nil
 		}, "network_partition", "cannot sync a replica"},
 		"too brief":            {unreachable{1: {2: 1000}}, noChange, "healthy", ""},
 		"node may have failed": {unreachable{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},
-		"node is down": {unreachable{1: {2: 9000}}, func(st *session.ClusterStatus) {
+		"node is down": {unreachable{1: {2: 9000}}, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].State = topology.Down.String()
 		}, "shards_unavailable", ""},

@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -83,7 +84,7 @@ func runUserChange(
 		}
 	}
 	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, edit) }
-	if _, shared := s.Server.Cluster.(session.SettingsSwapper); !shared {
+	if _, shared := s.Server.Cluster.(control.SettingsSwapper); !shared {
 		finish(r, change(context.Background()))
 		return
 	}
@@ -115,7 +116,7 @@ func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 // returns once this node enforces the result. If a concurrent change commits first, edit is called again on the updated
 // users.
 func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft) error) error {
-	store, ok := srv.Cluster.(session.SettingsSwapper)
+	store, ok := srv.Cluster.(control.SettingsSwapper)
 	if !ok {
 		store = srv.Config
 	}

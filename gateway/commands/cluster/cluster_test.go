@@ -16,18 +16,18 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/commands"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/commandtest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// fakeCluster is a session.Cluster that records the operations requested of it.
+// fakeCluster is a control.Cluster that records the operations requested of it.
 type fakeCluster struct {
 	mu       sync.Mutex
 	calls    []string
 	fail     error
-	links    []session.PeerLink
+	links    []control.PeerLink
 	topology func() *topology.Topology
 	keys     map[topology.MemberNumber]int64
 }
@@ -61,10 +61,10 @@ func (f *fakeCluster) setError(err error) {
 	f.fail = err
 }
 
-func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
+func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	st := session.StatusOf(f.topology())
+	st := control.StatusOf(f.topology())
 	for n, keys := range f.keys {
 		st.Node(n).Keys = keys
 	}
@@ -81,7 +81,7 @@ func (f *fakeCluster) Recover(context.Context) error { return f.record("recover"
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
 	return f.record("move %d to %d", shard, to)
 }
-func (f *fakeCluster) Links() []session.PeerLink { return f.links }
+func (f *fakeCluster) Links() []control.PeerLink { return f.links }
 
 func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
@@ -109,7 +109,7 @@ func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
 	}
 	topo.Advance(&next)
-	f := &fakeCluster{topology: topo.Load, links: []session.PeerLink{
+	f := &fakeCluster{topology: topo.Load, links: []control.PeerLink{
 		{Peer: 2, Up: true, Since: 11, LastReceived: 22, Unsent: 5, Allocated: 64},
 		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
 		{Peer: 3, Since: 13},
@@ -286,7 +286,7 @@ func TestTroupe(t *testing.T) {
 }
 
 // statusOf runs TROUPE STATUS and decodes its JSON reply.
-func statusOf(t *testing.T, c *servertest.Client) (st session.ClusterStatus) {
+func statusOf(t *testing.T, c *servertest.Client) (st control.ClusterStatus) {
 	t.Helper()
 	text, err := strconv.Unquote(c.Do("TROUPE STATUS"))
 	if err != nil {
@@ -305,14 +305,14 @@ func TestTroupeStatus(t *testing.T) {
 		len(st.Moves) != 1 {
 		t.Errorf("%+v", st)
 	}
-	if n := st.Node(1); n == nil || n.Shards != 2 || n.State != "up" || n.Keys != session.Unknown {
+	if n := st.Node(1); n == nil || n.Shards != 2 || n.State != "up" || n.Keys != control.Unknown {
 		t.Errorf("node 1: %+v", n)
 	}
 	if s := st.Shards[3]; s.Up || s.Primary != 3 || s.LostAt != 900 || s.LostKeys != 70 || s.FirstSlot != 12288 ||
 		s.LastSlot != 16383 {
 		t.Errorf("shard 3: %+v", s)
 	}
-	if m := st.Moves[0]; m.Shard != 2 || m.From != 2 || m.To != 1 || m.ID != 8 || m.KeysLeft != session.Unknown {
+	if m := st.Moves[0]; m.Shard != 2 || m.From != 2 || m.To != 1 || m.ID != 8 || m.KeysLeft != control.Unknown {
 		t.Errorf("move: %+v", m)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -159,7 +160,7 @@ func writeShardNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 
 func clusterLinks(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
-	links := slices.DeleteFunc(slices.Clone(v.links), func(l session.PeerLink) bool {
+	links := slices.DeleteFunc(slices.Clone(v.links), func(l control.PeerLink) bool {
 		return !l.Up || v.member(l.Peer) == nil
 	})
 	r.Out.Array(len(links))

@@ -33,7 +33,7 @@ func role(s *session.Session, r *session.LocalCall) {
 		r.Out.BulkString("slave")
 		r.Out.BulkString(m.Host)
 		r.Out.Int(int64(m.Port))
-		r.Out.BulkString(string(m.EffectiveState(s.Server)))
+		r.Out.BulkString(string(m.EffectiveState(s.Server.Env.Topology.Load())))
 		r.Out.Int(s.Server.Importer.Offset())
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -82,7 +83,7 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 }
 
 // runClusterChange runs a cluster operation and replies with OK if it succeeds.
-func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, session.Cluster) error) {
+func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, control.Cluster) error) {
 	c := s.Server.Cluster
 	if c == nil {
 		r.Out.Error(errIsolated)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -10,7 +11,7 @@ import (
 
 func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	id, ok := num.ParseInt(r.Args[2])
-	losses, inCluster := s.Server.Cluster.(session.LossAcknowledger)
+	losses, inCluster := s.Server.Cluster.(control.LossAcknowledger)
 	switch {
 	case !ok || id < 1:
 		r.Out.Error("ERR value is out of range, must be positive")

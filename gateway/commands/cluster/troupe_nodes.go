@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -22,7 +23,7 @@ func troupeDrain(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: restart it, "+
 			"or discard its data with `troupe cluster remove %[1]s`", displayName(m)))))
 	default:
-		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
+		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
 }
 
@@ -46,7 +47,7 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 			"down: run `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
 		return
 	}
-	runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
+	runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
 		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return err
@@ -59,7 +60,7 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 }
 
 // errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
-func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
+func errUnconfirmedLoss(n *control.NodeStatus) reply.Error {
 	if n.StaleAt != 0 {
 		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently "+
 			"loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
@@ -100,9 +101,9 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// formatKeyCount formats a number of keys, which may be session.Unknown.
+// formatKeyCount formats a number of keys, which may be control.Unknown.
 func formatKeyCount(keys int64) string {
-	if keys == session.Unknown {
+	if keys == control.Unknown {
 		return "an unknown number of"
 	}
 	return strconv.FormatInt(keys, 10)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -31,7 +32,7 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 	case primary == nil || primary.State == topology.Down:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR shard %d cannot be moved because its node is down", shard)))
 	default:
-		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
+		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
 			return c.Move(ctx, int(shard), m.Number)
 		})
 	}

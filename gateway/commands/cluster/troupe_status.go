@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/command"
@@ -28,7 +29,7 @@ func troupeStatus(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
+func writeStatus(w *reply.Writer, st *control.ClusterStatus) {
 	text, err := json.Marshal(st)
 	if err != nil {
 		w.Error(reply.ErrInternal) // not expected: Marshal accepts even invalid UTF-8
@@ -50,7 +51,7 @@ func isolatedStatus(t *saga.Tx) {
 	v := newClusterView(s)
 	topo := *v.topo
 	topo.Members = v.members
-	st := session.StatusOf(&topo)
+	st := control.StatusOf(&topo)
 	steps := t.Steps(t.Shards())
 	for i := range steps {
 		steps[i] = saga.Step{Cmd: t.Find(admin.StatsName), Args: t.Args[:1], Shard: i}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -20,7 +21,7 @@ type clusterView struct {
 	topo    *topology.Topology
 	members []topology.Member
 	self    *topology.Member // this node; points into members if the node is a member
-	links   []session.PeerLink
+	links   []control.PeerLink
 }
 
 // newClusterView returns the view for a session. The topology of a node started with --isolated lacks the node's own ID

@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -123,7 +124,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	}
 	var reached recovery.Durability
 	poll := func() (recovery.Durability, bool) { return reached, wanted == reached }
-	if c, ok := s.Server.Cluster.(session.FlusherSource); ok {
+	if c, ok := s.Server.Cluster.(control.FlusherSource); ok {
 		poll = c.Flusher().Watch(wanted)
 	}
 	r.WaitUntil(s, func() (enough bool) {

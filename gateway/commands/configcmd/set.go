@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -17,7 +18,7 @@ func configSet(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reason)
 		return
 	}
-	catalog, ok := s.Server.Cluster.(session.ClusterSettings)
+	catalog, ok := s.Server.Cluster.(control.ClusterSettings)
 	if !ok || r.Tx != nil {
 		setLocalConfig(s, r, r.Args[2:])
 		return

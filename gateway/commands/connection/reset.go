@@ -1,6 +1,7 @@
 package connection
 
 import (
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -20,7 +21,7 @@ var resetSpec = command.Spec{
 }
 
 func reset(s *session.Session, r *session.LocalCall) {
-	if !s.Link.Is(session.RoleClient) {
+	if !s.Link.Is(redisync.RoleClient) {
 		r.Out.Error("ERR can only reset normal client connections")
 		return
 	}

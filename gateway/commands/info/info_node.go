@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
@@ -99,7 +100,7 @@ func memorySection(w *infoReport) {
 		"troupe_container_limit", w.srv.Memory.ContainerLimit,
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)
-	if log, ok := w.srv.Cluster.(session.CatalogLog); ok {
+	if log, ok := w.srv.Cluster.(control.CatalogLog); ok {
 		index, bytes := log.CatalogLog()
 		w.fields("troupe_catalog_log_index", int64(index), "troupe_catalog_log_bytes", int64(bytes))
 	}

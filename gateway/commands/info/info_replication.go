@@ -5,7 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -31,7 +32,7 @@ func replicationSection(w *infoReport) {
 		w.field("slave"+strconv.Itoa(len(downstream)+i),
 			fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
 	}
-	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
+	if c, ok := w.srv.Cluster.(control.ReplicaSource); ok {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
 		if c.HasRecoveryPoint() {
 			hasRecoveryPoint = 1
@@ -49,7 +50,7 @@ func replicationSection(w *infoReport) {
 
 // ReportedStream returns the replication ID and offset of the first downstream server's stream, because tools compare
 // these with the values that the downstream server reports. If there is no downstream server, it returns logOffset.
-func ReportedStream(downstream []session.DownstreamStatus, logOffset int64) (id string, offset int64) {
+func ReportedStream(downstream []redisync.DownstreamStatus, logOffset int64) (id string, offset int64) {
 	if len(downstream) == 0 {
 		return noReplID, logOffset
 	}
@@ -65,11 +66,11 @@ func roleFields(w *infoReport) {
 		return
 	}
 	link, asInt := "down", map[bool]int{true: 1}
-	if upstream.EffectiveState(w.srv) == session.UpstreamUp {
+	if upstream.EffectiveState(w.srv.Env.Topology.Load()) == redisync.UpstreamUp {
 		link = "up"
 	}
 	w.fields("role", "slave", "master_host", upstream.Host, "master_port", upstream.Port, "master_link_status", link,
-		"master_sync_in_progress", asInt[upstream.State == session.UpstreamLoading], "slave_repl_offset",
+		"master_sync_in_progress", asInt[upstream.State == redisync.UpstreamLoading], "slave_repl_offset",
 		w.srv.Importer.Offset(),
 		// Priority 0 stops Sentinel from promoting the cluster.
 		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly])

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/gateway/commands/persistence"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -166,7 +167,7 @@ func clusterSection(w *infoReport) {
 
 // replicationStats returns this node's replication counters, both as a primary and as a replica.
 func replicationStats(srv *session.Server) (s replication.Stats) {
-	if c, ok := srv.Cluster.(session.ReplicaSource); ok {
+	if c, ok := srv.Cluster.(control.ReplicaSource); ok {
 		s = c.ReplicationStats()
 	}
 	return s
@@ -175,7 +176,7 @@ func replicationStats(srv *session.Server) (s replication.Stats) {
 // rejectedTraffic returns the rejection counters of the gossip and control ports, or zeros if the node has no such
 // ports.
 func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
-	if c, ok := srv.Cluster.(session.RejectionCounter); ok {
+	if c, ok := srv.Cluster.(control.RejectionCounter); ok {
 		t = c.RejectionStats()
 	}
 	return t

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -230,7 +231,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 			return 0, errLibrariesFull
 		}
 		var swapped bool
-		if c, ok := srv.Cluster.(session.FunctionStore); ok {
+		if c, ok := srv.Cluster.(control.FunctionStore); ok {
 			swapped, err = c.SwapFunctions(ctx, current, next)
 		} else {
 			swapped = srv.Env.Scripts.SetFunctions(current.Version+1, next)

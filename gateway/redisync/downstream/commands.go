@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -79,12 +80,12 @@ func psync(s *session.Session, call *session.LocalCall) {
 		next, ok = num.ParseInt(call.Args[2])
 	}
 	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Upstream; {
-	case link.Role != session.RoleClient:
+	case link.Role != redisync.RoleClient:
 	case !ok:
 		call.Out.Error(reply.ErrNotInteger)
 	case len(call.Args) > 3 && engine.IsKeyword(call.Args[3], "FAILOVER"):
 		call.Out.Error(s.Server.Suggest(errFailover))
-	case master != nil && master.EffectiveState(s.Server) != session.UpstreamUp:
+	case master != nil && master.EffectiveState(s.Server.Env.Topology.Load()) != redisync.UpstreamUp:
 		call.Out.Error(errNoMaster)
 	default:
 		f, resumes := exporterOf(s).register(s, acks, id, next-1)
@@ -129,7 +130,7 @@ func replconf(s *session.Session, call *session.LocalCall) {
 const maxHost = 255
 
 // configure applies one REPLCONF option. It returns an error reply if the option is invalid.
-func configure(link *session.ReplicationLink, option, value []byte) reply.Error {
+func configure(link *redisync.Link, option, value []byte) reply.Error {
 	switch name := strings.ToLower(string(option)); name {
 	case "capa":
 	case "ip-address":

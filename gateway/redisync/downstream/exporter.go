@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 )
@@ -25,7 +26,7 @@ type Exporter struct {
 	mu        sync.Mutex
 	streams   map[string]*stream   // by replication ID
 	followers map[uint64]*follower // by session ID
-	counts    session.SyncCounts
+	counts    redisync.SyncCounts
 }
 
 // New returns the Exporter for a server. The caller must call Stop.
@@ -70,7 +71,7 @@ func (x *Exporter) streamingFollowers() (followers []*follower) {
 }
 
 // Status implements session.Downstreams.
-func (x *Exporter) Status() (statuses []session.DownstreamStatus, counts session.SyncCounts) {
+func (x *Exporter) Status() (statuses []redisync.DownstreamStatus, counts redisync.SyncCounts) {
 	for _, f := range x.streamingFollowers() {
 		statuses = append(statuses, f.status())
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
@@ -43,7 +44,7 @@ var errTimeout = errors.New("downstream server was unresponsive for longer than 
 type follower struct {
 	exporter *Exporter
 	session  *session.Session
-	link     session.ReplicationLink
+	link     redisync.Link
 	stream   *stream // nil if it only wants the snapshot
 	acks     bool    // it used PSYNC, so it acknowledges offsets and may resume
 	ctx      context.Context
@@ -76,7 +77,7 @@ func (x *Exporter) register(s *session.Session, acks bool, id string, offset int
 		f.stream.attach(f)
 	}
 	x.followers[s.ID] = f
-	f.link.Role, f.link.Closed = session.RoleDownstream, func() { f.cancel(errDisconnected) }
+	f.link.Role, f.link.Closed = redisync.RoleDownstream, func() { f.cancel(errDisconnected) }
 	s.Link = &f.link
 	return f, resumes
 }
@@ -260,12 +261,12 @@ func (f *follower) drain(limit int64) error {
 	return context.Cause(f.ctx)
 }
 
-func (f *follower) status() session.DownstreamStatus {
+func (f *follower) status() redisync.DownstreamStatus {
 	host, _, _ := net.SplitHostPort(f.session.Conn.Remote)
 	s := f.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return session.DownstreamStatus{
+	return redisync.DownstreamStatus{
 		Host: cmp.Or(f.link.Host, host), Port: f.link.Port, State: f.state.Load().(string), ID: s.id,
 		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(f.lastAck.Load())),
 	}

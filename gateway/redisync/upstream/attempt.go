@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -102,14 +103,14 @@ func (a *attempt) setLinkState(l *masterLink, down error) error {
 	l.up = down == nil
 	switch {
 	case !slices.ContainsFunc(a.links, func(l *masterLink) bool { return !l.up }):
-		if err := a.job.publish(a.ctx, session.UpstreamUp); err != nil {
+		if err := a.job.publish(a.ctx, redisync.UpstreamUp); err != nil {
 			return err
 		}
 		a.loaded = true
 		a.job.updateStatus(func(s *Status) { s.Phase, s.Problem = Following, "" })
 	case down != nil && a.loaded:
 		a.job.recordInterruption(down)
-		return a.job.publish(a.ctx, session.UpstreamDown)
+		return a.job.publish(a.ctx, redisync.UpstreamDown)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -103,7 +104,8 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
-	case m != nil && m.EffectiveState(s.Server) == session.UpstreamUp && m.Host == u.Hostname() && m.Port == int(port):
+	case m != nil && m.EffectiveState(s.Server.Env.Topology.Load()) == redisync.UpstreamUp &&
+		m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
 		runAsync(s, r, func() error { return im.follow(u, requestedBy) }, (*reply.Writer).OK)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/redisync"
 )
 
 // maxEvents is the number of events that may be queued. Older ones are dropped.
@@ -32,9 +32,9 @@ func (im *Importer) TakeEvents() (events []string) {
 
 // announce logs a change of the cluster's source and records it as a cluster event. Every node does this, and no data
 // is deleted until all nodes that are up have seen the loading state.
-func (im *Importer) announce(before, after *session.Upstream) {
+func (im *Importer) announce(before, after *redisync.Upstream) {
 	if before != nil && (after == nil || after.ID != before.ID) {
-		if before.State == session.UpstreamLoading && before.URL != "" {
+		if before.State == redisync.UpstreamLoading && before.URL != "" {
 			im.Log.Error("import ended while loading; the data is incomplete", "source", before.Address())
 			im.events.add("The import from %s ended while loading, so the data is incomplete", before.Address())
 		} else {
@@ -51,7 +51,7 @@ func (im *Importer) announce(before, after *session.Upstream) {
 			after.RequestedBy)
 		im.events.add("An import from %s started, requested by %s", after.Address(), after.RequestedBy)
 	}
-	if after.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {
+	if after.State == redisync.UpstreamLoading && (before == nil || before.State != redisync.UpstreamLoading) {
 		im.Log.Warn("replacing all data", "source", after.Address(), "requested_by", after.RequestedBy)
 		im.events.add("All data is being replaced with data from %s", after.Address())
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -105,7 +105,7 @@ func (j *job) readFiles() error {
 	}
 	switch m := j.Importer.master(); {
 	case err == nil:
-	case m != nil && m.State == session.UpstreamLoading: // partial data must not be mistaken for a complete import
+	case m != nil && m.State == redisync.UpstreamLoading: // partial data must not be mistaken for a complete import
 		if flushErr := j.flushAll(nil); flushErr != nil {
 			return errors.Join(err, flushErr)
 		}

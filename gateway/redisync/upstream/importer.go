@@ -17,7 +17,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 )
@@ -50,7 +52,7 @@ type Importer struct {
 	changed    chan struct{}
 	running    sync.WaitGroup
 	job        atomic.Pointer[job] // the most recent job
-	lastMaster *session.Upstream   // the source as of the last call to Changed
+	lastMaster *redisync.Upstream  // the source as of the last call to Changed
 	events     eventQueue
 }
 
@@ -85,7 +87,7 @@ func (im *Importer) Stop() {
 // Changed notifies the Importer that settings have changed. It does not block, and calls must not overlap.
 func (im *Importer) Changed() {
 	m := im.master()
-	if m != nil && (im.lastMaster == nil || m.State == session.UpstreamLoading) {
+	if m != nil && (im.lastMaster == nil || m.State == redisync.UpstreamLoading) {
 		im.Server.UnblockForImport()
 	}
 	im.announce(im.lastMaster, m)
@@ -108,7 +110,7 @@ func (im *Importer) Offset() (sum int64) {
 	return sum
 }
 
-func (im *Importer) master() *session.Upstream { return im.Server.Limits.Load().Upstream }
+func (im *Importer) master() *redisync.Upstream { return im.Server.Limits.Load().Upstream }
 
 func (im *Importer) reconcile() {
 	m, j := im.master(), im.job.Load()
@@ -130,7 +132,7 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout,
 		errors.New("some nodes are not responding; see `troupe cluster status`"))
 	defer cancel()
-	catalog, ok := im.Server.Cluster.(session.ClusterSettings)
+	catalog, ok := im.Server.Cluster.(control.ClusterSettings)
 	if !ok {
 		return im.Server.Config.Adopt([]string{name, value})
 	}
@@ -155,7 +157,7 @@ func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	}) {
 		return saga.ErrUnsupported
 	}
-	m := session.Upstream{ID: nonce(), Node: topo.Self, Host: "files", RequestedBy: requestedBy}
+	m := redisync.Upstream{ID: nonce(), Node: topo.Self, Host: "files", RequestedBy: requestedBy}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it
@@ -179,8 +181,8 @@ func (im *Importer) setMaster(master string) error {
 	_ = waitUntil(ctx, func() bool {
 		_, err := im.callJobNode(opStop)
 		m := im.master()
-		return err == nil || m == nil || m.State != session.UpstreamLoading || m.Orphaned(im.Server) ||
-			im.Server.Fenced()
+		return err == nil || m == nil || m.State != redisync.UpstreamLoading ||
+			m.Orphaned(im.Server.Env.Topology.Load()) || im.Server.Fenced()
 	})
 	return im.setClusterSetting(im.ctx, config.Upstream, master)
 }

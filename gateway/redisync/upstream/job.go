@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/redisync"
 )
 
 // minRetryDelay and maxRetryDelay bound the backoff before reconnecting to a source.
@@ -25,7 +25,7 @@ type fatalError struct{ error }
 // job is one import.
 type job struct {
 	*Importer
-	master  *session.Upstream
+	master  *redisync.Upstream
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
@@ -39,10 +39,10 @@ type job struct {
 	status Status
 }
 
-func newJob(im *Importer, m *session.Upstream) *job {
+func newJob(im *Importer, m *redisync.Upstream) *job {
 	j := &job{Importer: im, master: m, done: make(chan struct{}),
 		status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
-	j.status.Unchanged = m.State != session.UpstreamLoading
+	j.status.Unchanged = m.State != redisync.UpstreamLoading
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
@@ -109,8 +109,8 @@ func (j *job) followSource() error {
 
 // publishLinkDown notifies all nodes that the link is down. If that fails, it is retried after the next attempt.
 func (j *job) publishLinkDown() {
-	if m := j.Importer.master(); m != nil && m.State == session.UpstreamUp {
-		_ = j.publish(j.ctx, session.UpstreamDown)
+	if m := j.Importer.master(); m != nil && m.State == redisync.UpstreamUp {
+		_ = j.publish(j.ctx, redisync.UpstreamDown)
 	}
 }
 
@@ -127,7 +127,7 @@ func (j *job) recordInterruption(err error) {
 // publish announces the state of the link to all nodes. It fails if the job is no longer the cluster's current one. The
 // published value is unique each time, so once this node sees it, it has also seen all earlier catalog changes. A node
 // that started with stale settings therefore learns that its job has ended before it changes any data.
-func (j *job) publish(ctx context.Context, state session.UpstreamState) error {
+func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
 	if err := j.checkActive(ctx); err != nil {
 		return err
 	}

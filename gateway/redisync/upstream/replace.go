@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -86,7 +86,7 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData fun
 	if err := j.checkStaged(parts); err != nil {
 		return err
 	}
-	if m := j.Importer.master(); m != nil && m.State == session.UpstreamLoading {
+	if m := j.Importer.master(); m != nil && m.State == redisync.UpstreamLoading {
 		// An earlier attempt was interrupted, so the current data is not worth keeping.
 		return j.flushAndLoad(ctx, loadData)
 	}
@@ -141,7 +141,7 @@ func (j *job) checkStaged(parts []*stagedData) error {
 }
 
 func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
-	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
+	if err := j.publish(ctx, redisync.UpstreamLoading); err != nil {
 		return err
 	}
 	j.updateStatus(func(s *Status) {
@@ -204,7 +204,7 @@ func (j *job) flushAll(libraries []string) error {
 // been stopped.
 func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	ctx := j.Importer.ctx
-	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
+	if err := j.publish(ctx, redisync.UpstreamLoading); err != nil {
 		return err
 	}
 	if err := j.flushAll(previous.Libraries); err != nil {
@@ -223,7 +223,7 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	if <-written; err != nil {
 		return err
 	}
-	return j.publish(ctx, session.UpstreamDown)
+	return j.publish(ctx, redisync.UpstreamDown)
 }
 
 // fatalIfMalformed marks an error as fatal if the input itself is at fault, as opposed to the connection that carried

@@ -3,7 +3,7 @@ package upstream
 import (
 	"fmt"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -73,9 +73,10 @@ func (im *Importer) Stats() *stats.Import {
 	if m == nil {
 		return nil
 	}
-	report := &stats.Import{Source: m.Address(), Following: m.EffectiveState(im.Server) == session.UpstreamUp}
+	state := m.EffectiveState(im.Server.Env.Topology.Load())
+	report := &stats.Import{Source: m.Address(), Following: state == redisync.UpstreamUp}
 	if j == nil || j.master.ID != m.ID {
-		if m.Orphaned(im.Server) {
+		if m.Orphaned(im.Server.Env.Topology.Load()) {
 			report.Problem = "the node that was running the import is unavailable"
 		}
 		return report

@@ -1,103 +1,12 @@
-package session
+package control
 
 import (
 	"context"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/placement"
-	"github.com/troupedb/troupe/coordinator/recovery"
-	"github.com/troupedb/troupe/coordinator/replication"
-	"github.com/troupedb/troupe/coordinator/script"
-	"github.com/troupedb/troupe/shard/keyspace"
 )
-
-// Cluster provides the cluster operations that commands need in addition to the topology. Methods that take a context
-// wait for the catalog. They are called off the event loops, possibly concurrently, and their error messages are shown
-// to users. Server.Cluster is nil on a node started with --isolated.
-type Cluster interface {
-	Recoverer
-	// Rebalance starts the moves that spread the shards evenly, and returns the number of moves.
-	Rebalance(ctx context.Context) (moves int, err error)
-	// Drain starts moving all shards off a member. It returns once the catalog has committed the request. Use Status to
-	// follow its progress.
-	Drain(ctx context.Context, node topology.MemberNumber) error
-	// Remove removes a member that is down. Any data that existed only in that member's memory is lost.
-	Remove(ctx context.Context, node topology.MemberNumber) error
-	// Move starts moving a shard to another node.
-	Move(ctx context.Context, shard int, to topology.MemberNumber) error
-	// Links returns the connections between this node and its peers. It does not block.
-	Links() []PeerLink
-}
-
-// ReplicaSource is implemented by a Cluster that replicates its shards.
-type ReplicaSource interface {
-	ReplicationStats() replication.Stats
-	// HasRecoveryPoint reports whether there is a recovery point to which all nodes return after a power loss.
-	HasRecoveryPoint() bool
-	// ViewReplica calls f with this node's replica of another node's shard, and returns f's result. It never blocks,
-	// and returns false if there is no up-to-date replica. f must not modify the keyspace.
-	ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool
-}
-
-// FlusherSource is implemented by a Cluster that can report when changes are durable on disk.
-type FlusherSource interface{ Flusher() *recovery.Flusher }
-
-// Recoverer is the subset of Cluster that is also available while a restarted node is waiting to rejoin.
-type Recoverer interface {
-	// Status returns the known state of all members, shards and moves.
-	Status(ctx context.Context) (*ClusterStatus, error)
-	// Recover lets the cluster continue without its missing members when they include a majority of the catalog's
-	// voters. Data that only those members held is lost.
-	Recover(ctx context.Context) error
-}
-
-// RejectionCounter is implemented by a Cluster that counts the traffic rejected on its ports. Rejections on the peer
-// port are counted by Server.PeerNet.
-type RejectionCounter interface{ RejectionStats() cluster.RejectionStats }
-
-// CatalogLog is implemented by a Cluster whose catalog has a Raft log.
-type CatalogLog interface {
-	// CatalogLog returns the index of the last applied entry, and the size in bytes of the applied entries that are
-	// still in the log.
-	CatalogLog() (index, bytes uint64)
-}
-
-// ClusterSettings is implemented by a Cluster that stores cluster-wide settings.
-type ClusterSettings interface {
-	// SetSettings atomically sets CONFIG values for the whole cluster. The arguments are pairs of name and value that
-	// have already been validated. When it returns, the catalog has committed them, and each node applies them shortly
-	// afterwards through Config.Adopt.
-	SetSettings(ctx context.Context, pairs ...string) error
-}
-
-// SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, and a Config
-// for its own node.
-type SettingsSwapper interface {
-	// SwapSettings applies the settings in after if the current values match before. Both are lists of name and value
-	// pairs.
-	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
-}
-
-// ScriptStore is implemented by a Cluster that stores scripts, so that they outlive the nodes that have cached them.
-type ScriptStore interface {
-	// LoadScript stores a script.
-	LoadScript(ctx context.Context, body []byte) error
-	// FlushScripts removes all scripts and returns the catalog epoch at which they were removed. Each node empties its
-	// cache (Env.Scripts.Flush) when it reaches that epoch.
-	FlushScripts(ctx context.Context) (epoch uint64, err error)
-	// Script returns the body of the script with the given lower-case SHA1. It does not block.
-	Script(sha string) (body string, ok bool)
-}
-
-// FunctionStore is implemented by a Cluster that stores function libraries.
-type FunctionStore interface {
-	// SwapFunctions replaces the cluster's libraries with next, provided that they are still at the version of the
-	// second argument. It returns false if another change committed first. Each node installs the new libraries
-	// (Env.Scripts.SetFunctions) shortly afterwards, and always before its lease is renewed.
-	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
-}
 
 // Unknown is the value of a number in a ClusterStatus that no node could report.
 const Unknown = -1

@@ -1,0 +1,120 @@
+// Package redisync defines the settings and the state of replication with Redis servers, which sessions, INFO and the
+// subpackages share. Downstream servers replicate from the cluster (package downstream), and the cluster can import
+// from an upstream server (package upstream).
+package redisync
+
+import (
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// Role is the role of a connection in replication.
+type Role uint8
+
+// These are the roles of a connection.
+const (
+	RoleClient     Role = iota
+	RoleDownstream      // receives the replication stream
+	RoleUpstream        // delivers the commands of the upstream server
+)
+
+// Link holds the replication state of a connection.
+type Link struct {
+	Role Role
+	// Host, Port, RDBOnly and NoKeys are set by REPLCONF.
+	Host            string
+	Port            int
+	RDBOnly, NoKeys bool
+	Closed          func() // called when the connection closes; may be nil
+}
+
+// Is reports whether the connection has role r. A nil link has RoleClient.
+func (l *Link) Is(r Role) bool {
+	return l == nil && r == RoleClient || l != nil && l.Role == r
+}
+
+// DownstreamStatus holds the fields that INFO reports for a downstream server.
+type DownstreamStatus struct {
+	Host          string
+	Port          int
+	State         string
+	ID            string        // replication ID of its stream
+	Offset, Acked int64         // bytes written to the stream, and bytes acknowledged
+	Lag           time.Duration // time since its last acknowledgement
+}
+
+// SyncCounts counts the full and partial synchronizations of downstream servers.
+type SyncCounts struct{ Full, Resumed, ResumeFailures uint64 }
+
+// Add counts one synchronization. resumeRequested is true if the server requested a partial resynchronization, and
+// resumed is true if it got one.
+func (c *SyncCounts) Add(resumed, resumeRequested bool) {
+	if resumed {
+		c.Resumed++
+		return
+	}
+	if c.Full++; resumeRequested {
+		c.ResumeFailures++
+	}
+}
+
+// Replication holds the replication settings.
+type Replication struct {
+	MinReplicas            int           // min-replicas-to-write; 0 disables the check
+	PingPeriod             time.Duration // repl-ping-replica-period
+	Timeout                time.Duration // repl-timeout
+	BacklogTTL             time.Duration // repl-backlog-ttl; 0 means forever
+	Upstream               *Upstream     // nil unless an import is in progress
+	MasterUser, MasterAuth string        // used if the upstream URL has no credentials
+	ReadOnly               bool          // replica-read-only
+	ServeStale             bool          // replica-serve-stale-data
+}
+
+// Upstream describes the source of an import. It is stored in the catalog as JSON.
+type Upstream struct {
+	ID    string                `json:"id"`   // unique for each import
+	Node  topology.MemberNumber `json:"node"` // the node that runs the import
+	URL   string                `json:"url"`  // includes the password; empty when a client uploads files
+	Host  string                `json:"host"`
+	Port  int                   `json:"port"`
+	State UpstreamState         `json:"-"` // as last reported by Node
+	// RequestedBy describes the client that started the import.
+	RequestedBy string `json:"requested_by"`
+}
+
+// Address returns the upstream server's host and port, or "files" for an import from files.
+func (u *Upstream) Address() string {
+	if u.URL == "" {
+		return u.Host
+	}
+	return net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
+}
+
+// Orphaned reports whether the node that runs the import is down or has been removed. Such a node cannot update State
+// itself.
+func (u *Upstream) Orphaned(topo *topology.Topology) bool {
+	node := topo.Member(u.Node)
+	return node == nil || node.State == topology.Down
+}
+
+// EffectiveState returns the state of the upstream link under the given topology. An orphaned link is never reported as
+// up.
+func (u *Upstream) EffectiveState(topo *topology.Topology) UpstreamState {
+	if u.State == UpstreamUp && u.Orphaned(topo) {
+		return UpstreamDown
+	}
+	return u.State
+}
+
+// UpstreamState is the state of the link to the upstream server. The values are those that ROLE reports.
+type UpstreamState string
+
+// These are the states of the link.
+const (
+	UpstreamDown    UpstreamState = "connect" // the data is complete, but may be stale
+	UpstreamLoading UpstreamState = "sync"    // the data is incomplete
+	UpstreamUp      UpstreamState = "connected"
+)
