@@ -34,7 +34,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 				h.Do(fmt.Sprintf("SET key%d %d", r.IntN(20000), r.IntN(100)))
 				h.Do(fmt.Sprintf("HSET hash%d field%d %d", r.IntN(3), r.IntN(5000), r.IntN(100)))
 				h.Do(fmt.Sprintf("RPUSH list%d %d", r.IntN(10), r.IntN(1000)))
-				h.Do(fmt.Sprintf("DEL key%d", r.IntN(20000)))
+				h.Do(fmt.Sprintf("~del key%d", r.IntN(20000)))
 			}
 		})
 	}

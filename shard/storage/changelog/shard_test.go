@@ -95,7 +95,7 @@ func TestRecordsReproduceShard(t *testing.T) {
 	f := newFixture(t)
 	for _, line := range []string{
 		"SET s 1", "INCR s", "APPEND s abc", "EXPIRE s 100", "HSET h f v", "HDEL h f", "RPUSH l a b c",
-		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a", "DEL set", "GET s",
+		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a", "~del set", "GET s",
 	} {
 		f.Do(line)
 	}
@@ -104,7 +104,7 @@ func TestRecordsReproduceShard(t *testing.T) {
 	f.Do("SET s other")
 	f.Engine.KS.Rollback(&j)
 	f.Journal = nil
-	f.Do("DEL l")
+	f.Do("~del l")
 	f.log.Flush()
 	if diff := f.Engine.KS.Differences(f.copy, 1000); diff != "" {
 		t.Error(diff)
