@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/drive"
@@ -70,7 +71,7 @@ func (r *run) prepareSteady(ctx context.Context) (*drive.Steady, error) {
 // watchWorkloads returns the workloads of a steady load. They are assigned to its clients round-robin.
 func (c Config) watchWorkloads() ([]workload.Workload, error) {
 	for _, name := range c.Workloads {
-		if name == "all" {
+		if strings.EqualFold(name, allWorkloads) {
 			c.Workloads = defaultWatchWorkloads
 			break
 		}
