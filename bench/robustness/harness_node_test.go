@@ -34,7 +34,7 @@ var manyLoops = []string{"GOMAXPROCS=8"}
 // exit cleanly, has recovered from a panic, or has logged an error.
 func startNode(t testing.TB, args ...string) *target.Server {
 	t.Helper()
-	s := target.Start(t, target.Options{Args: args, Env: append(cleanEnv(), manyLoops...)})
+	s := target.Start(t, target.Options{Args: args, Env: manyLoops})
 	t.Cleanup(func() {
 		if n := infoField(t, s.Addr, "troupe_recovered_panics"); n != "0" {
 			t.Errorf("the node recovered from %s panics", n)
@@ -72,17 +72,6 @@ func infoField(t testing.TB, addr, field string) string {
 func onRedisAndTroupe(t *testing.T, test func(t *testing.T, addr string)) {
 	t.Run("redis", func(t *testing.T) { test(t, target.StartRedis(t).Addr) })
 	t.Run("troupe", func(t *testing.T) { test(t, startNode(t).Addr) })
-}
-
-// cleanEnv returns environment entries that are meant to clear the TROUPE_ variables inherited from the caller.
-func cleanEnv() []string {
-	var env []string
-	for _, e := range os.Environ() {
-		if name, _, _ := strings.Cut(e, "="); strings.HasPrefix(name, "TROUPE_") {
-			env = append(env, name)
-		}
-	}
-	return env
 }
 
 func testContext(t testing.TB) context.Context {

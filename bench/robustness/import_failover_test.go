@@ -193,7 +193,7 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 
 func TestImportExplainsNewerCommands(t *testing.T) {
 	t.Parallel()
-	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
+	node := target.Start(t, target.Options{}).Addr // This node logs errors.
 	source := target.StartRedis8(t, immediateSync...).Addr
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
 	for line, named := range map[string]string{

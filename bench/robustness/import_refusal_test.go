@@ -86,7 +86,7 @@ func TestImportRefusesSourceWithoutReplication(t *testing.T) {
 
 func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	t.Parallel()
-	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
+	node := target.Start(t, target.Options{}).Addr // This node logs errors.
 	source := startRedis(t, "--databases", "64").Addr
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	c := dial(t, source)

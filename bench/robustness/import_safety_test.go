@@ -27,7 +27,7 @@ func runLines(t *testing.T, addr, lines string) {
 // startNodeWithData starts a node with keys and a library. The function unchanged checks that the data is intact and
 // that the node accepts writes.
 func startNodeWithData(t *testing.T) (node string, unchanged func()) {
-	node = target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
+	node = target.Start(t, target.Options{Args: withDebug}).Addr
 	runLines(t, node, "SET old 1 EX 90000|RPUSH list a b")
 	must(t, node, "FUNCTION", "LOAD", library)
 	before := fmt.Sprint(contents(t, node))

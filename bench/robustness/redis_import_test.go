@@ -116,7 +116,7 @@ func TestImport(t *testing.T) {
 // stream triggers a full sync, and that a failed command stops the import.
 func TestImportDetectsDivergence(t *testing.T) {
 	t.Parallel()
-	node := target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
+	node := target.Start(t, target.Options{Args: withDebug}).Addr
 	source := startRedis(t, "--repl-diskless-sync", "no").Addr
 	run := func(addr, lines string) {
 		for line := range strings.SplitSeq(lines, "|") {
@@ -223,7 +223,7 @@ func TestImportRedisCluster(t *testing.T) {
 // later commands may extend their TTL.
 func TestImportFiles(t *testing.T) {
 	t.Parallel()
-	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
+	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug}).Addr
 	source := startRedis(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled",
 		"yes").Addr
 	must(t, source, "FUNCTION", "LOAD", library)

@@ -40,11 +40,19 @@ func Start(t testing.TB, opt Options) *Server {
 	// --isolated keeps the node from joining other nodes on this machine.
 	args := append([]string{"--isolated", "--save", "", "--port", strconv.Itoa(port)}, opt.Args...)
 	cmd := exec.Command(bin, args...)
-	cmd.Env = slices.Concat(os.Environ(), NodeEnv(!slices.Contains(opt.Args, "--isolated=false")), opt.Env)
+	cmd.Env = slices.Concat(inheritedEnv(), NodeEnv(!slices.Contains(opt.Args, "--isolated=false")), opt.Env)
 	if cmd.Dir = opt.Dir; cmd.Dir == "" {
 		cmd.Dir = t.TempDir()
 	}
 	return run(t, cmd, port)
+}
+
+// inheritedEnv returns the test's environment without the TROUPE_ variables that would configure a node. The
+// TROUPE_TEST_ variables are kept, because they are meant for the nodes under test.
+func inheritedEnv() []string {
+	return slices.DeleteFunc(os.Environ(), func(entry string) bool {
+		return strings.HasPrefix(entry, "TROUPE_") && !strings.HasPrefix(entry, "TROUPE_TEST_")
+	})
 }
 
 // ClusterSecret is the cluster secret of all nodes started by tests.
