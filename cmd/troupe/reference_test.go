@@ -33,7 +33,7 @@ func TestConfigurationReference(t *testing.T) {
 		t.Fatalf("%s lacks the line %q", referencePath, referenceMarker)
 	}
 	node := nodeCommand()
-	want := flagReference(node) + settingReference(node.Flags())
+	want := flagReference(node) + settingReference(t, node.Flags())
 	if got == want {
 		return
 	}
@@ -60,18 +60,23 @@ func flagReference(cmd *cobra.Command) string {
 	return b.String()
 }
 
-// settingReference returns a Markdown table of the settings that have an effect, and one of those that have none.
-func settingReference(flags *pflag.FlagSet) string {
-	aliases := map[string]string{}
-	for _, s := range config.All() {
-		aliases[s.Name] = s.Alias
+// settingReference returns a Markdown table of the settings that have an effect, and one of those that have none. It
+// fails the test if a setting that has an effect lacks a description.
+func settingReference(t *testing.T, flags *pflag.FlagSet) string {
+	t.Helper()
+	descriptions := map[string]config.Description{}
+	for _, d := range config.All() {
+		if d.Doc == "" && d.NoEffectReason == "" {
+			t.Errorf("setting %s has no description; set its doc field in gateway/config", d.Name)
+		}
+		descriptions[d.Name] = d
 	}
 	var effective, ignored strings.Builder
 	settings := config.Describe()
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		s, label := settings[name], codeSpan(name)
-		if aliases[name] != "" {
-			label += ", " + codeSpan(aliases[name])
+		if alias := descriptions[name].Alias; alias != "" {
+			label += ", " + codeSpan(alias)
 		}
 		value, scope, mutable := codeSpan(s.Default), "cluster", "yes"
 		// A flag with a variable of its own overrides the setting's default at startup.
@@ -88,10 +93,11 @@ func settingReference(flags *pflag.FlagSet) string {
 		if s.Ignored != "" {
 			ignored.WriteString(tableRow(label, mutable, s.Ignored))
 		} else {
-			effective.WriteString(tableRow(label, value, scope, mutable))
+			effective.WriteString(tableRow(label, descriptions[name].Doc, value, scope, mutable))
 		}
 	}
-	return "\n## Settings\n\n| Setting | Default | Scope | `CONFIG SET` |\n|---|---|---|---|\n" + effective.String() +
+	return "\n## Settings\n\n| Setting | Description | Default | Scope | `CONFIG SET` |\n|---|---|---|---|---|\n" +
+		effective.String() +
 		"\n## Settings without effect\n\n| Setting | `CONFIG SET` | Why it has no effect |\n|---|---|---|\n" +
 		ignored.String()
 }

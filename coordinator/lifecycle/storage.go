@@ -68,7 +68,7 @@ type StorageOptions struct {
 // LogSettings are the settings of the on-disk log that can change while the node runs.
 type LogSettings struct {
 	Policy persist.Policy
-	// A checkpoint is due once the log is at least MinBytes long and GrowthPercent larger than the last checkpoint.
+	// A checkpoint is due once the log is larger than both MinBytes and GrowthPercent of the last checkpoints.
 	GrowthPercent, MinBytes int64
 }
 

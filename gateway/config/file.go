@@ -14,9 +14,11 @@ const (
 	SecretsInFiles = "secrets-in-files" // space-separated names of the settings that were read from separate files
 )
 
-// Description holds the facts about a parameter that are needed to start a node.
+// Description holds the facts about a parameter that are needed to start a node and to document the parameter.
 type Description struct {
 	Name, Alias string
+	// Doc describes the parameter in one sentence. It is empty if the parameter has no effect.
+	Doc string
 	// NoEffectReason explains why the parameter has no effect. It is empty if the parameter has one.
 	NoEffectReason string
 	// Fixed is true if the node uses the default value regardless of the value given at startup.
@@ -27,8 +29,10 @@ type Description struct {
 func All() (all []Description) {
 	for i := range parameters {
 		if p := &parameters[i]; !p.internal {
-			all = append(all,
-				Description{p.name, p.alias, p.noEffectReason, p.noEffectReason != "" && p.fixedReason != ""})
+			all = append(all, Description{
+				Name: p.name, Alias: p.alias, Doc: p.doc, NoEffectReason: p.noEffectReason,
+				Fixed: p.noEffectReason != "" && p.fixedReason != "",
+			})
 		}
 	}
 	return all

@@ -26,8 +26,8 @@ func (p *Persistence) RejectsWrites() bool { return p.StopWrites && len(p.Points
 // LogSettings holds the settings for the on-disk log of a node that was started with --dir.
 type LogSettings struct {
 	Sync string // appendfsync
-	// The log is compacted into checkpoints once it is at least MinBytes long and GrowthPercent larger than the
-	// previous checkpoints. If GrowthPercent is 0, checkpoints are written only on request.
+	// The log is compacted into checkpoints once it is larger than both MinBytes and GrowthPercent of the previous
+	// checkpoints. If GrowthPercent is 0, checkpoints are written only on request.
 	GrowthPercent, MinBytes int64
 }
 
