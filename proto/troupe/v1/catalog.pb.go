@@ -2174,7 +2174,7 @@ type CatalogReplicaAdd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
 	Replica *CatalogIncarnation    `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
-	// The index of the entry that last changed the in-sync set. A delayed entry has no effect because this differs.
+	// The index of the entry that last changed the in-sync set. If it is outdated, this entry has no effect.
 	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
 	// The shards that the replica holds, with their current epochs.
 	Shards        []*CatalogStoredShard `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
@@ -2479,7 +2479,7 @@ func (x *CatalogFailover) GetStale() bool {
 	return false
 }
 
-// CatalogRaiseVersion puts a cluster version in force. It lists the incarnations of all members, each of which supports
+// CatalogRaiseVersion activates a new cluster version. It lists the incarnations of all members, each of which supports
 // that version.
 type CatalogRaiseVersion struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -2795,7 +2795,7 @@ type CatalogMember struct {
 	ActorPort   uint32                 `protobuf:"varint,7,opt,name=actor_port,json=actorPort,proto3" json:"actor_port,omitempty"`
 	PeerPort    uint32                 `protobuf:"varint,8,opt,name=peer_port,json=peerPort,proto3" json:"peer_port,omitempty"`
 	Incarnation uint64                 `protobuf:"varint,9,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// The member's ID in the Raft group. It belongs to the Raft log, so a member that loses its log gets a new one.
+	// The member's ID in the Raft group. It is tied to the Raft log, so a member that loses its log gets a new ID.
 	RaftId uint64 `protobuf:"varint,10,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
 	// The catalog assigns number, leaving, down, since, past_incarnations and liveness_epoch. They appear in snapshots.
 	Number  uint32 `protobuf:"varint,11,opt,name=number,proto3" json:"number,omitempty"`
@@ -3083,7 +3083,7 @@ func (x *CatalogMember) GetTruncateAt() uint64 {
 	return 0
 }
 
-// CatalogAnnounced holds the address and ports that clients are given instead of the member's own.
+// CatalogAnnounced holds the address and ports that clients are given instead of those that the member listens on.
 type CatalogAnnounced struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Ip              []byte                 `protobuf:"bytes,1,opt,name=ip,proto3" json:"ip,omitempty"`
@@ -3228,7 +3228,7 @@ type CatalogShard struct {
 	SourceMove uint64 `protobuf:"varint,9,opt,name=source_move,json=sourceMove,proto3" json:"source_move,omitempty"`
 	// The previous primary's incarnation ID if the shard arrived by failover or switchover, and 0 otherwise.
 	PromotedFrom uint32 `protobuf:"varint,10,opt,name=promoted_from,json=promotedFrom,proto3" json:"promoted_from,omitempty"`
-	// The primary's in-sync replicas do not all hold the shard yet.
+	// Some of the primary's in-sync replicas do not hold the shard yet.
 	UnderReplicated bool `protobuf:"varint,11,opt,name=under_replicated,json=underReplicated,proto3" json:"under_replicated,omitempty"`
 	// The member to which the shard returns after a graceful restart.
 	PreferredPrimary uint32 `protobuf:"varint,12,opt,name=preferred_primary,json=preferredPrimary,proto3" json:"preferred_primary,omitempty"`
@@ -3402,7 +3402,7 @@ type CatalogSnapshot struct {
 	LastIncarnationId uint32 `protobuf:"varint,16,opt,name=last_incarnation_id,json=lastIncarnationId,proto3" json:"last_incarnation_id,omitempty"`
 	// Incarnations that have stopped and whose data still exists, in the order in which they stopped.
 	PreviousIncarnations []*CatalogPreviousIncarnation `protobuf:"bytes,17,rep,name=previous_incarnations,json=previousIncarnations,proto3" json:"previous_incarnations,omitempty"`
-	// The cluster version in force.
+	// The active cluster version.
 	ClusterVersion uint32 `protobuf:"varint,18,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
 	// The most recent failovers, oldest first.
 	Failovers     []*CatalogFailoverEvent `protobuf:"bytes,19,rep,name=failovers,proto3" json:"failovers,omitempty"`

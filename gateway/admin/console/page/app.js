@@ -19,8 +19,8 @@ import { Log } from './log.js'
 import { Settings } from './settings.js'
 
 const UNLOCK_MILLIS = 10 * 60e3
-const DISCONNECTED_MILLIS = 4000 // without an update, after which the banner reports a lost connection
-const CHORD_MILLIS = 1500 // allowed between g and the next key
+const DISCONNECTED_MILLIS = 4000 // time without an update before the banner reports a lost connection
+const CHORD_MILLIS = 1500 // maximum time between g and the next key
 
 const COMPONENTS = {
   overview: Overview, cluster: Cluster, performance: Performance, keys: Keys, clients: Clients, tasks: Tasks, log: Log,

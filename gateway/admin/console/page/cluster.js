@@ -126,7 +126,7 @@ function CatalogCard() {
       <h3>Catalog</h3>
       <p>Leader: ${nodes.find(node => node.is_leader)?.name || 'none'}. Voters up: ${up} of ${voters.length}.</p>
       <p class="muted">
-        ${spare > 0 ? `Quorum survives the loss of ${plural(spare, 'voter')}.` : 'No voter can be spared for quorum.'}
+        ${spare > 0 ? `Quorum survives the loss of ${plural(spare, 'voter')}.` : 'Losing any voter would lose quorum.'}
       </p>
     </div>`
 }

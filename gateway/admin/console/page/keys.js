@@ -10,7 +10,7 @@ import { sumOf } from './lists.js'
 
 const PAGE_KEYS = 200
 const SCAN_COUNT = 1000
-const SCAN_PAUSE_MILLIS = 20 // between SCAN calls, to limit the effect on other clients
+const SCAN_PAUSE_MILLIS = 20 // the pause between SCAN calls, to limit the effect on other clients
 const MIN_LARGE_KEY_BYTES = 10e3
 
 const search = signal(null) // {pattern, keys, scanned, cursor, running, error}

@@ -10,7 +10,7 @@ import { sumOf } from './lists.js'
 
 const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
 
-// fittedGrid draws the largest squares of which capacity fit into the width.
+// fittedGrid draws a grid with the largest square size at which capacity squares fit into the width.
 function fittedGrid(items, capacity, width, classOf) {
   let cell = 33
   while (cell > 3 && Math.floor(width / cell) * Math.floor(80 / cell) < capacity) cell--

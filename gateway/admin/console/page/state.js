@@ -4,7 +4,7 @@ import { signal, computed, effect } from '@preact/signals'
 export const SCREENS = ['overview', 'cluster', 'performance', 'keys', 'clients', 'tasks', 'log', 'settings']
 export const TIME_RANGES = { '10 min': 1, '6 h': 10, '7 d': 60 } // seconds per sample
 const MAX_LIVE_SAMPLES = 600
-const STREAM_TIMEOUT_MILLIS = 2500 // without an update, after which the console tries another node
+const STREAM_TIMEOUT_MILLIS = 2500 // time without an update before the console tries another node
 
 export const view = signal(null) // the latest view from /live
 export const lastUpdate = signal(0) // when it arrived, by the browser's clock
@@ -26,7 +26,7 @@ export const sleep = millis => new Promise(resolve => setTimeout(resolve, millis
 
 // Requests.
 
-let baseURL = '' // of the node that the console uses, or '' for the node that served the page
+let baseURL = '' // the URL of the node in use, or '' for the node that served the page
 
 // request is fetch with the login token. If the request fails, the error's cause is the HTTP status.
 async function request(path, options = {}) {
@@ -98,7 +98,7 @@ function applyView(next) {
 // followCluster streams views from each node in turn, so that the console survives the node that served it.
 export async function followCluster() {
   for (let attempt = 0; ; attempt++) {
-    await streamViews().catch(() => {}) // The banner reports it if no node responds.
+    await streamViews().catch(() => {}) // The banner shows an error if no node responds.
     while (loginPrompt.value) await sleep(100)
     const urls = ['', ...(view.value?.nodes || []).map(node => node.console).filter(Boolean)]
     await sleep(Date.now() - lastUpdate.value > 4 * STREAM_TIMEOUT_MILLIS ? 500 : 20)
