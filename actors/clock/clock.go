@@ -7,8 +7,8 @@ import (
 )
 
 // jumpThreshold is how far the wall clock must move relative to the monotonic clock before the Clock checks whether the
-// machine was suspended. Gradual clock correction takes at least 20 s to reach it, because Linux slews by at most 0.5
-// ms per second.
+// machine was suspended. NTP slewing needs at least 20 s to move it that far, because Linux slews by at most 0.5 ms per
+// second.
 const jumpThreshold = 10 * time.Millisecond
 
 // Clock measures the time since its creation, including time during which the machine was suspended.
@@ -39,8 +39,9 @@ func At(now time.Time) time.Duration {
 	return processClock.at(now, now.Round(0).Sub(processClock.start.Round(0)))
 }
 
-// at converts now to the time elapsed on c, given the elapsed wall-clock time. Querying the suspended time costs a
-// system call, so at does it only when the wall clock jumps, as it does when a machine resumes.
+// at converts now to the time elapsed on c. wall is the same interval as measured by the wall clock. Querying the
+// suspended time costs a system call, so at queries it only after the wall clock jumps, which happens when a machine
+// resumes.
 func (c *Clock) at(now time.Time, wall time.Duration) time.Duration {
 	awake := now.Sub(c.start)
 	if moved := int64(wall-awake) - c.wallOffset.Load(); moved > int64(jumpThreshold) || moved < -int64(jumpThreshold) {

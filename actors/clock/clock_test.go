@@ -48,7 +48,7 @@ func TestNow(t *testing.T) {
 	before := Now()
 	time.Sleep(20 * time.Millisecond)
 	if elapsed := Now() - before; elapsed < 20*time.Millisecond {
-		t.Errorf("%v", elapsed)
+		t.Errorf("Now advanced by %v during a 20 ms sleep", elapsed)
 	}
 }
 

@@ -20,9 +20,9 @@ const throughput = 64
 // maxRunOnUnlock is the maximum number of queued messages that Unlock processes before it releases the lock.
 const maxRunOnUnlock = 8
 
-// maxSpins is the number of attempts that TryLockSpin makes, which takes about a microsecond. Most commands finish
-// within that time, whereas posting a message costs several microseconds. With a single CPU there is only one attempt,
-// because the lock holder cannot make progress while another goroutine spins.
+// maxSpins is the number of attempts that TryLockSpin makes. They take about a microsecond in total. Most commands
+// finish within that time, whereas posting a message costs several microseconds. With a single CPU there is only one
+// attempt, because the lock holder cannot make progress while another goroutine spins.
 const maxSpins = 400
 
 // Mailbox is an actor's message queue, combined with the lock that grants the right to run the actor.
@@ -96,7 +96,7 @@ func (m *Mailbox) TryLock() bool {
 		m.state.CompareAndSwap(unlocked, locked)
 }
 
-// TryLockSpin is like TryLock, but retries for about a microsecond.
+// TryLockSpin retries TryLock for about a microsecond. It gives up early if a message is queued.
 func (m *Mailbox) TryLockSpin() bool {
 	for range m.spins {
 		if m.TryLock() {
@@ -132,8 +132,8 @@ func (m *Mailbox) Unlock() {
 	}
 }
 
-// nextUser dequeues the next user message. It returns none while the actor is suspended or a system message is waiting,
-// because only drain processes system messages.
+// nextUser dequeues the next user message. ok is false if there is none, if the actor is suspended, or if a system
+// message is waiting. System messages take priority, and only drain processes them.
 func (m *Mailbox) nextUser() (message any, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

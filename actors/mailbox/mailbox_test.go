@@ -121,8 +121,8 @@ func TestConcurrentLockAndPost(t *testing.T) {
 	}
 	for w := range workers {
 		wg.Go(func() {
-			// Constant posting may keep the queue from ever being empty, so wait for the lock at first. That way every
-			// worker holds it at least once.
+			// Constant posting may keep the queue from ever being empty, so each worker starts by waiting for the lock.
+			// That way every worker holds the lock at least once.
 			for !mb.TryLock() {
 				runtime.Gosched()
 			}
@@ -153,7 +153,7 @@ func TestPanicRestartsActor(t *testing.T) {
 		t.Fatal("a panic was reported as success")
 	}
 	mb.Unlock()
-	// The supervisor restarts the actor, and the producer returns the same state.
+	// The supervisor restarts the actor, and the producer returns the same countingActor.
 	eventually(t, func() bool { return c.started.Load() == 2 })
 	system.Root.Send(pid, add(7))
 	eventually(t, func() bool { return mb.UserMessageCount() == 0 && mb.TryLock() })
@@ -192,8 +192,8 @@ func TestInvokeDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkContended runs commands on 16 shards from one goroutine per CPU, and reports the percentage that had to be
-// posted. Run it with -cpu 1,2.
+// BenchmarkContended runs commands on 16 shards from one goroutine per CPU. It reports the percentage of commands that
+// had to be posted because the lock was busy. Run it with -cpu 1,2.
 func BenchmarkContended(b *testing.B) {
 	const shards = 16
 	boxes, pids := make([]*mailbox.Mailbox, shards), make([]*actor.PID, shards)

@@ -14,25 +14,25 @@ type Refusal struct{ reason string }
 
 func (r *Refusal) Error() string { return r.reason }
 
-// admission decides which nodes may appear in this node's member list. serf consults it for every node exchanged during
-// a join, on both sides, and for every message that announces a node, so two clusters cannot merge through a third
-// node.
+// admission decides which nodes may appear in this node's member list. serf consults it on both sides of a join, for
+// every node in the exchanged lists, and again for every message that announces a node. Two clusters therefore cannot
+// merge through a third node.
 type admission struct {
 	conf *Config
 	log  *logAdapter
 
 	mu sync.Mutex
-	// ownClusterID is the ID of this node's cluster, or "" if it has none yet. Until it has one, learnedClusterID holds
-	// the first ID seen on another member, which keeps the node from joining two clusters.
+	// ownClusterID is the ID of this node's cluster, or "" if the node has not joined a cluster yet. Until then,
+	// learnedClusterID holds the first ID seen on another member, which keeps the node from joining two clusters.
 	ownClusterID, learnedClusterID string
 	// refused counts rejected nodes.
 	refused atomic.Uint64
 	// lastRefusal is the most recent refusal. It is saved because memberlist returns only the error's text.
 	lastRefusal atomic.Pointer[Refusal]
-	// nameConflict is set when another node, or a previous incarnation of this one, uses this node's name at a
-	// different address.
+	// nameConflict is set when this node's name is in use at a different address, either by another node or by this
+	// node's previous incarnation.
 	nameConflict atomic.Bool
-	// conflicting is the last known state of that node, or nil if there is none.
+	// conflicting is the last known state of the node that caused the name conflict, or nil if there is none.
 	conflicting atomic.Pointer[Member]
 	self        atomic.Pointer[Member] // this node as other nodes see it
 }
@@ -77,8 +77,8 @@ func (a *admission) admit(nodes []*serf.Member) error {
 		}
 	}
 	if len(nodes) == 1 {
-		// serf presents a node on its own only if the node is alive. A longer list may include members of a cluster
-		// that no longer exists.
+		// Learn the cluster ID only from a single-node list, because serf passes such a list only for a live node. A
+		// longer list may include members of a cluster that no longer exists.
 		a.learnedClusterID = learned
 	}
 	return nil
@@ -112,7 +112,7 @@ func clusterName(name, id string) string {
 	return fmt.Sprintf("%q (id %s)", name, id)
 }
 
-// clearLearnedClusterID allows this node to join a cluster other than the one it has seen.
+// clearLearnedClusterID forgets the cluster ID learned from other members, so that this node can join another cluster.
 func (a *admission) clearLearnedClusterID() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

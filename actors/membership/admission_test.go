@@ -10,15 +10,15 @@ import (
 
 func TestClustersNeverMerge(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	var output logs
 	startNode := func(name, cluster, clusterID string) *Membership {
-		c := config(t, base, name)
+		c := testConfig(t, base, name)
 		c.Cluster, c.ClusterID, c.Logger = cluster, clusterID, output.logger()
 		return start(t, c)
 	}
-	one, two := startNode("a", "blue", id("1")), startNode("b", "blue", id("2"))
-	other := startNode("c", "red", "")
+	blue1, blue2 := startNode("a", "blue", id("1")), startNode("b", "blue", id("2"))
+	red := startNode("c", "red", "")
 	expectRefusal := func(from, to *Membership, phrases ...string) {
 		t.Helper()
 		before := to.Stats().Refused
@@ -34,14 +34,14 @@ func TestClustersNeverMerge(t *testing.T) {
 		}
 		eventually(t, "the other side also refuses", func() bool { return to.Stats().Refused > before })
 	}
-	expectRefusal(two, one,
+	expectRefusal(blue2, blue1,
 		`belongs to cluster "blue" (id `+id("1")+`), but this node belongs to "blue" (id `+id("2")+`)`)
-	expectRefusal(other, one, `belongs to cluster "blue" (id `+id("1"), `this node belongs to "red" (no id yet)`)
-	// A node without a cluster ID can join one cluster, but then no other.
+	expectRefusal(red, blue1, `belongs to cluster "blue" (id `+id("1"), `this node belongs to "red" (no id yet)`)
+	// A node without a cluster ID can join either cluster, but is then refused by the other.
 	joiner := startNode("d", "blue", "")
-	join(t, joiner, one)
-	awaitView(t, one, "d", alive(joiner))
-	expectRefusal(joiner, two, id("1"), id("2"))
+	join(t, joiner, blue1)
+	awaitView(t, blue1, "d", aliveView(joiner))
+	expectRefusal(joiner, blue2, id("1"), id("2"))
 	if err := joiner.SetClusterID(id("2")); err == nil {
 		t.Error("SetClusterID accepted an ID that differs from the other members'")
 	}
@@ -49,14 +49,14 @@ func TestClustersNeverMerge(t *testing.T) {
 		t.Error(err)
 	}
 	eventually(t, "a learns d's cluster ID", func() bool {
-		for _, m := range one.Members() {
+		for _, m := range blue1.Members() {
 			if m.Name == "d" {
 				return m.ClusterID == id("1")
 			}
 		}
 		return false
 	})
-	for _, m := range []*Membership{two, other} {
+	for _, m := range []*Membership{blue2, red} {
 		if n := len(m.Members()); n != 1 {
 			t.Errorf("%s knows %d members, want 1", m.conf.Name, n)
 		}
@@ -68,9 +68,9 @@ func TestClustersNeverMerge(t *testing.T) {
 
 func TestIsolated(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
-	a := start(t, config(t, base, "a"))
-	c := config(t, base, "b")
+	base := freeBasePort(t)
+	a := start(t, testConfig(t, base, "a"))
+	c := testConfig(t, base, "b")
 	c.Isolated = true
 	b := start(t, c)
 	for _, pair := range [][2]*Membership{{a, b}, {b, a}} {
@@ -94,12 +94,13 @@ func newSecret(t *testing.T) nodeauth.Secret {
 	return secret
 }
 
-// TestSecretMismatch verifies that both nodes name their secret file when the secrets differ.
+// TestSecretMismatch verifies that when the secrets differ, each node's error or log includes the path of its secret
+// file.
 func TestSecretMismatch(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	startNode := func(name string) (*Membership, *logs) {
-		c := config(t, base, name)
+		c := testConfig(t, base, name)
 		output := &logs{}
 		c.Secret, c.Logger = newSecret(t), output.logger()
 		return start(t, c), output

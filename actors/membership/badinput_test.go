@@ -98,7 +98,7 @@ func (p *tap) record(dst *[][]byte, b []byte) {
 	}
 }
 
-func (p *tap) seen() (packets, streams [][]byte) {
+func (p *tap) recorded() (packets, streams [][]byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.packets, p.streams
@@ -109,44 +109,44 @@ func (p *tap) seen() (packets, streams [][]byte) {
 func TestBadInput(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	output := &logs{}
-	c := config(t, base, "a")
+	c := testConfig(t, base, "a")
 	c.Logger = output.logger()
 	a := start(t, c)
 	// b advertises the tap's address, so a's traffic to b passes through the tap.
-	c = config(t, base, "b")
+	c = testConfig(t, base, "b")
 	c.Logger, c.Port, c.Advertise = output.logger(), base+1, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+2))
 	tap := newTap(t, base+2, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
 	b := start(t, c)
 	if err := a.Join([]string{net.JoinHostPort("127.0.0.1", strconv.Itoa(tap.port))}); err != nil {
 		t.Fatal(err)
 	}
-	awaitView(t, a, "b", alive(b))
+	awaitView(t, a, "b", aliveView(b))
 	eventually(t, "the tap sees packets and connections", func() bool {
-		packets, streams := tap.seen()
+		packets, streams := tap.recorded()
 		return len(packets) > 5 && len(streams) > 0
 	})
 	startedAt := time.Now()
-	packets, streams := tap.seen()
-	sendBad(t, b.conf.Port, packets, streams, *badPackets/2)
-	// On a busy machine most of a flood is dropped before it reaches the receiver, so send more if necessary.
+	packets, streams := tap.recorded()
+	sendBadInput(t, b.conf.Port, packets, streams, *badPackets/2)
+	// On a busy machine most packets are dropped before they reach the receiver, so send more if necessary.
 	for end := time.Now().Add(testTimeout); b.Stats().BadInput < uint64(*badPackets)/20; {
 		if time.Now().After(end) {
 			t.Errorf("only %d invalid packets were counted", b.Stats().BadInput)
 			break
 		}
-		sendBad(t, b.conf.Port, packets, streams, *badPackets/20)
+		sendBadInput(t, b.conf.Port, packets, streams, *badPackets/20)
 	}
-	awaitView(t, a, "b", alive(b))
-	awaitView(t, b, "a", alive(a))
+	awaitView(t, a, "b", aliveView(b))
+	awaitView(t, b, "a", aliveView(a))
 	if n, limit := strings.Count(output.String(), "level=WARN"), 2+int(time.Since(startedAt)/warnInterval); n > limit {
 		t.Errorf("%d warnings in %v:\n%s", n, time.Since(startedAt), output)
 	}
 }
 
-// sendBad sends count invalid inputs to a gossip port, mostly as UDP packets.
-func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
+// sendBadInput sends count invalid inputs to a gossip port, mostly as UDP packets.
+func sendBadInput(t *testing.T, port int, packets, streams [][]byte, count int) {
 	t.Helper()
 	to := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	udp, err := net.Dial("udp", to)

@@ -45,7 +45,7 @@ type Config struct {
 	// Discoverable makes a node with a fixed Port also listen on the next free discovery port, on loopback, so that
 	// other nodes on this machine find it.
 	Discoverable bool
-	// Advertise is the host or host:port at which other nodes reach this one. It defaults to the listening address.
+	// Advertise is the host or host:port that other nodes use to reach this node. It defaults to the listening address.
 	Advertise string
 	// Secret authenticates connections and encrypts all gossip.
 	Secret nodeauth.Secret
@@ -74,12 +74,13 @@ type Config struct {
 
 // Timing holds the intervals that tests shorten. Zero values select the defaults.
 type Timing struct {
-	// Reap is how long a member is remembered after it fails or leaves. ReapInterval is how often that is checked.
+	// Reap is how long a member is remembered after it fails or leaves. ReapInterval is how often expired members are
+	// removed.
 	Reap, ReapInterval time.Duration
 	// Rejoin is the interval between attempts to contact known members that are not alive.
 	Rejoin time.Duration
-	// DiscoveryTimeout is how long local discovery treats a port that gives no valid response as a node that may just
-	// be slow.
+	// DiscoveryTimeout is how long local discovery waits for a valid response from an open port before it concludes
+	// that the listener is not a node.
 	DiscoveryTimeout time.Duration
 }
 
@@ -100,8 +101,8 @@ const (
 	// broadcastTimeout and leavePropagation limit the duration of Leave and SetClusterID.
 	broadcastTimeout = time.Second
 	leavePropagation = 300 * time.Millisecond
-	// bindTimeout is how long to wait for a configured port that is in use. The previous process may still hold it, or
-	// another node may have reserved it while bootstrapping a cluster.
+	// bindTimeout is how long to wait for a configured port to become free. The previous process may still hold the
+	// port, or another node may have reserved it while bootstrapping a cluster.
 	bindTimeout = 2 * time.Second
 )
 
@@ -218,14 +219,14 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	if c.Advertise == "" {
 		return conf, nil
 	}
-	host, sport, err := net.SplitHostPort(c.Advertise)
+	host, portText, err := net.SplitHostPort(c.Advertise)
 	if err != nil {
-		host, sport = c.Advertise, strconv.Itoa(port)
+		host, portText = c.Advertise, strconv.Itoa(port)
 	}
 	if m.AdvertiseAddr, err = resolveOne(strings.Trim(host, "[]")); err != nil {
 		return nil, fmt.Errorf("advertise address: %w", err)
 	}
-	if m.AdvertisePort, err = strconv.Atoi(sport); err != nil || m.AdvertisePort < 1 || m.AdvertisePort > 65535 {
+	if m.AdvertisePort, err = strconv.Atoi(portText); err != nil || m.AdvertisePort < 1 || m.AdvertisePort > 65535 {
 		return nil, fmt.Errorf("advertise address %q has an invalid port", c.Advertise)
 	}
 	return conf, nil

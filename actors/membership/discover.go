@@ -16,8 +16,8 @@ import (
 const (
 	// discoverInterval is the time between scans of the local discovery ports.
 	discoverInterval = 200 * time.Millisecond
-	// ignorePortFor is how long a port is skipped after it turns out not to be a compatible node.
-	ignorePortFor = 10 * time.Second
+	// portIgnoreDuration is how long a port is skipped after its listener turns out not to be a compatible node.
+	portIgnoreDuration = 10 * time.Second
 )
 
 // Discover finds other nodes on this machine through the loopback discovery ports, and decides which node bootstraps
@@ -31,15 +31,15 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 	scanner := &portScanner{m: m, ports: map[int]*portState{}}
 	ticker := time.NewTicker(discoverInterval)
 	defer ticker.Stop()
-	logged := ""
+	loggedWaitFor := ""
 	for {
 		undecided := scanner.scan()
 		if addrs = m.bootstrappedAddrs(); len(addrs) > 0 || m.admission.clusterID() != "" {
 			return addrs, false, nil
 		}
 		waitFor := undecided
-		if lower := m.precedingNode(); lower != "" {
-			waitFor = lower
+		if preceding := m.precedingNode(); preceding != "" {
+			waitFor = preceding
 		}
 		if waitFor == "" && m.conf.Witness {
 			waitFor = "a data node"
@@ -50,8 +50,8 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 			}
 			waitFor = "a node that has just opened a discovery port"
 		}
-		if logged != waitFor {
-			logged = waitFor
+		if loggedWaitFor != waitFor {
+			loggedWaitFor = waitFor
 			m.logs.logger.Info("waiting for another local node to bootstrap the cluster", "node", waitFor)
 		}
 		select {
@@ -75,7 +75,8 @@ func (m *Membership) bootstrappedAddrs() (addrs []string) {
 	return addrs
 }
 
-// precedingNode describes a live member that takes precedence over this node in bootstrapping, or returns "".
+// precedingNode returns the name and address of a live member that takes precedence over this node in bootstrapping, or
+// "" if there is none.
 func (m *Membership) precedingNode() string {
 	for _, member := range m.alivePeers() {
 		if member.localPort() < m.localPort() && !member.Witness {
@@ -105,7 +106,7 @@ type portScanner struct {
 // portState is what the scanner last observed at a port.
 type portState struct {
 	failingSince time.Time // when the port first failed to give a valid response
-	ignoredAt    time.Time // when it was found not to be a compatible node, or zero
+	ignoredAt    time.Time // when the listener was found not to be a compatible node, or zero
 }
 
 // loopback returns the address at which this node looks for other nodes on this machine.
@@ -116,8 +117,8 @@ func (c *Config) loopback() string {
 	return "127.0.0.1"
 }
 
-// scan probes every unknown port in order. It describes the first one that may still turn out to be a node, or returns
-// "".
+// scan probes every unknown port in order. It returns a description of the first listener that may still turn out to be
+// a node, or "" if there is none.
 func (s *portScanner) scan() (undecided string) {
 	for port := s.m.conf.BasePort; port < s.m.conf.BasePort+PortSpan; port++ {
 		if s.m.ctx.Err() != nil || s.isKnownPort(port) {
@@ -147,7 +148,7 @@ func (s *portScanner) isKnownPort(port int) bool {
 func (s *portScanner) probe(port int, addr string) bool {
 	state := s.ports[port]
 	now := time.Now()
-	if state != nil && !state.ignoredAt.IsZero() && now.Sub(state.ignoredAt) < ignorePortFor {
+	if state != nil && !state.ignoredAt.IsZero() && now.Sub(state.ignoredAt) < portIgnoreDuration {
 		return false
 	}
 	err := s.m.joinOne(addr)
@@ -160,8 +161,8 @@ func (s *portScanner) probe(port int, addr string) bool {
 		state = &portState{failingSince: now}
 		s.ports[port] = state
 	}
-	definite := errors.As(err, &refusal) || errors.Is(err, nodeauth.ErrMismatch)
-	if !definite && time.Since(state.failingSince) < s.m.conf.Timing.DiscoveryTimeout {
+	rejected := errors.As(err, &refusal) || errors.Is(err, nodeauth.ErrMismatch)
+	if !rejected && time.Since(state.failingSince) < s.m.conf.Timing.DiscoveryTimeout {
 		return true
 	}
 	switch {
@@ -176,9 +177,9 @@ func (s *portScanner) probe(port int, addr string) bool {
 	return false
 }
 
-// tryClaimBootstrap makes this node the one that bootstraps the cluster, unless another node takes precedence. It
-// reserves every free lower port until the cluster exists, so that any node that starts in the meantime ranks after
-// this one. If a lower port can be neither reserved nor ignored, a node that takes precedence has just opened it.
+// tryClaimBootstrap claims the right to bootstrap the cluster, and reports whether it succeeded. It reserves every free
+// lower port until the cluster exists, so that nodes that start in the meantime get a higher port. The claim fails if
+// an unknown listener holds a lower port, because that may be a new node that takes precedence.
 func (s *portScanner) tryClaimBootstrap() bool {
 	m := s.m
 	var reserved []net.Listener
@@ -195,8 +196,8 @@ func (s *portScanner) tryClaimBootstrap() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Any node that opened a lower port before it could be reserved, or that knows a cluster, has either joined by now
-	// or was found by the previous scan.
+	// Check the members again. By now, any node that holds a lower port or knows a cluster ID has either contacted this
+	// node or been found by the previous scan.
 	if m.shutDown || m.precedingNode() != "" || len(m.bootstrappedAddrs()) > 0 {
 		closeAll(reserved)
 		return false

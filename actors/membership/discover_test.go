@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// discovery is the result of a node's call to Discover. A bootstrapping node also sets its cluster ID, as a real node
-// does once its catalog exists.
+// discovery is the result of a node's call to Discover. If the node was chosen to bootstrap, the discover helper also
+// sets its cluster ID, as a real node does once its catalog exists.
 type discovery struct {
 	m         *Membership
 	addrs     []string
@@ -35,13 +35,13 @@ func discover(ctx context.Context, m *Membership) discovery {
 // TestSimultaneousStartFormsOneCluster verifies that exactly one of several nodes started together bootstraps.
 func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	const nodes = 5
 	results := make([]discovery, nodes)
 	var wg sync.WaitGroup
 	for i := range nodes {
 		wg.Go(func() {
-			m, err := Start(config(t, base, fmt.Sprint("n", i)))
+			m, err := Start(testConfig(t, base, fmt.Sprint("n", i)))
 			if err != nil {
 				t.Error(err)
 				return
@@ -77,13 +77,13 @@ func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 }
 
 // TestDiscoveryPorts verifies that nodes with fixed gossip ports outside the discovery range find each other, and can
-// be joined by host alone.
+// be joined by an address without a port.
 func TestDiscoveryPorts(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	var nodes []*Membership
 	for i := range 3 {
-		c := config(t, base, fmt.Sprint("n", i))
+		c := testConfig(t, base, fmt.Sprint("n", i))
 		c.Port, c.Discoverable = base+PortSpan+3-i, true
 		nodes = append(nodes, start(t, c))
 	}
@@ -111,7 +111,7 @@ func TestDiscoveryPorts(t *testing.T) {
 func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	silent, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base)))
 	if err != nil {
 		t.Fatal(err)
@@ -137,30 +137,30 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 		func(c *Config) { c.Secret = newSecret(t) },
 		func(c *Config) { c.Isolated = true },
 	} {
-		c := config(t, base, fmt.Sprint("stranger", i))
+		c := testConfig(t, base, fmt.Sprint("foreign", i))
 		change(&c)
 		start(t, c)
 	}
-	m, late := start(t, config(t, base, "m")), start(t, config(t, base, "late"))
+	m, late := start(t, testConfig(t, base, "m")), start(t, testConfig(t, base, "late"))
 	if m.port != base+5 || late.port != base+6 {
 		t.Fatalf("got ports %d and %d with base %d", m.port, late.port, base)
 	}
 	found := make(chan discovery, 1)
 	go func() { found <- discover(t.Context(), late) }()
 	if d := discover(t.Context(), m); d.err != nil || !d.bootstrap {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
 	if d := <-found; d.err != nil || d.bootstrap || len(d.addrs) != 1 || d.addrs[0] != m.addr() {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
 	// A node that later gets a lower port still finds the existing cluster.
 	_ = silent.Close()
-	low := start(t, config(t, base, "low"))
+	low := start(t, testConfig(t, base, "low"))
 	if low.port != base {
-		t.Fatalf("port %d", low.port)
+		t.Fatalf("got port %d, want the lowest port", low.port)
 	}
 	if d := discover(t.Context(), low); d.err != nil || d.bootstrap || len(d.addrs) != 1 || d.addrs[0] != m.addr() {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
 }
 
@@ -169,14 +169,14 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	startNode := func(name string, actorPortOffset int) *Membership {
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+actorPortOffset)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = l.Close() })
-		c := config(t, base, name)
+		c := testConfig(t, base, name)
 		c.ActorPort, c.Timing.DiscoveryTimeout = base+actorPortOffset, time.Hour
 		return start(t, c)
 	}
@@ -187,20 +187,20 @@ func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	found := make(chan discovery, 1)
 	go func() { found <- discover(t.Context(), high) }()
 	if d := discover(t.Context(), low); d.err != nil || !d.bootstrap {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
 	if d := <-found; d.err != nil || d.bootstrap || len(d.addrs) != 1 {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
 }
 
-// TestBootstrapNodeDies verifies that a waiting node bootstraps the cluster itself when the node that precedes it
+// TestBootstrapNodeDies verifies that a waiting node bootstraps the cluster itself if the node with the lower port
 // fails.
 func TestBootstrapNodeDies(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
-	low, high := start(t, config(t, base, "low")), start(t, config(t, base, "high"))
+	base := freeBasePort(t)
+	low, high := start(t, testConfig(t, base, "low")), start(t, testConfig(t, base, "high"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if addrs, bootstrap, err := high.Discover(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -208,22 +208,22 @@ func TestBootstrapNodeDies(t *testing.T) {
 	}
 	_ = low.Shutdown()
 	if d := discover(t.Context(), high); d.err != nil || !d.bootstrap {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
 }
 
-// TestBootstrapReservesLowerPorts verifies that the bootstrapping node holds the ports below its own until the cluster
-// exists, so that a node that starts in the meantime waits for it.
+// TestBootstrapReservesLowerPorts verifies that the bootstrapping node holds all lower ports until the cluster exists,
+// so that a node started in the meantime gets a higher port and waits.
 func TestBootstrapReservesLowerPorts(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
-	c := config(t, base, "founder")
+	base := freeBasePort(t)
+	c := testConfig(t, base, "first")
 	c.Port = base + 3
 	first := start(t, c)
 	if _, bootstrap, err := first.Discover(t.Context()); err != nil || !bootstrap {
 		t.Fatal(bootstrap, err)
 	}
-	next := start(t, config(t, base, "next"))
+	next := start(t, testConfig(t, base, "next"))
 	if next.port != base+4 {
 		t.Errorf("the new node got port %d, but the bootstrapping node has %d", next.port, first.port)
 	}
@@ -234,9 +234,9 @@ func TestBootstrapReservesLowerPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := <-found; d.err != nil || d.bootstrap || len(d.addrs) != 1 {
-		t.Fatalf("%+v", d)
+		t.Fatalf("unexpected Discover result: %+v", d)
 	}
-	if low := start(t, config(t, base, "low")); low.port != base {
+	if low := start(t, testConfig(t, base, "low")); low.port != base {
 		t.Errorf("the reserved ports were not released: got port %d", low.port)
 	}
 }

@@ -22,8 +22,8 @@ const (
 	joinBackoff, maxJoinBackoff = 200 * time.Millisecond, 5 * time.Second
 	// maxRejoin limits how many missing members are contacted in one round.
 	maxRejoin = 8
-	// While other nodes still know this one by its previous address, it announces itself every announceInterval. It
-	// continues for announceDuration after the last sign of the conflict.
+	// While other nodes still know this node by its previous address, it announces itself every announceInterval. It
+	// continues for announceDuration after the conflict was last observed.
 	announceInterval, announceDuration = 500 * time.Millisecond, 5 * time.Second
 )
 
@@ -34,9 +34,9 @@ var (
 	ErrNoNode = errors.New("no node is listening at this address")
 )
 
-// Join contacts the nodes at addrs, each a host or host:port, at every address that the hosts resolve to. It succeeds
-// if at least one accepts this node. Otherwise the error wraps each failure, such as a *Refusal from a node of another
-// cluster, nodeauth.ErrMismatch, ErrSelf or ErrNoNode.
+// Join resolves each element of addrs, a host or host:port, and contacts all of the resulting addresses. It succeeds if
+// at least one remote node accepts the join. Otherwise the error wraps each failure, such as nodeauth.ErrMismatch,
+// ErrSelf, ErrNoNode, or a *Refusal from a node of another cluster.
 func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
 	targets, err := resolve(ctx, addrs)
@@ -55,14 +55,14 @@ func (m *Membership) Join(addrs []string) error {
 
 // JoinLoop retries Join with backoff until it succeeds, ctx is done or Shutdown is called.
 func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
-	backoff, logged := joinBackoff, ""
+	backoff, loggedErr := joinBackoff, ""
 	for {
 		err := m.Join(addrs)
 		if err == nil {
 			return nil
 		}
-		if text := err.Error(); text != logged {
-			logged = text
+		if text := err.Error(); text != loggedErr {
+			loggedErr = text
 			m.logs.warn("join failed, retrying", text)
 		}
 		select {
@@ -76,9 +76,8 @@ func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
 	}
 }
 
-// SetKnownAddrs sets the function that returns the members' gossip addresses, as host:port, according to the catalog.
-// Those that are not alive are contacted periodically. This is needed because serf forgets a member after a day's
-// absence.
+// SetKnownAddrs sets the function that returns the gossip addresses (host:port) of the members in the catalog. Members
+// that are not alive are contacted periodically. This is needed because serf forgets a member after a day's absence.
 func (m *Membership) SetKnownAddrs(known func() []string) { m.knownAddrs.Store(&known) }
 
 // maintain periodically contacts missing members, and re-announces this node while other nodes know it by a different
@@ -89,7 +88,7 @@ func (m *Membership) maintain() {
 	announce := time.NewTicker(announceInterval)
 	defer announce.Stop()
 	first := 0 // index of the missing member at which the next round starts
-	var until time.Time
+	var announceUntil time.Time
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -98,9 +97,9 @@ func (m *Membership) maintain() {
 			first = m.rejoin(first)
 		case now := <-announce.C:
 			if m.admission.nameConflict.Swap(false) {
-				until = now.Add(announceDuration)
+				announceUntil = now.Add(announceDuration)
 			}
-			if now.Before(until) {
+			if now.Before(announceUntil) {
 				m.mu.Lock()
 				if !m.shutDown {
 					m.announce()
@@ -112,31 +111,31 @@ func (m *Membership) maintain() {
 }
 
 func (m *Membership) rejoin(first int) (next int) {
-	absent := m.missingAddrs()
-	if len(absent) == 0 {
+	missing := m.missingAddrs()
+	if len(missing) == 0 {
 		return 0
 	}
-	first %= len(absent)
-	absent = slices.Concat(absent[first:], absent[:first])
-	if len(absent) > maxRejoin {
-		absent = absent[:maxRejoin]
+	first %= len(missing)
+	missing = slices.Concat(missing[first:], missing[:first])
+	if len(missing) > maxRejoin {
+		missing = missing[:maxRejoin]
 	}
-	if _, err := m.joinAll(absent); err != nil {
+	if _, err := m.joinAll(missing); err != nil {
 		m.logs.logger.Debug("cannot reach missing members", "error", err)
 	}
-	return first + len(absent)
+	return first + len(missing)
 }
 
 // missingAddrs returns the addresses of known members that are not alive.
 func (m *Membership) missingAddrs() []string {
 	alive := map[string]bool{}
-	var failed []string
+	var addrs []string
 	for _, member := range m.Members() {
 		switch member.Status {
 		case Alive:
 			alive[member.GossipAddr()] = true
 		case Failed:
-			failed = append(failed, member.GossipAddr())
+			addrs = append(addrs, member.GossipAddr())
 		}
 	}
 	if known := m.knownAddrs.Load(); known != nil {
@@ -146,11 +145,11 @@ func (m *Membership) missingAddrs() []string {
 		if err != nil {
 			m.logs.logger.Debug("cannot resolve member addresses", "error", err)
 		}
-		failed = append(failed, resolved...)
+		addrs = append(addrs, resolved...)
 	}
-	slices.Sort(failed)
-	failed = slices.Compact(failed)
-	return slices.DeleteFunc(failed, func(addr string) bool { return alive[addr] })
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	return slices.DeleteFunc(addrs, func(addr string) bool { return alive[addr] })
 }
 
 // joinAll contacts all of addrs concurrently, and returns the addresses that accepted this node.
@@ -177,9 +176,9 @@ func (m *Membership) joinAll(addrs []string) (joined []string, err error) {
 	return joined, errors.Join(errs...)
 }
 
-// candidates returns the addresses to try for a result of resolve. Gossip ports are derived from client ports, so a
-// host without a port is tried at this node's own gossip port, at the default port and, on loopback, at the first
-// discovery port.
+// candidates returns the host:port addresses to try for addr, which comes from resolve and may lack a port. Gossip
+// ports are derived from client ports and vary, so a bare host is tried at this node's own gossip port, at the default
+// port and, on loopback, at the first discovery port.
 func (m *Membership) candidates(addr string) []string {
 	if _, _, err := net.SplitHostPort(addr); err == nil {
 		return []string{addr}
@@ -192,8 +191,8 @@ func (m *Membership) candidates(addr string) []string {
 	return slices.Compact(addrs)
 }
 
-// joinAny tries the addresses in order until a node accepts or refuses this one. It returns that address and result, or
-// the first failure if no node responded.
+// joinAny tries the addresses in order until a node accepts or refuses the join. It returns that node's address and
+// result, or the first failure if no node responded.
 func (m *Membership) joinAny(addrs []string) (addr string, err error) {
 	for _, next := range addrs {
 		result := m.joinOne(next)

@@ -17,7 +17,7 @@ func TestLogAdapter(t *testing.T) {
 	lines := func() int { return strings.Count(output.String(), "\n") }
 	write := func(line string) {
 		if n, err := adapter.Write([]byte(line + "\n")); n != len(line)+1 || err != nil {
-			t.Errorf("%d, %v", n, err)
+			t.Errorf("Write = %d, %v", n, err)
 		}
 	}
 	write("[DEBUG] memberlist: Stream connection from=1.2.3.4:5")
@@ -37,7 +37,7 @@ func TestLogAdapter(t *testing.T) {
 	now = now.Add(warnInterval)
 	write("[ERR] memberlist: Decrypt packet failed: " + strings.Repeat("x", 5000))
 	if lines() != 2 || !strings.Contains(output.String(), "suppressed=999") || len(output.String()) > 2000 {
-		t.Errorf("%s", output)
+		t.Errorf("want a second, truncated warning with the suppressed count, got:\n%s", output)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestParseMember(t *testing.T) {
 		Zone:     "n", Cluster: "blue", ClusterID: id("b"), Incarnation: 1 << 63,
 		Recovery: Recovery{2, id("e")}}
 	if err != nil || m != want {
-		t.Errorf("%+v, %v", m, err)
+		t.Errorf("parseMember = %+v, %v", m, err)
 	}
 	for tag, values := range map[string][]string{
 		tagVersion: {"", "1", "3"}, tagCluster: {"", "a b", strings.Repeat("x", 65)},
@@ -93,7 +93,7 @@ func TestResolve(t *testing.T) {
 	got, err := resolve(context.Background(), []string{"10.0.0.1", "[fd00::1]:9", "fd00::2", "10.0.0.1:7946", "x:y:z"})
 	want := "10.0.0.1 10.0.0.1:7946 [fd00::1]:9 fd00::2"
 	if strings.Join(got, " ") != want || err == nil {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("resolve = %q, %v", got, err)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestConfig(t *testing.T) {
 		"name": func(c *Config) { c.Name = "a/b" }, "cluster": func(c *Config) {
 			c.Cluster = ""
 		}, "zone": func(c *Config) { c.Zone = " " },
-		"identity": func(c *Config) { c.ID = "1" }, "cluster's identity": func(c *Config) { c.ClusterID = "1" },
+		"node ID": func(c *Config) { c.ID = "1" }, "cluster ID": func(c *Config) { c.ClusterID = "1" },
 		"port":    func(c *Config) { c.Port = 70000 },
 		"address": func(c *Config) { c.Bind = "no.such.host.invalid" },
 	} {

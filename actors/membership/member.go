@@ -57,8 +57,8 @@ func (m *Member) CurrentClusterID() string { return cmp.Or(m.Recovery.ID, m.Clus
 // GossipAddr returns the host:port at which the member can be joined.
 func (m *Member) GossipAddr() string { return net.JoinHostPort(m.Addr, strconv.Itoa(m.GossipPort)) }
 
-// localPort returns the port at which nodes on the same machine find the member. The member with the lowest one
-// bootstraps the cluster.
+// localPort returns the port that nodes on the same machine use to find the member. The member with the lowest such
+// port bootstraps the cluster.
 func (m *Member) localPort() int { return cmp.Or(m.DiscoveryPort, m.GossipPort) }
 
 // wireVersion covers the format of the tags and the semantics of catalog entries. Nodes with a different version are

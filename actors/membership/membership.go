@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// pollInterval is how often the member list is checked for changes without an event. Polling is needed because serf
-	// emits no event when a member cancels its departure.
+	// pollInterval is how often the member list is polled for changes. Polling is needed because serf emits no event
+	// when a member cancels its departure.
 	pollInterval = time.Second
 	// eventBuffer is the capacity of the channel for serf's events, which serve only to wake notifyLoop.
 	eventBuffer = 256
@@ -113,7 +113,7 @@ func (m *Membership) Self() Member {
 func (m *Membership) Members() []Member { return parseMembers(m.serf.Members()) }
 
 // ConflictingNode returns the last node that was seen using this node's name at a different address, or nil if there is
-// none. It may be this node's previous incarnation.
+// none. The result may be this node's previous incarnation.
 func (m *Membership) ConflictingNode() *Member { return m.admission.conflicting.Load() }
 
 // Stats returns the counts of rejected traffic since Start.

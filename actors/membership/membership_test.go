@@ -22,8 +22,8 @@ const testTimeout = 20 * time.Second // generous limit for events that take a se
 
 func id(c string) string { return strings.Repeat(c, hexIDLength)[:hexIDLength] }
 
-// freeBase returns the start of a port range whose first few ports are free.
-func freeBase(t *testing.T) int {
+// freeBasePort returns the start of a port range whose first eight ports are free.
+func freeBasePort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
 		base := 12000 + rand.IntN(300)*64
@@ -45,7 +45,7 @@ func freeBase(t *testing.T) int {
 // testSecret is also used by the child process of TestPause.
 var testSecret, _ = nodeauth.Parse("the cluster secret of these tests")
 
-func config(t *testing.T, base int, name string) Config {
+func testConfig(t *testing.T, base int, name string) Config {
 	t.Helper()
 	return Config{
 		Name: name, BasePort: base, Cluster: "test", ID: id(fmt.Sprintf("%x", name)), Incarnation: 1,
@@ -84,7 +84,7 @@ func eventually(t *testing.T, desc string, cond func() bool) {
 	}
 }
 
-// memberView describes the named member as m sees it, or returns "" if m does not know it.
+// memberView returns m's view of the named member as text, or "" if m does not know that member.
 func memberView(m *Membership, name string) string {
 	for _, member := range m.Members() {
 		if member.Name == name {
@@ -108,11 +108,11 @@ func awaitView(t *testing.T, m *Membership, name, want string) {
 	})
 }
 
-func alive(m *Membership) string {
+func aliveView(m *Membership) string {
 	return fmt.Sprintf("alive %d at %s", m.conf.Incarnation, m.addr())
 }
 
-func failed(m *Membership) string {
+func failedView(m *Membership) string {
 	return fmt.Sprintf("failed %d at %s", m.conf.Incarnation, m.addr())
 }
 
@@ -139,10 +139,10 @@ func (l *logs) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, ni
 func TestMembersFailAndLeave(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
+	base := freeBasePort(t)
 	var mu sync.Mutex
 	var lists []string
-	c := config(t, base, "a")
+	c := testConfig(t, base, "a")
 	c.ClusterID = id("c")
 	c.OnChange = func(list []Member) {
 		mu.Lock()
@@ -154,7 +154,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 		lists = append(lists, strings.Join(line, ", "))
 	}
 	a := start(t, c)
-	eventually(t, "the first list is delivered", func() bool { // Lists that follow each other quickly are coalesced.
+	eventually(t, "the first list is delivered", func() bool { // Wait, because lists in quick succession are coalesced.
 		mu.Lock()
 		defer mu.Unlock()
 		return len(lists) > 0
@@ -170,7 +170,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 	b, d := others[0], others[1]
 	for _, m := range []*Membership{a, b, d} {
 		for _, other := range []*Membership{a, b, d} {
-			awaitView(t, m, other.conf.Name, alive(other))
+			awaitView(t, m, other.conf.Name, aliveView(other))
 		}
 	}
 	want := Member{Name: "b", ID: id("62"), Addr: "127.0.0.1", GossipPort: b.port, ActorPort: 7950, PeerPort: 7960,
@@ -181,8 +181,8 @@ func TestMembersFailAndLeave(t *testing.T) {
 	if err := b.Shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	awaitView(t, a, "b", failed(b))
-	awaitView(t, d, "b", failed(b))
+	awaitView(t, a, "b", failedView(b))
+	awaitView(t, d, "b", failedView(b))
 	if err := d.Leave(); err != nil {
 		t.Fatal(err)
 	}
@@ -209,85 +209,85 @@ func TestMembersFailAndLeave(t *testing.T) {
 func TestRejoin(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
-	a, b := start(t, config(t, base, "a")), start(t, config(t, base, "b"))
+	base := freeBasePort(t)
+	a, b := start(t, testConfig(t, base, "a")), start(t, testConfig(t, base, "b"))
 	join(t, b, a)
-	c := config(t, base, "c")
-	run := func(port int, end func(*Membership)) *Membership {
+	c := testConfig(t, base, "c")
+	startIncarnation := func(port int, end func(*Membership)) *Membership {
 		c.Incarnation, c.Port = c.Incarnation+1, port
 		m := start(t, c)
 		join(t, m, a)
-		awaitView(t, a, "c", alive(m))
-		awaitView(t, b, "c", alive(m))
-		awaitView(t, m, "b", alive(b))
+		awaitView(t, a, "c", aliveView(m))
+		awaitView(t, b, "c", aliveView(m))
+		awaitView(t, m, "b", aliveView(b))
 		if end != nil {
 			end(m)
 		}
 		return m
 	}
-	down := func(m *Membership) { _ = m.Shutdown() }
-	one := run(base+5, down)
-	two := run(base+5, down) // immediately, at the same address
-	awaitView(t, a, "c", failed(two))
-	awaitView(t, b, "c", failed(two))
-	three := run(base+6, down) // after the failure was detected, at a new address
-	four := run(base+7, down)  // at a new address, before the failure is detected
-	awaitView(t, a, "c", failed(four))
-	run(base+7, func(m *Membership) { _ = m.Leave(); _ = m.Shutdown() })
+	shutdown := func(m *Membership) { _ = m.Shutdown() }
+	one := startIncarnation(base+5, shutdown)
+	two := startIncarnation(base+5, shutdown) // immediately, at the same address
+	awaitView(t, a, "c", failedView(two))
+	awaitView(t, b, "c", failedView(two))
+	three := startIncarnation(base+6, shutdown) // after the failure was detected, at a new address
+	four := startIncarnation(base+7, shutdown)  // at a new address, before the failure is detected
+	awaitView(t, a, "c", failedView(four))
+	startIncarnation(base+7, func(m *Membership) { _ = m.Leave(); _ = m.Shutdown() })
 	awaitView(t, a, "c", fmt.Sprintf("left %d at %s", c.Incarnation, four.addr()))
-	run(base+5, nil)
+	startIncarnation(base+5, nil)
 	_, _ = one, three
 }
 
-// TestRejoinAfterReap verifies that the address in the catalog reconnects a member that serf has forgotten and that
-// knows no other nodes.
+// TestRejoinAfterReap verifies that SetKnownAddrs reconnects a restarted member after serf has forgotten it, even
+// though the member itself knows no other nodes.
 func TestRejoinAfterReap(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
-	c := config(t, base, "a")
+	base := freeBasePort(t)
+	c := testConfig(t, base, "a")
 	c.Timing.Reap, c.Timing.ReapInterval = 300*time.Millisecond, 100*time.Millisecond
 	a := start(t, c)
 	c.Name, c.ID = "b", id("b")
 	b := start(t, c)
 	join(t, b, a)
-	awaitView(t, a, "b", alive(b))
+	awaitView(t, a, "b", aliveView(b))
 	_ = b.Shutdown()
 	eventually(t, "b is forgotten", func() bool { return memberView(a, "b") == "" })
 	a.SetKnownAddrs(func() []string { return []string{"no.such.host.invalid:1", b.addr()} })
 	c.Incarnation, c.Port = 2, b.port
 	restarted := start(t, c)
-	awaitView(t, a, "b", alive(restarted))
-	awaitView(t, restarted, "a", alive(a))
+	awaitView(t, a, "b", aliveView(restarted))
+	awaitView(t, restarted, "a", aliveView(a))
 }
 
-// TestFailedAddressIsRetried verifies that the address of a failed member is retried for as long as serf remembers it,
-// even without SetKnownAddrs.
+// TestFailedAddressIsRetried verifies that a failed member's address is retried until serf forgets the member, even
+// without SetKnownAddrs.
 func TestFailedAddressIsRetried(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
-	a := start(t, config(t, base, "a"))
-	c := config(t, base, "b")
+	base := freeBasePort(t)
+	a := start(t, testConfig(t, base, "a"))
+	c := testConfig(t, base, "b")
 	b := start(t, c)
 	join(t, b, a)
 	_ = b.Shutdown()
-	awaitView(t, a, "b", failed(b))
+	awaitView(t, a, "b", failedView(b))
 	c.Incarnation, c.Port = 2, b.port
 	restarted := start(t, c)
-	awaitView(t, a, "b", alive(restarted))
+	awaitView(t, a, "b", aliveView(restarted))
 }
 
-// TestNameConflict verifies that the second node with a name is not listed and logs the conflict, while the first stays
-// listed. Neither is stopped.
+// TestNameConflict starts two nodes with the same name. The first must stay in the member list, and the second must log
+// the conflict. Neither node is stopped.
 func TestNameConflict(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
-	a, first := start(t, config(t, base, "a")), start(t, config(t, base, "b"))
+	base := freeBasePort(t)
+	a, first := start(t, testConfig(t, base, "a")), start(t, testConfig(t, base, "b"))
 	join(t, first, a)
-	awaitView(t, a, "b", alive(first))
-	c, output := config(t, base, "b"), &logs{}
+	awaitView(t, a, "b", aliveView(first))
+	c, output := testConfig(t, base, "b"), &logs{}
 	c.ID, c.Logger = id("e"), output.logger()
 	second := start(t, c)
 	join(t, second, a)
@@ -295,20 +295,20 @@ func TestNameConflict(t *testing.T) {
 		return strings.Contains(output.String(), "node name conflict")
 	})
 	for range 10 {
-		if got := memberView(a, "b"); got != alive(first) {
+		if got := memberView(a, "b"); got != aliveView(first) {
 			t.Fatalf("a sees b as %s", got)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
 	_ = first.Shutdown()
-	awaitView(t, a, "b", alive(second)) // It keeps announcing itself for a while.
+	awaitView(t, a, "b", aliveView(second)) // The second node keeps announcing itself for a while.
 }
 
 func TestJoinErrors(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	base := freeBase(t)
-	a := start(t, config(t, base, "a"))
+	base := freeBasePort(t)
+	a := start(t, testConfig(t, base, "a"))
 	if err := a.Join([]string{a.addr()}); !errors.Is(err, ErrSelf) {
 		t.Errorf("joining itself: %v", err)
 	}
@@ -321,11 +321,11 @@ func TestJoinErrors(t *testing.T) {
 			t.Errorf("joined %q", addr)
 		}
 	}
-	b := start(t, config(t, base, "b"))
+	b := start(t, testConfig(t, base, "b"))
 	if err := b.Join([]string{"127.0.0.1:70000", closedPort, b.addr(), a.addr()}); err != nil {
 		t.Errorf("joining with one good address out of four: %v", err)
 	}
-	_, err := Start(func() Config { c := config(t, base, "c"); c.Port = a.port; return c }())
+	_, err := Start(func() Config { c := testConfig(t, base, "c"); c.Port = a.port; return c }())
 	if err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("starting on a port that is in use: %v", err)
 	}
@@ -333,9 +333,9 @@ func TestJoinErrors(t *testing.T) {
 
 func TestJoinLoopWaits(t *testing.T) {
 	t.Parallel()
-	base := freeBase(t)
-	a := start(t, config(t, base, "a"))
-	c := config(t, base, "b")
+	base := freeBasePort(t)
+	a := start(t, testConfig(t, base, "a"))
+	c := testConfig(t, base, "b")
 	c.Port = base + 3
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -348,7 +348,7 @@ func TestJoinLoopWaits(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	awaitView(t, b, "a", alive(a))
+	awaitView(t, b, "a", aliveView(a))
 	cancel()
 	if err := a.JoinLoop(ctx, []string{"127.0.0.1:1"}); !errors.Is(err, context.Canceled) ||
 		!errors.Is(err, ErrNoNode) {

@@ -30,20 +30,20 @@ func TestMain(m *testing.M) {
 		fmt.Println(err)
 		os.Exit(1)
 	}
-	time.Sleep(3 * time.Minute) // The parent kills it much sooner.
+	time.Sleep(3 * time.Minute) // The parent kills this process much sooner.
 }
 
-// TestPause verifies that a process paused for less than half a second is not marked failed, and that one paused for
-// longer is marked failed and then readmitted when it resumes.
+// TestPause verifies that a pause of less than half a second does not get a process marked failed. After a longer pause
+// the process is marked failed, and is readmitted when it resumes.
 func TestPause(t *testing.T) {
 	slowtest.Skip(t)
-	base := freeBase(t)
-	var fails atomic.Int64
-	c := config(t, base, "a")
+	base := freeBasePort(t)
+	var failures atomic.Int64
+	c := testConfig(t, base, "a")
 	c.OnChange = func(list []Member) {
 		for _, m := range list {
 			if m.Status == Failed {
-				fails.Add(1)
+				failures.Add(1)
 			}
 		}
 	}
@@ -62,7 +62,7 @@ func TestPause(t *testing.T) {
 	_ = child.Process.Signal(syscall.SIGCONT)
 	pause := time.Since(pausedAt)
 	time.Sleep(1200 * time.Millisecond) // Let any suspicions time out.
-	if pause < 500*time.Millisecond && fails.Load() > 0 {
+	if pause < 500*time.Millisecond && failures.Load() > 0 {
 		t.Errorf("marked failed after a pause of %v", pause)
 	}
 	_ = child.Process.Signal(syscall.SIGSTOP)

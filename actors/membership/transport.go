@@ -42,15 +42,15 @@ func newTransport(c *Config, port int, logger *log.Logger, logs *logAdapter) (*t
 		return nil, err
 	}
 	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: logs}
-	// The recipient is not checked, because everything after the handshake is encrypted, so an attacker gains nothing
-	// by relaying it.
+	// The recipient is not checked. Everything after the handshake is encrypted, so an attacker gains nothing by
+	// relaying the handshake to another node.
 	t.auth = nodeauth.Server{Secret: c.Secret, Purpose: nodeauth.Gossip, IsRecipient: func(string) bool { return true }}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	go t.acceptLoop()
 	return t, nil
 }
 
-// listenForDiscovery also accepts connections at the first free discovery port, and returns that port. It returns 0
+// listenForDiscovery opens an additional listener on the first free discovery port, and returns that port. It returns 0
 // if the node cannot be reached on loopback or no port is free.
 func (t *transport) listenForDiscovery(c *Config) int {
 	if ip := net.ParseIP(c.Bind); !ip.IsLoopback() && !ip.IsUnspecified() {
@@ -90,7 +90,7 @@ func (c *Config) listen(logger *log.Logger, logs *logAdapter) (*transport, int, 
 			if err == nil {
 				return t, c.Port, nil
 			}
-			if !inUse(err) || time.Now().After(deadline) {
+			if !isAddrInUse(err) || time.Now().After(deadline) {
 				return nil, 0, fmt.Errorf("open gossip port: %w", err)
 			}
 			time.Sleep(bindTimeout / 40)
@@ -101,16 +101,15 @@ func (c *Config) listen(logger *log.Logger, logs *logAdapter) (*transport, int, 
 		if err == nil {
 			return t, port, nil
 		}
-		if !inUse(err) {
+		if !isAddrInUse(err) {
 			return nil, 0, fmt.Errorf("open gossip port: %w", err)
 		}
 	}
 	return nil, 0, fmt.Errorf("no free gossip port in the range %d to %d", c.BasePort, c.BasePort+PortSpan-1)
 }
 
-// inUse reports whether err means that the port is in use. It matches the text because memberlist does not wrap the
-// error.
-func inUse(err error) bool { return strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) }
+// isAddrInUse reports whether err is EADDRINUSE. It matches the text because memberlist does not wrap the error.
+func isAddrInUse(err error) bool { return strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) }
 
 // acceptLoop authenticates incoming connections to the gossip port.
 func (t *transport) acceptLoop() {
@@ -124,7 +123,7 @@ func (t *transport) acceptLoop() {
 	}
 }
 
-// admit passes a connection to memberlist if it authenticates and the limit allows it.
+// admit authenticates a connection and passes it to memberlist, unless maxStreams connections are already open.
 func (t *transport) admit(c net.Conn) {
 	if err := t.auth.Accept(t.ctx, c); err != nil {
 		if !errors.Is(err, io.EOF) && t.ctx.Err() == nil {
@@ -169,8 +168,8 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown implements memberlist.Transport. acceptLoop keeps running until the listeners have closed, because they
-// block until their last connections are consumed.
+// Shutdown implements memberlist.Transport. It stops acceptLoop last, because memberlist's listeners cannot exit until
+// the connections they have accepted are consumed.
 func (t *transport) Shutdown() error {
 	err := t.NetTransport.Shutdown()
 	if t.discovery != nil {

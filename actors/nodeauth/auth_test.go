@@ -80,8 +80,8 @@ func TestHandshake(t *testing.T) {
 func TestReplayIsRefused(t *testing.T) {
 	secret := Secret{value: Generate()}
 	s := newServer(secret, Peer, "b")
-	near, far := socketPair(t)
-	client, server := &recorder{Conn: near}, &recorder{Conn: far}
+	clientConn, serverConn := socketPair(t)
+	client, server := &recorder{Conn: clientConn}, &recorder{Conn: serverConn}
 	accepted := acceptAsync(t, s, server)
 	if err := errors.Join(secret.Connect(t.Context(), client, Peer, "b"), <-accepted); err != nil {
 		t.Fatal(err)
@@ -91,20 +91,20 @@ func TestReplayIsRefused(t *testing.T) {
 			t.Error("the secret was sent over the connection")
 		}
 	}
-	near, far = socketPair(t)
-	_, _ = near.Write(client.written)
-	if err := s.Accept(t.Context(), far); !errors.Is(err, ErrMismatch) {
+	clientConn, serverConn = socketPair(t)
+	_, _ = clientConn.Write(client.written)
+	if err := s.Accept(t.Context(), serverConn); !errors.Is(err, ErrMismatch) {
 		t.Errorf("replaying the client: %v", err)
 	}
-	near, far = socketPair(t)
-	_, _ = far.Write(server.written)
-	if err := secret.Connect(t.Context(), near, Peer, "b"); !errors.Is(err, ErrMismatch) {
+	clientConn, serverConn = socketPair(t)
+	_, _ = serverConn.Write(server.written)
+	if err := secret.Connect(t.Context(), clientConn, Peer, "b"); !errors.Is(err, ErrMismatch) {
 		t.Errorf("replaying the server: %v", err)
 	}
 }
 
-// TestReflectionIsRefused verifies that a server without the secret cannot pass by echoing the client's own nonce and
-// proof.
+// TestReflectionIsRefused verifies that a server without the secret cannot authenticate by echoing the client's own
+// nonce and proof.
 func TestReflectionIsRefused(t *testing.T) {
 	client, server := socketPair(t)
 	go func() {
@@ -118,9 +118,10 @@ func TestReflectionIsRefused(t *testing.T) {
 	}
 }
 
-// An attacker whose certificate both sides accept cannot relay the handshake between two TLS sessions.
+// TestRelayBetweenTLSSessionsIsRefused verifies that an attacker cannot relay the handshake between two TLS sessions,
+// even if both sides accept the attacker's certificate.
 func TestRelayBetweenTLSSessionsIsRefused(t *testing.T) {
-	web := httptest.NewTLSServer(nil) // only for its certificate
+	web := httptest.NewTLSServer(nil) // used only for its certificate
 	web.Close()
 	session := func() (client, server net.Conn) {
 		client, server = socketPair(t)
@@ -156,7 +157,7 @@ func TestIdleConnectionsDoNotLockNodesOut(t *testing.T) {
 	}
 }
 
-func TestNodesThatStartTogetherAgree(t *testing.T) {
+func TestConcurrentDefaultCreatesOneSecret(t *testing.T) {
 	home := t.TempDir()
 	secrets := make([]Secret, 8)
 	var nodes sync.WaitGroup
@@ -185,7 +186,7 @@ func TestNodesThatStartTogetherAgree(t *testing.T) {
 }
 
 func TestDefaultWithoutHome(t *testing.T) {
-	unwritable := t.TempDir() // Permissions would not stop root, but a file in the directory's place does.
+	unwritable := t.TempDir() // Permissions would not stop root, so block .troupe with a regular file instead.
 	if err := os.WriteFile(filepath.Join(unwritable, ".troupe"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -6,12 +6,13 @@
 //	client: magic, client nonce
 //	server: magic, server nonce
 //	client: recipient, HMAC(key, "client", both nonces, TLS binding, recipient)
-//	server: status,    HMAC(key, "server", both nonces, TLS binding, recipient)
+//	server: status, HMAC(key, "server", both nonces, TLS binding, recipient)
 //
-// Each part of a proof defeats one attack. The nonces prevent replay. The role prevents reflecting a proof back to its
-// sender. The key prevents relaying a proof to a port with another purpose. The recipient, which names the node that
-// the client meant to reach, prevents a process that has taken the port of a stopped node from relaying the handshake
-// to a running one. The TLS binding (RFC 9266) prevents relaying it from one TLS session into another.
+// The HMAC is called a proof, and each of its inputs defeats one attack. The nonces prevent replay. The role ("client"
+// or "server") prevents reflecting a proof back to its sender. The key prevents relaying a proof to a port with another
+// purpose. The recipient names the node that the client meant to reach, so a process that takes over a stopped node's
+// port cannot relay the handshake to a running node. The TLS binding (RFC 9266) prevents relaying the handshake from
+// one TLS session into another.
 //
 // The handshake is required with TLS too, so a certificate alone never makes its holder a node, even if one authority
 // signs the certificates of both nodes and clients. Without TLS only the start of a connection is authenticated: an

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// magic starts the first message of each side. Its last byte is the version of the handshake.
+	// magic is the prefix of each side's first message. Its last byte is the handshake version.
 	magic        = "TROUPE\x00\x01"
 	nonceSize    = 32
 	maxRecipient = 512 // bytes
 )
 
-// The status in the server's last message.
+// Status codes in the server's last message.
 const (
 	statusAccepted byte = iota
 	statusMismatch
@@ -63,7 +63,7 @@ func (s Secret) Connect(ctx context.Context, conn net.Conn, purpose Purpose, rec
 	})
 }
 
-// accept runs the server's side of the handshake. The server proves that it knows the secret only after the client has.
+// accept runs the server's side of the handshake. The server sends its proof only after it has verified the client's.
 func (s Secret) accept(ctx context.Context, conn net.Conn, purpose Purpose, isRecipient func(string) bool) error {
 	return s.handshake(ctx, conn, purpose, func(h *handshake) error {
 		if err := h.readNonce(h.clientNonce[:]); err != nil {
@@ -142,7 +142,7 @@ func (h *handshake) bindTLS() error {
 }
 
 func (h *handshake) sendNonce(nonce []byte) error {
-	_, _ = rand.Read(nonce) // It never fails.
+	_, _ = rand.Read(nonce) // rand.Read never fails.
 	_, err := h.conn.Write(append([]byte(magic), nonce...))
 	return err
 }

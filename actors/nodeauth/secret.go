@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-// FileName is the name of the secret's file in the directories where Troupe creates one.
+// FileName is the name of the secret file that Troupe creates by default.
 const FileName = "cluster.secret"
 
 // Limits on the length of a secret, in bytes.
@@ -65,7 +65,7 @@ func (s Secret) Key(purpose Purpose) []byte {
 	}
 	key, err := hkdf.Key(sha256.New, []byte(value), nil, "troupe "+string(purpose), sha256.Size)
 	if err != nil {
-		panic(err) // HKDF fails only for lengths that are not used here.
+		panic(err) // HKDF fails only for key lengths far larger than sha256.Size.
 	}
 	return key
 }
@@ -92,8 +92,8 @@ func (s Secret) Mismatch() error {
 		ErrMismatch, s.file)
 }
 
-// ReadFile reads a secret from a file. It refuses a file that other users can access. As an exception, the group may
-// read a file that root provides for an unprivileged node, because that is how Kubernetes mounts secrets.
+// ReadFile reads a secret from a file. It refuses a file that other users can access. As an exception, a root-owned
+// file may be group-readable if the node is unprivileged, because that is how Kubernetes mounts secrets.
 func ReadFile(path string) (Secret, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -128,12 +128,12 @@ func ReadFile(path string) (Secret, error) {
 	return s, nil
 }
 
-// Default returns the secret of a node that has none configured. home is the user's home directory and dataDir the
-// node's data directory; either may be "". The first rule that applies decides:
+// Default returns the secret for a node that has none configured. home is the user's home directory and dataDir is the
+// node's data directory; either may be "". Default uses the first of these files that is available:
 //
-//  1. dataDir has a secret file.
-//  2. home belongs to the user, and .troupe/cluster.secret exists or can be created in it.
-//  3. A secret file can be created in dataDir, as in a container or a service without a home directory.
+//  1. An existing secret file in dataDir.
+//  2. .troupe/cluster.secret in home, if the user owns home. The file is created if necessary.
+//  3. A new secret file in dataDir, as in a container or a service without a home directory.
 func Default(home, dataDir string) (Secret, error) {
 	inDataDir := filepath.Join(dataDir, FileName)
 	if _, err := os.Stat(inDataDir); dataDir != "" && err == nil {
@@ -155,8 +155,8 @@ func Default(home, dataDir string) (Secret, error) {
 		"--dir to store it in, or --isolated", err)
 }
 
-// readOwnFile is like ReadFile, but also checks the file's owner. It is used for paths that the operator did not
-// specify, where another user could have planted the file.
+// readOwnFile reads a secret file, provided that the current user or root owns it. It is used for paths that the
+// operator did not specify, where another user could have planted the file.
 func readOwnFile(path string) (Secret, error) {
 	if info, err := os.Stat(path); err == nil && ownerOf(info) != os.Geteuid() && ownerOf(info) != 0 {
 		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: change its owner, or specify it "+
@@ -165,8 +165,8 @@ func readOwnFile(path string) (Secret, error) {
 	return ReadFile(path)
 }
 
-// create writes a new secret to path unless the file exists. The file appears complete or not at all, and is never
-// replaced, so nodes that start at the same time all read the same secret.
+// create writes a new secret to path unless the file exists. The file is created atomically and is never replaced, so
+// nodes that start at the same time all read the same secret.
 func create(path string) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil

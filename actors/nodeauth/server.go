@@ -12,8 +12,8 @@ import (
 const (
 	// Timeout is how long a client may take to authenticate, including the TLS handshake.
 	Timeout = 5 * time.Second
-	// Each port may use 1/fileLimitShare of the process's file descriptors for unauthenticated connections, within
-	// these bounds.
+	// Each port may use 1/fileLimitShare of the process's file descriptors for unauthenticated connections, but at
+	// least minPending and at most maxPending.
 	fileLimitShare, minPending, maxPending = 48, 8, 128
 )
 
@@ -35,14 +35,14 @@ type Server struct {
 	IsRecipient func(recipient string) bool
 
 	mu      sync.Mutex
-	pending list.List // of context.CancelCauseFunc, oldest first
+	pending list.List // holds a context.CancelCauseFunc per unauthenticated connection, oldest first
 }
 
 // Accept runs the server's side of the handshake, after the TLS handshake if conn is a *tls.Conn. It reads nothing
-// beyond the handshake, and closes conn if it fails. The error is io.EOF if the client hung up between two messages.
+// beyond the handshake, and closes conn on failure. The error is io.EOF if the client hung up between two messages.
 //
-// At MaxPending it closes the oldest unauthenticated connection rather than the new one, because otherwise anyone
-// could lock the real nodes out by holding idle connections.
+// If MaxPending connections are already unauthenticated, Accept closes the oldest rather than the new one. Otherwise
+// anyone could lock out legitimate nodes by holding idle connections.
 func (s *Server) Accept(ctx context.Context, conn net.Conn) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, Timeout, errTimeout)
 	defer cancel()

@@ -44,9 +44,9 @@ func (StopFailed) HandleFailure(
 	supervisor.StopChildren(child)
 }
 
-// AlwaysRestart returns the option for a top-level actor that the node cannot work without. Proto.Actor's default
-// strategy silently stops an actor that fails more than ten times in ten seconds, and the node would then keep its
-// lease and its shards without serving them.
+// AlwaysRestart returns an option that restarts a top-level actor after every failure. Use it for actors that the node
+// cannot work without. Proto.Actor's default strategy silently stops an actor that fails more than ten times in ten
+// seconds, and the node would then keep its lease and its shards without serving them.
 func AlwaysRestart() actor.PropsOption { return actor.WithGuardian(&alwaysRestart{}) }
 
 // failureLogInterval limits how often one actor's failures are logged, because clients may be able to provoke them.

@@ -8,7 +8,7 @@ const (
 	// LossEmptied means that shards restarted empty, because no replica of their data remained.
 	LossEmptied LossKind = iota
 	// LossStaleReplica means that a replica outside the in-sync set was promoted, because the primary's data was gone.
-	// The writes since the replica left that set are lost.
+	// Writes made after the replica left that set are lost.
 	LossStaleReplica
 	// LossPowerFailure means that a machine restarted before its last writes were durable, and no replica had them.
 	LossPowerFailure
@@ -21,7 +21,7 @@ func (k LossKind) String() string {
 	return [...]string{"emptied", "stale_replica", "power_failure"}[k]
 }
 
-// Loss records that acknowledged writes were lost, or may have been. The catalog keeps it until an operator
+// Loss records that committed writes were lost, or may have been. The catalog keeps the record until an operator
 // acknowledges it.
 type Loss struct {
 	ID     uint64 // numbered from 1
@@ -29,6 +29,7 @@ type Loss struct {
 	At     int64  // Unix milliseconds
 	Node   string // name of the node that held the data, or "" if the whole cluster was affected
 	Shards int
-	// Keys is the number of keys that emptied shards last reported. It may be out of date, and is 0 for other kinds.
+	// Keys is the last reported key count of the emptied shards, and may be out of date. It is 0 unless Kind is
+	// LossEmptied.
 	Keys int64
 }

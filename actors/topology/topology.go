@@ -47,7 +47,8 @@ type State uint8
 const (
 	// Up means that the member is renewing its lease.
 	Up State = iota
-	// Leaving means that the member is up, but accepts no shards and is moving its own to other members.
+	// Leaving means that the member is up, but accepts no new shards and is moving its existing shards to other
+	// members.
 	Leaving
 	// Down means that the member's lease has expired. Its shards are unavailable until it returns or they fail over.
 	Down
@@ -120,8 +121,8 @@ type Status struct {
 	// same disk. The cluster does not replace it in the meantime.
 	Restarting bool
 	Since      int64 // when State last changed, in Unix milliseconds
-	// DiskReplica is a member that has restarted since it was in sync, but whose disk still holds the whole log of this
-	// member's incarnation. It is 0 if there is none.
+	// DiskReplica is a former in-sync replica of this member. It has since restarted, but its disk still holds the
+	// whole log of this member's current incarnation. It is 0 if there is no such replica.
 	DiskReplica MemberNumber
 	// TruncateAt is the position at which the member must truncate its log after a cluster-wide power failure, or 0.
 	TruncateAt uint64
@@ -131,8 +132,8 @@ type Status struct {
 type Capabilities struct {
 	// Commands is a bitmap of the command numbers that the member supports.
 	Commands string
-	// DiskID is the random ID of the directory that persists the member's shards, which distinguishes that directory
-	// from an empty one. It is 0 if the member keeps its data only in memory.
+	// DiskID is the random ID of the member's data directory. It distinguishes the directory that holds the member's
+	// shards from an empty replacement. It is 0 if the member keeps its data only in memory.
 	DiskID uint64
 	// Witness is set if the member votes in the catalog but never holds shards or replicas.
 	Witness bool
@@ -159,8 +160,8 @@ type Assignment struct {
 	// StaleEpoch is the epoch in which a stale replica last became the primary, or 0.
 	StaleEpoch uint64
 	// PromotedFrom is the previous primary's incarnation if the shard arrived by failover or switchover, and 0
-	// otherwise. The data then comes from the new primary's replica of that incarnation's log. A failover leaves
-	// SinceEpoch and SourceMoveID unchanged.
+	// otherwise. In both cases the new primary already holds the data, because it replicated that incarnation's log. A
+	// failover leaves SinceEpoch and SourceMoveID unchanged.
 	PromotedFrom IncarnationID
 	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
 	// replicas have received it.
@@ -179,8 +180,8 @@ type Assignment struct {
 // PromotedFrom may then still be running.
 func (a *Assignment) FromSwitchover() bool { return a.PromotedFrom != 0 && a.SinceEpoch == a.Epoch }
 
-// FromStaleReplica reports whether the primary was a stale replica until this epoch. Such a replica may lack the
-// shard entirely.
+// FromStaleReplica reports whether the primary was promoted from a stale replica in this epoch. Such a replica may lack
+// the shard entirely.
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
 // ReplicatedOn reports whether the given in-sync replica of the primary holds the shard.
@@ -191,8 +192,8 @@ func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {
 // StoredShard identifies the version of a shard that is stored on a disk.
 type StoredShard struct {
 	Shard int
-	// Epoch is the last epoch in which the stored data was current. It is 0 if the data arrived by the move MoveID and
-	// the node never learned that the move was committed.
+	// Epoch is the last epoch in which the stored data was current. It is 0 if the data arrived in a move and the node
+	// never learned that the move was committed. MoveID then identifies that move.
 	Epoch, MoveID uint64
 }
 
@@ -220,7 +221,8 @@ type Topology struct {
 	MixedVersions bool
 	// LastIncarnationID is the most recently assigned IncarnationID.
 	LastIncarnationID IncarnationID
-	// PreviousIncarnations lists the ended incarnations whose data and prepare records a member still holds.
+	// PreviousIncarnations lists the incarnations that have ended but whose data and prepare records survive on some
+	// member.
 	PreviousIncarnations []PreviousIncarnation
 	// ReplicationFactor is the number of nodes that should store each shard, including the primary.
 	ReplicationFactor int
@@ -255,7 +257,8 @@ type PreviousIncarnation struct {
 	// SourceLog is the failed incarnation whose replicated log holds the prepare records, or 0 if they are on the
 	// member's own disk.
 	SourceLog IncarnationID
-	// TruncateAt has the same meaning as Status.TruncateAt.
+	// TruncateAt is the position at which this incarnation's log must be truncated after a cluster-wide power failure,
+	// or 0.
 	TruncateAt uint64
 }
 
@@ -323,11 +326,11 @@ func (t *Topology) Successor(id IncarnationID) (m *Member, resolvedAs Incarnatio
 	return nil, 0
 }
 
-// CanFailOver reports whether a live replica holds all of member n's data. If so and n is down, its shards are about to
-// fail over.
+// CanFailOver reports whether a live replica holds all of member n's data. If it does and n is down, n's shards are
+// about to fail over.
 func (t *Topology) CanFailOver(n MemberNumber) bool { return len(t.InSyncReplicas(n)) > 0 }
 
-// InSyncReplicas returns the replicas of member n that are not down and hold all of its data.
+// InSyncReplicas returns member n's replicas that are not down and hold all of n's data.
 func (t *Topology) InSyncReplicas(n MemberNumber) (replicas []*Member) {
 	m := t.Member(n)
 	if m == nil || m.InSync[0].Member == 0 {

@@ -47,7 +47,7 @@ func TestMembers(t *testing.T) {
 			t.Errorf("Member(%d) = %v", m.Number, got)
 		}
 		if got := topo.ByID(m.ID); got == nil || got.Number != m.Number {
-			t.Errorf("id %s is %v", m.ID, got)
+			t.Errorf("ByID(%q) = %v", m.ID, got)
 		}
 	}
 	if topo.Member(0) != nil || topo.Member(1) != nil || topo.ByID("") != nil || topo.ByID("d") != nil {
@@ -62,15 +62,15 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestCanFailOver verifies that a member can fail over only while a live replica holds all of its shards.
+// TestCanFailOver verifies that a member can fail over only while a live replica holds all of the member's shards.
 func TestCanFailOver(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(topo *Topology)
 		want   bool
 	}{
-		{"a copy", func(*Topology) {}, true},
-		{"none", func(topo *Topology) { topo.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
+		{"one replica", func(*Topology) {}, true},
+		{"no replica", func(topo *Topology) { topo.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
 		{"replica has restarted", func(topo *Topology) { topo.Members[1].IncarnationID = 9 }, false},
 		{"replica is down", func(topo *Topology) { topo.Members[1].State = Down }, false},
 		{"replica is leaving", func(topo *Topology) { topo.Members[1].State = Leaving }, true},
@@ -88,12 +88,12 @@ func TestCanFailOver(t *testing.T) {
 		topo.Members[0].InSync[0] = Replica{2, 5}
 		c.change(topo)
 		if got := topo.CanFailOver(1); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: CanFailOver = %v", c.name, got)
 		}
 		if topo.FaultTolerance() != 0 {
 			t.Errorf("%s: FaultTolerance() is not 0, but member 2 has no replica", c.name)
 		}
-		if topo.Assignments[0].Primary = 1; c.name == "a copy" && topo.FaultTolerance() != 1 {
+		if topo.Assignments[0].Primary = 1; c.name == "one replica" && topo.FaultTolerance() != 1 {
 			t.Errorf("FaultTolerance() = %d, want 1", topo.FaultTolerance())
 		}
 	}
@@ -127,10 +127,10 @@ func TestStoreAdvances(t *testing.T) {
 	}
 	s := NewStore(&Topology{Epoch: 5})
 	for _, c := range []struct {
-		epoch uint64
-		taken bool
+		epoch    uint64
+		accepted bool
 	}{{4, false}, {5, false}, {6, true}, {6, false}, {9, true}, {8, false}} {
-		if got := s.Advance(&Topology{Epoch: c.epoch}); got != c.taken {
+		if got := s.Advance(&Topology{Epoch: c.epoch}); got != c.accepted {
 			t.Errorf("Advance(epoch %d) = %v", c.epoch, got)
 		}
 	}
@@ -139,13 +139,13 @@ func TestStoreAdvances(t *testing.T) {
 	}
 	const writers, perWriter = 4, 500
 	var wg sync.WaitGroup
-	var taken [writers]int
+	var accepted [writers]int
 	for w := range writers {
 		wg.Go(func() {
 			last := uint64(0)
 			for i := range perWriter {
 				if s.Advance(&Topology{Epoch: uint64(10 + i*writers + w)}) {
-					taken[w]++
+					accepted[w]++
 				}
 				if now := s.Load().Epoch; now < last || now < uint64(10+i*writers+w) {
 					t.Errorf("read epoch %d after reading %d and storing %d", now, last, 10+i*writers+w)
@@ -159,7 +159,7 @@ func TestStoreAdvances(t *testing.T) {
 	if got, want := s.Load().Epoch, uint64(10+(perWriter-1)*writers+writers-1); got != want {
 		t.Errorf("store holds epoch %d, want %d", got, want)
 	}
-	if taken[writers-1] == 0 {
+	if accepted[writers-1] == 0 {
 		t.Error("no update was accepted")
 	}
 }

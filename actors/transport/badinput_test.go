@@ -99,7 +99,7 @@ func TestRecordedBytes(t *testing.T) {
 	p := newProxy(t, b.Addr())
 	for i := range 5 {
 		a.Send(p.Addr().String(), kindNote, []byte{byte(i)})
-		b.note(t)
+		b.awaitNote(t)
 	}
 	p.mu.Lock()
 	recorded := bytes.Clone(p.recorded[0])
@@ -158,8 +158,8 @@ func connectRequest() *remote.RemoteMessage {
 			}}}}
 }
 
-// batch returns a valid batch with one envelope, after applying change to it.
-func batch(t testing.TB, e *troupev1.Envelope, change func(*remote.MessageBatch)) *remote.RemoteMessage {
+// newBatch builds a valid batch with one envelope, and then applies change to it if change is not nil.
+func newBatch(t testing.TB, e *troupev1.Envelope, change func(*remote.MessageBatch)) *remote.RemoteMessage {
 	data, err := proto.Marshal(e)
 	if err != nil {
 		t.Fatal(err)
@@ -177,7 +177,7 @@ func batch(t testing.TB, e *troupev1.Envelope, change func(*remote.MessageBatch)
 
 var sequences atomic.Uint64
 
-func envelope() *troupev1.Envelope {
+func newEnvelope() *troupev1.Envelope {
 	return &troupev1.Envelope{ClusterId: "one", FromId: "x", FromAddress: "127.0.0.1:1", Kind: uint32(kindNote),
 		Sequence: sequences.Add(1), Payload: []byte("x")}
 }
@@ -200,12 +200,12 @@ func TestInvalidBatches(t *testing.T) {
 		"two targets":               func(b *remote.MessageBatch) { b.Targets = append(b.Targets, b.Targets[0]) },
 		"target index out of range": func(b *remote.MessageBatch) { b.Envelopes[0].Target = 9 },
 		"negative target index":     func(b *remote.MessageBatch) { b.Envelopes[0].Target = -1 },
-		"a request's target":        func(b *remote.MessageBatch) { b.Envelopes[0].TargetRequestId = 1 },
+		"target request ID":         func(b *remote.MessageBatch) { b.Envelopes[0].TargetRequestId = 1 },
 		"type index out of range":   func(b *remote.MessageBatch) { b.Envelopes[0].TypeId = 5 },
 		"an unknown type":           func(b *remote.MessageBatch) { b.TypeNames[0] = "no.Such" },
-		"a stop":                    func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Stop" },
-		"a poison pill":             func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.PoisonPill" },
-		"a watch":                   func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Watch" },
+		"Stop message":              func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Stop" },
+		"PoisonPill message":        func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.PoisonPill" },
+		"Watch message":             func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Watch" },
 		"no type":                   func(b *remote.MessageBatch) { b.TypeNames = nil },
 		"another serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 1 },
 		"unknown serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 99 },
@@ -228,7 +228,7 @@ func TestInvalidBatches(t *testing.T) {
 		before := b.Refused()
 		_, stream := openRawStream(t, b.Addr())
 		_ = stream.Send(connectRequest())
-		_ = stream.Send(batch(t, envelope(), change))
+		_ = stream.Send(newBatch(t, newEnvelope(), change))
 		if _, err := stream.Recv(); err != nil {
 			t.Fatal(err)
 		}
@@ -252,12 +252,12 @@ func TestInvalidBatches(t *testing.T) {
 func TestInvalidStreams(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	for name, messages := range map[string][]*remote.RemoteMessage{
-		"no connect request":   {batch(t, envelope(), nil)},
+		"no connect request":   {newBatch(t, newEnvelope(), nil)},
 		"two connect requests": {connectRequest(), connectRequest()},
-		"a farewell": {connectRequest(),
+		"disconnect request": {connectRequest(),
 			{MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
-		"nothing": {{}},
-		"a client's greeting": {
+		"empty message": {{}},
+		"client connect request": {
 			{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
 				ConnectionType: &remote.ConnectRequest_ClientConnection{
 					ClientConnection: &remote.ClientConnection{},
@@ -303,7 +303,7 @@ func TestInvalidEnvelopes(t *testing.T) {
 	_, stream := openRawStream(t, b.Addr())
 	send := func(e *troupev1.Envelope) {
 		t.Helper()
-		if err := stream.Send(batch(t, e, nil)); err != nil {
+		if err := stream.Send(newBatch(t, e, nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -314,40 +314,40 @@ func TestInvalidEnvelopes(t *testing.T) {
 		"another cluster":                func(e *troupev1.Envelope) { e.ClusterId = "two" },
 		"no cluster":                     func(e *troupev1.Envelope) { e.ClusterId = "" },
 		"oversized cluster ID":           func(e *troupev1.Envelope) { e.ClusterId = strings.Repeat("c", 1000) },
-		"nobody":                         func(e *troupev1.Envelope) { e.FromId = "" },
+		"no node ID":                     func(e *troupev1.Envelope) { e.FromId = "" },
 		"oversized node ID":              func(e *troupev1.Envelope) { e.FromId = strings.Repeat("x", 1000) },
 		"no sender address":              func(e *troupev1.Envelope) { e.FromAddress = "" },
 		"invalid sender port":            func(e *troupev1.Envelope) { e.FromAddress = "host:http" },
 		"unknown message kind":           func(e *troupev1.Envelope) { e.Kind = 77 },
 		"unknown request kind":           func(e *troupev1.Envelope) { e.Kind, e.Correlation = 77, 1 },
 		"reply without a correlation ID": func(e *troupev1.Envelope) { e.Reply = true },
-		"a copy":                         func(e *troupev1.Envelope) { e.Sequence = 1 },
+		"duplicate":                      func(e *troupev1.Envelope) { e.Sequence = 1 },
 		"oversized error":                func(e *troupev1.Envelope) { e.Error = strings.Repeat("e", 5000) },
 		"oversized payload":              func(e *troupev1.Envelope) { e.Payload = make([]byte, MaxPayload+1) },
 	}
-	first := envelope()
+	first := newEnvelope()
 	first.Sequence = 1
 	send(first)
-	b.note(t)
+	b.awaitNote(t)
 	for name, change := range cases {
 		before := b.Refused()
-		e := envelope()
+		e := newEnvelope()
 		change(e)
 		send(e)
 		eventually(t, name+" is counted", func() bool { return b.Refused() == before+1 })
 	}
-	late := envelope()
+	late := newEnvelope()
 	late.Reply, late.Correlation = true, 12345
 	send(late) // A late response is not counted as refused.
-	send(envelope())
-	b.note(t)
+	send(newEnvelope())
+	b.awaitNote(t)
 	if b.Refused() != uint64(len(cases)) || len(b.notes) != 0 {
 		t.Errorf("%d refused, %d delivered", b.Refused(), len(b.notes))
 	}
 	checkHealthy(t, b, a)
 }
 
-// TestInvalidPeers verifies that a request to something that is not a node fails with an error instead of timing out.
+// TestInvalidPeers verifies that a request to a server that is not a Troupe node fails promptly instead of timing out.
 func TestInvalidPeers(t *testing.T) {
 	a := start(t, "a", nil)
 	for name, serve := range map[string]func(net.Conn){
@@ -380,8 +380,8 @@ func TestInvalidPeers(t *testing.T) {
 	}
 }
 
-// TestTooManyConnections verifies that connections beyond the limit are closed, and that new ones are accepted once
-// others end.
+// TestTooManyConnections verifies that connections beyond the limit are closed, and that new connections are accepted
+// once older ones end.
 func TestTooManyConnections(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.echo(t, b.Addr())

@@ -79,7 +79,7 @@ func (t *Transport) admit(e *troupev1.Envelope) error {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if clusterID := t.config.ClusterID(); clusterID != "" && clusterID != e.ClusterId {
-		exempt := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(Joining|Foreign) != 0)
+		exempt := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(AllowBeforeJoin|AllowCrossCluster) != 0)
 		if !exempt {
 			err := fmt.Errorf("%w: this node belongs to cluster %s, but node %s belongs to %q",
 				errWrongCluster, clusterID, e.FromId, e.ClusterId)

@@ -88,7 +88,7 @@ func (g *connGuard) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, er
 	if g.tls != nil {
 		conn = tls.Server(conn, g.tls.ServerConfig())
 	}
-	// connGuard.close interrupts this by closing the socket.
+	// No cancellable context is needed, because connGuard.close interrupts Accept by closing the socket.
 	if err := g.auth.Accept(context.Background(), conn); err != nil {
 		return nil, nil, err
 	}
@@ -147,8 +147,9 @@ func (g *connGuard) Clone() credentials.TransportCredentials { return g }
 // OverrideServerName implements credentials.TransportCredentials.
 func (g *connGuard) OverrideServerName(string) error { return errors.ErrUnsupported }
 
-// admittedConn is a connection that has passed the handshake. It replays the preface that was consumed during the
-// check, and serves as its own credentials.AuthInfo so that its streams can find it.
+// admittedConn is a connection that has passed the handshake. It replays the HTTP/2 preface that the handshake
+// consumed. It also serves as its own credentials.AuthInfo, so that connectionOf can find it from a gRPC stream's
+// context.
 type admittedConn struct {
 	net.Conn
 	unread     *bytes.Reader

@@ -141,7 +141,8 @@ func (in *inbound) inspect(m *remote.RemoteMessage) error {
 }
 
 // inspectBatch accepts only envelopes for the control actor. The sender may have used any of this node's addresses, so
-// the target is rewritten to the canonical one. Proto.Actor would otherwise forward the envelopes.
+// the target is rewritten to the canonical address. Proto.Actor would otherwise treat the target as remote and forward
+// the envelopes.
 func (in *inbound) inspectBatch(batch *remote.MessageBatch) error {
 	if len(batch.Targets) != 1 || batch.Targets[0].GetId() != controlName || len(batch.Senders) != 0 ||
 		len(batch.TypeNames) != 1 || batch.TypeNames[0] != troupev1.EnvelopeName {

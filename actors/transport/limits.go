@@ -28,15 +28,15 @@ const (
 	// maxConnections limits incoming connections. It allows two per member, because a peer may reconnect before its old
 	// connection is found to be dead.
 	maxConnections = 2048
-	// maxStreams limits the streams per connection. A peer opens only one.
+	// maxStreams limits the gRPC streams per connection. A peer opens only one.
 	maxStreams = 4
 	// receiveWindow is the flow-control window, in bytes. A fixed window also disables gRPC's window estimation, which
-	// races with peers that acknowledge pings that were never sent.
+	// has a race if a peer sends unsolicited ping acknowledgements.
 	receiveWindow = 1 << 20
 	// maxHeaders limits the size of a stream's headers, in bytes.
 	maxHeaders = 8 << 10
-	// maxConnectResponse limits the size of messages from the accepting side, in bytes. That side only ever identifies
-	// itself.
+	// maxConnectResponse limits the size of messages from the accepting side, in bytes. That side sends only a connect
+	// response.
 	maxConnectResponse = 64 << 10
 	// maxName and maxAddress limit the strings in an envelope, and maxErrorText limits the error in a response.
 	maxName      = 64

@@ -15,12 +15,12 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// outbound wraps the stream of a Proto.Actor endpoint to work around two problems. An endpoint that cannot connect
-// sleeps for two seconds with all of the peer's messages in its mailbox, and an endpoint whose stream ends in certain
-// ways stays in the endpoint table forever. Therefore:
+// outbound wraps the gRPC stream of a Proto.Actor endpoint, which is the actor that sends to one peer. It works around
+// two problems. An endpoint that cannot connect sleeps for two seconds with all of the peer's messages in its mailbox,
+// and an endpoint whose stream ends in certain ways stays in the endpoint table forever. Therefore:
 //
-//   - A failure to connect panics instead of returning, so the endpoint's supervisor stops it immediately.
-//   - Each stream ends with exactly one EndpointTerminatedEvent, which this package publishes first. The next message
+//   - A failure to connect panics instead of returning, so the endpoint's supervisor stops the endpoint immediately.
+//   - Each stream ends with exactly one EndpointTerminatedEvent, which this package publishes itself. The next message
 //     then creates a new endpoint, and no late event from the old endpoint can stop the new one. Proto.Actor's reader
 //     goroutine sees a clean end of stream, which it only logs.
 type outbound struct {

@@ -39,7 +39,7 @@ type peer struct {
 	mu     sync.Mutex
 	down   bool
 	stream *outbound // the open or opening connection, or nil
-	// The messages that Proto.Actor has accepted but not yet written.
+	// queued and queuedBytes count the messages that Proto.Actor has accepted but not yet written.
 	queued, queuedBytes int
 	// After a failure, sends fail with lastErr until retryAt.
 	backoff          time.Duration
@@ -95,8 +95,8 @@ func (ps *peers) evict() bool {
 	return true
 }
 
-// MarkDown marks the peer as unresponsive until MarkUp is called. New and pending requests to it fail, and messages to
-// it are dropped. Its own requests still receive responses.
+// MarkDown marks the peer as unresponsive until MarkUp is called. New and pending requests to the peer fail, and
+// messages to it are dropped. Requests from the peer still receive responses.
 func (t *Transport) MarkDown(addr string) {
 	p, err := t.peer(addr)
 	if err != nil || p.self {
@@ -150,7 +150,8 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	if len(e.Payload) > MaxPayload {
 		return ErrTooLarge
 	}
-	if e.Error == "" && Kind(e.Kind)&Foreign == 0 { // Errors and Foreign messages must be readable by other clusters.
+	// Other clusters must accept errors and cross-cluster messages.
+	if e.Error == "" && Kind(e.Kind)&AllowCrossCluster == 0 {
 		e.ClusterId = t.config.ClusterID()
 	}
 	e.FromId, e.FromIncarnation = t.config.Self()

@@ -4,17 +4,17 @@ import "errors"
 
 var errReplay = errors.New("duplicate or late message")
 
-// replayWindow is how many sequence numbers a message may lag behind the newest one from its sender. Reordering can
-// occur between connections to two different addresses of a node.
+// replayWindow is how far a message's sequence number may lag behind the newest from the same sender. Messages can be
+// reordered if the sender reaches this node at two different addresses.
 const replayWindow = 1024
 
-// replayFilter detects duplicate messages. Only the control actor accesses it. Active senders are tracked in current.
-// When that map reaches half of maxSenders it replaces previous, which forgets the senders that have been idle for a
-// whole generation.
+// replayFilter detects duplicate messages. Only the control actor accesses it. It tracks senders in two generations.
+// When current reaches half of maxSenders, it replaces previous, so senders that were idle for a whole generation are
+// forgotten.
 type replayFilter struct{ current, previous map[senderID]*sequenceWindow }
 
-// senderID identifies one incarnation of a node. Each incarnation has its own sequence numbers, and it is up to the
-// handlers to check that it is the latest.
+// senderID identifies one incarnation of a node. Each incarnation has its own sequence numbers. The handlers, not the
+// filter, must check that the incarnation is the node's latest.
 type senderID struct {
 	id          string
 	incarnation uint64

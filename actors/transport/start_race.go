@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// startRemote reimplements remote.Start without the line that silences gRPC's logger. That line writes a global that
-// all gRPC code in the process reads, which is a harmless data race in tests that run several nodes. This version is
-// used only in builds with the race detector.
+// startRemote reimplements remote.Start for builds with the race detector. It omits the line that silences gRPC's
+// logger, because that line writes a global variable that all gRPC code in the process reads. The write is a harmless
+// data race in tests that run several nodes.
 func startRemote(r *remote.Remote, system *actor.ActorSystem, config *remote.Config) {
 	listener, err := net.Listen("tcp", config.Address())
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// TLS holds a node's certificate, its private key and the CA that must have signed its peers' certificates. Each
-// handshake reloads the files if they have changed. If they cannot be loaded, for example because one is half written,
-// the previous contents remain in use. TLS is safe for concurrent use.
+// TLS holds a node's certificate, its private key, and the CA certificate used to verify peers. Each handshake reloads
+// the files if they have changed. If they cannot be loaded, for example because a file is half written, the previous
+// contents remain in use. TLS is safe for concurrent use.
 type TLS struct {
 	// Name, if set, is the name that peers' certificates must be valid for, instead of their addresses. It must be set
 	// before first use.
@@ -56,7 +56,8 @@ func (t *TLS) stamps() (s [3]fileStamp, err error) {
 	return s, nil
 }
 
-// load reads the files. seen holds their stamps, which must have been taken beforehand.
+// load reads the files. seen holds their stamps, which the caller must take first so that a concurrent change is not
+// missed.
 func (t *TLS) load(seen [3]fileStamp) error {
 	cert, err := tls.LoadX509KeyPair(t.files[0], t.files[1])
 	if err != nil {
@@ -110,8 +111,8 @@ func (t *TLS) ServerConfig() *tls.Config {
 	}
 }
 
-// ClientConfig returns the configuration for one connection to host, which must present a certificate for that name or
-// address signed by the CA.
+// ClientConfig returns the configuration for one connection to host. The server must present a certificate signed by
+// the CA and valid for host, or for t.Name if that is set.
 func (t *TLS) ClientConfig(host string) *tls.Config {
 	cert, roots := t.current()
 	return &tls.Config{

@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
-func authority(t testing.TB, name string) KeyPair {
+func newTestAuthority(t testing.TB, name string) KeyPair {
 	t.Helper()
 	ca, err := NewAuthority(name)
 	if err != nil {
@@ -26,7 +26,8 @@ func authority(t testing.TB, name string) KeyPair {
 	return ca
 }
 
-// writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its key, and trusted as the CA.
+// writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its private key, and the certificate of the
+// trusted CA.
 func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...string) [3]string {
 	t.Helper()
 	pair, err := NewCertificate(issuer, hosts...)
@@ -42,7 +43,7 @@ func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...s
 	return names
 }
 
-func load(t testing.TB, names [3]string) *TLS {
+func mustLoadTLS(t testing.TB, names [3]string) *TLS {
 	t.Helper()
 	loaded, err := LoadTLS(names[0], names[1], names[2])
 	if err != nil {
@@ -53,18 +54,18 @@ func load(t testing.TB, names [3]string) *TLS {
 
 func startTLSNode(t testing.TB, name string, issuer, trusted KeyPair, hosts ...string) *node {
 	t.Helper()
-	certificate := load(t, writeTLSFiles(t, t.TempDir(), issuer, trusted, hosts...))
+	certificate := mustLoadTLS(t, writeTLSFiles(t, t.TempDir(), issuer, trusted, hosts...))
 	return start(t, name, func(c *Config) { c.TLS = certificate })
 }
 
 func TestMutualTLS(t *testing.T) {
-	ours, theirs := authority(t, "ours"), authority(t, "theirs")
-	a, b := startTLSNode(t, "a", ours, ours, "127.0.0.1"), startTLSNode(t, "b", ours, ours, "127.0.0.1")
+	ourCA, otherCA := newTestAuthority(t, "ours"), newTestAuthority(t, "theirs")
+	a, b := startTLSNode(t, "a", ourCA, ourCA, "127.0.0.1"), startTLSNode(t, "b", ourCA, ourCA, "127.0.0.1")
 	a.echo(t, b.Addr())
 	b.echo(t, a.Addr())
 	for name, other := range map[string]*node{
-		"different CA":              startTLSNode(t, "x", theirs, theirs, "127.0.0.1"),
-		"different CA, trusts ours": startTLSNode(t, "x", theirs, ours, "127.0.0.1"),
+		"different CA":              startTLSNode(t, "x", otherCA, otherCA, "127.0.0.1"),
+		"different CA, trusts ours": startTLSNode(t, "x", otherCA, ourCA, "127.0.0.1"),
 		"plaintext":                 start(t, "x", nil),
 	} {
 		before := b.Refused()
@@ -76,9 +77,9 @@ func TestMutualTLS(t *testing.T) {
 		if _, err := a.Request(testContext(t), other.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 			t.Errorf("%s: outgoing request: %v", name, err)
 		}
-		eventually(t, name+" counts", func() bool { return other.Refused() > before })
+		eventually(t, name+" counts the refusal", func() bool { return other.Refused() > before })
 	}
-	elsewhere := startTLSNode(t, "e", ours, ours, "elsewhere.example")
+	elsewhere := startTLSNode(t, "e", ourCA, ourCA, "elsewhere.example")
 	if _, err := a.Request(testContext(t), elsewhere.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("certificate for another host: %v", err)
 	}
@@ -96,15 +97,17 @@ func TestMutualTLS(t *testing.T) {
 	checkHealthy(t, b, a)
 }
 
-// TestSecretIsRequired verifies that a process without the cluster secret is refused in both directions, even if its
-// certificate is signed by the nodes' CA, as a client's may be.
+// TestSecretIsRequired verifies that a process without the cluster secret is refused in both directions. That must hold
+// even if the nodes' CA signed its certificate, because the same CA may sign client certificates.
 func TestSecretIsRequired(t *testing.T) {
 	other, err := nodeauth.Parse(nodeauth.Generate())
 	if err != nil {
 		t.Fatal(err)
 	}
-	shared := authority(t, "shared")
-	for _, certificate := range []*TLS{nil, load(t, writeTLSFiles(t, t.TempDir(), shared, shared, "127.0.0.1"))} {
+	shared := newTestAuthority(t, "shared")
+	for _, certificate := range []*TLS{
+		nil, mustLoadTLS(t, writeTLSFiles(t, t.TempDir(), shared, shared, "127.0.0.1")),
+	} {
 		member := start(t, "a", func(c *Config) { c.TLS = certificate })
 		outsider := start(t, "x", func(c *Config) { c.TLS, c.Secret = certificate, other })
 		for _, pair := range [][2]*node{{outsider, member}, {member, outsider}} {
@@ -158,9 +161,9 @@ func handshake(t testing.TB, server, client *tls.Config) error {
 }
 
 func TestTLSConfigs(t *testing.T) {
-	ours := authority(t, "ours")
-	names := writeTLSFiles(t, t.TempDir(), ours, ours, "127.0.0.1", "localhost")
-	creds := load(t, names)
+	ca := newTestAuthority(t, "ours")
+	names := writeTLSFiles(t, t.TempDir(), ca, ca, "127.0.0.1", "localhost")
+	creds := mustLoadTLS(t, names)
 	if err := handshake(t, creds.ServerConfig(), creds.ClientConfig("localhost")); err != nil {
 		t.Error(err)
 	}
@@ -181,11 +184,11 @@ func TestTLSConfigs(t *testing.T) {
 
 // TestTLSFilesAreReloaded changes the CA of a running node.
 func TestTLSFilesAreReloaded(t *testing.T) {
-	ours, theirs := authority(t, "ours"), authority(t, "theirs")
+	oldCA, newCA := newTestAuthority(t, "ours"), newTestAuthority(t, "theirs")
 	dir := t.TempDir()
-	creds := load(t, writeTLSFiles(t, dir, ours, ours, "localhost"))
+	creds := mustLoadTLS(t, writeTLSFiles(t, dir, oldCA, oldCA, "localhost"))
 	server := creds.ServerConfig()
-	outsider := load(t, writeTLSFiles(t, t.TempDir(), theirs, theirs, "localhost"))
+	outsider := mustLoadTLS(t, writeTLSFiles(t, t.TempDir(), newCA, newCA, "localhost"))
 	if handshake(t, server, outsider.ClientConfig("localhost")) == nil {
 		t.Fatal("a certificate from another CA was accepted")
 	}
@@ -197,14 +200,14 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 			}
 		}
 	}
-	advanceModTime(writeTLSFiles(t, dir, theirs, theirs, "localhost"), time.Minute)
+	advanceModTime(writeTLSFiles(t, dir, newCA, newCA, "localhost"), time.Minute)
 	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
 		t.Errorf("after the change: %v", err)
 	}
 	if err := handshake(t, outsider.ServerConfig(), creds.ClientConfig("localhost")); err != nil {
 		t.Errorf("in the other direction: %v", err)
 	}
-	names := writeTLSFiles(t, dir, ours, ours, "localhost")
+	names := writeTLSFiles(t, dir, oldCA, oldCA, "localhost")
 	advanceModTime(names, 2*time.Minute)
 	if err := os.WriteFile(names[1], []byte("half a k"), 0o600); err != nil {
 		t.Fatal(err)
@@ -215,8 +218,8 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 }
 
 func TestLoadTLSRejectsBadFiles(t *testing.T) {
-	ours := authority(t, "ours")
-	good := writeTLSFiles(t, t.TempDir(), ours, ours, "localhost")
+	ca := newTestAuthority(t, "ours")
+	good := writeTLSFiles(t, t.TempDir(), ca, ca, "localhost")
 	empty := filepath.Join(t.TempDir(), "empty")
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -233,7 +236,7 @@ func TestLoadTLSRejectsBadFiles(t *testing.T) {
 }
 
 func TestNewCertificate(t *testing.T) {
-	ca := authority(t, "ours")
+	ca := newTestAuthority(t, "ours")
 	pair, err := NewCertificate(ca, "node.example", "192.0.2.7", "::1")
 	if err != nil {
 		t.Fatal(err)

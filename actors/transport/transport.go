@@ -24,18 +24,18 @@ import (
 // node.
 const controlName = "control"
 
-// portAttempts is how many free ports Start tries, because another process may take a port before it is opened.
+// portAttempts is how many free ports Start tries, because another process may take a port before Start binds it.
 const portAttempts = 16
 
 // Kind identifies the type of a message's payload.
 type Kind uint32
 
-// Joining is a flag for message kinds that a node may send before it belongs to a cluster.
-const Joining Kind = 1 << 16
+// AllowBeforeJoin is a flag for message kinds that a node may send before it belongs to a cluster.
+const AllowBeforeJoin Kind = 1 << 16
 
-// Foreign is a flag for kinds that may cross between clusters. It is needed because a recovered cluster has a new ID,
-// which members that missed the recovery do not know.
-const Foreign Kind = 1 << 17
+// AllowCrossCluster is a flag for message kinds that may pass between clusters. It is needed because a recovered
+// cluster has a new ID, and members that missed the recovery do not know that ID.
+const AllowCrossCluster Kind = 1 << 17
 
 // From identifies the sender of a message.
 type From struct {
@@ -51,7 +51,7 @@ type Config struct {
 	// Bind is the address to listen on, or "" for all interfaces. If Port is 0, any free port is used.
 	Bind string
 	Port int
-	// Advertise is the host name or address at which other nodes reach this one. It defaults to Bind.
+	// Advertise is the host name or address that other nodes use to reach this node. It defaults to Bind.
 	Advertise string
 	// ClusterID returns the node's cluster ID, or "" if it has not joined a cluster.
 	ClusterID func() string
@@ -96,8 +96,8 @@ type Transport struct {
 	startedAt                time.Time
 }
 
-// Start opens the control port. Messages of a kind that has no handler are refused. Start sets the address of the actor
-// system, which should not have any actors yet.
+// Start opens the control port. Incoming messages are refused until a handler is registered for their kind. Start sets
+// the actor system's address, so the system should not have any actors yet.
 func Start(system *actor.ActorSystem, config Config) (*Transport, error) {
 	host := config.Advertise
 	if host == "" {
@@ -139,16 +139,16 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 		t.refuse)
 	t.peers.known = map[string]*peer{}
 	t.requests.byID = map[uint64]*pendingRequest{}
-	// Start the counters at the current time, so that if this transport replaces an earlier one its messages are not
-	// mistaken for duplicates.
+	// Start the counters at the current time. If this transport replaces an earlier one, peers then do not mistake its
+	// messages for duplicates.
 	t.sequence.Store(uint64(t.startedAt.UnixNano()))
 	t.requests.next = uint64(t.startedAt.UnixNano())
 	t.lastRefusalLog.Store(-int64(refusalLogInterval))
 	return t
 }
 
-// isOwnAddr reports whether addr, which an authenticated peer has dialed, is this node's advertised address. Peers
-// that learned the address from gossip dial the IP address that an advertised name resolves to.
+// isOwnAddr reports whether addr, which an authenticated peer has dialed, is this node's advertised address. If the
+// node advertises a host name, that name's IP addresses match too, because gossip carries only IP addresses.
 func (t *Transport) isOwnAddr(addr string) bool {
 	if addr == t.addr {
 		return true
@@ -204,8 +204,8 @@ func (t *Transport) start() (err error) {
 	return err
 }
 
-// panicError converts a panic from Proto.Actor into an error. The panic does not wrap its cause, so panicError restores
-// EADDRINUSE, the only cause that a caller can act on.
+// panicError converts a panic from Proto.Actor into an error. The panic does not wrap its cause, so panicError detects
+// EADDRINUSE in the text and wraps it. That is the only cause that a caller can act on.
 func panicError(panicked any) error {
 	text := fmt.Sprint(panicked)
 	if errInUse := syscall.EADDRINUSE; strings.HasSuffix(text, errInUse.Error()) {
@@ -214,7 +214,7 @@ func panicError(panicked any) error {
 	return errors.New(text)
 }
 
-// Addr returns the host:port at which other nodes reach this one.
+// Addr returns the host:port that other nodes use to reach this node.
 func (t *Transport) Addr() string { return t.addr }
 
 // Port returns the port that the transport listens on.

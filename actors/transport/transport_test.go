@@ -27,7 +27,7 @@ const (
 	kindNote    Kind = 1
 	kindEcho    Kind = 2
 	kindHang    Kind = 3
-	kindJoining      = 4 | Joining
+	kindJoining      = 4 | AllowBeforeJoin
 )
 
 var incarnations atomic.Uint64
@@ -104,14 +104,14 @@ func start(t testing.TB, name string, change func(*Config)) *node {
 	return n
 }
 
-// testContext returns a context whose timeout no passing test reaches.
+// testContext returns a context whose timeout is long enough that a passing test never reaches it.
 func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func (n *node) note(t testing.TB) string {
+func (n *node) awaitNote(t testing.TB) string {
 	t.Helper()
 	select {
 	case s := <-n.notes:
@@ -158,8 +158,8 @@ func TestMessagesArriveInOrder(t *testing.T) {
 		a.Send(b.Addr(), kindNote, binary.BigEndian.AppendUint32(nil, uint32(i)))
 	}
 	for i := range count {
-		if got := binary.BigEndian.Uint32([]byte(b.note(t))); int(got) != i {
-			t.Fatalf("message %d is %d", i, got)
+		if got := binary.BigEndian.Uint32([]byte(b.awaitNote(t))); int(got) != i {
+			t.Fatalf("position %d holds message %d", i, got)
 		}
 	}
 	_, incarnation := a.config.Self()
@@ -175,7 +175,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 func TestSendToSelf(t *testing.T) {
 	a := start(t, "a", nil)
 	a.Send(a.Addr(), kindNote, []byte("me"))
-	if got := a.note(t); got != "me" {
+	if got := a.awaitNote(t); got != "me" {
 		t.Error(got)
 	}
 	a.echo(t, a.Addr())
@@ -195,8 +195,9 @@ func TestRequests(t *testing.T) {
 	}
 	wg.Wait()
 	var remote *RemoteError
-	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte("error of mine")); !errors.As(err, &remote) ||
-		remote.Text != "of mine" {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte("error handler failed")); !errors.As(err,
+		&remote) ||
+		remote.Text != "handler failed" {
 		t.Errorf("the handler's error arrived as %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), 99, nil); !errors.As(err, &remote) || b.Refused() != 1 {
@@ -255,15 +256,15 @@ func TestTooManyRequests(t *testing.T) {
 // TestHandlerPanics verifies that a panic in a handler affects only its own message.
 func TestHandlerPanics(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	b.Handle(50, func(From, []byte) { panic("of a message") })
-	b.HandleRequest(50, func(context.Context, From, []byte) ([]byte, error) { panic("of a request") })
+	b.Handle(50, func(From, []byte) { panic("panic in message handler") })
+	b.HandleRequest(50, func(context.Context, From, []byte) ([]byte, error) { panic("panic in request handler") })
 	a.Send(b.Addr(), 50, nil)
 	var remote *RemoteError
 	if _, err := a.Request(testContext(t), b.Addr(), 50, nil); !errors.As(err, &remote) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a RemoteError", err)
 	}
 	a.echo(t, b.Addr())
-	if b.Panics() != 2 || !strings.Contains(b.log.String(), "of a message") {
+	if b.Panics() != 2 || !strings.Contains(b.log.String(), "panic in message handler") {
 		t.Errorf("%d panics; %s", b.Panics(), b.log)
 	}
 }
@@ -367,7 +368,7 @@ func TestMarkDown(t *testing.T) {
 // proxy forwards to a node's port from a different address. It records the traffic and can pause it.
 type proxy struct {
 	net.Listener
-	hold     atomic.Bool
+	paused   atomic.Bool
 	mu       sync.Mutex
 	recorded [][]byte // the bytes that the client sent on each connection
 	opened   []net.Conn
@@ -413,7 +414,7 @@ func (p *proxy) copy(dst io.WriteCloser, src io.ReadCloser, record func([]byte))
 	defer src.Close()
 	b := make([]byte, 32<<10)
 	for {
-		for p.hold.Load() {
+		for p.paused.Load() {
 			time.Sleep(time.Millisecond)
 		}
 		n, err := src.Read(b)
@@ -430,13 +431,13 @@ func (p *proxy) copy(dst io.WriteCloser, src io.ReadCloser, record func([]byte))
 }
 
 func (p *proxy) close() {
-	p.hold.Store(false)
+	p.paused.Store(false)
 	p.Close()
-	p.cut()
+	p.closeConns()
 }
 
-// cut closes all connections.
-func (p *proxy) cut() {
+// closeConns closes all proxied connections.
+func (p *proxy) closeConns() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.opened {
@@ -451,8 +452,8 @@ func TestPeerDoesNotRead(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	p := newProxy(t, b.Addr())
 	addr := p.Addr().String()
-	a.echo(t, addr) // through an address that the node does not advertise
-	p.hold.Store(true)
+	a.echo(t, addr) // The proxy's address is not one that b advertises.
+	p.paused.Store(true)
 	payload := bytes.Repeat([]byte("x"), 64<<10)
 	const sent = 600
 	for range sent { // 38 MB, more than all buffers can hold
@@ -468,9 +469,9 @@ func TestPeerDoesNotRead(t *testing.T) {
 	if queued == 0 || queued > MaxQueued || size > MaxQueuedBytes {
 		t.Errorf("%d messages of %d bytes are queued", queued, size)
 	}
-	p.hold.Store(false)
+	p.paused.Store(false)
 	for range sent - int(a.Dropped()) {
-		b.note(t)
+		b.awaitNote(t)
 	}
 	a.echo(t, addr)
 	eventually(t, "the queue is empty", func() bool {
@@ -478,8 +479,8 @@ func TestPeerDoesNotRead(t *testing.T) {
 		defer dest.mu.Unlock()
 		return dest.queued == 0 && dest.queuedBytes == 0
 	})
-	// Marking a stalled peer down closes its connection, and a new one is opened later.
-	p.hold.Store(true)
+	// Marking a stalled peer down closes its connection. A new connection is opened after MarkUp.
+	p.paused.Store(true)
 	for range sent {
 		a.Send(addr, kindNote, payload)
 	}
@@ -489,7 +490,7 @@ func TestPeerDoesNotRead(t *testing.T) {
 		defer dest.mu.Unlock()
 		return dest.queued == 0 && dest.stream == nil
 	})
-	p.hold.Store(false)
+	p.paused.Store(false)
 	a.MarkUp(addr)
 	a.echo(t, addr)
 }
@@ -505,7 +506,7 @@ func TestConnectionIsCut(t *testing.T) {
 		for range 10 {
 			wg.Go(func() { _, _ = a.Request(testContext(t), p.Addr().String(), kindEcho, []byte("x")) })
 		}
-		p.cut()
+		p.closeConns()
 		wg.Wait()
 	}
 	a.echo(t, p.Addr().String())
@@ -531,10 +532,10 @@ func TestClusterIDIsChecked(t *testing.T) {
 	eventually(t, "three messages are refused", func() bool { return a.Refused() == 3 })
 	if got, err := joiner.Request(testContext(t), a.Addr(), kindJoining, []byte("let me in")); err != nil ||
 		string(got) != "let me in" {
-		t.Errorf("Joining request from a non-member: %q, %v", got, err)
+		t.Errorf("AllowBeforeJoin request from a non-member: %q, %v", got, err)
 	}
-	joiner.Send(a.Addr(), kindJoining, []byte("a guest's"))
-	if got := a.note(t); got != "a guest's" {
+	joiner.Send(a.Addr(), kindJoining, []byte("from a non-member"))
+	if got := a.awaitNote(t); got != "from a non-member" {
 		t.Errorf("received %q", got)
 	}
 	a.echo(t, joiner.Addr()) // A node without a cluster accepts messages from any cluster.
@@ -560,16 +561,16 @@ func TestStartRejectsBadConfig(t *testing.T) {
 			t.Errorf("%s: Start succeeded", name)
 		}
 	}
-	// Another process may take a port just after it was found free, so the same actor system must be able to start on
-	// another.
-	taken := a.config
-	taken.Port = a.Port()
-	sys := system.New(taken.Logger)
-	if _, err := Start(sys, taken); !errors.Is(err, syscall.EADDRINUSE) {
+	// Another process may take a port just after it was found free, so Start must be able to retry on another port with
+	// the same actor system.
+	retryConfig := a.config
+	retryConfig.Port = a.Port()
+	sys := system.New(retryConfig.Logger)
+	if _, err := Start(sys, retryConfig); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("port in use: %v", err)
 	}
-	taken.Port, taken.Self = 0, func() (string, uint64) { return "c", 99 }
-	c, err := Start(sys, taken)
+	retryConfig.Port, retryConfig.Self = 0, func() (string, uint64) { return "c", 99 }
+	c, err := Start(sys, retryConfig)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,12 +50,12 @@ func TestCorpus(t *testing.T) {
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			defer n.checkHealthy(t)
-			s := &script{t: t, node: n, a: n.newAttacker(t)}
+			s := &script{t: t, node: n, conn: n.newAttacker(t)}
 			for i, line := range strings.Split(string(text), "\n") {
 				s.line = i + 1
 				s.step(strings.TrimSpace(line))
 			}
-			for _, a := range append(s.flooding, s.a) {
+			for _, a := range append(s.flooding, s.conn) {
 				a.reset()
 			}
 			s.floods.Wait()
@@ -67,7 +67,7 @@ func TestCorpus(t *testing.T) {
 type script struct {
 	t    *testing.T
 	node *node
-	a    *attacker
+	conn *attacker
 	line int
 
 	floods   sync.WaitGroup
@@ -84,16 +84,16 @@ func (s *script) step(line string) {
 	switch verb {
 	case "", "#":
 	case "open":
-		s.a = s.node.newAttacker(s.t)
+		s.conn = s.node.newAttacker(s.t)
 	case "raw", "cmd", "fill":
-		s.a.send(s.payload(line))
+		s.conn.send(s.payload(line))
 	case "times":
-		count, what, _ := strings.Cut(rest, " ")
-		s.repeat(s.number(count), what)
+		count, repeated, _ := strings.Cut(rest, " ")
+		s.repeat(s.number(count), repeated)
 	case "flood":
-		count, what, _ := strings.Cut(rest, " ")
-		a, b := s.a, bytes.Repeat(s.payload(what), s.number(count))
-		s.floods.Go(func() { _, _ = a.Write(b) }) // returns when a is closed, if not sooner
+		count, repeated, _ := strings.Cut(rest, " ")
+		a, b := s.conn, bytes.Repeat(s.payload(repeated), s.number(count))
+		s.floods.Go(func() { _, _ = a.Write(b) }) // the write ends at the latest when the connection is closed
 		s.flooding = append(s.flooding, a)
 	case "each":
 		b := s.payload(rest)
@@ -104,7 +104,7 @@ func (s *script) step(line string) {
 		}
 	case "slowly":
 		for _, b := range s.payload(rest) {
-			s.a.send([]byte{b})
+			s.conn.send([]byte{b})
 		}
 	case "other":
 		s.node.do(s.t, splitArgs(s, rest)...)
@@ -114,9 +114,9 @@ func (s *script) step(line string) {
 			return bytes.Contains(s.node.do(s.t, splitArgs(s, command)...).Text, []byte(want))
 		})
 	case "half":
-		s.a.CloseWrite()
+		s.conn.CloseWrite()
 	case "kill":
-		s.a.reset()
+		s.conn.reset()
 	default:
 		s.expectReply(verb, rest)
 	}
@@ -135,24 +135,24 @@ func (s *script) repeat(n int, step string) {
 	b := s.payload(step)
 	perChunk := max(1, chunkSize/len(b))
 	for ; n > 0; n -= perChunk {
-		s.a.send(bytes.Repeat(b, min(n, perChunk)))
+		s.conn.send(bytes.Repeat(b, min(n, perChunk)))
 	}
 }
 
 func (s *script) expectReply(verb, text string) {
 	switch verb {
 	case "closed":
-		s.a.drain("")
+		s.conn.drain("")
 		return
 	case "read", "error", "reply":
 	default:
 		s.fail("unknown step %q", verb)
 	}
-	line, err := s.a.in.ReadString('\n')
+	line, err := s.conn.in.ReadString('\n')
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		s.fail("timed out waiting for a reply")
 	} else if err != nil {
-		s.a.closed = true
+		s.conn.closed = true
 		line = "(closed)"
 	}
 	line = strings.TrimSpace(line)

@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// boundaryNumbers are substituted for numeric arguments. None of them should make a command use much memory or time.
+// boundaryNumbers are substituted for numeric arguments. None of these values should make a command use much memory or
+// time.
 var boundaryNumbers = []string{
 	"-1", "0", "-0", "+1", "01", "1.5", "1e3", "0x10", " 1", "1 ", "", "-",
 	"9223372036854775807", "-9223372036854775808", "9223372036854775808", "-9223372036854775809",
@@ -18,8 +19,8 @@ var boundaryNumbers = []string{
 	strings.Repeat("9", 400), "-" + strings.Repeat("9", 400), "0." + strings.Repeat("0", 400) + "1", "1\x00", "\xff",
 }
 
-// skippedCommands are not tested, because they close the connection, stop the node, change what it accepts, or block on
-// purpose.
+// skippedCommands are not tested, because they close the connection, stop the node, change how it handles later
+// requests, or block by design.
 var skippedCommands = map[string]bool{
 	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true,
 	"reset":        true,
@@ -154,7 +155,8 @@ func (c *documentedCommand) setupCommands() [][][]byte {
 	return list
 }
 
-// requests returns every form of the command, with each numeric argument set to each of boundaryNumbers in turn.
+// requests returns the encoded requests for every form of the command. Each numeric argument is set to each of
+// boundaryNumbers in turn. A form is one valid argument list; see forms.
 func (c *documentedCommand) requests() (list [][]byte) {
 	for _, form := range forms(c.args) {
 		args := append(strings.Split(c.name, "|"), form...)
@@ -178,7 +180,8 @@ func (c *documentedCommand) requests() (list [][]byte) {
 // numberPlaceholder marks the position of a numeric argument in a form.
 const numberPlaceholder = "\x00number"
 
-// encode encodes a form, with value at index at and 1 for all other numeric arguments.
+// encode encodes a form as a request. The argument at index at is set to value, and all other numeric arguments are set
+// to 1.
 func encode(form []string, at int, value string) []byte {
 	args := make([][]byte, len(form))
 	for i, word := range form {
@@ -202,11 +205,11 @@ func forms(args []argument) [][]string {
 	all := [][]string{nil}
 	for _, a := range args {
 		var next [][]string
-		for i, before := range all {
+		for i, prefix := range all {
 			for j, suffix := range a.forms() {
 				// Extend every form with the first variant, and the first and last forms with every variant.
 				if i == 0 || j == 0 || i == len(all)-1 {
-					next = append(next, append(before[:len(before):len(before)], suffix...))
+					next = append(next, append(prefix[:len(prefix):len(prefix)], suffix...))
 				}
 			}
 		}

@@ -18,8 +18,9 @@ import (
 const (
 	// waitTimeout is how long to wait for an expected event, allowing for a loaded machine.
 	waitTimeout = 30 * time.Second
-	// maxGrowth is the number of bytes by which the attacks may increase the node's memory. A script may keep 256 MB
-	// live, and Go's garbage collector lets the heap double. Without limits, these attacks would use gigabytes.
+	// maxGrowth is the number of bytes by which the attacks may increase the node's memory. A script may hold 256 MB,
+	// and Go's garbage collector lets the heap grow to twice the live size. If the node enforced no limits, these
+	// attacks would use gigabytes.
 	maxGrowth = 640 << 20
 )
 
@@ -43,7 +44,8 @@ func startNode(t *testing.T) *node {
 	return n
 }
 
-// checkHealthy verifies the state of the node after an attack.
+// checkHealthy verifies that the node still responds after an attack, has not panicked, and has not grown by more than
+// maxGrowth.
 func (n *node) checkHealthy(t *testing.T) {
 	t.Helper()
 	if v := n.do(t, "PING"); v.Kind != client.Simple {
@@ -53,8 +55,8 @@ func (n *node) checkHealthy(t *testing.T) {
 	if got := n.info(t, "troupe_recovered_panics"); got != "0" {
 		t.Errorf("the node recovered from %s panics:\n%s", got, n.panicLog())
 	}
-	if now := n.residentBytes(t); now-n.initialRSS > maxGrowth {
-		t.Errorf("resident memory grew to %d MB from %d MB", now>>20, n.initialRSS>>20)
+	if rss := n.residentBytes(t); rss-n.initialRSS > maxGrowth {
+		t.Errorf("resident memory grew to %d MB from %d MB", rss>>20, n.initialRSS>>20)
 	}
 	n.do(t, "FLUSHALL")
 }
@@ -120,7 +122,7 @@ type attacker struct {
 	*net.TCPConn
 	t      *testing.T
 	in     *bufio.Reader
-	closed bool // the connection is closed; the node is allowed to close it
+	closed bool // the connection is closed, which is not a failure
 }
 
 func (n *node) newAttacker(t *testing.T) *attacker {
@@ -147,8 +149,8 @@ func (a *attacker) send(b []byte) {
 	}
 }
 
-// drain discards replies until the node closes the connection or, if marker is not empty, sends a line that contains
-// it.
+// drain discards replies until the node closes the connection. If marker is not empty, it also stops at the first line
+// that contains marker.
 func (a *attacker) drain(marker string) {
 	a.t.Helper()
 	for {

@@ -27,7 +27,8 @@ import (
 	streamwire "github.com/troupedb/troupe/shard/wire"
 )
 
-// peerTarget is a two-node cluster, together with everything that an attacker can learn about it as a client.
+// peerTarget is a two-node cluster, along with everything that an attacker can learn about the cluster through the
+// client port.
 type peerTarget struct {
 	*node    // the node under attack
 	status   control.ClusterStatus
@@ -195,7 +196,7 @@ func (a *attacker) sendAndAwaitClose(b []byte) {
 	a.Close()
 }
 
-// localKey returns a key for which the node under attack is the primary, and the epoch of its shard.
+// localKey returns a key whose primary is the node under attack, and the epoch of the key's shard.
 func (s *peerTarget) localKey(seq int) (key string, epoch uint64) {
 	slots := topology.EvenSlots(len(s.status.Shards))
 	for i := 0; ; i++ {
@@ -236,7 +237,7 @@ func TestPeerPortAttacks(t *testing.T) {
 	t.Run("wrong epochs", s.testWrongEpochs)
 	t.Run("malformed frames", s.testMalformedFrames)
 	t.Run("oversized lengths", s.testOversizedLengths)
-	t.Run("log", s.testLogRateLimit)
+	t.Run("log rate limit", s.testLogRateLimit)
 }
 
 func (s *peerTarget) testBadHandshakes(t *testing.T) {
@@ -266,14 +267,14 @@ func (s *peerTarget) testBadHandshakes(t *testing.T) {
 		s.dialAuthenticated(t).sendAndAwaitClose(b)
 	}
 	// A connection that stalls during the handshake must be closed.
-	silent := s.dialAuthenticated(t)
-	silent.send(hello[:10])
-	if _, err := io.Copy(io.Discard, silent.TCPConn); err != nil && strings.Contains(err.Error(), "timeout") {
+	stalled := s.dialAuthenticated(t)
+	stalled.send(hello[:10])
+	if _, err := io.Copy(io.Discard, stalled.TCPConn); err != nil && strings.Contains(err.Error(), "timeout") {
 		t.Error("the node did not close a connection with a stalled handshake")
 	}
 }
 
-// testWrongEpochs checks that a request with the wrong epoch is returned unchanged and is not executed.
+// testWrongEpochs checks that a request with the wrong epoch is not executed, and is echoed back in a frameRefused.
 func (s *peerTarget) testWrongEpochs(t *testing.T) {
 	defer s.checkCluster(t)
 	key, epoch := s.localKey(1)
@@ -315,7 +316,7 @@ func (s *peerTarget) testMalformedFrames(t *testing.T) {
 			s.impersonatePeer(t).sendAndAwaitClose(peerFrame(kind, uint64(r.IntN(5)), b))
 		}
 	}
-	// A replayed connection counts as a new one, so its requests are executed again, in order.
+	// The node does not detect replayed frames, so it executes all of them, in order.
 	s.do(t, "DEL", key)
 	for range 3 {
 		a := s.impersonatePeer(t)

@@ -52,8 +52,8 @@ func (m *aclModel) rules() []string {
 	return rules
 }
 
-// command returns a random command with a valid arity. A keyword that introduces keys appears at most once, because
-// Troupe checks every occurrence and Redis does not.
+// command returns a random command with a valid arity. A keyword that introduces keys, such as STORE, appears at most
+// once, because Troupe checks the keys after every occurrence and Redis does not.
 func (m *aclModel) command() []string {
 	name := m.pick(m.commands...)
 	if m.IntN(4) == 0 {
@@ -76,7 +76,7 @@ func (m *aclModel) command() []string {
 	return args
 }
 
-// arities adds the arity of every command in a COMMAND reply to into, and returns into.
+// arities adds the arity of every command and subcommand in a COMMAND reply to the given map, and returns the map.
 func arities(specs []client.Value, into map[string]int) map[string]int {
 	for _, spec := range specs {
 		into[string(spec.Elems[0].Text)], _ = strconv.Atoi(string(spec.Elems[1].Text))
@@ -119,7 +119,7 @@ func TestACLModel(t *testing.T) {
 	outcomes := map[string]int{} // keyed by the last word of the reply
 	for seed := range uint64(*modelUsers) {
 		m.Rand = rand.New(rand.NewPCG(seed, 0))
-		same := func(subcommand string, args ...string) string {
+		expectSame := func(subcommand string, args ...string) string {
 			args = append([]string{"ACL", subcommand, "u"}, args...)
 			got, want := troupe(args...), redis(args...)
 			if got.Format() != want.Format() {
@@ -128,16 +128,16 @@ func TestACLModel(t *testing.T) {
 			}
 			return string(got.Text)
 		}
-		same("DELUSER")
+		expectSame("DELUSER")
 		for range 4 {
-			same("SETUSER", m.rules()...)
+			expectSame("SETUSER", m.rules()...)
 			for range 30 {
 				args := m.command()
 				if keys := redis(append([]string{"COMMAND", "GETKEYS"}, args...)...); strings.HasPrefix(
 					string(keys.Text), "ERR Invalid arguments") {
-					continue // If Redis cannot find all keys it checks none, whereas Troupe checks those that it finds.
+					continue // If Redis cannot find all the keys, it checks none. Troupe checks the keys that it finds.
 				}
-				reply := same("DRYRUN", args...)
+				reply := expectSame("DRYRUN", args...)
 				outcomes[reply[strings.LastIndex(reply, " ")+1:]]++
 			}
 		}

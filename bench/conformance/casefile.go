@@ -43,7 +43,7 @@ const (
 
 // A Step is one line of a case.
 type Step struct {
-	Source    string // the line as written, which golden files repeat
+	Source    string // the line as written, which is copied into the golden file
 	Line      int
 	Client    int // connection number, starting at 1
 	Op        Op

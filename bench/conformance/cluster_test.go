@@ -55,7 +55,7 @@ func startRedisCluster(t *testing.T) string {
 func TestTargetEqualsClusterGolden(t *testing.T) {
 	slowtest.Skip(t)
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	addr := os.Getenv(targetEnv)
 	if addr == "" {

@@ -14,8 +14,8 @@ import (
 
 var commandInfoGolden = filepath.Join(testdata, "command_info.golden")
 
-// allowedInfoDifferences lists the commands ("get", "config|get") whose COMMAND INFO may differ from Redis's, with the
-// reason. An entry that no longer differs fails the test, so that the list cannot go stale.
+// allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
+// written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
 	"client|no-touch":         "added in Redis 7.2",
 	"waitaof":                 "added in Redis 7.2",
@@ -188,7 +188,7 @@ func readCommandGolden(t *testing.T) map[string]string {
 
 func TestCommandInfoEqualsGolden(t *testing.T) {
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	want := readCommandGolden(t)
 	got := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))

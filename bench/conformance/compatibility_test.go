@@ -18,8 +18,8 @@ const (
 	commandsEnd   = "<!-- end of commands -->\n"
 )
 
-// TestCompatibilityPageListsCommands checks that the page lists the supported commands by group, and the Redis commands
-// that are not supported.
+// TestCompatibilityPageListsCommands checks that docs/compatibility.md lists the supported commands by group, followed
+// by the unsupported Redis commands.
 func TestCompatibilityPageListsCommands(t *testing.T) {
 	grammar, err := sequences.ReadGrammar(target.Start(t, configurations[0].troupe).Addr)
 	if err != nil {
@@ -35,8 +35,8 @@ func TestCompatibilityPageListsCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, rest, found := strings.Cut(string(text), commandsBegin)
-	listed, after, ended := strings.Cut(rest, commandsEnd)
-	if !found || !ended {
+	listed, after, foundEnd := strings.Cut(rest, commandsEnd)
+	if !found || !foundEnd {
 		t.Fatalf("%s has no markers for the command list", path)
 	}
 	want := listCommands(grammar, readCommandGolden(t))

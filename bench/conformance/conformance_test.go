@@ -84,7 +84,7 @@ func loadCases(t *testing.T) []*File {
 func TestTargetEqualsGolden(t *testing.T) {
 	slowtest.Skip(t)
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	for _, c := range configurations {
 		t.Run(c.name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestTargetEqualsGolden(t *testing.T) {
 }
 
 // TestTargetWithDelayedCommit checks that replies are unchanged when the log commits each change after a delay. Set
-// TROUPE_TEST_LOG_DELAY=50ms to run all tests this way.
+// TROUPE_TEST_LOG_DELAY=50ms to run all tests with this delay.
 func TestTargetWithDelayedCommit(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("this test starts its own target")
@@ -109,8 +109,8 @@ func TestTargetWithDelayedCommit(t *testing.T) {
 	Run(t, c.targets(t, c.servers), c.files(t))
 }
 
-// TestTargetWithSlicedExecution checks that multi-element commands return the same replies when they are executed in
-// slices, as they are for large collections.
+// TestTargetWithSlicedExecution checks that multi-element commands return the same replies when they run incrementally,
+// a few elements at a time, as they do on large collections.
 func TestTargetWithSlicedExecution(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("this test starts its own target")

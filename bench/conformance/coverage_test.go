@@ -14,31 +14,31 @@ import (
 // uncoveredCommands lists the supported commands that no case can send, with the reason.
 var uncoveredCommands = map[string]string{
 	"sentinel":                "not available in redis-server; tested by TestSentinelClients in bench/robustness",
-	"shutdown":                "stops the server; tested next to its handler",
+	"shutdown":                "stops the server; has its own unit test",
 	"client|no-touch":         "added in Redis 7.2; has its own unit test",
 	"waitaof":                 "added in Redis 7.2; tested in bench/robustness",
-	"client|setinfo":          "added in Redis 7.2; tested next to its handler",
+	"client|setinfo":          "added in Redis 7.2; has its own unit test",
 	"hotkeys|get":             "added in Redis 8.6; tested with a real client in bench/robustness",
 	"hotkeys|help":            "added in Redis 8.6; tested with a real client in bench/robustness",
 	"hotkeys|reset":           "added in Redis 8.6; tested with a real client in bench/robustness",
 	"hotkeys|start":           "added in Redis 8.6; tested with a real client in bench/robustness",
 	"hotkeys|stop":            "added in Redis 8.6; tested with a real client in bench/robustness",
 	"troupe|acknowledge-loss": "Troupe only; covered by the server's tests",
-	"troupe|drain":            "Troupe only; tested next to its handler",
-	"troupe|stats":            "Troupe only; tested next to its handler",
-	"troupe|remove":           "Troupe only; tested next to its handler",
-	"troupe|help":             "Troupe only; tested next to its handler",
+	"troupe|drain":            "Troupe only; has its own unit test",
+	"troupe|stats":            "Troupe only; has its own unit test",
+	"troupe|remove":           "Troupe only; has its own unit test",
+	"troupe|help":             "Troupe only; has its own unit test",
 	"troupe|import":           "Troupe only; tested in bench/robustness",
-	"troupe|move":             "Troupe only; tested next to its handler",
-	"troupe|rebalance":        "Troupe only; tested next to its handler",
-	"troupe|recover":          "Troupe only; tested next to its handler",
-	"troupe|status":           "Troupe only; tested next to its handler",
+	"troupe|move":             "Troupe only; has its own unit test",
+	"troupe|rebalance":        "Troupe only; has its own unit test",
+	"troupe|recover":          "Troupe only; has its own unit test",
+	"troupe|status":           "Troupe only; has its own unit test",
 }
 
 // TestEveryCommandHasACase checks that every command and subcommand that the target lists is sent by at least one case.
 func TestEveryCommandHasACase(t *testing.T) {
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	specs := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
 	covered := coveredCommands(loadCases(t))
@@ -49,8 +49,8 @@ func TestEveryCommandHasACase(t *testing.T) {
 	}
 }
 
-// coveredCommands returns the commands that cases send. Each is recorded by name ("config") and, in case it has
-// subcommands, with its first argument ("config|get").
+// coveredCommands returns the commands that cases send. Each command is recorded by name ("config"), and also with its
+// first argument ("config|get") in case that is a subcommand.
 func coveredCommands(files []*File) map[string]bool {
 	covered := map[string]bool{}
 	for _, f := range files {
@@ -79,7 +79,7 @@ var uncoveredOptions = map[string]string{
 // TestEveryOptionHasACase checks that every option and alternative in COMMAND DOCS is used by at least one case.
 func TestEveryOptionHasACase(t *testing.T) {
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	grammar, err := sequences.ReadGrammar(<-configurations[0].targets(t, 1))
 	if err != nil {
@@ -129,11 +129,11 @@ func coveredOptions(files []*File) map[string]bool {
 	return covered
 }
 
-// TestArgumentsEqualLiveRedis checks that COMMAND DOCS describes the same arguments as in Redis, because clients and
-// shells rely on them.
+// TestArgumentsEqualLiveRedis checks that Troupe's COMMAND DOCS describes the same arguments as Redis's, because
+// clients and shells rely on those descriptions.
 func TestArgumentsEqualLiveRedis(t *testing.T) {
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	want, err := sequences.ReadGrammar(target.StartRedis(t).Addr)
 	if err != nil {
@@ -155,7 +155,7 @@ func TestArgumentsEqualLiveRedis(t *testing.T) {
 // commands.
 func TestKeysEqualLiveRedis(t *testing.T) {
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	redis := target.StartRedis(t).Addr
 	grammar, err := sequences.ReadGrammar(redis)

@@ -10,7 +10,8 @@ import (
 )
 
 // luaGenerator generates random Lua code from a grammar. In a production, <name> expands to a random production of that
-// rule, and <<name>> to a list of up to four. Beyond maxLuaDepth, the first production of a rule is used.
+// rule, and <<name>> to a comma-separated list of up to four productions. Beyond maxLuaDepth, a rule always expands to
+// its first production, so that the expansion terminates.
 type luaGenerator struct {
 	*rand.Rand
 }
@@ -56,7 +57,7 @@ var luaRules = splitProductions(map[string]string{
 	"scalar": `<leaf> | <number> | <string> | true | false`,
 	"value":  `<scalar> | <scalar> | <scalar> | nil | {} | <array>`,
 	"array":  `{<<leaf>>} | {<<scalar>>} | {<<string>>} | {<<small>>, <<small>>, <<small>>}`,
-	// An object has only one field, because the order of fields in an encoding is undefined.
+	// Objects have only one field, because the order of encoded fields is undefined.
 	"data": `<scalar> | <scalar> | {} | {<<data>>} | {[<string>] = <data>} | {[<small>] = <data>} | {[1.5] = 1}
 		cjson.null`,
 	"class": `a | b | . | . | %a | %d | %s | %w | %p | %l | %u | %x | %c | %z | %A | %S | %W | %. | %% | <char>
@@ -147,8 +148,8 @@ func splitProductions(rules map[string]string) map[string][]string {
 	return split
 }
 
-// transcendentals lists calls and the number of units in the last place by which their results may differ from the C
-// library's.
+// transcendentals lists calls to transcendental functions. ulps is how many units in the last place a result may differ
+// from the C library's.
 var transcendentals = []struct {
 	call string
 	ulps uint64
@@ -205,7 +206,7 @@ func (g *luaGenerator) produce(rule string, depth int) string {
 	return g.expand(productions[g.IntN(len(productions))], depth+1)
 }
 
-// float returns a finite number: a short decimal, a large integer, or one of moderate or of any magnitude.
+// float returns a random finite number: a short decimal, a large integer, a value near 0, or a value of any magnitude.
 func (g *luaGenerator) float() string {
 	switch g.IntN(4) {
 	case 0:

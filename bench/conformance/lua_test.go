@@ -22,10 +22,10 @@ var (
 	luaCases = flag.Int("lua.cases", 3000, "number of random scripts in TestLuaDifferential")
 )
 
-// luaHarness wraps a case. It calls the case in protected mode and describes each result exactly: numbers with 17
-// digits and their sign, and tables with sorted keys, because Lua does not define their order. It records only whether
-// a case fails, because the tests in coordinator/script compare error messages. The depth is limited because a program
-// can build a table whose description is exponentially long.
+// luaHarness wraps a case's code. It calls the code in protected mode and describes each result exactly. Numbers are
+// printed with their sign and 17 digits. Tables are printed with sorted keys, because Lua does not define the key
+// order. For a failure, it records only that there was an error; the tests in coordinator/script compare error
+// messages. The depth is limited because a program can build a table whose description is exponentially long.
 const luaHarness = `local function case(...) %s
 end
 local function show(v, depth)
@@ -51,7 +51,7 @@ return report(pcall(case, 1, 'two', nil, 4))`
 // luaCase is one script.
 type luaCase struct {
 	code string
-	// direct means that the code is the whole script, so that the conversion of its result to a reply is compared.
+	// direct means that the code runs without luaHarness. This tests the conversion of its result to a reply.
 	direct bool
 	// ulps is the number of units in the last place by which the single result may differ. It is 0 except for the
 	// transcendental functions, whose last bits depend on Redis's C library.
@@ -83,7 +83,7 @@ var luaRegressions = []string{
 func TestLuaDifferential(t *testing.T) {
 	slowtest.Skip(t)
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	t.Setenv("LC_ALL", "C") // Redis compares strings in the order of its locale.
 	var clients []*redis.Client
@@ -121,10 +121,10 @@ func TestLuaDifferential(t *testing.T) {
 	}
 }
 
-// runLua returns the reply to each case. An error reply becomes its text.
+// runLua returns the reply to each case. An error reply is returned as a string.
 func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
 	pipeline := c.Pipeline()
-	pipeline.ScriptFlush(t.Context()) // Redis 7.0 would keep every script.
+	pipeline.ScriptFlush(t.Context()) // Redis 7.0 never evicts cached scripts.
 	calls := make([]*redis.Cmd, len(cases))
 	for i, c := range cases {
 		script := c.code

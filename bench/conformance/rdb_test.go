@@ -120,7 +120,7 @@ func TestRDBFilesInteroperate(t *testing.T) {
 	}
 	node := dialServer(t, target.Start(t, target.Options{Args: debug, Dir: troupeDir}))
 	expectSameKeys(t, "Troupe loading Redis's file", node.contents(), want)
-	for range 2 { // the second round saves keys that the node created itself
+	for range 2 { // the second round saves keys that Troupe created rather than loaded
 		node.do("SAVE")
 		if out, err := exec.Command("redis-check-rdb",
 			filepath.Join(troupeDir, dumpName)).CombinedOutput(); err != nil {

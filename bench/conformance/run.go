@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// A Pool holds server addresses. Each server is used by one case file at a time.
+// A Pool holds the addresses of idle servers. A case file takes a server from the pool and has exclusive use of it.
 type Pool chan string
 
 // NewPool returns a pool of the servers at addrs.
@@ -125,7 +125,7 @@ func recordCase(addr string, c *Case) (*transcript, error) {
 	return t, nil
 }
 
-// listedCommands returns the lower-case names in the COMMAND LIST of one server in the pool.
+// listedCommands sends COMMAND LIST to one server in the pool and returns the command names in lower case.
 func listedCommands(t *testing.T, pool Pool) map[string]bool {
 	t.Helper()
 	addr := <-pool

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// fakeServer replies to each command with the bytes listed under its name, or with +OK if there are none. It parses
-// only the encoding that client.Conn sends.
+// fakeServer starts a server and returns its address. The server looks up each command's reply by name in replies, and
+// defaults to +OK. It parses only the encoding that client.Conn sends.
 func fakeServer(t *testing.T, replies map[string]string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -80,15 +80,15 @@ func TestDifferencesAreDetected(t *testing.T) {
 		command, reply string
 		differs        int
 	}{
-		"equal":           {"GET", good["GET"], 0},
-		"different order": {"SMEMBERS", "*2\r\n$1\r\nb\r\n$1\r\na\r\n", 0},
-		"different value": {"GET", "$1\r\nw\r\n", 1},
-		"different type":  {"GET", "+v\r\n", 1},
-		"a nil":           {"GET", "$-1\r\n", 1},
-		"a set":           {"SMEMBERS", "~2\r\n$1\r\na\r\n$1\r\nb\r\n", 1},
-		"missing element": {"SMEMBERS", "*1\r\n$1\r\na\r\n", 1},
-		"unread reply":    {"SMEMBERS", good["SMEMBERS"] + "+OK\r\n", 1},
-		"garbage":         {"GET", "?\r\n", 1},
+		"equal":                {"GET", good["GET"], 0},
+		"different order":      {"SMEMBERS", "*2\r\n$1\r\nb\r\n$1\r\na\r\n", 0},
+		"different value":      {"GET", "$1\r\nw\r\n", 1},
+		"different type":       {"GET", "+v\r\n", 1},
+		"nil reply":            {"GET", "$-1\r\n", 1},
+		"set instead of array": {"SMEMBERS", "~2\r\n$1\r\na\r\n$1\r\nb\r\n", 1},
+		"missing element":      {"SMEMBERS", "*1\r\n$1\r\na\r\n", 1},
+		"unread reply":         {"SMEMBERS", good["SMEMBERS"] + "+OK\r\n", 1},
+		"garbage":              {"GET", "?\r\n", 1},
 	} {
 		replies := map[string]string{}
 		for k, v := range good {

@@ -14,13 +14,13 @@ import (
 func TestRandomSequences(t *testing.T) {
 	slowtest.Skip(t)
 	if *rewrite {
-		t.Skip("recording")
+		t.Skip("skipped with -rewrite")
 	}
 	redis := target.StartRedis(t, configurations[0].redisArgs...)
 	troupe := os.Getenv(targetEnv)
 	if troupe == "" {
 		troupe = target.Start(t, configurations[0].troupe).Addr
 	}
-	const few = 50
-	sequences.Test(t, redis.Addr, []string{troupe}, few)
+	const defaultSequences = 50
+	sequences.Test(t, redis.Addr, []string{troupe}, defaultSequences)
 }

@@ -21,7 +21,7 @@ const (
 	disconnectTimeout = 200 * time.Millisecond // how long to wait for the previous case's connections to close
 	pendingWait       = 20 * time.Millisecond  // how long a pending step waits for a reply
 	pollInterval      = time.Millisecond
-	maxScanCalls      = 100_000 // fails a scan whose cursor never returns to 0
+	maxScanCalls      = 100_000 // limit for a scan whose cursor never returns to 0
 )
 
 // A session runs one case in one protocol, on its own connections.
@@ -96,7 +96,7 @@ func (s *session) reset() error {
 	return nil
 }
 
-// casePassword is the only password that cases set. An aborted case may leave it in place.
+// casePassword is the only password that cases set. A case that aborts may leave the server requiring it.
 const casePassword = "secret"
 
 func (s *session) clearPassword() error {
@@ -310,8 +310,8 @@ func renderScanned(found map[string]bool) string {
 	return strings.Join(append([]string{fmt.Sprintf("scanned %d", len(out))}, out...), "\n")
 }
 
-// extraReplies detects unread replies. It sends PING on each connection and checks that the next reply belongs to that
-// PING.
+// extraReplies describes an unread reply, or returns "" if there is none. It sends PING on each connection and checks
+// that the next reply belongs to that PING.
 func (s *session) extraReplies() string {
 	if s.sentRaw {
 		return ""
@@ -323,7 +323,7 @@ func (s *session) extraReplies() string {
 		}
 		v, err := c.Read(replyTimeout)
 		if err != nil {
-			continue // closed, blocked or with replies turned off
+			continue // the connection is closed or blocked, or has replies turned off
 		}
 		text := v.Format()
 		if !strings.Contains(text, nonce) && text != "+QUEUED" && v.Kind != client.Error {

@@ -12,48 +12,48 @@ import (
 
 // render formats a reply for comparison. Error replies are never masked or sorted, because their text is the behaviour
 // under test.
-func (s normalization) render(v client.Value) string {
+func (norm normalization) render(v client.Value) string {
 	if v.Kind == client.Error {
-		return hide(s.hide, v).Format()
+		return hide(norm.hide, v).Format()
 	}
-	v = hide(s.hide, v)
+	v = hide(norm.hide, v)
 	switch {
-	case s.tolerance > 0:
-		return s.renderNear(v)
-	case s.grep != nil:
-		return s.renderMatches(v)
-	case s.size:
+	case norm.tolerance > 0:
+		return norm.renderNear(v)
+	case norm.grep != nil:
+		return norm.renderMatches(v)
+	case norm.size:
 		return renderSize(v)
 	}
-	if s.unordered {
+	if norm.unordered {
 		v = sorted(v, 1)
 	}
-	if s.pairs {
+	if norm.pairs {
 		v = sorted(v, 2)
 	}
-	if s.mask {
+	if norm.mask {
 		v = masked(v)
 	}
 	return v.Format()
 }
 
-func (s normalization) renderNear(v client.Value) string {
+func (norm normalization) renderNear(v client.Value) string {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
-	if err == nil && n <= s.near && n >= s.near-s.tolerance {
-		return fmt.Sprintf("%c~%d", v.Kind, s.near)
+	if err == nil && n <= norm.near && n >= norm.near-norm.tolerance {
+		return fmt.Sprintf("%c~%d", v.Kind, norm.near)
 	}
 	return v.Format()
 }
 
 // renderMatches lists the distinct matches of the grep pattern in all strings of v, in sorted order.
-func (s normalization) renderMatches(v client.Value) string {
+func (norm normalization) renderMatches(v client.Value) string {
 	found := map[string]bool{}
 	eachScalar(&v, func(leaf *client.Value) {
 		text := string(leaf.Text)
 		if leaf.Kind == client.Verbatim {
 			_, text, _ = strings.Cut(text, ":") // strip the "txt:" format prefix
 		}
-		for _, m := range s.grep.FindAllString(text, -1) {
+		for _, m := range norm.grep.FindAllString(text, -1) {
 			found[client.Quote([]byte(m))] = true
 		}
 	})

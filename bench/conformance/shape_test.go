@@ -15,7 +15,7 @@ func aggregate(kind byte, elems ...client.Value) client.Value {
 	return client.Value{Kind: kind, Elems: elems}
 }
 
-func TestShapes(t *testing.T) {
+func TestNormalization(t *testing.T) {
 	abc := aggregate(client.Array, bulk("c"), bulk("a"), bulk("b"))
 	flat := aggregate(client.Array, bulk("f2"), bulk("a"), bulk("f1"), bulk("z"))
 	scores := aggregate(client.Array, aggregate(client.Array, bulk("m2"), number("1")),
@@ -47,7 +47,7 @@ func TestShapes(t *testing.T) {
 		"grep":              {normalization{grep: digits}, bulk("b 22 a 1 22"), "$matches\n  \"1\"\n  \"22\""},
 		"grep verbatim": {normalization{grep: regexp.MustCompile(`(?m)^#`)},
 			client.Value{Kind: client.Verbatim, Text: []byte("txt:# x")}, "=matches\n  \"#\""},
-		"shaping does not modify the input": {normalization{}, abc, `*3 ["c" "a" "b"]`},
+		"normalizing does not modify the input": {normalization{}, abc, `*3 ["c" "a" "b"]`},
 	} {
 		if got := c.shape.render(c.in); got != c.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)

@@ -59,7 +59,7 @@ func TestTokenizeRejectsInvalidInput(t *testing.T) {
 }
 
 func TestParseFileRejectsInvalidInput(t *testing.T) {
-	for src, part := range map[string]string{
+	for src, wantErr := range map[string]string{
 		"GET k":                         "before the first case",
 		"=== a\nGET k\n=== a\nGET k":    "duplicate case",
 		"=== a\nget k":                  "unknown directive",
@@ -77,8 +77,8 @@ func TestParseFileRejectsInvalidInput(t *testing.T) {
 		"=== a\nunordered":              "command is missing",
 		"=== a\n@2 unordered nothing k": "unknown directive",
 	} {
-		if _, err := parseFile("g/x.case", src); err == nil || !strings.Contains(err.Error(), part) {
-			t.Errorf("%q: got %v, want %q", src, err, part)
+		if _, err := parseFile("g/x.case", src); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%q: got %v, want %q", src, err, wantErr)
 		}
 	}
 }

@@ -57,13 +57,13 @@ func compare(t *testing.T, policy string) (redis, troupe float64) {
 	random := rand.New(rand.NewPCG(1, 2))
 	zipf := rand.NewZipf(random, *skew, 1, keys-1)
 	for n := 0; n < *requests; n += batch {
-		wanted := make([]string, batch)
-		for i := range wanted {
+		keyNames := make([]string, batch)
+		for i := range keyNames {
 			// Scatter the ranks, so that popular keys do not have adjacent names.
-			wanted[i] = "key:" + strconv.FormatUint(zipf.Uint64()*2654435761%keys, 10)
+			keyNames[i] = "key:" + strconv.FormatUint(zipf.Uint64()*2654435761%keys, 10)
 		}
 		for _, c := range servers {
-			c.request(wanted, n >= *requests/2) // the first half warms up the cache
+			c.request(keyNames, n >= *requests/2) // the first half warms up the cache
 		}
 	}
 	redis, troupe = servers[0].ratio(), servers[1].ratio()
@@ -104,17 +104,17 @@ func (c *cache) do(args ...string) string {
 
 func (c *cache) ratio() float64 { return float64(c.hits) / float64(c.requests) }
 
-// request reads keys and sets the ones that miss.
-func (c *cache) request(wanted []string, counts bool) {
+// request reads the keys and sets those that miss. If measured is set, it also updates the hit counts.
+func (c *cache) request(keyNames []string, measured bool) {
 	c.t.Helper()
 	var gets, sets []byte
-	for _, key := range wanted {
+	for _, key := range keyNames {
 		gets = append(gets, client.Command([]byte("GET"), []byte(key))...)
 	}
 	missed := 0
-	for i, v := range c.pipeline(gets, len(wanted)) {
+	for i, v := range c.pipeline(gets, len(keyNames)) {
 		if v.Nil {
-			sets = append(sets, client.Command([]byte("SET"), []byte(wanted[i]), value)...)
+			sets = append(sets, client.Command([]byte("SET"), []byte(keyNames[i]), value)...)
 			missed++
 		}
 	}
@@ -123,8 +123,8 @@ func (c *cache) request(wanted []string, counts bool) {
 			c.t.Fatal(got)
 		}
 	}
-	if counts {
-		c.requests, c.hits = c.requests+len(wanted), c.hits+len(wanted)-missed
+	if measured {
+		c.requests, c.hits = c.requests+len(keyNames), c.hits+len(keyNames)-missed
 	}
 }
 

@@ -63,8 +63,8 @@ func TestImportChain(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			internal, ours := strings.CutPrefix(name, module)
-			if !ours {
+			internal, inModule := strings.CutPrefix(name, module)
+			if !inModule {
 				checkLibraryImport(t, s.dir(), name, s.position(imp.Pos()))
 			} else if layerOf(internal) < layerOf(s.path) {
 				t.Errorf("%s: imports %s, which is in a higher layer", s.position(imp.Pos()), internal)

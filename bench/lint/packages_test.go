@@ -23,7 +23,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 	}
 }
 
-// purePackages are deterministic state machines. They start no goroutines and use no clock, file, socket or global
+// purePackages are deterministic state machines. They must not start goroutines or use clocks, files, sockets or global
 // randomness, so that the simulator can replay them from a seed.
 var purePackages = []string{
 	"coordinator/catalog",

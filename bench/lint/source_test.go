@@ -19,7 +19,7 @@ const module = "github.com/troupedb/troupe/"
 type source struct {
 	path string // relative to the module root, with forward slashes
 	file *ast.File
-	set  *token.FileSet
+	fset *token.FileSet
 }
 
 func (s *source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
@@ -27,7 +27,7 @@ func (s *source) dir() string  { return path.Dir(s.path) }
 
 // position formats pos as path:line.
 func (s *source) position(pos token.Pos) string {
-	return s.path + ":" + strconv.Itoa(s.set.Position(pos).Line)
+	return s.path + ":" + strconv.Itoa(s.fset.Position(pos).Line)
 }
 
 // sources parses every Go file of the repository, including tests.

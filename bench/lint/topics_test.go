@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestTopicsAreUnique verifies that no two peer topics use the same byte.
+// TestTopicsAreUnique verifies that no two peer.Topic constants have the same value.
 func TestTopicsAreUnique(t *testing.T) {
 	found := map[string]string{}
 	for _, s := range sources(t) {

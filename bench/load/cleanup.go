@@ -17,9 +17,9 @@ const deleteKeysTimeout = 3 * time.Minute
 
 // sentCommand is a command that may have written keys to the target.
 type sentCommand struct {
-	args     []string
-	shape    workload.Shape
-	standard bool // redis-benchmark may have run its equivalent built-in test instead
+	args        []string
+	shape       workload.Shape
+	builtinTest bool // redis-benchmark may have run its equivalent built-in test instead of args
 }
 
 // recordKeys records the commands of a workload, so that deleteKeys can find their keys.
@@ -52,7 +52,7 @@ func (r *run) deleteKeys(ctx context.Context) error {
 			if keys[name].Keys < cmd.shape.Keys {
 				keys[name] = cmd.shape
 			}
-			if baseKey, _, hasSuffix := strings.Cut(name, ":"); hasSuffix && cmd.standard {
+			if baseKey, _, hasSuffix := strings.Cut(name, ":"); hasSuffix && cmd.builtinTest {
 				keys[baseKey] = cmd.shape
 			}
 		}

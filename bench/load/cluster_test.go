@@ -32,8 +32,8 @@ func liveCluster(t *testing.T) *target.Started {
 	return c
 }
 
-func tinyCluster(c *target.Started) Config {
-	cfg := tiny("")
+func tinyClusterConfig(c *target.Started) Config {
+	cfg := tinyConfig("")
 	cfg.Addrs = strings.Split(c.Addr(), ",")
 	return cfg
 }
@@ -42,7 +42,7 @@ func tinyCluster(c *target.Started) Config {
 func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	slowtest.Skip(t)
 	c := liveCluster(t)
-	cfg := tinyCluster(c)
+	cfg := tinyClusterConfig(c)
 	cfg.Addrs = cfg.Addrs[:1] // the other nodes are discovered
 	cfg.SlotAware, cfg.HashTags, cfg.Flush = true, true, true
 	cfg.Workloads = []string{"all", "fill", "idle"}
@@ -88,7 +88,7 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	slowtest.Skip(t)
 	server := liveTarget(t)
-	cfg := tiny(server.Addr)
+	cfg := tinyConfig(server.Addr)
 	cfg.Workloads, cfg.Pipelines, cfg.Rounds = []string{"SET", "MGET", "EXEC"}, []int{2}, 1
 	cfg.Driver, cfg.Flush = DriverRedisBenchmark, true
 	cfg.Peers = []string{PeerCluster}
@@ -120,7 +120,7 @@ func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 		"this server requires --slot-aware": func(c *Config) { c.Workloads = []string{"SET"} },
 		"this server requires --hash-tags":  func(c *Config) { c.Workloads, c.SlotAware = []string{"MSET"}, true },
 	} {
-		cfg := tinyCluster(c)
+		cfg := tinyClusterConfig(c)
 		cfg.Flush = true
 		change(&cfg)
 		err := Run(context.Background(), cfg, &bytes.Buffer{}, &bytes.Buffer{})
@@ -128,7 +128,7 @@ func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 	}
-	cfg := tiny(fakeServer(t, func([]string) string { return "+OK\r\n" }).Addr)
+	cfg := tinyConfig(fakeServer(t, func([]string) string { return "+OK\r\n" }).Addr)
 	cfg.SlotAware = true
 	err := Run(context.Background(), cfg, &bytes.Buffer{}, &bytes.Buffer{})
 	if err == nil || !strings.Contains(err.Error(), "CLUSTER SLOTS at") {
@@ -139,7 +139,7 @@ func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 func TestWatchCluster(t *testing.T) {
 	slowtest.Skip(t)
 	c := liveCluster(t)
-	cfg := tinyCluster(c)
+	cfg := tinyClusterConfig(c)
 	cfg.SlotAware, cfg.HashTags = true, true
 	cfg.Workloads = []string{"GET", "SET", "MGET", "EXEC"}
 	cfg.WatchLatency, cfg.Requests, cfg.Rate, cfg.Duration = true, 0, 400, 1100*time.Millisecond
@@ -159,7 +159,7 @@ func TestWatchCluster(t *testing.T) {
 	}
 }
 
-// A watch continues through error replies and reports them.
+// A --watch-latency run continues through error replies and reports them.
 func TestWatchContinuesThroughErrors(t *testing.T) {
 	server := fakeServer(t, func(args []string) string {
 		if args[0] == "GET" {
@@ -167,7 +167,7 @@ func TestWatchContinuesThroughErrors(t *testing.T) {
 		}
 		return "-LOADING wait\r\n"
 	})
-	cfg := tiny(server.Addr)
+	cfg := tinyConfig(server.Addr)
 	cfg.Workloads = []string{"INCR"}
 	cfg.WatchLatency, cfg.Requests, cfg.Duration, cfg.Rate = true, 0, 100*time.Millisecond, 100
 	cfg.Out = filepath.Join(t.TempDir(), "r.json")
@@ -203,7 +203,7 @@ func TestCheckKeyCount(t *testing.T) {
 	}
 }
 
-func TestValidateNamesTheClusterFlag(t *testing.T) {
+func TestValidateErrorsNameClusterFlag(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"0 addresses":           func(c *Config) { c.Addrs = nil },
 		"listed more than once": func(c *Config) { c.Addrs = []string{"a:1", "a:1"} },

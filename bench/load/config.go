@@ -28,8 +28,9 @@ const (
 	allTypes     = "types" // the per-data-type workloads
 )
 
-// Kinds of peers that the target can be compared with. A peer is written as KIND=PATH, where PATH is its binary. The
-// first two kinds accept any server that takes the options of redis-server, and use defaultPeerBinary without a path.
+// Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
+// where PATH is its binary. PeerRedis and PeerCluster accept any binary that takes redis-server's options, and use
+// defaultPeerBinary if PATH is omitted.
 const (
 	PeerRedis   = "redis"   // a single server
 	PeerCluster = "cluster" // a Redis Cluster of three primaries and their replicas
@@ -56,7 +57,7 @@ const (
 	maxClients = 28_000
 	// maxKeys keeps the data set within plausible memory sizes, and key numbers within their fixed width.
 	maxKeys = 1_000_000_000
-	// maxValueSize is limited because each connection holds a copy of a whole pipeline; see maxPipelineBytes.
+	// maxValueSize is small because each connection holds a copy of a whole pipeline; see maxPipelineBytes.
 	maxValueSize = 16 << 20
 	// maxPipelineBytes limits how much one connection sends at once.
 	maxPipelineBytes = 64 << 20
@@ -77,8 +78,8 @@ type Config struct {
 	// Addrs holds the host:port of the server under test, or of several servers that form one store. Clients are spread
 	// evenly across them.
 	Addrs []string
-	// SlotAware makes the target's clients query CLUSTER SLOTS and send each single-key command to the primary of its
-	// slot. Multi-key commands go to any primary.
+	// SlotAware makes the target's clients query CLUSTER SLOTS and send each single-key command to the primary that
+	// owns the key's slot. Multi-key commands go to any primary.
 	SlotAware bool
 	// HashTags gives all keys of a request the same hash tag, as Redis Cluster requires. It applies to the target and
 	// to all peers.
@@ -94,8 +95,9 @@ type Config struct {
 	// TargetPID is the process ID of the server on this machine. If it is 0, the ID is taken from INFO.
 	TargetPID int
 
-	// Workloads lists names from the Workloads function, "all" for the standard suite, or "types" for the per-data-type
-	// workloads. The memory workloads "fill" and "idle" always run first.
+	// Workloads lists the workloads to run. Each element is a name returned by the Workloads function, "all" for the
+	// standard suite, or "types" for the per-data-type workloads. The memory workloads "fill" and "idle" always run
+	// first.
 	Workloads []string
 	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
@@ -120,7 +122,7 @@ type Config struct {
 
 	// Rounds is the number of measured rounds for each workload and pipeline depth.
 	Rounds int
-	// Warmup is the number of unmeasured rounds that precede them.
+	// Warmup is the number of unmeasured rounds that run before the measured rounds.
 	Warmup int
 	// Requests is the number of requests in a round. If it is 0, a round lasts for Duration.
 	Requests int
@@ -165,7 +167,7 @@ type Config struct {
 }
 
 // DefaultConfig returns a configuration that briefly measures each workload of the standard suite, without peers. The
-// number of keys and clients is typical of redis-benchmark runs.
+// key and client counts are typical of redis-benchmark runs.
 func DefaultConfig() Config {
 	return Config{
 		Addrs:          []string{"127.0.0.1:6379"},

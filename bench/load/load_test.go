@@ -39,8 +39,8 @@ func liveTarget(t *testing.T) *target.Server {
 	return p.Servers[0]
 }
 
-// tiny returns a configuration for a very short run.
-func tiny(addr string) Config {
+// tinyConfig returns a configuration for a very short run.
+func tinyConfig(addr string) Config {
 	c := DefaultConfig()
 	c.Addrs = []string{addr}
 	c.Keys, c.Collections, c.ValueSize, c.Clients = 300, 5, 8, 3
@@ -91,7 +91,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 	slowtest.Skip(t)
 	server := liveTarget(t)
 	dir := t.TempDir()
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Workloads = []string{"all", "fill", "IDLE"}
 	c.Peers, c.Flush, c.Skew, c.Threads = []string{PeerRedis}, true, 0.99, 2
 	c.Out, c.Chart = filepath.Join(dir, "r.json"), filepath.Join(dir, "r.svg")
@@ -139,7 +139,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 func TestRedisBenchmarkDriver(t *testing.T) {
 	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Driver = DriverRedisBenchmark
 	c.Pipelines = []int{16}
 	c.Rounds, c.Requests = 1, 5001
@@ -157,7 +157,7 @@ func TestRedisBenchmarkDriver(t *testing.T) {
 			want = DriverBuiltin
 		}
 		if row.Driver != want || row.Target.Rounds[0].Requests != 5008 {
-			t.Errorf("%s by %s: %d requests, want 5001 rounded up to pipelines",
+			t.Errorf("%s with driver %s: %d requests, want 5001 rounded up to whole pipelines",
 				row.Workload, row.Driver, row.Target.Rounds[0].Requests)
 		}
 	}
@@ -166,12 +166,12 @@ func TestRedisBenchmarkDriver(t *testing.T) {
 	}
 }
 
-// redis-benchmark draws a separate number for each placeholder in a command. Otherwise a thousand scripts on two keys
-// each could not touch more than a thousand keys.
+// redis-benchmark draws a separate number for each placeholder in a command. If it did not, 1,000 two-key scripts could
+// touch at most 1,000 keys.
 func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
 	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Driver, c.Workloads, c.Pipelines = DriverRedisBenchmark, []string{"EVAL"}, []int{1}
 	c.Keys, c.Requests, c.Rounds, c.KeepKeys = 1_000_000, 1000, 1, true
 	mustRun(t, c)
@@ -187,7 +187,7 @@ func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
 func TestRedisBenchmarkWithDuration(t *testing.T) {
 	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Driver, c.Workloads, c.Pipelines = DriverRedisBenchmark, []string{"SET"}, []int{1}
 	c.Requests, c.Duration, c.Rounds = 0, 20*time.Millisecond, 1
 	c.Out = filepath.Join(t.TempDir(), "r.json")
@@ -197,9 +197,9 @@ func TestRedisBenchmarkWithDuration(t *testing.T) {
 	}
 }
 
-func TestServerWithDataIsLeftAlone(t *testing.T) {
+func TestNonEmptyServerRequiresFlush(t *testing.T) {
 	server := liveTarget(t)
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Workloads, c.KeepKeys = []string{"SET"}, true
 	mustRun(t, c)
 	before, err := server.Keys()
@@ -211,7 +211,7 @@ func TestServerWithDataIsLeftAlone(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	if after, err := server.Keys(); err != nil || after != before {
-		t.Fatalf("%d keys became %d, %v", before, after, err)
+		t.Fatalf("key count changed from %d to %d (error: %v)", before, after, err)
 	}
 	c.Flush, c.Keys = true, 1
 	mustRun(t, c)
@@ -226,7 +226,7 @@ func TestRunDeletesItsKeys(t *testing.T) {
 	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
 	for _, driver := range []string{DriverBuiltin, DriverRedisBenchmark} {
-		c := tiny(server.Addr)
+		c := tinyConfig(server.Addr)
 		c.Workloads, c.Driver = []string{"all", "fill"}, driver
 		c.Commands = []string{"LPUSH queue x", "SET mine:__rand_int__ 1"}
 		c.Requests = 3000 // redis-benchmark has a resolution of one millisecond
@@ -237,8 +237,8 @@ func TestRunDeletesItsKeys(t *testing.T) {
 	}
 }
 
-// fakeServer starts an empty server that replies to benchmark commands with the given function.
-func fakeServer(t *testing.T, load func(args []string) string) *resptest.Server {
+// fakeServer starts a server that looks empty to the control commands and passes all other commands to handler.
+func fakeServer(t *testing.T, handler func(args []string) string) *resptest.Server {
 	return resptest.Start(t, 0, func(args []string) string {
 		switch args[0] {
 		case "PING":
@@ -252,7 +252,7 @@ func fakeServer(t *testing.T, load func(args []string) string) *resptest.Server 
 		case "CLUSTER":
 			return "-ERR This instance has cluster support disabled\r\n"
 		}
-		return load(args)
+		return handler(args)
 	})
 }
 
@@ -272,7 +272,7 @@ func TestBadRepliesFailTheRun(t *testing.T) {
 		}, "wrote 200 keys, but the key count grew by 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := tiny(fakeServer(t, c.answer).Addr)
+			cfg := tinyConfig(fakeServer(t, c.answer).Addr)
 			cfg.Workloads = []string{c.workload}
 			cfg.Out = filepath.Join(t.TempDir(), "r.json")
 			var stdout bytes.Buffer
@@ -296,7 +296,7 @@ func TestInterruptedRunReportsFinishedRows(t *testing.T) {
 		}
 		return "+OK\r\n"
 	})
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Workloads, c.Pipelines = []string{"SET", "INCR"}, []int{1}
 	c.Out = filepath.Join(t.TempDir(), "r.json")
 	var stdout bytes.Buffer
@@ -312,7 +312,7 @@ func TestInterruptedRunReportsFinishedRows(t *testing.T) {
 
 func TestPasswordIsNotReported(t *testing.T) {
 	server := fakeServer(t, func([]string) string { return "+OK\r\n" })
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Workloads, c.Password = []string{"SET"}, "hush-hush"
 	c.Out = filepath.Join(t.TempDir(), "r.json")
 	stdout, stderr := mustRun(t, c)
@@ -328,7 +328,7 @@ func TestPasswordIsNotReported(t *testing.T) {
 	}
 }
 
-func TestRunErrorsSayWhatToDo(t *testing.T) {
+func TestRunErrorsSuggestFix(t *testing.T) {
 	server := fakeServer(t, func([]string) string { return "+OK\r\n" })
 	for name, c := range map[string]struct {
 		change func(*Config)
@@ -348,7 +348,7 @@ func TestRunErrorsSayWhatToDo(t *testing.T) {
 		}, "--out /no/such/dir/r.json cannot be written"},
 		"bad value": {func(c *Config) { c.Rounds = 0 }, "--rounds 0"},
 	} {
-		cfg := tiny(server.Addr)
+		cfg := tinyConfig(server.Addr)
 		cfg.Workloads = []string{"SET"}
 		c.change(&cfg)
 		err := Run(context.Background(), cfg, &bytes.Buffer{}, &bytes.Buffer{})
@@ -365,7 +365,7 @@ func TestDefaultsAreValid(t *testing.T) {
 	}
 }
 
-func TestValidateNamesTheFlag(t *testing.T) {
+func TestValidateErrorsNameFlag(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"host:port":              func(c *Config) { c.Addrs = []string{"localhost"} },
 		"--target-pid":           func(c *Config) { c.TargetPID = -1 },
@@ -428,7 +428,7 @@ func TestProgressOnATerminalRefreshesOneLine(t *testing.T) {
 
 func TestCustomCommandsAreMeasured(t *testing.T) {
 	server := liveTarget(t)
-	c := tiny(server.Addr)
+	c := tinyConfig(server.Addr)
 	c.Workloads, c.Commands = nil, []string{"DBSIZE", "GETRANGE key:__rand_int__ 0 1"}
 	c.Out = filepath.Join(t.TempDir(), "r.json")
 	mustRun(t, c)

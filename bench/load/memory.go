@@ -66,16 +66,16 @@ func (r *run) fill(ctx context.Context) error {
 	})
 }
 
-// checkKeyCount verifies that the expected number of keys was added. Each server counts either its own keys, as in
-// Redis Cluster, or those of the whole cluster, as a Troupe node does.
+// checkKeyCount verifies that want keys were added. A Redis Cluster node counts only its own keys, whereas a Troupe
+// node counts the whole cluster's. The check therefore passes if either the sum or every individual count grew by want.
 func checkKeyCount(before, after []int64, want int64) error {
-	sum, same := int64(0), true
+	sum, allMatch := int64(0), true
 	for i := range after {
 		n := after[i] - before[i]
 		sum += n
-		same = same && n == want
+		allMatch = allMatch && n == want
 	}
-	if sum != want && !same {
+	if sum != want && !allMatch {
 		return fmt.Errorf("wrote %d keys, but the key count grew by %d; check whether the server evicts keys "+
 			"(maxmemory)", want, sum)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // output is a file that is written only if the run succeeds. It is created before the run, so that a bad path fails
-// immediately. It has a temporary name until then, so that an existing report survives a failed run.
+// immediately. It keeps a temporary name until the run ends, so that an existing report survives a failed run.
 type output struct {
 	path  string
 	file  *os.File

@@ -73,30 +73,30 @@ func (p *progress) show(format string, args ...any) {
 	fmt.Fprint(p.w, lineStart, string(line[:min(len(line), terminal.Width(p.w)-1)]))
 }
 
-// during runs work and meanwhile shows the label and the request rate.
+// during runs work, showing the label and the request rate until work returns.
 func (p *progress) during(label string, work func() error) error {
 	if !p.terminal {
 		return work()
 	}
-	ended, shown := make(chan struct{}), make(chan struct{})
+	workDone, refreshDone := make(chan struct{}), make(chan struct{})
 	go func() {
-		defer close(shown)
-		p.refresh(p.prefix(p.done+1)+label, ended)
+		defer close(refreshDone)
+		p.refresh(p.prefix(p.done+1)+label, workDone)
 	}()
 	err := work()
-	close(ended)
-	<-shown
+	close(workDone)
+	<-refreshDone
 	return err
 }
 
-func (p *progress) refresh(label string, ended <-chan struct{}) {
+func (p *progress) refresh(label string, workDone <-chan struct{}) {
 	tick := time.NewTicker(refreshInterval)
 	defer tick.Stop()
 	begin, before := time.Now(), p.requests.Load()
 	p.show("%s", label)
 	for {
 		select {
-		case <-ended:
+		case <-workDone:
 			return
 		case now := <-tick.C:
 			rate := ""

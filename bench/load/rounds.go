@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// calibrationTime is the minimum length of the round that determines how many requests redis-benchmark must send.
-	// The first calibration round sends calibrationRequests pipelines.
+	// calibrationTime is the minimum length of the round that is used to estimate how many requests redis-benchmark
+	// must send. The first calibration round sends calibrationRequests pipelines, and each further round sends
+	// calibrationGrowth times as many.
 	calibrationTime     = 500 * time.Millisecond
 	calibrationRequests = 1000
 	calibrationGrowth   = 8
@@ -22,8 +23,8 @@ const (
 	busyCoreThreshold = 0.95
 )
 
-// workload runs one workload at every pipeline depth.
-func (r *run) workload(ctx context.Context, w workload.Workload) error {
+// runWorkload runs one workload at every pipeline depth.
+func (r *run) runWorkload(ctx context.Context, w workload.Workload) error {
 	if err := r.flush(ctx); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ type run struct {
 	report   report.Report
 }
 
-// side is one store under load, together with the way its clients address it.
+// side is one store in the comparison (the target or a peer), with the options that its clients use.
 type side struct {
 	*target.Group
 	started   *target.Started // nil unless this run started the servers
@@ -74,7 +74,8 @@ type side struct {
 	hashTags  bool
 }
 
-// waitForReplicas waits until the asynchronous replicas that this run started have caught up.
+// waitForReplicas waits until the side's asynchronous replicas have caught up. It does nothing if this run did not
+// start the servers.
 func (s *side) waitForReplicas(ctx context.Context) error {
 	if s.started == nil {
 		return nil
@@ -114,7 +115,7 @@ func (r *run) attach(ctx context.Context) error {
 	return nil
 }
 
-// attachTarget adds the target as the first side, and starts it if the configuration says so.
+// attachTarget adds the target as the first side. It starts the target's nodes if Config.TargetNodes is set.
 func (r *run) attachTarget(ctx context.Context) (err error) {
 	c := r.cfg
 	s := &side{slotAware: c.SlotAware, hashTags: c.HashTags}
@@ -252,7 +253,7 @@ func (r *run) runAll(ctx context.Context) error {
 	}
 	r.progress.plan(len(timed)*len(r.cfg.Pipelines), estimate)
 	for _, w := range timed {
-		if err := r.workload(ctx, w); err != nil {
+		if err := r.runWorkload(ctx, w); err != nil {
 			return err
 		}
 	}

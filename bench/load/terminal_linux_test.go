@@ -12,7 +12,7 @@ import (
 // On a terminal, progress stays on a single line that never wraps.
 func TestProgressFitsOneTerminalLine(t *testing.T) {
 	const columns = 60
-	c := tiny(liveTarget(t).Addr)
+	c := tinyConfig(liveTarget(t).Addr)
 	c.Workloads = []string{"GET"}
 	tty, written := terminaltest.Open(t, columns)
 	var table strings.Builder

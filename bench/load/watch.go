@@ -15,7 +15,7 @@ import (
 // defaultWatchWorkloads replace "all" in a steady load: a read, which detects lost keys, and a write.
 var defaultWatchWorkloads = []string{"GET", "SET"}
 
-// watch runs a steady load against the target and reports every second.
+// watch runs a steady load against the target and prints its results every second.
 func (r *run) watch(ctx context.Context) error {
 	if err := r.flush(ctx); err != nil {
 		return err

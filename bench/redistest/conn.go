@@ -55,7 +55,8 @@ func (c *Conn) Read() client.Value {
 	return v
 }
 
-// Text reads one scalar reply. An error keeps its leading dash, and a null is "(nil)".
+// Text reads one scalar reply and returns it as a string. An error reply keeps its leading dash, and a null is returned
+// as "(nil)".
 func (c *Conn) Text() string {
 	c.t.Helper()
 	v := c.Read()

@@ -1,7 +1,7 @@
 // Package redistest runs a real redis-server for tests that compare Troupe with it.
 //
-// It is the one place that decides whether such a test runs. The test is skipped with -short. It is also skipped if the
-// server is not installed, unless TROUPE_REQUIRE_REDIS is set, which makes that a failure. CI sets the variable.
+// It also decides whether such a test runs. The test is skipped with -short. If the server is not installed, the test
+// is skipped by default, but fails if TROUPE_REQUIRE_REDIS is set, as it is in CI.
 package redistest
 
 import (
@@ -26,8 +26,8 @@ const (
 	pollInterval = 5 * time.Millisecond
 )
 
-// Require skips or fails the test, as the package comment describes. missing says why the program that the test needs
-// is unavailable, and is empty if it is available.
+// Require skips or fails a test that cannot run; see the package comment. missing explains why a required program is
+// unavailable, and is empty if nothing is missing.
 func Require(t testing.TB, missing string) {
 	t.Helper()
 	switch {
@@ -72,7 +72,7 @@ func Start(t testing.TB, args ...string) (addr string) {
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
-		_ = cmd.Wait() // the log says more than the exit status
+		_ = cmd.Wait() // the server's log is more informative than its exit status
 	}()
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
@@ -94,7 +94,7 @@ func Start(t testing.TB, args ...string) (addr string) {
 	return addr
 }
 
-// isReady reports whether the server replies to PING with anything but LOADING. It may require a password.
+// isReady reports whether the server replies to PING with anything but LOADING. A NOAUTH error also counts as ready.
 func isReady(addr string) bool {
 	c, err := client.Dial(addr, timeout)
 	if err != nil {

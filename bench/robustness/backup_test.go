@@ -14,21 +14,21 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
-// cliCommand returns a troupe CLI command directed at the node.
+// cliCommand returns a troupe CLI command that connects to the node.
 func (n *node) cliCommand(args ...string) *exec.Cmd {
 	return exec.Command(n.cmd.Path, append(args, "--port", strconv.Itoa(n.port))...)
 }
 
-// TestBackup checks that backups taken under write load are point-in-time consistent, and that both redis-server and an
-// empty cluster of a different size can load them.
+// TestBackup checks that backups taken under write load are point-in-time consistent. Both redis-server and an empty
+// cluster of a different size must be able to load them.
 func TestBackup(t *testing.T) {
 	t.Parallel()
-	c, h, dir := startReplicated(t, 3), &causalChain{t: t}, t.TempDir()
-	stop := h.start(c.nodes...)
+	c, chain, dir := startReplicated(t, 3), &causalChain{t: t}, t.TempDir()
+	stop := chain.start(c.nodes...)
 	defer stop()
-	h.awaitProgress(c)
+	chain.awaitProgress(c)
 	before, p :=
-		h.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
+		chain.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
 	c.await("four backups", func() string {
 		if strings.Count(p.stdout.String(), "Saved 60 keys") < 4 {
 			return "output so far: " + p.stdout.String() + p.stderr.String()
@@ -57,11 +57,12 @@ func TestBackup(t *testing.T) {
 	restore(empty, t.TempDir(), "is not a backup")
 	restore(empty, older, "is corrupt")
 	restore(empty, dir, "Imported 60 keys")
-	at := h.checkConsistent(empty.client(1))
+	step := chain.checkConsistent(empty.client(1))
 	peer := redis.NewClient(&redis.Options{Addr: target.StartRedis(t, "--dir", dir, "--dbfilename", all[1].File).Addr})
 	defer peer.Close()
-	if redisStep := h.checkConsistent(peer); at < before || redisStep != at {
-		t.Errorf("step %d was acknowledged before the backup, which restores to step %d in Troupe and step %d in "+
-			"redis-server", before, at, redisStep)
+	if redisStep := chain.checkConsistent(peer); step < before || redisStep != step {
+		t.Errorf("step %d was acknowledged before the backup, but the backup restores to step %d in Troupe and "+
+			"step %d in "+
+			"redis-server", before, step, redisStep)
 	}
 }

@@ -14,15 +14,16 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestBlockingMatchesRedis runs random scripts, one step at a time, on Troupe and on redis-server. After each step the
-// same clients must be blocked, and those that were unblocked must have received the same replies.
+// TestBlockingMatchesRedis runs random command scripts, one step at a time, on Troupe and on redis-server. After each
+// step, the same clients must be blocked on both servers, and the unblocked clients must have received the same
+// replies.
 func TestBlockingMatchesRedis(t *testing.T) {
 	first := testSeed(t)
-	oracle := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis(t).Addr
 	addr := startNode(t).Addr
 	served := 0
 	for i := range uint64(*scripts) {
-		served += compareBlockingScript(t, oracle, addr, first+i)
+		served += compareBlockingScript(t, redisAddr, addr, first+i)
 		if t.Failed() {
 			return
 		}
@@ -34,7 +35,7 @@ func TestBlockingMatchesRedis(t *testing.T) {
 
 const blockingClients = 6
 
-// scriptServer holds the connections to one server that runs a script.
+// scriptServer holds the connections through which a test script runs on one server.
 type scriptServer struct {
 	addr    string
 	control *client.Conn
@@ -96,12 +97,12 @@ func (s step) String() string {
 }
 
 // compareBlockingScript runs one script on both servers and returns the number of clients served.
-func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (served int) {
+func compareBlockingScript(t *testing.T, redisAddr, addr string, seed uint64) (served int) {
 	t.Helper()
 	const steps = 50
 	r := rand.New(rand.NewPCG(seed, 1))
 	keys := spreadKeys("b", 5, 16)
-	want, got := newScriptServer(t, oracle), newScriptServer(t, addr)
+	want, got := newScriptServer(t, redisAddr), newScriptServer(t, addr)
 	defer want.close()
 	defer got.close()
 	waiting := map[int]bool{}
@@ -109,8 +110,8 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 	fail := func(format string, args ...any) {
 		t.Errorf("-seed %d -scripts 1:\n%s\n%s", seed, strings.Join(log, "\n"), fmt.Sprintf(format, args...))
 	}
-	// Commands are compared one at a time, even within a sequence. A client blocked in BLMOVE is served after the reply
-	// to the push, so the order is the same on both servers only once that client has been served.
+	// Compare the servers after every command, even within a sequence. A client blocked in BLMOVE is served after the
+	// push has returned, so the next command must wait for that, or the two servers could order them differently.
 	runOnBoth := func(s step) bool {
 		log = append(log, s.String())
 		if a, b := want.runStep(t, s), got.runStep(t, s); a != b {
@@ -120,15 +121,15 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 		if s.client >= 0 && !s.disconnects {
 			waiting[s.client] = true
 		}
-		now := want.blocked(t)
-		for end := time.Now().Add(waitTimeout); !maps.Equal(now, got.blocked(t)); {
+		wantBlocked := want.blocked(t)
+		for end := time.Now().Add(waitTimeout); !maps.Equal(wantBlocked, got.blocked(t)); {
 			if time.Now().After(end) {
-				fail("blocked clients are %v on redis and %v on troupe", now, got.blocked(t))
+				fail("blocked clients are %v on redis and %v on troupe", wantBlocked, got.blocked(t))
 				return false
 			}
 		}
 		for _, c := range slices.Sorted(maps.Keys(waiting)) {
-			if now[c] || s.disconnects && c == s.client {
+			if wantBlocked[c] || s.disconnects && c == s.client {
 				continue
 			}
 			a, b := receive(t, want.clients[c]), receive(t, got.clients[c])
@@ -138,7 +139,7 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 			}
 			served++
 		}
-		waiting = now
+		waiting = wantBlocked
 		return true
 	}
 	for range steps {
@@ -195,9 +196,11 @@ func (s *scriptServer) awaitCommand(t *testing.T, i int, name string) {
 }
 
 // blockingCommands may block, and controlCommands are sequences sent on the control connection. A, B and C stand for
-// any of four keys, and D for a fifth key on which no client blocks. No step makes two keys ready at once if one client
-// waits on both, or if one moves elements to the other. In those cases redis-server serves one key completely before
-// the next, whereas Troupe may serve keys on different shards in either order.
+// any of four keys, and D for a fifth key on which no client blocks.
+//
+// No step makes two keys ready at once if a client waits on both keys, or moves elements from one to the other. In
+// those cases redis-server serves one key completely before the next, whereas Troupe may serve keys on different shards
+// in either order.
 var (
 	blockingCommands = []string{
 		"BLPOP A 0", "BLPOP A B 0", "BLPOP A B C 0", "BRPOP A B 0", "BLMOVE A D LEFT RIGHT 0",

@@ -49,8 +49,8 @@ func awaitBlocked(t testing.TB, addr string, n int) {
 	})
 }
 
-// workQueues is a set of lists and sorted sets on different shards, on which consumers block. An element of an input
-// list is either popped there, or moved to relay and popped from it.
+// workQueues is a set of lists and sorted sets, spread over the shards, that consumers block on. An element of an input
+// list is either popped directly, or moved to the relay list and popped from there.
 type workQueues struct {
 	client         *redis.Client
 	inputs, sorted []string
@@ -65,7 +65,7 @@ func TestBlockingPopsServeOnce(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const consumers, producers, perProducer = 24, 6, 80
 		first, keys := testSeed(t), spreadKeys("q", 8, 16)
-		m := workQueues{
+		q := workQueues{
 			inputs: keys[:4], sorted: keys[4:6], relay: keys[6], staging: keys[7],
 			client: redis.NewClient(&redis.Options{
 				Addr: addr, PoolSize: consumers + producers + 4, MaxRetries: -1, ReadTimeout: waitTimeout,
@@ -73,41 +73,41 @@ func TestBlockingPopsServeOnce(t *testing.T) {
 			}),
 			served: make(chan string, producers*perProducer),
 		}
-		defer m.client.Close()
+		defer q.client.Close()
 		var waiting, producing sync.WaitGroup
 		ids := make([]int64, consumers)
 		for i := range consumers {
-			conn := m.client.Conn()
+			conn := q.client.Conn()
 			defer conn.Close()
 			ids[i] = conn.ClientID(testContext(t)).Val()
-			waiting.Go(func() { m.consume(t, conn, i) })
+			waiting.Go(func() { q.consume(t, conn, i) })
 		}
 		for p := range producers {
 			producing.Go(func() {
 				r := rand.New(rand.NewPCG(first, uint64(p)))
 				for n := range perProducer {
-					if err := m.produce(testContext(t), r, fmt.Sprintf("%d.%d", p, n)); err != nil {
+					if err := q.produce(testContext(t), r, fmt.Sprintf("%d.%d", p, n)); err != nil {
 						t.Error(err)
 					}
 				}
 			})
 		}
-		m.collect(t, producers*perProducer)
+		q.collect(t, producers*perProducer)
 		producing.Wait()
-		m.unblockConsumers(t, ids, &waiting)
-		all := slices.Concat(m.inputs, m.sorted, []string{m.relay, m.staging})
-		if n, err := m.client.Exists(testContext(t), all...).Result(); n != 0 || err != nil || len(m.served) > 0 {
-			t.Errorf("%d keys and %d elements remain: %v", n, len(m.served), err)
+		q.unblockConsumers(t, ids, &waiting)
+		all := slices.Concat(q.inputs, q.sorted, []string{q.relay, q.staging})
+		if n, err := q.client.Exists(testContext(t), all...).Result(); n != 0 || err != nil || len(q.served) > 0 {
+			t.Errorf("%d keys and %d elements remain: %v", n, len(q.served), err)
 		}
 	})
 }
 
-func (m *workQueues) collect(t *testing.T, n int) {
+func (q *workQueues) collect(t *testing.T, n int) {
 	t.Helper()
 	times := map[string]int{}
 	for i := range n {
 		select {
-		case e := <-m.served:
+		case e := <-q.served:
 			if times[e]++; times[e] > 1 {
 				t.Errorf("%s was served %d times", e, times[e])
 			}
@@ -120,9 +120,9 @@ func (m *workQueues) collect(t *testing.T, n int) {
 const unblockedError = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 // consume pops elements until the client is unblocked.
-func (m *workQueues) consume(t *testing.T, c *redis.Conn, i int) {
+func (q *workQueues) consume(t *testing.T, c *redis.Conn, i int) {
 	for {
-		got, err := m.pop(testContext(t), c, i)
+		got, err := q.pop(testContext(t), c, i)
 		switch {
 		case err != nil && strings.HasPrefix(err.Error(), unblockedError):
 			return
@@ -130,27 +130,27 @@ func (m *workQueues) consume(t *testing.T, c *redis.Conn, i int) {
 			t.Errorf("consumer %d: %v", i, err)
 			return
 		case got != "":
-			m.served <- got
+			q.served <- got
 		}
 	}
 }
 
 // pop blocks until it gets an element. It returns "" if it moved the element to the relay.
-func (m *workQueues) pop(ctx context.Context, c *redis.Conn, i int) (string, error) {
-	a, b := m.inputs[i/6%4], m.inputs[(i/6+1)%4]
+func (q *workQueues) pop(ctx context.Context, c *redis.Conn, i int) (string, error) {
+	a, b := q.inputs[i/6%4], q.inputs[(i/6+1)%4]
 	var got []string
 	var err error
 	switch i % 6 {
 	case 0:
-		got, err = c.BLPop(ctx, 0, a, b, m.relay).Result()
+		got, err = c.BLPop(ctx, 0, a, b, q.relay).Result()
 	case 1:
-		got, err = c.BRPop(ctx, 0, m.relay, b, a).Result()
+		got, err = c.BRPop(ctx, 0, q.relay, b, a).Result()
 	case 2:
-		return "", c.BLMove(ctx, a, m.relay, "LEFT", "RIGHT", 0).Err()
+		return "", c.BLMove(ctx, a, q.relay, "LEFT", "RIGHT", 0).Err()
 	case 3:
-		return "", c.Do(ctx, "BRPOPLPUSH", b, m.relay, 0).Err()
+		return "", c.Do(ctx, "BRPOPLPUSH", b, q.relay, 0).Err()
 	case 4, 5:
-		z, err := c.BZPopMin(ctx, 0, m.sorted[i%2], m.sorted[(i+1)%2]).Result()
+		z, err := c.BZPopMin(ctx, 0, q.sorted[i%2], q.sorted[(i+1)%2]).Result()
 		if err != nil {
 			return "", err
 		}
@@ -163,24 +163,24 @@ func (m *workQueues) pop(ctx context.Context, c *redis.Conn, i int) (string, err
 }
 
 // produce adds one element, using a random command.
-func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error {
-	key, sorted := m.inputs[r.IntN(4)], m.sorted[r.IntN(2)]
+func (q *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error {
+	key, sorted := q.inputs[r.IntN(4)], q.sorted[r.IntN(2)]
 	score := redis.Z{Score: r.Float64(), Member: e}
 	switch r.IntN(9) {
 	case 0:
-		return m.client.LPush(ctx, key, e).Err()
+		return q.client.LPush(ctx, key, e).Err()
 	case 1:
-		return m.client.ZAdd(ctx, sorted, score).Err()
+		return q.client.ZAdd(ctx, sorted, score).Err()
 	case 2: // the element is added, removed and added again in one transaction
-		_, err := m.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
+		_, err := q.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			p.RPush(ctx, key, e)
 			p.LRem(ctx, key, 0, e)
-			p.RPush(ctx, m.inputs[r.IntN(4)], e)
+			p.RPush(ctx, q.inputs[r.IntN(4)], e)
 			return nil
 		})
 		return err
 	case 3:
-		_, err := m.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
+		_, err := q.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			p.ZAdd(ctx, sorted, score)
 			p.Incr(ctx, "counter")
 			p.Del(ctx, "counter")
@@ -188,29 +188,29 @@ func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error 
 		})
 		return err
 	case 4:
-		return m.client.Eval(ctx, `return redis.call('RPUSH', KEYS[1], ARGV[1])`, []string{key}, e).Err()
+		return q.client.Eval(ctx, `return redis.call('RPUSH', KEYS[1], ARGV[1])`, []string{key}, e).Err()
 	case 5:
-		return m.client.Eval(ctx, `return redis.call('RPUSH', ARGV[1], ARGV[2])`, nil, key, e).Err()
+		return q.client.Eval(ctx, `return redis.call('RPUSH', ARGV[1], ARGV[2])`, nil, key, e).Err()
 	case 6:
-		stagingKey := m.staging + e
-		if err := m.client.RPush(ctx, stagingKey, e).Err(); err != nil {
+		stagingKey := q.staging + e
+		if err := q.client.RPush(ctx, stagingKey, e).Err(); err != nil {
 			return err
 		}
-		return m.client.LMove(ctx, stagingKey, key, "LEFT", "LEFT").Err()
+		return q.client.LMove(ctx, stagingKey, key, "LEFT", "LEFT").Err()
 	case 7:
-		if err := m.client.RPush(ctx, m.staging, e).Err(); err != nil {
+		if err := q.client.RPush(ctx, q.staging, e).Err(); err != nil {
 			return err
 		}
 		// This may move another producer's element, but each element is moved exactly once.
-		return m.client.LMove(ctx, m.staging, key, "LEFT", "RIGHT").Err()
+		return q.client.LMove(ctx, q.staging, key, "LEFT", "RIGHT").Err()
 	default:
-		return m.client.Eval(ctx, `redis.call('RPUSH', KEYS[1], ARGV[1])
-			return redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'LEFT')`, []string{m.staging + e, key}, e).Err()
+		return q.client.Eval(ctx, `redis.call('RPUSH', KEYS[1], ARGV[1])
+			return redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'LEFT')`, []string{q.staging + e, key}, e).Err()
 	}
 }
 
 // unblockConsumers unblocks the consumers, which are all blocked because no elements remain.
-func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.WaitGroup) {
+func (q *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.WaitGroup) {
 	t.Helper()
 	done := make(chan struct{})
 	go func() {
@@ -219,7 +219,7 @@ func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.W
 	}()
 	eventually(t, "all consumers to exit", func() bool {
 		for _, id := range ids {
-			m.client.ClientUnblockWithError(testContext(t), id)
+			q.client.ClientUnblockWithError(testContext(t), id)
 		}
 		select {
 		case <-done:
@@ -230,13 +230,13 @@ func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.W
 	})
 }
 
-// TestBlockedClientsAreServedInOrder checks that the client that has waited longest on a key is served first,
-// regardless of which commands block and which add the element.
+// TestBlockedClientsAreServedInOrder checks that the client that has waited longest on a key is served first, whichever
+// commands are used to block and to add the element.
 func TestBlockedClientsAreServedInOrder(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const waiters = 24
 		keys := spreadKeys("fifo", 4, 16)
-		common, other, elsewhere, staging := keys[0], keys[1], keys[2], keys[3]
+		common, other, dest, staging := keys[0], keys[1], keys[2], keys[3]
 		producer := dial(t, addr)
 		for round, push := range [][][]string{
 			{{"LPUSH", common, "%d"}},
@@ -253,9 +253,9 @@ func TestBlockedClientsAreServedInOrder(t *testing.T) {
 				send(t, c, [][]string{
 					{"BLPOP", common, "0"},
 					{"BRPOP", other, common, "0"},
-					{"BLMOVE", common, elsewhere, "LEFT", "RIGHT", "0"},
+					{"BLMOVE", common, dest, "LEFT", "RIGHT", "0"},
 					{"BLPOP", common, other, "0"},
-					{"BRPOPLPUSH", common, elsewhere, "0"},
+					{"BRPOPLPUSH", common, dest, "0"},
 				}[i%5]...)
 				awaitBlocked(t, addr, i+1)
 				blocked = append(blocked, c)
@@ -282,7 +282,7 @@ func TestBlockedClientsAreServedInOrder(t *testing.T) {
 	})
 }
 
-// TestOnePushServesMany checks that a push of several elements serves that many clients, in order.
+// TestOnePushServesMany checks that a push of n elements serves n blocked clients, in order.
 func TestOnePushServesMany(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const waiters = 10
@@ -310,8 +310,9 @@ func TestOnePushServesMany(t *testing.T) {
 	})
 }
 
-// TestKilledWhileBlockedLosesNothing checks that a client that disconnects while blocked does not consume an element.
-func TestKilledWhileBlockedLosesNothing(t *testing.T) {
+// TestDisconnectWhileBlockedLosesNoElement checks that a client that disconnects while blocked does not consume an
+// element.
+func TestDisconnectWhileBlockedLosesNoElement(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("kill", 3, 16)
 		control := dial(t, addr)

@@ -37,69 +37,70 @@ func openTab(t *testing.T, address string) *tab {
 	t.Cleanup(cancelAlloc)
 	ctx, cancel := chromedp.NewContext(alloc)
 	t.Cleanup(cancel)
-	p := &tab{t, ctx}
-	p.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(address))
-	return p
+	page := &tab{t, ctx}
+	page.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(address))
+	return page
 }
 
-func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
-	p.t.Helper()
-	if err := chromedp.Do(p.ctx, steps...); err != nil {
-		p.t.Fatal(err)
+func (page *tab) do(steps ...chromedp.Action[chromedp.Void]) {
+	page.t.Helper()
+	if err := chromedp.Do(page.ctx, steps...); err != nil {
+		page.t.Fatal(err)
 	}
 }
 
 // eval evaluates a JavaScript expression in the page and returns it as a string.
-func (p *tab) eval(expression string) string {
-	p.t.Helper()
-	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](`String(`+expression+`)`))
+func (page *tab) eval(expression string) string {
+	page.t.Helper()
+	text, err := chromedp.Run(page.ctx, chromedp.Evaluate[string](`String(`+expression+`)`))
 	if err != nil {
-		p.t.Fatal(err)
+		page.t.Fatal(err)
 	}
 	return text
 }
 
 // awaitText waits until an element that matches selector contains text, and returns how long that took.
-func (p *tab) awaitText(selector, text string) time.Duration {
-	p.t.Helper()
+func (page *tab) awaitText(selector, text string) time.Duration {
+	page.t.Helper()
 	start, got := time.Now(), ""
 	for time.Since(start) < waitTimeout {
-		if got = p.eval(`[...document.querySelectorAll("` + selector +
+		if got = page.eval(`[...document.querySelectorAll("` + selector +
 			`")].map(e => e.innerText).join("\n")`); strings.Contains(got, text) {
 			return time.Since(start)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.t.Fatalf("%s never showed %q; last text was %q; page at %s",
-		selector, text, got, p.eval(`location.hash + ": " + document.body.innerText`))
+	page.t.Fatalf("%s never showed %q; last text was %q; page at %s",
+		selector, text, got, page.eval(`location.hash + ": " + document.body.innerText`))
 	return 0
 }
 
 // click clicks the first element that matches selector and contains text.
-func (p *tab) click(selector, text string) {
-	p.t.Helper()
-	p.awaitText(selector, text)
-	p.eval(`[...document.querySelectorAll("` + selector + `")].find(e => e.innerText.includes("` + text + `")).click()`)
+func (page *tab) click(selector, text string) {
+	page.t.Helper()
+	page.awaitText(selector, text)
+	page.eval(`[...document.querySelectorAll("` + selector + `")].find(e => e.innerText.includes("` + text +
+		`")).click()`)
 }
 
 // typeCommand enters a command in the console's command line.
-func (p *tab) typeCommand(command string) {
-	p.t.Helper()
-	p.do(chromedp.Focus("#command"), chromedp.KeyEvent(command+"\r"))
+func (page *tab) typeCommand(command string) {
+	page.t.Helper()
+	page.do(chromedp.Focus("#command"), chromedp.KeyEvent(command+"\r"))
 }
 
-// open navigates to a screen.
-func (p *tab) open(screen string) {
-	p.t.Helper()
-	p.eval(`(location.hash = "` + screen + `")`)
+// open navigates to one of the console's screens.
+func (page *tab) open(screen string) {
+	page.t.Helper()
+	page.eval(`(location.hash = "` + screen + `")`)
 }
 
 // awaitPromise returns the string that a JavaScript promise resolves to.
-func (p *tab) awaitPromise(promise string) string {
-	p.t.Helper()
-	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](promise, chromedp.EvalAwaitPromise))
+func (page *tab) awaitPromise(promise string) string {
+	page.t.Helper()
+	text, err := chromedp.Run(page.ctx, chromedp.Evaluate[string](promise, chromedp.EvalAwaitPromise))
 	if err != nil {
-		p.t.Fatal(err)
+		page.t.Fatal(err)
 	}
 	return text
 }
@@ -107,9 +108,9 @@ func (p *tab) awaitPromise(promise string) string {
 // drag selects a time range by dragging the mouse across the heat map.
 //
 //nolint:lll // The lines of a raw string literal cannot be wrapped.
-func (p *tab) drag(from, to time.Time) {
-	p.t.Helper()
-	p.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ history }) => {
+func (page *tab) drag(from, to time.Time) {
+	page.t.Helper()
+	page.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ history }) => {
 		while (!window.heatmap || history.value.from + history.value.latency.length <= %[2]d) await new Promise(f => setTimeout(f, 50))
 		await new Promise(f => setTimeout(f))
 		const p = history.value, r = heatmap.getBoundingClientRect(), axis = 56

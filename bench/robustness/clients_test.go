@@ -24,7 +24,8 @@ var npmPackages = []string{
 	"ioredis@5.9.2", "socket.io@4.8.4", "@socket.io/redis-adapter@8.3.0", "redis@6.4.0", "bullmq@6.7.12",
 }
 
-// npmDir is the directory in which the first test that needs the packages installs them. TestMain removes it.
+// npmDir is the directory that holds the npm packages. The first test that needs them installs them, and TestMain
+// removes the directory.
 var npmDir struct {
 	once sync.Once
 	path string
@@ -45,11 +46,11 @@ func installPackages() {
 	}
 }
 
-// pythonModules lists the module that each Python script imports in addition to redis-py.
+// pythonModules maps a Python script to the module that it needs in addition to redis-py.
 var pythonModules = map[string]string{"queues_rq.py": "rq"}
 
-// findPython returns a Python interpreter, from PATH or from Debian, that has redis-py and the other modules that
-// script needs.
+// findPython returns a Python interpreter that has redis-py and any other module that script needs. It tries the
+// interpreter on PATH and then Debian's.
 func findPython(script string) (string, error) {
 	needs := "redis.cluster"
 	if extra := pythonModules[script]; extra != "" {
@@ -128,11 +129,11 @@ func TestNodeRedis(t *testing.T) {
 func TestJobQueues(t *testing.T) {
 	t.Parallel()
 	cl := startCluster(t, 3)
-	oracle := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis(t).Addr
 	for _, script := range []string{"bullmq.js", "queues_rq.py"} {
 		name, _, _ := strings.Cut(script, ".")
 		t.Run(name, func(t *testing.T) {
-			t.Run("redis", func(t *testing.T) { runClientScript(t, script, oracle) })
+			t.Run("redis", func(t *testing.T) { runClientScript(t, script, redisAddr) })
 			t.Run("troupe", func(t *testing.T) {
 				runClientScript(t, script, cl.nodes[0].addr(), strconv.Itoa(cl.nodes[1].port),
 					strconv.Itoa(cl.nodes[2].port))

@@ -65,8 +65,8 @@ func newClusterModeClient(t *testing.T, n *node) (*redis.ClusterClient, *redirec
 }
 
 // TestClusterModeClients checks that cluster-mode clients connect directly to the primaries, are never redirected, and
-// count each key once when they aggregate over all nodes. It also checks that the regular ports of the same nodes
-// behave like a single Redis server.
+// count each key once when they aggregate over all nodes. It also checks that the same nodes' regular ports behave like
+// a single Redis server.
 func TestClusterModeClients(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{1, 3} {

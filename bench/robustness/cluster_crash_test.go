@@ -50,7 +50,7 @@ func (c *cluster) awaitState(observer, subject *node, state string) {
 	})
 }
 
-// awaitServed waits until key can be read through a node.
+// awaitServed waits until key can be read through the given node.
 func (c *cluster) awaitServed(from *node, key string) {
 	c.t.Helper()
 	c.await(key+" to be served", func() string {
@@ -62,7 +62,7 @@ func (c *cluster) awaitServed(from *node, key string) {
 	})
 }
 
-// keyInFirstShard returns a key with the given prefix in the first shard for which n is the primary.
+// keyInFirstShard returns a key with the given prefix that belongs to the first shard whose primary is n.
 func (c *cluster) keyInFirstShard(n *node, prefix string) string {
 	c.t.Helper()
 	st := n.mustStatus()
@@ -99,33 +99,33 @@ func TestClusterSurvivesKill(t *testing.T) {
 				victim, others = others[0], []*node{victim, others[1]}
 			}
 			lost := memberOf(victim.mustStatus(), victim.name).Shards
-			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
+			fh := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
 			time.Sleep(warmUp)
 			killed := time.Now()
 			victim.kill()
 			c.awaitState(others[0], victim, "down")
 			c.awaitState(others[1], victim, "down")
 			t.Logf("detected as down after %v", time.Since(killed))
-			if v, err := others[0].do("GET", q.keys[0]); err != nil ||
+			if v, err := others[0].do("GET", fh.keys[0]); err != nil ||
 				!strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
 				t.Errorf("GET of a key on a node that is down: %s %v", v.Format(), err)
 			}
 			time.Sleep(warmUp)
 			victim.start()
 			victim.awaitStart()
-			c.awaitServed(others[0], q.keys[0])
-			c.awaitServed(others[0], q.keys[2])
-			q.recordLoss(killed, victimKeys...)
+			c.awaitServed(others[0], fh.keys[0])
+			c.awaitServed(others[0], fh.keys[2])
+			fh.recordLoss(killed, victimKeys...)
 			c.awaitBalanced(c.nodes...)
 			time.Sleep(warmUp)
-			q.check(t)
+			fh.check(t)
 			checkLossReported(t, others[0], victim, lost, killed)
 		})
 	}
 }
 
-// checkLossReported checks that the status reports when a killed node's shards lost their data, and roughly how many
-// keys were lost.
+// checkLossReported checks that the cluster status reports the loss of a killed node's shards, with the time of the
+// loss and an estimate of the lost keys.
 func checkLossReported(t *testing.T, from, victim *node, shards int, killed time.Time) {
 	t.Helper()
 	st, keys, seen := from.mustStatus(), int64(0), 0
@@ -145,8 +145,8 @@ func checkLossReported(t *testing.T, from, victim *node, shards int, killed time
 	}
 }
 
-// TestClusterRemovesFailedNode checks that, without replication, the shards of a killed and removed node are reopened
-// empty on the other nodes.
+// TestClusterRemovesFailedNode kills and removes a node in a cluster without replication. Its shards must reopen,
+// empty, on the other nodes.
 func TestClusterRemovesFailedNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "1")
@@ -154,7 +154,7 @@ func TestClusterRemovesFailedNode(t *testing.T) {
 	victim, a, b := c.nodes[2], c.nodes[0], c.nodes[1]
 	populate(t, a, 2000)
 	lost := memberOf(victim.mustStatus(), victim.name).Shards
-	q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, a, b), a, b)
+	fh := startFaultHistory(c, testSeed(t), mixedPlacement(victim, a, b), a, b)
 	time.Sleep(warmUp)
 	if v, err := a.do("TROUPE", "REMOVE", victim.name); err != nil || v.Kind != client.Error {
 		t.Errorf("removing a node that is up: got %s %v, want an error", v.Format(), err)
@@ -162,29 +162,29 @@ func TestClusterRemovesFailedNode(t *testing.T) {
 	killed := time.Now()
 	victim.kill()
 	c.removeNode(a, victim)
-	c.awaitServed(b, q.keys[0])
-	c.awaitServed(b, q.keys[2])
-	q.recordLoss(killed, victimKeys...)
+	c.awaitServed(b, fh.keys[0])
+	c.awaitServed(b, fh.keys[2])
+	fh.recordLoss(killed, victimKeys...)
 	c.awaitBalanced(a, b)
 	time.Sleep(warmUp)
-	q.check(t)
+	fh.check(t)
 	checkLossReported(t, a, victim, lost, killed)
 	victim.start() // it joins as a new node
 	victim.awaitStart()
 	c.awaitBalanced(c.nodes...)
 }
 
-// removeNode removes a failed node. It retries, because the status may report the node as down slightly before the
-// command accepts it.
+// removeNode removes a failed node. It retries, because the status may report the node as down slightly before TROUPE
+// REMOVE considers it down.
 func (c *cluster) removeNode(via, victim *node) {
 	c.t.Helper()
 	c.awaitState(via, victim, "down")
-	c.await("FORGET", func() string {
+	c.await("TROUPE REMOVE to succeed", func() string {
 		v, err := via.do("TROUPE", "REMOVE", victim.name, "YES")
 		if bytes.Contains(v.Text, []byte("only when it is down")) {
 			return v.Format()
 		} else if err != nil || v.Kind == client.Error {
-			c.t.Fatalf("FORGET: %s %v", v.Format(), err)
+			c.t.Fatalf("TROUPE REMOVE: %s %v", v.Format(), err)
 		}
 		return ""
 	})
@@ -193,10 +193,10 @@ func (c *cluster) removeNode(via, victim *node) {
 const pauseDuration = 10 * time.Second
 
 // pause stops a node with SIGSTOP and exempts its clients from the latency limit.
-func (q *faultHistory) pause(victim *node) {
-	q.mu.Lock()
-	q.paused = victim
-	q.mu.Unlock()
+func (fh *faultHistory) pause(victim *node) {
+	fh.mu.Lock()
+	fh.paused = victim
+	fh.mu.Unlock()
 	victim.signal(syscall.SIGSTOP)
 }
 
@@ -212,17 +212,17 @@ func TestClusterSurvivesPause(t *testing.T) {
 				victim, others = others[0], []*node{victim, others[1]}
 			}
 			// The victim's clients stall for as long as it is paused.
-			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
+			fh := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
 			time.Sleep(warmUp)
-			q.pause(victim)
+			fh.pause(victim)
 			paused := time.Now()
 			c.awaitState(others[0], victim, "down")
 			time.Sleep(pauseDuration - time.Since(paused))
 			victim.signal(syscall.SIGCONT)
 			c.awaitState(others[0], victim, "up")
-			c.awaitServed(others[0], q.keys[0])
+			c.awaitServed(others[0], fh.keys[0])
 			time.Sleep(warmUp)
-			q.check(t) // no loss is recorded, so all data must survive
+			fh.check(t) // no loss is recorded, so all data must survive
 			for _, s := range others[0].mustStatus().Shards {
 				if s.LostAt != 0 {
 					t.Errorf("shard lost data: %+v", s)
@@ -232,7 +232,8 @@ func TestClusterSurvivesPause(t *testing.T) {
 	}
 }
 
-// TestRemovedNodeIsFenced checks that a node that was removed while paused does not serve its stale data.
+// TestRemovedNodeIsFenced removes a node while it is paused, and checks that it does not serve its stale data after it
+// resumes.
 func TestRemovedNodeIsFenced(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

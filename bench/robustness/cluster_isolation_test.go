@@ -150,7 +150,7 @@ func TestDevCluster(t *testing.T) {
 			}
 			v, err := c.Do(waitTimeout, "TROUPE", "STATUS")
 			if err != nil || strings.Count(string(v.Text), `"client_port"`) < 3 {
-				c.Close() // connected to a port probe, or to a node that is still starting
+				c.Close() // the listener was a port probe, or the node is still starting
 				return false
 			}
 			all = append(all, c)

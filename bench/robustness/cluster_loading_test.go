@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/gateway/resp"
 )
 
-// TestClusterRepliesLoadingWhileStarting checks that a node that is waiting for its peers replies with LOADING, as
-// Redis does while it loads its files. The same connections must work once the node is ready.
+// TestClusterRepliesLoadingWhileStarting checks that a node replies with LOADING while it waits for its peers, as Redis
+// does while it loads its files. The same connections must work once the node is ready.
 func TestClusterRepliesLoadingWhileStarting(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -48,7 +48,7 @@ func TestClusterRepliesLoadingWhileStarting(t *testing.T) {
 		}
 	}
 	expectLoading(t, early, "loading:1")
-	c.await("a reason", func() string {
+	c.await("the LOADING error to give a reason", func() string {
 		if got := do(t, early, "PING"); !strings.Contains(got, c.nodes[1].gossipAddr()) &&
 			!strings.Contains(got, "1 of 2 nodes") {
 			return got
@@ -104,7 +104,8 @@ func connect(t *testing.T, n *node) (conn *client.Conn) {
 	return conn
 }
 
-// TestClusterStopsCleanlyWhileStarting checks that a node that is waiting for its peers shuts down without errors.
+// TestClusterStopsCleanlyWhileStarting checks that a node shuts down without errors while it is still waiting for its
+// peers.
 func TestClusterStopsCleanlyWhileStarting(t *testing.T) {
 	t.Parallel()
 	for _, method := range []string{"SIGTERM", "SHUTDOWN"} {

@@ -180,8 +180,8 @@ func (m *shardMover) stop() {
 	}
 }
 
-// TestClusterWhileShardsMove runs several kinds of client on all nodes while shards move, and while a node joins and is
-// drained.
+// TestClusterWhileShardsMove runs several kinds of client against all nodes, first during random shard moves and then
+// while a node joins and is drained.
 func TestClusterWhileShardsMove(t *testing.T) {
 	t.Parallel()
 	seed := testSeed(t)
@@ -255,7 +255,7 @@ func checkHistoriesDuring(t *testing.T, c *cluster, seed uint64, action func()) 
 	}
 }
 
-// recordClusterHistory is like recordHistory, but spreads the clients over several nodes.
+// recordClusterHistory runs concurrent clients, spread over the nodes at addrs, and returns their history.
 func recordClusterHistory(t *testing.T, addrs []string, seed uint64) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)

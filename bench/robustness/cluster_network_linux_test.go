@@ -15,11 +15,11 @@ import (
 // TestClusterQuickStart follows the quick start: it runs troupe three times without flags, adds a fourth node and
 // drains one, and clients must see no errors. It runs in a network namespace because it uses the default ports.
 func TestClusterQuickStart(t *testing.T) {
-	inside, refused := runInNetworkNamespace(t)
-	if refused != "" {
-		t.Skip("needs a network namespace:", refused)
+	isChild, skipReason := runInNetworkNamespace(t)
+	if skipReason != "" {
+		t.Skip("needs a network namespace:", skipReason)
 	}
-	if !inside {
+	if !isChild {
 		return
 	}
 	seed := testSeed(t)
@@ -92,11 +92,11 @@ func TestClusterQuickStart(t *testing.T) {
 // TestQuickStartSurvivesKill follows the failover part of the quick start: it starts three nodes, writes a key, kills
 // the key's primary, and reads the key back. It runs in a network namespace because it uses the default ports.
 func TestQuickStartSurvivesKill(t *testing.T) {
-	inside, refused := runInNetworkNamespace(t)
-	if refused != "" {
-		t.Skip("needs a network namespace:", refused)
+	isChild, skipReason := runInNetworkNamespace(t)
+	if skipReason != "" {
+		t.Skip("needs a network namespace:", skipReason)
 	}
-	if !inside {
+	if !isChild {
 		return
 	}
 	c := &cluster{t: t}
@@ -124,7 +124,8 @@ func TestQuickStartSurvivesKill(t *testing.T) {
 	}
 }
 
-// matchProcessesToPorts assigns each process to the node whose port it has chosen.
+// matchProcessesToPorts assigns each process to the node with the same port. Processes that start concurrently without
+// flags claim the default ports in any order.
 func (c *cluster) matchProcessesToPorts() {
 	c.t.Helper()
 	byPort := map[string]*process{}
@@ -144,7 +145,7 @@ func (c *cluster) matchProcessesToPorts() {
 
 // A network connects the nodes of a cluster and can inject partitions.
 type network interface {
-	// cut silently drops all traffic that from sends to the given nodes.
+	// cut silently drops all traffic from one node to the given nodes.
 	cut(from *node, to ...*node)
 	// heal undoes cut.
 	heal(from *node, to ...*node)
@@ -157,7 +158,7 @@ type partitionMode struct {
 	hold                       time.Duration
 }
 
-// apply calls f, which is either cut or heal, for each affected direction.
+// apply calls f, which is network.cut or network.heal, for each affected direction.
 func (s *partitionMode) apply(f func(from *node, to ...*node), isolated *node, others []*node) {
 	if s.dropOutgoing {
 		f(isolated, others...)
@@ -169,21 +170,21 @@ func (s *partitionMode) apply(f func(from *node, to ...*node), isolated *node, o
 	}
 }
 
-// TestClusterPartition checks that the minority side of a partition stops serving when its lease expires, that the
-// majority keeps serving its keys, that no acknowledged write is lost, and that the cluster heals. It falls back to a
-// proxy if network namespaces are unavailable.
+// TestClusterPartition partitions one node from the others. The minority side must stop serving when its lease expires,
+// and the majority must keep serving its keys. No acknowledged write may be lost, and the cluster must recover when the
+// partition heals. The test falls back to a proxy if network namespaces are unavailable.
 func TestClusterPartition(t *testing.T) {
 	modes := []partitionMode{
 		{name: "both directions", dropOutgoing: true, dropIncoming: true, hold: replyTimeout + 2*time.Second},
 		{name: "outgoing only", dropOutgoing: true},
 		{name: "incoming only", dropIncoming: true},
 	}
-	inside, refused := runInNetworkNamespace(t, "nsenter", "sh")
+	isChild, skipReason := runInNetworkNamespace(t, "nsenter", "sh")
 	switch {
-	case inside:
+	case isChild:
 		runPartitions(t, newNamespaceNetwork, modes...)
-	case refused != "":
-		t.Log("using a proxy because network namespaces are unavailable:", refused)
+	case skipReason != "":
+		t.Log("using a proxy because network namespaces are unavailable:", skipReason)
 		runPartitions(t, newProxyNetwork, modes...)
 	}
 }
@@ -199,16 +200,16 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 	seed := testSeed(t)
 	c := newCluster(t, 3, "--insecure")
 	c.pass = "secret"
-	fabric := connect(t, c)
+	links := connect(t, c)
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	for _, mode := range modes {
 		isolated, others := c.awaitLeader()
 		untouched := c.keyInFirstShard(isolated, "untouched:")
-		q := startFaultHistory(c, seed, mixedPlacement(isolated, others[0], others[1]), c.nodes...)
+		fh := startFaultHistory(c, seed, mixedPlacement(isolated, others[0], others[1]), c.nodes...)
 		time.Sleep(warmUp)
 		cut := time.Now()
-		mode.apply(fabric.cut, isolated, others)
+		mode.apply(links.cut, isolated, others)
 		c.await("the minority to reject commands", func() string {
 			if v, err := isolated.do("GET", untouched); err != nil ||
 				!strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
@@ -226,18 +227,18 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 		}
 		for _, k := range victimKeys { // these keys may be locked by the majority's transactions
 			start := time.Now()
-			v, err := isolated.do("EXISTS", q.keys[k])
+			v, err := isolated.do("EXISTS", fh.keys[k])
 			if took := time.Since(start); err != nil || v.Kind != client.Error || took > maxReplyLatency {
 				t.Errorf("%s: for key %d, the minority replied %s %v after %v", mode.name, k, v.Format(), err, took)
 			}
 		}
-		c.awaitServed(others[0], q.keys[1])
-		c.awaitServed(others[1], q.keys[3])
+		c.awaitServed(others[0], fh.keys[1])
+		c.awaitServed(others[1], fh.keys[3])
 		time.Sleep(mode.hold - time.Since(cut)) // waiting commands must get a reply before the partition heals
-		mode.apply(fabric.heal, isolated, others)
+		mode.apply(links.heal, isolated, others)
 		c.awaitBalanced(c.nodes...)
 		time.Sleep(warmUp)
-		q.check(t)
+		fh.check(t)
 		seed++
 	}
 	for _, n := range c.nodes {

@@ -12,12 +12,12 @@ import (
 // nodes must keep getting replies, the status must report the partition, and the history must be linearizable. It falls
 // back to a proxy if network namespaces are unavailable.
 func TestClusterPartialPartition(t *testing.T) {
-	inside, refused := runInNetworkNamespace(t, "nsenter", "sh")
+	isChild, skipReason := runInNetworkNamespace(t, "nsenter", "sh")
 	switch {
-	case inside:
+	case isChild:
 		runPartialPartition(t, newNamespaceNetwork)
-	case refused != "":
-		t.Log("using a proxy because network namespaces are unavailable:", refused)
+	case skipReason != "":
+		t.Log("using a proxy because network namespaces are unavailable:", skipReason)
 		runPartialPartition(t, newProxyNetwork)
 	}
 }
@@ -25,17 +25,17 @@ func TestClusterPartialPartition(t *testing.T) {
 func runPartialPartition(t *testing.T, connect func(*testing.T, *cluster) network) {
 	c := newCluster(t, 3, "--insecure")
 	c.pass = "secret"
-	fabric := connect(t, c)
+	links := connect(t, c)
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	c.awaitInSync(c.nodes...)
 	third, pair := c.awaitLeader()
 	a, b := pair[0], pair[1]
-	q := startFaultHistory(c, testSeed(t), mixedPlacement(a, b, third), c.nodes...)
+	fh := startFaultHistory(c, testSeed(t), mixedPlacement(a, b, third), c.nodes...)
 	time.Sleep(warmUp)
-	fabric.cut(a, b)
-	fabric.cut(b, a)
-	if p, is := fabric.(*proxy); is {
+	links.cut(a, b)
+	links.cut(b, a)
+	if p, isProxy := links.(*proxy); isProxy {
 		p.resetCutConns()
 	}
 	for _, n := range c.nodes {
@@ -50,28 +50,28 @@ func runPartialPartition(t *testing.T, connect func(*testing.T, *cluster) networ
 		})
 	}
 	for _, n := range c.nodes { // any reply is acceptable, including an error
-		if _, err := n.do(append([]string{"MGET"}, q.keys[:]...)...); err != nil {
+		if _, err := n.do(append([]string{"MGET"}, fh.keys[:]...)...); err != nil {
 			t.Errorf("MGET at %s: %v", n.name, err)
 		}
 	}
 	c.await("the third node's keys to be unlocked", func() string {
-		if v, err := third.do("MGET", q.keys[3], q.keys[4]); err != nil || len(v.Text) > 0 {
+		if v, err := third.do("MGET", fh.keys[3], fh.keys[4]); err != nil || len(v.Text) > 0 {
 			return fmt.Sprint(v.Format(), err)
 		}
 		return ""
 	})
-	q.stop() // this returns only if no client is waiting for the link to heal
-	fabric.heal(a, b)
-	fabric.heal(b, a)
-	for _, key := range q.keys {
+	fh.stop() // this returns only if no client is waiting for the link to heal
+	links.heal(a, b)
+	links.heal(b, a)
+	for _, key := range fh.keys {
 		c.awaitServed(a, key)
 		c.awaitServed(b, key)
 	}
-	t.Log("the slowest reply took", q.slowest)
-	// Skip the latency limit, because a command may wait on a lock until the partition is detected, and then retry its
-	// key for as long again.
-	q.slowest = 0
-	q.check(t)
+	t.Log("the slowest reply took", fh.slowest)
+	// Skip the latency limit. A command may wait on a lock until the partition is detected, and then spend as long
+	// again on retries.
+	fh.slowest = 0
+	fh.check(t)
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGKILL)
 	}

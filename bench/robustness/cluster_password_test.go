@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestClusterSharesOnePassword checks that every node enforces the cluster's password from its first reply onwards. A
-// joining node adopts that password, regardless of how it was started previously.
+// TestClusterSharesOnePassword checks that every node enforces the cluster's password, starting with its first reply. A
+// node that joins without a password adopts the cluster's, and one that has a different password is rejected.
 func TestClusterSharesOnePassword(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -71,7 +71,8 @@ func TestClusterSharesOnePassword(t *testing.T) {
 	}
 }
 
-// expectStartupFailure starts a node that must exit with code 1 and a final error line containing all of mentions.
+// expectStartupFailure starts a node that must exit with code 1. Its last line of output must be an error that contains
+// every string in mentions.
 func (n *node) expectStartupFailure(mentions ...string) {
 	n.c.t.Helper()
 	n.start()

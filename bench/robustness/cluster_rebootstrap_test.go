@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestClusterBootstrapsAgain restarts nodes without --dir, which lose their cluster state when they exit. While one
-// node still has that state, the others must wait and report why. Once none has it, they must bootstrap a new cluster.
+// TestClusterBootstrapsAgain restarts nodes that run without --dir and therefore lose their cluster state when they
+// exit. While one node still has that state, the restarted nodes must wait and report why. Once no node has it, they
+// must bootstrap a new cluster.
 func TestClusterBootstrapsAgain(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -17,7 +18,7 @@ func TestClusterBootstrapsAgain(t *testing.T) {
 	second.start()
 	for _, n := range []*node{first, second} {
 		early := connect(t, n)
-		c.await("the reason for waiting", func() string {
+		c.await("the node to report why it is waiting", func() string {
 			if got := do(t, early, "PING"); !strings.Contains(got, "the catalog has no leader") {
 				return got
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// survivingData returns the number of keys and shards that the node reporting st holds, as a primary or as a replica.
+// survivingData returns the number of keys and shards held by the node that reported st, as a primary or as a replica.
 func survivingData(st *control.ClusterStatus) (keys int64, shards int) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.InSync, st.Self) {
@@ -23,8 +23,8 @@ func survivingData(st *control.ClusterStatus) (keys int64, shards int) {
 	return keys, shards
 }
 
-// TestClusterRecoversFromQuorumLoss kills two of three nodes and runs TROUPE RECOVER on the survivor. It must keep its
-// own keys and those that it replicates. The other two then rejoin without data.
+// TestClusterRecoversFromQuorumLoss kills two of three nodes and runs TROUPE RECOVER on the survivor. The survivor must
+// keep its own keys and the keys that it replicates. The other two nodes then rejoin without data.
 func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -35,13 +35,13 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 		survivor.mustDo("SET", fmt.Sprint("key", i), "v")
 	}
 	c.awaitInSync(c.nodes...)
-	own, shards := int64(0), 0
+	survivorKeys, shards := int64(0), 0
 	c.await("key counts from all nodes", func() string {
 		st, all := survivor.mustStatus(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
 		}
-		own, shards = survivingData(st)
+		survivorKeys, shards = survivingData(st)
 		if all != keys {
 			return fmt.Sprint(all)
 		}
@@ -56,8 +56,10 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	c.await("the loss of quorum", func() string {
 		if m := survivor.mustStatus().Missing; m == nil || len(m.Nodes) != 2 {
 			return fmt.Sprintf("%+v", m)
-		} else if m.Keys < 0 || m.Keys > keys-own { // the count is from the last report, which may be out of date
-			t.Errorf("%d keys are reported missing, but of %d keys this node holds %d", m.Keys, keys, own)
+		} else if m.Keys < 0 || m.Keys > keys-survivorKeys {
+			// The count is from the last report, which may be out of date.
+			t.Errorf("%d keys are reported missing, but the cluster has %d keys and this node holds %d",
+				m.Keys, keys, survivorKeys)
 		}
 		return ""
 	})
@@ -74,19 +76,19 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 		}
 		return ""
 	})
-	if got := survivor.mustDo("DBSIZE"); got != strconv.FormatInt(own, 10) {
-		t.Errorf("%s keys remain, want %d", got, own)
+	if got := survivor.mustDo("DBSIZE"); got != strconv.FormatInt(survivorKeys, 10) {
+		t.Errorf("%s keys remain, want %d", got, survivorKeys)
 	}
 	c.nodes[0].start()
 	c.nodes[1].start()
 	c.awaitBalanced(c.nodes...)
-	if got := c.nodes[0].mustDo("DBSIZE"); got != strconv.FormatInt(own, 10) {
-		t.Errorf("%s keys after the other nodes rejoined, want %d", got, own)
+	if got := c.nodes[0].mustDo("DBSIZE"); got != strconv.FormatInt(survivorKeys, 10) {
+		t.Errorf("%s keys after the other nodes rejoined, want %d", got, survivorKeys)
 	}
 }
 
-// TestClusterRecoversWithUncommittedWrites checks that the survivor still reports its status and accepts TROUPE RECOVER
-// when it has writes that no replica has acknowledged.
+// TestClusterRecoversWithUncommittedWrites kills two of three nodes while the survivor has writes that no replica has
+// acknowledged. The survivor must still report its status and accept TROUPE RECOVER.
 func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -118,8 +120,8 @@ func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 }
 
 // TestClusterRecoversDuringStartup kills all nodes and restarts only one. That node must report which nodes it is
-// waiting for and, after TROUPE RECOVER, serve the keys on its disk. The others must set their data aside if they
-// return later.
+// waiting for and, after TROUPE RECOVER, serve the keys on its disk. When the other nodes return, they must move their
+// old data to a data-set-aside directory.
 func TestClusterRecoversDuringStartup(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
@@ -128,14 +130,14 @@ func TestClusterRecoversDuringStartup(t *testing.T) {
 	populate(t, c.nodes[0], keys)
 	survivor := c.nodes[2]
 	c.awaitInSync(c.nodes...)
-	own := ""
+	survivorKeys := ""
 	c.await("key counts from all nodes", func() string {
 		st, all := survivor.mustStatus(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
 		}
 		count, _ := survivingData(st)
-		own = fmt.Sprint(count)
+		survivorKeys = fmt.Sprint(count)
 		if all != keys {
 			return fmt.Sprint(all)
 		}
@@ -160,17 +162,17 @@ func TestClusterRecoversDuringStartup(t *testing.T) {
 	}
 	survivor.mustDo("TROUPE", "RECOVER", "YES")
 	survivor.awaitStart()
-	if got := survivor.mustDo("DBSIZE"); got != own {
-		t.Errorf("%s keys remain, want %s", got, own)
+	if got := survivor.mustDo("DBSIZE"); got != survivorKeys {
+		t.Errorf("%s keys remain, want %s", got, survivorKeys)
 	}
 	c.start(c.nodes[:2]...)
 	c.awaitBalanced(c.nodes...)
-	if got := c.nodes[0].mustDo("DBSIZE"); got != own {
-		t.Errorf("%s keys after the other nodes rejoined, want %s", got, own)
+	if got := c.nodes[0].mustDo("DBSIZE"); got != survivorKeys {
+		t.Errorf("%s keys after the other nodes rejoined, want %s", got, survivorKeys)
 	}
 	for _, n := range c.nodes[:2] {
-		if aside, err := filepath.Glob(filepath.Join(n.dir, "data-set-aside-*")); err != nil || len(aside) != 1 {
-			t.Errorf("%s set aside %v, want one directory: %v", n.name, aside, err)
+		if setAside, err := filepath.Glob(filepath.Join(n.dir, "data-set-aside-*")); err != nil || len(setAside) != 1 {
+			t.Errorf("%s set aside %v, want one directory: %v", n.name, setAside, err)
 		}
 	}
 }

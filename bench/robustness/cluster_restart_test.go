@@ -127,8 +127,8 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 	after.verify(c.nodes[0])
 }
 
-// TestClusterStopsSequentially checks that nodes that are stopped one at a time hand off their keys, and that the last
-// one keeps them on disk. On restart, the others must report that they are waiting for it.
+// TestClusterStopsSequentially stops the nodes one at a time. Each must hand off its keys, and the last node must keep
+// them on disk. On restart, the other nodes must report that they are waiting for the last one.
 func TestClusterStopsSequentially(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
@@ -164,7 +164,7 @@ func TestClusterStopsSequentially(t *testing.T) {
 	written.verify(c.nodes[0])
 }
 
-// TestClusterStopsSimultaneously checks that nodes that are stopped at the same time do not wait for each other.
+// TestClusterStopsSimultaneously stops all nodes at the same time and checks that they do not wait for each other.
 func TestClusterStopsSimultaneously(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)

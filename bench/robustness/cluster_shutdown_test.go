@@ -11,15 +11,15 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestClusterGracefulShutdownKeepsData checks that a node hands off its shards before it exits, however the shutdown is
-// requested. Each method stops a different node, so the last node ends up with all keys.
+// TestClusterGracefulShutdownKeepsData checks that a node hands off its shards before it exits, regardless of how the
+// shutdown is requested. Each method stops a different node, so the last node ends up with all the keys.
 func TestClusterGracefulShutdownKeepsData(t *testing.T) {
 	t.Parallel()
 	methods := []struct {
 		name string
 		stop func(n *node)
 	}{
-		{"SHUTDOWN", func(n *node) { _, _ = n.do("SHUTDOWN") }}, // the connection closes instead of replying
+		{"SHUTDOWN", func(n *node) { _, _ = n.do("SHUTDOWN") }}, // the node closes the connection instead of replying
 		{"repeated SIGTERM", func(n *node) {
 			for range 20 {
 				n.signal(syscall.SIGTERM)
@@ -54,8 +54,8 @@ func TestClusterGracefulShutdownKeepsData(t *testing.T) {
 		case <-time.After(clusterTimeout):
 			t.Fatalf("%s: the node did not exit", method.name)
 		}
-		if refused := <-lastError; refused != "" {
-			t.Errorf("%s: a client got an error before its connection closed: %s", method.name, refused)
+		if errText := <-lastError; errText != "" {
+			t.Errorf("%s: a client got an error before its connection closed: %s", method.name, errText)
 		}
 		if code := n.cmd.ProcessState.ExitCode(); code != 0 {
 			t.Errorf("%s: exit code %d", method.name, code)
@@ -66,16 +66,16 @@ func TestClusterGracefulShutdownKeepsData(t *testing.T) {
 	}
 }
 
-// readUntilClosed reads keys on all nodes until the connection closes. It then sends the last error reply, or "" if
-// there was none, on the returned channel.
-func readUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
-	refused = make(chan string, 1)
+// readUntilClosed repeatedly reads keys from all nodes through conn until the connection closes. It then sends the last
+// error reply on the returned channel, or "" if there was none.
+func readUntilClosed(t *testing.T, conn *client.Conn) (lastError chan string) {
+	lastError = make(chan string, 1)
 	go func() {
 		text := ""
 		for {
 			v, err := conn.Do(replyTimeout, "MGET", "a", "b", "c", "d", "e", "f", "g", "h")
 			if err != nil {
-				refused <- text
+				lastError <- text
 				return
 			}
 			if v.Kind == client.Error {
@@ -83,7 +83,7 @@ func readUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
 			}
 		}
 	}()
-	return refused
+	return lastError
 }
 
 // redirectOutputToPipe redirects the node's stdout and stderr to a pipe and returns the read end.

@@ -32,12 +32,12 @@ func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 		}
 	})
 	t.Run("matches redis-server", func(t *testing.T) {
-		oracle := target.StartRedis(t).Addr
+		redisAddr := target.StartRedis(t).Addr
 		for i := range uint64(rounds) {
 			addr := c.nodes[i%3].addr()
-			compareBlockingScript(t, oracle, addr, seed+i)
-			compareScript(t, oracle, addr, shards, seed+i)
-			compareSorts(t, oracle, addr, seed+i)
+			compareBlockingScript(t, redisAddr, addr, seed+i)
+			compareWatchScript(t, redisAddr, addr, shards, seed+i)
+			compareSorts(t, redisAddr, addr, seed+i)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// keyOf returns a key with the given prefix for which n is the primary.
+// keyOf returns a key that has the given prefix and whose primary is n.
 func (c *cluster) keyOf(n *node, prefix string) string {
 	c.t.Helper()
 	st := n.mustStatus()
@@ -27,17 +27,17 @@ func (c *cluster) keyOf(n *node, prefix string) string {
 	return ""
 }
 
-// TestMixedVersions runs the current version in one cluster with a later version that supports more commands. A new
-// command that involves the older node must be rejected without any effect, and must succeed once that node is
-// upgraded.
+// TestMixedVersions runs a cluster with one node of the current version and one of a later version that supports more
+// commands. A new command that involves the older node must be rejected without any effect, and must succeed once that
+// node is upgraded.
 func TestMixedVersions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	old, next := c.nodes[0], c.nodes[1]
-	next.build = target.BuildNext
-	c.start(old, next)
-	c.awaitBalanced(old, next)
-	oldKey, nextKey := c.keyOf(old, "there"), c.keyOf(next, "here")
+	older, newer := c.nodes[0], c.nodes[1]
+	newer.build = target.BuildNext
+	c.start(older, newer)
+	c.awaitBalanced(older, newer)
+	oldKey, nextKey := c.keyOf(older, "there"), c.keyOf(newer, "here")
 
 	for i, n := range c.nodes { // commands that both versions support work as usual
 		v := fmt.Sprint("v", i)
@@ -62,31 +62,31 @@ func TestMixedVersions(t *testing.T) {
 		{"NEXTCOUNT"},
 		{"NEXTNODES"},
 	} {
-		v, err := next.do(args...)
+		v, err := newer.do(args...)
 		if err != nil || !strings.Contains(string(v.Text), strings.TrimPrefix(string(saga.ErrUnsupported), "ERR ")) {
 			t.Errorf("%q: %s, %v", args, v.Text, err)
 		}
-		if got := next.mustDo("EXISTS", nextKey, oldKey); got != "0" {
+		if got := newer.mustDo("EXISTS", nextKey, oldKey); got != "0" {
 			t.Errorf("%q was partially applied", args)
 		}
 		if args[0] == "EVAL" {
 			continue // the older node would run the script up to the unknown command, as Redis does
 		}
-		if v, err := old.do(args...); err != nil || !strings.Contains(string(v.Text), "unknown command") {
+		if v, err := older.do(args...); err != nil || !strings.Contains(string(v.Text), "unknown command") {
 			t.Errorf("%q on the older node: %s, %v", args, v.Text, err)
 		}
 	}
-	next.mustDo("NEXTSET", nextKey, "v")
-	next.mustDo("NEXTMSET", nextKey, "w")
+	newer.mustDo("NEXTSET", nextKey, "v")
+	newer.mustDo("NEXTMSET", nextKey, "w")
 
-	old.terminate()
-	old.build = target.BuildNext
-	old.start()
-	old.awaitStart()
-	c.awaitBalanced(old, next)
-	old.mustDo("NEXTMSET", "a", "1", "b", "2", "c", "3", "d", "4")
-	if got := next.mustDo("NEXTNODES"); got != "2" {
+	older.terminate()
+	older.build = target.BuildNext
+	older.start()
+	older.awaitStart()
+	c.awaitBalanced(older, newer)
+	older.mustDo("NEXTMSET", "a", "1", "b", "2", "c", "3", "d", "4")
+	if got := newer.mustDo("NEXTNODES"); got != "2" {
 		t.Errorf("NEXTNODES replied %s, want 2", got)
 	}
-	next.mustDo("NEXTCOUNT")
+	newer.mustDo("NEXTCOUNT")
 }

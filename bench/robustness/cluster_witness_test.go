@@ -18,18 +18,19 @@ func newWitnessCluster(t *testing.T, flags ...string) (c *cluster, witness *node
 	return c, witness
 }
 
-// TestWitnessEnablesFailover kills each of two data nodes in turn under load. The survivor must serve all keys,
-// including through the witness, and no acknowledged write may be lost. Killing the witness must not affect clients.
+// TestWitnessEnablesFailover kills each of two data nodes in turn, under load. The survivor must serve all keys,
+// including those requested through the witness, and no acknowledged write may be lost. Killing the witness must not
+// affect clients.
 func TestWitnessEnablesFailover(t *testing.T) {
 	t.Parallel()
 	c, witness := newWitnessCluster(t, "--replication-factor", "2")
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	c.awaitInSync(c.nodes...)
-	l := newDurabilityWorkload(t, c)
+	wl := newDurabilityWorkload(t, c)
 	for i, victim := range c.nodes[:2] {
 		survivor := c.nodes[1-i]
-		l.start()
+		wl.start()
 		time.Sleep(300 * time.Millisecond)
 		victim.kill()
 		var all []string
@@ -46,12 +47,12 @@ func TestWitnessEnablesFailover(t *testing.T) {
 			t.Errorf("GET through the witness returned %q, want %d", got, i)
 		}
 		time.Sleep(warmUp)
-		l.stop()
+		wl.stop()
 		victim.start()
 		victim.awaitStart()
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
-		l.check()
+		wl.check()
 	}
 	for _, n := range c.nodes {
 		client := redis.NewClient(&redis.Options{Addr: n.clusterModeAddr(), ReadTimeout: waitTimeout})
@@ -74,9 +75,9 @@ func TestWitnessEnablesFailover(t *testing.T) {
 	tr.stop()
 }
 
-// TestWitnessOutlivesDataNodes restarts data nodes that have no data directory but saved an RDB file on shutdown.
-// Although the witness still remembers their previous incarnations, the new nodes must load the file instead of waiting
-// for them.
+// TestWitnessOutlivesDataNodes restarts data nodes that have no data directory but saved an RDB file on shutdown. The
+// witness still remembers their previous incarnations, but the restarted nodes must load the file instead of waiting
+// for those incarnations.
 func TestWitnessOutlivesDataNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := newWitnessCluster(t, "--save", "3600 1")

@@ -17,7 +17,7 @@ var newerServers = map[string]func(testing.TB, ...string) *target.Server{
 	"Valkey 9.1": target.StartValkey,
 }
 
-// toTroupeNames converts the name of a directive to the name that Troupe shows or reports.
+// toTroupeNames converts a newer server's directive name to the name that Troupe uses in CONFIG GET and in its output.
 var toTroupeNames = strings.NewReplacer(
 	"primary", "master", "slave-lazy", "replica-lazy", "aof-rewrite-cpu", "aof_rewrite_cpu", "-cpulist", "_cpulist",
 	"commandlog-execution-", "slowlog-log-", "commandlog-slow-execution-", "slowlog-", "availability-zone", "zone")
@@ -26,7 +26,8 @@ var toTroupeNames = strings.NewReplacer(
 // and must either apply each directive or report it in its output.
 func TestEveryDirectiveOfNewerServers(t *testing.T) {
 	t.Parallel()
-	// These settings are specific to the server's own process, or have no value that a file could hold.
+	// These settings are specific to the live server's process, or have a value that cannot be written in a config
+	// file.
 	omitted := []string{"port", "dir", "bind", "replicaof", "slaveof", "rdma-bind", "loglevel", "io-threads"}
 	for name, start := range newerServers {
 		t.Run(name, func(t *testing.T) {

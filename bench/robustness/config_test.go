@@ -47,8 +47,8 @@ func configOf(t *testing.T, c *client.Conn) map[string]string {
 	return all
 }
 
-// expectAppliedOrReported checks that each directive in a file either has the same value as in Redis or is mentioned in
-// the node's output.
+// expectAppliedOrReported checks each directive in a config file. It must either have the same value in Troupe as in
+// Redis, or be mentioned in the node's output.
 func expectAppliedOrReported(
 	t *testing.T, path, output string, troupeConfig, redisConfig map[string]string, except ...string,
 ) {
@@ -114,7 +114,7 @@ func TestDebianConfig(t *testing.T) {
 }
 
 // TestEveryDirective changes every parameter of a live redis-server and has it rewrite its config file. A node must
-// interpret that file as Redis does. The test then checks the opposite direction.
+// interpret that file as Redis does. Then the node rewrites the file, and Redis must interpret it as the node does.
 func TestEveryDirective(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -155,7 +155,7 @@ func TestEveryDirective(t *testing.T) {
 		t.Fatalf("%s\n%s", got, readFileOrEmpty(path))
 	}
 	troupeConfig, user := configOf(t, c), do(t, c, "ACL", "GETUSER", "app")
-	if err := p.cmd.Process.Kill(); err != nil { // The next node needs its directory.
+	if err := p.cmd.Process.Kill(); err != nil { // Free the data directory for the next node.
 		t.Fatal(err)
 	}
 	<-p.done

@@ -21,8 +21,7 @@ func outputOf(t *testing.T, args ...string) string {
 	return p.stdout.String()
 }
 
-// startReadLoad reads several thousand keys per second until stop is called. The function key returns the i-th key to
-// read.
+// startReadLoad reads several thousand keys per second until stop is called. key(i) returns the i-th key to read.
 func startReadLoad(n *node, key func(i int) string) (stop func()) {
 	ctx, cancel := context.WithCancel(n.c.t.Context())
 	client := n.client(1)
@@ -69,37 +68,37 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 		}
 	}
 	a.mustDo("CONFIG", "SET", "slowlog-log-slower-than", "1000")
-	p := openTab(t, a.consoleURL()+"#keys")
-	p.awaitText("#key-patterns", "3,000\t3.1")
-	p.awaitText("#largest-keys tbody tr:first-child", "cart:7")
-	p.awaitText("main", "of 4,501 keys. Load more")
+	page := openTab(t, a.consoleURL()+"#keys")
+	page.awaitText("#key-patterns", "3,000\t3.1")
+	page.awaitText("#largest-keys tbody tr:first-child", "cart:7")
+	page.awaitText("main", "of 4,501 keys. Load more")
 
 	start := time.Now()
 	stop := startReadLoad(a, func(i int) string { return fmt.Sprint("user:", min(i%5, 1)*i) })
 	t.Logf("a key with 20%% of the load topped the list after %v",
-		p.awaitText("#hot-keys tbody tr:first-child", "user:0").Round(time.Millisecond))
+		page.awaitText("#hot-keys tbody tr:first-child", "user:0").Round(time.Millisecond))
 	if err := a.client(1).HGetAll(t.Context(), "cart:7").Err(); err != nil {
 		t.Fatal(err)
 	}
 	stop()
 	ended := time.Now().Add(time.Second)
-	p.open("performance")
-	p.drag(ended.Add(2*time.Second), ended.Add(3*time.Second))
-	p.awaitText("#hot-keys", "No hot keys.")
-	if slow := p.eval(`document.querySelector("#slow-commands").innerText`); strings.Contains(slow, "HGETALL") {
+	page.open("performance")
+	page.drag(ended.Add(2*time.Second), ended.Add(3*time.Second))
+	page.awaitText("#hot-keys", "No hot keys.")
+	if slow := page.eval(`document.querySelector("#slow-commands").innerText`); strings.Contains(slow, "HGETALL") {
 		t.Errorf("a later time range shows the slow command: %s", slow)
 	}
-	p.drag(start, ended)
-	p.awaitText("#hot-keys", "user:0")
-	p.click("#slow-commands a", "HGETALL cart:*")
-	p.awaitText(".key-value", "hash, 100,000 fields")
+	page.drag(start, ended)
+	page.awaitText("#hot-keys", "user:0")
+	page.click("#slow-commands a", "HGETALL cart:*")
+	page.awaitText(".key-value", "hash, 100,000 fields")
 
-	p.open("keys/session:*")
-	p.click("#lock", "Read-only")
-	p.click("#bulk-delete button", "Delete matching keys")
-	p.awaitText("#bulk-delete", "This deletes 1,500 keys.")
-	p.click("#bulk-delete button", "Delete keys")
-	p.awaitText("#bulk-delete", "1,500 keys deleted.")
+	page.open("keys/session:*")
+	page.click("#lock", "Read-only")
+	page.click("#bulk-delete button", "Delete matching keys")
+	page.awaitText("#bulk-delete", "This deletes 1,500 keys.")
+	page.click("#bulk-delete button", "Delete keys")
+	page.awaitText("#bulk-delete", "1,500 keys deleted.")
 	if got := a.mustDo("DBSIZE"); got != "3001" {
 		t.Errorf("%s keys remain, want 3001", got)
 	}
@@ -124,13 +123,14 @@ func keyPerShard(n *node) (keys []string) {
 // progress of a drain, and reports when the drained node can be stopped.
 func TestConsoleShowsTasks(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64") // this many moves take a few seconds
+	// With 64 shards, a drain takes a few seconds.
+	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64")
 	a, b := c.nodes[0], c.nodes[1]
 	writeKeys(a, "user:", 20_000, 100)
-	p := openTab(t, a.consoleURL()+"#cluster")
-	p.click("#lock", "Read-only")
-	p.click(".button", "Preview rebalance")
-	p.awaitText("h2", "The shards are balanced.")
+	page := openTab(t, a.consoleURL()+"#cluster")
+	page.click("#lock", "Read-only")
+	page.click(".button", "Preview rebalance")
+	page.awaitText("h2", "The shards are balanced.")
 
 	keys, client := keyPerShard(b)[:6], a.client(1)
 	if err := client.HotKeysStart(t.Context(),
@@ -140,10 +140,10 @@ func TestConsoleShowsTasks(t *testing.T) {
 	defer startReadLoad(b, func(i int) string { return keys[i%len(keys)] })()
 	a.mustDo("CONFIG", "SET", "rebalance-min-ops", "100")
 	const reason = "evening out command load"
-	p.awaitText("main", reason)
-	p.click(".button", "Rebalance now")
-	p.open("log")
-	p.awaitText("main", "moved from n2 to n1: "+reason)
+	page.awaitText("main", reason)
+	page.click(".button", "Rebalance now")
+	page.open("log")
+	page.awaitText("main", "moved from n2 to n1: "+reason)
 	c.await("the reason to be logged and HOTKEYS to include the other node's keys", func() string {
 		hot, err := client.HotKeysGet(t.Context()).Result()
 		if err != nil || len(hot.ByCPUTime) != 3 || !strings.HasPrefix(hot.ByCPUTime[0].Key, "busy:") ||
@@ -153,14 +153,14 @@ func TestConsoleShowsTasks(t *testing.T) {
 		return ""
 	})
 
-	p.open("tasks")
-	p.awaitText("h2", "No tasks are running.")
-	p.eval(`new MutationObserver(() => { window.bars += document.querySelector(".task:has(.progress)")?.innerText ` +
+	page.open("tasks")
+	page.awaitText("h2", "No tasks are running.")
+	page.eval(`new MutationObserver(() => { window.bars += document.querySelector(".task:has(.progress)")?.innerText ` +
 		`}).observe(document.body, { subtree: true, childList: true, characterData: true })`)
 	a.mustDo("TROUPE", "DRAIN", b.name)
-	p.awaitText(".screen-header", "n2 is drained and safe to stop.")
+	page.awaitText(".screen-header", "n2 is drained and safe to stop.")
 	for _, want := range []string{"Drain n2", "The node is leaving", " s left"} {
-		if bars := p.eval("window.bars"); !strings.Contains(bars, want) {
+		if bars := page.eval("window.bars"); !strings.Contains(bars, want) {
 			t.Errorf("no progress bar showed %q: %s", want, bars)
 		}
 	}

@@ -27,16 +27,16 @@ func (n *node) consoleURL() string {
 	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
 }
 
-// TestConsoleReportsFailures checks that the console's headline reports the cluster's health, from any node and without
-// user action.
+// TestConsoleReportsFailures checks that the console's headline tracks the cluster's health without user action, even
+// when the node that serves the console fails.
 func TestConsoleReportsFailures(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "2")
 	a, b, victim := c.nodes[0], c.nodes[1], c.nodes[2]
 	a.mustDo("SET", "k", "v")
-	p := openTab(t, a.consoleURL())
-	p.awaitText("h1", "The cluster is healthy. No action is needed.")
-	p.awaitText(".detail", "on 3 of 3 nodes. Any one node can fail without data loss.")
+	page := openTab(t, a.consoleURL())
+	page.awaitText("h1", "The cluster is healthy. No action is needed.")
+	page.awaitText(".detail", "on 3 of 3 nodes. Any one node can fail without data loss.")
 
 	sentinel := b.client(1).PSubscribe(t.Context(), "+*")
 	defer sentinel.Close()
@@ -45,16 +45,16 @@ func TestConsoleReportsFailures(t *testing.T) {
 	}
 
 	// Record every headline in the page, because on a busy machine the test may miss a brief one.
-	p.eval(`import("/state.js").then(s => s.headline.subscribe(f => ` +
+	page.eval(`import("/state.js").then(s => s.headline.subscribe(f => ` +
 		`document.head.append(Object.assign(document.createElement("headline"), {innerText: f.summary}))))`)
-	p.awaitText("headline", "The cluster is healthy")
+	page.awaitText("headline", "The cluster is healthy")
 	victim.kill()
 	t.Logf("the console reported the failure %v after the node was killed",
-		p.awaitText("headline", "are unavailable").Round(time.Millisecond))
-	if title := p.eval(`document.title.endsWith(document.querySelector("h1").innerText)`); title != "true" {
+		page.awaitText("headline", "are unavailable").Round(time.Millisecond))
+	if title := page.eval(`document.title.endsWith(document.querySelector("h1").innerText)`); title != "true" {
 		t.Error("the page title does not match the headline")
 	}
-	p.awaitText("h1", victim.name+" is down. All data is available.")
+	page.awaitText("h1", victim.name+" is down. All data is available.")
 	master := fmt.Sprintf("%s %s %d", victim.name, victim.host, victim.port)
 	for _, want := range []string{"+sdown: master " + master, "+odown: master " + master,
 		"+failover-end: master " + master, "+switch-master: " + master + " 127.0.0.1 "} {
@@ -69,77 +69,77 @@ func TestConsoleReportsFailures(t *testing.T) {
 		t.Errorf("troupe cluster status does not match the console: %s", out)
 	}
 
-	// When its own node fails, the console switches to another node without a reload.
+	// When the node that serves it fails, the console switches to another node without a reload.
 	victim.start()
 	victim.awaitStart()
 	c.awaitBalanced(c.nodes...)
-	p.awaitText("h1", "The cluster is healthy")
-	p.eval(`(window.mark = "still the same page")`)
-	p.awaitText("#connection", "Connected to "+a.name)
+	page.awaitText("h1", "The cluster is healthy")
+	page.eval(`(window.mark = "still the same page")`)
+	page.awaitText("#connection", "Connected to "+a.name)
 	a.kill()
 	start := time.Now()
-	for strings.Contains(p.eval(`document.querySelector("#connection").innerText`), "Connected to "+a.name) {
+	for strings.Contains(page.eval(`document.querySelector("#connection").innerText`), "Connected to "+a.name) {
 		if time.Since(start) > waitTimeout {
 			t.Fatal("the console did not switch to another node")
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.awaitText("#connection", "Connected to ")
+	page.awaitText("#connection", "Connected to ")
 	t.Logf("the console switched nodes %v after its own node was killed", time.Since(start).Round(time.Millisecond))
-	if mark := p.eval("window.mark"); mark != "still the same page" {
+	if mark := page.eval("window.mark"); mark != "still the same page" {
 		t.Error("the page was reloaded")
 	}
 
 	// The last stats of a paused node stay visible and are marked as stale.
-	p.eval(`(location.hash = "cluster")`)
+	page.eval(`(location.hash = "cluster")`)
 	paused := b
-	if strings.Contains(p.eval(`document.querySelector("#connection").innerText`), "Connected to "+b.name) {
+	if strings.Contains(page.eval(`document.querySelector("#connection").innerText`), "Connected to "+b.name) {
 		paused = victim
 	}
-	// The console's node collects stats only while a browser is connected, so wait until it has some for the node to be
-	// paused.
-	p.eval(`import("/state.js").then(s => s.view.subscribe(v => v.nodes.filter(n => n.age >= 0).forEach(n =>
+	// A node collects other nodes' stats only while a browser is connected to it. Wait until it has stats for the node
+	// that is about to be paused.
+	page.eval(`import("/state.js").then(s => s.view.subscribe(v => v.nodes.filter(n => n.age >= 0).forEach(n =>
 		document.head.append(Object.assign(document.createElement("seen"), {innerText: n.name})))))`)
-	p.awaitText("seen", paused.name)
+	page.awaitText("seen", paused.name)
 	paused.signal(syscall.SIGSTOP)
 	defer paused.signal(syscall.SIGCONT)
-	p.awaitText(".card h3", "; stats are ")
+	page.awaitText(".card h3", "; stats are ")
 }
 
-// TestConsoleIsReadOnlyUntilUnlocked checks that the console rejects writes until it is unlocked, and that each button
-// shows a command that has the same effect from any client.
+// TestConsoleIsReadOnlyUntilUnlocked checks that the console rejects writes until it is unlocked. It also checks that a
+// button shows its equivalent command, which works from any client.
 func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
-	p := openTab(t, a.consoleURL())
-	p.awaitText("#lock", "Read-only")
-	p.typeCommand("SET k 1")
-	p.awaitText("#output", "Not executed: the console is read-only.")
-	p.eval(`(location.hash = "cluster")`)
-	p.click(".button", "Drain")
-	p.awaitText("#output", "Not executed")
+	page := openTab(t, a.consoleURL())
+	page.awaitText("#lock", "Read-only")
+	page.typeCommand("SET k 1")
+	page.awaitText("#output", "Not executed: the console is read-only.")
+	page.eval(`(location.hash = "cluster")`)
+	page.click(".button", "Drain")
+	page.awaitText("#output", "Not executed")
 	if got := a.mustDo("DBSIZE"); got != "0" {
 		t.Errorf("DBSIZE is %s, want 0", got)
 	}
 
-	command := p.eval(`[...document.querySelectorAll("[data-command]")].map(e => e.dataset.command).find(c => ` +
+	command := page.eval(`[...document.querySelectorAll("[data-command]")].map(e => e.dataset.command).find(c => ` +
 		`c.includes("DRAIN ` + b.name + `"))`)
-	p.do(chromedp.KeyEvent("\x1b"), chromedp.KeyEvent("u"))
-	p.awaitText("#lock", "Write access")
-	p.typeCommand("SET k 1")
-	p.awaitText("#output", "OK")
-	p.typeCommand("FLUSHALL")
-	p.awaitText("#output", "this deletes 1 key on 16 shards. To confirm, type: FLUSHALL "+c.name)
+	page.do(chromedp.KeyEvent("\x1b"), chromedp.KeyEvent("u"))
+	page.awaitText("#lock", "Write access")
+	page.typeCommand("SET k 1")
+	page.awaitText("#output", "OK")
+	page.typeCommand("FLUSHALL")
+	page.awaitText("#output", "this deletes 1 key on 16 shards. To confirm, type: FLUSHALL "+c.name)
 	if got := a.mustDo("GET", "k"); got != "1" {
 		t.Errorf("k is %q", got)
 	}
 	if got := a.mustDo(strings.Fields(command)...); got != "OK" { // send it as redis-cli would
 		t.Errorf("%s: %s", command, got)
 	}
-	p.awaitText(".card h3", "drain")
-	p.eval(`(location.hash = "log")`)
-	p.awaitText("main", "command=SET k … from=127.0.0.1:")
+	page.awaitText(".card h3", "drain")
+	page.eval(`(location.hash = "log")`)
+	page.awaitText("main", "command=SET k … from=127.0.0.1:")
 }
 
 // TestConsoleFindsKeysAndSlowCommands checks that searching for an exact key name opens the key, and that keyboard
@@ -151,26 +151,26 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	a.mustDo("CONFIG", "SET", "slowlog-log-slower-than", "0")
 	a.mustDo("HSET", "user:1842", "name", "Ada", "born", "1815")
 	a.mustDo("HGETALL", "user:1842")
-	p := openTab(t, a.consoleURL())
-	p.awaitText("h1", "The cluster is healthy")
-	p.do(chromedp.KeyEvent("/"))
-	if at := p.eval("document.activeElement.id"); at != "search" {
+	page := openTab(t, a.consoleURL())
+	page.awaitText("h1", "The cluster is healthy")
+	page.do(chromedp.KeyEvent("/"))
+	if at := page.eval("document.activeElement.id"); at != "search" {
 		t.Fatalf("/ focused %q, want the search field", at)
 	}
-	p.eval(`(document.activeElement.value = "")`) // a real key press would not have inserted the slash
-	p.do(chromedp.KeyEvent("user:1842\r"))
-	p.awaitText(".key-value", "hash, 2 fields")
-	p.awaitText(".key-value dl", "Ada")
-	p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent("p"))
-	p.awaitText("table", "HGETALL user:*")
+	page.eval(`(document.activeElement.value = "")`) // a real key press would not have inserted the slash
+	page.do(chromedp.KeyEvent("user:1842\r"))
+	page.awaitText(".key-value", "hash, 2 fields")
+	page.awaitText(".key-value dl", "Ada")
+	page.do(chromedp.KeyEvent("g"), chromedp.KeyEvent("p"))
+	page.awaitText("table", "HGETALL user:*")
 	for _, screen := range []struct{ key, shows string }{{"c", "catalog leader"}, {"i", "console"},
 		{"t", "No tasks are running."}, {"l", "Logs from all nodes."}, {"s", "maxmemory"}, {"o", "Commands"}} {
-		p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent(screen.key))
-		p.awaitText("main", screen.shows)
+		page.do(chromedp.KeyEvent("g"), chromedp.KeyEvent(screen.key))
+		page.awaitText("main", screen.shows)
 	}
 }
 
-// TestConsoleScreenshot writes the screenshot for the README, on request:
+// TestConsoleScreenshot writes the screenshot for the README. It runs only if TROUPE_PICTURE is set:
 //
 //	TROUPE_PICTURE=$PWD/docs/images/console.png go test ./bench/robustness -run TestConsoleScreenshot
 func TestConsoleScreenshot(t *testing.T) {
@@ -182,7 +182,7 @@ func TestConsoleScreenshot(t *testing.T) {
 	c.name = "shop"
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
-	p := openTab(t, c.nodes[0].consoleURL())
+	page := openTab(t, c.nodes[0].consoleURL())
 	var load sync.WaitGroup
 	for i := range 3 {
 		client, r := c.nodes[i].client(4), rand.New(rand.NewPCG(1, uint64(i)))
@@ -200,7 +200,7 @@ func TestConsoleScreenshot(t *testing.T) {
 		})
 	}
 	load.Wait()
-	shot, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
+	shot, err := chromedp.Run(page.ctx, chromedp.CaptureScreenshot())
 	if err == nil {
 		err = os.WriteFile(file, shot, 0o644)
 	}
@@ -238,22 +238,23 @@ const manyNodesScript = `(async () => {
 func TestConsoleManyNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
-	p := openTab(t, c.nodes[0].consoleURL()+"#cluster")
-	p.awaitText(".card h3", c.nodes[1].name)
-	names, millis, _ := strings.Cut(p.awaitPromise(manyNodesScript), " ")
+	page := openTab(t, c.nodes[0].consoleURL()+"#cluster")
+	page.awaitText(".card h3", c.nodes[1].name)
+	names, millis, _ := strings.Cut(page.awaitPromise(manyNodesScript), " ")
 	if t.Logf("an update of 64 nodes with 1,024 shards takes %s ms", millis); names != "64" {
 		t.Errorf("%s of 64 names are shown", names)
 	}
 
-	// The whole console must be served by its node and be smaller than 100 KB.
+	// The console must load no external resources and must be smaller than 100 KB.
 	t.Logf("first paint after %s ms",
-		p.eval(`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime)`))
+		page.eval(`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime)`))
 	const files = `performance.getEntries().filter(e => e.initiatorType && e.initiatorType != "fetch")`
-	if size, _ := strconv.Atoi(p.eval(files + `.reduce((sum, e) => sum + e.transferSize, 0)`)); size < 10_000 ||
+	if size, _ := strconv.Atoi(page.eval(files + `.reduce((sum, e) => sum + e.transferSize, 0)`)); size < 10_000 ||
 		size > 100_000 {
 		t.Errorf("the page is %d bytes", size)
 	}
-	if foreign := p.eval(files + `.map(e => e.name).filter(name => !name.startsWith(location.origin))`); foreign != "" {
+	if foreign := page.eval(files +
+		`.map(e => e.name).filter(name => !name.startsWith(location.origin))`); foreign != "" {
 		t.Errorf("the console loaded external resources: %s", foreign)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestDumpIsLoadedIntoLog checks that a node with --dir loads the dump.rdb found there and writes its contents to the
-// log, so that it no longer needs the file after kill -9.
+// TestDumpIsLoadedIntoLog checks that a node with --dir loads the dump.rdb in that directory and writes its contents to
+// the log. After kill -9, the node must recover the data without the file.
 func TestDumpIsLoadedIntoLog(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
@@ -19,7 +19,7 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		says  string
 	}{
 		{[]string{"--save", "3600 1", "--appendonly", "no"}, "saved to "},
-		// Restarts in its existing cluster.
+		// The node restarts as a member of its existing cluster.
 		{[]string{"--save", "3600 1", "--appendonly", "no"}, "Loaded 3,001 keys from dump.rdb"},
 		{[]string{"--save", "3600 1", "--appendfsync", "always"}, "Loaded 3,001 keys from dump.rdb"},
 		{nil, "persisted in "},

@@ -13,10 +13,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// useSmallDisk gives the node a private file system of size MB, with a file named filler that occupies filler MB.
-func useSmallDisk(n *node, size, filler int) {
+// useSmallDisk gives the node a private file system of sizeMB megabytes. A file named "filler" takes up fillerMB of
+// them.
+func useSmallDisk(n *node, sizeMB, fillerMB int) {
 	script := fmt.Sprintf(`mount -t tmpfs -o size=%dm small "$0" && head -c %dM /dev/zero >"$0/filler" && exec "$@"`,
-		size, filler)
+		sizeMB, fillerMB)
 	n.wrap = func(cmd *exec.Cmd) {
 		path, _ := exec.LookPath("unshare")
 		cmd.Args = append([]string{"unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, n.dir},
@@ -40,19 +41,19 @@ func TestFullDisk(t *testing.T) {
 	c.start(n)
 	c.awaitBalanced(n)
 	client, value := n.client(4), strings.Repeat("x", 100<<10)
-	set := 0
-	for ; set < 2000; set++ {
-		if err := client.Set(t.Context(), fmt.Sprint("key", set), value, 0).Err(); err != nil {
+	written := 0
+	for ; written < 2000; written++ {
+		if err := client.Set(t.Context(), fmt.Sprint("key", written), value, 0).Err(); err != nil {
 			if !redis.HasErrorPrefix(err, "MISCONF") {
 				t.Fatal(err)
 			}
 			break
 		}
 	}
-	if set == 2000 || set < 100 {
-		t.Fatalf("a 96 MB disk accepted %d writes of 100 KB", set)
+	if written == 2000 || written < 100 {
+		t.Fatalf("a 96 MB disk accepted %d writes of 100 KB", written)
 	}
-	for i := range set {
+	for i := range written {
 		if got, err := client.Get(t.Context(), fmt.Sprint("key", i)).Result(); err != nil || got != value {
 			t.Fatalf("key%d: %v", i, err)
 		}
@@ -76,7 +77,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		return ""
 	})
-	if got := n.mustDo("DBSIZE"); got != fmt.Sprint(set+1) {
-		t.Errorf("DBSIZE is %s, want %d", got, set+1)
+	if got := n.mustDo("DBSIZE"); got != fmt.Sprint(written+1) {
+		t.Errorf("DBSIZE is %s, want %d", got, written+1)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A durabilityWorkload makes monotonic writes while nodes are killed, and records which of them were acknowledged.
+// A durabilityWorkload writes increasing values while nodes are killed, and records which writes were acknowledged.
 type durabilityWorkload struct {
 	t       *testing.T
 	c       *cluster
@@ -35,40 +35,40 @@ type durabilityWriter struct {
 	unknownIncrs int          // increments with an unknown outcome
 	appended     []string     // elements that may have been appended, in order
 	ackedAppends map[int]bool // indexes of the acknowledged elements in appended
-	ackedPair    int          // the last acknowledged value of the pair
+	ackedPair    int          // the last acknowledged value of the two keys set by MSET
 }
 
 const durabilityWriters = 6
 
 func newDurabilityWorkload(t *testing.T, c *cluster) *durabilityWorkload {
-	l := &durabilityWorkload{t: t, c: c}
+	wl := &durabilityWorkload{t: t, c: c}
 	for i := range durabilityWriters {
-		l.writers = append(l.writers,
+		wl.writers = append(wl.writers,
 			&durabilityWriter{id: i, client: c.nodes[i%len(c.nodes)].client(1), ackedAppends: map[int]bool{}})
 	}
-	return l
+	return wl
 }
 
 // start starts the writers, which run until stop is called.
-func (l *durabilityWorkload) start() {
-	l.done = make(chan struct{})
-	for _, w := range l.writers {
-		l.wg.Go(func() {
+func (wl *durabilityWorkload) start() {
+	wl.done = make(chan struct{})
+	for _, w := range wl.writers {
+		wl.wg.Go(func() {
 			for {
 				select {
-				case <-l.done:
+				case <-wl.done:
 					return
 				default:
-					w.step(l.t)
+					w.step(wl.t)
 				}
 			}
 		})
 	}
 }
 
-func (l *durabilityWorkload) stop() {
-	close(l.done)
-	l.wg.Wait()
+func (wl *durabilityWorkload) stop() {
+	close(wl.done)
+	wl.wg.Wait()
 }
 
 // key returns the name of one of the writer's keys, which may be on any shard.
@@ -109,34 +109,34 @@ func notExecuted(err error) bool {
 }
 
 // check compares the stored data with the acknowledged writes.
-func (l *durabilityWorkload) check() {
-	l.t.Helper()
-	for _, w := range l.writers {
-		ctx, from := l.t.Context(), l.c.nodes[(w.id+1)%len(l.c.nodes)].client(1)
+func (wl *durabilityWorkload) check() {
+	wl.t.Helper()
+	for _, w := range wl.writers {
+		ctx, from := wl.t.Context(), wl.c.nodes[(w.id+1)%len(wl.c.nodes)].client(1)
 		if n, _ := from.Get(ctx, w.key("counter")).Int(); n < w.ackedIncrs || n > w.ackedIncrs+w.unknownIncrs {
-			l.t.Errorf("%s is %d, but %d increments were acknowledged and %d have an unknown outcome",
+			wl.t.Errorf("%s is %d, but %d increments were acknowledged and %d have an unknown outcome",
 				w.key("counter"), n, w.ackedIncrs, w.unknownIncrs)
 		}
 		list, err := from.LRange(ctx, w.key("list"), 0, -1).Result()
 		if err != nil {
-			l.t.Fatal(err)
+			wl.t.Fatal(err)
 		}
 		for i, at := 0, 0; i < len(w.appended); i++ {
 			if at < len(list) && list[at] == w.appended[i] {
 				at++
 			} else if w.ackedAppends[i] {
-				l.t.Errorf("%s is missing the acknowledged element %s", w.key("list"), w.appended[i])
+				wl.t.Errorf("%s is missing the acknowledged element %s", w.key("list"), w.appended[i])
 				break
 			}
 			if i == len(w.appended)-1 && at != len(list) {
-				l.t.Errorf("%s has %d unexpected elements", w.key("list"), len(list)-at)
+				wl.t.Errorf("%s has %d unexpected elements", w.key("list"), len(list)-at)
 			}
 		}
 		both, err := from.MGet(ctx, w.key("one"), w.key("other")).Result()
 		if err != nil || both[0] != both[1] {
-			l.t.Errorf("partially applied MSET: %v, %v", both, err)
+			wl.t.Errorf("partially applied MSET: %v, %v", both, err)
 		} else if n, _ := strconv.Atoi(fmt.Sprint(both[0])); n < w.ackedPair {
-			l.t.Errorf("MSET of %d was acknowledged, but the keys hold %d", w.ackedPair, n)
+			wl.t.Errorf("MSET of %d was acknowledged, but the keys hold %d", w.ackedPair, n)
 		}
 	}
 }
@@ -159,9 +159,9 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 	}
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
-	l := newDurabilityWorkload(t, c)
+	wl := newDurabilityWorkload(t, c)
 	for round := range rounds {
-		l.start()
+		wl.start()
 		go func() { _, _ = c.nodes[0].do("BGREWRITEAOF") }()
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victims := slices.Clone(c.nodes)
@@ -172,19 +172,19 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 		for _, n := range victims {
 			n.kill()
 		}
-		l.stop()
+		wl.stop()
 		c.start(victims...)
 		c.awaitBalanced(c.nodes...)
-		l.check()
+		wl.check()
 	}
 }
 
 // report logs the number of writes.
-func (l *durabilityWorkload) report() {
+func (wl *durabilityWorkload) report() {
 	acked, unknown := 0, 0
-	for _, w := range l.writers {
+	for _, w := range wl.writers {
 		acked, unknown = acked+w.ackedIncrs+len(w.ackedAppends), unknown+w.unknownIncrs+len(w.appended)-
 			len(w.ackedAppends)
 	}
-	l.t.Logf("%d increments and pushes were acknowledged; %d had an unknown outcome", acked, unknown)
+	wl.t.Logf("%d increments and pushes were acknowledged; %d had an unknown outcome", acked, unknown)
 }

@@ -7,13 +7,13 @@
 //   - Blocking pops deliver each element once, to the client that has waited longest, as redis-server does.
 //   - EXEC aborts if and only if a watched key has changed.
 //   - Popular clients and tools work unmodified.
-//   - A node starts, rejects invalid settings and shuts down as its command line documents.
+//   - A node starts, rejects invalid settings and shuts down as its command-line help describes.
 //   - Clients see no errors while nodes join, drain and leave, or while shards move.
 //   - When a node is killed, paused or removed, commands on unavailable keys fail promptly, the other keys remain
 //     available, the history stays linearizable, and in-flight transactions resolve atomically without intervention.
 //   - A cluster survives restarts, never merges with another cluster, and serves cluster-mode clients.
 //   - The minority side of a network partition rejects commands. These tests use network namespaces, or a proxy if
-//     Linux does not permit them.
+//     the machine does not permit namespaces.
 //   - A joining node replies with LOADING until it is ready, adopts the cluster's password, and must have a unique
 //     name. Nodes bootstrap a new cluster if none of them remembers the old one.
 //   - With replication, no acknowledged write is lost when a primary and then its promoted replica are killed, when a
@@ -35,6 +35,6 @@
 // A history depends on real-time ordering, so a seed reproduces what the clients send but not how they are scheduled. A
 // failing history is therefore printed, and -visualize FILE saves it as an HTML page.
 //
-// The tests of clients and job queues in other languages need Node.js with npm, which installs the packages, and Python
+// The tests of non-Go clients and job queues need Node.js with npm, which installs the packages, and Python
 // with redis-py and RQ. They are skipped if one of these is missing, unless TROUPE_REQUIRE_CLIENTS=1 is set.
 package robustness

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// constantLibrary returns a library with one function of the same name, which returns n.
+// constantLibrary returns a library with a single function that returns n. Both are called name.
 func constantLibrary(name string, n int) string {
 	return fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return %d end)", name, n)
 }
@@ -32,10 +32,10 @@ func TestClusterFunctions(t *testing.T) {
 	checkRemoteFunctionKill(t, c)
 
 	victim, others := c.awaitLeader()
-	q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), others...)
+	fh := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), others...)
 	time.Sleep(warmUp)
 	victim.kill()
-	c.awaitServed(others[0], q.keys[0])
+	c.awaitServed(others[0], fh.keys[0])
 	late := c.addNode()
 	c.start(late)
 	if got := late.mustDo("FUNCTION", "DUMP"); got != others[0].mustDo("FUNCTION", "DUMP") {
@@ -43,7 +43,7 @@ func TestClusterFunctions(t *testing.T) {
 	}
 	c.start(victim)
 	c.awaitBalanced(c.nodes...)
-	q.check(t)
+	fh.check(t)
 	if got := late.mustDo("FCALL", "f", "0"); got != "11" {
 		t.Errorf("FCALL on the new node returned %s", got)
 	}
@@ -55,15 +55,15 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 	ctx, won := testContext(t), make(chan int, len(c.nodes))
 	var wg sync.WaitGroup
 	for i, n := range c.nodes {
-		client, slots :=
+		client, clusterModeClient :=
 			n.client(1), redis.NewClient(&redis.Options{Addr: n.clusterModeAddr(), ReadTimeout: waitTimeout})
-		defer slots.Close()
+		defer clusterModeClient.Close()
 		wg.Go(func() {
 			if client.FunctionLoad(ctx, constantLibrary("rival", i)).Err() == nil {
 				won <- i
 			}
 			for _, name := range []string{fmt.Sprint("own", i), "all"} {
-				if err := slots.FunctionLoad(ctx, constantLibrary(name, 0)).Err(); err != nil {
+				if err := clusterModeClient.FunctionLoad(ctx, constantLibrary(name, 0)).Err(); err != nil {
 					t.Error(err)
 				}
 			}
@@ -77,7 +77,7 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 	}
 }
 
-// checkRemoteFunctionKill checks that a function running on one node can be inspected and killed from other nodes.
+// checkRemoteFunctionKill checks that other nodes can inspect and kill a function that is running on one node.
 func checkRemoteFunctionKill(t *testing.T, c *cluster) {
 	c.nodes[0].mustDo("FUNCTION", "LOAD",
 		"#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
@@ -96,23 +96,23 @@ func checkRemoteFunctionKill(t *testing.T, c *cluster) {
 	}
 }
 
-// TestScriptFlagsOnAReplica checks that a node with an unreachable upstream server rejects the same scripts as a
-// redis-server replica.
+// TestScriptFlagsOnAReplica checks that a node whose REPLICAOF source is unreachable rejects the same scripts as a
+// redis-server in that state.
 func TestScriptFlagsOnAReplica(t *testing.T) {
 	t.Parallel()
 	troupeConn, redisConn := dial(t, startNode(t).Addr), dial(t, target.StartRedis(t).Addr)
-	both := func(args ...string) {
+	expectSame := func(args ...string) {
 		t.Helper()
 		if got, want := do(t, troupeConn, args...), do(t, redisConn, args...); got != want {
 			t.Errorf("%q: %s, want %s", args, got, want)
 		}
 	}
-	both("REPLICAOF", "127.0.0.1", "1")
-	for _, serves := range []string{"yes", "no"} {
-		both("CONFIG", "SET", "replica-serve-stale-data", serves)
-		for _, first := range []string{"", "#!lua", "#!lua flags=no-writes", "#!lua flags=no-writes,allow-stale"} {
+	expectSame("REPLICAOF", "127.0.0.1", "1")
+	for _, serveStale := range []string{"yes", "no"} {
+		expectSame("CONFIG", "SET", "replica-serve-stale-data", serveStale)
+		for _, shebang := range []string{"", "#!lua", "#!lua flags=no-writes", "#!lua flags=no-writes,allow-stale"} {
 			for _, name := range []string{"ECHO", "GET"} {
-				both("EVAL", first+"\nreturn redis.call(ARGV[1], 'k')", "0", name)
+				expectSame("EVAL", shebang+"\nreturn redis.call(ARGV[1], 'k')", "0", name)
 			}
 		}
 	}

@@ -2,8 +2,8 @@ package robustness
 
 import "strconv"
 
-// keysByType lists the keys that usually hold each type. Commands therefore mostly find the right type, and
-// occasionally the wrong one.
+// keysByType lists the indexes of the keys that usually hold each type. Commands therefore mostly find the right type,
+// and occasionally the wrong one.
 var keysByType = map[byte][]int{stringType: {0, 1}, listType: {2, 3}, setType: {4, 5}}
 
 // commandGrammar lists the commands used in histories. Listing a command more than once makes it more likely.
@@ -56,7 +56,7 @@ func oneValue(c *historyClient, _ int) []string { return newValues(c, 1) }
 
 func randomDigit(c *historyClient, _ int) []string { return []string{strconv.Itoa(1 + c.rand.IntN(9))} }
 
-// newValues returns integers that are unique to this client, so that a reply identifies the write that it observed.
+// newValues returns integers that no other write uses, so that a reply identifies the write that it observed.
 func newValues(c *historyClient, keys int) []string {
 	args := make([]string, keys)
 	for i := range args {

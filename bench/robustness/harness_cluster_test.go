@@ -41,8 +41,8 @@ type cluster struct {
 	assignAddrs func(n *node) // assigns a node's addresses before its first start
 	nodes       []*node
 	seeds       []string // gossip addresses of the nodes that bootstrap the cluster
-	// losesData is set by tests that deliberately exceed the cluster's fault tolerance. Any other test fails if a node
-	// reports data loss.
+	// losesData is set by tests that deliberately exceed the cluster's fault tolerance. If it is not set, the test
+	// fails when a node reports data loss.
 	losesData bool
 }
 
@@ -59,7 +59,7 @@ type node struct {
 	actorPort       int
 	peerPort        int
 	dir             string
-	bootstraps      bool                   // the node is one of those that bootstrap the cluster
+	bootstraps      bool                   // the node takes part in bootstrapping the cluster
 	pass            string                 // password to start with; defaults to the cluster's
 	noPass          bool                   // start without a password
 	build           func() (string, error) // builds a different version; nil uses the current one
@@ -191,10 +191,10 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	}
 	if len(cmd.Args) > 1 {
 		cmd.Env = append(cmd.Env, target.NodeEnv(slices.Contains(cmd.Args, "--isolated"))...)
-	} else { // A troupe without arguments runs in a network namespace and uses its default ports.
+	} else { // Without arguments, troupe uses its default ports; such tests run in a network namespace.
 		cmd.Env = append(cmd.Env, "TROUPE_CLUSTER_SECRET="+target.ClusterSecret)
 	}
-	cmd.Env = append(cmd.Env, "GOMAXPROCS=4", noSave) // two event loops on any machine
+	cmd.Env = append(cmd.Env, "GOMAXPROCS=4", noSave) // GOMAXPROCS=4 gives two event loops on any machine
 	cmd.Stdout, cmd.Stderr = &p.stdout, &p.stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -266,8 +266,8 @@ func (n *node) terminate() {
 	}
 }
 
-// await polls check until it returns "". Any other result explains why the condition does not hold yet, and is reported
-// on timeout.
+// await polls check until it returns "". Any other result is the reason why the condition does not hold yet, which is
+// reported on timeout.
 func (c *cluster) await(desc string, check func() string) {
 	c.t.Helper()
 	for end := time.Now().Add(clusterTimeout); ; time.Sleep(pollInterval) {
@@ -286,7 +286,7 @@ func (n *node) do(args ...string) (client.Value, error) {
 	return doWithPassword(n, n.c.pass, args...)
 }
 
-// mustDo is like do, but fails the test on any error and returns the text of the reply.
+// mustDo sends one command and returns the text of its reply. It fails the test on any error.
 func (n *node) mustDo(args ...string) string {
 	n.c.t.Helper()
 	v, err := n.do(args...)
@@ -309,7 +309,7 @@ func (n *node) status() (*control.ClusterStatus, error) {
 	return st, err
 }
 
-// mustStatus is like status, but fails the test on an error.
+// mustStatus returns the node's view of the cluster, and fails the test on an error.
 func (n *node) mustStatus() *control.ClusterStatus {
 	n.c.t.Helper()
 	st, err := n.status()
@@ -319,8 +319,9 @@ func (n *node) mustStatus() *control.ClusterStatus {
 	return st
 }
 
-// awaitBalanced waits until each of nodes reports exactly these nodes as members, an even distribution of shards, and
-// the maximum number of voters. A three-node cluster can then tolerate any single failure.
+// awaitBalanced waits until the cluster has converged on the given nodes. Each of them must report exactly these
+// members, an even distribution of shards, and the maximum number of voters. A three-node cluster can then tolerate any
+// single failure.
 func (c *cluster) awaitBalanced(nodes ...*node) {
 	c.t.Helper()
 	for _, n := range nodes {
@@ -392,8 +393,8 @@ func (c *cluster) checkAndStop() {
 		}
 		if !n.exited() {
 			_ = n.cmd.Process.Signal(syscall.SIGCONT)
-			if caught := infoField(c.t, n.addr(), "troupe_recovered_panics"); c.pass == "" && caught != "0" {
-				c.t.Errorf("%s recovered from %s panics", n.name, caught)
+			if panics := infoField(c.t, n.addr(), "troupe_recovered_panics"); c.pass == "" && panics != "0" {
+				c.t.Errorf("%s recovered from %s panics", n.name, panics)
 			}
 		}
 		n.kill()
@@ -406,7 +407,7 @@ func (c *cluster) checkAndStop() {
 			c.t.Errorf("%s logged a panic or error", n.name)
 		}
 		if c.t.Failed() {
-			c.t.Logf("%s (%v) wrote:\n%s%s", n.name, n.cmd.Args, n.stdout.String(), tail(n.stderr.String()))
+			c.t.Logf("output of %s (%v):\n%s%s", n.name, n.cmd.Args, n.stdout.String(), tail(n.stderr.String()))
 		}
 	}
 }

@@ -21,8 +21,9 @@ import (
 )
 
 // A faultHistory records the operations of clients that keep running while nodes fail. The test chooses which node
-// holds each key. An operation has one of three outcomes: it gets a reply; it is rejected, which must mean that it had
-// no effect; or its outcome is unknown, in which case it may take effect at any later time or never.
+// holds each key. An operation has one of three outcomes. It may get a normal reply. It may be rejected, in which case
+// it must have had no effect. Or its outcome may be unknown, in which case it may take effect at any later time, or
+// never.
 type faultHistory struct {
 	c       *cluster
 	keys    [historyKeys]string
@@ -40,7 +41,8 @@ type faultHistory struct {
 	paused   *node // clients of this node are exempt from the latency limit
 }
 
-// A faultClient is one client of a faultHistory. It sends operations to the node via until its connection fails.
+// A faultClient is one client of a faultHistory. It sends operations to one node, via, and switches to a fallback node
+// when its connection fails.
 type faultClient struct {
 	*faultHistory
 	id         int
@@ -57,17 +59,17 @@ type historyEvent struct {
 	lost []int
 }
 
-func (d historyEvent) String() string {
-	if d.lost != nil {
-		return fmt.Sprintf("keys %v are lost", d.lost)
+func (ev historyEvent) String() string {
+	if ev.lost != nil {
+		return fmt.Sprintf("keys %v are lost", ev.lost)
 	}
-	return d.operation.String()
+	return ev.operation.String()
 }
 
-// isReadOnly reports whether the event leaves the state unchanged.
-func (d historyEvent) isReadOnly() bool {
-	return d.lost == nil &&
-		!slices.ContainsFunc(d.commands, func(c command) bool { return c.name != "GET" && c.name != "MGET" })
+// isReadOnly reports whether the event consists only of reads.
+func (ev historyEvent) isReadOnly() bool {
+	return ev.lost == nil &&
+		!slices.ContainsFunc(ev.commands, func(c command) bool { return c.name != "GET" && c.name != "MGET" })
 }
 
 // faultModel extends model with lost keys, unknown outcomes and BLPOP.
@@ -123,100 +125,100 @@ const (
 func startFaultHistory(c *cluster, seed uint64, placement [historyKeys]*node, endpoints ...*node) *faultHistory {
 	c.t.Helper()
 	endpoints[0].mustDo("FUNCTION", "LOAD", "REPLACE", historyLibrary)
-	q := &faultHistory{c: c, start: time.Now(), done: make(chan struct{})}
+	fh := &faultHistory{c: c, start: time.Now(), done: make(chan struct{})}
 	st := c.nodes[0].mustStatus()
 	for i, primary := range placement {
 		number := memberOf(st, primary.name).Number
-		for j := 0; q.keys[i] == ""; j++ {
+		for j := 0; fh.keys[i] == ""; j++ {
 			key := fmt.Sprintf("%x:%d:%d", seed, i, j)
 			if shard := int(slot.Of([]byte(key))) * len(st.Shards) / slotCount; st.Shards[shard].Primary == number {
-				q.keys[i] = key
+				fh.keys[i] = key
 			}
 		}
 	}
 	for id := range historyClients {
 		via := endpoints[id%len(endpoints)]
-		w := &faultClient{faultHistory: q, id: id, via: via, rand: rand.New(rand.NewPCG(seed, uint64(id)))}
+		fc := &faultClient{faultHistory: fh, id: id, via: via, rand: rand.New(rand.NewPCG(seed, uint64(id)))}
 		for _, n := range endpoints {
 			if n != via {
-				w.fallbacks = append(w.fallbacks, n)
+				fc.fallbacks = append(fc.fallbacks, n)
 			}
 		}
-		w.dial()
-		q.clients = append(q.clients, w)
+		fc.dial()
+		fh.clients = append(fh.clients, fc)
 	}
-	for _, w := range q.clients {
-		q.wg.Go(w.run)
+	for _, fc := range fh.clients {
+		fh.wg.Go(fc.run)
 	}
-	c.t.Cleanup(q.stop)
-	return q
+	c.t.Cleanup(fh.stop)
+	return fh
 }
 
-func (w *faultClient) dial() { w.client = w.via.client(1) }
+func (fc *faultClient) dial() { fc.client = fc.via.client(1) }
 
-func (q *faultHistory) stop() {
+func (fh *faultHistory) stop() {
 	select {
-	case <-q.done:
+	case <-fh.done:
 	default:
-		close(q.done)
-		q.wg.Wait()
+		close(fh.done)
+		fh.wg.Wait()
 	}
 }
 
-func (w *faultClient) run() {
+func (fc *faultClient) run() {
 	for {
 		select {
-		case <-w.done:
+		case <-fc.done:
 			return
-		case <-time.After(time.Duration(w.rand.Int64N(int64(2 * faultClientPause)))):
+		case <-time.After(time.Duration(fc.rand.Int64N(int64(2 * faultClientPause)))):
 		}
-		d := historyEvent{operation: w.operation()}
-		call := time.Since(w.start)
-		reply, connected := w.perform(d.operation)
-		w.record(d, reply, call, time.Since(w.start))
-		if !connected && len(w.fallbacks) > 0 {
-			_ = w.client.Close()
-			w.via, w.fallbacks = w.fallbacks[0], append(w.fallbacks[1:], w.via)
-			w.dial()
+		ev := historyEvent{operation: fc.operation()}
+		call := time.Since(fc.start)
+		reply, connected := fc.perform(ev.operation)
+		fc.record(ev, reply, call, time.Since(fc.start))
+		if !connected && len(fc.fallbacks) > 0 {
+			_ = fc.client.Close()
+			fc.via, fc.fallbacks = fc.fallbacks[0], append(fc.fallbacks[1:], fc.via)
+			fc.dial()
 		}
 	}
 }
 
-func (q *faultHistory) record(d historyEvent, reply string, call, end time.Duration) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if took := end - call; d.lost == nil && q.clients[d.client].via != q.paused {
-		q.slowest = max(q.slowest, took)
+func (fh *faultHistory) record(ev historyEvent, reply string, call, end time.Duration) {
+	fh.mu.Lock()
+	defer fh.mu.Unlock()
+	if took := end - call; ev.lost == nil && fh.clients[ev.client].via != fh.paused {
+		fh.slowest = max(fh.slowest, took)
 		if took > maxReplyLatency {
-			q.slow = append(q.slow, fmt.Sprintf("%v at %v: %v → %s", took, call, d, reply))
+			fh.slow = append(fh.slow, fmt.Sprintf("%v at %v: %v → %s", took, call, ev, reply))
 		}
 	}
 	switch {
 	case strings.HasPrefix(reply, "!CLUSTERDOWN"):
-		q.rejected++
+		fh.rejected++
 		return
-	case reply == pending && d.isReadOnly():
+	case reply == pending && ev.isReadOnly():
 		return // a read without a reply constrains nothing
 	case reply == pending:
-		q.unknown++
+		fh.unknown++
 		end = time.Duration(never)
 	}
-	q.history = append(q.history,
-		porcupine.Operation{ClientId: d.client, Input: d, Call: int64(call), Output: reply, Return: int64(end)})
+	fh.history = append(fh.history,
+		porcupine.Operation{ClientId: ev.client, Input: ev, Call: int64(call), Output: reply, Return: int64(end)})
 }
 
 // recordLoss records that keys were lost at some point between since and now.
-func (q *faultHistory) recordLoss(since time.Time, keys ...int) {
-	q.record(historyEvent{operation: operation{client: 0}, lost: keys}, "", since.Sub(q.start), time.Since(q.start))
+func (fh *faultHistory) recordLoss(since time.Time, keys ...int) {
+	fh.record(historyEvent{operation: operation{client: 0}, lost: keys}, "", since.Sub(fh.start), time.Since(fh.start))
 }
 
 // operation generates the client's next operation.
-func (w *faultClient) operation() operation {
-	o := operation{client: w.id, commands: []command{w.command()}}
-	if w.rand.IntN(4) == 0 {
-		o.kind = []kind{multiExec, multiExec, declaredKeys, computedKeys}[w.rand.IntN(4)]
-		for range 1 + w.rand.IntN(2) {
-			o.commands = append(o.commands, w.command())
+func (fc *faultClient) operation() operation {
+	o := operation{client: fc.id, commands: []command{fc.command()}}
+	if fc.rand.IntN(4) == 0 {
+		o.kind = []kind{multiExec, multiExec, declaredKeys, computedKeys}[fc.rand.IntN(4)]
+		for range 1 + fc.rand.IntN(2) {
+			o.commands = append(o.commands, fc.command())
 		}
 		for i := range o.commands {
 			if o.commands[i].name == "BLPOP" {
@@ -227,79 +229,80 @@ func (w *faultClient) operation() operation {
 	return o
 }
 
-func (w *faultClient) pickKeys(keys []int, n int) []int {
+func (fc *faultClient) pickKeys(keys []int, n int) []int {
 	var all []int
-	for _, i := range w.rand.Perm(len(keys))[:n] {
+	for _, i := range fc.rand.Perm(len(keys))[:n] {
 		all = append(all, keys[i])
 	}
 	return all
 }
 
-func (w *faultClient) uniqueValues(n int) (args []string) {
+func (fc *faultClient) uniqueValues(n int) (args []string) {
 	for range n {
-		w.valueCount++
-		args = append(args, strconv.Itoa(100000*(w.id+1)+10*w.valueCount))
+		fc.valueCount++
+		args = append(args, strconv.Itoa(100000*(fc.id+1)+10*fc.valueCount))
 	}
 	return args
 }
 
-func (w *faultClient) command() command {
-	switch w.rand.IntN(11) {
+func (fc *faultClient) command() command {
+	switch fc.rand.IntN(11) {
 	case 0:
-		return command{"SET", w.pickKeys(stringKeys, 1), w.uniqueValues(1)}
+		return command{"SET", fc.pickKeys(stringKeys, 1), fc.uniqueValues(1)}
 	case 1, 2:
-		return command{"GET", w.pickKeys(stringKeys, 1), nil}
+		return command{"GET", fc.pickKeys(stringKeys, 1), nil}
 	case 3:
-		return command{"INCR", w.pickKeys(stringKeys, 1), nil}
+		return command{"INCR", fc.pickKeys(stringKeys, 1), nil}
 	case 4, 5:
-		return command{"MSET", w.pickKeys(stringKeys, 2), w.uniqueValues(2)}
+		return command{"MSET", fc.pickKeys(stringKeys, 2), fc.uniqueValues(2)}
 	case 6, 7:
-		return command{"MGET", w.pickKeys(stringKeys, 3), nil}
+		return command{"MGET", fc.pickKeys(stringKeys, 3), nil}
 	case 8:
-		return command{"LPUSH", w.pickKeys(listKeys, 1), w.uniqueValues(1)}
+		return command{"LPUSH", fc.pickKeys(listKeys, 1), fc.uniqueValues(1)}
 	case 9:
-		return command{"BLPOP", w.pickKeys(listKeys, 1+w.rand.IntN(2)), []string{blockTimeout}}
+		return command{"BLPOP", fc.pickKeys(listKeys, 1+fc.rand.IntN(2)), []string{blockTimeout}}
 	default:
-		return command{"LMOVE", w.pickKeys(listKeys, 2), []string{"RIGHT", "LEFT"}}
+		return command{"LMOVE", fc.pickKeys(listKeys, 2), []string{"RIGHT", "LEFT"}}
 	}
 }
 
 // perform runs an operation. It returns the reply and whether the connection is still open.
-func (w *faultClient) perform(o operation) (reply string, connected bool) {
+func (fc *faultClient) perform(o operation) (reply string, connected bool) {
 	ctx := context.Background()
-	h := &historyClient{ctx: ctx, keys: w.keys[:]}
+	h := &historyClient{ctx: ctx, keys: fc.keys[:]}
 	if o.kind == plain {
-		v, err := w.client.Do(ctx, h.args(o.commands[0])...).Result()
+		v, err := fc.client.Do(ctx, h.args(o.commands[0])...).Result()
 		if list, isList := v.([]any); isList && o.commands[0].name == "BLPOP" && err == nil {
-			k := slices.Index(w.keys[:], fmt.Sprint(list[0]))
+			k := slices.Index(fc.keys[:], fmt.Sprint(list[0]))
 			return array([]string{"k" + integer(k), fmt.Sprint(list[1])}), true
 		}
-		return w.outcome(h, o.commands[0], v, err)
+		return fc.outcome(h, o.commands[0], v, err)
 	}
 	if o.kind != multiExec {
-		v, err := w.client.Do(ctx, h.scriptArgs(o)...).Result()
-		return w.outcome(h, o.commands[0], v, err)
+		v, err := fc.client.Do(ctx, h.scriptArgs(o)...).Result()
+		return fc.outcome(h, o.commands[0], v, err)
 	}
 	cmds := make([]*redis.Cmd, len(o.commands))
-	_, err := w.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
+	_, err := fc.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		for i, c := range o.commands {
 			cmds[i] = p.Do(ctx, h.args(c)...)
 		}
 		return nil
 	})
-	if err != nil && !w.executed(cmds) {
-		return w.outcome(h, o.commands[0], nil, err)
+	if err != nil && !fc.executed(cmds) {
+		return fc.outcome(h, o.commands[0], nil, err)
 	}
 	replies := make([]string, len(cmds))
 	for i, c := range o.commands {
 		v, err := cmds[i].Result()
-		replies[i], _ = w.outcome(h, c, v, err)
+		replies[i], _ = fc.outcome(h, c, v, err)
 	}
 	return array(replies), true
 }
 
-// executed reports whether EXEC returned per-command replies. If EXEC itself fails, every command reports that error.
-func (w *faultClient) executed(cmds []*redis.Cmd) bool {
+// executed reports whether EXEC returned per-command replies. If EXEC itself fails, go-redis sets that error on every
+// command.
+func (fc *faultClient) executed(cmds []*redis.Cmd) bool {
 	for _, c := range cmds {
 		err := c.Err()
 		var fromServer redis.Error
@@ -320,7 +323,7 @@ func isFailure(text string) bool {
 }
 
 // outcome converts a reply or error to the model's format, and reports whether the connection is still open.
-func (w *faultClient) outcome(h *historyClient, c command, v any, err error) (reply string, connected bool) {
+func (fc *faultClient) outcome(h *historyClient, c command, v any, err error) (reply string, connected bool) {
 	var fromServer redis.Error
 	var timeout net.Error
 	switch {
@@ -331,42 +334,42 @@ func (w *faultClient) outcome(h *historyClient, c command, v any, err error) (re
 			return pending, true
 		}
 		if strings.Contains(err.Error(), "internal error") {
-			w.c.t.Errorf("%s replied to %v with %v", w.via.name, c, err)
+			fc.c.t.Errorf("%s replied to %v with %v", fc.via.name, c, err)
 			return "!CLUSTERDOWN", true // treat it as a rejection, so the history must show no effect
 		}
 		return "!" + err.Error(), true
 	case errors.As(err, &timeout) && timeout.Timeout():
-		w.c.t.Errorf("no reply from %s within %v to %v: %v", w.via.name, waitTimeout, c, err)
-	case !w.via.exited() && !errors.Is(err, io.EOF):
-		w.c.t.Logf("%s: %v: %v", w.via.name, c, err)
+		fc.c.t.Errorf("no reply from %s within %v to %v: %v", fc.via.name, waitTimeout, c, err)
+	case !fc.via.exited() && !errors.Is(err, io.EOF):
+		fc.c.t.Logf("%s: %v: %v", fc.via.name, c, err)
 	}
 	return pending, false
 }
 
 // check stops the clients and verifies that the history is linearizable.
-func (q *faultHistory) check(t *testing.T) {
+func (fh *faultHistory) check(t *testing.T) {
 	t.Helper()
-	q.stop()
+	fh.stop()
 	start := time.Now()
 	result, info := porcupine.Ok, porcupine.LinearizationInfo{}
-	likely := likelyHistories(q.history)
+	likely := likelyHistories(fh.history)
 	if !slices.ContainsFunc(likely, func(h []porcupine.Operation) bool {
 		return porcupine.CheckOperationsTimeout(faultModel, h, checkerTimeout/4) == porcupine.Ok
 	}) {
-		result, info = porcupine.CheckOperationsVerbose(faultModel, q.history, checkerTimeout)
+		result, info = porcupine.CheckOperationsVerbose(faultModel, fh.history, checkerTimeout)
 	}
 	t.Logf("%d operations, %d more rejected, %d with unknown outcome; the slowest took %v; checked in %v",
-		len(q.history), q.rejected, q.unknown, q.slowest, time.Since(start))
-	if len(q.slow) > 0 {
-		t.Logf("slow operations (keys %v):\n%s", q.keys, strings.Join(q.slow, "\n"))
+		len(fh.history), fh.rejected, fh.unknown, fh.slowest, time.Since(start))
+	if len(fh.slow) > 0 {
+		t.Logf("slow operations (keys %v):\n%s", fh.keys, strings.Join(fh.slow, "\n"))
 	}
-	if q.slowest > replyTimeout {
-		t.Errorf("a reply took %v", q.slowest)
+	if fh.slowest > replyTimeout {
+		t.Errorf("a reply took %v", fh.slowest)
 	}
 	if result == porcupine.Ok {
 		return
 	}
-	t.Errorf("linearizability check returned %s (keys %v)", result, q.keys)
+	t.Errorf("linearizability check returned %s (keys %v)", result, fh.keys)
 	explainFailure(t, faultModel, likely[0])
 	if *visualize != "" {
 		if err := porcupine.VisualizePath(faultModel, info, *visualize); err != nil {
@@ -375,17 +378,19 @@ func (q *faultHistory) check(t *testing.T) {
 	}
 }
 
-// likelyHistories returns restrictions of a history that are much cheaper to check, the most likely one first.
+// likelyHistories returns simplified versions of a history that are much cheaper to check, the most plausible one
+// first.
 //
 // An operation with an unknown outcome may take effect at any later time, so the checker tries it at every step of the
-// rest of the history. A few pushes that never happened can then exhaust its time limit. Pushed values are unique, so a
-// push whose value appears in a reply happened before that reply, and one whose value never appears probably did not
-// happen. The first restriction applies both rules. The second also drops all other operations with an unknown outcome.
+// rest of the history. A few pushes that never happened can then exhaust the checker's time limit. Pushed values are
+// unique, which gives two rules. If a push's value appears in a reply, the push happened before that reply. If its
+// value never appears, the push probably did not happen. The first simplified history applies both rules. The second
+// also drops all other operations with an unknown outcome.
 //
-// A restriction only shortens or removes operations with an unknown outcome. Therefore, if it is linearizable, so is
-// the original history. If it is not, nothing follows, and the caller must check the original.
+// Simplifying only shortens or removes operations with an unknown outcome. Therefore, if a simplified history is
+// linearizable, so is the original. If it is not, that proves nothing, and the caller must check the original.
 func likelyHistories(history []porcupine.Operation) [][]porcupine.Operation {
-	firstSeen := map[string]int64{} // when the first reply that contains each value returned
+	firstSeen := map[string]int64{} // for each value, the earliest return time of a reply that contains it
 	for _, o := range history {
 		for _, value := range strings.FieldsFunc(o.Output.(string), func(r rune) bool { return r < '0' || r > '9' }) {
 			if at, seen := firstSeen[value]; !seen || o.Return < at {
@@ -413,8 +418,8 @@ func likelyHistories(history []porcupine.Operation) [][]porcupine.Operation {
 	return [][]porcupine.Operation{bounded, known}
 }
 
-// TestLikelyHistoriesKeepViolations verifies that resolving unknown outcomes accepts a push that happened and one that
-// did not, but not a value that was popped twice.
+// TestLikelyHistoriesKeepViolations verifies that a simplified history accepts unknown-outcome pushes whether or not
+// they happened, but still rejects a value that was popped twice.
 func TestLikelyHistoriesKeepViolations(t *testing.T) {
 	push := func(value string) porcupine.Operation {
 		o := operation{commands: []command{{"LPUSH", []int{2}, []string{value}}}}
@@ -426,7 +431,7 @@ func TestLikelyHistoriesKeepViolations(t *testing.T) {
 	}
 	legal := []porcupine.Operation{push("100010"), push("100020"), pop(10, "100020"), pop(20, null)}
 	if h := likelyHistories(legal)[0]; len(h) != 3 || !porcupine.CheckOperations(faultModel, h) {
-		t.Errorf("a legal history was restricted to %v", h)
+		t.Errorf("a legal history was simplified to %v, want 3 linearizable operations", h)
 	}
 	for _, h := range likelyHistories(append(legal, pop(30, "100020"))) {
 		if porcupine.CheckOperations(faultModel, h) {

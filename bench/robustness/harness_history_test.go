@@ -9,8 +9,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// pending is the output of an operation that may take effect at any later time, or never. Its return time is after that
-// of all other operations.
+// pending is the output of an operation with an unknown outcome, which may take effect at any later time, or never.
+// Such an operation's return time is later than all others.
 const pending = "?"
 
 // never is a timestamp later than all others.

@@ -11,15 +11,17 @@ import (
 	"testing"
 )
 
-// namespaceEnv names the variable that tells a child process which test it is running inside a network namespace.
-const namespaceEnv = "ROBUSTNESS_NETWORK_OF"
+// namespaceEnv names the environment variable that is set in a child process running inside a network namespace. Its
+// value is the name of the test.
+const namespaceEnv = "ROBUSTNESS_NETNS_TEST"
 
 // namespaceTimeout is the time limit for a test that runs in a network namespace. Such a test may check several
 // histories on a busy machine.
 const namespaceTimeout = 10 * checkerTimeout
 
-// runInNetworkNamespace reruns the current test in a child process with its own empty network namespace. It reports
-// whether the caller is that child. If the machine does not permit namespaces, it returns the reason.
+// runInNetworkNamespace reruns the current test in a child process with its own empty network namespace. isChild
+// reports whether the caller is that child. skipReason is set if the machine does not permit namespaces or lacks one of
+// the given programs.
 func runInNetworkNamespace(t *testing.T, programs ...string) (isChild bool, skipReason string) {
 	t.Helper()
 	if os.Getenv(namespaceEnv) == t.Name() {
@@ -79,27 +81,27 @@ type namespaceNetwork struct{ t *testing.T }
 
 const bridgeAddr = "10.99.0.254"
 
-func (m namespaceNetwork) addr(i int) string { return fmt.Sprintf("10.99.0.%d", i+1) }
+func (ns namespaceNetwork) addr(i int) string { return fmt.Sprintf("10.99.0.%d", i+1) }
 
 // newNamespaceNetwork creates the bridge and assigns a namespace to each node of c.
 func newNamespaceNetwork(t *testing.T, c *cluster) network {
 	t.Helper()
-	m := namespaceNetwork{t}
+	ns := namespaceNetwork{t}
 	ip(t, "link", "add", "bridge", "type", "bridge")
 	ip(t, "addr", "add", bridgeAddr+"/24", "dev", "bridge")
 	ip(t, "link", "set", "bridge", "up")
 	c.seeds = nil
 	for i, n := range c.nodes {
-		n.host = m.addr(i)
+		n.host = ns.addr(i)
 		c.seeds = append(c.seeds, n.gossipAddr())
-		m.install(n, i)
+		ns.install(n, i)
 	}
-	return m
+	return ns
 }
 
-// install makes a node start in its own network namespace. The node waits for a line on stdin, because the namespace
-// must be configured before it listens.
-func (m namespaceNetwork) install(n *node, i int) {
+// install makes a node start in its own network namespace. A wrapper shell waits for a line on stdin before it starts
+// the node, because the namespace must be configured first.
+func (ns namespaceNetwork) install(n *node, i int) {
 	var gate io.WriteCloser
 	n.wrap = func(cmd *exec.Cmd) {
 		cmd.Args = append([]string{"sh", "-c", `read -r line; exec "$@"`, "sh"}, cmd.Args...)
@@ -107,41 +109,41 @@ func (m namespaceNetwork) install(n *node, i int) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 		var err error
 		if gate, err = cmd.StdinPipe(); err != nil {
-			m.t.Fatal(err)
+			ns.t.Fatal(err)
 		}
 	}
 	n.onStart = func(n *node) {
 		pid, link := strconv.Itoa(n.cmd.Process.Pid), fmt.Sprintf("veth%d", i)
-		ip(m.t, "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", pid)
-		ip(m.t, "link", "set", link, "master", "bridge", "up")
-		m.runIP(n, "addr", "add", m.addr(i)+"/24", "dev", "eth0")
-		m.runIP(n, "link", "set", "eth0", "up")
-		m.runIP(n, "link", "set", "lo", "up")
+		ip(ns.t, "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", pid)
+		ip(ns.t, "link", "set", link, "master", "bridge", "up")
+		ns.runIP(n, "addr", "add", ns.addr(i)+"/24", "dev", "eth0")
+		ns.runIP(n, "link", "set", "eth0", "up")
+		ns.runIP(n, "link", "set", "lo", "up")
 		if _, err := io.WriteString(gate, "\n"); err != nil {
-			m.t.Fatal(err)
+			ns.t.Fatal(err)
 		}
 	}
 }
 
 // runIP runs the ip command in a node's namespace.
-func (m namespaceNetwork) runIP(n *node, args ...string) {
-	m.t.Helper()
-	runOrSkip(m.t, "nsenter", append([]string{"-t", strconv.Itoa(n.cmd.Process.Pid), "-n", "ip"}, args...)...)
+func (ns namespaceNetwork) runIP(n *node, args ...string) {
+	ns.t.Helper()
+	runOrSkip(ns.t, "nsenter", append([]string{"-t", strconv.Itoa(n.cmd.Process.Pid), "-n", "ip"}, args...)...)
 }
 
 // blackholeMAC is an unused MAC address, so packets sent to it are dropped.
 const blackholeMAC = "02:00:00:00:00:99"
 
-func (m namespaceNetwork) cut(from *node, to ...*node) {
-	m.t.Helper()
+func (ns namespaceNetwork) cut(from *node, to ...*node) {
+	ns.t.Helper()
 	for _, n := range to {
-		m.runIP(from, "neigh", "replace", n.host, "lladdr", blackholeMAC, "dev", "eth0", "nud", "permanent")
+		ns.runIP(from, "neigh", "replace", n.host, "lladdr", blackholeMAC, "dev", "eth0", "nud", "permanent")
 	}
 }
 
-func (m namespaceNetwork) heal(from *node, to ...*node) {
-	m.t.Helper()
+func (ns namespaceNetwork) heal(from *node, to ...*node) {
+	ns.t.Helper()
 	for _, n := range to {
-		m.runIP(from, "neigh", "del", n.host, "dev", "eth0")
+		ns.runIP(from, "neigh", "del", n.host, "dev", "eth0")
 	}
 }

@@ -26,8 +26,8 @@ const (
 	slotCount   = 1 << 14
 )
 
-// manyLoops gives a node four event loops on any machine, so that its clients run concurrently. A node has one loop for
-// every two processors.
+// manyLoops is an environment that gives a node four event loops on any machine, so that its clients run concurrently.
+// A node has one loop for every two processors.
 var manyLoops = []string{"GOMAXPROCS=8"}
 
 // startNode starts a node with several event loops and stops it when the test ends. The test fails if the node does not
@@ -68,7 +68,8 @@ func infoField(t testing.TB, addr, field string) string {
 	return value
 }
 
-// onRedisAndTroupe runs a test against redis-server, which validates the test itself, and against a Troupe node.
+// onRedisAndTroupe runs a test against redis-server and against a Troupe node. The redis-server run validates the test
+// itself.
 func onRedisAndTroupe(t *testing.T, test func(t *testing.T, addr string)) {
 	t.Run("redis", func(t *testing.T) { test(t, target.StartRedis(t).Addr) })
 	t.Run("troupe", func(t *testing.T) { test(t, startNode(t).Addr) })
@@ -229,8 +230,8 @@ func eventually(t testing.TB, desc string, ok func() bool) {
 	}
 }
 
-// occupyPort listens on a loopback port until the test ends; port 0 picks a free one. It returns the port and whether
-// another process was already using it.
+// occupyPort listens on a loopback port until the test ends; port 0 picks a free one. It returns the port and reports
+// whether another process was already using it.
 func occupyPort(t testing.TB, port int) (taken int, inUse bool) {
 	t.Helper()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))

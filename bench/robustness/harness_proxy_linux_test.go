@@ -24,7 +24,7 @@ const proxyHost = "127.0.0.2"
 // A proxyLink is one direction of the link between two nodes.
 type proxyLink struct{ from, to *node }
 
-// A flow is the traffic on a link to or from one of the ports "gossip", "control" and "data".
+// A flow is the traffic on one link that belongs to one kind of port: "gossip", "control" or "data".
 type flow struct {
 	proxyLink
 	port string
@@ -33,9 +33,10 @@ type flow struct {
 // A proxy simulates a network on machines that do not permit network namespaces. All traffic between nodes passes
 // through it.
 //
-// A cut delays TCP traffic like a network that drops every packet: nothing arrives, neither side is notified, and data
-// sent before one side gave up arrives late. The proxy cannot leave a connection attempt unanswered, because it
-// identifies the dialer only after accepting. Such a connection hangs after it is accepted instead.
+// A cut stalls TCP traffic, like a network that drops every packet. Nothing arrives and neither side is notified. When
+// the cut heals, data that was sent before one side gave up arrives late. The proxy cannot leave a connection attempt
+// unanswered, because it can identify the dialer only after accepting. It accepts the connection and lets it hang
+// instead.
 type proxy struct {
 	t       *testing.T
 	sockets map[*node]*net.UDPConn   // receives the UDP packets for each node
@@ -128,8 +129,8 @@ func (p *proxy) cut(from *node, to ...*node) { p.setCut(true, from, to) }
 
 func (p *proxy) heal(from *node, to ...*node) { p.setCut(false, from, to) }
 
-// setCut cuts or heals links. It fails the test if a flow has never passed through the proxy, because cutting it would
-// prove nothing.
+// setCut cuts or heals links. It fails the test if one of their flows has never passed through the proxy, because that
+// traffic might bypass the cut.
 func (p *proxy) setCut(cut bool, from *node, to []*node) {
 	p.t.Helper()
 	p.mu.Lock()
@@ -139,15 +140,15 @@ func (p *proxy) setCut(cut bool, from *node, to []*node) {
 		p.cuts[l] = cut
 		for _, port := range []string{"gossip", "control", "data"} {
 			if p.forwarded[flow{l, port}] == 0 {
-				p.t.Errorf("from %s to %s, no %s traffic has passed through the proxy", from.name, n.name, port)
+				p.t.Errorf("link %s to %s: no %s traffic has passed through the proxy", from.name, n.name, port)
 			}
 		}
 	}
 	p.changed.Broadcast()
 }
 
-// resetCutConns resets the dialer's side of each cut connection. On a real network the dialer would time out, but the
-// proxy acknowledges its packets.
+// resetCutConns resets the dialer's side of each cut connection. On a real network the dialer would time out. Here it
+// never does, because the proxy's socket acknowledges its packets.
 func (p *proxy) resetCutConns() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,8 +159,8 @@ func (p *proxy) resetCutConns() {
 	}
 }
 
-// forwardPackets forwards the UDP packets addressed to a node. Each packet comes from its sender's gossip port and is
-// delivered from the sender's advertised address.
+// forwardPackets forwards the UDP packets addressed to a node. It identifies the sender by its gossip port, and resends
+// each packet from the sender's advertised address.
 func (p *proxy) forwardPackets(to *node) {
 	buf := make([]byte, 64<<10)
 	bound := netip.MustParseAddrPort(to.gossipAddr())
@@ -200,8 +201,8 @@ func (p *proxy) accept(l net.Listener, to *node, port string, number int) {
 	}
 }
 
-// forwardConn forwards one connection to a node. Like a TCP handshake, establishing it requires both directions to be
-// open. A connection that the dialer abandons before then never reaches the node.
+// forwardConn forwards one connection to a node. As with a TCP handshake, the connection is established only when
+// neither direction is cut. If the dialer gives up before then, the connection never reaches the node.
 func (p *proxy) forwardConn(in *net.TCPConn, to *node, port string, number int) {
 	from := p.dialer(in)
 	outbound, inbound := flow{proxyLink{from, to}, port}, flow{proxyLink{to, from}, port}
@@ -234,7 +235,7 @@ func (p *proxy) pump(dst, src *net.TCPConn, forward, reverse flow) {
 		if !p.awaitOpen(forward, size) {
 			return
 		}
-		if _, failed := dst.Write(buf[:size]); failed != nil {
+		if _, writeErr := dst.Write(buf[:size]); writeErr != nil {
 			if p.awaitOpen(reverse, 0) {
 				reset(src)
 			}
@@ -251,7 +252,8 @@ func (p *proxy) pump(dst, src *net.TCPConn, forward, reverse flow) {
 	}
 }
 
-// awaitOpen blocks while the flow's link is cut, and then counts size bytes. It returns false if the proxy is closed.
+// awaitOpen blocks while the flow's link is cut, and then adds size to the flow's byte count. It returns false if the
+// proxy is closed.
 func (p *proxy) awaitOpen(f flow, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -284,10 +286,10 @@ func (p *proxy) dialer(c *net.TCPConn) *node {
 }
 
 // socketOf returns the name of a local TCP socket as it appears in /proc/PID/fd, or "" if there is no such socket. It
-// queries the kernel for that one socket with sock_diag(7), because reading the whole socket table is so slow that
+// looks up the socket with sock_diag(7). Reading the whole socket table for every connection would be so slow that
 // reconnecting nodes would saturate the machine.
 func socketOf(local, remote net.Addr) string {
-	const request, inodeAt, noCookie = 72, 84, "\xff\xff\xff\xff\xff\xff\xff\xff"
+	const requestLen, inodeAt, noCookie = 72, 84, "\xff\xff\xff\xff\xff\xff\xff\xff"
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return ""
@@ -295,7 +297,7 @@ func socketOf(local, remote net.Addr) string {
 	defer unix.Close(fd)
 	from, to := local.(*net.TCPAddr), remote.(*net.TCPAddr)
 	native, wire := binary.NativeEndian, binary.BigEndian
-	b := native.AppendUint32(make([]byte, 0, request), request)
+	b := native.AppendUint32(make([]byte, 0, requestLen), requestLen)
 	b = native.AppendUint16(b, unix.SOCK_DIAG_BY_FAMILY)
 	b = native.AppendUint16(b, unix.NLM_F_REQUEST)
 	b = append(b, make([]byte, 8)...) // sequence number and port ID

@@ -28,7 +28,8 @@ var withDebug = []string{"--enable-debug-command", "yes"}
 // CPU.
 const syncTimeout = 4 * time.Minute
 
-// eventuallySlow is like eventually, but allows enough time for a full sync.
+// eventuallySlow polls ok until it returns true. It fails the test after syncTimeout, which allows enough time for a
+// full sync.
 func eventuallySlow(t *testing.T, desc string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(syncTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
@@ -38,15 +39,15 @@ func eventuallySlow(t *testing.T, desc string, ok func() bool) {
 	}
 }
 
-// startRedis starts a redis-server that begins full syncs without delay and, as a replica, crashes if a replicated
+// startRedis starts a redis-server that begins full syncs without delay. As a replica, it crashes if a replicated
 // command fails.
 func startRedis(t *testing.T, args ...string) *target.Server {
 	return target.StartRedis(t, slices.Concat(withDebug,
 		[]string{"--repl-diskless-sync-delay", "0", "--propagation-error-behavior", "panic"}, args)...)
 }
 
-// must sends a command on a new connection and fails the test on an error reply.
-func must(t testing.TB, addr string, args ...string) client.Value {
+// mustDoAt sends a command to addr on a new connection and fails the test on an error reply.
+func mustDoAt(t testing.TB, addr string, args ...string) client.Value {
 	t.Helper()
 	c := dial(t, addr)
 	defer c.Close()
@@ -61,7 +62,7 @@ func must(t testing.TB, addr string, args ...string) client.Value {
 func replicate(t *testing.T, replica, master string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(master)
-	must(t, replica, "REPLICAOF", host, port)
+	mustDoAt(t, replica, "REPLICAOF", host, port)
 	awaitField(t, replica, "master_link_status", "up")
 }
 
@@ -73,8 +74,8 @@ func awaitField(t *testing.T, addr, field, value string) {
 	})
 }
 
-// contents describes all keys on the given servers, by database and name. It uses only client commands, so that it is
-// independent of the replication code under test.
+// contents returns a description of every key on the given servers, keyed by database and key name. It uses only client
+// commands, so that it does not depend on the replication code under test.
 func contents(t *testing.T, addrs ...string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -124,25 +125,25 @@ func awaitEqual(t *testing.T, desc, replica string, masters ...string) {
 
 const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
-// fillLarge stores a value of each type that is large enough to need several batches and slices.
+// fillLarge stores a value of each type that is too large to replicate in one batch.
 //
 //nolint:lll // The lines of a raw string literal cannot be wrapped.
 func fillLarge(t *testing.T, addr string) {
-	must(t, addr, "EVAL", `for i = 1, 17000, 10 do
+	mustDoAt(t, addr, "EVAL", `for i = 1, 17000, 10 do
 		local a, b = {}, {}
 		for j = i, i+9 do a[#a+1] = 'member'..j; b[#b+1] = j/3; b[#b+1] = 'member'..j end
 		redis.call('RPUSH', '{l}list', unpack(a)) redis.call('SADD', '{l}set', unpack(a)) redis.call('ZADD', '{l}zset', unpack(b))
 		redis.call('HSET', '{l}hash', unpack(b)) redis.call('XADD', '{l}stream', '*', unpack(b))
 	end`, "5", "{l}list", "{l}set", "{l}zset", "{l}hash", "{l}stream")
-	must(t, addr, "SETRANGE", "{l}string", "3000000", "end")
-	must(t, addr, "FUNCTION", "LOAD", library)
+	mustDoAt(t, addr, "SETRANGE", "{l}string", "3000000", "end")
+	mustDoAt(t, addr, "FUNCTION", "LOAD", library)
 }
 
 // accounts are keys whose values always sum to 0. See startWriters.
 var accounts = spreadKeys("account", 8, 16)
 
-// startWriters writes through c, ignoring errors, until stop is called. If transfers is set, it also moves amounts
-// between accounts. stop returns the number of acknowledged increments of the key "counter".
+// startWriters writes through c, ignoring errors, until stop is called. If transfers is set, the writers also transfer
+// amounts between accounts. stop returns the number of acknowledged increments of the key "counter".
 func startWriters(t *testing.T, c redis.UniversalClient, transfers bool) (stop func() int64) {
 	var counted atomic.Int64
 	var stopped atomic.Bool
@@ -199,7 +200,7 @@ func checkBalances(t *testing.T, c *client.Conn) {
 	}
 }
 
-// A flakyProxy is a TCP proxy that breaks each connection after a random number of bytes from the server.
+// A flakyProxy is a TCP proxy that breaks each connection after forwarding a random number of bytes from the server.
 type flakyProxy struct {
 	addr      string
 	meanBytes atomic.Int64 // mean bytes before a break; 0 disables breaks

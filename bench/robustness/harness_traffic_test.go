@@ -16,19 +16,19 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// replyTimeout is the longest that a reply may take, regardless of failures on other nodes. It is twice maxReplyLatency
-// to allow for a loaded machine.
+// replyTimeout is the longest time that a reply may take, regardless of failures on other nodes. It is twice
+// maxReplyLatency to allow for a loaded machine.
 const replyTimeout = 2 * maxReplyLatency
 
 // maxReplyLatency is the time within which Troupe promises to reply to a command and to finish a saga.
 const maxReplyLatency = 5 * time.Second
 
 // traffic is a set of clients that run until they are stopped. Each client writes only its own keys, so it knows what
-// every read must return. Any error fails the test, because clients do not retry operations.
+// every read must return. The clients do not retry operations, and any error fails the test.
 type traffic struct {
 	t         *testing.T
 	done      chan struct{}
-	stepKinds int // number of entries of trafficSteps in use
+	stepKinds int // number of leading trafficSteps entries in use
 	wg        sync.WaitGroup
 	clients   []*trafficClient
 	slowest   atomic.Int64
@@ -55,7 +55,7 @@ const (
 	trafficPause    = 3 * time.Millisecond // leaves CPU time for the nodes
 )
 
-// startTraffic starts perNode clients on each of nodes.
+// startTraffic starts perNode clients on each of the given nodes.
 func startTraffic(t *testing.T, seed uint64, perNode int, nodes ...*node) *traffic {
 	t.Helper()
 	return startCustomTraffic(t, seed, perNode, func(n *node) *redis.Client {
@@ -63,8 +63,8 @@ func startTraffic(t *testing.T, seed uint64, perNode int, nodes ...*node) *traff
 	}, len(trafficSteps), nodes...)
 }
 
-// startCustomTraffic is like startTraffic, but takes a client constructor and uses only the first steps entries of
-// trafficSteps.
+// startCustomTraffic starts perNode clients on each of the given nodes, creating them with the client function. They
+// run only the first steps entries of trafficSteps.
 func startCustomTraffic(
 	t *testing.T, seed uint64, perNode int, client func(*node) *redis.Client, steps int, nodes ...*node,
 ) *traffic {
@@ -128,12 +128,12 @@ var trafficSteps = []struct {
 	{"MGET", (*trafficClient).mget},
 	{"a pipeline", (*trafficClient).pipeline}, {"EVAL", (*trafficClient).eval},
 	{"blocking pop", (*trafficClient).queue}, {"RENAME", (*trafficClient).rename},
-	// Go-redis does not retry these after a disconnect.
+	// go-redis does not retry the following steps after a disconnect.
 	{"EXEC", (*trafficClient).exec}, {"WATCH", (*trafficClient).watch},
 }
 
-// retryableSteps is the number of leading trafficSteps that go-redis retries on a new connection if the old one closes
-// before the command is delivered.
+// retryableSteps is the number of leading trafficSteps entries that go-redis can retry. It retries on a new connection
+// if the old connection closed before the command was delivered.
 const retryableSteps = 8
 
 func (c *trafficClient) key() string { return c.prefix + strconv.Itoa(c.rand.IntN(trafficKeys)) }

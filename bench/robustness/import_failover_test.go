@@ -24,13 +24,13 @@ func startRedisReplica(t *testing.T, master string, args ...string) string {
 	return addr
 }
 
-// awaitReply waits until the reply to a command contains part.
-func awaitReply(t *testing.T, addr, part string, args ...string) {
+// awaitReply repeats a command until its reply contains want.
+func awaitReply(t *testing.T, addr, want string, args ...string) {
 	t.Helper()
 	c := dial(t, addr)
-	eventuallySlow(t, fmt.Sprintf("%q in the reply to %q", part, args), func() bool {
+	eventuallySlow(t, fmt.Sprintf("%q in the reply to %q", want, args), func() bool {
 		v, _ := c.Do(waitTimeout, args...)
-		return strings.Contains(string(v.Text), part) || strings.Contains(v.Format(), part)
+		return strings.Contains(string(v.Text), want) || strings.Contains(v.Format(), want)
 	})
 }
 
@@ -40,16 +40,16 @@ func startRedisClusterPair(
 ) (addrs, ids [2]string) {
 	for i := range addrs {
 		addrs[i] = start(t, slices.Concat([]string{"--cluster-enabled", "yes"}, withDebug, immediateSync)...).Addr
-		ids[i] = string(must(t, addrs[i], "CLUSTER", "MYID").Text)
-		must(t, addrs[i], "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
+		ids[i] = string(mustDoAt(t, addrs[i], "CLUSTER", "MYID").Text)
+		mustDoAt(t, addrs[i], "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
 	}
-	must(t, addrs[0], "CLUSTER", "ADDSLOTSRANGE", "0", fmt.Sprint(last))
+	mustDoAt(t, addrs[0], "CLUSTER", "ADDSLOTSRANGE", "0", fmt.Sprint(last))
 	if last < 16383 {
-		must(t, addrs[1], "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(last+1), "16383")
+		mustDoAt(t, addrs[1], "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(last+1), "16383")
 	}
 	host, port, _ := net.SplitHostPort(addrs[1])
-	bus := string(must(t, addrs[1], "CONFIG", "GET", "cluster-port").Elems[1].Text)
-	must(t, addrs[0], "CLUSTER", "MEET", host, port, bus)
+	bus := string(mustDoAt(t, addrs[1], "CONFIG", "GET", "cluster-port").Elems[1].Text)
+	mustDoAt(t, addrs[0], "CLUSTER", "MEET", host, port, bus)
 	for i, addr := range addrs {
 		awaitReply(t, addr, ids[1-i], "CLUSTER", "NODES")
 		awaitReply(t, addr, "cluster_state:ok", "CLUSTER", "INFO")
@@ -64,17 +64,17 @@ func TestSwitchRefusesSupersededMaster(t *testing.T) {
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	runLines(t, replica, "REPLICAOF NO ONE|SET new 1")
 	troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
-	must(t, replica, "SET", "new", "2")
+	mustDoAt(t, replica, "SET", "new", "2")
 
-	// A new import has never seen the replica, so only a Sentinel can reveal the failover. This Sentinel has completed
-	// the failover, but an ACL rule stops it from demoting the old master.
+	// A new import has never seen the replica, so only a Sentinel can reveal the failover. The Sentinel started below
+	// behaves as if it had completed the failover, but an ACL rule stops it from demoting the old master.
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	runLines(t, source, "ACL SETUSER default -slaveof -replicaof")
 	host, port, _ := net.SplitHostPort(source)
 	startSentinel(t, replica, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
 	awaitReply(t, source, "-pubsub", "CLIENT", "LIST")
 	troupeImport(t, node, 1, "reports "+replica, "switch")
-	must(t, source, "SET", "open", "1")
+	mustDoAt(t, source, "SET", "open", "1")
 	expectReply(t, node, "READONLY", "SET", "k", "1")
 }
 
@@ -82,7 +82,7 @@ func TestSwitchBlocksReplicas(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
 	replica, locked := startRedisReplica(t, source), startRedisReplica(t, source)
-	must(t, locked, "CONFIG", "SET", "requirepass", "other")
+	mustDoAt(t, locked, "CONFIG", "SET", "requirepass", "other")
 	startSentinel(t, source, "")
 	awaitReply(t, source, "-pubsub", "CLIENT", "LIST")
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
@@ -92,31 +92,31 @@ func TestSwitchBlocksReplicas(t *testing.T) {
 			t.Errorf("the switch did not print %q:\n%s", part, text)
 		}
 	}
-	must(t, replica, "REPLICAOF", "NO", "ONE")
+	mustDoAt(t, replica, "REPLICAOF", "NO", "ONE")
 	expectReply(t, replica, "NOREPLICAS", "SET", "lost", "1")
 }
 
 func TestSwitchAndRedisClusterFailover(t *testing.T) {
 	t.Parallel()
 	for _, superseded := range []bool{false, true} {
-		t.Run(fmt.Sprint("deposed=", superseded), func(t *testing.T) {
+		t.Run(fmt.Sprint("superseded=", superseded), func(t *testing.T) {
 			t.Parallel()
 			node := startNode(t).Addr
 			addrs, ids := startRedisClusterPair(t, target.StartValkey, 16383)
 			master, replica := addrs[0], addrs[1]
-			must(t, replica, "CLUSTER", "REPLICATE", ids[0])
+			mustDoAt(t, replica, "CLUSTER", "REPLICATE", ids[0])
 			awaitField(t, replica, "master_link_status", "up")
 			awaitReply(t, master, "slave "+ids[0], "CLUSTER", "NODES")
 			troupeImport(t, node, 0, "replicates every change", "redis://"+master)
 			if superseded {
 				// The old master drops all cluster packets, so it does not learn of the failover.
-				must(t, master, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
-				must(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+				mustDoAt(t, master, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
+				mustDoAt(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
 				troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
 				return
 			}
 			troupeImport(t, node, 0, "promoted: "+replica, "switch")
-			must(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+			mustDoAt(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
 			awaitReply(t, replica, "NOREPLICAS", "SET", "lost", "1")
 		})
 	}
@@ -129,13 +129,13 @@ func TestImportSurvivesAtomicSlotMigration(t *testing.T) {
 			t.Parallel()
 			node := startNode(t).Addr
 			addrs, ids := startRedisClusterPair(t, migrationSources[name], 8000)
-			must(t, addrs[0], "SET", "b", "1") // The key is in slot 3300.
+			mustDoAt(t, addrs[0], "SET", "b", "1") // The key is in slot 3300.
 			troupeImport(t, node, 0, "replicates every change", "redis://"+addrs[0])
 			if name == "Redis8.8" {
 				runLines(t, addrs[1], "CLUSTER MIGRATION IMPORT 3300 3300")
 			} else {
-				// Hold the migration until the import has requested two more snapshots, so that one of them is taken in
-				// the middle of the migration.
+				// Hold the migration until the import has requested two more snapshots, so that at least one snapshot
+				// is taken mid-migration.
 				runLines(t, addrs[0], "DEBUG SLOTMIGRATION PREVENT-PAUSE 1|"+
 					"CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE "+ids[1])
 				eventuallySlow(t, "more snapshots", func() bool {
@@ -169,13 +169,14 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 			compare := func(label string) {
 				for _, key := range keys {
 					read := []string{"HMGET", key, "a", "7", "9", "long"}
-					if got, want := must(t, node, read...).Format(), must(t, source, read...).Format(); got != want {
+					if got, want :=
+						mustDoAt(t, node, read...).Format(), mustDoAt(t, source, read...).Format(); got != want {
 						t.Errorf("%s: %s is %s, want %s", label, key, got, want)
 					}
 				}
 			}
 			for _, key := range keys {
-				must(t, node, "RESTORE", key, "0", string(must(t, source, "DUMP", key).Text))
+				mustDoAt(t, node, "RESTORE", key, "0", string(mustDoAt(t, source, "DUMP", key).Text))
 			}
 			compare("RESTORE")
 			troupeImport(t, node, 0, "Imported", filepath.Join(dir, "dump.rdb"), "--yes")
@@ -186,14 +187,14 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 			compare("live import")
 			troupeImport(t, node, 0, "accepts writes", "stop")
 			runLines(t, source, "HEXPIRE large 9000 FIELDS 1 a")
-			expectReply(t, node, "ERR", "RESTORE", "k", "0", string(must(t, source, "DUMP", "large").Text))
+			expectReply(t, node, "ERR", "RESTORE", "k", "0", string(mustDoAt(t, source, "DUMP", "large").Text))
 		})
 	}
 }
 
 func TestImportExplainsNewerCommands(t *testing.T) {
 	t.Parallel()
-	node := target.Start(t, target.Options{}).Addr // This node logs errors.
+	node := target.Start(t, target.Options{}).Addr // Bypass startNode, because the node is expected to log errors.
 	source := target.StartRedis8(t, immediateSync...).Addr
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
 	for line, named := range map[string]string{

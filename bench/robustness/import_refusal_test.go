@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
-// aofText encodes commands that are separated by "|".
+// aofText encodes a "|"-separated list of commands in AOF format.
 func aofText(lines string) string {
 	var text []byte
 	for line := range strings.SplitSeq(lines, "|") {
@@ -32,7 +32,8 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 		}
 		return path
 	}
-	// The value of this truncated command is long enough to swallow the files that follow it.
+	// The truncated command declares a value so long that a naive reader would consume the following files as part of
+	// it.
 	cut := write("cut", set+aofText("SET k " + strings.Repeat("v", 5000))[:100])
 	intact, empty := write("whole", set), write("empty.rdb", "")
 	write("base", aofText("SELECT 3|SET b 1"))
@@ -66,7 +67,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 	}
 	unchanged()
 
-	// Each file starts in database 0, a part may be empty, and the last one may be truncated.
+	// This manifest is valid: each file starts in database 0, a file may be empty, and the last file may be truncated.
 	write("aof.manifest", base+"file none seq 4 type i\nfile cut seq 5 type i\n")
 	troupeImport(t, node, 0, "was skipped", dir, "--yes")
 	expectReply(t, node, `"1"`, "GET", "a")
@@ -86,7 +87,7 @@ func TestImportRefusesSourceWithoutReplication(t *testing.T) {
 
 func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	t.Parallel()
-	node := target.Start(t, target.Options{}).Addr // This node logs errors.
+	node := target.Start(t, target.Options{}).Addr // Bypass startNode, because the node is expected to log errors.
 	source := startRedis(t, "--databases", "64").Addr
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	c := dial(t, source)
@@ -110,10 +111,10 @@ func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	troupeImport(t, node, 1, "only databases 0 to 15", file, "--yes")
 }
 
-func TestImportNamesValkeyAndItsLibraries(t *testing.T) {
+func TestImportIdentifiesValkeyAndItsLibraries(t *testing.T) {
 	t.Parallel()
 	source, node := migrationSources["Valkey9.1"](t, immediateSync...).Addr, startNode(t).Addr
-	must(t, source, "FUNCTION", "LOAD",
+	mustDoAt(t, source, "FUNCTION", "LOAD",
 		"#!lua name=mine\nredis.register_function('f', function() return server.call('PING') end)")
 	if text := troupeImport(t, node, 0, "instead: mine.", "redis://"+source); !strings.Contains(text, "is Valkey 9.") {
 		t.Errorf("the output does not identify the source:\n%s", text)

@@ -16,27 +16,27 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
-// runLines sends commands that are separated by "|".
+// runLines sends a "|"-separated list of commands to addr.
 func runLines(t *testing.T, addr, lines string) {
 	t.Helper()
 	for line := range strings.SplitSeq(lines, "|") {
-		must(t, addr, strings.Fields(line)...)
+		mustDoAt(t, addr, strings.Fields(line)...)
 	}
 }
 
-// startNodeWithData starts a node with keys and a library. The function unchanged checks that the data is intact and
-// that the node accepts writes.
+// startNodeWithData starts a node with some keys and a function library. It returns the node's address and a function
+// that checks that the data is intact and that the node accepts writes.
 func startNodeWithData(t *testing.T) (node string, unchanged func()) {
 	node = target.Start(t, target.Options{Args: withDebug}).Addr
 	runLines(t, node, "SET old 1 EX 90000|RPUSH list a b")
-	must(t, node, "FUNCTION", "LOAD", library)
+	mustDoAt(t, node, "FUNCTION", "LOAD", library)
 	before := fmt.Sprint(contents(t, node))
 	return node, func() {
 		t.Helper()
 		if after := fmt.Sprint(contents(t, node)); after != before {
 			t.Errorf("the node's data changed from\n%s\nto\n%s", before, after)
 		}
-		must(t, node, "SET", "old", "1", "KEEPTTL")
+		mustDoAt(t, node, "SET", "old", "1", "KEEPTTL")
 	}
 }
 
@@ -47,7 +47,7 @@ func startNodeWithData(t *testing.T) (node string, unchanged func()) {
 func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, "--zset-max-listpack-entries", "512").Addr
-	must(t, source, "EVAL", `for i = 1, 600 do
+	mustDoAt(t, source, "EVAL", `for i = 1, 600 do
 		if i <= 200 then redis.call('ZADD', 'board', i, 'm'..i) end
 		redis.call('ZADD', 'z', i, 'm'..i) redis.call('RPUSH', 'l', i) redis.call('HSET', 'h', i, i) redis.call('SADD', 's', i)
 		redis.call('XADD', 'x', i, 'a', i) redis.call('XADD', 'p', i, 'a', i)
@@ -56,14 +56,15 @@ func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	expectReply(t, node, `"129"`, "ZSCORE", "board", "m129")
 	troupeImport(t, node, 0, "All 8 keys are equal", "check")
-	// Each of these commands keeps the size of its value and changes a page other than the first.
+	// Each change keeps the value's size and lies beyond the first page that the check compares.
 	runLines(t, node, "CONFIG SET replica-read-only no|ZADD board 128 m129|ZADD z 599.5 m600|LSET l -1 x|HSET h 600 x|"+
 		"SREM s 600|SADD s 601|SETRANGE text 200000 b|XCLAIM p g b 0 600|DEL x")
-	must(t, node, "EVAL", "for i = 1, 600 do redis.call('XADD', KEYS[1], i, 'a', math.min(i, 599)) end", "1", "x")
+	mustDoAt(t, node, "EVAL", "for i = 1, 600 do redis.call('XADD', KEYS[1], i, 'a', math.min(i, 599)) end", "1", "x")
 	troupeImport(t, node, 1, "8 keys in 8 slots differ", "check")
 }
 
-// TestFailedImportKeepsData checks that the existing data survives if a source fails while it is being read or loaded.
+// TestFailedImportKeepsData checks that the node's existing data survives if an import fails while it is reading or
+// loading its source.
 func TestFailedImportKeepsData(t *testing.T) {
 	t.Parallel()
 	node, unchanged := startNodeWithData(t)
@@ -94,7 +95,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 	runLines(t, node, "CONFIG SET maxmemory 0")
 	unchanged()
 
-	// If a second full sync cannot be read, the data from the first one remains.
+	// If a second full sync fails, the data from the first sync remains.
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	runLines(t, node, "CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru") // A switch would evict the imported keys.
 	troupeImport(t, node, 1, "has reached maxmemory", "switch")
@@ -109,7 +110,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 	expectReply(t, node, "3000", "DBSIZE")
 }
 
-// TestImportNamesUnsupportedData checks that the error for an unsupported value gives the key and the reason, and that
+// TestImportNamesUnsupportedData checks that the error for an unsupported value names the key and the reason, and that
 // the existing data survives.
 func TestImportNamesUnsupportedData(t *testing.T) {
 	t.Parallel()
@@ -160,19 +161,19 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	sentinel := startSentinel(t, source, "")
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	eventuallySlow(t, "Sentinel to list the replica", func() bool {
-		return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0
+		return len(mustDoAt(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0
 	})
-	if found := namedFields(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) ==
+	if found := namedFields(mustDoAt(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) ==
 		port {
 		t.Error("Sentinel discovered the node")
 	}
 	expectReply(t, sentinel, "NOGOODSLAVE", "SENTINEL", "FAILOVER", "m")
 	troupeImport(t, node, 0, "Writes were paused", "switch")
-	must(t, node, "SET", "new", "1")
+	mustDoAt(t, node, "SET", "new", "1")
 
 	// This Sentinel already knows the node's address, as it would if a Redis replica had run there before.
 	startSentinel(t, source, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
-	eventuallySlow(t, "Sentinel's attempt", func() bool {
+	eventuallySlow(t, "Sentinel to send REPLICAOF", func() bool {
 		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") ||
 			infoField(t, node, "role") != "master"
 	})
@@ -197,6 +198,6 @@ func TestRestoreStaysWithinMaxmemory(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t, "--maxmemory", "20mb").Addr, startRedis(t).Addr
 	runLines(t, source, "SETRANGE large 30000000 a|SETRANGE small 3000000 a")
-	expectReply(t, node, "OOM", "RESTORE", "k", "0", string(must(t, source, "DUMP", "large").Text))
-	expectReply(t, node, "OK", "RESTORE", "k", "0", string(must(t, source, "DUMP", "small").Text))
+	expectReply(t, node, "OOM", "RESTORE", "k", "0", string(mustDoAt(t, source, "DUMP", "large").Text))
+	expectReply(t, node, "OK", "RESTORE", "k", "0", string(mustDoAt(t, source, "DUMP", "small").Text))
 }

@@ -28,9 +28,8 @@ var (
 )
 
 const (
-	historySteps = 40 // per client; a step is one operation, or WATCH, reads and EXEC
-	// checkerTimeout is far longer than porcupine needs for such a history, so an undecided history counts as a
-	// failure.
+	historySteps = 40 // per client; a step is one operation, or a WATCH followed by reads and an EXEC
+	// checkerTimeout is far longer than porcupine needs for a history of this size, so a timeout counts as a failure.
 	checkerTimeout = time.Minute
 )
 
@@ -45,8 +44,8 @@ func testSeed(t *testing.T) uint64 {
 	return s
 }
 
-// TestLinearizable checks that the operations of eight clients on six keys in different shards are linearizable against
-// a model of a single Redis server.
+// TestLinearizable runs eight clients on six keys in different shards, and checks that their operations are
+// linearizable against a model of a single Redis server.
 func TestLinearizable(t *testing.T) {
 	first := testSeed(t)
 	t.Run("redis", func(t *testing.T) { // validates the model
@@ -142,7 +141,7 @@ func formatHistory(h []porcupine.Operation) string {
 	return b.String()
 }
 
-// A fault executes an operation incorrectly on purpose. It reports whether it handled the operation.
+// A fault is a deliberately incorrect way to execute an operation. It reports whether it handled the operation.
 type fault func(c *historyClient, o operation) (reply string, done bool)
 
 // recordHistory runs concurrent clients against a server and returns their history.
@@ -327,7 +326,8 @@ func (c *historyClient) execTransaction(to sender, o operation) string {
 }
 
 // scriptTemplate runs the commands encoded in ARGV. Each command is an argument count followed by its arguments, and an
-// argument that starts with "=" refers to a key. The format verb takes the expression that resolves such a key.
+// argument that starts with "=" refers to a key. The %s is replaced with the Lua expression that resolves such a
+// reference.
 const scriptTemplate = `
 local out, i = {}, 2
 while i <= #ARGV do

@@ -27,8 +27,8 @@ var migrationSources = map[string]func(testing.TB, ...string) *target.Server{
 	"Redis7.0": target.StartRedis, "Redis8.8": target.StartRedis8, "Valkey9.1": target.StartValkey,
 }
 
-// TestMigration generates values of every Redis 7.0 type under random encoding limits on both sides, transfers them by
-// every supported method, and compares them through a client.
+// TestMigration generates values of every Redis 7.0 type, transfers them to a node by every supported method, and
+// compares them through a client. The source and the node each use random encoding limits.
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	first := *migrationSeed
@@ -44,7 +44,7 @@ func TestMigration(t *testing.T) {
 			for seed := first; seed < first+uint64(*migrationRounds) && !t.Failed(); seed++ {
 				t.Logf("-migration.seed %d", seed)
 				m.random = generator{rand.New(rand.NewPCG(seed, 0))}
-				must(t, m.source, "FLUSHALL")
+				mustDoAt(t, m.source, "FLUSHALL")
 				m.chooseLimits(m.source, slices.Concat(encodingLimits, sourceLimits))
 				m.write(dial(t, m.source), m.random.values())
 				m.viaRDBFile()
@@ -55,7 +55,8 @@ func TestMigration(t *testing.T) {
 	}
 }
 
-// A migration holds the source and the node that TestMigration transfers data between.
+// A migration holds the state of one TestMigration run, including the addresses of the source server and the Troupe
+// node.
 type migration struct {
 	*testing.T
 	source, node string
@@ -94,7 +95,7 @@ func (m *migration) write(c *client.Conn, commands [][]string) {
 	}
 }
 
-// expect compares the keys of a server with the output of readAll.
+// expect checks that the keys on the server at addr match want, which is a result of readAll.
 func (m *migration) expect(label, addr string, f fidelity, want map[string]string) {
 	m.Helper()
 	got := readAll(m.T, addr, f)
@@ -116,7 +117,7 @@ func (m *migration) expect(label, addr string, f fidelity, want map[string]strin
 
 func (m *migration) viaRDBFile() {
 	m.chooseLimits(m.node, encodingLimits)
-	must(m, m.source, "SAVE")
+	mustDoAt(m, m.source, "SAVE")
 	troupeImport(m.T, m.node, 0, "Imported", filepath.Join(m.dir, "dump.rdb"), "--yes")
 	m.expect("RDB file", m.node, serialized, readAll(m.T, m.source, serialized))
 }
@@ -126,7 +127,7 @@ func (m *migration) viaDump() {
 	m.chooseLimits(m.node, encodingLimits)
 	want := readAll(m.T, m.source, serialized)
 	for _, direction := range [][2]string{{m.source, m.node}, {m.node, m.source}} {
-		must(m, direction[1], "FLUSHALL")
+		mustDoAt(m, direction[1], "FLUSHALL")
 		from, restores := dial(m, direction[0]), [][]string(nil)
 		for key := range want {
 			name, db, _ := strings.Cut(key, " in database ")
@@ -146,9 +147,9 @@ func (m *migration) viaDump() {
 // viaLiveImportAndAOF imports the source while it is receiving writes, and then imports the resulting AOF.
 func (m *migration) viaLiveImportAndAOF() {
 	m.chooseLimits(m.node, encodingLimits)
-	must(m, m.source, "CONFIG", "SET", "appendonly", "yes")
+	mustDoAt(m, m.source, "CONFIG", "SET", "appendonly", "yes")
 	eventuallySlow(m.T, "an AOF", func() bool {
-		info := string(must(m, m.source, "INFO", "persistence").Text)
+		info := string(mustDoAt(m, m.source, "INFO", "persistence").Text)
 		return strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0")
 	})
 	writer, background := dial(m, m.source), generator{rand.New(rand.NewPCG(m.random.Uint64(), 0))}
@@ -178,9 +179,9 @@ func (m *migration) viaLiveImportAndAOF() {
 	for range 3 {
 		m.write(writer, m.random.writes())
 	}
-	must(m, m.source, "CONFIG", "SET", "appendonly", "no")
+	mustDoAt(m, m.source, "CONFIG", "SET", "appendonly", "no")
 	troupeImport(m.T, m.node, 0, "Writes were paused", "switch")
-	must(m, m.source, "CONFIG", "SET", "min-replicas-to-write", "0")
+	mustDoAt(m, m.source, "CONFIG", "SET", "min-replicas-to-write", "0")
 	m.expect("live import", m.node, replicated, readAll(m.T, m.source, replicated))
 
 	m.chooseLimits(m.node, encodingLimits)

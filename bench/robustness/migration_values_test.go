@@ -18,7 +18,8 @@ const keysPerType = 4
 
 var migrationDatabases = []string{"0", "1", "15"}
 
-// encodingLimits lists the settings that select an encoding, each followed by the values that either side may use.
+// encodingLimits lists the settings that select an encoding. Each row is a setting's name followed by the values that
+// the source or the node may use.
 var encodingLimits = [][]string{
 	{"hash-max-listpack-entries", "0", "5", "128", "512"},
 	{"hash-max-listpack-value", "0", "8", "64", "5000"},
@@ -31,7 +32,8 @@ var encodingLimits = [][]string{
 	{"hll-sparse-max-bytes", "0", "100", "3000"},
 }
 
-// sourceLimits is like encodingLimits, but applies only to the source. Older servers reject some of these settings.
+// sourceLimits lists further settings, in the format of encodingLimits, that are applied only to the source. Older
+// servers reject some of them.
 var sourceLimits = [][]string{
 	{"set-max-listpack-entries", "0", "5", "128", "512"},
 	{"set-max-listpack-value", "0", "64", "5000"},
@@ -83,8 +85,8 @@ func oneOf[T any](g generator, choices ...T) T { return choices[g.IntN(len(choic
 
 // integer returns a number near the boundary between two integer encoding widths.
 func (g generator) integer() string {
-	border := int64(1)<<oneOf(g, 0, 4, 7, 12, 15, 23, 31, 62) + g.Int64N(5) - 2
-	return strconv.FormatInt(oneOf(g, border, -border, math.MaxInt64, math.MinInt64, g.Int64N(1000)), 10)
+	boundary := int64(1)<<oneOf(g, 0, 4, 7, 12, 15, 23, 31, 62) + g.Int64N(5) - 2
+	return strconv.FormatInt(oneOf(g, boundary, -boundary, math.MaxInt64, math.MinInt64, g.Int64N(1000)), 10)
 }
 
 func (g generator) element() string {
@@ -153,7 +155,7 @@ func (g generator) placeholder(name, key string) string {
 	return fmt.Sprintf("%s:%d", name, g.IntN(keysPerType))
 }
 
-// values returns commands that create values of every type, with sizes on both sides of every limit.
+// values returns commands that create values of every type, with sizes both below and above every encoding limit.
 func (g generator) values() (commands [][]string) {
 	add := func(key string, times int, template string) {
 		for range times {
@@ -222,7 +224,8 @@ func pipeline(c *client.Conn, commands ...[]string) ([]client.Value, error) {
 	return replies, nil
 }
 
-// fidelity specifies how much of a value a transfer method preserves, even between two Redis servers.
+// fidelity specifies how much of a value a transfer method preserves. Some methods lose details even between two Redis
+// servers.
 type fidelity int
 
 const (
@@ -233,7 +236,7 @@ const (
 	serialized
 )
 
-// readAll describes every key of a server, using client commands only.
+// readAll returns a description of every key on a server, using only client commands.
 func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	t.Helper()
 	c, all := dial(t, addr), map[string]string{}
@@ -270,7 +273,7 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	return all
 }
 
-// describeValue returns a canonical description of a value that is independent of the server.
+// describeValue returns a canonical, server-independent description of a value.
 func describeValue(t *testing.T, kind string, v client.Value, f fidelity) (lines []string) {
 	switch kind {
 	case "string":
@@ -309,8 +312,8 @@ func describeStream(s map[string]client.Value, f fidelity) (lines []string) {
 		add(entry)
 		exists[string(entry.Elems[0].Text)] = true
 	}
-	for _, wg := range s["groups"].Elems {
-		g := namedFields(wg)
+	for _, group := range s["groups"].Elems {
+		g := namedFields(group)
 		add(g["name"], g["last-delivered-id"])
 		for _, p := range g["pending"].Elems {
 			if f == serialized {

@@ -15,18 +15,19 @@ const (
 	historyClients = 8
 )
 
-// state is everything that the clients of a history can observe: the values of the keys and each client's watched keys.
-// It can be compared and copied, as porcupine requires.
+// state is everything that the clients of a history can observe: the key values and each client's watched keys. It is
+// comparable and copyable, as porcupine requires.
 //
 // A value is encoded as a type byte followed by its elements, each terminated by a zero byte. For example, "" is a
-// missing key, "s12\x00" is a string, "lb\x00a\x00" is a list starting from its head, and "Sa\x00b\x00" is a set with
+// missing key, "s12\x00" is a string, "lb\x00a\x00" is a list in head-to-tail order, and "Sa\x00b\x00" is a set with
 // sorted members.
 type state struct {
 	values [historyKeys]string
 	watch  [historyClients]watchSet
 }
 
-// A watchSet has one bit for each key that a client watches. The watchDirty bit is set once any of them is modified.
+// A watchSet has one bit for each key that a client watches. The watchDirty bit is set once any watched key is
+// modified.
 type watchSet uint8
 
 const watchDirty watchSet = 1 << 7
@@ -37,8 +38,8 @@ const (
 	setType    = 'S'
 )
 
-// The model and the clients use these canonical replies, which are the same in both protocols and distinguish only what
-// go-redis does.
+// The model and the clients use these canonical replies. They are the same in RESP2 and RESP3, and distinguish only the
+// cases that go-redis distinguishes.
 const (
 	ok        = "OK"
 	null      = "nil"
@@ -155,7 +156,7 @@ func (s *state) run(o operation) string {
 	return array(replies)
 }
 
-// appendToDependentKey appends to a key that is selected by the length of the first key's value.
+// appendToDependentKey appends to one of the command's other keys, chosen by the length of the first key's value.
 func (s *state) appendToDependentKey(c command) string {
 	v := s.values[c.keys[0]]
 	if isWrongType(v, stringType) {
@@ -341,7 +342,7 @@ func lrange(s *state, k []int, _ []string) string {
 	return array(elements(v))
 }
 
-// lmove moves from the tail of the first list to the head of the second.
+// lmove moves an element from the tail of the first list to the head of the second.
 func lmove(s *state, k []int, _ []string) string {
 	from, to := s.values[k[0]], s.values[k[1]]
 	if from == "" {

@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// TestPersistenceOptionsSurviveACrash starts a standalone node with each way of enabling persistence, kills it, and
-// checks that its data survives.
+// TestPersistenceOptionsSurviveACrash tries each way of enabling persistence on a standalone node. It kills the node
+// and checks that the data survives.
 func TestPersistenceOptionsSurviveACrash(t *testing.T) {
-	if _, err := target.Build(); err != nil { // The build needs the original working directory.
+	if _, err := target.Build(); err != nil { // Build now, because the subtests change the working directory.
 		t.Fatal(err)
 	}
 	for name, flags := range map[string]string{
@@ -23,14 +23,14 @@ func TestPersistenceOptionsSurviveACrash(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			args := append(strings.Fields(flags), "--port", "0", "--console-port", "0")
-			logs := !strings.Contains(flags, "--appendonly no")
-			if !logs {
+			usesLog := !strings.Contains(flags, "--appendonly no")
+			if !usesLog {
 				args = append(args, "--save", "3600 1")
 			}
 			p := launch(t, nil, args...)
 			c := dial(t, p.addr(t))
 			do(t, c, "SET", "k", "v")
-			if logs {
+			if usesLog {
 				expectStartupError(t, nil, args, "in use by another node", "its own --dir")
 			} else if do(t, c, "SAVE"); readFileOrEmpty(filepath.Join("d", "dump.rdb")) == "" {
 				t.Error("the snapshot is not in --dir")
@@ -44,7 +44,7 @@ func TestPersistenceOptionsSurviveACrash(t *testing.T) {
 	}
 }
 
-func TestAppendOnlyLeavesAForeignDataDirectoryAlone(t *testing.T) {
+func TestAppendOnlyRejectsForeignDataDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "data"), 0o700); err != nil {

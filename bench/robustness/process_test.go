@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestStopsCleanly checks that on shutdown a node closes every connection regardless of its state, releases its port,
-// and exits with code 0.
+// TestStopsCleanly checks that a node that shuts down closes its connections in every state, releases its port, and
+// exits with code 0.
 func TestStopsCleanly(t *testing.T) {
 	for _, method := range []struct {
 		name string
@@ -132,7 +132,7 @@ func endOfStream(err error) bool {
 }
 
 // expectStartupError runs troupe with invalid settings. It expects exit code 1, no standard output, and one error line
-// that contains all of mentions, optionally followed by a usage message.
+// that contains every string in mentions. A usage message may follow that line.
 func expectStartupError(t *testing.T, env, args []string, mentions ...string) {
 	t.Helper()
 	p := launch(t, env, args...)
@@ -187,7 +187,7 @@ func TestNextFreePort(t *testing.T) {
 }
 
 func TestSettingsFromEnvironment(t *testing.T) {
-	free, _ := occupyPort(t, 0)
+	occupied, _ := occupyPort(t, 0)
 	p := launch(t, []string{"TROUPE_PORT=0", "TROUPE_SHARDS=3", "TROUPE_REQUIREPASS=secret", "TROUPE_MAXCLIENTS=7"})
 	c := dial(t, p.addr(t))
 	if got := do(t, c, "GET", "x"); !strings.Contains(got, "NOAUTH") {
@@ -201,7 +201,7 @@ func TestSettingsFromEnvironment(t *testing.T) {
 		t.Errorf("TROUPE_SHARDS:\n%s", p.stdout.String())
 	}
 	// A flag overrides the environment, so the occupied port is not tried.
-	second := launch(t, []string{"TROUPE_PORT=" + strconv.Itoa(free)}, "--port", "0")
+	second := launch(t, []string{"TROUPE_PORT=" + strconv.Itoa(occupied)}, "--port", "0")
 	do(t, dial(t, second.addr(t)), "PING")
 }
 

@@ -18,9 +18,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// queries holds the queries of Grafana dashboard 763 for redis_exporter (from that repository's contrib directory) and
-// the metrics that dashboard 11835 reads. Each must return a series for Troupe, with a value that the test's load makes
-// positive.
+// queries holds the queries of Grafana dashboard 763, from redis_exporter's contrib directory, and the metrics that
+// dashboard 11835 reads. Under the test's load, each must return a series with a positive value.
 var queries = []string{
 	`max(max_over_time(redis_uptime_in_seconds{instance=~"$instance"}[10s]))`,
 	`sum(redis_connected_clients{instance=~"$instance"})`,
@@ -116,8 +115,8 @@ func (p *prometheus) query(expr string) []sample {
 	return got.Data.Result
 }
 
-// TestPrometheus checks that dashboards built for redis_exporter find all their metrics, that the metrics change under
-// load, and that they agree with INFO.
+// TestPrometheus checks that Troupe exports all the metrics used by redis_exporter dashboards, that the metrics change
+// under load, and that they agree with INFO.
 func TestPrometheus(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -166,7 +165,7 @@ func TestPrometheus(t *testing.T) {
 				return ""
 			}
 		}
-		return fmt.Sprintf("INFO has %d", want)
+		return fmt.Sprintf("want %d keys", want)
 	})
 	if v, err := client.Dial(c.nodes[1].clusterModeAddr(), waitTimeout); err == nil {
 		defer v.Close()
@@ -180,8 +179,8 @@ func TestPrometheus(t *testing.T) {
 	checkDashboardAndRules(c, p)
 }
 
-// checkDashboardAndRules checks that every chart in troupe metrics dashboard has a series, and that the alerting rules
-// forward the cluster's alerts.
+// checkDashboardAndRules checks that every chart from `troupe metrics dashboard` has a series, and that the rules from
+// `troupe metrics rules` forward the cluster's alerts.
 func checkDashboardAndRules(c *cluster, p *prometheus) {
 	found := func(expr string) {
 		c.await(expr, func() string {

@@ -31,9 +31,9 @@ func TestRedisReplicationRandomSequences(t *testing.T) {
 	const defaultCount = 8
 	sequences.TestWith(t, source, addrs, defaultCount, func(seq sequences.Sequence) (after func()) {
 		for _, setting := range append([][2]string{{"hll-sparse-max-bytes", "3000"}}, seq.Setup...) {
-			if setting[0] == "hll-sparse-max-bytes" { // this setting affects the bytes of a value
-				must(t, downstream, "CONFIG", "SET", setting[0], setting[1])
-				must(t, importing, "CONFIG", "SET", setting[0], setting[1])
+			if setting[0] == "hll-sparse-max-bytes" { // this setting changes the bytes of a HyperLogLog
+				mustDoAt(t, downstream, "CONFIG", "SET", setting[0], setting[1])
+				mustDoAt(t, importing, "CONFIG", "SET", setting[0], setting[1])
 			}
 		}
 		return func() {
@@ -48,8 +48,8 @@ func TestRedisReplicationRandomSequences(t *testing.T) {
 }
 
 // TestRedisReplicatesCluster has a redis-server follow a three-node cluster under load, through broken connections, a
-// shard move and a failover. Neither that server nor a file from redis-cli --rdb may show a partial transaction, and
-// the final data must match.
+// shard move and a failover. A partial transaction must never be visible on that server or in a file saved by redis-cli
+// --rdb. The final data must match.
 func TestRedisReplicatesCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withDebug...)
@@ -76,7 +76,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	}
 	loaded := startRedis(t, "--dir", dir).Addr
 	awaitField(t, loaded, "loading", "0")
-	if checkBalances(t, dial(t, loaded)); string(must(t, loaded, "SCARD", "{l}set").Text) != "17000" {
+	if checkBalances(t, dial(t, loaded)); string(mustDoAt(t, loaded, "SCARD", "{l}set").Text) != "17000" {
 		t.Error("the RDB file is missing keys")
 	}
 	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c",
@@ -122,7 +122,7 @@ func TestPropagationMatchesRedis(t *testing.T) {
 		MULTI|GET c|INCR c|EXEC|MULTI|INCR a|FLUSHDB|SELECT 2|INCR b|SWAPDB 2 3|INCR a|EXEC
 		EVAL redis.call('INCR','a')redis.call('INCR','b') 0|MOVE a 5|FLUSHALL|SET the end`
 	streamOf := func(addr string) string {
-		must(t, addr, "CONFIG", "SET", "repl-ping-replica-period", "3600")
+		mustDoAt(t, addr, "CONFIG", "SET", "repl-ping-replica-period", "3600")
 		socket, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
@@ -156,24 +156,24 @@ func TestPropagationMatchesRedis(t *testing.T) {
 	}
 }
 
-// TestWaitCountsRedisReplica checks that a downstream server counted by WAIT has received the write, and that evictions
-// are propagated to it.
+// TestWaitCountsRedisReplica checks that WAIT counts a downstream server only after the server has received the write.
+// It also checks that evictions are propagated.
 func TestWaitCountsRedisReplica(t *testing.T) {
 	t.Parallel()
 	node, replica := startNode(t, withDebug...).Addr, startRedis(t).Addr
 	replicate(t, replica, node)
 	id := infoField(t, node, "master_replid")
 	for i := range 10 {
-		must(t, node, "MSET", "a", strconv.Itoa(i), "b", "x")
+		mustDoAt(t, node, "MSET", "a", strconv.Itoa(i), "b", "x")
 		if n, got :=
-			must(t, node, "WAIT", "1", "0"), must(t, replica, "GET", "a"); string(got.Text) != strconv.Itoa(i) {
+			mustDoAt(t, node, "WAIT", "1", "0"), mustDoAt(t, replica, "GET", "a"); string(got.Text) != strconv.Itoa(i) {
 			t.Fatalf("WAIT returned %s, but the downstream server has %s, want %d", n.Text, got.Text, i)
 		}
 	}
-	must(t, node, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
-	eventuallySlow(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
-	if now := infoField(t, replica, "master_replid"); now != id {
-		t.Errorf("the downstream server has replication ID %s, want %s", now, id)
+	mustDoAt(t, node, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
+	eventuallySlow(t, "evictions", func() bool { return string(mustDoAt(t, replica, "DBSIZE").Text) == "0" })
+	if current := infoField(t, replica, "master_replid"); current != id {
+		t.Errorf("the downstream server has replication ID %s, want %s", current, id)
 	}
 }
 

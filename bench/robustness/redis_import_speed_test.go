@@ -17,8 +17,8 @@ var (
 	importNodes = flag.Int("import.nodes", 1, "number of nodes that TestImportSpeed imports into")
 )
 
-// TestImportSpeed imports from a redis-server that is receiving 20,000 writes per second, after syncing a Redis replica
-// as a baseline. It logs the timings, and fails only if data is lost.
+// TestImportSpeed times an import from a redis-server that is receiving 20,000 writes per second. As a baseline, it
+// first times the full sync of a Redis replica. It logs the timings, and fails only if data is lost.
 func TestImportSpeed(t *testing.T) {
 	if *importKeys == 0 {
 		t.Skip("set -import.keys to run this benchmark")
@@ -74,7 +74,7 @@ func writeSteadily(c *client.Conn) (batches int) {
 
 func cpuSeconds(t *testing.T, addrs []string) (sum float64) {
 	for _, addr := range addrs {
-		for line := range strings.FieldsSeq(string(must(t, addr, "INFO", "cpu").Text)) {
+		for line := range strings.FieldsSeq(string(mustDoAt(t, addr, "INFO", "cpu").Text)) {
 			if name, value, _ := strings.Cut(line, ":"); name == "used_cpu_sys" || name == "used_cpu_user" {
 				seconds, _ := strconv.ParseFloat(value, 64)
 				sum += seconds

@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// troupeImport runs troupe import against a node, and checks its exit code and that its output contains wantText.
+// troupeImport runs `troupe import` against a node. It checks the exit code and that the output contains wantText.
 func troupeImport(t *testing.T, addr string, code int, wantText string, args ...string) (text string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(addr)
@@ -38,13 +38,13 @@ func troupeImport(t *testing.T, addr string, code int, wantText string, args ...
 
 func importStatus(t *testing.T, addr string) (st upstream.Status) {
 	t.Helper()
-	if err := json.Unmarshal(must(t, addr, "TROUPE", "IMPORT", "STATUS").Text, &st); err != nil {
+	if err := json.Unmarshal(mustDoAt(t, addr, "TROUPE", "IMPORT", "STATUS").Text, &st); err != nil {
 		t.Fatal(err)
 	}
 	return st
 }
 
-// awaitSync waits until an import is following its source and has completed at least syncs full syncs.
+// awaitSync waits until an import is following its source and has completed at least the given number of full syncs.
 func awaitSync(t *testing.T, addr string, syncs int) {
 	t.Helper()
 	eventuallySlow(t, "the import to follow its source", func() bool {
@@ -53,10 +53,10 @@ func awaitSync(t *testing.T, addr string, syncs int) {
 	})
 }
 
-func expectReply(t *testing.T, addr, part string, args ...string) {
+func expectReply(t *testing.T, addr, want string, args ...string) {
 	t.Helper()
-	if got := do(t, dial(t, addr), args...); !strings.Contains(got, part) {
-		t.Errorf("%q: got %s, want %s", args, got, part)
+	if got := do(t, dial(t, addr), args...); !strings.Contains(got, want) {
+		t.Errorf("%q: got %s, want %s", args, got, want)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestImport(t *testing.T) {
 		true)
 	link := newFlakyProxy(t, source)
 	from := "redis://mover:secret@" + link.addr
-	must(t, first, "SET", "old", "1")
+	mustDoAt(t, first, "SET", "old", "1")
 	blocked := dial(t, other)
 	_ = blocked.SendRaw([]byte("BLPOP list1 0\r\n"))
 	troupeImport(t, first, 1, "WRONGPASS", "redis://mover:wrong@"+source)
@@ -103,7 +103,7 @@ func TestImport(t *testing.T) {
 	troupeImport(t, other, 0, "are equal", "check")
 	troupeImport(t, first, 0, "Writes were paused", "switch")
 	expectReply(t, source, "NOREPLICAS", "SET", "late", "1")
-	if want, got := stop(), must(t, other, "GET", "counter"); string(got.Text) != fmt.Sprint(want) {
+	if want, got := stop(), mustDoAt(t, other, "GET", "counter"); string(got.Text) != fmt.Sprint(want) {
 		t.Errorf("the source acknowledged %d increments, but the counter is %s", want, got.Text)
 	}
 	awaitEqual(t, "after the switch", other, source)
@@ -112,7 +112,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// TestImportDetectsDivergence checks that troupe import check finds every kind of difference, that a lost replication
+// TestImportDetectsDivergence checks that `troupe import check` finds every kind of difference, that a lost replication
 // stream triggers a full sync, and that a failed command stops the import.
 func TestImportDetectsDivergence(t *testing.T) {
 	t.Parallel()
@@ -120,7 +120,7 @@ func TestImportDetectsDivergence(t *testing.T) {
 	source := startRedis(t, "--repl-diskless-sync", "no").Addr
 	run := func(addr, lines string) {
 		for line := range strings.SplitSeq(lines, "|") {
-			must(t, addr, strings.Fields(line)...)
+			mustDoAt(t, addr, strings.Fields(line)...)
 		}
 	}
 	run(source, "MSET gone 1 text 1 time 1|RPUSH l a b|SADD s 1|ZADD z 1 a|HSET h a 1|XADD x 1 a 1|PFADD p a")
@@ -146,8 +146,8 @@ func TestImportDetectsDivergence(t *testing.T) {
 	expectReply(t, node, "master", "ROLE")
 }
 
-// TestImportingNodeDies kills the importing node and checks that the other nodes report the link as down. If the import
-// is stopped in the meantime, it must not resume when the node restarts with its old settings.
+// TestImportingNodeDies kills the node that is running an import and checks that the other nodes report the link as
+// down. The import is then stopped, and must not resume when the node restarts with its old settings.
 func TestImportingNodeDies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -157,7 +157,7 @@ func TestImportingNodeDies(t *testing.T) {
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	source, other, victim := startRedis(t).Addr, c.nodes[0].addr(), c.nodes[2]
-	must(t, source, "SET", "k", "1")
+	mustDoAt(t, source, "SET", "k", "1")
 	replicate(t, victim.addr(), source)
 	awaitField(t, other, "master_link_status", "up")
 	awaitField(t, other, "troupe_replicas_in_sync", "2")
@@ -179,15 +179,15 @@ func TestImportRedisCluster(t *testing.T) {
 	var masters, ids []string
 	for i := range 3 {
 		addr := startRedis(t, "--cluster-enabled", "yes").Addr
-		must(t, addr, "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
-		must(t, addr, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*slot.Count/3), fmt.Sprint((i+1)*slot.Count/3-1))
-		must(t, addr, "FUNCTION", "LOAD", library)
+		mustDoAt(t, addr, "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
+		mustDoAt(t, addr, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*slot.Count/3), fmt.Sprint((i+1)*slot.Count/3-1))
+		mustDoAt(t, addr, "FUNCTION", "LOAD", library)
 		host, port, _ := net.SplitHostPort(addr)
 		for _, earlier := range masters {
-			must(t, earlier, "CLUSTER", "MEET", host, port,
-				string(must(t, addr, "CONFIG", "GET", "cluster-port").Elems[1].Text))
+			mustDoAt(t, earlier, "CLUSTER", "MEET", host, port,
+				string(mustDoAt(t, addr, "CONFIG", "GET", "cluster-port").Elems[1].Text))
 		}
-		masters, ids = append(masters, addr), append(ids, string(must(t, addr, "CLUSTER", "MYID").Text))
+		masters, ids = append(masters, addr), append(ids, string(mustDoAt(t, addr, "CLUSTER", "MYID").Text))
 	}
 	node := startNode(t, withDebug...).Addr
 	for _, addr := range masters {
@@ -200,17 +200,17 @@ func TestImportRedisCluster(t *testing.T) {
 	stop := startWriters(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: waitTimeout}),
 		false)
 	const key, keySlot = "b", "3300" // served by the first master
-	must(t, masters[0], "SET", key, "moves")
+	mustDoAt(t, masters[0], "SET", key, "moves")
 	troupeImport(t, node, 0, "with 3 masters", "redis://"+masters[1])
-	must(t, masters[2], "CLIENT", "KILL", "TYPE", "replica")
+	mustDoAt(t, masters[2], "CLIENT", "KILL", "TYPE", "replica")
 	eventuallySlow(t, "the import to resume", func() bool { return importStatus(t, node).Resumes > 0 })
 
 	host, port, _ := net.SplitHostPort(masters[2])
-	must(t, masters[2], "CLUSTER", "SETSLOT", keySlot, "IMPORTING", ids[0])
-	must(t, masters[0], "CLUSTER", "SETSLOT", keySlot, "MIGRATING", ids[2])
-	must(t, masters[0], "MIGRATE", host, port, key, "0", "30000")
+	mustDoAt(t, masters[2], "CLUSTER", "SETSLOT", keySlot, "IMPORTING", ids[0])
+	mustDoAt(t, masters[0], "CLUSTER", "SETSLOT", keySlot, "MIGRATING", ids[2])
+	mustDoAt(t, masters[0], "MIGRATE", host, port, key, "0", "30000")
 	for _, addr := range slices.Backward(masters) {
-		must(t, addr, "CLUSTER", "SETSLOT", keySlot, "NODE", ids[2])
+		mustDoAt(t, addr, "CLUSTER", "SETSLOT", keySlot, "NODE", ids[2])
 	}
 	awaitSync(t, node, 2)
 	troupeImport(t, node, 0, "are equal", "check")
@@ -226,18 +226,18 @@ func TestImportFiles(t *testing.T) {
 	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug}).Addr
 	source := startRedis(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled",
 		"yes").Addr
-	must(t, source, "FUNCTION", "LOAD", library)
-	must(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
+	mustDoAt(t, source, "FUNCTION", "LOAD", library)
+	mustDoAt(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
 	for _, preamble := range []string{"yes", "no"} {
-		must(t, source, "CONFIG", "SET", "aof-use-rdb-preamble", preamble)
+		mustDoAt(t, source, "CONFIG", "SET", "aof-use-rdb-preamble", preamble)
 		stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, DB: 3, ReadTimeout: waitTimeout}), true)
-		must(t, source, "BGREWRITEAOF")
+		mustDoAt(t, source, "BGREWRITEAOF")
 		awaitField(t, source, "aof_rewrite_in_progress", "0")
 		stop()
 		troupeImport(t, node, 0, "Imported", filepath.Join(dir, "appendonlydir"), "--yes")
 		awaitEqual(t, "preamble "+preamble, node, source)
 	}
-	must(t, source, "SAVE")
+	mustDoAt(t, source, "SAVE")
 	file := filepath.Join(dir, "dump.rdb")
 	troupeImport(t, node, 0, "Imported", file, "--yes")
 	awaitEqual(t, "an RDB file", node, source)

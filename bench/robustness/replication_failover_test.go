@@ -31,7 +31,7 @@ func startPersistentReplicated(t *testing.T, nodes, keys int, flags ...string) *
 	return c
 }
 
-// awaitInSync waits until the first of nodes reports that all data is fully replicated.
+// awaitInSync waits until nodes[0] reports that all data is fully replicated.
 func (c *cluster) awaitInSync(nodes ...*node) {
 	c.t.Helper()
 	c.await("replicas to be in sync", func() string {
@@ -56,10 +56,10 @@ func startReplicated(t *testing.T, nodes int) *cluster {
 func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	c := startPersistentReplicated(t, 3, 0)
-	l := newDurabilityWorkload(t, c)
-	defer l.report()
+	wl := newDurabilityWorkload(t, c)
+	defer wl.report()
 	for range *kills {
-		l.start()
+		wl.start()
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
 		if rand.IntN(2) == 0 {
@@ -70,15 +70,15 @@ func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 		}
 		victim.start()
 		victim.awaitStart()
-		l.stop()
+		wl.stop()
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
-		l.check()
+		wl.check()
 	}
 }
 
-// killAndMeasureFailover kills a node and returns once its keys accept writes again. It logs how long that took, and
-// the highest write latency, including retries, for keys on other nodes in the meantime.
+// killAndMeasureFailover kills a node and returns once its keys accept writes again. It logs how long that took. It
+// also logs the highest write latency during the failover, including retries, for keys on the other nodes.
 func killAndMeasureFailover(c *cluster, victim *node) {
 	leader, _ := c.awaitLeader()
 	keys := map[*node]string{}
@@ -119,14 +119,14 @@ func killAndMeasureFailover(c *cluster, victim *node) {
 
 var doubleFailures = flag.Int("doubles", 1, "number of double failures in TestFailoverSurvivesSecondFailure")
 
-// TestFailoverSurvivesSecondFailure kills a primary under load and then the replica that is promoted in its place, with
-// a replication factor of 3. Rounds alternate between killing the replica right after its promotion and up to three
-// seconds after the primary. No data may be lost.
+// TestFailoverSurvivesSecondFailure runs with a replication factor of 3. It kills a primary under load, and then kills
+// the replica that is promoted in its place. Even rounds kill the replica right after its promotion, and odd rounds
+// kill it up to three seconds after the primary. No data may be lost.
 func TestFailoverSurvivesSecondFailure(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5, "--replication-factor", "3")
-	l := newDurabilityWorkload(t, c)
-	defer l.report()
+	wl := newDurabilityWorkload(t, c)
+	defer wl.report()
 	for round := range *doubleFailures {
 		c.awaitInSync(c.nodes...)
 		st, ring := c.nodes[0].mustStatus(), slices.Clone(c.nodes)
@@ -137,7 +137,7 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 		ring = slices.Concat(ring[at:], ring[:at])
 		key := c.keyOf(ring[0], "taken")
 		ring[2].mustDo("SET", key, "before")
-		l.start()
+		wl.start()
 		time.Sleep(warmUp)
 		ring[0].kill()
 		if round%2 == 0 {
@@ -151,15 +151,15 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 			t.Fatal("a key of the first killed node was lost")
 		}
 		c.start(ring[:2]...)
-		l.stop()
+		wl.stop()
 		c.awaitBalanced(c.nodes...)
 		c.awaitAllShardsUp()
-		l.check()
+		wl.check()
 	}
 }
 
-// TestFailoverIsLinearizable kills a node or pauses it for longer than its lease. Other nodes must serve its keys,
-// including to blocked clients, and the history must be linearizable.
+// TestFailoverIsLinearizable kills a node or pauses it for longer than its lease. The other nodes must then serve its
+// keys, including to clients that are blocked on them, and the history must be linearizable.
 func TestFailoverIsLinearizable(t *testing.T) {
 	t.Parallel()
 	for _, scenario := range []string{"the catalog leader is killed", "a follower is killed", "a follower is paused"} {
@@ -170,7 +170,7 @@ func TestFailoverIsLinearizable(t *testing.T) {
 			if scenario[0] == 'a' {
 				victim, others = others[0], []*node{victim, others[1]}
 			}
-			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), others...)
+			fh := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), others...)
 			time.Sleep(warmUp)
 			if scenario == "a follower is paused" {
 				victim.signal(syscall.SIGSTOP)
@@ -178,7 +178,7 @@ func TestFailoverIsLinearizable(t *testing.T) {
 				victim.kill()
 			}
 			failed := time.Now()
-			c.awaitServed(others[0], q.keys[0])
+			c.awaitServed(others[0], fh.keys[0])
 			t.Logf("keys were available again after %v", time.Since(failed))
 			time.Sleep(warmUp)
 			if scenario == "a follower is paused" {
@@ -190,17 +190,17 @@ func TestFailoverIsLinearizable(t *testing.T) {
 			c.awaitBalanced(c.nodes...)
 			c.awaitInSync(c.nodes...)
 			time.Sleep(warmUp)
-			q.check(t)
-			// Allow a few, because an overloaded machine can delay a lease renewal.
-			if limit := len(q.history) / 20; q.rejected > limit {
-				t.Errorf("%d commands were rejected", q.rejected)
+			fh.check(t)
+			// Allow a few rejections, because an overloaded machine can delay a lease renewal.
+			if limit := len(fh.history) / 20; fh.rejected > limit {
+				t.Errorf("%d commands were rejected", fh.rejected)
 			}
 		})
 	}
 }
 
-// TestWatchAcrossFailover checks that a client that watches a key on a failed node gets no error, and that its EXEC
-// does not miss a change.
+// TestWatchAcrossFailover watches a key whose primary then fails. The client must get no error, and its EXEC must abort
+// because the key was changed.
 func TestWatchAcrossFailover(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 3)
@@ -215,10 +215,10 @@ func TestWatchAcrossFailover(t *testing.T) {
 		return do(t, client, "EXEC")
 	}
 	c.awaitServed(via, key)
-	failed := exec()
+	firstReply := exec()
 	do(t, client, "WATCH", key)
-	if retried := exec(); failed != "*-1" || retried != "*1 [:2]" {
-		t.Errorf("EXEC replied %s, and the next EXEC replied %s", failed, retried)
+	if retried := exec(); firstReply != "*-1" || retried != "*1 [:2]" {
+		t.Errorf("EXEC replied %s, and the next EXEC replied %s", firstReply, retried)
 	}
 }
 

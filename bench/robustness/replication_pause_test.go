@@ -69,8 +69,8 @@ func (r *counterChecker) sendPipeline(c *client.Conn) bool {
 	return err == nil
 }
 
-// observe checks the reply to a command that was sent after the counter was known to have reached floor. It ignores
-// error replies.
+// observe checks that a reply is at least floor, the counter's known value when the command was sent. It ignores error
+// replies.
 func (r *counterChecker) observe(key string, floor int64, v client.Value) {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
 	if err != nil {
@@ -79,7 +79,7 @@ func (r *counterChecker) observe(key string, floor int64, v client.Value) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n < floor {
-		r.t.Errorf("%s went back to %d from %d", key, n, floor)
+		r.t.Errorf("%s decreased to %d from %d", key, n, floor)
 	}
 	if r.highest[key] = max(r.highest[key], n); v.Kind == client.Int {
 		if r.returned[counterValue{key, n}] {

@@ -22,10 +22,11 @@ import (
 )
 
 var blackouts = flag.Int("blackouts", 1,
-	"number of power failures in TestPowerLoss before the one that also loses a disk")
+	"number of power failures in TestPowerLoss, not counting the final one that also loses a disk")
 
-// A causalChain issues writes through all nodes, each one after the previous one was acknowledged. Step i sets the keys
-// of link i%chainLinks to i with one MSET, so at any point in time the links hold consecutive numbers.
+// A causalChain issues writes through all nodes, each after the previous write was acknowledged. Its keys form
+// chainLinks groups, called links. Step i sets the keys of link i%chainLinks to i with one MSET, so at any point in
+// time the links hold consecutive numbers.
 type causalChain struct {
 	t     *testing.T
 	acked atomic.Int64 // the last acknowledged step
@@ -33,7 +34,7 @@ type causalChain struct {
 
 const chainLinks = 24
 
-// chainKeys returns the keys of a link, which has either one or four.
+// chainKeys returns the keys of a link. Even links have one key, and odd links have four.
 func chainKeys(link int64) (keys []string) {
 	for k := range 1 + 3*(link%2) {
 		keys = append(keys, fmt.Sprint("chain", link, ".", k))
@@ -42,8 +43,8 @@ func chainKeys(link int64) (keys []string) {
 }
 
 // start writes in the background until stop is called.
-func (h *causalChain) start(nodes ...*node) (stop func()) {
-	ctx, cancel := context.WithCancel(h.t.Context())
+func (chain *causalChain) start(nodes ...*node) (stop func()) {
+	ctx, cancel := context.WithCancel(chain.t.Context())
 	var writer sync.WaitGroup
 	var clients []*redis.Client
 	for _, n := range nodes {
@@ -51,13 +52,13 @@ func (h *causalChain) start(nodes ...*node) (stop func()) {
 	}
 	writer.Go(func() {
 		for ctx.Err() == nil {
-			i := h.acked.Load() + 1
+			i := chain.acked.Load() + 1
 			var pairs []any
 			for _, key := range chainKeys(i % chainLinks) {
 				pairs = append(pairs, key, i)
 			}
 			if clients[rand.IntN(len(clients))].MSet(ctx, pairs...).Err() == nil {
-				h.acked.Store(i)
+				chain.acked.Store(i)
 			}
 		}
 	})
@@ -68,31 +69,31 @@ func (h *causalChain) start(nodes ...*node) (stop func()) {
 }
 
 // awaitProgress waits until every link has been written two more times.
-func (h *causalChain) awaitProgress(c *cluster) {
-	goal := h.acked.Load() + 2*chainLinks
+func (chain *causalChain) awaitProgress(c *cluster) {
+	goal := chain.acked.Load() + 2*chainLinks
 	c.await("writes", func() string {
-		if h.acked.Load() < goal {
+		if chain.acked.Load() < goal {
 			return "too few writes"
 		}
 		return ""
 	})
 }
 
-// checkConsistent returns the last step that a server's keys reflect. It fails the test if the keys are not from a
+// checkConsistent returns the last step that is present on a server. It fails the test if the keys are not from a
 // single point in time.
-func (h *causalChain) checkConsistent(from *redis.Client) int64 {
-	h.t.Helper()
+func (chain *causalChain) checkConsistent(from *redis.Client) int64 {
+	chain.t.Helper()
 	var steps []int64
 	for link := range int64(chainLinks) {
-		values, err := from.MGet(h.t.Context(), chainKeys(link)...).Result()
+		values, err := from.MGet(chain.t.Context(), chainKeys(link)...).Result()
 		if err != nil || len(slices.Compact(slices.Clone(values))) != 1 {
-			h.t.Fatalf("partially applied MSET: %v, %v", values, err)
+			chain.t.Fatalf("partially applied MSET: %v, %v", values, err)
 		}
 		step, _ := strconv.ParseInt(fmt.Sprint(values[0]), 10, 64)
 		steps = append(steps, step)
 	}
 	if slices.Max(steps)-slices.Min(steps) != chainLinks-1 {
-		h.t.Fatalf("the keys are not from a single point in time: %v", steps)
+		chain.t.Fatalf("the keys are not from a single point in time: %v", steps)
 	}
 	return slices.Max(steps)
 }
@@ -118,10 +119,10 @@ func (n *node) truncateUnsyncedLog() {
 	if err != nil || durable == 0 {
 		t.Fatal("durable position: ", durable, err)
 	}
-	const magic, head = 8, 24 // see shard/storage/persist
-	kept := magic
+	const magicLen, frameHeaderLen = 8, 24 // see shard/storage/persist
+	kept := magicLen
 	for end := uint64(0); end < durable &&
-		kept+head <= len(b); kept += head + int(binary.LittleEndian.Uint32(b[kept:])) {
+		kept+frameHeaderLen <= len(b); kept += frameHeaderLen + int(binary.LittleEndian.Uint32(b[kept:])) {
 		end = binary.LittleEndian.Uint64(b[kept+8:])
 	}
 	if err := os.Truncate(names[len(names)-1], int64(kept+rand.IntN(max(len(b)-kept, 1)))); err != nil {
@@ -139,17 +140,18 @@ func (c *cluster) awaitRecoveryPoint() {
 	})
 }
 
-// cutPower simulates a power failure on all nodes under write load. It returns a step that WAITAOF reported as durable.
-func (h *causalChain) cutPower(c *cluster) (durable int64) {
-	defer h.start(c.nodes...)()
-	h.awaitProgress(c)
-	durable = h.acked.Load()
-	if got, err := c.nodes[0].client(1).Do(h.t.Context(), "WAITAOF", 1, 1, 0).Int64Slice(); err != nil ||
+// cutPower simulates a power failure on all nodes under write load. It returns the last step that WAITAOF confirmed as
+// durable.
+func (chain *causalChain) cutPower(c *cluster) (durable int64) {
+	defer chain.start(c.nodes...)()
+	chain.awaitProgress(c)
+	durable = chain.acked.Load()
+	if got, err := c.nodes[0].client(1).Do(chain.t.Context(), "WAITAOF", 1, 1, 0).Int64Slice(); err != nil ||
 		!slices.Equal(got, []int64{1, 1}) {
-		h.t.Fatal("WAITAOF: ", got, err)
+		chain.t.Fatal("WAITAOF: ", got, err)
 	}
 	c.awaitRecoveryPoint()
-	h.awaitProgress(c)
+	chain.awaitProgress(c)
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGSTOP)
 	}
@@ -161,8 +163,8 @@ func (h *causalChain) cutPower(c *cluster) (durable int64) {
 	return durable
 }
 
-// TestPowerLoss simulates a power failure in which each disk loses a different amount of unsynced data. The nodes
-// restart in random order, and in the last round one of them never returns. All keys must be present and from a single
+// TestPowerLoss simulates power failures in which each disk loses a different amount of unsynced data. The nodes
+// restart in random order, and in the last round one node never returns. All keys must be present and from a single
 // point in time.
 func TestPowerLoss(t *testing.T) {
 	t.Parallel()
@@ -170,15 +172,15 @@ func TestPowerLoss(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			const keys = 1000
-			c, h := startPersistentReplicated(t, nodes, keys, "--log-level", "debug"), &causalChain{t: t}
+			c, chain := startPersistentReplicated(t, nodes, keys, "--log-level", "debug"), &causalChain{t: t}
 			c.losesData = true
 			if *blackouts > 1 { // also exercise checkpoints and rewrites of replica files
 				c.nodes[0].mustDo("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
 			}
 			check := func(durable int64) {
 				c.awaitBalanced(c.nodes...)
-				at := h.checkConsistent(c.nodes[0].client(1))
-				if t.Logf("the cluster recovered to step %d of %d", at, h.acked.Swap(at)); at < durable {
+				at := chain.checkConsistent(c.nodes[0].client(1))
+				if t.Logf("the cluster recovered to step %d of %d", at, chain.acked.Swap(at)); at < durable {
 					t.Fatalf("durable step %d was lost", durable)
 				}
 				if got := c.nodes[0].mustDo("DBSIZE"); got != fmt.Sprint(keys+chainLinks/2*5) {
@@ -186,14 +188,14 @@ func TestPowerLoss(t *testing.T) {
 				}
 			}
 			for range *blackouts * (nodes - 2) {
-				durable := h.cutPower(c)
+				durable := chain.cutPower(c)
 				rand.Shuffle(nodes, reflect.Swapper(c.nodes))
 				c.start(c.nodes[:2]...)
 				c.start(c.nodes[2])
 				check(durable)
 				c.awaitInSync(c.nodes...)
 			}
-			durable := h.cutPower(c)
+			durable := chain.cutPower(c)
 			c.restartWithout(rand.IntN(nodes))
 			check(durable)
 		})
@@ -217,7 +219,8 @@ func (c *cluster) restartWithout(i int) {
 		if err == nil && memberOf(st, lost.name) == nil {
 			return ""
 		}
-		_, _ = c.nodes[0].do("TROUPE", "REMOVE", lost.name, "YES") // only one of these two commands applies
+		// REMOVE applies if there is a quorum, and RECOVER if not.
+		_, _ = c.nodes[0].do("TROUPE", "REMOVE", lost.name, "YES")
 		_, _ = c.nodes[0].do("TROUPE", "RECOVER", "YES")
 		return fmt.Sprint(st, err)
 	})
@@ -228,11 +231,11 @@ func (c *cluster) restartWithout(i int) {
 // lease. When the voter returns, its replica must be promoted and no data may be lost.
 func TestPowerLossOfOnlyVoter(t *testing.T) {
 	t.Parallel()
-	c, h := startPersistentReplicated(t, 2, 0, "--log-level", "debug"), &causalChain{t: t}
+	c, chain := startPersistentReplicated(t, 2, 0, "--log-level", "debug"), &causalChain{t: t}
 	victim, others := c.awaitLeader()
-	stop := h.start(c.nodes...)
+	stop := chain.start(c.nodes...)
 	c.awaitRecoveryPoint()
-	h.awaitProgress(c)
+	chain.awaitProgress(c)
 	stop()
 	victim.kill()
 	victim.truncateUnsyncedLog()
@@ -245,7 +248,7 @@ func TestPowerLossOfOnlyVoter(t *testing.T) {
 	victim.simulateReboot()
 	c.start(victim)
 	c.awaitAllShardsUp()
-	if at := h.checkConsistent(victim.client(1)); at < h.acked.Load() {
-		t.Errorf("the cluster recovered to step %d of %d", at, h.acked.Load())
+	if at := chain.checkConsistent(victim.client(1)); at < chain.acked.Load() {
+		t.Errorf("the cluster recovered to step %d of %d", at, chain.acked.Load())
 	}
 }

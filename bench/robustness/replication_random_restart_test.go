@@ -20,8 +20,8 @@ func TestRandomRestarts(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
 	c := startPersistentReplicated(t, 2+rand.IntN(3), keys)
-	l := newDurabilityWorkload(t, c)
-	defer l.report()
+	wl := newDurabilityWorkload(t, c)
+	defer wl.report()
 	var events strings.Builder // events of the latest round
 	defer func() {
 		if t.Failed() {
@@ -31,13 +31,13 @@ func TestRandomRestarts(t *testing.T) {
 	for round := 0; round < *restartRounds && !t.Failed(); round++ {
 		events.Reset()
 		func() {
-			l.start()
-			defer l.stop()
+			wl.start()
+			defer wl.stop()
 			c.restartRandomly(&events)
 		}()
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
-		l.check()
+		wl.check()
 		if got, err := c.nodes[0].client(1).Keys(t.Context(), "fill:*").Result(); len(got) != keys {
 			t.Errorf("%d of %d keys remain (%v)", len(got), keys, err)
 		}
@@ -50,7 +50,7 @@ func (c *cluster) restartRandomly(events io.Writer) {
 	terminating := map[*node]bool{}
 	logEvent := func(n *node, desc string) { fmt.Fprintln(events, time.Now().Format(time.StampMilli), n.name, desc) }
 	restart := func(n *node) {
-		logEvent(n, "is started; its previous process printed:\n"+n.stdout.String()+n.stderr.String())
+		logEvent(n, "restarted; its previous process printed:\n"+n.stdout.String()+n.stderr.String())
 		if out := n.stderr.String(); strings.Contains(out, "panic") || strings.Contains(out, "fatal error") {
 			c.t.Errorf("%s logged a panic or fatal error", n.name)
 		}
@@ -63,17 +63,17 @@ func (c *cluster) restartRandomly(events io.Writer) {
 		case n.exited():
 			restart(n)
 		case !terminating[n] && rand.IntN(3) > 0:
-			logEvent(n, "is sent SIGTERM")
+			logEvent(n, "sent SIGTERM")
 			terminating[n] = true
 			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have just exited
 		default:
-			logEvent(n, "is killed")
+			logEvent(n, "killed")
 			n.kill()
 		}
 	}
 	for _, n := range c.nodes {
 		if terminating[n] { // it may be waiting for other nodes
-			logEvent(n, "is killed if it is still running")
+			logEvent(n, "killed, if still running")
 			n.kill()
 		}
 		if n.exited() {

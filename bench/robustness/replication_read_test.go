@@ -8,8 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestReplicaReads checks that after READONLY a replica serves reads locally with the same results as the primary, and
-// that READWRITE turns this off.
+// TestReplicaReads checks that a replica serves reads locally after READONLY, with the same results as the primary, and
+// that READWRITE disables local reads.
 func TestReplicaReads(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 2)

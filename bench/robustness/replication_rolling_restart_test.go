@@ -17,7 +17,7 @@ import (
 
 var restarts = flag.Int("restarts", 3, "number of nodes that TestRollingRestart restarts, one at a time")
 
-// balancedClient returns a client that behaves as if it were behind a load balancer: it connects to n, or to another
+// balancedClient returns a client that behaves as if it were behind a load balancer. It connects to n, or to another
 // node if n is unreachable. It uses go-redis's default retries for commands that were not delivered.
 func (n *node) balancedClient() *redis.Client {
 	at := 0
@@ -44,8 +44,8 @@ func (n *node) balancedClient() *redis.Client {
 	return client
 }
 
-// startProbe increments keys on all shards through each of nodes until finish is called. It fails the test on the first
-// error. finish returns the highest latency.
+// startProbe increments keys on all shards through each of the given nodes until finish is called. It fails the test on
+// the first error. finish returns the highest latency.
 func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 	stop, ended, longest := make(chan struct{}), make(chan struct{}), make([]time.Duration, len(nodes))
 	go func() {
@@ -79,7 +79,7 @@ func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 	}
 }
 
-// fullSyncCount returns the number of shards that the current processes of these nodes have sent in full syncs.
+// fullSyncCount returns the number of shards that the given nodes have sent in full syncs since they last started.
 func fullSyncCount(t *testing.T, nodes ...*node) (shards int) {
 	for _, n := range nodes {
 		count, _ := strconv.Atoi(infoField(t, n.addr(), "sync_full"))

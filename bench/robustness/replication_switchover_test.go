@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// TestTemporaryPrimaryCrashKeepsData kills the node that serves another node's shards during that node's graceful
-// restart. After both restart, it must recover the shards and return them to their preferred primary.
+// TestTemporaryPrimaryCrashKeepsData stops one node gracefully and then kills the node that has temporarily taken over
+// its shards. After both restart, the temporary primary must recover the shards and return them to their preferred
+// primary.
 func TestTemporaryPrimaryCrashKeepsData(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
@@ -34,16 +35,16 @@ func TestPrimaryAndReplicaStopGracefully(t *testing.T) {
 		st := c.nodes[0].mustStatus()
 		replica := st.Node(st.Node(st.Self).InSync[0]).Name
 		at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == replica })
-		two := []*node{c.nodes[0], c.nodes[at]}
+		pair := []*node{c.nodes[0], c.nodes[at]}
 		if replicaFirst {
-			slices.Reverse(two)
+			slices.Reverse(pair)
 		}
-		two[0].terminate()
-		two[1].terminate()
+		pair[0].terminate()
+		pair[1].terminate()
 		if got := c.nodes[at%4+1].mustDo("DBSIZE"); got != fmt.Sprint(keys) {
 			t.Errorf("%s of %d keys are available", got, keys)
 		}
-		c.start(two...)
+		c.start(pair...)
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
 	}
@@ -52,8 +53,8 @@ func TestPrimaryAndReplicaStopGracefully(t *testing.T) {
 	}
 }
 
-// TestCrashAfterSwitchoverKeepsData kills all nodes just after a restarted node has taken back its shards, before it
-// has written checkpoints for them.
+// TestCrashAfterSwitchoverKeepsData kills all nodes just after a restarted node has taken back its shards, but before
+// it has checkpointed them.
 func TestCrashAfterSwitchoverKeepsData(t *testing.T) {
 	t.Parallel()
 	const keys = 100_000

@@ -12,7 +12,7 @@ func TestUnreachableReplicaIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, "--insecure", "--replication-factor", "2")
 	c.pass = "secret"
-	fabric := newProxyNetwork(t, c)
+	links := newProxyNetwork(t, c)
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	c.awaitInSync(c.nodes...)
@@ -29,9 +29,9 @@ func TestUnreachableReplicaIsReplaced(t *testing.T) {
 	mode, key := partitionMode{dropOutgoing: true, dropIncoming: true}, c.keyOf(primary, "cut")
 	for _, cut := range []bool{true, false, true} {
 		if cut {
-			mode.apply(fabric.cut, primary, []*node{replica})
+			mode.apply(links.cut, primary, []*node{replica})
 		} else {
-			mode.apply(fabric.heal, primary, []*node{replica})
+			mode.apply(links.heal, primary, []*node{replica})
 		}
 		c.await(fmt.Sprint("exactly one replica, with cut=", cut), func() string {
 			if replicas := replicasOf(primary); len(replicas) != 1 || (replicas[0] == replica.name) == cut {

@@ -34,7 +34,7 @@ func TestAnnouncedAddresses(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, "--cluster-announce-ip", "192.0.2.1", "--cluster-announce-hostname", "db.example",
 		"--cluster-announce-port", "7001", "--replica-announce-port", "7002")
-	plain, slots := dial(t, c.nodes[0].addr()), dial(t, c.nodes[0].clusterModeAddr())
+	plain, clusterMode := dial(t, c.nodes[0].addr()), dial(t, c.nodes[0].clusterModeAddr())
 	expect := func(got, want string) {
 		t.Helper()
 		if got = strings.Join(strings.Fields(got), " "); !strings.Contains(got, want) ||
@@ -42,18 +42,19 @@ func TestAnnouncedAddresses(t *testing.T) {
 			t.Errorf("%s, want %s for all nodes", got, want)
 		}
 	}
-	expect(do(t, slots, "CLUSTER", "SLOTS"), `"192.0.2.1" :7001`)
-	expect(do(t, slots, "CLUSTER", "NODES"), " 192.0.2.1:7001@")
+	expect(do(t, clusterMode, "CLUSTER", "SLOTS"), `"192.0.2.1" :7001`)
+	expect(do(t, clusterMode, "CLUSTER", "NODES"), " 192.0.2.1:7001@")
 	expect(do(t, plain, "SENTINEL", "SENTINELS", "any"), `"ip" "192.0.2.1" "port" "7002"`)
 	do(t, plain, "CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname")
-	expect(do(t, slots, "CLUSTER", "SLOTS"), `"db.example" :7001`)
-	expect(do(t, slots, "CLUSTER", "SHARDS"), `"endpoint" "db.example"`)
+	expect(do(t, clusterMode, "CLUSTER", "SLOTS"), `"db.example" :7001`)
+	expect(do(t, clusterMode, "CLUSTER", "SHARDS"), `"endpoint" "db.example"`)
 }
 
 func TestBrowserOnClientPort(t *testing.T) {
 	t.Parallel()
-	page := fmt.Sprint(freePorts(t, 1)[0])
-	req, err := http.NewRequestWithContext(testContext(t), "GET", "http://"+startNode(t, "--console-port", page).Addr,
+	consolePort := fmt.Sprint(freePorts(t, 1)[0])
+	req, err := http.NewRequestWithContext(testContext(t), "GET",
+		"http://"+startNode(t, "--console-port", consolePort).Addr,
 		nil)
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +65,7 @@ func TestBrowserOnClientPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if text, err := io.ReadAll(resp.Body); !strings.Contains(string(text), "http://127.0.0.1:"+page) {
+	if text, err := io.ReadAll(resp.Body); !strings.Contains(string(text), "http://127.0.0.1:"+consolePort) {
 		t.Errorf("the response does not link to the console: %q, %v", text, err)
 	}
 }

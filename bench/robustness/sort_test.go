@@ -12,17 +12,17 @@ import (
 
 const (
 	sortSteps = 150
-	// sortLong exceeds both the number of elements that SORT reads in one round and the number that it may process on
-	// an event loop.
+	// sortLong is the length of a large collection. It exceeds both SORT's per-round read limit and its limit for
+	// running on an event loop.
 	sortLong = 40_000
 )
 
 // compareSorts runs random SORT commands over random data on both servers and compares the replies.
-func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
+func compareSorts(t *testing.T, redisAddr, addr string, seed uint64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var servers [2]*client.Conn
-	for i, a := range []string{oracle, addr} {
+	for i, a := range []string{redisAddr, addr} {
 		c, err := client.Dial(a, waitTimeout)
 		if err != nil {
 			t.Fatal(err)
@@ -30,7 +30,7 @@ func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 		defer c.Close()
 		servers[i] = c
 	}
-	both := func(args ...string) {
+	expectSame := func(args ...string) {
 		t.Helper()
 		want, got := do(t, servers[0], args...), do(t, servers[1], args...)
 		if got != want {
@@ -40,23 +40,23 @@ func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 			t.Fatalf("-seed %d: %s\n got %.2000s\nwant %.2000s", seed, strings.Join(args, " "), got, want)
 		}
 	}
-	both("FLUSHALL")
-	populateSortData(rng, both, "", 1+rng.IntN(300))
+	expectSame("FLUSHALL")
+	populateSortData(rng, expectSame, "", 1+rng.IntN(300))
 	for range sortSteps {
-		both(randomSort(rng, "")...)
+		expectSame(randomSort(rng, "")...)
 	}
-	populateSortData(rng, both, "long", sortLong)
+	populateSortData(rng, expectSame, "long", sortLong)
 	for range 4 {
-		both(randomSort(rng, "long")...)
+		expectSame(randomSort(rng, "long")...)
 	}
-	both("LRANGE", "dlong", "0", "-1")
-	both("FLUSHALL")
+	expectSame("LRANGE", "dlong", "0", "-1")
+	expectSame("FLUSHALL")
 }
 
-// populateSortData creates a list, a set and a sorted set of n numbers, and BY and GET keys for most of them. The t_*
-// keys exist for every element and have distinct values, because redis-server does not define the order of equal
-// values.
-func populateSortData(rng *rand.Rand, both func(...string), name string, n int) {
+// populateSortData creates a list, a set and a sorted set of n numbers, and BY and GET keys for most of the numbers.
+// The t_* keys exist for every element and have distinct values, because redis-server does not define the order of
+// equal values.
+func populateSortData(rng *rand.Rand, expectSame func(...string), name string, n int) {
 	const limit = 1000 // elements per command
 	for from := 0; from < n; from += limit {
 		list, set, zset := []string{"RPUSH", "l" + name}, []string{"SADD", "s" + name}, []string{"ZADD", "z" + name}
@@ -70,13 +70,13 @@ func populateSortData(rng *rand.Rand, both func(...string), name string, n int) 
 				texts = append(texts, "w_"+e, fmt.Sprintf("%.*f", rng.IntN(3), rng.Float64()*float64(n)/2))
 			}
 			if i < limit/4 {
-				both("HSET", "h_"+e, "n", strconv.Itoa(rng.IntN(n)), "t", "text"+e)
+				expectSame("HSET", "h_"+e, "n", strconv.Itoa(rng.IntN(n)), "t", "text"+e)
 			}
 		}
-		both(list...)
-		both(set...)
-		both(zset...)
-		both(texts...)
+		expectSame(list...)
+		expectSame(set...)
+		expectSame(zset...)
+		expectSame(texts...)
 	}
 }
 

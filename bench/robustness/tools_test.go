@@ -40,7 +40,7 @@ func runRedisTool(t *testing.T, name, addr, stdin string, args ...string) string
 
 // TestRedisCLI checks that redis-cli prints the same output for a session with Troupe as with redis-server.
 func TestRedisCLI(t *testing.T) {
-	oracle, addr := target.StartRedis(t).Addr, startNode(t).Addr
+	redisAddr, addr := target.StartRedis(t).Addr, startNode(t).Addr
 	const session = `SET greeting "hello\nworld"
 GET greeting
 INCR n
@@ -82,10 +82,11 @@ GET here
 	for _, args := range [][]string{
 		{}, {"-3"}, {"-2"}, {"--csv"}, {"--json"}, {"--no-raw"}, {"-n", "5"}, {"-3", "--no-raw"},
 	} {
-		runRedisTool(t, "redis-cli", oracle, "", "FLUSHALL")
+		runRedisTool(t, "redis-cli", redisAddr, "", "FLUSHALL")
 		runRedisTool(t, "redis-cli", addr, "", "FLUSHALL")
 		want, got :=
-			runRedisTool(t, "redis-cli", oracle, session, args...), runRedisTool(t, "redis-cli", addr, session, args...)
+			runRedisTool(t, "redis-cli", redisAddr, session, args...),
+			runRedisTool(t, "redis-cli", addr, session, args...)
 		if got != want {
 			t.Errorf("redis-cli %v:\n%s\nwith redis-server:\n%s", args, got, want)
 		}
@@ -93,7 +94,7 @@ GET here
 	for _, args := range [][]string{
 		{"PING"}, {"-r", "3", "INCR", "again"}, {"-x", "SET", "from-stdin"}, {"GET", "from-stdin"},
 	} {
-		want, got := runRedisTool(t, "redis-cli", oracle, "some text", args...),
+		want, got := runRedisTool(t, "redis-cli", redisAddr, "some text", args...),
 			runRedisTool(t, "redis-cli", addr, "some text", args...)
 		if got != want {
 			t.Errorf("redis-cli %v: %q, with redis-server: %q", args, got, want)

@@ -23,31 +23,32 @@ const (
 // turns according to a random script, so every reply must match redis-server's.
 func TestWatchAcrossShards(t *testing.T) {
 	first := testSeed(t)
-	oracle := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis(t).Addr
 	for _, shards := range []int{16, 3} {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
 			addr := startNode(t, "--shards", fmt.Sprint(shards)).Addr
-			aborted, passed := 0, 0
+			aborted, committed := 0, 0
 			for i := range uint64(*scripts) {
-				a, p := compareScript(t, oracle, addr, shards, first+i)
-				aborted, passed = aborted+a, passed+p
+				a, p := compareWatchScript(t, redisAddr, addr, shards, first+i)
+				aborted, committed = aborted+a, committed+p
 				if t.Failed() {
 					return
 				}
 			}
-			if aborted == 0 || passed == 0 {
-				t.Errorf("%d transactions aborted and %d committed; the test needs both", aborted, passed)
+			if aborted == 0 || committed == 0 {
+				t.Errorf("%d transactions aborted and %d committed; the test needs both", aborted, committed)
 			}
 		})
 	}
 }
 
-// compareScript runs one script on both servers and returns the number of aborted and committed transactions.
-func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (aborted, passed int) {
+// compareWatchScript runs one random script on both servers and returns the number of aborted and committed
+// transactions.
+func compareWatchScript(t *testing.T, redisAddr, addr string, shards int, seed uint64) (aborted, committed int) {
 	t.Helper()
 	s := &watchScript{rand: rand.New(rand.NewPCG(seed, 0)), keys: spreadKeys("w", scriptKeys, shards)}
 	var servers [2][scriptClients]*client.Conn
-	for i, a := range []string{oracle, addr} {
+	for i, a := range []string{redisAddr, addr} {
 		for j := range scriptClients {
 			c, err := client.Dial(a, waitTimeout)
 			if err != nil {
@@ -72,11 +73,11 @@ func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (
 			if want == "*-1" {
 				aborted++
 			} else {
-				passed++
+				committed++
 			}
 		}
 	}
-	return aborted, passed
+	return aborted, committed
 }
 
 // A watchScript generates commands that are valid in each client's current state.

@@ -5,9 +5,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A replica acknowledges frames as soon as it receives them. While its node is slow, it applies them later, following
-// the same rules as package replication: frames and queries wait in one queue, the link is not read while that queue is
-// long, and any user of the replica waits until the queue is empty.
+// A replica acknowledges frames as soon as it receives them, but a slow node applies them later. This file models that
+// delay with the same rules as package replication. Frames and queries wait in one queue. The replication link is not
+// read while the queue is long. Any caller that needs the replica's data waits until the queue is empty.
 
 const (
 	// maxApplyBacklog is the number of unapplied bytes above which the link is no longer read. Reading resumes when the
@@ -18,14 +18,14 @@ const (
 	drainAfter = 20
 	// maxApplyDelay is the longest time that a slow node takes to apply a frame, in milliseconds.
 	maxApplyDelay = 200
-	// One in stuckOneIn slow nodes applies nothing at all, as if it were working on one very large frame.
+	// One in every stuckOneIn slow nodes applies nothing, as if it were busy with one very large frame.
 	stuckOneIn = 3
 	// stallRate is the probability that a replica gets stuck just as its primary crashes or switches over. It stays
 	// stuck for up to maxFailoverStall or maxSwitchoverStall milliseconds, respectively.
 	stallRate, maxFailoverStall, maxSwitchoverStall = 0.5, 4500, 500
 )
 
-// replicaFaults describes the resources that a node currently lacks for its replicas.
+// replicaFaults holds the injected faults that affect a node's replicas: memory exhaustion and slow apply.
 type replicaFaults struct {
 	outOfMemoryUntil int64 // The node is out of memory until this time.
 	slowUntil        int64 // Until this time, applying a frame takes up to applyDelay milliseconds.
@@ -38,7 +38,7 @@ type applyQueue struct {
 	items      []applyItem
 	bytes      int   // total size of items
 	largest    int   // size of the largest item ever queued
-	paused     bool  // The link is not being read.
+	paused     bool  // The replication link is not being read.
 	drainSince int64 // when a caller started waiting for the queue to drain, or 0
 }
 
@@ -57,7 +57,8 @@ func (n *node) slowDown() {
 	w.trace("node %d is slow: %+v", n.number, n.replicaFaults)
 }
 
-// stallReplicas stalls some of the process's replicas for up to limit milliseconds, just before they are needed.
+// stallReplicas stalls some of p's replicas for up to limit milliseconds. It is called just before a failover or
+// switchover needs them.
 func (p *process) stallReplicas(limit int64) {
 	w := p.w
 	for _, rs := range p.senders {
@@ -126,8 +127,8 @@ func (r *replica) applyNext() {
 	r.paused = r.paused && (r.bytes >= maxApplyBacklog/2 || r.drainSince != 0)
 }
 
-// drain applies all queued items at once, for callers whose waiting is not simulated. In a process that has exited, it
-// discards them instead.
+// drain applies all queued items at once. It is for callers that would wait in production but whose wait is not
+// simulated. If the replica's process has exited, drain discards the items instead.
 func (r *replica) drain() {
 	if r.host.dead {
 		r.applyQueue = applyQueue{}
@@ -137,8 +138,8 @@ func (r *replica) drain() {
 	}
 }
 
-// awaitApplied waits until the replica has applied everything it received or its process has exited. It increments
-// count if it has to wait. It must be called from the promotion coroutine.
+// awaitApplied waits until the replica has applied everything it received, or until its process has exited. It
+// increments *count if it has to wait. It must be called from the promotion coroutine.
 func (r *replica) awaitApplied(count *int) {
 	p := r.host
 	if r.busy() {

@@ -15,9 +15,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// At every crash, and occasionally while a process runs, the simulator loads a copy of the disk as the next process
-// would. The recovered log must reach at least the commit position, and the checkpoints and the log together must
-// reproduce the digest that each shard had at the position where the log ends.
+// A disk audit loads a copy of a node's disk as a restarted process would. Audits run at every crash, and occasionally
+// while a process is running. The recovered log must reach at least the commit position. Each recovered shard must
+// match the digest that was recorded for it at the log's last position.
 
 // auditRate is the probability per storeTick that the disk of a running process is audited.
 const auditRate = 0.02
@@ -46,10 +46,10 @@ func (h *digestHistory) truncate(position uint64) {
 	*h = slices.DeleteFunc(*h, func(d digest) bool { return d.position > position })
 }
 
-// digestOf returns the sum of the digests of all non-empty slots.
+// digestOf returns a digest of the keyspace, computed as the sum of its non-empty slots' digests.
 func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 	var slots []int
-	for i := range expiringKeys { // Scan skips keys that are past their expiry time.
+	for i := range expiringKeys { // Add these keys explicitly, because Scan skips expired keys.
 		slots = append(slots, int(slot.Of([]byte(expiringKey(i)))))
 	}
 	for db := range usedDatabases {
@@ -65,9 +65,9 @@ func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 	return sum
 }
 
-// load recovers a disk image, which it modifies, and returns the recovered state and the end of its log. The caller
-// must close the state.
-func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
+// recoverImage runs recovery on a disk image and returns the recovered state and the last log position. It modifies the
+// image. The caller must close the state.
+func recoverImage(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 	log := changelog.New()
 	store, found, err := persist.Open(persist.Options{
 		FS: image, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
@@ -80,27 +80,27 @@ func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 
 // audit verifies the disk as it would be after a crash, a power loss or a bit flip, chosen at random.
 func (d *storeDriver) audit() {
-	p, always := d.p, d.faults.Policy == persist.Always
+	p, syncAlways := d.p, d.faults.Policy == persist.Always
 	switch mode := p.w.rng.IntN(3); {
 	case mode == 0:
 		d.verifyImage(p.node.disk.AfterProcessExit(), p.written, "in its current state")
-	case mode == 1 && always:
+	case mode == 1 && syncAlways:
 		d.verifyImage(d.powerLossImage(), p.written, "after a power loss")
 	case mode == 1:
 		d.verifyImage(d.powerLossImage(), 0, "after a power loss")
-	case always:
+	case syncAlways:
 		d.verifyBitFlip(d.files.durableBound)
 	default:
 		d.verifyBitFlip(0)
 	}
 }
 
-// verifyImage loads a disk image, checks that its log reaches at least the given position, and returns the end of the
-// log.
+// verifyImage loads a disk image, checks that its log reaches at least position minimum, and returns the last log
+// position. condition describes the image in failure messages.
 func (d *storeDriver) verifyImage(image *vfs.Memory, minimum uint64, condition string) (end uint64) {
 	p := d.p
 	names, _ := image.List()
-	found, end, err := load(image)
+	found, end, err := recoverImage(image)
 	if err != nil {
 		p.w.fail("cannot load the disk of node %d %s: %v; files: %v", p.number, condition, err, names)
 		return minimum
@@ -144,8 +144,8 @@ func (d *storeDriver) powerLossImage() *vfs.Memory {
 }
 
 // verifyBitFlip loads the disk with one bit flipped in a segment or a checkpoint. The store must either report
-// corruption or recover the correct data. It may mistake the flip for a torn write only in frames that no later frame
-// declares durable.
+// corruption or recover the correct data. The store may treat a corrupt frame as a torn write only if no later frame
+// declares that frame durable.
 func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	w, image := d.p.w, d.p.node.disk.AfterProcessExit()
 	names, _ := image.List()
@@ -158,7 +158,7 @@ func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	at := w.rng.IntN(len(b))
 	b[at] ^= 1 << w.rng.IntN(8)
 	image.SetFile(name, b)
-	switch found, end, err := load(image); {
+	switch found, end, err := recoverImage(image); {
 	case errors.Is(err, persist.ErrCorrupt), errors.Is(err, persist.ErrNewer):
 		w.Stats.Flips++
 	case err != nil:
@@ -170,8 +170,8 @@ func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	}
 }
 
-// lostShardRemoval reports whether the bit flip truncated the record of a shard's removal. The store deletes the
-// shard's checkpoint after writing that record, so the shard cannot be recovered.
+// lostShardRemoval reports whether the bit flip made recovery truncate a shard-removal record. Such a shard cannot be
+// recovered, because the store deleted its checkpoint after writing that record.
 func (d *storeDriver) lostShardRemoval(found *persist.Restored, end uint64) bool {
 	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.digests, func(recorded digest) bool {
 		_, present := found.Shards[recorded.shard]

@@ -6,24 +6,24 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// With TightLimits, each connection holds its output in the production queue, and the production rule
-// (changelog.Limits) decides when to stop reading from it. This applies to client connections, which several clients
-// share as if they were pipelining, and to peer connections that other nodes opened. The node that opened a peer
-// connection always reads from it, but stops forwarding commands while much data is unsent. Replication links are not
-// affected.
+// With TightLimits, each connection holds its output in a production changelog.OutputQueue, and the production
+// changelog.Limits decides when to stop reading from the connection. Backpressure applies to inbound peer connections
+// and to client connections. Several clients share each client connection, which simulates pipelining. A node always
+// reads from its outbound peer connections, but stops forwarding commands while too much data is unsent. Replication
+// links are not affected.
 
 const (
-	// clientConns is the number of connections to a process that all clients share.
+	// clientConns is the number of client connections per process. All clients share them.
 	clientConns = 2
 	// maxUnsentBytes is the number of unsent or unread bytes on a peer connection above which no more commands are
 	// forwarded.
 	maxUnsentBytes = 128
 )
 
-// tightLimits are so low that a few replies reach them.
+// tightLimits are low enough that a few replies exceed them.
 var tightLimits = changelog.Limits{Output: 24, TotalOutput: 32, Uncommitted: 64}
 
-// gatedConns holds the connections of a process in a world with tight limits.
+// gatedConns holds a process's connections in worlds with TightLimits.
 type gatedConns struct {
 	all     []*gatedConn
 	clients [clientConns]*gatedConn
@@ -32,14 +32,14 @@ type gatedConns struct {
 // gatedConn is a connection that a process reads from, subject to backpressure. A nil gatedConn has no limits.
 type gatedConn struct {
 	p         *process
-	unordered bool // Frames that need not wait overtake those that do.
+	unordered bool // Frames that are ready may overtake held frames.
 	held      changelog.OutputQueue
-	frames    []heldFrame // the frames in held
+	frames    []heldFrame // describes the bytes in held, frame by frame
 	unread    []input
 	reads     int // the number of inputs read
 }
 
-// heldFrame is a reply or a saga response that waits for the log.
+// heldFrame is a reply or a saga response that is held until its log position is committed.
 type heldFrame struct {
 	output
 	size  int
@@ -118,12 +118,12 @@ func (conn *gatedConn) send(p *process, size int, wrote logRange, out output) {
 		p.gate(out.position, out.send)
 		return
 	}
-	size = max(size, 1) // The notification that a client is blocked has no text.
+	size = max(size, 1) // A "client is blocked" notification has no text but still needs a queue entry.
 	conn.held.Add(make([]byte, size), out.position)
 	conn.frames = append(conn.frames, heldFrame{out, size, wrote, conn.reads})
 }
 
-// release sends the output that no longer has to wait, and resumes reading from the connections.
+// release sends the held output that depends only on committed positions, and resumes reading from the connections.
 func (g *gatedConns) release(committed uint64) {
 	for _, conn := range g.all {
 		for left := len(conn.held.Release(committed)); left > 0; {
@@ -154,7 +154,7 @@ func (g *gatedConns) hasPending() bool {
 	return slices.ContainsFunc(g.all, func(conn *gatedConn) bool { return len(conn.frames)+len(conn.unread) > 0 })
 }
 
-// full reports whether the peer is too far behind to be sent more commands. Socket buffers are not simulated.
+// full reports whether the peer is too far behind to accept more commands. Socket buffers are not simulated.
 func (c *peerConn) full() bool {
 	if c.remoteEnd == nil {
 		return false
@@ -166,9 +166,9 @@ func (c *peerConn) full() bool {
 	return unsent > maxUnsentBytes
 }
 
-// checkLimits checks that held output and uncommitted records exceed their limits only by what each connection has
-// produced since it was last read, that is, by the calls that were in progress then. It counts only the records that
-// resulted from reading a single-key command or a saga request.
+// checkLimits checks that no connection was read while a backpressure limit was exceeded. It ignores the frames queued
+// since each connection's last read, because calls that were already in progress may exceed the limits. Toward the
+// uncommitted limit, it counts only the records written by single-key commands and saga requests.
 func (w *World) checkLimits() {
 	for _, n := range w.machines() {
 		p := n.p

@@ -26,14 +26,14 @@ func (w *blockedWait) tryClaim() bool {
 }
 
 const (
-	// maxBlockTime is the longest timeout of most blocked clients, in milliseconds. One in ten waits up to twenty times
-	// as long.
+	// maxBlockTime is the usual maximum timeout of a blocked client, in milliseconds. One client in ten waits up to
+	// twenty times as long.
 	maxBlockTime = 500
 	// forever is longer than any simulation runs.
 	forever = 10 * lifetime
 )
 
-// block does what package session does when a call blocks.
+// block registers the client's waiter and starts its timeout, as package session does when a call blocks.
 func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 	p := o.proc
 	if c.proc != p {
@@ -66,7 +66,7 @@ func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 		p.sagas.RegisterWaiter(b.Waiter)
 	}
 	c.w.after(c.blockTime(), func() { c.timeOut(wait) })
-	if epochs := p.epochs(); c.outdated(epochs, o.epochs) {
+	if epochs := p.epochs(); c.epochChanged(epochs, o.epochs) {
 		c.retryBlocked()
 	}
 }
@@ -92,10 +92,10 @@ func (o *op) resume(p *process) *op {
 	}
 }
 
-// served handles the reply of a local shard that has claimed the blocked client.
+// served handles the reply from a local shard that has served the blocked client.
 func (c *client) served(o *op, out string) {
 	served := o.resume(o.proc)
-	served.args = servedAt(o.args, out)
+	served.args = narrowToServedKey(o.args, out)
 	if !strings.HasPrefix(out, "-ERR internal") && !isUnknownReply(out) && !isNoEffectReply(out) {
 		entry := c.w.recordEffect(served)
 		entry.definite = true
@@ -107,9 +107,9 @@ func (c *client) served(o *op, out string) {
 	c.connTo(o.proc).send(o.proc, len(out), logRange{}, output{o.proc.last(), func() { served.reply(out, false) }})
 }
 
-// servedAt narrows the arguments of a pop from several lists to the list that the shard served it from. That need not
-// be the first list that exists.
-func servedAt(args []string, out string) []string {
+// narrowToServedKey rewrites a multi-key BLPOP to name only the list that served it. That list is not necessarily the
+// first non-empty one, so replaying the original arguments could pop from a different list.
+func narrowToServedKey(args []string, out string) []string {
 	if v, rest := reply.Parse([]byte(out)); args[0] == "BLPOP" && v.Len == 2 {
 		key, _ := reply.Parse(rest)
 		return []string{args[0], string(key.Bulk), args[len(args)-1]}
@@ -136,24 +136,24 @@ func (c *client) timeOut(wait *blockedWait) {
 
 // onTopologyChange retries the client's blocked call if one of its shards has moved or restarted, because the shard has
 // lost the waiter. It also retries if the primary of one of its shards has gone down.
-func (c *client) onTopologyChange(before, now *topology.Topology) {
+func (c *client) onTopologyChange(before, after *topology.Topology) {
 	oldEpochs := make([]uint64, len(before.Assignments))
 	for i := range oldEpochs {
 		oldEpochs[i] = before.Assignments[i].Epoch
 	}
-	if c.wait != nil && (c.outdated(c.proc.epochs(), oldEpochs) || c.waitsOnDownNode(before, now)) {
+	if c.wait != nil && (c.epochChanged(c.proc.epochs(), oldEpochs) || c.waitsOnDownNode(before, after)) {
 		c.retryBlocked()
 	}
 }
 
-func (c *client) waitsOnDownNode(before, now *topology.Topology) bool {
+func (c *client) waitsOnDownNode(before, after *topology.Topology) bool {
 	return slices.ContainsFunc(c.wait.blocked.Keys, func(key []byte) bool {
-		primary := now.Assignments[c.w.opts.Setup.slots.Shard(slotOf(key))].Primary
-		return now.Member(primary).State == topology.Down && before.Member(primary).State != topology.Down
+		primary := after.Assignments[c.w.opts.Setup.slots.Shard(slotOf(key))].Primary
+		return after.Member(primary).State == topology.Down && before.Member(primary).State != topology.Down
 	})
 }
 
-func (c *client) outdated(newEpochs, oldEpochs []uint64) bool {
+func (c *client) epochChanged(newEpochs, oldEpochs []uint64) bool {
 	return slices.ContainsFunc(c.wait.blocked.Keys, func(key []byte) bool {
 		i := c.w.opts.Setup.slots.Shard(slotOf(key))
 		return newEpochs[i] != oldEpochs[i]
@@ -172,19 +172,19 @@ func (c *client) retryBlocked() {
 	c.proc.submit(resumed, c.w.call(resumed, wait.call.Cmd))
 }
 
-// allUnblocked reports whether no client is still blocked. It is called once the cluster has settled, and checks that
-// no blocked client could have been served.
+// allUnblocked reports whether all clients have stopped blocking. It is called once the cluster has settled, and fails
+// the run if a client is still blocked on a key that could serve it.
 func (w *World) allUnblocked() bool {
-	ended := true
+	noneBlocked := true
 	for _, c := range w.clients {
 		if wait := c.wait; wait != nil && !wait.claimed {
 			for _, key := range wait.blocked.Keys {
 				w.checkNotServable(wait, key)
 			}
-			ended = false
+			noneBlocked = false
 		}
 	}
-	return ended
+	return noneBlocked
 }
 
 // checkNotServable fails the run if key holds what the blocked client is waiting for.

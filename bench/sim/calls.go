@@ -36,7 +36,7 @@ func (c *client) uniqueValue() string {
 
 func (c *client) side() string { return []string{"LEFT", "RIGHT"}[c.w.rng.IntN(2)] }
 
-// pointerScript transfers money from the account that a pointer key names. That account's key is not known until the
+// pointerScript transfers money from the account named by a pointer key. The account's key is not known until the
 // script runs.
 const pointerScript = `
 local from = redis.call('GET', KEYS[1])
@@ -52,31 +52,31 @@ var callKinds = []struct {
 	make   func(c *client) *op
 }{
 	{4, (*client).transfer},
-	{2, (*client).inDatabases},
-	{2, (*client).watched},
+	{2, (*client).crossDBTxn},
+	{2, (*client).watchOrExec},
 	{3, (*client).script},
 	{3, (*client).readAll},
 	{4, (*client).writeTexts},
-	{2, (*client).wholeDB},
+	{2, (*client).wholeDBCommand},
 	{5, (*client).moveElement},
-	{4, (*client).onSets},
-	{8, (*client).onOneKey},
-	{8, (*client).onExpiringKeys},
+	{4, (*client).setCommand},
+	{8, (*client).singleKeyCommand},
+	{8, (*client).expiringKeyCommand},
 	{5, (*client).declaredScript},
-	{3, (*client).sorted},
+	{3, (*client).sortByPattern},
 }
 
 // batchableCalls lists the generators whose calls can usually join a batch.
 var batchableCalls = []func(c *client) *op{
-	(*client).transfer, (*client).readAll, (*client).onExpiringKeys, (*client).onExpiringKeys,
+	(*client).transfer, (*client).readAll, (*client).expiringKeyCommand, (*client).expiringKeyCommand,
 }
 
-func (c *client) random() *op {
+func (c *client) randomOp() *op {
 	switch {
 	case c.w.ledger != nil:
 		return c.w.ledger.next(c)
 	case c.w.opts.ExpiringKeys && c.w.rng.IntN(3) > 0:
-		return c.onExpiringKeys()
+		return c.expiringKeyCommand()
 	case c.proc.batcher.Pending() && c.w.rng.IntN(2) == 0:
 		return batchableCalls[c.w.rng.IntN(len(batchableCalls))](c)
 	}
@@ -106,15 +106,15 @@ func (c *client) transfer() *op {
 	return &op{args: []string{saga.ExecName}, queue: [][]string{{"DECRBY", c.account(), n}, {"INCRBY", c.account(), n}}}
 }
 
-// inDatabases returns a transaction that spans two databases.
-func (c *client) inDatabases() *op {
+// crossDBTxn returns a transaction that spans two databases.
+func (c *client) crossDBTxn() *op {
 	return &op{args: []string{saga.ExecName}, queue: [][]string{
 		{"INCR", c.account()}, {"SELECT", "1"}, {"DECR", c.account()}, {"SELECT", "0"}, {"MGET", c.account(), c.text()},
 	}}
 }
 
-// watched alternately returns a WATCH and the EXEC that depends on it.
-func (c *client) watched() *op {
+// watchOrExec alternately returns a WATCH and the EXEC that depends on it.
+func (c *client) watchOrExec() *op {
 	if c.watch == nil {
 		return &op{args: []string{saga.WatchName, c.account(), c.text()}}
 	}
@@ -123,7 +123,7 @@ func (c *client) watched() *op {
 	return o
 }
 
-// widenScript locks one key and then, while holding it, all keys.
+// widenScript locks one key and then, while holding that lock, locks the whole keyspace.
 const widenScript = `redis.call('INCR', KEYS[1]); return redis.call('DBSIZE')`
 
 func (c *client) script() *op {
@@ -133,8 +133,9 @@ func (c *client) script() *op {
 	return &op{args: []string{"EVAL", pointerScript, "1", c.pointer(), c.account(), c.number()}}
 }
 
-// These scripts declare their keys. The first two run entirely in a workspace, and the third pushes elements that
-// blocked clients wait for. The last one accesses an undeclared key after it has already written.
+// These scripts declare their keys. payScript and readScript run entirely in the coordinator's workspace. pushScript
+// pushes elements that blocked clients wait for. undeclaredKeyScript also accesses an undeclared key, after it has
+// already written.
 const (
 	payScript = `
 local left = redis.call('DECRBY', KEYS[1], ARGV[1])
@@ -161,8 +162,8 @@ func (c *client) declaredScript() *op {
 	)
 }
 
-// sorted returns a SORT whose BY and GET keys depend on the members of a set.
-func (c *client) sorted() *op {
+// sortByPattern returns a SORT whose BY and GET keys depend on the members of a set.
+func (c *client) sortByPattern() *op {
 	key := c.set()
 	return c.pick(
 		[]string{"SORT", key, "BY", "account*", "GET", "#", "GET", "account*", "GET", "text*"},
@@ -199,7 +200,7 @@ func (c *client) writeTexts() *op {
 	)
 }
 
-func (c *client) wholeDB() *op {
+func (c *client) wholeDBCommand() *op {
 	if c.w.rng.IntN(10) == 0 {
 		return c.pick([]string{"FLUSHDB"})
 	}
@@ -226,7 +227,7 @@ func (o *op) withQueue(_ *client, queue ...[]string) *op {
 	return o
 }
 
-func (c *client) onSets() *op {
+func (c *client) setCommand() *op {
 	a, b, dst := c.set(), c.set(), c.set()
 	return c.pick(
 		[]string{"SMOVE", a, b, c.number()},
@@ -238,7 +239,7 @@ func (c *client) onSets() *op {
 	)
 }
 
-func (c *client) onOneKey() *op {
+func (c *client) singleKeyCommand() *op {
 	return c.pick(
 		[]string{"GET", c.account()},
 		[]string{"INCRBY", c.account(), "0"},
@@ -253,12 +254,13 @@ func (c *client) onOneKey() *op {
 	)
 }
 
-// ttl returns a random TTL in milliseconds, between the duration of one saga and that of several calls.
+// ttl returns a random TTL in milliseconds. Short TTLs expire during a single saga, and long ones outlast several
+// calls.
 func (c *client) ttl() string {
 	return fmt.Sprint(c.w.between(1, []int64{10, 100, 1000}[c.w.rng.IntN(3)]))
 }
 
-func (c *client) onExpiringKeys() *op {
+func (c *client) expiringKeyCommand() *op {
 	if c.w.opts.Disks { // A crash may undo an expiry.
 		return c.writeTexts()
 	}

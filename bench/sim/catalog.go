@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// With Options.RealCatalog, the simulator runs the production catalog: its State, and the LeaseManager and Controller
-// of a leader. The leader is one of the simulated processes and fails with it. Only Raft is left out. Network address 0
-// represents a quorum of voters: an entry is committed whenever it arrives there, however late or often, and a process
-// can lead as long as it can reach that address.
+// With Options.RealCatalog, the simulator runs the production catalog: its State, and the leader's LeaseManager and
+// Controller. The leader runs in one of the simulated processes and fails with that process. Only Raft is left out.
+// Network address 0 represents a quorum of voters. An entry is committed whenever it arrives there, even if it is late
+// or a duplicate. A process can lead while it can reach that address.
 
 // realCatalog runs the production catalog within a World.
 type realCatalog struct {
@@ -24,7 +24,7 @@ type realCatalog struct {
 	// powerLosses counts cluster-wide power losses. Each of them discards the proposals that are in flight.
 	powerLosses   int
 	doubleFailure *doubleFailure // nil unless a second failure is scheduled
-	replaced      []*node        // machines whose members have been restarted elsewhere
+	replaced      []*node        // machines whose members have since been restarted on other machines
 }
 
 // leader is the state of the process that leads the catalog.
@@ -92,13 +92,14 @@ func (c *realCatalog) publish() {
 	}
 }
 
-// memberSeenBy returns member n as of the topology that p has applied.
+// memberSeenBy returns member n's record as of the topology epoch that p has applied.
 func (c *realCatalog) memberSeenBy(p *process, n topology.MemberNumber) *catalog.Member {
 	return &c.members[p.env.Topology.Load().Epoch][n-1]
 }
 
-// propose sends an entry to the quorum. If then is not nil, it is called in p with each result that comes back.
-func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Result)) {
+// propose sends an entry to the quorum. If onResult is not nil, it runs in process p for every result that comes back.
+// A duplicated entry produces more than one.
+func (c *realCatalog) propose(p *process, e *catalog.Entry, onResult func(catalog.Result)) {
 	if p.isolated() {
 		return
 	}
@@ -107,11 +108,11 @@ func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Re
 		if powerLosses != c.powerLosses {
 			return
 		}
-		if r := c.commit(e); then != nil {
-			c.w.net.send(0, p.number, func() { p.run(func() { then(r) }) })
+		if r := c.commit(e); onResult != nil {
+			c.w.net.send(0, p.number, func() { p.run(func() { onResult(r) }) })
 		}
 	}
-	// Simulate a late duplicate, which a voter that was partitioned may still have in its log.
+	// Simulate a late duplicate. A partitioned voter may still have the entry in its log.
 	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.opts.Faults.Duplicate) {
 		c.w.after(c.w.rng.Int64N(maxCut), arrive)
 	}
@@ -229,7 +230,7 @@ func (c *realCatalog) view() catalog.View {
 // heartbeat handles a heartbeat from p and responds to it.
 func (c *realCatalog) heartbeat(p *process, seq uint64) {
 	w, l, id := c.w, c.leader, memberID(p.number)
-	// Raft never tells a process that another process of the same member is the leader.
+	// If a member has two live processes, Raft never tells one that the other is the leader.
 	if !l.p.reachesQuorum() || l.p.number == p.number && p.node.replaced && l.p != p {
 		return
 	}
@@ -237,7 +238,7 @@ func (c *realCatalog) heartbeat(p *process, seq uint64) {
 	l.heartbeats[catalog.IncarnationRef{ID: id, Incarnation: p.incarnation}] = lastHeartbeat{w.now}
 	switch verdict, epoch := l.leases.Heartbeat(c.state, id, p.incarnation, l.p.node.monotonic()), c.state.Epoch(); {
 	case verdict == catalog.Ack:
-		respond(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
+		respond(func() { p.updateLease(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
 	case c.state.Superseded(id, p.incarnation):
 		respond(func() { p.node.crash(w.delay()) }) // The node restarts.
 	case verdict == catalog.UnknownIncarnation && !p.dead:

@@ -21,8 +21,8 @@ type op struct {
 	resumed bool         // The op resumes a blocked call.
 	now     int64        // start time by the node's clock
 	began   int64        // start time by the true clock
-	epochs  []uint64     // the shard epochs that the node knew at the start
-	attempt uint64       // the latest attempt of its saga that ran a task
+	epochs  []uint64     // the shard epochs in the node's topology at the start
+	attempt uint64       // the latest saga attempt that ran a task for this op
 	waiting bool         // The gateway knows that the client is blocked.
 	batching
 
@@ -34,12 +34,12 @@ type op struct {
 	unknown  bool   // The reply says that the outcome is unknown.
 }
 
-// batching is the part of an op that concerns batches.
+// batching holds the batch-related fields of an op.
 type batching struct {
 	members  []*op       // set if the op is a batch, which has no client
 	calls    *saga.Batch // set if the op is a batch
 	batch    *op         // the batch that the op belongs to
-	excluded bool        // Its batch excluded it. See saga.RunSeparately.
+	excluded bool        // The batch rejected this op; see saga.RunSeparately.
 }
 
 func (o *op) String() string {
@@ -75,11 +75,11 @@ func (c *client) next() {
 	}
 	c.remaining--
 	c.w.Stats.Ops++
-	o := c.random()
+	o := c.randomOp()
 	c.begin(o)
 }
 
-// connect tries to connect to a running node. Half of the time it picks the node of another client, so that calls can
+// connect tries to connect to a running node. Half of the time it picks another client's node, so that their calls can
 // be batched.
 func (c *client) connect() {
 	c.proc = nil
@@ -130,7 +130,7 @@ func (c *client) watchDeadline(o *op, at int64) {
 		case o.proc.node.pausedUntil+c.w.opts.ReplyTimeout > at:
 			c.watchDeadline(o, o.proc.node.pausedUntil+c.w.opts.ReplyTimeout)
 		default:
-			c.w.reportStuck("too long")
+			c.w.reportStuck("past the reply timeout")
 		}
 	})
 }
@@ -149,17 +149,17 @@ func (w *World) infoOf(args []string) *command.Info {
 	if args[0][0] == '~' {
 		return w.opts.Setup.find(args[0])
 	}
-	info, refusal := w.opts.Setup.table.Resolve(toArgs(args))
-	if refusal != "" {
-		panic(string(refusal))
+	info, errReply := w.opts.Setup.table.Resolve(toArgs(args))
+	if errReply != "" {
+		panic(string(errReply))
 	}
 	return info
 }
 
-func toArgs(words []string) [][]byte {
-	args := make([][]byte, len(words))
-	for i, word := range words {
-		args[i] = []byte(word)
+func toArgs(strs []string) [][]byte {
+	args := make([][]byte, len(strs))
+	for i, s := range strs {
+		args[i] = []byte(s)
 	}
 	return args
 }

@@ -17,7 +17,7 @@ const (
 	maxDrift = 100
 )
 
-// clocks holds the errors of a node's clocks.
+// clocks holds the injected errors of a node's wall and monotonic clocks.
 type clocks struct {
 	skew      int64 // offset of the wall clock, in milliseconds
 	drift     int64 // how fast the monotonic clock runs ahead, in parts per thousand
@@ -39,24 +39,24 @@ func (n *node) jumpClock() {
 	n.skew += offset
 }
 
-// freeze stops the node along with all of its clocks, like a stopped virtual machine. The node wakes with the remainder
-// of its lease, even if it has been failed over in the meantime. Until that lease expires it may serve stale reads (see
-// backdate and mayBeStale), but no other anomaly is allowed.
+// freeze stops the node along with all of its clocks, like a suspended virtual machine. When the node wakes, it
+// believes that the rest of its lease is still valid, even if it has been failed over in the meantime. Until that lease
+// expires it may serve stale reads (see backdate and mayBeStale), but no other anomaly is allowed.
 func (n *node) freeze() {
 	ms, p := n.w.between(50, maxPause), n.p
 	n.w.Stats.Freezes++
 	p.thawedAt = n.w.now + ms
 	// The node must not learn of a failover immediately.
 	n.isolatedUntil = p.thawedAt + n.w.rng.Int64N(catalog.LeaseDuration)
-	// This runs before everything that waits for the pause to end.
+	// Schedule the clock adjustment first, so that it runs before the events that the pause has deferred.
 	n.w.after(ms, func() {
 		n.skew, n.frozenFor = n.skew-ms, n.frozenFor+ms
 	})
 	n.pause(ms)
 }
 
-// mayBeStale reports whether o is a read-only saga that was answered under the lease that its node woke up with. Its
-// reads from different nodes need not form a consistent snapshot.
+// mayBeStale reports whether o is a read-only saga that completed shortly after its node woke from a freeze, possibly
+// under a stale lease. Such a saga's reads from different nodes need not form a consistent snapshot.
 func (o *op) mayBeStale() bool {
 	p, m := o.proc, cmp.Or(o.batch, o).point
 	return p.w.now < p.thawedAt+2*catalog.LeaseDuration && m != nil && !m.wrote && !o.waiting

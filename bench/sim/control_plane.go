@@ -7,8 +7,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// controlPlane stands in for the catalog. It never fails. It receives the nodes' heartbeats over the network, declares
-// nodes down and assigns shards. Each topology that it publishes reaches each node after a separate delay.
+// controlPlane is a simplified stand-in for the catalog that never fails. It receives the nodes' heartbeats over the
+// network, declares nodes down and assigns shards. A published topology reaches each node after an independent random
+// delay.
 type controlPlane struct {
 	w               *World
 	topo            topology.Topology
@@ -48,7 +49,7 @@ func (cp *controlPlane) bootstrap() {
 		n.p.applyTopology(cp.topologyFor(n.number))
 		n.p.lease.Acked(n.p.nextHeartbeat(), cp.topo.Epoch)
 		if cp.w.opts.Replicated || cp.w.opts.RealCatalog {
-			n.p.log.Flush() // Otherwise its replica or its disk would not know about its shards.
+			n.p.log.Flush() // Tell the node's replica or disk which shards it holds.
 			n.p.driver.bootstrap()
 		}
 	}
@@ -127,7 +128,7 @@ func (cp *controlPlane) heartbeat(p *process, seq uint64) {
 	cp.acked[p.number] = cp.w.now
 	epoch := cp.topo.Epoch
 	cp.w.net.send(0, p.number, func() {
-		p.run(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
+		p.run(func() { p.updateLease(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
 	})
 }
 
@@ -160,7 +161,7 @@ func (cp *controlPlane) join(m *topology.Member, p *process) {
 	cp.publish()
 }
 
-// tick declares nodes down whose heartbeats are overdue, and starts their failovers.
+// tick declares a node down if its heartbeat is overdue, and starts its failover.
 func (cp *controlPlane) tick() {
 	if cp.catalog != nil {
 		cp.catalog.tick()
@@ -210,7 +211,8 @@ func (cp *controlPlane) startMove() {
 	}
 	if cp.w.opts.Faults.DoubleFailure > 0 &&
 		cp.catalog.state.MoveReducesReplication(cp.catalog.state.ByNumber(from.Number), cp.catalog.state.ByNumber(to)) {
-		// Production refuses such a move too. In other worlds, no node fails until all shards are fully replicated.
+		// Production also refuses such a move. Worlds without double failures can allow it, because there no node fails
+		// until all shards are fully replicated.
 		return
 	}
 	if cp.catalog != nil {

@@ -14,18 +14,20 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// storage is a process's log on the disk of its node. A crash loses everything that has not been written, so no output
-// that depends on unwritten records may leave the process. See gate.
+// storage manages a process's log on its node's disk. A crash loses all unwritten records, so output that depends on
+// them must not leave the process. See gate.
 type storage struct {
 	p              *process
 	store          *persist.Store // nil if the node has no disk
 	log            *changelog.Log // nil if the node has no disk
 	written        uint64         // the log position up to which records are written
 	writeScheduled bool
-	changed        map[changelog.Saga]bool   // sagas that have written; false once their prepare record is in the log
-	preparedAt     map[changelog.Saga]uint64 // the log position of each saga's prepare record
-	recoveredTxns  *coordinator.RecoveredTxns
-	recovered      map[int]replay.Shard // shards of a previous process, held until the topology decides their fate
+	// Sagas that have modified data; false once the saga's prepare record is in the log.
+	changed       map[changelog.Saga]bool
+	preparedAt    map[changelog.Saga]uint64 // the log position of each saga's prepare record
+	recoveredTxns *coordinator.RecoveredTxns
+	// Shards recovered from disk, held until the topology says whether to reopen or drop them.
+	recovered      map[int]replay.Shard
 	waiting        []output
 	recoveryPoints *recovery.Node // nil in worlds without cluster-wide power losses
 	driver         *storeDriver   // if nil, the disk never fails and is synced only for recovery points
@@ -127,8 +129,8 @@ func (s *storage) gate(position uint64, send func()) {
 	s.waiting = append(s.waiting, output{position, send})
 }
 
-// scheduleWrite arranges for the log to be written after a short delay. It must be called whenever something may have
-// changed.
+// scheduleWrite arranges for the log to be written after a short delay. It must be called after every event that may
+// have appended to the log.
 func (s *storage) scheduleWrite() {
 	p := s.p
 	if s.log == nil || s.writeScheduled || s.log.Last() <= s.written {
@@ -148,7 +150,7 @@ func (s *storage) scheduleWrite() {
 	})
 }
 
-// release sends the output that no longer has to wait.
+// release sends the held output whose log position has now been written.
 func (s *storage) release() {
 	if w := s.p.w; w.opts.RealCatalog {
 		s.written = s.log.Committed()
@@ -187,7 +189,7 @@ func (s *storage) hasShard(shard int, assigned *topology.Assignment) bool {
 
 // openRecovered opens the shard with data from a previous process, a failover or a switchover. It returns false if
 // there is no current data.
-func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
+func (s *simShard) openRecovered(assigned *topology.Assignment) bool {
 	p := s.p
 	if assigned.FromSwitchover() && p.w.opts.RealCatalog {
 		return s.openAfterSwitchover(assigned)
@@ -215,21 +217,21 @@ func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
 }
 
 // restorePrepared restores the prepared sagas of the shard.
-func (s *shardNode) restorePrepared(txns *coordinator.RecoveredTxns) {
+func (s *simShard) restorePrepared(txns *coordinator.RecoveredTxns) {
 	before, early := s.overdue(), s.earlyExpiries()
 	if err := txns.RestoreShard(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
-	if !s.p.superseded { // Keys that those sagas set or deleted share the sagas' outcome.
+	if !s.p.superseded { // If a restored saga set or deleted a key, the key's fate depends on the saga's outcome.
 		s.overdueAtOpen = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
 		s.overdueDeleted = slices.DeleteFunc(before, func(key string) bool {
 			return slices.Contains(s.overdueAtOpen, key)
 		})
-		s.early = early
+		s.pendingEarlyExpiries = early
 	}
 }
 
-// drop discards a shard that a previous process held and that now belongs to another node.
+// drop discards a recovered shard that now belongs to another node.
 func (s *storage) drop(index int) {
 	if retained, ok := s.recovered[index]; ok {
 		delete(s.recovered, index)
@@ -247,8 +249,8 @@ func (s *storage) noteTask(t *engine.Task) {
 	}
 }
 
-// noteCommit records that a saga commits on a shard, and which log position its commit depends on. If the saga was
-// prepared, the other participants know the outcome too.
+// noteCommit records that a saga commits on a shard, and which log position the commit depends on. A prepared saga
+// depends only on its prepare record, because the other participants also know the outcome.
 func (s *storage) noteCommit(t *engine.Task) {
 	o := s.p.w.calls[t.Saga]
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
@@ -260,7 +262,7 @@ func (s *storage) noteCommit(t *engine.Task) {
 		o.point.readOnly = o.waiting
 		o.point.dependsOn(preparer, preparer.preparedAt[id])
 	case wrote || !known:
-		o.point.readOnly = !wrote || o.waiting // A position in a wait queue is not logged.
+		o.point.readOnly = !wrote || o.waiting // Joining a wait queue is not logged.
 		o.point.dependsOn(s.p, s.last())
 	default: // A sole participant decides on its own, even if no replica holds its prepare record yet.
 		o.point.readOnly = o.waiting
@@ -275,8 +277,8 @@ func (e *historyEntry) dependsOn(p *process, position uint64) {
 	}
 }
 
-// discardHistoryAfter removes the history entries that depend on records beyond the end of the process's log. It fails
-// the run if a client was already told about one of them.
+// discardHistoryAfter removes the history entries that depend on log records after position end. It fails the run if
+// any of those entries was already acknowledged to a client.
 func (s *storage) discardHistoryAfter(end uint64) {
 	p, w := s.p, s.p.w
 	retained := w.history[:0:0]

@@ -1,7 +1,7 @@
 // Package sim is a deterministic simulator of a whole cluster: gateways and their clients, saga coordinators, shard
 // engines, peer connections, shard moves, and a control plane that stands in for the catalog. One run is called a
 // World. Its scheduling, network, clocks and faults all derive from a single seed. There are no sockets and no
-// goroutines that could affect the course of a run, so a seed that fails once fails every time.
+// goroutines that could affect a run's outcome, so a seed that fails once fails every time.
 //
 // The state machines are the production ones: shard/engine, coordinator.Coordinators with its participants and batches,
 // and shard/wire for everything that crosses the network. They are surrounded by small models that follow the
@@ -19,13 +19,13 @@
 // and are recovered. Shards stall. Processes pause, with their input queuing up, until they are declared down; they
 // then resume with their data, but do not serve without a lease. Processes crash and restart with empty shards,
 // immediately, later or never. Links between nodes and to the control plane are cut in one or both directions. Clocks
-// are skewed, in some worlds by a minute, and with the real catalog they also drift by up to 10%. Topologies reach each
-// node late. Shards move throughout the run. The tests define several kinds of world, and each kind checks that it
+// are skewed, in some worlds by a minute, and with the real catalog they also drift by up to 10%. Topologies may reach
+// a node late. Shards move throughout the run. The tests define several kinds of world, and each kind checks that it
 // exercised the situations it was designed for.
 //
 // In most worlds only one node is unhealthy at a time (see node.mayFail). With Options.Replicated, a replica is
 // promoted after a failure or for a graceful restart. With Options.Disks, nodes run shard/storage/persist on in-memory
-// files. Any number of them may then crash at once, and each restarts with what it has written.
+// files. Any number of them may then crash at once, and each restarts from its own files.
 //
 // With DiskFaults, the production stores also sync and write checkpoints. They run as coroutines that wait for the
 // disk, for shards and for recovery points, and processes crash in the middle of that work. Disks fill up temporarily.
@@ -63,17 +63,17 @@
 // each linearization point lies between the start of its call and the reply. Failures are treated as follows:
 //   - A shard that was lost with its process is emptied in the replay at the point where it reopens. One kind of saga
 //     can span that point; see localShardLosses.
-//   - A call that was answered UNKNOWN is replayed in full if it took effect. A call whose reply says that it had no
-//     effect must not have taken effect.
+//   - A call that returned UNKNOWN is replayed in full if it took effect. A call whose reply says that it had no effect
+//     must not have taken effect.
 //   - An acknowledged write survives unless its shard is lost.
 //   - Whatever a crash removes from the end of a log is removed from the history, and must not have been acknowledged
 //     or observed.
 //   - Batched calls take effect in order at their batch's linearization point. If the batch was rolled back, each takes
-//     effect at a point of its own, but never at both.
+//     effect at its own point instead. No call takes effect twice.
 //
 // The expiry of a key also has a linearization point, which its shard reports. If a crash undoes an expiry, DBSIZE
 // counts the key until it expires again. Only commands with a single round of steps touch expiring keys, which excludes
-// RENAME and scripts. A shard's time must advance with real time, whatever the clocks of other nodes say.
+// RENAME and scripts. A shard's time must advance with real time, regardless of other nodes' clocks.
 //
 // With the real catalog, these invariants are checked whenever a commit position advances or the catalog changes:
 //   - Every in-sync replica holds everything that was ever committed.
@@ -83,8 +83,8 @@
 //   - Every surviving replica holds its shard.
 //   - A process that is replaced by a new incarnation of its member has no lease.
 //
-// Ten seconds after the last fault, all shards must be open and fully replicated. Worlds with blackouts are checked by
-// a ledger instead of a replay.
+// Ten seconds after the last fault, all shards must be open and fully replicated. Cluster power losses are checked by a
+// ledger instead of a replay.
 //
 // With checkpoints, a copy of the disk is loaded at every crash and at random times: unchanged, after a power loss, or
 // with a flipped bit. The log must reach the commit position, and the checkpoints and the log must reproduce the digest
@@ -110,6 +110,6 @@
 //	go test ./bench/sim -run TestEveryFaultPoint -timeout 1h -worlds 20
 //
 // The -seed flag sets the first seed, and -keep-going continues after a failure. To trace a failing seed, run it with
-// -seeds 1 -trace-failures. Seeds that have found bugs are listed in testdata/seeds.txt and are always run, although
-// later changes to the code alter their course.
+// -seeds 1 -trace-failures. Seeds that have found bugs are listed in testdata/seeds.txt and are always run, although a
+// code change may make a seed take a different path.
 package sim

@@ -7,29 +7,29 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// In worlds with a replication factor of 3, two nodes fail within five seconds: first any node, and then the node
-// promoted in its place, the catalog's leader or any other node. No data may be lost. A link that breaks in the
-// meantime counts as a third failure, because it may cost a replica, and so does a replica that is removed for lagging.
-// After such a failure the second node is only paused.
+// In worlds with a replication factor of 3, two nodes fail within five seconds. The first is a random node. The second
+// is the node promoted in its place, the catalog's leader, or another random node. No data may be lost. A link that
+// breaks between the two failures may cost a replica, and so may a lagging replica's removal. Either would amount to a
+// third failure, so in that case the second node is paused instead of crashed.
 
 const (
 	maxSecondFailureDelay = 5000 // the longest time between the two failures, in milliseconds
-	// maxPromotedFailureDelay is the longest time between a failover and the failure of a promotedSoon target. The node
-	// may or may not have learned of its promotion by then.
+	// maxPromotedFailureDelay is the longest time, in milliseconds, between a failover and the second failure when the
+	// target is failPromotedEarly. The promoted node may or may not have learned of its promotion by then.
 	maxPromotedFailureDelay = 150
 )
 
-// Which node fails second, and when.
+// Values of doubleFailure.target, which selects the second node to fail and the time of its failure.
 const (
-	anyLater = iota
-	leaderLater
-	promotedLater
-	promotedSoon    // just after the catalog has promoted it
-	promotedSharing // while it is querying a surviving replica
+	failRandomNode = iota
+	failLeader
+	failPromoted
+	failPromotedEarly    // the promoted node, just after the catalog has promoted it
+	failPromotedMidQuery // the promoted node, while it is querying a surviving replica
 	numTargets
 )
 
-// doubleFailure is a failure that will be followed by a second one.
+// doubleFailure tracks a node failure whose follow-up failure is still pending.
 type doubleFailure struct {
 	first      *process
 	promoted   *process // nil until the failover
@@ -50,13 +50,14 @@ func (w *World) startDoubleFailure() {
 	c.doubleFailure = d
 	n.crashOrPause(true)
 	ms := int64(maxSecondFailureDelay)
-	if d.target <= promotedLater {
+	if d.target <= failPromoted {
 		ms = w.rng.Int64N(maxSecondFailureDelay)
 	}
 	w.after(ms, d.failSecond)
 }
 
-// crashOrPause usually crashes the node if mayCrash is set, and pauses it otherwise.
+// crashOrPause crashes or pauses the node. If mayCrash is set, it crashes the node three times out of four. Otherwise
+// it always pauses it.
 func (n *node) crashOrPause(mayCrash bool) {
 	if w := n.w; mayCrash && w.rng.IntN(4) > 0 {
 		n.crash(w.between(50, maxDowntime))
@@ -69,7 +70,7 @@ func (n *node) crashOrPause(mayCrash bool) {
 // onPromotion is called when the catalog has promoted successor in place of failed.
 func (w *World) onPromotion(failed, successor *process) {
 	if d := w.control.catalog.doubleFailure; d != nil && d.first == failed {
-		if d.promoted = successor; d.target == promotedSoon {
+		if d.promoted = successor; d.target == failPromotedEarly {
 			w.after(w.rng.Int64N(maxPromotedFailureDelay), d.failSecond)
 		}
 	}
@@ -77,7 +78,7 @@ func (w *World) onPromotion(failed, successor *process) {
 
 // onShareRequest is called when a promoted process queries a surviving replica.
 func (w *World) onShareRequest(successor *process) {
-	if d := w.control.catalog.doubleFailure; d != nil && d.promoted == successor && d.target == promotedSharing {
+	if d := w.control.catalog.doubleFailure; d != nil && d.promoted == successor && d.target == failPromotedMidQuery {
 		w.after(w.rng.Int64N(4*maxFastDelay), d.failSecond)
 	}
 }
@@ -92,9 +93,9 @@ func (d *doubleFailure) failSecond() {
 	c.doubleFailure = nil
 	p := w.randomNode().p
 	switch {
-	case d.target == leaderLater:
+	case d.target == failLeader:
 		p = c.leader.p
-	case d.target == anyLater:
+	case d.target == failRandomNode:
 	case d.promoted != nil:
 		p = d.promoted
 	default: // Pick the node that is most likely to be promoted.
@@ -124,9 +125,9 @@ func (o *Options) replicationFactor() int {
 	return 1
 }
 
-// hasPlacedReplicas reports whether a member has all of its replicas. With a replication factor of 3, they must be
-// exactly where placement wants them. Until that holds for all members again after a failure, a promoted node may have
-// no surviving replica.
+// hasPlacedReplicas reports whether a member has all of its replicas. With a replication factor of 3, the replicas must
+// also be on the nodes that package placement chose. After a failure, a promoted node may have no surviving replica
+// until this is true for every member again.
 func hasPlacedReplicas(topo *topology.Topology, m *topology.Member) bool {
 	if topo.ReplicationFactor < 3 {
 		return m.InSync[0].Member != 0
@@ -136,7 +137,7 @@ func hasPlacedReplicas(topo *topology.Topology, m *topology.Member) bool {
 		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(topo.Member(n)) })
 }
 
-// lacksPromotedShard reports whether this node is the primary of a shard that the given replica is not known to hold.
+// lacksPromotedShard reports whether the local node is the primary of a shard that replica ref is not known to hold.
 func lacksPromotedShard(topo *topology.Topology, ref topology.Replica) bool {
 	return slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
 		return a.Primary == topo.Self && !a.ReplicatedOn(ref.IncarnationID)

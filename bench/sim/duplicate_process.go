@@ -8,14 +8,14 @@ import (
 )
 
 // A member may be started on another machine while its old process is still alive, as happens when a pod is
-// rescheduled. The old process keeps its clients, peer connections and replication links. It may be partitioned from
-// the catalog, paused or healthy. Its disk moves to the new machine, so the old process can no longer write. The new
-// process keeps asking to join, even where production code would first check whether the old one is running.
+// rescheduled. The old process keeps its clients, peer connections and replication links. It may be healthy, paused, or
+// partitioned from the catalog. Its disk moves to the new machine, so it can no longer write. The new process keeps
+// asking to join, whereas in production it would first check whether the old process is still running.
 
 // maxOldProcessLife is the longest time that an old process stays alive, in milliseconds.
 const maxOldProcessLife = 10000
 
-// duplicateState is the part of a node's state that concerns two processes running as the same member.
+// duplicateState holds the node fields that are needed when two processes run as the same member.
 type duplicateState struct {
 	replaced      bool   // The member now runs on another machine.
 	isolatedUntil int64  // The node is partitioned from the catalog until this time.
@@ -46,7 +46,7 @@ func (w *World) startDuplicate() {
 	n.start()
 }
 
-// retire kills an old process as soon as that loses no data.
+// retire kills an old process as soon as it can do so without losing data.
 func (n *node) retire() {
 	if p := n.p; p != nil && n.w.opts.Replicated && !p.superseded && !p.mayStop() {
 		n.w.after(faultTick, func() { n.retire() })
@@ -55,7 +55,7 @@ func (n *node) retire() {
 	n.crash(0)
 }
 
-// machines returns all nodes, plus the machines whose old processes are still alive after their members moved.
+// machines returns all nodes, followed by the replaced machines that still run an old process.
 func (w *World) machines() []*node {
 	c := w.control.catalog
 	if c == nil || len(c.replaced) == 0 {
@@ -65,10 +65,11 @@ func (w *World) machines() []*node {
 	return slices.Concat(w.nodes[1:], c.replaced)
 }
 
-// isolated reports whether the process is partitioned from the catalog. Another process of the same member may not be.
+// isolated reports whether the process is partitioned from the catalog. This is tracked per machine, so a duplicate
+// process of the same member may still reach the catalog.
 func (p *process) isolated() bool { return p.w.now < p.node.isolatedUntil }
 
-// lastEnded returns the incarnation that a joining process declares to have exited, or 0 if there is none. It mirrors
+// lastEnded returns the earlier incarnation that a joining process reports as exited, or 0 if there is none. It mirrors
 // the logic in package cluster.
 func (p *process) lastEnded() uint64 {
 	n, c := p.node, p.w.control.catalog

@@ -7,14 +7,14 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Like a call, the expiry of a key has a known linearization point: when its shard notices it, either on access or in
-// the background. Only the shard knows its own time, so the reference node has no clock and removes each key at the
-// point where the shard did. The replay then detects any call that saw a key when it should not have, and any expiry of
-// a key without a TTL. An expiry stands even if the saga that first noticed it is rolled back, because other calls may
-// have observed it too.
+// Like a call, the expiry of a key has a known linearization point: the moment when its shard notices it, either on
+// access or in the background. Only the shard knows its own time, so the reference node has no clock. It removes each
+// key at the point in the history where the shard did. The replay then detects any call that saw an expired key, and
+// any expiry of a key without a TTL. An expiry stays in the history even if the saga that first noticed it is rolled
+// back, because other calls may have observed it too.
 
 // expiryObserver records the keys that expire on a shard.
-type expiryObserver struct{ s *shardNode }
+type expiryObserver struct{ s *simShard }
 
 // Expired implements keyspace.Events.
 func (obs expiryObserver) Expired(k *keyspace.Key) {
@@ -35,10 +35,10 @@ func (obs expiryObserver) Expired(k *keyspace.Key) {
 }
 
 // observeExpiry installs an expiryObserver. It must be called whenever the shard gets a new keyspace.
-func (s *shardNode) observeExpiry() { s.engine.KS.Events = expiryObserver{s} }
+func (s *simShard) observeExpiry() { s.engine.KS.Events = expiryObserver{s} }
 
 // recordExpiry adds the expiry of a key to the history, just before the running command that noticed it.
-func (w *World) recordExpiry(s *shardNode, key string) {
+func (w *World) recordExpiry(s *simShard, key string) {
 	w.Stats.Expired++
 	w.trace("shard %d: key %s expires", s.index, key)
 	entry := &historyEntry{shard: s.index, expiredKey: key, definite: true, proc: s.p}
@@ -63,7 +63,7 @@ func (w *World) expireOverdueKeys() {
 	}
 }
 
-func (s *shardNode) eachExpiringKey(f func(*keyspace.Key)) {
+func (s *simShard) eachExpiringKey(f func(*keyspace.Key)) {
 	for i := range expiringKeys {
 		var k keyspace.Key
 		name := []byte(expiringKey(i))
@@ -75,7 +75,7 @@ func (s *shardNode) eachExpiringKey(f func(*keyspace.Key)) {
 }
 
 // overdue returns the keys that are past their expiry time but have not been removed yet.
-func (s *shardNode) overdue() (keys []string) {
+func (s *simShard) overdue() (keys []string) {
 	alive := keysOf(s.engine, 0)
 	s.eachExpiringKey(func(k *keyspace.Key) { // Each of these keys is alone in its slot.
 		if name := string(k.Name); !slices.Contains(alive, name) && s.engine.KS.SlotLen(0, slotOf(k.Name)) > 0 {
@@ -85,9 +85,9 @@ func (s *shardNode) overdue() (keys []string) {
 	return keys
 }
 
-// restoreOverdue brings back keys that had already expired but are present when a shard opens. That happens when a saga
-// noticed the expiry and the process died before the saga's record was written. As in Redis, DBSIZE counts such a key,
-// and any other access expires it again first.
+// restoreOverdue re-creates, on the reference node, keys that had already expired but are present again when a shard
+// opens. That happens when a saga noticed the expiry and its process died before the saga's record was written. As in
+// Redis, DBSIZE counts such a key, and any other access expires it again first.
 func (r *reference) restoreOverdue(entry *historyEntry) {
 	for _, key := range entry.overdue {
 		if expirer := r.expiredBy[key]; expirer != nil && (expirer.dead || expirer.superseded) {
@@ -114,7 +114,7 @@ func (r *reference) expire(entry *historyEntry) {
 }
 
 // restoreAbortedDeletes records overdue keys that reappear because the prepared saga that removed them was aborted.
-func (s *shardNode) restoreAbortedDeletes() {
+func (s *simShard) restoreAbortedDeletes() {
 	if s.undoEarlyExpiries(); len(s.overdueDeleted) == 0 {
 		return
 	}
@@ -127,16 +127,16 @@ func (s *shardNode) restoreAbortedDeletes() {
 	})
 }
 
-// earlyExpiry is an expiry that only a prepared saga observed, on a process that then died. By the clock of the shard's
-// next process, the key has not expired yet.
+// earlyExpiry is an expiry that was observed only by a prepared saga whose process then died. By the clock of the
+// shard's next process, the key has not expired yet.
 type earlyExpiry struct {
 	*historyEntry
 	expiry int64
 }
 
-// earlyExpiries returns the early expiries in the data that the shard opens with. It must be called before the prepared
-// sagas are restored.
-func (s *shardNode) earlyExpiries() (expiries []earlyExpiry) {
+// earlyExpiries returns the early expiries among the keys of a shard that is opening. It must be called before the
+// prepared sagas are restored.
+func (s *simShard) earlyExpiries() (expiries []earlyExpiry) {
 	for i := range expiringKeys {
 		name := expiringKey(i)
 		expiry := s.expiryOf(name)
@@ -156,11 +156,11 @@ func (s *shardNode) earlyExpiries() (expiries []earlyExpiry) {
 	return expiries
 }
 
-// undoEarlyExpiries removes early expiries from the history if their sagas were aborted. The keys are then unchanged,
-// and no client has observed otherwise.
-func (s *shardNode) undoEarlyExpiries() {
+// undoEarlyExpiries removes an early expiry from the history if its saga was aborted. The key is then unchanged, and no
+// client has observed the expiry.
+func (s *simShard) undoEarlyExpiries() {
 	w := s.p.w
-	s.early = slices.DeleteFunc(s.early, func(e earlyExpiry) bool {
+	s.pendingEarlyExpiries = slices.DeleteFunc(s.pendingEarlyExpiries, func(e earlyExpiry) bool {
 		restored := s.expiryOf(e.expiredKey) == e.expiry || slices.Contains(s.overdue(), e.expiredKey)
 		if restored {
 			w.history = slices.DeleteFunc(w.history, func(entry *historyEntry) bool { return entry == e.historyEntry })
@@ -170,7 +170,7 @@ func (s *shardNode) undoEarlyExpiries() {
 }
 
 // expiryOf returns the expiry time of a key. It returns 0 if the key has no TTL, does not exist or is overdue.
-func (s *shardNode) expiryOf(name string) int64 {
+func (s *simShard) expiryOf(name string) int64 {
 	if !slices.Contains(keysOf(s.engine, 0), name) {
 		return 0
 	}

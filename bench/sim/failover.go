@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// With the real catalog, promoted nodes and surviving replicas run the production package failover. It blocks while
-// waiting for the surviving replicas, so it runs as a coroutine. Meanwhile the promoted node keeps serving and may
-// fail, but applies no further topology.
+// With the real catalog, promoted nodes and surviving replicas run the production failover package. A promotion blocks
+// while it waits for the surviving replicas, so it runs as a coroutine. Meanwhile the promoted node keeps serving and
+// may itself fail, but it defers newer topologies.
 
 // shareTimeout is how many milliseconds a promoted node waits for a surviving replica to respond.
 const shareTimeout = 1000
@@ -26,9 +26,9 @@ type promotion struct {
 	deferred []*topology.Topology // topologies that arrived during the promotion
 }
 
-// promoteAll performs the switchovers and failovers that a new topology assigns to the process, and calls then when
-// they are complete.
-func (p *process) promoteAll(before, topo *topology.Topology, then func()) {
+// promoteAll performs the switchovers and failovers that a new topology assigns to the process. It calls done when they
+// are complete.
+func (p *process) promoteAll(before, topo *topology.Topology, done func()) {
 	promo := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		if promo.yield = yield; p.w.opts.RealCatalog {
@@ -46,7 +46,7 @@ func (p *process) promoteAll(before, topo *topology.Topology, then func()) {
 		}
 		deferred := promo.deferred
 		*promo = promotion{}
-		then()
+		done()
 		p.freeReplicas()
 		for _, topo := range deferred {
 			p.applyTopology(topo)
@@ -81,9 +81,9 @@ func (p *process) freeReplicas() {
 	}
 }
 
-// promoteFrom finishes this process's replica of a failed process's log and returns the resulting state. That fixes the
-// end of the log permanently. It returns nil if there is no replica because a previous process of this node already
-// performed the failover.
+// promoteFrom finishes p's replica of the failed incarnation id and returns the resulting state. This permanently fixes
+// the end of the failed process's log. It returns nil if p has no such replica, which means that an earlier process on
+// this node already performed the failover.
 func (p *process) promoteFrom(id topology.IncarnationID) *replay.State {
 	w, links := p.w, failover.Links{}
 	r := p.replicas[w.control.processes[id]]
@@ -117,7 +117,7 @@ func (p *process) promoteFrom(id topology.IncarnationID) *replay.State {
 			r.merged = append(r.merged, c)
 		}
 	}
-	if !p.superseded { // Otherwise its own successor determines where the logs end.
+	if !p.superseded { // If p has itself been superseded, its successor determines where the logs end.
 		r.finalizeLog()
 	}
 	return state
@@ -145,8 +145,8 @@ func (r *replica) finalizeLog() {
 	}
 }
 
-// firstPreparer returns the first process that prepared the saga and was then failed over under the real catalog, or
-// nil if there is none.
+// firstPreparer returns the earliest failed-over process that prepared the saga, or nil if there is none. It always
+// returns nil without the real catalog.
 func (w *World) firstPreparer(id changelog.Saga) *process {
 	for n := topology.IncarnationID(1); n <= w.control.topo.LastIncarnationID; n++ {
 		if p := w.control.processes[n]; p != nil && p.logEnd != nil && p.preparedAt[id] != 0 {
@@ -157,9 +157,10 @@ func (w *World) firstPreparer(id changelog.Saga) *process {
 }
 
 // backdate corrects the linearization point of a call that has just run on the shard. If the shard was failed over
-// while its process was paused, the call saw the shard as it was before the failover. The call is moved to that point
-// if it had started by then or if the process was frozen.
-func (s *shardNode) backdate(o *op) {
+// while its process was paused, the call saw the data from before the failover. backdate moves the call to just before
+// the shard reopened on its new primary. It does so only if the call had already started by then, or if the process was
+// frozen.
+func (s *simShard) backdate(o *op) {
 	w := s.p.w
 	if !s.p.superseded {
 		return
@@ -168,8 +169,8 @@ func (s *shardNode) backdate(o *op) {
 		return entry.shard == s.index && entry.epoch > s.engine.Epoch()
 	})
 	if index := slices.Index(w.history, o.point); openIndex >= 0 && openIndex < index &&
-		(o.began <= w.history[openIndex].opened || s.p.thawedAt != 0) {
-		if o.began > w.history[openIndex].opened {
+		(o.began <= w.history[openIndex].openedAt || s.p.thawedAt != 0) {
+		if o.began > w.history[openIndex].openedAt {
 			w.Stats.Stale++
 		}
 		w.history = slices.Insert(slices.Delete(w.history, index, index+1), openIndex, o.point)
@@ -231,23 +232,23 @@ func (link survivorLink) Request(req *failover.Message, merge bool) (resp failov
 	}
 	late := false
 	failedReplica := func() *replica {
-		dead := link.l.to.replicas[w.control.processes[request.Failed]]
-		if dead.busy() {
-			dead.frozen, late = true, true
+		failed := link.l.to.replicas[w.control.processes[request.Failed]]
+		if failed.busy() {
+			failed.frozen, late = true, true
 		}
-		return dead
+		return failed
 	}
 	link.l.query(failedReplica, func(r *replica) func() {
 		msg, accepted := failover.Message{}, false
 		if late {
 			w.Stats.LateSurvivors++
 		}
-		if dead := failedReplica(); dead != nil {
-			msg, accepted = failover.Respond(r.standby, dead, &request, merge)
+		if failed := failedReplica(); failed != nil {
+			msg, accepted = failover.Respond(r.standby, failed, &request, merge)
 			if accepted && merge {
 				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d",
-					r.host.number, request.Failed, p.number, dead.position)
-				r.merged = append(r.merged, dead)
+					r.host.number, request.Failed, p.number, failed.position)
+				r.merged = append(r.merged, failed)
 			}
 		}
 		return func() {
@@ -271,8 +272,9 @@ func (link survivorLink) Request(req *failover.Message, merge bool) (resp failov
 // Close implements failover.Link.
 func (link survivorLink) Close() { link.l.broken = true }
 
-// checkSurvivors checks that each surviving replica in the catalog holds its shard, either in its replica of the
-// primary or in that of a process that the primary succeeded. A lagging replica is checked once it has caught up.
+// checkSurvivors checks that each surviving replica listed in the catalog really holds its shard. The data may be in
+// its replica of the current primary, or in its replica of one of the primary's predecessors. A lagging replica is
+// checked once it has caught up.
 func (w *World) checkSurvivors() {
 	topo := &w.control.topo
 	for i, a := range topo.Assignments {

@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// faultyFS is a node's disk as one process sees it. A job yields before each modification, except for those of log
-// segments, which the store makes with its mutex held. Data that a process has written but not synced remains unsynced
-// when it crashes.
+// faultyFS is a node's disk as one process sees it, with injected faults. The running job yields before each
+// modification. Changes to log segments are the exception, because the store makes them while holding its mutex. Data
+// that a process has written but not synced remains unsynced after a crash.
 type faultyFS struct {
 	*vfs.Memory
 	d         *storeDriver
@@ -18,19 +18,19 @@ type faultyFS struct {
 	newest    string               // the most recently created segment
 	sizes     map[string]*fileSize // by file name
 	holes     []hole
-	// durableBound is the commit position at the time that the last frame was written.
+	// durableBound is the commit position as of the last frame write.
 	durableBound uint64
 }
 
 // fileSize holds the length of a file and the length of the prefix that a sync has covered.
 type fileSize struct{ written, synced int }
 
-// hole is a byte range that a failed sync did not write. It stays readable until a power loss, and no later sync writes
-// it.
+// hole is a byte range that a failed sync did not write. The bytes stay readable until a power loss, but no later sync
+// makes them durable.
 type hole struct {
 	name     string
 	from, to int
-	replaced bool // The name refers to another file once the directory is synced.
+	replaced bool // The file has been replaced, so the hole disappears at the next directory sync.
 }
 
 // slowSync is the duration of a slow sync, in milliseconds.
@@ -58,8 +58,8 @@ func (f *faultyFS) fill(ms int64) {
 	f.fullUntil = max(f.fullUntil, w.now+ms)
 }
 
-// injectDiskFull is the failure hook of the in-memory disk. Reserved space does not help, as on a system without
-// preallocation.
+// injectDiskFull is the failure hook of the in-memory disk. It fails writes even into reserved space, as on a file
+// system without preallocation.
 func (f *faultyFS) injectDiskFull(op, _ string) error {
 	w := f.d.p.w
 	if f.d.ctx.Err() != nil || w.faultsStopped || w.now >= f.fullUntil ||

@@ -12,17 +12,18 @@ import (
 
 func slotOf(key []byte) uint16 { return slot.Of(key) }
 
-// forwarded is a single-key command on the way to its shard. It models the forwarding in packages session and peer.
+// forwarded is a single-key command on its way to its shard. It models command forwarding in packages session and peer.
 type forwarded struct {
-	p        *process
-	op       *op
-	cmd      *command.Info
-	deadline int64
-	wait     int64
-	ended    bool
+	p          *process
+	op         *op
+	cmd        *command.Info
+	deadline   int64
+	retryDelay int64
+	ended      bool
 }
 
-// The time limit for routing a command and the longest delay between retries, in milliseconds, as in package session.
+// routeTimeout is the time limit for routing a command, and maxRetryDelay is the longest delay between retries. Both
+// are in milliseconds and match package session.
 const (
 	routeTimeout  = 5000
 	maxRetryDelay = 50
@@ -30,7 +31,7 @@ const (
 
 // forward sends a single-key command to its shard.
 func (p *process) forward(o *op, info *command.Info) {
-	f := &forwarded{p: p, op: o, cmd: info, deadline: p.w.now + routeTimeout, wait: 1}
+	f := &forwarded{p: p, op: o, cmd: info, deadline: p.w.now + routeTimeout, retryDelay: 1}
 	f.send()
 }
 
@@ -41,7 +42,7 @@ func (f *forwarded) end(text string) {
 	f.ended = true
 	f.op.noEffect, f.op.unknown = isNoEffectReply(text), isUnknownReply(text)
 	if f.op.noEffect && f.cmd.CannotWrite() {
-		f.op.noEffect, f.op.unknown = false, true // The command may have been executed as a read. See package session.
+		f.op.noEffect, f.op.unknown = false, true // A read may have run despite the error; see package session.
 	}
 	f.op.reply(text, false)
 }
@@ -63,8 +64,8 @@ func (f *forwarded) retry() {
 		f.fail(errNodeBusy)
 		return
 	}
-	f.p.after(f.wait, f.send)
-	f.wait = min(2*f.wait, maxRetryDelay)
+	f.p.after(f.retryDelay, f.send)
+	f.retryDelay = min(2*f.retryDelay, maxRetryDelay)
 }
 
 func (f *forwarded) send() {
@@ -148,9 +149,9 @@ func (f *forwarded) arrive(from, to *process, deliver func()) {
 	}
 }
 
-// run executes the request on its shard and replies on the connection that it arrived on. If the shard is not there,
-// the command is routed again.
-func (f *forwarded) run(s *shardNode, r *engine.Request, conn *gatedConn, end func(text string)) {
+// run executes the request on its shard and replies on the connection that carried it. If the shard refuses the
+// request, for example because it has moved, the command is routed again.
+func (f *forwarded) run(s *simShard, r *engine.Request, conn *gatedConn, end func(text string)) {
 	w, o := s.p.w, f.op
 	out := &reply.Writer{Proto: reply.RESP2}
 	r.Out = out
@@ -182,13 +183,13 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, conn *gatedConn, end fu
 		w.running = w.recordEffect(o)
 		w.running.definite = true
 		from := s.p.last()
-		waits := s.engine.Handle(r)
+		queued := s.engine.Handle(r)
 		w.running, wrote = nil, logRange{from, s.p.last()}
-		if waits || r.Refused {
+		if queued || r.Refused {
 			w.retractEffect(o)
 		}
 		switch {
-		case waits:
+		case queued:
 		case r.Refused:
 			refused()
 		default:
@@ -198,7 +199,8 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, conn *gatedConn, end fu
 	})
 }
 
-// runAtOrigin runs do on the client's node, starting from the process that holds the shard.
+// runAtOrigin runs do on the client's node. If the shard's process, from, is a different one, do travels there as a
+// message.
 func (f *forwarded) runAtOrigin(from *process, do func()) {
 	if from == f.p {
 		f.p.after(0, do)

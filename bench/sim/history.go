@@ -15,21 +15,21 @@ type historyEntry struct {
 	shard      int // used if op is nil
 	emptied    bool
 	expiredKey string // set if the entry is an expiry
-	// definite is set once the call has certainly taken effect. Until then a decision may exist, but no shard has acted
-	// on it, and it is void if it is lost along with its nodes.
+	// definite is set once the call has certainly taken effect. Before that, a commit decision may exist that no shard
+	// has acted on. Such a decision is void if the nodes that know it are lost.
 	definite bool
 	// The entry is lost if proc crashes before its log is written up to position.
 	proc        *process
 	position    uint64
 	wrote       bool     // A task of the saga has written.
-	readOnly    bool     // The call changed nothing, so a reply that was delivered depends only on written records.
+	readOnly    bool     // The call changed nothing, so its reply, if delivered, depended only on written records.
 	abortedBy   *process // a process that aborted the saga and released its locks
 	localShards localShardLosses
 	shards      []int // the shards on which the saga has run
-	// If op is nil, epoch and opened say under which epoch and at what time the shard opened.
-	epoch   uint64
-	opened  int64
-	overdue []string // keys that were past their expiry time when the shard opened
+	// If op is nil, epoch and opened are the epoch and the time at which the shard opened.
+	epoch    uint64
+	openedAt int64
+	overdue  []string // keys that were past their expiry time when the shard opened
 }
 
 // recordEffect appends the linearization point of o to the history.
@@ -63,9 +63,9 @@ func (w *World) recordShardLoss(shard int) {
 }
 
 // recordShardOpen records that a shard has opened on a new process and has therefore lost its watches.
-func (w *World) recordShardOpen(s *shardNode, epoch uint64) {
+func (w *World) recordShardOpen(s *simShard, epoch uint64) {
 	w.history = append(w.history,
-		&historyEntry{shard: s.index, definite: true, epoch: epoch, opened: w.now, overdue: s.overdueAtOpen})
+		&historyEntry{shard: s.index, definite: true, epoch: epoch, openedAt: w.now, overdue: s.overdueAtOpen})
 	s.overdueAtOpen = nil
 }
 
@@ -106,26 +106,26 @@ func (w *World) check() {
 	}
 	w.expireOverdueKeys()
 	retained := w.history[:0]
-	for _, m := range w.history {
-		// Skip a call that no shard committed and whose client saw no success. If the call blocked, its retry has a
-		// separate entry.
-		if o := m.op; o != nil && !m.definite && (!o.replied || o.unknown || o.noEffect || o.blocked) {
-			w.trace("lost with its nodes: %v", o)
+	for _, entry := range w.history {
+		// Skip a call if no shard committed it and its client did not get a successful reply. If the call blocked, its
+		// retry has a separate entry.
+		if o := entry.op; o != nil && !entry.definite && (!o.replied || o.unknown || o.noEffect || o.blocked) {
+			w.trace("dropping uncommitted call from history: %v", o)
 			continue
 		}
-		// The call may have read stale data, but its client never sees that.
-		if o := m.op; o != nil && o.resumed && o.blocked && o.proc.superseded {
+		// A superseded process may have read stale data, but the client stayed blocked and never saw it.
+		if o := entry.op; o != nil && o.resumed && o.blocked && o.proc.superseded {
 			continue
 		}
-		retained = append(retained, m)
+		retained = append(retained, entry)
 	}
 	w.history = retained
-	for _, m := range w.history {
-		if m.op != nil && m.op.noEffect {
-			w.fail("took effect, but the reply said that it had no effect: %v", m.op)
+	for _, entry := range w.history {
+		if entry.op != nil && entry.op.noEffect {
+			w.fail("took effect, but the reply said that it had no effect: %v", entry.op)
 		}
-		if o := m.op; o != nil &&
-			slices.ContainsFunc(o.members, func(m *op) bool { return m.point != nil && !m.excluded }) {
+		if o := entry.op; o != nil &&
+			slices.ContainsFunc(o.members, func(entry *op) bool { return entry.point != nil && !entry.excluded }) {
 			w.fail("batch took effect, and so did some of its calls individually: %v", o)
 		}
 	}
@@ -133,7 +133,7 @@ func (w *World) check() {
 	w.checkWatchLeaks()
 }
 
-// checkWatchLeaks checks that the shards hold no watches other than those of the clients.
+// checkWatchLeaks checks that the shards hold only the watches that clients still have open.
 func (w *World) checkWatchLeaks() {
 	open := map[string]bool{}
 	for _, c := range w.clients {

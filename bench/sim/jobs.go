@@ -29,7 +29,7 @@ type job struct {
 	stop  func()
 }
 
-// maxPollDelay is the longest time between two checks of the condition that a job waits for, in milliseconds.
+// maxPollDelay is the longest interval, in milliseconds, at which a waiting job polls its condition.
 const maxPollDelay = 20
 
 // spawn runs f as a coroutine, and resumes it after each wait.
@@ -71,7 +71,7 @@ func (j *jobs) await(done func() bool) {
 	}
 }
 
-// stop runs all jobs to completion. Every disk operation fails from now on.
+// stop runs all jobs to completion. All disk operations fail from this point on.
 func (j *jobs) stop() {
 	j.cancel()
 	for _, live := range j.live {
@@ -112,9 +112,9 @@ func (j *jobs) LastPoint() catalog.RecoveryPoint {
 
 // SetPoint implements recovery.Catalog.
 func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
-	w, answered := j.p.w, false
-	for ctx.Err() == nil && !answered {
-		w.control.catalog.propose(j.p, catalog.NewRecoveryPoint(next), func(catalog.Result) { answered = true })
+	w, gotResult := j.p.w, false
+	for ctx.Err() == nil && !gotResult {
+		w.control.catalog.propose(j.p, catalog.NewRecoveryPoint(next), func(catalog.Result) { gotResult = true })
 		j.wait(reproposeAfter)
 	}
 	return ctx.Err()
@@ -129,7 +129,7 @@ func (j *jobs) handle(i int) *shard.Handle {
 // shardInvoker runs a job's messages on a shard, as the shard's actor would.
 type shardInvoker struct {
 	j *jobs
-	s *shardNode
+	s *simShard
 }
 
 // InvokeUserMessage implements actor.MessageInvoker.

@@ -10,11 +10,11 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// A cluster-wide power loss loses acknowledged writes, so a replay cannot determine the expected state. In worlds with
-// that fault, each call instead appends a unique value to some lists, and the final contents of the lists show which
-// calls survived.
+// A cluster-wide power loss may lose acknowledged writes, so a serial replay cannot determine the expected state.
+// Worlds with that fault use a ledger instead. Each call appends a unique value to one or more lists, and the lists'
+// final contents show which calls survived.
 
-// ledgerLists is the number of lists.
+// ledgerLists is the number of lists that ledger calls append to.
 const ledgerLists = 6
 
 // ledger records the calls, recovery points and cluster-wide power losses of a world.
@@ -40,7 +40,8 @@ type recoveryPointRecord struct {
 	began     int64
 }
 
-// lossWindow is the period from the start of a recovery point to the power loss that returned the cluster to it.
+// lossWindow is the period in which acknowledged writes may be lost. It lasts from the start of a recovery point until
+// the power loss that rolled the cluster back to that point.
 type lossWindow struct{ from, at int64 }
 
 func newLedger(w *World) *ledger {
@@ -75,7 +76,7 @@ func (l *ledger) recordPowerLoss(point catalog.RecoveryPoint) {
 	l.lossWindows = append(l.lossWindows, window)
 }
 
-// lossWindowOf returns the loss window in which the call was answered, or nil if there is none.
+// lossWindowOf returns the loss window in which the call got its reply, or nil if there is none.
 func (l *ledger) lossWindowOf(e *ledgerEntry) *lossWindow {
 	for i := range l.lossWindows {
 		if window := &l.lossWindows[i]; e.repliedAt >= window.from && e.repliedAt <= window.at {
@@ -85,8 +86,9 @@ func (l *ledger) lossWindowOf(e *ledgerEntry) *lossWindow {
 	return nil
 }
 
-// check verifies three properties: every call survived entirely or not at all, only calls acknowledged after a recovery
-// point were lost, and no surviving call started after a lost call was acknowledged.
+// check verifies three properties. Every call survived entirely or not at all. Only calls acknowledged within a loss
+// window were lost. No surviving call started after a lost call was acknowledged, unless it started after the power
+// loss.
 func (l *ledger) check() {
 	w := l.w
 	found := l.values()

@@ -8,14 +8,14 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Without replicas or disks, a coordinator's node may be lost along with its own prepared half of a saga. Another
-// participant may acquire its locks only after the lost shards have reopened. That participant cannot know whether the
-// client got a reply, so it commits. The saga then has two linearization points: the lost half ran on the data from
-// before the loss and vanished with it, and the other half runs now. The replay reproduces exactly that. It allows this
-// for no other saga, because a surviving coordinator must notice that a participant was lost.
+// Without replicas or disks, a coordinator's node may be lost along with its own prepared half of a saga. A remote
+// participant may not acquire its locks until after the lost shards have reopened. That participant cannot know whether
+// the client got a reply, so it commits. The saga then has two linearization points. The lost half ran on the old data
+// and vanished with it, and the remote half runs now. The replay reproduces this case. It allows two points for no
+// other saga, because a surviving coordinator must notice that a participant was lost.
 
-// localShardLosses has a key for each shard on which a saga ran within its coordinator's process. The value is the
-// later loss of that shard, or nil.
+// localShardLosses tracks the shards that a saga used in its coordinator's own process. It maps each shard index to the
+// history entry for the shard's subsequent loss, or to nil if the shard was not lost.
 type localShardLosses map[int]*historyEntry
 
 // savedKey is a key that was removed from the reference node and can be restored.
@@ -26,26 +26,27 @@ type savedKey struct {
 	expiry int64
 }
 
-// markShardLoss records the loss of a shard in the uncommitted sagas that have run on it.
+// markShardLoss records the loss of a shard in the history entries of the uncommitted sagas that ran on that shard.
 func markShardLoss(history []*historyEntry, loss *historyEntry) {
 	for _, entry := range history {
-		if since, ran := entry.localShards[loss.shard]; ran && since == nil && !entry.definite && entry.op.proc.dead {
+		if priorLoss, ran := entry.localShards[loss.shard]; ran && priorLoss == nil && !entry.definite &&
+			entry.op.proc.dead {
 			entry.localShards[loss.shard] = loss
 		}
 	}
 }
 
-// restoreLostShards temporarily restores the shards that held half of the entry's saga and were lost before its
-// linearization point. It returns a function that undoes this.
+// restoreLostShards temporarily restores the old contents of the shards that ran part of the entry's saga but were lost
+// before its linearization point. It returns a function that undoes the restore.
 func (r *reference) restoreLostShards(entry *historyEntry) (undo func()) {
-	present := map[int][]savedKey{}
+	currentKeys := map[int][]savedKey{}
 	for i, loss := range entry.localShards { // Iteration order does not matter.
-		if keys, before := r.lost[loss]; before {
-			present[i] = r.swapShard(i, keys)
+		if keys, wasLost := r.lost[loss]; wasLost {
+			currentKeys[i] = r.swapShard(i, keys)
 		}
 	}
 	return func() {
-		for i, keys := range present { // Iteration order does not matter.
+		for i, keys := range currentKeys { // Iteration order does not matter.
 			r.swapShard(i, keys)
 		}
 	}
@@ -72,9 +73,9 @@ func (r *reference) swapShard(index int, keys []savedKey) (previous []savedKey) 
 	return previous
 }
 
-// postponeUntilLoss handles a saga that commits because a participant that never received its request was lost, which
-// counts as a yes vote. The other participants held their locks until then, so the saga's linearization point moves to
-// just before that loss.
+// postponeUntilLoss handles a saga with a participant that was lost before it received its request. A lost participant
+// counts as a yes vote, so the saga commits. The other participants held their locks until the loss, so the saga's
+// linearization point moves to just before it.
 func (w *World) postponeUntilLoss(o *op) {
 	if !o.unknown || w.opts.Disks || w.opts.Replicated {
 		return

@@ -2,7 +2,7 @@ package sim
 
 import "github.com/troupedb/troupe/shard/storage/persist"
 
-// memberScenarios use the real catalog, and their members suffer more than one simple failure at a time.
+// memberScenarios use the real catalog and inject MemberFaults, or other faults beyond a single node failure.
 var memberScenarios = []scenario{
 	{"rf3", 6,
 		"SecondFailures PromotedFailures LeaderFailures Extended Held Unshared Failovers FullSyncs Recovered Moved",
@@ -88,18 +88,18 @@ var memberScenarios = []scenario{
 		}},
 }
 
-// withTightLimits adds tight limits to a kind of world, and enough clients to reach them.
-func withTightLimits(make func(seed uint64) Options) func(seed uint64) Options {
-	return with(make, func(o *Options) { o.Faults.TightLimits, o.Clients, o.Calls = true, 3*o.Clients, 15 })
+// withTightLimits wraps a world generator, adding tight limits and enough clients to reach them.
+func withTightLimits(generate func(seed uint64) Options) func(seed uint64) Options {
+	return withOptions(generate, func(o *Options) { o.Faults.TightLimits, o.Clients, o.Calls = true, 3*o.Clients, 15 })
 }
 
 // replicatedCatalog generates worlds with the real catalog and replication.
 func replicatedCatalog(f Faults) func(seed uint64) Options {
-	return with(cluster(f), func(o *Options) { o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600 })
+	return withOptions(cluster(f), func(o *Options) { o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600 })
 }
 
 // doubleFailures generates worlds with the real catalog and a replication factor of 3, in which two nodes fail.
 func doubleFailures(f Faults) func(seed uint64) Options {
 	f.DoubleFailure = 0.3
-	return with(replicatedCatalog(f), func(o *Options) { o.Nodes = 4 + o.Clients%2 })
+	return withOptions(replicatedCatalog(f), func(o *Options) { o.Nodes = 4 + o.Clients%2 })
 }

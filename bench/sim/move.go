@@ -5,8 +5,8 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// move is the state of a shard move on its source. The data is sent in one piece once the shard is sealed, and the
-// catalog then decides who the primary is.
+// move is the state of a shard move on the source node. The data is sent in one piece once the shard is sealed, and the
+// catalog then decides which node is the primary.
 type move struct {
 	id             uint64
 	shard          int

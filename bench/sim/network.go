@@ -80,8 +80,8 @@ func (n *network) sever(links [][2]topology.MemberNumber, ms int64) {
 	})
 }
 
-// detectBreak makes a node notice, after a delay, that its connection to another node is broken, if the link is still
-// cut by then.
+// detectBreak makes observer notice, after a delay, that its connection to peer is broken. Nothing happens if the link
+// has healed by then.
 func (n *network) detectBreak(observer, peer topology.MemberNumber) {
 	if observer == 0 || peer == 0 {
 		return
@@ -144,7 +144,7 @@ func (w *World) injectFaults() {
 
 func (w *World) randomNode() *node { return w.nodes[1+w.rng.IntN(w.opts.Nodes)] }
 
-// cutRandomLinks cuts some links. Cutting a link to or from the control plane may get a node declared down.
+// cutRandomLinks cuts a random set of links. A node that is cut off from the control plane may be declared down.
 func (w *World) cutRandomLinks() {
 	links := w.randomLinks()
 	single := len(links) == 1
@@ -160,8 +160,9 @@ func (w *World) cutRandomLinks() {
 	w.net.sever(links, w.between(50, maxCut))
 }
 
-// recentDataLoss reports whether a node without a disk has recently lost its data. That node may have been the only one
-// to reject a saga, which a participant that is partitioned from the coordinator cannot know.
+// recentDataLoss reports whether a diskless node has recently lost its data. No new link is cut during that time. The
+// lost node may have cast the only no vote on a saga, and a participant that is partitioned from the coordinator could
+// not find that out.
 func (n *network) recentDataLoss() bool {
 	w := n.w
 	return slices.ContainsFunc(w.nodes[1:], func(n *node) bool {
@@ -187,8 +188,8 @@ func (n *network) oneWay(links [][2]topology.MemberNumber) bool {
 	return true
 }
 
-// updateHealth records whether the node is unhealthy. It counts as unhealthy for a while afterward too, until it and
-// the other nodes' view of it have recovered.
+// updateHealth records whether the node is unhealthy. A node keeps counting as unhealthy for recoveryTime afterward, so
+// that it can recover and the other nodes can notice.
 func (n *node) updateHealth() {
 	w := n.w
 	if n.p == nil || !n.p.serving() || w.net.isCut(n.number, 0) || w.net.isCut(0, n.number) ||
@@ -198,7 +199,7 @@ func (n *node) updateHealth() {
 }
 
 // mayFail reports whether a fault may hit this node now. With disks, faults may hit any node. Otherwise they hit one
-// node at a time, because more could lose data.
+// node at a time, because concurrent failures could lose data.
 func (n *node) mayFail() bool {
 	if n.disk != nil && !n.w.opts.Replicated {
 		return true

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// node is a machine, which runs a succession of processes.
+// node is a simulated machine. It runs one process at a time and starts a new one after each crash.
 type node struct {
 	w              *World
 	number         topology.MemberNumber
@@ -17,7 +17,7 @@ type node struct {
 	pausedUntil    int64
 	unhealthyUntil int64                       // The node counts as unhealthy until this time.
 	boot           uint64                      // counts the machine's boots
-	truncatedAt    uint64                      // where its log was truncated since the last boot, or 0
+	truncatedAt    uint64                      // the position at which its log was truncated since the last boot, or 0
 	sagas          []*coordinator.Coordinators // one for each of its processes
 	p              *process                    // nil while no process is running
 	disk           *vfs.Memory                 // what its processes have written, or nil if it has no disk
@@ -27,8 +27,8 @@ type node struct {
 	duplicateState
 }
 
-// process is one incarnation of a node. It has a gateway for clients, coordinators, and shards, most of which are
-// closed because another node is their primary.
+// process is one incarnation of a node. It has a client gateway, saga coordinators and shards. Most of its shards are
+// closed, because other nodes are their primaries.
 type process struct {
 	w           *World
 	node        *node
@@ -36,8 +36,8 @@ type process struct {
 	incarnation uint64
 	dead        bool
 
-	// thawedAt is when the process woke from a freeze, or 0 if it was never frozen. After a freeze, its lease may still
-	// be valid although it has been failed over.
+	// thawedAt is when the process woke from a freeze, or 0 if it was never frozen. After a freeze, the process may
+	// consider its lease valid even though it has been failed over.
 	thawedAt   int64
 	heartbeats uint64        // the number of heartbeats sent
 	lease      catalog.Lease // measured by the node's monotonic clock
@@ -47,15 +47,15 @@ type process struct {
 
 	batcher       *coordinator.Batcher
 	submitted     map[*saga.Call]*op // calls whose sagas have not started yet
-	tickets       map[uint64]*op     // calls that the loop drives
+	tickets       map[uint64]*op     // calls driven by the event loop, by ticket
 	lastTicket    uint64
 	inCoordinator bool // A coordinator is running, so crash points are enabled.
 	conns         gatedConns
 
 	storage
-	shards []*shardNode // nil for shards that it has never used
-	peers  []*peerConn  // by member number; nil while disconnected
-	moves  []*move      // outgoing moves, by shard
+	shards []*simShard // nil for shards that it has never used
+	peers  []*peerConn // by member number; nil while disconnected
+	moves  []*move     // outgoing moves, by shard
 	reachability
 }
 
@@ -76,7 +76,7 @@ func (n *node) start() {
 	p := &process{
 		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.opts.Setup.newEnv(n.number),
 		submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
-		shards:       make([]*shardNode, w.opts.Setup.shards),
+		shards:       make([]*simShard, w.opts.Setup.shards),
 		peers:        make([]*peerConn, len(w.nodes)),
 		moves:        make([]*move, w.opts.Setup.shards),
 		reachability: reachability{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
@@ -130,7 +130,7 @@ func (n *node) crash(ms int64) {
 	case p.logEnd != nil:
 		p.discardHistoryAfter(*p.logEnd)
 	case !(o.RealCatalog && o.Replicated) && n.w.ledger == nil:
-		// Otherwise its successor or the ledger determines how much is lost.
+		// In other worlds, the successor or the ledger determines how much is lost.
 		p.discardHistoryAfter(end)
 	}
 	p.close()
@@ -148,7 +148,7 @@ func (n *node) crash(ms int64) {
 	for _, c := range n.w.clients {
 		c.disconnected(p)
 	}
-	if n.w.faultsStopped { // This was the last fault.
+	if n.w.faultsStopped { // Faults have stopped, so restart promptly and wait for convergence again.
 		ms, n.w.convergedAt = min(ms, maxDowntime), 0
 	}
 	n.w.after(ms, func() {
@@ -158,8 +158,8 @@ func (n *node) crash(ms int64) {
 	})
 }
 
-// crashOf crashes the node if p is its current process.
-func (n *node) crashOf(p *process) {
+// crashIfCurrent crashes the node if p is its current process.
+func (n *node) crashIfCurrent(p *process) {
 	if n.p == p {
 		n.crash(n.w.opts.DownFor)
 	}
@@ -182,7 +182,8 @@ func (n *node) pause(ms int64) {
 	n.w.trace("node %d pauses for %d ms", n.number, ms)
 	n.pausedUntil = max(n.pausedUntil, n.w.now+ms)
 	for _, other := range n.w.nodes[1:] {
-		if peer := other.p; peer != nil && other != n && ms > 1000 { // The other nodes come to suspect it.
+		// A long pause makes the other nodes suspect this node.
+		if peer := other.p; peer != nil && other != n && ms > 1000 {
 			n.w.after(n.w.between(700, 1500), func() {
 				if n.w.now < n.pausedUntil {
 					peer.dropPeer(n.number, true)
@@ -213,7 +214,8 @@ func (p *process) every(ms int64, f func()) {
 	})
 }
 
-// serving reports whether the process holds a valid lease. Without one it runs nothing on its shards.
+// serving reports whether the process is running and holds a valid lease. A process without a lease runs no commands on
+// its shards.
 func (p *process) serving() bool {
 	return !p.dead && p.joined() && p.lease.Valid(p.node.monotonic()) && p.w.now >= p.node.pausedUntil
 }
@@ -228,8 +230,9 @@ func (p *process) fence() {
 	}
 }
 
-// renew applies a change to the lease and, as in production, retries blocked calls if the lease was regained.
-func (p *process) renew(change func(*catalog.Lease)) {
+// updateLease applies change to the lease. If that makes a lapsed lease valid again, it retries the blocked calls, as
+// production does.
+func (p *process) updateLease(change func(*catalog.Lease)) {
 	lapsed := !p.lease.Valid(p.node.monotonic())
 	if change(&p.lease); lapsed && p.lease.Valid(p.node.monotonic()) {
 		p.env.Liveness.LeaseRegained()
@@ -247,7 +250,7 @@ func (p *process) down(n topology.MemberNumber) bool {
 	return m == nil || m.State == topology.Down || p.suspected[n]
 }
 
-// joined reports whether this process is a member in its own topology.
+// joined reports whether the process's own topology lists this incarnation as a member.
 func (p *process) joined() bool {
 	m := p.env.Topology.Load().LocalMember()
 	return m != nil && m.Incarnation == p.incarnation
@@ -277,7 +280,7 @@ func (p *process) applyTopology(topo *topology.Topology) {
 	if !p.env.Topology.Advance(topo) {
 		return
 	}
-	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(topo.Epoch) }) }
+	applied := func() { p.updateLease(func(l *catalog.Lease) { l.Applied(topo.Epoch) }) }
 	if !p.joined() {
 		if self := before.LocalMember(); p.w.opts.Faults.CloseOnFailover && self != nil &&
 			self.Incarnation == p.incarnation {
@@ -314,21 +317,21 @@ func (p *process) applyAssignments(before, topo *topology.Topology) {
 }
 
 // shard returns the actor of shard i. On first use it creates the shard in the closed state.
-func (p *process) shard(i int) *shardNode {
+func (p *process) shard(i int) *simShard {
 	if p.shards[i] == nil {
-		p.shards[i] = newShardNode(p, i)
+		p.shards[i] = newSimShard(p, i)
 	}
 	return p.shards[i]
 }
 
-// peerConn is a connection to a process of another node, which carries all data-path traffic. It is redialed when it
-// breaks.
+// peerConn is an outbound connection to another node's process. It carries all data-path traffic and is redialed when
+// it breaks.
 type peerConn struct {
 	to        *process
 	inFlight  map[*forwarded]bool // forwarded commands that await a reply
 	order     []*forwarded
 	remoteEnd *gatedConn
-	gated     int // bytes of requests and responses that wait for the log at this end
+	gated     int // bytes of requests and responses held by the sender's output gate
 }
 
 // connTo returns the connection to a node, or nil if there is none.
@@ -385,7 +388,7 @@ func (p *process) connect(to *process) {
 	p.peers[to.number] = &peerConn{to: to, inFlight: map[*forwarded]bool{}, remoteEnd: newGatedConn(to, true)}
 }
 
-// dial keeps trying to connect to a node for as long as the topology says that it is up.
+// dial keeps trying to connect to a node until it succeeds or the topology marks the node down.
 func (p *process) dial(to topology.MemberNumber) {
 	p.after(p.w.between(5, 300), func() {
 		m, other := p.env.Topology.Load().Member(to), p.w.nodes[to].p

@@ -1,8 +1,8 @@
 package sim
 
-// partitionReplyTimeout is how long a client may wait while two nodes are partitioned from each other. It covers the
-// time until the connection breaks, the time until that counts as a partition, and the routing timeout of a single-key
-// command.
+// partitionReplyTimeout is how many milliseconds a client may wait while two nodes are partitioned from each other. It
+// is the sum of three delays: until the connection breaks, until the break counts as a partition, and until a
+// single-key command's routing times out.
 const partitionReplyTimeout = 13_000
 
 // partitionScenarios have a lasting partition between just two nodes.
@@ -13,8 +13,8 @@ var partitionScenarios = []scenario{
 		partitioned(allFaults, defaultReplyTimeout)},
 }
 
-// partitioned generates worlds with a lasting partition, whose nodes keep their data in memory only, on disk, or on
-// replicas.
+// partitioned generates worlds with a lasting partition. Depending on the seed, their nodes keep data only in memory,
+// on disk, or on replicas.
 func partitioned(f Faults, replyTimeout int64) func(seed uint64) Options {
 	return func(seed uint64) Options {
 		o := cluster(f)(seed)

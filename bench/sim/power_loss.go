@@ -12,9 +12,9 @@ import (
 )
 
 // In worlds with cluster-wide power losses, disks are synced only for recovery points. Each process has a
-// recovery.Node, and the catalog's leader takes these through the same steps as recovery.RunLeader. A power loss
-// preserves the synced data of each disk and an arbitrarily torn part of the rest. Nodes restart in any order and
-// return to the last recovery point.
+// recovery.Node, and the catalog's leader drives all of them through the same steps as recovery.RunLeader. A power loss
+// preserves each disk's synced data and a randomly torn part of the unsynced data. Nodes restart in any order and roll
+// back to the last recovery point.
 
 const (
 	recoveryPointInterval = 500
@@ -57,21 +57,21 @@ type recoveryRound struct {
 	began   int64
 }
 
-// startRecoveryPoint starts an attempt if there is a leader.
+// startRecoveryPoint starts a recoveryRound if the leader can reach a quorum.
 func (c *realCatalog) startRecoveryPoint() {
 	w, topo := c.w, &c.w.control.topo
-	m := &recoveryRound{
+	round := &recoveryRound{
 		c: c, leader: c.leader.p, began: w.now,
 		request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold},
 	}
-	m.nodes = slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
-		return m.State == topology.Down
+	round.nodes = slices.DeleteFunc(slices.Clone(topo.Members), func(round topology.Member) bool {
+		return round.State == topology.Down
 	})
-	m.request.Point = catalog.RecoveryPoint{
+	round.request.Point = catalog.RecoveryPoint{
 		Number: c.state.LastRecoveryPoint().Number, LayoutVersion: topo.LayoutVersion(),
 	}
-	if m.leader.reachesQuorum() && len(m.nodes) > 1 {
-		m.broadcast(recovery.StepProbe)
+	if round.leader.reachesQuorum() && len(round.nodes) > 1 {
+		round.broadcast(recovery.StepProbe)
 	}
 }
 
@@ -100,10 +100,10 @@ func (round *recoveryRound) broadcast(step int) {
 	}
 }
 
-// runRemotely runs f in another process, at most once.
+// runRemotely sends f from one process to another and runs it there, at most once.
 func runRemotely(from, to *process, f func()) {
 	w := from.w
-	// Leave time for other events between the steps of two nodes.
+	// Add a delay, so that other events can occur between two nodes' steps.
 	ms := w.rng.Int64N(recoveryPointHold.Milliseconds() / 2)
 	if w.chance(w.opts.Faults.Slow) {
 		ms = w.rng.Int64N(maxSlowDelay)
@@ -126,8 +126,8 @@ func (round *recoveryRound) onResponses(step int, positions []catalog.LogPositio
 	}
 }
 
-// powerOffCluster cuts the power of all machines. It does nothing unless the last recovery point covers every process,
-// because a transaction may be torn otherwise, which is a documented limitation.
+// powerOffCluster cuts the power to all machines. It does nothing unless the last recovery point covers every process.
+// Otherwise a transaction could be torn, which is a documented limitation.
 func (w *World) powerOffCluster() {
 	c := w.control.catalog
 	last := c.state.LastRecoveryPoint()

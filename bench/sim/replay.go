@@ -19,15 +19,16 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// reference is a fault-free node with a single shard that runs calls serially.
+// reference is the node on which the history is replayed. It is fault-free, has a single shard, and runs calls
+// serially.
 type reference struct {
-	w         *World
-	runner    *saga.Runner
-	engine    *engine.Engine
-	watches   map[*op][]saga.Watch         // with the versions that the reference assigned
-	moved     map[int]bool                 // shards that have lost their watches
-	expiredBy map[string]*process          // the process that last expired each key
-	lost      map[*historyEntry][]savedKey // the contents of shards just before they were emptied
+	w           *World
+	runner      *saga.Runner
+	engine      *engine.Engine
+	watches     map[*op][]saga.Watch         // by WATCH op, with the versions that the reference node assigned
+	watchesLost map[int]bool                 // shards that have reopened and therefore lost their watches
+	expiredBy   map[string]*process          // the process that last expired each key
+	lost        map[*historyEntry][]savedKey // the contents of shards just before they were emptied
 }
 
 // replay runs the history on a reference node and compares the replies and the final state.
@@ -84,7 +85,7 @@ func newReference(w *World) (*reference, func()) {
 	env := saga.NewEnv(s.table, topology.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
 	r := &reference{w: w, runner: env.NewRunner(), engine: e, watches: map[*op][]saga.Watch{},
-		expiredBy: map[string]*process{}, moved: map[int]bool{}}
+		expiredBy: map[string]*process{}, watchesLost: map[int]bool{}}
 	r.lost = map[*historyEntry][]savedKey{}
 	return r, func() {
 		system.Shutdown()
@@ -92,8 +93,8 @@ func newReference(w *World) (*reference, func()) {
 	}
 }
 
-// compare runs an op and compares the reply with the one that the client received. An EXEC is allowed to fail if a
-// shard of its watched keys has lost its watches, regardless of whether the WATCH came before or after that loss.
+// compare runs an op and compares the reply with the reply that the client received. An EXEC is allowed to fail if any
+// of its watched keys is on a shard that has lost its watches, whether the WATCH came before or after that loss.
 func (r *reference) compare(o *op) {
 	// The op was a stale read and changed nothing.
 	if o.unknown && o.replied && !isUnknownReply(o.text) && !isNoEffectReply(o.text) {
@@ -113,12 +114,12 @@ func (r *reference) compare(o *op) {
 }
 
 func (r *reference) lostWatches(key string) bool {
-	return r.moved[r.w.opts.Setup.slots.Shard(slot.Of([]byte(key)))]
+	return r.watchesLost[r.w.opts.Setup.slots.Shard(slot.Of([]byte(key)))]
 }
 
 // resetShard invalidates a shard's watches, and empties the shard if it was lost.
 func (r *reference) resetShard(entry *historyEntry) {
-	if r.moved[entry.shard] = true; entry.emptied {
+	if r.watchesLost[entry.shard] = true; entry.emptied {
 		r.lost[entry] = r.swapShard(entry.shard, nil)
 	}
 }
@@ -145,7 +146,7 @@ func (r *reference) run(o *op) (text string, blocked bool) {
 		}
 	}
 	if !r.runner.Inline(call) {
-		r.w.fail("the reference cannot run %v", o)
+		r.w.fail("the reference node cannot run %v", o)
 	}
 	text = string(call.Out.Buf)
 	if o.args[0] == saga.WatchName {

@@ -11,19 +11,19 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// With the real catalog and replication, a process streams its log to replicas by the rules of package replication. It
-// keeps serving during a full sync, and removes a replica that is unresponsive. Output waits for a replica whenever the
-// catalog might list it as in sync. Unlike in production, a broken link is never resumed, and the replica gets another
-// full sync instead.
+// With the real catalog and replication, a process streams its log to replicas, following the same rules as package
+// replication. It keeps serving during a full sync and removes unresponsive replicas. Output waits for a replica
+// whenever the catalog might list that replica as in sync. Unlike in production, a broken link is never resumed; the
+// replica gets another full sync instead.
 
 const (
 	replicationTick = 20
-	// maxSilence is how many milliseconds a replica may take to acknowledge.
-	maxSilence = 1500
-	// reproposeAfter is how many milliseconds pass without a result before an entry is proposed again.
+	// ackTimeout is how many milliseconds a replica may take to acknowledge a frame.
+	ackTimeout = 1500
+	// reproposeAfter is how many milliseconds to wait for a result before proposing a catalog entry again.
 	reproposeAfter = 400
-	// syncChunk is the number of bytes that a full sync sends at a time. It is tiny, so that a lot happens during a
-	// sync.
+	// syncChunk is the number of bytes that a full sync sends at a time. It is tiny, so that many other events
+	// interleave with a sync.
 	syncChunk = 24
 	// compareRate is the probability per replicationTick that digests are compared with a replica.
 	compareRate = 0.1
@@ -40,16 +40,16 @@ type replicaSender struct {
 
 	gatesOutput    bool           // Output waits for the replica, because the catalog may list it as in sync.
 	inSync         bool           // The catalog lists the replica as in sync.
-	switchBackOnly bool           // The replica is synced only so that it can take its own shards back.
+	switchBackOnly bool           // The replica is a restarted member that is synced only to take its own shards back.
 	removing       bool           // The replica is being removed.
 	epochs         map[int]uint64 // the replica's shard epochs when it last held all shards
 	deadline       int64          // the deadline of the awaited response, or 0
 	sync           *fullSync      // nil unless a shard is being synced
 }
 
-// fullSync is the full sync of one shard that is in progress.
+// fullSync is an in-progress full sync of one shard.
 type fullSync struct {
-	s    *shardNode
+	s    *simShard
 	scan *engine.SnapshotScan
 }
 
@@ -77,7 +77,7 @@ func (p *process) tickReplication() {
 		case m.IncarnationID != rs.ref.IncarnationID: // The catalog removed the replica along with its incarnation.
 			rs.close()
 		case p.switchover != nil && p.switchover.to == rs && p.switchover.step >= proposing:
-			// Only one entry about a replica may be in flight.
+			// Wait, because only one catalog entry per replica may be in flight.
 		case rs.removing || rs.unresponsive() || m.State == topology.Down || unwanted:
 			rs.remove()
 		default:
@@ -108,7 +108,7 @@ func newReplicaSender(p *process, ref topology.Replica, to *process) *replicaSen
 	return rs
 }
 
-// tick performs the next step for the replica.
+// tick advances the replica by one step: it continues a full sync, checks for missing shards, or compares digests.
 func (rs *replicaSender) tick() {
 	p, topo := rs.p, rs.p.env.Topology.Load()
 	underReplicated := slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
@@ -122,7 +122,7 @@ func (rs *replicaSender) tick() {
 		rs.syncNextChunk()
 	case p.w.now < rs.deadline, rs.pendingQueries > 0:
 	case !rs.inSync || underReplicated:
-		rs.deadline = p.w.now + maxSilence
+		rs.deadline = p.w.now + ackTimeout
 		p.log.Flush()
 		rs.queryShards(func(epochs map[int]uint64, arriving []int) {
 			if rs.deadline = 0; !rs.removing && rs.sync == nil &&
@@ -136,7 +136,7 @@ func (rs *replicaSender) tick() {
 }
 
 // onShardList handles the replica's list of shards. It starts a full sync of a missing shard, or tells the catalog that
-// none is missing.
+// the replica has all of them.
 func (rs *replicaSender) onShardList(epochs map[int]uint64, arriving []int) {
 	p, topo := rs.p, rs.p.env.Topology.Load()
 	var synced []topology.StoredShard
@@ -210,7 +210,7 @@ func (rs *replicaSender) reportInSync(shards []topology.StoredShard) {
 		})
 		return
 	}
-	// Register it as a surviving replica of the promoted shards until the other replicas hold them too.
+	// Register the replica as a surviving replica of the promoted shards, until the other replicas hold them too.
 	if topo := p.env.Topology.Load(); topo.ReplicationFactor > 2 && lacksPromotedShard(topo, rs.ref) {
 		c.propose(p, catalog.NewReplicaAdd(self, rs.incarnation(), shards), nil)
 	}
@@ -237,8 +237,8 @@ func (rs *replicaSender) compareDigests() {
 	}
 }
 
-// remove removes the replica. If the catalog may list it as in sync, output keeps waiting for it until the catalog has
-// removed it.
+// remove starts or continues removing the replica. If the catalog might list the replica as in sync, output keeps
+// waiting for it until the catalog confirms the removal.
 func (rs *replicaSender) remove() {
 	p, c := rs.p, rs.p.w.control.catalog
 	if !rs.removing {

@@ -18,7 +18,7 @@ type replicationLink struct {
 	begin             uint64   // the log position at which the link starts
 	replica           *replica // nil until the first message arrives
 	unacked           int      // frames that the replica has not acknowledged
-	pendingQueries    int      // queries that the replica has acknowledged but not answered
+	pendingQueries    int      // queries that the replica has acknowledged but not yet responded to
 	since             int64    // start of the current wait for the replica
 	acknowledged      func(position uint64)
 }
@@ -30,23 +30,23 @@ type pipe struct {
 	queue    []func()
 }
 
-// replica is one process's replica of another process's log.
+// replica is the copy of the primary's log and shards that the host process maintains.
 type replica struct {
 	primary, host *process
 	standby       *standby.Standby
 	position      uint64
 	tail          []byte     // all records received, up to position
-	merged        []*replica // merged replicas of the processes that its primary succeeded
+	merged        []*replica // replicas of the primary's predecessors that were merged into this replica
 	frozen        bool       // Its primary has been failed over.
 	ended         bool
 	applyQueue
 }
 
 const (
-	// linkBreakRate is the probability that a link breaks at a frame, as a fraction of Faults.Drop.
+	// linkBreakRate is the per-frame probability that a link breaks, as a fraction of Faults.Drop.
 	linkBreakRate = 0.05
-	// crashLossRate is the probability, at each frame still in flight from a crashed process, that it and all later
-	// frames are lost.
+	// crashLossRate is the per-frame probability that an in-flight frame from a crashed process is lost, along with all
+	// later frames.
 	crashLossRate = 0.3
 )
 
@@ -97,14 +97,14 @@ func (l *replicationLink) backpressured() bool { return l.replica != nil && l.re
 // unresponsive reports whether the link is broken or the replica has stopped acknowledging.
 func (l *replicationLink) unresponsive() bool {
 	// Exclude the primary's own pause from the timeout, as production does. Otherwise a replaced process would drop its
-	// replica just as it fails.
+	// replica at the moment when the replica is needed for the failover.
 	if n := l.from.node; n.replaced {
 		l.since = max(l.since, min(n.pausedUntil, n.w.now))
 	}
-	return l.broken || l.to.dead || l.unacked > 0 && l.from.w.now-l.since > maxSilence
+	return l.broken || l.to.dead || l.unacked > 0 && l.from.w.now-l.since > ackTimeout
 }
 
-// roundTrip runs f on the replica, and then runs the function that f returns on the primary.
+// roundTrip runs f on the replica. f returns a response handler, which then runs on the primary.
 func (l *replicationLink) roundTrip(f func(r *replica) func()) {
 	if l.unacked++; l.unacked == 1 {
 		l.since = l.from.w.now
@@ -124,15 +124,15 @@ func (l *replicationLink) roundTrip(f func(r *replica) func()) {
 
 // open creates a fresh replica when the first message arrives. It reports whether the replica accepts messages.
 func (l *replicationLink) open() bool {
-	before := l.to.replicas[l.from]
-	if l.replica != nil || before != nil && before.frozen {
-		return l.replica == before && !before.frozen
+	existing := l.to.replicas[l.from]
+	if l.replica != nil || existing != nil && existing.frozen {
+		return l.replica == existing && !existing.frozen
 	}
 	if switchoverPending(l.to, l.from) { // In production, the link would resume with the existing replica.
 		return false
 	}
-	if before != nil {
-		before.end().Close()
+	if existing != nil {
+		existing.end().Close()
 	}
 	l.replica = &replica{
 		primary: l.from, host: l.to, standby: standby.New(shard.Makers(), l.to.handedOverData(l.to.w)),
@@ -170,8 +170,8 @@ func (r *replica) apply(frame []byte) {
 	}
 }
 
-// query is like roundTrip, but f runs only after the replica has applied all earlier frames. If dependsOn is not nil, f
-// also waits for the replica that it returns to catch up.
+// query runs f on the replica after all earlier frames have been applied, and then runs f's result on the primary. If
+// dependsOn is not nil, it returns another replica that must also catch up before f runs.
 func (l *replicationLink) query(dependsOn func() *replica, f func(r *replica) func()) {
 	l.roundTrip(func(r *replica) func() {
 		var onResponse func()
@@ -193,10 +193,10 @@ func (l *replicationLink) query(dependsOn func() *replica, f func(r *replica) fu
 }
 
 // queryShards asks the replica which shards it holds, at which epochs, and which shards are still arriving.
-func (l *replicationLink) queryShards(then func(epochs map[int]uint64, arriving []int)) {
+func (l *replicationLink) queryShards(onResponse func(epochs map[int]uint64, arriving []int)) {
 	l.query(nil, func(r *replica) func() {
 		epochs, arriving := r.standby.Epochs(), r.standby.Arriving()
-		return func() { then(epochs, arriving) }
+		return func() { onResponse(epochs, arriving) }
 	})
 }
 
@@ -213,7 +213,7 @@ func (r *replica) end() *replay.State {
 }
 
 // checkFailover checks a failover that the catalog has just applied. Only an in-sync replica may be promoted, and only
-// in place of a process that can no longer serve.
+// if the failed process can no longer serve.
 func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 	s := w.control.catalog.state
 	dead, successor := before.Member(s.ByID(string(e.GetFailover().GetDead().GetId())).Number),
@@ -253,8 +253,8 @@ func (w *World) checkInSyncReplicas() {
 	w.checkSurvivors()
 }
 
-// fullyReplicated reports whether every shard has in-sync replicas that are not about to be removed. Any one node may
-// then fail, or any two with a replication factor of 3.
+// fullyReplicated reports whether every shard has all of its in-sync replicas and none of them is about to be removed.
+// Any one node may then fail, or any two with a replication factor of 3.
 func (w *World) fullyReplicated() bool {
 	topo := &w.control.topo
 	for _, m := range topo.Members {

@@ -86,7 +86,7 @@ func (rt simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64
 		}
 		o.batch = nil
 		if o.point != nil {
-			w.retractEffect(o) // Whatever the call read before it left its event loop is discarded.
+			w.retractEffect(o) // Discard whatever the call read on the event loop before it became a saga.
 		}
 	default:
 		w.Stats.Batches++
@@ -99,7 +99,7 @@ func (rt simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64
 	}
 	o.attempt = 0
 	w.calls[id] = o
-	w.trace("node %d: saga %d is %v", rt.p.number, id, o)
+	w.trace("node %d: saga %d begins for %v", rt.p.number, id, o)
 }
 
 // injectedPanic is the panic value that crashes a coordinator in the middle of its work.
@@ -113,7 +113,7 @@ func (p *process) runCoordinator(f func()) {
 		p.inCoordinator = prev
 		if c := recover(); c != nil && c != any(injectedPanic{}) {
 			panic(c)
-		} // An injected panic outside a coordinator only loses the message that was being sent.
+		} // An injected panic that reaches here only loses the message that was being sent.
 	}()
 	f()
 }
@@ -127,7 +127,7 @@ func (p *process) crashPoint() {
 	w.crashPoints++
 	switch {
 	case w.crashPoints == w.opts.CrashAt && w.opts.CrashNode:
-		w.after(0, func() { p.node.crashOf(p) })
+		w.after(0, func() { p.node.crashIfCurrent(p) })
 		if w.opts.CrashAll {
 			w.after(0, func() {
 				for _, n := range w.nodes[1:] {
@@ -142,8 +142,8 @@ func (p *process) crashPoint() {
 	}
 }
 
-// peerLinks connects a process to the other nodes. It also acts as the event loop that drives the sagas of the
-// process's clients.
+// peerLinks implements coordinator.Peers, which connects a process to the other nodes. It also implements
+// coordinator.Driver, standing in for the event loop that drives the clients' sagas.
 type peerLinks struct{ p *process }
 
 // SendRequest implements coordinator.Peers and coordinator.Driver. The request is sent in its wire format, and an
@@ -161,8 +161,8 @@ func (l peerLinks) SendRequest(to topology.MemberNumber, req *engine.SagaRequest
 	return true
 }
 
-// post sends a frame on a connection that this process opened, as soon as its log is committed. The other end calls
-// handle when it reads the frame.
+// post sends a frame on an outbound connection once the process's log is committed. The receiver calls handle when it
+// reads the frame.
 func (l peerLinks) post(conn *peerConn, size int, handle func()) {
 	p := l.p
 	conn.gated += size
@@ -195,7 +195,8 @@ func (l peerLinks) handleRequest(conn *peerConn, b []byte) {
 	poison(parsed)
 }
 
-// poison overwrites a request, to expose code that keeps using the request's memory after it may have been reused.
+// poison overwrites a request that has been handled. This exposes code that retains the request's memory, which
+// production would reuse.
 func poison(req *engine.SagaRequest) {
 	for i := range req.Work {
 		w := &req.Work[i]

@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Setup holds the command table and the programs, which all worlds share. It is immutable.
+// Setup holds the command table and the saga programs. It is immutable, so worlds can share it.
 type Setup struct {
 	shards   int
 	table    *command.Table
@@ -32,14 +32,14 @@ type Setup struct {
 
 // NewSetup returns a Setup for worlds with the given number of shards.
 func NewSetup(shards int) (*Setup, error) {
-	engines, spanning := shard.Commands(), programs.Commands()
-	table, err := command.NewTable(topLevelSpecs(engines, spanning), []*command.Spec{&selectSpec})
+	shardCommands, sagaCommands := shard.Commands(), programs.Commands()
+	table, err := command.NewTable(topLevelSpecs(shardCommands, sagaCommands), []*command.Spec{&selectSpec})
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
 	return &Setup{
-		shards: shards, table: table, handlers: engine.Handlers(table, engines), config: engine.DefaultConfig(),
-		slots: topology.EvenSlots(shards), programs: spanning, scripts: script.New(script.Options{}),
+		shards: shards, table: table, handlers: engine.Handlers(table, shardCommands), config: engine.DefaultConfig(),
+		slots: topology.EvenSlots(shards), programs: sagaCommands, scripts: script.New(script.Options{}),
 	}, nil
 }
 
@@ -72,7 +72,7 @@ func (s *Setup) find(name string) *command.Info {
 // selectSpec stands in for the gateway's SELECT, the only connection-level command that simulated transactions use.
 var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
-// connection executes SELECT.
+// connection stands in for a client connection in transactions. It supports only SELECT.
 type connection struct{}
 
 // RunLocal implements saga.Local.
@@ -87,9 +87,9 @@ func (connection) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.W
 }
 
 // topLevelSpecs returns the specs that are not subcommands.
-func topLevelSpecs(engines []engine.Command, programs []saga.Command) (top []*command.Spec) {
+func topLevelSpecs(shardCommands []engine.Command, programs []saga.Command) (top []*command.Spec) {
 	var all, subs []*command.Spec
-	for _, c := range engines {
+	for _, c := range shardCommands {
 		all, subs = append(all, c.Spec), append(subs, c.Spec.Subs...)
 	}
 	for _, c := range programs {

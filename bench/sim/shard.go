@@ -5,35 +5,35 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// shardNode is the actor of one shard in one process.
-type shardNode struct {
-	p              *process
-	index          int
-	engine         *engine.Engine
-	importedMove   uint64   // the ID of the move whose data it has imported, or 0
-	undoneExpiries []string // keys whose expiry is being undone by a rollback
-	overdueAtOpen  []string // keys that were past their expiry time when the shard opened
-	overdueDeleted []string // like overdueAtOpen, but removed by a prepared saga
-	early          []earlyExpiry
-	stalledUntil   int64
-	backlog        []func() // work that arrived while the shard was stalled
+// simShard models the actor of one shard in one process.
+type simShard struct {
+	p                    *process
+	index                int
+	engine               *engine.Engine
+	importedMove         uint64   // the ID of the move whose data it has imported, or 0
+	undoneExpiries       []string // keys whose expiry is being undone by a rollback
+	overdueAtOpen        []string // keys that were past their expiry time when the shard opened
+	overdueDeleted       []string // overdue keys that a restored prepared saga has removed
+	pendingEarlyExpiries []earlyExpiry
+	stalledUntil         int64
+	backlog              []func() // work that arrived while the shard was stalled
 }
 
-func newShardNode(p *process, i int) *shardNode {
-	s := &shardNode{p: p, index: i, engine: p.w.opts.Setup.engine(i, p.log.Shard(i))}
+func newSimShard(p *process, i int) *simShard {
+	s := &simShard{p: p, index: i, engine: p.w.opts.Setup.engine(i, p.log.Shard(i))}
 	s.engine.SetCoordinators(i, responseCounter{p})
 	s.observeExpiry()
 	return s
 }
 
 // open opens a shard whose primary this node has become.
-func (s *shardNode) open(assigned *topology.Assignment) {
+func (s *simShard) open(assigned *topology.Assignment) {
 	e, w := s.engine, s.p.w
 	if !e.Closed() && e.Epoch() == assigned.Epoch {
 		return
 	}
 	if assigned.PromotedFrom != 0 {
-		s.close() // The shard may still be open from an earlier assignment if the node missed topologies.
+		s.close() // If the node skipped a topology, the shard may still be open from an earlier assignment.
 	}
 	if s.openRecovered(assigned) {
 		if w.opts.RealCatalog {
@@ -61,7 +61,7 @@ func (s *shardNode) open(assigned *topology.Assignment) {
 }
 
 // close closes a shard whose primary is now another node.
-func (s *shardNode) close() {
+func (s *simShard) close() {
 	if s.engine.Closed() {
 		return
 	}
@@ -71,7 +71,7 @@ func (s *shardNode) close() {
 }
 
 // checkOpen checks that a shard is open on only one node and that its epoch always increases.
-func (w *World) checkOpen(s *shardNode) {
+func (w *World) checkOpen(s *simShard) {
 	if s.p.superseded {
 		return // The process does not know yet that it was superseded, but it serves no clients.
 	}
@@ -90,7 +90,7 @@ func (w *World) checkOpen(s *shardNode) {
 }
 
 // tick runs the shard's background work and may stall the shard.
-func (s *shardNode) tick() {
+func (s *simShard) tick() {
 	if s.p.w.chance(s.p.w.opts.Faults.Stall) {
 		s.p.w.Stats.Stalls++
 		s.stalledUntil = s.p.w.now + s.p.w.rng.Int64N(maxStall)
@@ -104,31 +104,31 @@ func (s *shardNode) tick() {
 	}
 }
 
-// clockBound limits how far a shard's time may be ahead of true time. A shard's time advances with true time, whichever
-// node is its primary and whatever other clocks say, except that it may run 1% faster to approach its primary's clock.
-// The bound is no longer checked once any clock has jumped.
+// clockBound limits how far a shard's time may be ahead of true time. A shard's time advances at the rate of true time,
+// regardless of which node is its primary and of other nodes' clocks. The one exception is that it may run 1% faster to
+// catch up with its primary's clock. The bound is no longer checked once any clock has jumped.
 type clockBound struct {
 	known    bool
 	maxAhead int64 // the shard's lead over true time when the bound was set
 	at       int64
 }
 
-func (b *clockBound) check(s *shardNode) {
+func (b *clockBound) check(s *simShard) {
 	w, ahead := s.p.w, s.engine.KS.Now()-s.p.w.now
 	if !b.known {
 		*b = clockBound{true, ahead, w.now}
 	}
-	const slack = 2 * maxFastDelay // the delay of a message that carried the time
+	const slack = 2 * maxFastDelay // allows for the delay of the message that carried the time
 	if limit := b.maxAhead + (w.now-b.at)/100 + slack; ahead > limit && w.Stats.Jumps == 0 {
 		w.fail("the time of shard %d is %d ms ahead, want at most %d", s.index, ahead, limit)
 	}
 }
 
 // idle reports whether the shard can run work immediately.
-func (s *shardNode) idle() bool { return s.p.w.now >= s.stalledUntil && len(s.backlog) == 0 }
+func (s *simShard) idle() bool { return s.p.w.now >= s.stalledUntil && len(s.backlog) == 0 }
 
 // enqueue runs f on the shard once any stall has ended and earlier work has run.
-func (s *shardNode) enqueue(f func()) {
+func (s *simShard) enqueue(f func()) {
 	if s.idle() {
 		s.do(f)
 		return
@@ -138,7 +138,7 @@ func (s *shardNode) enqueue(f func()) {
 	}
 }
 
-func (s *shardNode) catchUp() {
+func (s *simShard) catchUp() {
 	for len(s.backlog) > 0 {
 		if s.p.w.now < s.stalledUntil {
 			s.p.after(s.stalledUntil-s.p.w.now, s.catchUp)
@@ -150,7 +150,7 @@ func (s *shardNode) catchUp() {
 	}
 }
 
-func (s *shardNode) do(f func()) {
+func (s *simShard) do(f func()) {
 	w := s.p.w
 	if s.p.dead {
 		return
@@ -164,13 +164,13 @@ func (s *shardNode) do(f func()) {
 }
 
 // settle flushes the engine and schedules a log write. It must be called after any work on the shard.
-func (s *shardNode) settle() {
+func (s *simShard) settle() {
 	s.engine.Flush()
 	s.p.scheduleWrite()
 }
 
 // runTask runs a task on the shard and updates the linearization point of its call.
-func (s *shardNode) runTask(t *engine.Task) {
+func (s *simShard) runTask(t *engine.Task) {
 	e, w := s.engine, s.p.w
 	hadSharedKeys, upgradeWaits := e.HasSharedKeys(), e.LockUpgradeWaits
 	if t.Kind != engine.TaskRun {
@@ -212,7 +212,7 @@ func (s *shardNode) runTask(t *engine.Task) {
 }
 
 // noteTask records that a task has run.
-func (s *shardNode) noteTask(t *engine.Task) {
+func (s *simShard) noteTask(t *engine.Task) {
 	w := s.p.w
 	s.p.noteTask(t)
 	w.noteTask(s.p, t)

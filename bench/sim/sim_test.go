@@ -29,13 +29,13 @@ var allFaults = Faults{
 	Move: 0.05, Skew: 2000,
 }
 
-// A scenario generates one simulation for each seed.
+// A scenario is a kind of world. It generates one world's options for each seed.
 type scenario struct {
 	name   string
 	shards int
-	// covers names the fields of Stats that must be nonzero after many worlds.
-	covers string
-	make   func(seed uint64) Options
+	// covers lists, separated by spaces, the Stats fields that must be nonzero when summed over the scenario's worlds.
+	covers   string
+	generate func(seed uint64) Options
 }
 
 var scenarios = slices.Concat([]scenario{
@@ -62,44 +62,50 @@ var scenarios = slices.Concat([]scenario{
 	{"losses", 6, "Crashes Restarts Moves Moved Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Crash: 0.03, Move: 0.3, Lag: 0.2, Slow: 0.02})},
 	{"disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
-		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Disks = true })},
+		withOptions(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+			o.Disks = true
+		})},
 	{"all disks", 6,
 		"Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
-		with(cluster(allFaults), func(o *Options) { o.Disks = true })},
+		withOptions(cluster(allFaults), func(o *Options) { o.Disks = true })},
 	{"replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
-		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated = true })},
+		withOptions(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+			o.Replicated = true
+		})},
 	{"all replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches " +
 		"Workspaces Pauses Cuts Panics",
-		with(cluster(allFaults), func(o *Options) { o.Replicated = true })},
+		withOptions(cluster(allFaults), func(o *Options) { o.Replicated = true })},
 	{"restarts", 6, "SwitchedOver SwitchedBack Restarts Failovers Blocked Batches Workspaces",
-		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+		withOptions(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) {
 			o.Replicated, o.ThinkTime = true, 800
 		})},
 	{"all restarts", 6, "SwitchedOver Restarts Failovers Recovered Moved Batches Pauses Cuts Panics",
-		with(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
+		withOptions(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
 	{"expiry", 6, "Slowed Panics Batches Expired SharedLocks Workspaces ExpiryUpgrades", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.ExpiringKeys, o.ThinkTime = true, 20
 		return o
 	}},
-	{"slices", 6, "Crashes Restarts Moves Moved Duplicated Slowed Batches", with(cluster(
+	{"slices", 6, "Crashes Restarts Moves Moved Duplicated Slowed Batches", withOptions(cluster(
 		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) {
 		o.Chunked = true
 	})},
 	{"sliced replicated", 6, "Crashes Restarts Failovers Moved Batches",
-		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+		withOptions(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
 			o.Replicated, o.Chunked = true, true
 		})},
 	{"catalog", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Recovered Discarded Moved Batches",
-		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+		withOptions(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
 			o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600
 		})},
 	{"all catalog", 6,
 		"Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
-		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600 })},
+		withOptions(cluster(allFaults), func(o *Options) {
+			o.RealCatalog, o.Replicated, o.ThinkTime = true, true, 600
+		})},
 	{"catalog disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
-		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
-	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", with(cluster(
+		withOptions(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
+	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", withOptions(cluster(
 		Faults{MachineFaults: MachineFaults{ClusterPowerLoss: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05,
 			Slow:      0.02,
 			Duplicate: 0.02, Skew: 2000},
@@ -111,10 +117,10 @@ var scenarios = slices.Concat([]scenario{
 		})},
 }, checkpointScenarios, memberScenarios, partitionScenarios)
 
-// with returns a generator that applies change to the options of another generator.
-func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
+// withOptions wraps a world generator, applying change to the options that it generates.
+func withOptions(generate func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
 	return func(seed uint64) Options {
-		o := make(seed)
+		o := generate(seed)
 		change(&o)
 		return o
 	}
@@ -128,7 +134,7 @@ func cluster(f Faults) func(seed uint64) Options {
 
 func (sc *scenario) options(t testing.TB, seed uint64) Options {
 	t.Helper()
-	o := sc.make(seed)
+	o := sc.generate(seed)
 	o.Setup, o.Seed = newSetup(t, sc.shards), seed
 	return o
 }
@@ -164,17 +170,17 @@ func run(t *testing.T, o Options) Stats {
 
 func TestSeeds(t *testing.T) {
 	slowtest.Skip(t)
-	for _, k := range scenarios {
-		t.Run(k.name, func(t *testing.T) {
-			var all Stats
-			for i := range k.count() {
-				all.add(run(t, k.options(t, k.firstSeed()+uint64(i))))
+	for _, sc := range scenarios {
+		t.Run(sc.name, func(t *testing.T) {
+			var total Stats
+			for i := range sc.seedCount() {
+				total.add(run(t, sc.options(t, sc.firstSeed()+uint64(i))))
 				if t.Failed() && !*keepGoing {
 					return
 				}
 			}
-			k.check(t, &all)
-			t.Logf("%+v", all)
+			sc.checkCoverage(t, &total)
+			t.Logf("%+v", total)
 		})
 	}
 }
@@ -182,8 +188,8 @@ func TestSeeds(t *testing.T) {
 // minCoverageSeeds is the number of seeds below which coverage is not checked.
 const minCoverageSeeds = 100
 
-// check verifies that the worlds exercised the situations that they were designed for.
-func (sc *scenario) check(t *testing.T, total *Stats) {
+// checkCoverage verifies that the scenario's worlds exercised the situations that they were designed for.
+func (sc *scenario) checkCoverage(t *testing.T, total *Stats) {
 	t.Helper()
 	for _, name := range strings.Fields(sc.covers) {
 		switch count := reflect.ValueOf(*total).FieldByName(name); {
@@ -211,7 +217,7 @@ func TestKnownSeeds(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := strings.ReplaceAll(args[0], "_", " ")
-		i := slices.IndexFunc(scenarios, func(k scenario) bool { return k.name == name })
+		i := slices.IndexFunc(scenarios, func(sc scenario) bool { return sc.name == name })
 		if i < 0 {
 			t.Fatalf("unknown kind of world %q", name)
 		}
@@ -250,25 +256,25 @@ var faultPoints = []struct {
 	{"link", func(o *Options, at int) { o.CutAt = at }, func(s *Stats) int { return s.Cuts }},
 }
 
-// TestEveryFaultPoint crashes the coordinator or its node at each of its messages in turn, and cuts the link at each
-// message between nodes. Every run must finish correctly within the time limit.
+// TestEveryFaultPoint injects one fault at each message in turn: it crashes the coordinator or its node, or cuts the
+// link that carries the message. Every run must finish correctly within the time limit.
 func TestEveryFaultPoint(t *testing.T) {
-	for _, a := range faultPoints {
-		t.Run(a.name, func(t *testing.T) {
+	for _, point := range faultPoints {
+		t.Run(point.name, func(t *testing.T) {
 			for seed := range *worlds {
 				o := Options{
 					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, ThinkTime: 20, ReplyTimeout: 5000,
 					Seed: *first + uint64(seed),
 				}
 				for at := 1; !t.Failed(); at++ {
-					a.cut(&o, at)
+					point.cut(&o, at)
 					stats := run(t, o)
 					if t.Failed() {
 						t.Errorf("at fault point %d", at)
 					}
-					if a.count(&stats) == 0 {
-						if at < 25 { // Batched calls have fewer messages.
-							t.Errorf("only %d fault points", at)
+					if point.count(&stats) == 0 {
+						if at < 25 { // The minimum is low because batched calls send fewer messages.
+							t.Errorf("only %d fault points, want at least 25", at)
 						}
 						break
 					}
@@ -278,12 +284,13 @@ func TestEveryFaultPoint(t *testing.T) {
 	}
 }
 
-// Worlds must not leak goroutines, which would keep their memory alive. Thousands of worlds run in one process.
+// Worlds must not leak goroutines. Thousands of worlds run in one process, and a leaked goroutine would keep its
+// world's memory alive.
 func TestWorldsLeakNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
-	for _, k := range scenarios {
+	for _, sc := range scenarios {
 		for seed := range uint64(3) {
-			run(t, k.options(t, seed))
+			run(t, sc.options(t, seed))
 		}
 	}
 	for end := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; time.Sleep(10 * time.Millisecond) {
@@ -296,13 +303,13 @@ func TestWorldsLeakNoGoroutines(t *testing.T) {
 
 // The same seed produces the same run.
 func TestRunsAreDeterministic(t *testing.T) {
-	for _, k := range scenarios {
+	for _, sc := range scenarios {
 		for seed := uint64(1); seed <= 4; seed++ {
-			a, b := NewWorld(k.options(t, seed)), NewWorld(k.options(t, seed))
+			a, b := NewWorld(sc.options(t, seed)), NewWorld(sc.options(t, seed))
 			a.Run()
 			b.Run()
 			if a.Stats != b.Stats {
-				t.Errorf("%s, seed %d: %+v, then %+v", k.name, seed, a.Stats, b.Stats)
+				t.Errorf("%s, seed %d: %+v, then %+v", sc.name, seed, a.Stats, b.Stats)
 			}
 		}
 	}

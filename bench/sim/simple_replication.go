@@ -14,15 +14,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// With Options.Replicated, a node's log is kept by its replica, the next node that is up, instead of on a disk: a
-// record counts as written once the replica holds it. When the node goes down, the replica is promoted.
+// This file implements simplified replication, for Options.Replicated without the real catalog. Each node's replica is
+// the next node that is up. The in-memory disk stands for the replica's copy of the log, so a record is replicated once
+// it is written. When a node goes down, its replica is promoted.
 
-// replicationState is the part of a process's state that concerns replication and failover.
+// replicationState holds a process's replication and failover state.
 type replicationState struct {
-	image       *vfs.Memory // its log as its replica holds it, or nil while the process still writes to it
-	superseded  bool        // The process has been failed over or replaced, so nothing that it does counts anymore.
+	image       *vfs.Memory // the replica's final copy of the log; nil while the process still writes to it
+	superseded  bool        // The process has been failed over or replaced, so its later writes do not count.
 	promoted    map[topology.IncarnationID]*coordinator.RecoveredState
-	senders     []*replicaSender      // used only with the real catalog, as is replicas
+	senders     []*replicaSender      // senders and replicas are used only with the real catalog
 	replicas    map[*process]*replica // replicas of the logs of other processes
 	logEnd      *uint64               // the final end of its log after a failover, or nil
 	lateCommits []lateCommit
@@ -31,7 +32,8 @@ type replicationState struct {
 	switchoverImages map[int]*vfs.Memory // by shard, the log of the previous primary at the switchover
 }
 
-// lateCommit is a commit by a process that has already been failed over. A surviving replica may still receive it.
+// lateCommit is a commit by a process that has already been failed over. It counts only if its log record still reaches
+// a replica.
 type lateCommit struct {
 	saga              engine.SagaID
 	attempt, position uint64
@@ -45,7 +47,7 @@ func (p *process) supersede() {
 	p.superseded = true
 }
 
-// assignReplicas gives each member that is up a replica that is also up.
+// assignReplicas gives each live member a replica on the next live member.
 func (cp *controlPlane) assignReplicas() {
 	changed := false
 	for i := range cp.topo.Members {
@@ -64,7 +66,7 @@ func (cp *controlPlane) assignReplicas() {
 	}
 }
 
-// failOver promotes the replica of a member whose process has exited or is presumed to have.
+// failOver promotes the replica of a member whose process has exited or is presumed dead.
 func (cp *controlPlane) failOver(m *topology.Member) {
 	successor, failed := cp.topo.Member(m.InSync[0].Member), cp.processes[m.IncarnationID]
 	if successor == nil || successor.State != topology.Up || successor.IncarnationID != m.InSync[0].IncarnationID ||
@@ -116,8 +118,9 @@ func (p *process) readLog(image *vfs.Memory) *replay.State {
 	return &found.State
 }
 
-// adopt makes replicated data the shard's own. In the simple model, this node's replica receives the data immediately.
-func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace) {
+// adopt installs replicated data as the shard's keyspace. With simplified replication, the data also reaches this
+// node's own replica immediately.
+func (s *simShard) adopt(assigned *topology.Assignment, data *keyspace.Keyspace) {
 	if s.p.w.opts.RealCatalog { // With the real catalog, the replica needs a full sync.
 		s.engine.Adopt(data, changelog.Promoted, s.p.clock())
 		s.p.driver.markUncheckpointed(s.index)
@@ -127,7 +130,8 @@ func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace
 	s.engine.Adopt(data, changelog.Retained, s.p.clock())
 }
 
-// recoveredState returns the state that p recovered from a failed process when it was promoted in its place.
+// recoveredState returns the state that p recovered from the failed incarnation id. The first call performs the
+// recovery.
 func (p *process) recoveredState(id topology.IncarnationID) *coordinator.RecoveredState {
 	if r := p.promoted[id]; r != nil {
 		return r
@@ -162,7 +166,7 @@ func (p *process) recoveredState(id topology.IncarnationID) *coordinator.Recover
 
 // openPromoted opens the shard with the data recovered from its failed primary. It returns false if that data is
 // missing.
-func (s *shardNode) openPromoted(assigned *topology.Assignment) bool {
+func (s *simShard) openPromoted(assigned *topology.Assignment) bool {
 	p := s.p
 	retained := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
 	defer retained.Txns.ShardDone(s.index)

@@ -12,8 +12,8 @@ import (
 
 // Without the real catalog, a graceful restart is a simplified model of the production switchover. A node seals its
 // shards, switches them over to its replica in one catalog entry, and exits once its sagas have finished. Its next
-// process gets the shards back in the same way. Any fault may hit the old primary. The new primary is spared until its
-// own replica holds the shards, because only one node fails at a time.
+// process gets the shards back in the same way. Any fault may hit the old primary. No fault hits the new primary until
+// its own replica holds the shards, because only one node fails at a time.
 
 // simpleSwitchover is a switchover in a world without the real catalog.
 type simpleSwitchover struct {
@@ -28,8 +28,8 @@ type simpleSwitchover struct {
 // long a node waits for its sagas before it exits.
 const switchoverTimeout = 500
 
-// gracefulRestart switches shards back to their preferred primary if any are held for one, and otherwise starts a
-// graceful restart.
+// gracefulRestart starts a switchover. If any shards are being held for a preferred primary, it switches them back.
+// Otherwise it begins the graceful restart of a random node.
 func (w *World) gracefulRestart() {
 	if w.opts.RealCatalog {
 		w.beginGracefulRestart()
@@ -57,12 +57,12 @@ func (w *World) gracefulRestart() {
 	}
 	w.trace("node %d starts a switchover of %v to node %d", sw.from.number, sw.epochs, to)
 	w.control.switchover = sw
-	sw.each(func(s *shardNode) { s.enqueue(s.engine.Seal) })
+	sw.each(func(s *simShard) { s.enqueue(s.engine.Seal) })
 	sw.tick()
 }
 
 // each calls f for each shard of the switchover on the old primary.
-func (sw *simpleSwitchover) each(f func(*shardNode)) {
+func (sw *simpleSwitchover) each(f func(*simShard)) {
 	for i, epoch := range sw.epochs {
 		if epoch != 0 {
 			f(sw.from.shard(i))
@@ -79,13 +79,13 @@ func (sw *simpleSwitchover) tick() {
 		return
 	case w.now-sw.since > switchoverTimeout:
 		sw.decided, w.control.switchover = true, nil
-		p.run(func() { sw.each(func(s *shardNode) { s.enqueue(s.engine.Unseal) }) })
+		p.run(func() { sw.each(func(s *simShard) { s.enqueue(s.engine.Unseal) }) })
 		return
 	}
 	w.after(moveTick, sw.tick)
 	p.run(func() {
 		sealed := true
-		if sw.each(func(s *shardNode) { sealed = sealed && s.engine.Sealed() }); sealed {
+		if sw.each(func(s *simShard) { sealed = sealed && s.engine.Sealed() }); sealed {
 			p.scheduleWrite()
 			p.gate(p.last(), func() { w.net.send(p.number, 0, sw.commit) })
 		}
@@ -126,7 +126,7 @@ func (sw *simpleSwitchover) commit() {
 	}
 }
 
-// end stops the old primary's process.
+// end stops the old primary's process once its sagas have finished or switchoverTimeout has passed.
 func (sw *simpleSwitchover) end() {
 	p, w := sw.from, sw.from.w
 	p.after(moveTick, func() {
@@ -140,7 +140,7 @@ func (sw *simpleSwitchover) end() {
 }
 
 // openFromImage opens the shard with the data in its previous primary's log as of the switchover.
-func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
+func (s *simShard) openFromImage(assigned *topology.Assignment) bool {
 	p := s.p
 	found := p.readLog(p.switchoverImages[s.index])
 	defer found.Close()
@@ -149,7 +149,7 @@ func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
 		return slices.ContainsFunc(saga.Parts, func(part changelog.Part) bool { return part.Shard == s.index })
 	})
 	if retained.Epoch != assigned.Epoch-1 || hasPrepared {
-		p.w.fail("shard %d was switched over with epoch %d for epoch %d; has a prepared saga: %v",
+		p.w.fail("shard %d was switched over with data at epoch %d, but its new epoch is %d; has a prepared saga: %v",
 			s.index, retained.Epoch, assigned.Epoch, hasPrepared)
 		return false
 	}

@@ -31,13 +31,14 @@ type DiskFaults struct {
 
 // StoreStats counts what happened to the stores.
 type StoreStats struct {
-	// Checkpoint rounds, crashes during a round, processes that started from checkpoints, and promoted shards that were
-	// checkpointed.
+	// Rounds counts completed checkpoint rounds, and Interrupted counts crashes during a round. Resumed counts
+	// processes that started from checkpoints. PromotedCheckpoints counts promoted shards that were checkpointed.
 	Rounds, Interrupted, Resumed, PromotedCheckpoints int
-	// Writes to a full disk, slow syncs, failed syncs, segments rewritten after a failed sync, power losses, and torn
-	// log tails.
+	// These fields count, in order: writes to a full disk, slow syncs, failed syncs, segments rewritten after a failed
+	// sync, power losses, and torn log tails.
 	DiskFull, SlowSyncs, FailedSyncs, Rewritten, PowerLosses, Torn int
-	// Recovered shards that were compared with their digests, and bit flips that were reported as corruption.
+	// Digests counts recovered shards that were compared with their digests. Flips counts bit flips that were reported
+	// as corruption.
 	Digests, Flips int
 }
 
@@ -52,18 +53,18 @@ const (
 	storeRecoveryLimit = 30e3
 )
 
-// storeDriver does the work of the gateway and of the store's background goroutines for one simulated store. The
-// methods that the process calls do nothing on a nil storeDriver.
+// storeDriver drives one persist.Store, standing in for the gateway and the store's background goroutines. In worlds
+// without disk faults it is nil, and its lifecycle methods do nothing.
 type storeDriver struct {
 	jobs
 	faults         *DiskFaults
 	files          *faultyFS
 	woken          bool
-	maintaining    bool  // A job is running maintain or is about to.
+	maintaining    bool  // A maintain job is running or scheduled.
 	due            bool  // A second has passed since the last periodic maintenance.
 	saving         bool  // Checkpoints are being written.
 	uncheckpointed []int // promoted shards that are not on disk yet
-	lastHealthy    int64 // when the store last accepted writes or its disk last had a fault
+	lastHealthy    int64 // the later of the store's last healthy tick and the disk's last fault
 }
 
 // newStoreDriver returns the driver for a starting process and installs it in o. It returns nil in worlds without disk
@@ -86,7 +87,7 @@ func newStoreDriver(p *process, o *persist.Options) *storeDriver {
 	return d
 }
 
-// start must be called once the store is open.
+// start begins recording digests and schedules the periodic work. It must be called after the store is opened.
 func (d *storeDriver) start() {
 	if d == nil {
 		return
@@ -114,7 +115,7 @@ func (d *storeDriver) start() {
 // bootstrap makes the node's initial shards durable.
 func (d *storeDriver) bootstrap() {
 	if d != nil {
-		_ = d.p.store.Sync() // Disks fail only inside jobs.
+		_ = d.p.store.Sync() // This cannot fail, because faults are injected only inside jobs.
 		d.p.release()
 	}
 }
@@ -198,7 +199,7 @@ func (d *storeDriver) markUncheckpointed(index int) {
 	}
 }
 
-// checkpointPromoted writes checkpoints of the shards that markUncheckpointed has recorded.
+// checkpointPromoted writes checkpoints of the shards in d.uncheckpointed.
 func (d *storeDriver) checkpointPromoted() {
 	var handles []*shard.Handle
 	for _, i := range d.uncheckpointed {
@@ -231,8 +232,8 @@ func (d *storeDriver) step() {
 	d.wait(w.delay())
 }
 
-// crash leaves the disk as the death of the process would, and returns the end of the recovered log. It fails the run
-// if the log ends before the position committed.
+// crash applies the effects of a process crash to the disk and returns the end of the recoverable log. It fails the run
+// if the log ends before the committed position.
 func (d *storeDriver) crash(committed uint64) (end uint64) {
 	if d == nil {
 		return committed

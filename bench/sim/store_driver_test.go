@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// checkpointScenarios have stores that sync and write checkpoints.
+// checkpointScenarios use stores that sync and write checkpoints.
 var checkpointScenarios = []scenario{
 	{"checkpoints", 6,
 		"Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
@@ -31,18 +31,18 @@ var checkpointScenarios = []scenario{
 			})},
 }
 
-// count returns how many seeds of a scenario to run. Scenarios with checkpoints and memberScenarios are slower, so they
-// get fewer by default.
-func (sc *scenario) count() int {
+// seedCount returns how many seeds of a scenario to run. checkpointScenarios and memberScenarios are slower, so they
+// get fewer seeds by default.
+func (sc *scenario) seedCount() int {
 	members := slices.ContainsFunc(memberScenarios, func(m scenario) bool { return m.name == sc.name })
-	if *seeds == minCoverageSeeds && (members || sc.make(0).Faults.Disk != nil) {
+	if *seeds == minCoverageSeeds && (members || sc.generate(0).Faults.Disk != nil) {
 		return minCoverageSeeds / 4
 	}
 	return *seeds
 }
 
-// firstSeed returns the first seed of a kind. Only one in twelve worlds of "rf3 lagging" exercises LateSurvivors, and
-// none of the first 25 does, so its default sample starts later.
+// firstSeed returns the scenario's first seed. Only one in twelve worlds of "rf3 lagging" exercises LateSurvivors, and
+// none of its first 25 does, so its default range starts later.
 func (sc *scenario) firstSeed() uint64 {
 	if *first == 1 && *seeds == minCoverageSeeds && sc.name == "rf3 lagging" {
 		return 101
@@ -52,7 +52,7 @@ func (sc *scenario) firstSeed() uint64 {
 
 func withDiskFaults(f Faults, disks DiskFaults, change func(*Options)) func(seed uint64) Options {
 	f.Disk = &disks
-	return with(cluster(f), func(o *Options) {
+	return withOptions(cluster(f), func(o *Options) {
 		o.RealCatalog, o.Disks = true, true
 		change(o)
 	})

@@ -7,12 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// maxBatchDelay is the longest time that calls wait for others to join their batch, in milliseconds. The simulation has
-// so few clients that batches would not form otherwise.
+// maxBatchDelay is the longest time, in milliseconds, that a call waits for other calls to join its batch. The
+// simulation has so few clients that batches would not form otherwise.
 const maxBatchDelay = 50
 
-// submit starts the saga of a call as a gateway does. A saga that cannot block the event loop for long usually runs on
-// it.
+// submit starts a call's saga as a gateway does. If the saga cannot block the event loop for long, it usually runs on
+// the loop.
 func (p *process) submit(o *op, call *saga.Call) {
 	call.Post = func(f func()) { p.after(p.w.delay(), f) }
 	if call.Block != nil || !p.env.LoopSafe(call) || p.w.rng.IntN(3) == 0 {
@@ -68,8 +68,8 @@ func (p *process) replied(o *op, text string) {
 	}})
 }
 
-// noteTask records that a saga has run a task. When its last task runs, the saga holds all of its locks, so that is the
-// call's linearization point if it takes effect.
+// noteTask records that a saga has run a task, and moves the call's tentative linearization point to the end of the
+// history. The final point is therefore the saga's last task, when it holds all of its locks.
 func (w *World) noteTask(p *process, t *engine.Task) {
 	o, attempt := w.calls[t.Saga], t.Attempt
 	if o == nil || attempt < o.attempt || o.point != nil && o.point.definite {
@@ -98,7 +98,7 @@ func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
 		w.Stats.Commits++
 		w.postponeUntilLoss(o)
 		// A process aborted the saga and died before logging the abort. Reads on that process may have seen the data
-		// without the saga, so move its linearization point to the end of the history.
+		// without the saga's writes, so move the saga's linearization point to the end of the history.
 		if entry := o.point; entry.wrote && entry.abortedBy != nil &&
 			(entry.abortedBy.dead || entry.abortedBy.superseded) {
 			w.retractEffect(o)

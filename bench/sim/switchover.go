@@ -11,10 +11,10 @@ import (
 )
 
 // With the real catalog, a graceful restart uses the production catalog entries, controller, seals and standbys. The
-// new primary takes its shards from its standby, and the old primary keeps their data as the start of a replica. The
+// new primary takes the shards from its standby, and the old primary keeps its copy of the data to seed a replica. The
 // steps in between are modelled on the production switchover. The restarted process has no disk, so it needs a full
-// sync before it gets its shards back. For the same reason no other node crashes in the meantime, because the shards
-// that were switched over have no replica.
+// sync before it gets its shards back. Until then the switched-over shards have no replica, so no other node is
+// crashed.
 
 const (
 	// restartTimeout is how many milliseconds a stopping node keeps trying to switch its shards over.
@@ -26,14 +26,14 @@ const (
 	switchoverFaultRate, maxSwitchoverFaultDelay = 0.2, 150
 )
 
-// switchoverState is the part of a process's state that concerns graceful restarts.
+// switchoverState holds a process's graceful restart state.
 type switchoverState struct {
 	stoppingSince int64                // when the process was told to stop, or 0
 	nextProposal  int64                // when it may repeat its restart proposal
 	faultInjected bool                 // One of its switchovers has already been hit by a fault.
 	switchover    *switchover          // nil unless a switchover is in progress
 	received      map[int]replay.Shard // shards received in a switchover, until they open
-	handedOver    map[int]replay.Shard // the data of shards that it has switched over
+	handedOver    map[int]replay.Shard // the data of the shards that it has handed to a new primary
 }
 
 // switchover is the state of a switchover on the old primary.
@@ -95,7 +95,7 @@ func (p *process) tickGracefulRestart() {
 	}
 }
 
-// mayStop reports whether the process can exit without losing data: its data is on in-sync replicas, and none of them
+// mayStop reports whether the process can exit without losing data. Its data must be on in-sync replicas, none of which
 // is about to be removed or declared down.
 func (p *process) mayStop() bool {
 	return p.w.control.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.senders, func(rs *replicaSender) bool {
@@ -104,8 +104,8 @@ func (p *process) mayStop() bool {
 	})
 }
 
-// shardsHeldFor returns the shards that this node serves on behalf of the given preferred primary. If that is 0, it
-// returns the node's own shards.
+// shardsHeldFor returns the shards that the local node serves on behalf of the given preferred primary. If preferred is
+// 0, it returns the node's own shards.
 func shardsHeldFor(topo *topology.Topology, preferred topology.MemberNumber) (shards []topology.StoredShard) {
 	for i, a := range topo.Assignments {
 		if a.Primary == topo.Self && a.PreferredPrimary == preferred {
@@ -115,8 +115,8 @@ func shardsHeldFor(topo *topology.Topology, preferred topology.MemberNumber) (sh
 	return shards
 }
 
-// updatePreferredPrimaries starts replicating to restarted members whose shards this process serves, unless they are
-// regular replicas, and stops when that is no longer needed.
+// updatePreferredPrimaries manages the switchBackOnly replicas. It starts one for each restarted member that is waiting
+// to get its shards back from p and is not a regular replica. It closes those that are no longer needed.
 func (p *process) updatePreferredPrimaries(wanted []topology.MemberNumber) {
 	topo := p.env.Topology.Load()
 	for _, m := range topo.Members {
@@ -139,7 +139,7 @@ func (rs *replicaSender) shouldReplicate(a *topology.Assignment) bool {
 	return a.PreferredPrimary == rs.ref.Member || (a.PreferredPrimary == 0 || !a.UnderReplicated) && !rs.switchBackOnly
 }
 
-// switchBack returns shards to their preferred primary once it holds replicas of them.
+// switchBack returns shards to their preferred primary once that node has up-to-date replicas of them.
 func (p *process) switchBack() {
 	topo := p.env.Topology.Load()
 	for _, rs := range p.senders {
@@ -231,7 +231,8 @@ func (sw *switchover) tick(p *process) {
 					sw.until = 0 // Propose again.
 				}
 			})
-	case sw.step == cancelling && w.now >= sw.until: // After this entry, a delayed switchover entry has no effect.
+	case sw.step == cancelling && w.now >= sw.until:
+		// Drop the replica, so that a delayed switchover entry has no effect.
 		sw.until = w.now + reproposeAfter
 		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), sw.to.incarnation(), false),
 			func(r catalog.Result) {
@@ -308,8 +309,8 @@ func (s *switchoverState) free() {
 	}
 }
 
-// switchoverPending reports whether the catalog has switched shards over from the process from to p, and p has not
-// applied that yet.
+// switchoverPending reports whether the catalog has recorded a switchover to p that p has not applied yet. Only
+// switchovers whose old primary is from count.
 func switchoverPending(p, from *process) bool {
 	known := p.env.Topology.Load().Assignments
 	for i, a := range p.w.control.topo.Assignments {
@@ -322,7 +323,7 @@ func switchoverPending(p, from *process) bool {
 }
 
 // openAfterSwitchover opens the shard with the data that was detached from the replica of its previous primary.
-func (s *shardNode) openAfterSwitchover(assigned *topology.Assignment) bool {
+func (s *simShard) openAfterSwitchover(assigned *topology.Assignment) bool {
 	p := s.p
 	got := p.received[s.index]
 	if got.KS == nil || got.Epoch != assigned.Epoch-1 {

@@ -27,7 +27,7 @@ type Faults struct {
 	MemberFaults
 }
 
-// MemberFaults are the faults of worlds with the real catalog and replication. The numbers are probabilities per
+// MemberFaults are the faults of worlds with the real catalog and replication. The float64 fields are probabilities per
 // faultTick.
 type MemberFaults struct {
 	// DoubleFailure makes one node fail and another soon afterward. It raises the replication factor to 3.
@@ -37,16 +37,16 @@ type MemberFaults struct {
 	DuplicateProcess float64
 	// ClockJump makes a wall clock jump, and works in any world. Freeze stops a machine along with all of its clocks.
 	ClockJump, Freeze float64
-	// OutOfMemory leaves a node temporarily without memory for replicas. It gets no new replicas and may lose existing
-	// ones.
+	// OutOfMemory leaves a node temporarily without memory for replicas. The node accepts no full syncs and may lose
+	// the replicas that it hosts.
 	OutOfMemory float64
 	// ApplyLag makes a node temporarily slow to apply what its replicas receive.
 	ApplyLag float64
 	// CloseOnFailover makes a process close its shards when it learns that it has been failed over. Otherwise it keeps
 	// them open until it exits.
 	CloseOnFailover bool
-	// TightLimits gives connections limits on held output that are reached constantly. It also works in worlds with
-	// disks.
+	// TightLimits sets the limits on held output so low that connections reach them constantly. It also works in worlds
+	// with disks.
 	TightLimits bool
 }
 
@@ -79,17 +79,17 @@ type Options struct {
 
 // FaultPoint injects a single fault at a specific message.
 type FaultPoint struct {
-	// CrashAt, if not 0, crashes the coordinator that receives or sends the message with this number, counting from 1.
-	// With CrashNode, it crashes the coordinator's node.
+	// CrashAt, if not 0, crashes a coordinator at the CrashAt-th message that any coordinator sends or receives. With
+	// CrashNode, it crashes the coordinator's whole node.
 	CrashAt   int
 	CrashNode bool
 	CrashAll  bool  // with CrashNode, crashes all nodes at once
 	DownFor   int64 // how long the node stays down, in milliseconds
-	// CutAt, if not 0, cuts the link that carries the inter-node message with this number, in both directions, for
-	// shortCutTime.
+	// CutAt, if not 0, cuts a link at the CutAt-th inter-node message. The link that carries that message is cut in
+	// both directions for shortCutTime.
 	CutAt int
-	// LastingCut makes that cut last longer than any client may wait. Neither node suspects the other, because a third
-	// node reaches both.
+	// LastingCut makes the CutAt cut last longer than any client may wait. Neither node suspects the other, because a
+	// third node can reach both.
 	LastingCut bool
 }
 
@@ -104,19 +104,19 @@ const (
 	faultTick       = 100
 	maxCut          = 6000
 	shortCutTime    = 1500   // duration of the cut that Options.CutAt triggers
-	lastingCutTime  = 40_000 // the same with LastingCut
+	lastingCutTime  = 40_000 // duration of that cut with Options.LastingCut
 	maxPause        = 10000
 	maxDowntime     = 5000 // between a crash and the restart
-	// recoveryTime is how long other nodes are spared from faults after one node was unhealthy.
+	// recoveryTime is how long other nodes are protected from faults after one node was unhealthy.
 	recoveryTime = 4000
 	// settleLimit is how long outstanding work may take to finish once faults have stopped and the nodes have
 	// converged.
 	settleLimit = 5000
-	// forgetLimit is how long outcomes that were retained for a down node may linger once they are no longer needed. It
-	// is long because their reminders have become infrequent by then.
+	// forgetLimit is how long saga outcomes that were retained for a down node may linger once they are no longer
+	// needed. It is long because the retry interval for those outcomes has backed off by then.
 	forgetLimit = 80e3
-	// healLimit is how long a world with the real catalog may take, after faults have stopped, until all shards are
-	// open and fully replicated.
+	// healLimit is the time allowed, after faults have stopped, for all shards to be open and fully replicated. It
+	// applies only with the real catalog.
 	healLimit = 10e3
 	// defaultReplyTimeout is how long a client may wait for a reply, with or without faults.
 	defaultReplyTimeout = 60e3
@@ -160,16 +160,19 @@ type World struct {
 type Stats struct {
 	FaultStats
 	DurabilityStats
-	// How the cluster reacted to faults.
+	// These fields count the cluster's reactions to faults: nodes declared down and up, shard moves started and
+	// completed, commands refused by a shard, and requests rejected for lack of a lease.
 	Downs, Ups, Moves, Moved, Refused, Fenced int
-	// Saga activity. VoteRequests are sent by participants that have lost contact with their coordinator.
+	// These fields count saga activity. VoteRequests are sent by participants that have lost contact with their
+	// coordinator.
 	Messages, Wounds, Retries, Confirms, Commits, VoteRequests, Blocked, Handoffs int
-	// Batches of several calls, batched calls whose outcome was unknown, expired keys, keys whose locks became shared,
-	// and sagas that waited for an exclusive lock on an expired key.
+	// These fields count, in order: batches of several calls, batched calls with an unknown outcome, expired keys, keys
+	// whose locks became shared, and sagas that waited for an exclusive lock on an expired key.
 	Batches, UnknownBatched, Expired, SharedLocks, ExpiryUpgrades int
-	// Prepare requests that carry the writes of a script's workspace.
+	// Workspaces counts the prepare requests that carry the writes of a script's workspace.
 	Workspaces int
-	// Calls, replies with an unknown outcome, and replies that said that the call had no effect.
+	// Ops counts calls. Unknown and Failed count the replies that reported an unknown outcome and no effect,
+	// respectively.
 	Ops, Unknown, Failed int
 }
 
@@ -181,62 +184,67 @@ type FaultStats struct {
 	BackpressureStats
 }
 
-// BackpressureStats counts the client and peer inputs that were not read immediately, the limit that held each of them
-// back, and the commands that were not forwarded because a peer connection was full.
+// BackpressureStats counts backpressure events. ClientsStopped and PeersStopped count inputs that were not read
+// immediately, and the For fields break these down by the limit that was reached. Withheld counts commands that were
+// not forwarded because a peer connection was full.
 type BackpressureStats struct{ ClientsStopped, PeersStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
 
 // MembershipStats counts what happened to members in worlds with the real catalog.
 type MembershipStats struct {
-	// Broken replication links; second failures, and those of promoted nodes and of leaders; replicas that received the
-	// tail of a log from another replica; and logs that a surviving replica recovered, either merged into its replica
-	// of the promoted node (Held) or separately because that node had not shared them (Unshared).
+	// BrokenLinks counts broken replication links. SecondFailures counts the second failures of double failures, and
+	// PromotedFailures and LeaderFailures count those that hit a promoted node or the leader. Extended counts replicas
+	// that received the tail of a log from another replica. Held and Unshared count logs that a surviving replica
+	// recovered. A Held log was merged into its replica of the promoted node. An Unshared log was recovered separately,
+	// because the promoted node had not shared it.
 	BrokenLinks, SecondFailures, PromotedFailures, LeaderFailures, Extended, Held, Unshared int
-	// Members restarted while their old process was alive, joining processes that had led for longer than a lease, and
-	// processes that were still alive when the catalog replaced them.
+	// DuplicateProcesses counts members that were restarted while their old process was alive. Outlasted counts joining
+	// processes that had been the leader for longer than a lease. Outlived counts processes that were still alive when
+	// the catalog replaced them.
 	DuplicateProcesses, Outlasted, Outlived int
-	// Processes that closed their shards because they had been failed over.
+	// SteppedDown counts processes that closed their shards because they had been failed over.
 	SteppedDown int
 	ResourceStats
 	MaintenanceStats
 	ApplyLagStats
 }
 
-// ApplyLagStats counts frames and queries that a replica applied late, how often a replica stopped reading its link,
-// and replicas that were removed for lagging or for responding too late during a failover. The Late fields count what
-// had to wait for a replica to catch up: responses to its primary, promotions, surviving replicas that were queried,
-// and switchovers.
+// ApplyLagStats counts the effects of slow replicas. Queued counts frames and queries that were applied late.
+// ReadsPaused counts how often a replica stopped reading its link. TooSlow counts replicas that were removed for
+// lagging or that responded too late during a failover. The Late fields count the operations that had to wait for a
+// replica to catch up: responses to its primary, promotions, queries to surviving replicas, and switchovers.
 type ApplyLagStats struct {
 	Queued, ReadsPaused, TooSlow                                  int
 	LateResponses, LatePromotions, LateSurvivors, LateSwitchovers int
 }
 
-// ResourceStats counts clock jumps, freezes, stale reads served by a frozen node, and full syncs that were refused and
-// replicas that were removed for lack of memory.
+// ResourceStats counts, in order: clock jumps, freezes, stale reads served after a freeze, full syncs refused for lack
+// of memory, and replicas removed for lack of memory.
 type ResourceStats struct{ Jumps, Freezes, Stale, SyncsRefused, ReplicasEvicted int }
 
 // MaintenanceStats counts the events of graceful restarts in worlds with the real catalog.
 type MaintenanceStats struct {
-	// Faults during a switchover, switchovers cancelled after their proposal, replicas that started from the data that
-	// their node had switched over, and graceful restarts that ended without a new process.
+	// These fields count, in order: faults during a switchover, switchovers cancelled after their proposal, replicas
+	// seeded from handed-over data, and graceful restarts that expired without a new process.
 	SwitchoverFaults, SwitchoversCancelled, Adopted, RestartsAbandoned int
 }
 
-// DurabilityStats counts recovered prepared sagas, unacknowledged calls whose changes were never written, failovers,
-// and the shards that were switched over and back for graceful restarts.
+// DurabilityStats counts, in order: recovered prepared sagas, unacknowledged calls whose changes were lost, failovers,
+// and shards that were switched over and switched back for graceful restarts.
 type DurabilityStats struct {
 	Recovered, Discarded, Failovers, SwitchedOver, SwitchedBack int
-	// With the real catalog: leader elections, full syncs of shards, slots compared with a replica, replicas added to
-	// and removed from in-sync sets, cluster-wide power losses, and returns to a recovery point.
+	// These fields count, in order: leader elections, full syncs of shards, slots compared with a replica, replicas
+	// added to and removed from in-sync sets, cluster-wide power losses, and rollbacks to a recovery point. They are
+	// used only with the real catalog.
 	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Truncations int
 	StoreStats
 }
 
-func (s *Stats) add(o Stats) { add(reflect.ValueOf(s).Elem(), reflect.ValueOf(o)) }
+func (s *Stats) add(o Stats) { addFields(reflect.ValueOf(s).Elem(), reflect.ValueOf(o)) }
 
-func add(into, from reflect.Value) {
+func addFields(into, from reflect.Value) {
 	for i := range into.NumField() {
 		if f := into.Field(i); f.Kind() == reflect.Struct {
-			add(f, from.Field(i))
+			addFields(f, from.Field(i))
 		} else {
 			f.SetInt(f.Int() + from.Field(i).Int())
 		}
@@ -313,7 +321,7 @@ func (w *World) Run() (errs []string) {
 func (w *World) ended() bool {
 	if w.done < len(w.clients) {
 		if w.now > startTime+lifetime {
-			w.reportStuck("forever")
+			w.reportStuck("at the end of the run's lifetime")
 		}
 		return false
 	}
@@ -334,14 +342,16 @@ func (w *World) ended() bool {
 		if w.settledAt == 0 {
 			w.settledAt = w.now
 		}
-		return w.now > w.settledAt+maxSlowDelay && w.allUnblocked() // Allow messages that no one waits for to arrive.
+		// Leave time for fire-and-forget messages to arrive.
+		return w.now > w.settledAt+maxSlowDelay && w.allUnblocked()
 	case w.now > w.convergedAt+forgetLimit, w.blocksOthers() && w.now > max(w.convergedAt, w.lastUnblocked)+settleLimit:
 		w.reportLeaks()
 	}
 	return false
 }
 
-// blocksOthers reports whether anything is left that other calls would have to wait for.
+// blocksOthers reports whether any remaining saga, lock or shard move could make a new call wait. It also returns true
+// until the nodes have converged.
 func (w *World) blocksOthers() bool {
 	if !w.converged() {
 		return true
@@ -469,7 +479,7 @@ func (w *World) reportLeaks() {
 func (w *World) reportStuck(when string) {
 	for _, c := range w.clients {
 		if c.op != nil && c.wait == nil {
-			w.fail("client %d waits %s for the reply to %v", c.index, when, c.op)
+			w.fail("client %d is still waiting, %s, for the reply to %v", c.index, when, c.op)
 		}
 	}
 	if len(w.errs) == 0 {

@@ -3,7 +3,7 @@ package slowtest
 
 import "testing"
 
-// Skip skips the test under -short. A test should call it first if it takes about a second or more, or if it starts a
+// Skip skips the test under -short. Call it at the start of any test that takes a second or more, or that starts a
 // cluster and waits for timeouts.
 func Skip(t testing.TB) {
 	t.Helper()

@@ -2,22 +2,23 @@ package terminal
 
 import "strings"
 
-// Closest returns the candidate that a mistyped word most likely means, or "" if none is close. A candidate is close if
-// its edit distance is at most a third of the word's length (one edit is always allowed), or if it contains the word.
+// Closest returns the most likely intended candidate for a mistyped word, or "" if none is close. A candidate is close
+// if its edit distance is at most a third of the word's length (one edit is always allowed), or if it contains the
+// word.
 func Closest(word string, candidates []string) string {
 	const minSubstring = 3 // minimum length for a substring match
-	nearest, found := max(1, len(word)/3)+1, ""
+	bestDistance, best := max(1, len(word)/3)+1, ""
 	for _, c := range candidates {
-		if d := distance(word, c); d < nearest && d < len(word) {
-			nearest, found = d, c
+		if d := distance(word, c); d < bestDistance && d < len(word) {
+			bestDistance, best = d, c
 		}
 	}
 	for _, c := range candidates {
-		if found == "" && len(word) >= minSubstring && strings.Contains(c, word) {
-			found = c
+		if best == "" && len(word) >= minSubstring && strings.Contains(c, word) {
+			best = c
 		}
 	}
-	return found
+	return best
 }
 
 // distance returns the edit distance between a and b, counting a transposition as one edit (optimal string alignment).

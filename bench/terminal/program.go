@@ -17,7 +17,7 @@ const (
 	importPath  = "github.com/troupedb/troupe/cmd/troupe"
 )
 
-// Program returns the command that starts this program again from the same working directory.
+// Program returns the shell command that would start this program again from the current working directory.
 var Program = sync.OnceValue(func() string {
 	executable, err := os.Executable()
 	if err != nil {
@@ -26,8 +26,8 @@ var Program = sync.OnceValue(func() string {
 	return program(os.Args[0], executable, isDir(packageDir))
 })
 
-// goRunExecutable matches the path of an executable built by `go run`, which is in a temporary directory the first time
-// and in the build cache after that.
+// goRunExecutable matches the path of an executable built by `go run`. The executable is in a temporary directory on
+// the first run and in the build cache on later runs.
 var goRunExecutable = regexp.MustCompile(
 	`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
 
@@ -48,7 +48,7 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// ExpandHints substitutes Program into the commands that text suggests. See the package comment.
+// ExpandHints replaces the leading "troupe" of each backquoted command in text with the result of Program.
 func ExpandHints(text string) string { return expandHints(text, Program()) }
 
 func expandHints(text, program string) string {

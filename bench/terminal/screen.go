@@ -11,7 +11,7 @@ import (
 // defaultWidth is the number of columns assumed if the terminal size is unknown.
 const defaultWidth = 80
 
-// Screen wraps standard output or standard error, and applies ExpandHints to everything written.
+// Screen wraps standard output or standard error and applies ExpandHints to everything written to it.
 type Screen struct{ file *os.File }
 
 // NewScreen returns a Screen that writes to file.

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Suggested commands can be pasted, however the program was started.
+// Program returns a command that can be pasted into a shell, regardless of how the program was started.
 func TestProgram(t *testing.T) {
 	const cached = "/home/a/.cache/go-build/5d/5df9dbdf1669a89dd053b69c0c6a67663f97f7bfbb017ad364507caa1230fac0-d" +
 		"/troupe"
@@ -46,7 +46,7 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// Screen expands hints, and returns the length of the original text.
+// Screen.Write expands hints but returns the length of the original text.
 func TestScreenExpandsHints(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {

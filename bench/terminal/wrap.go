@@ -6,7 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// unbreakable matches a word. A suggested command counts as one word, because a line break would end it in a shell.
+// unbreakable matches a word. A suggested command counts as one word, because it could not be pasted into a shell if it
+// were split across lines.
 var unbreakable = regexp.MustCompile("(?:`(?:troupe|redis-cli|\\S*/troupe|go run) [^`]*`|\\S)+")
 
 // Wrap breaks text between words into lines of at most width characters. Every line after the first starts with indent.

@@ -7,7 +7,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// encodeAnnounced returns nil if nothing is announced.
+// encodeAnnounced converts a to its protobuf form. It returns nil if no address or port is announced.
 func encodeAnnounced(a topology.Announced) *troupev1.CatalogAnnounced {
 	if a == (topology.Announced{}) {
 		return nil

@@ -28,8 +28,9 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	return r
 }
 
-// Preview returns the result of a settings or script-load entry if applying it now would change nothing. Such entries
-// are kept out of the log, because they can be large and clients can repeat them at will.
+// Preview reports whether applying e now would be a no-op, and if so returns the result. It examines only settings and
+// script-load entries. The leader keeps such no-ops out of the log, because they can be large and clients can repeat
+// them at will.
 func (s *State) Preview(e *Entry) (r Result, noop bool) {
 	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil {
 		return Result{}, false

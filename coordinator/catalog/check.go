@@ -68,14 +68,14 @@ func (s *State) checkMembers() error {
 // once.
 func (s *State) checkReplicas() error {
 	for i := range s.members {
-		m, ended := &s.members[i], false
+		m, sawEmpty := &s.members[i], false
 		for pos, ref := range m.InSync {
 			if ref == (topology.Replica{}) {
-				ended = true
+				sawEmpty = true
 				continue
 			}
 			switch replica := s.ByNumber(ref.Member); {
-			case ended || replica == nil || replica == m || replica.IncarnationID != ref.IncarnationID ||
+			case sawEmpty || replica == nil || replica == m || replica.IncarnationID != ref.IncarnationID ||
 				replica.Incarnation == 0 || replica.Witness ||
 				slices.Contains(m.InSync[:pos], ref):
 				return fmt.Errorf("member %d: invalid replica on member %d", m.Number, ref.Member)

@@ -19,13 +19,13 @@ const (
 	// sizeImbalanceTime is how long data sizes must be continuously unbalanced before shards are moved. Members report
 	// at different times, seconds apart, so sizes can appear unbalanced while data is being deleted and rewritten.
 	sizeImbalanceTime = 10_000
-	// opsImbalanceTime is the equivalent of sizeImbalanceTime for command rates. It is longer because a short burst
-	// would end before the shards had moved.
+	// opsImbalanceTime is how long command rates must be continuously unbalanced before shards are moved. It exceeds
+	// sizeImbalanceTime because a short burst would end before the shards had moved.
 	opsImbalanceTime = 30_000
 	// voterReplaceTimeout is how long a voter may be down before another member replaces it.
 	voterReplaceTimeout = 5000
-	// learnerRemovalDelay is how long a node stays in the Raft group after leaving the cluster, so that it learns of
-	// its removal.
+	// learnerRemovalDelay is how long a node stays in the Raft group after leaving the cluster, so that it can receive
+	// the entry that removed it.
 	learnerRemovalDelay = 2000
 )
 
@@ -33,12 +33,12 @@ const (
 	// ReplicaWaitTimeout is how long a move waits for its target's replicas to be in sync, in milliseconds. See
 	// MoveReducesReplication.
 	ReplicaWaitTimeout = 5000
-	// MaxVoters keeps the quorum small. Five voters tolerate two failures.
+	// MaxVoters limits the number of Raft voters, to keep the quorum small. Five voters tolerate two failures.
 	MaxVoters = 5
 	// MaxMoves limits concurrent shard moves. More would slow clients down without finishing sooner.
 	MaxMoves = 4
-	// minSizeImbalance is the difference in data size between two members, in LoadUnits, that is tolerated without
-	// moving shards. A smaller difference is not worth a move, which briefly blocks clients.
+	// minSizeImbalance is how much the data sizes of two members may differ before shards are moved, in LoadUnits. A
+	// smaller difference is not worth a move, which briefly blocks clients.
 	minSizeImbalance = 64 << 20 / LoadUnit
 	// maxLearnerLag is how many entries a learner may be behind and still be promoted to voter.
 	maxLearnerLag = 64
@@ -47,14 +47,14 @@ const (
 // View holds the controller's inputs other than the catalog state.
 type View struct {
 	Now int64 // monotonic milliseconds
-	// Alive reports whether gossip considers a member alive. If it is nil, all members are alive.
+	// Alive reports whether gossip considers a member alive. If Alive is nil, all members are assumed to be alive.
 	Alive func(id string) bool
 	Raft  Raft
-	// Loads may be nil.
+	// Loads holds the shards' reported loads. It may be nil.
 	Loads *Loads
 	At    int64 // timestamp for entries, in Unix milliseconds
-	// LastHeartbeat returns the latest heartbeat from m's current incarnation, or false if there is none. If it is nil,
-	// every member is assumed to have just sent one.
+	// LastHeartbeat returns the latest heartbeat from m's current incarnation, or false if there is none. If
+	// LastHeartbeat is nil, every member is assumed to have just sent a heartbeat.
 	LastHeartbeat func(m *Member) (HeartbeatInfo, bool)
 }
 
@@ -126,12 +126,12 @@ type Controller struct {
 	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
 	imbalanced       bool
 	downSince        map[uint64]int64 // by Raft ID
-	nonMemberSince   map[uint64]int64 // when each Raft ID was first seen without a member
+	nonMemberSince   map[uint64]int64 // when each Raft ID was first found not to belong to any member
 	issuedAt         map[string]int64 // when each recent action was returned
 	proposedMoves    []proposedMove
 }
 
-// memberState is the part of a member's state that must be stable for settleTime.
+// memberState holds the member fields that must stay unchanged for settleTime before shards are rebalanced.
 type memberState struct {
 	number      topology.MemberNumber
 	incarnation uint64
@@ -225,8 +225,8 @@ func (v *View) alive(m *Member) bool {
 // aliveInGossip reports whether gossip considers m alive.
 func (v *View) aliveInGossip(m *Member) bool { return v.Alive == nil || v.Alive(m.ID) }
 
-// removeDrainedMembers removes leaving members that have no shards and are down. A member that is still up has clients,
-// and removes itself when it is ready.
+// removeDrainedMembers proposes to remove leaving members that are down and have no shards. A member that is still up
+// may have clients, so it is left to remove itself when it is ready.
 func (c *Controller) removeDrainedMembers(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]

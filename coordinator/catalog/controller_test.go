@@ -22,9 +22,9 @@ func formatActions(s *State, actions []Action) string {
 	return strings.Join(parts, "; ")
 }
 
-// group parses a Raft configuration. Each letter is a voter, or a learner if it follows a dash. A capital letter is an
-// inactive peer, and a letter after a dot is lagging.
-func group(self string, text string) Raft {
+// parseRaftGroup parses a Raft configuration in which each letter is a peer. Letters before a dash are voters, and
+// letters after it are learners. A capital letter is an inactive peer, and a letter after a dot is a lagging peer.
+func parseRaftGroup(self string, text string) Raft {
 	r := Raft{Self: uint64(self[0]), Commit: 1000}
 	voter, match := true, uint64(1000)
 	for _, c := range text {
@@ -44,8 +44,9 @@ func group(self string, text string) Raft {
 	return r
 }
 
-// TestVoters checks the controller's next configuration change once a situation has lasted past all timeouts. Each
-// letter in members is a member, and zones holds their zones.
+// TestVoters checks the controller's next configuration change after all of its timeouts have passed. Each letter in
+// members is a member, and the letter at the same position in zones is its zone. See parseRaftGroup for the format of
+// raft.
 func TestVoters(t *testing.T) {
 	// The Raft IDs are ASCII codes: a 97, b 98, c 99, d 100, e 101, f 102.
 	for _, c := range []struct {
@@ -112,12 +113,12 @@ func TestVoters(t *testing.T) {
 		}
 		// Pause balancing, so that only configuration changes are expected.
 		apply(NewBalance(true))
-		control, raft := NewController(0), group("a", c.raft)
+		controller, raft := NewController(0), parseRaftGroup("a", c.raft)
 		alive := func(memberID string) bool { return !strings.Contains(c.down, memberID[:1]) }
-		control.Decide(s, View{Raft: raft, Alive: alive})
+		controller.Decide(s, View{Raft: raft, Alive: alive})
 		now := int64(voterReplaceTimeout + learnerRemovalDelay)
-		control.issuedAt = map[string]int64{}
-		got := control.Decide(s, View{Now: now, Raft: raft, Alive: alive})
+		controller.issuedAt = map[string]int64{}
+		got := controller.Decide(s, View{Now: now, Raft: raft, Alive: alive})
 		for i, a := range got {
 			if p, ok := a.(Propose); ok && strings.HasPrefix(p.description, "move") {
 				got = got[:i] // Ignore the moves that drain the leaving member.
@@ -128,7 +129,7 @@ func TestVoters(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.name, text, c.want)
 		}
 		raft.Pending = true
-		for _, a := range control.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: alive}) {
+		for _, a := range controller.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: alive}) {
 			if _, ok := a.(Propose); !ok {
 				t.Errorf("%s: got %v while another change is pending", c.name, a)
 			}
@@ -141,22 +142,23 @@ func TestVoters(t *testing.T) {
 func TestUnresponsiveLearnerIsNotPromoted(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c")
 	apply(NewBalance(true))
-	raft := group("a", "ab-.c")
+	raft := parseRaftGroup("a", "ab-.c")
 	raft.Commit = maxLearnerLag / 2
 	if got := formatActions(s, NewController(0).Decide(s, View{Raft: raft})); got != "" {
 		t.Error(got)
 	}
 }
 
-// TestDownMemberBecomesLearner covers a new member that gossip sees so late that it is marked down before it has
-// received the catalog. It needs the catalog to send heartbeats, so it must be added even though it is down.
+// TestDownMemberBecomesLearner covers a new member that is marked down before it has received the catalog, because
+// gossip noticed it late. The member needs the catalog to send heartbeats, so it must be added as a learner even though
+// it is down.
 func TestDownMemberBecomesLearner(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	apply(NewBalance(true))
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 	for _, alive := range []bool{false, true} {
 		want := map[bool]string{true: "add learner 98"}[alive]
-		view := View{Raft: group("a", "a"), Alive: func(string) bool { return alive }}
+		view := View{Raft: parseRaftGroup("a", "a"), Alive: func(string) bool { return alive }}
 		if got := formatActions(s, NewController(0).Decide(s, view)); got != want {
 			t.Errorf("alive in gossip = %v: got %q, want %q", alive, got, want)
 		}
@@ -167,41 +169,41 @@ func TestDownMemberBecomesLearner(t *testing.T) {
 // group long enough to learn of its removal.
 func TestVoterTimeouts(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
-	raft := group("a", "aBc-d")
-	control := NewController(0)
+	raft := parseRaftGroup("a", "aBc-d")
+	controller := NewController(0)
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 	apply(NewBalance(true))
-	at := func(now int64, want string) {
+	expectAt := func(now int64, want string) {
 		t.Helper()
-		if got := formatActions(s, control.Decide(s, View{Now: now, Raft: raft})); got != want {
+		if got := formatActions(s, controller.Decide(s, View{Now: now, Raft: raft})); got != want {
 			t.Errorf("at %d: got %q, want %q", now, got, want)
 		}
 	}
-	at(1000, "")
-	at(1000+voterReplaceTimeout-1, "")
-	at(1000+voterReplaceTimeout, "add voter 100")
-	at(1001+voterReplaceTimeout, "") // already requested
-	at(1000+voterReplaceTimeout+reproposeInterval, "add voter 100")
+	expectAt(1000, "")
+	expectAt(1000+voterReplaceTimeout-1, "")
+	expectAt(1000+voterReplaceTimeout, "add voter 100")
+	expectAt(1001+voterReplaceTimeout, "") // already requested
+	expectAt(1000+voterReplaceTimeout+reproposeInterval, "add voter 100")
 	apply(NewUp(s.ByID(id("b")), 0, 1))
-	at(20000, "")
+	expectAt(20000, "")
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
-	at(21000, "")
+	expectAt(21000, "")
 	apply(NewLeaving(id("d"), 1))
-	at(22000, "") // It is still up and serving its clients.
+	expectAt(22000, "") // d is still up and serving its clients.
 	apply(NewDown(s.ByID(id("d")), 0, nil, 1))
-	at(22001, "left d")
+	expectAt(22001, "left d")
 	apply(NewLeft(id("d")))
-	at(23000, "")
-	at(23000+learnerRemovalDelay, "remove 100")
+	expectAt(23000, "")
+	expectAt(23000+learnerRemovalDelay, "remove 100")
 }
 
 func TestMovesBegin(t *testing.T) {
 	s, apply := bootstrapped(t, 8, "a", "b")
-	control, raft := NewController(0), group("a", "a-b")
+	controller, raft := NewController(0), parseRaftGroup("a", "a-b")
 	var loads Loads
-	at := func(now int64, want string) []Action {
+	expectAt := func(now int64, want string) []Action {
 		t.Helper()
-		actions := control.Decide(s, View{Now: now, Raft: raft, Loads: &loads, Alive: func(member string) bool {
+		actions := controller.Decide(s, View{Now: now, Raft: raft, Loads: &loads, Alive: func(member string) bool {
 			return member != id("d")
 		}})
 		actions = slices.DeleteFunc(actions, func(a Action) bool { _, ok := a.(Propose); return !ok })
@@ -216,58 +218,59 @@ func TestMovesBegin(t *testing.T) {
 			t.Fatalf("shard %d: %+v", shard, r)
 		}
 	}
-	at(0, "")
-	at(settleTime-1, "")
+	expectAt(0, "")
+	expectAt(settleTime-1, "")
 	// Only one shard at a time moves between two members.
-	begin := at(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: shard_count")
-	at(settleTime+1, "")
+	begin := expectAt(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: shard_count")
+	expectAt(settleTime+1, "")
 	apply(begin[0].(Propose).Entry)
-	at(settleTime+reproposeInterval, "")
+	expectAt(settleTime+reproposeInterval, "")
 	commit(0)
-	begin = at(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: shard_count")
+	begin = expectAt(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: shard_count")
 	apply(begin[0].(Propose).Entry)
 	// A third member receives its share after settleTime.
 	apply(NewJoin(testMember("c", 1, 'c'), nil, 1))
-	raft = group("a", "a-b.c")
-	at(10_000, "")
-	at(10_000+settleTime-1, "")
-	begin = at(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: shard_count")
+	raft = parseRaftGroup("a", "a-b.c")
+	expectAt(10_000, "")
+	expectAt(10_000+settleTime-1, "")
+	begin = expectAt(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: shard_count")
 	apply(begin[0].(Propose).Entry)
 	// The target fails.
 	apply(NewDown(s.ByID(id("c")), 0, nil, 1))
-	abort := at(14_000, fmt.Sprintf("abort move %d of shard 2", s.Assignment(2).MoveID))
+	abort := expectAt(14_000, fmt.Sprintf("abort move %d of shard 2", s.Assignment(2).MoveID))
 	apply(abort[0].(Propose).Entry)
-	at(14_001, "")
+	expectAt(14_001, "")
 	// Draining starts immediately, even while balancing is paused.
 	commit(1)
 	apply(NewUp(s.ByID(id("c")), 0, 1))
 	apply(NewBalance(true))
 	apply(NewLeaving(id("a"), 1))
-	begin = at(15_000, "move shard 2 at epoch 1 from member 1 to member 3: evacuate; move shard 4 at epoch 1 from "+
-		"member 1 to member 2: evacuate")
+	begin = expectAt(15_000,
+		"move shard 2 at epoch 1 from member 1 to member 3: evacuate; move shard 4 at epoch 1 from "+
+			"member 1 to member 2: evacuate")
 	for _, a := range begin {
 		apply(a.(Propose).Entry)
 	}
-	at(15_001, "")
+	expectAt(15_001, "")
 	// When the drain is cancelled, moves in progress continue but no new ones start.
 	apply(NewStay(id("a"), 1))
-	at(15_002, "")
+	expectAt(15_002, "")
 	commit(2)
 	commit(4)
-	at(30_000, "")
+	expectAt(30_000, "")
 	apply(NewBalance(false))
-	begin = at(30_001, "move shard 3 at epoch 1 from member 1 to member 3: shard_count")
+	begin = expectAt(30_001, "move shard 3 at epoch 1 from member 1 to member 3: shard_count")
 	apply(begin[0].(Propose).Entry)
 	commit(3)
-	at(30_002, "") // a has 3 shards, b has 3 and c has 2.
+	expectAt(30_002, "") // a has 3 shards, b has 3 and c has 2.
 	// A member that is not alive in gossip receives no shards.
 	apply(NewJoin(testMember("d", 1, 'd'), nil, 1))
-	at(40_000, "")
-	at(50_000, "")
+	expectAt(40_000, "")
+	expectAt(50_000, "")
 }
 
-func TestControllerIsQuietWithoutACluster(t *testing.T) {
-	if a := NewController(0).Decide(New(), View{Now: 99999, Raft: group("a", "a")}); a != nil {
+func TestControllerIsIdleBeforeBootstrap(t *testing.T) {
+	if a := NewController(0).Decide(New(), View{Now: 99999, Raft: parseRaftGroup("a", "a")}); a != nil {
 		t.Error(a)
 	}
 }
@@ -282,7 +285,7 @@ func TestLoads(t *testing.T) {
 	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 50, 0}, {1, 6, 60, 0}, {-1, 1, 1, 0}, {9, 1, 1, 0}})
 	l.Report(s, id("e"), 1, []ShardLoad{{0, 1, 1, 0}})
 	if l.Load(0) != 50 || l.Load(9) != 0 || fmt.Sprint(l.Keys(s, 1)) != "[{0 5} {1 6}]" {
-		t.Errorf("%+v", l)
+		t.Errorf("unexpected loads: %+v", l)
 	}
 	apply(NewMoveBegin(1, 1, id("b")))
 	apply(NewMoveCommit(1, s.Assignment(1).MoveID))
@@ -290,8 +293,8 @@ func TestLoads(t *testing.T) {
 		t.Error("the previous primary's report must count until the new primary reports")
 	}
 	apply(rejoinEntry("a", 2, 'a', l.Keys(s, 1), 9))
-	if p := s.Assignment(0); p.LostKeys != 5 || l.Keys(s, 1) != nil {
-		t.Errorf("%+v %v", p, l.Keys(s, 1))
+	if assignment := s.Assignment(0); assignment.LostKeys != 5 || l.Keys(s, 1) != nil {
+		t.Errorf("after the restart: assignment %+v, key counts %v", assignment, l.Keys(s, 1))
 	}
 	if s.ByNumber(1).State != topology.Up {
 		t.Error("the rejoined member is not up")
@@ -305,8 +308,8 @@ func TestLoads(t *testing.T) {
 	}
 }
 
-// TestKeysOfMovedShard verifies that a node that fails just after receiving a shard loses the key count that the
-// previous primary reported. That report counts only once, and is ignored after a data loss or a further move.
+// TestKeysOfMovedShard fails a node just after it receives a shard. The recorded loss must use the key count that the
+// previous primary reported. That report must be used only once, and ignored after a data loss or a further move.
 func TestKeysOfMovedShard(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	var l Loads
@@ -318,8 +321,8 @@ func TestKeysOfMovedShard(t *testing.T) {
 	}
 	apply(rejoinEntry("b", 2, 'b', l.Keys(s, 2), 9))
 	for i := range 2 {
-		if p := s.Assignment(i); p.LostAt != 9 || p.LostKeys != int64(5+i) {
-			t.Errorf("shard %d: %+v", i, p)
+		if assignment := s.Assignment(i); assignment.LostAt != 9 || assignment.LostKeys != int64(5+i) {
+			t.Errorf("shard %d: %+v", i, assignment)
 		}
 	}
 	if k := l.Keys(s, 2); k != nil {

@@ -40,9 +40,9 @@ func (p *process) join(now int64) *Entry {
 	return join
 }
 
-func (p *process) store(k topology.StoredShard, data int) {
+func (p *process) store(stored topology.StoredShard, data int) {
 	if p.disk != 0 {
-		p.stored[k.Shard] = onDisk{k, data}
+		p.stored[stored.Shard] = onDisk{stored, data}
 	}
 }
 
@@ -63,11 +63,11 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		}
 		if p.open[i] != a.Epoch {
 			if w.rng.IntN(4) == 0 {
-				continue // It learns of the assignment later.
+				continue // The process learns of the assignment later.
 			}
 			data := 0
-			if k, ok := p.stored[i]; ok && a.Matches(k.StoredShard) {
-				data = k.data
+			if stored, ok := p.stored[i]; ok && a.Matches(stored.StoredShard) {
+				data = stored.data
 				w.fromDisk++
 			} else if a.FromSwitchover() {
 				data = p.replication.standby[a.PromotedFrom].get(i, &a)
@@ -100,7 +100,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 	}
 }
 
-// transfer copies a shard's data to the target of its move, and reports whether the target has it.
+// transfer copies a shard's data to the move's target, and reports whether the target has the data.
 func (w *clusterWorld) transfer(shard int) bool {
 	a := w.s.Assignment(shard)
 	from, to := w.processOf(a.Primary), w.processOf(a.MoveTarget)
@@ -137,8 +137,8 @@ func (w *clusterWorld) assignments() (assignments []topology.Assignment) {
 	return assignments
 }
 
-// checkLoss verifies that a shard loses its data only if the data was in memory alone, or an operator removed its
-// primary.
+// checkLoss verifies that a shard loses its data only if the data existed only in memory, or if an operator removed the
+// shard's primary.
 func (w *clusterWorld) checkLoss(before []topology.Assignment, replicated []bool, e *Entry, r Result) {
 	join := e.GetJoin().GetMember()
 	if r.Refused == DataAbandoned {

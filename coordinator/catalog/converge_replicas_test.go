@@ -8,12 +8,12 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// replication holds a process's links to its replicas, and its own replicas of other primaries. Both are lost when the
-// process ends.
+// replication holds a process's links to its replicas, and the replicas that it keeps for other primaries. Both are
+// lost when the process ends.
 type replication struct {
 	links       map[topology.Replica]*replicaLink
 	standby     map[topology.IncarnationID]*standby
-	pausedUntil int64 // the process is paused until this time, without noticing
+	pausedUntil int64 // the process is paused until this time, and does not notice the pause
 	heartbeatAt int64 // time of its last heartbeat
 }
 
@@ -21,13 +21,13 @@ func newReplication() replication {
 	return replication{links: map[topology.Replica]*replicaLink{}, standby: map[topology.IncarnationID]*standby{}}
 }
 
-// standby is a process's replica of another process's log.
+// standby is the data that a process replicates from one primary.
 type standby struct {
 	data     map[int]int    // by shard
 	arriving map[uint64]int // shards that are moving to the primary, by move ID
 }
 
-// get returns the shard's data for the given assignment, or -1.
+// get returns the shard's data for the given assignment, or -1 if the replica lacks it.
 func (s *standby) get(shard int, a *topology.Assignment) int {
 	if s == nil {
 		return -1
@@ -101,18 +101,19 @@ func (w *clusterWorld) replicateMove(p *process, primary topology.IncarnationID,
 	}
 }
 
-// adoptSurvivors moves the surviving replicas' data for newly promoted shards into their replicas of the new primary.
+// adoptSurvivors runs after a failover. On each surviving replica, it moves the promoted shards' data from the failed
+// primary's standby to the new primary's.
 func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 	for i, prev := range before {
 		current := w.s.Assignment(i)
 		promoted := w.s.ByNumber(current.Primary)
-		for _, c := range promoted.InSync {
-			if to := w.processOf(c.Member); to != nil && current.Epoch != prev.Epoch &&
-				current.ReplicatedOn(c.IncarnationID) {
+		for _, replica := range promoted.InSync {
+			if to := w.processOf(replica.Member); to != nil && current.Epoch != prev.Epoch &&
+				current.ReplicatedOn(replica.IncarnationID) {
 				(&replicaLink{to: to}).standby(
 					promoted.IncarnationID).data[i] = to.replication.standby[current.PromotedFrom].get(i, &prev)
-				if p := w.processOf(promoted.Number); p != nil && p.links[c] != nil {
-					p.links[c].shards[i] = current.Epoch
+				if p := w.processOf(promoted.Number); p != nil && p.links[replica] != nil {
+					p.links[replica].shards[i] = current.Epoch
 				}
 			}
 		}
@@ -174,15 +175,15 @@ func (w *clusterWorld) fullSync(p *process, m, to *Member, link *replicaLink) {
 		}
 		link.shards[i] = a.Epoch
 		link.standby(m.IncarnationID).data[i] = w.written[i]
-		k := topology.StoredShard{Shard: i, Epoch: a.Epoch}
-		present = append(present, k)
-		onAllReplicas := true // on every in-sync replica; others may be about to be added
+		stored := topology.StoredShard{Shard: i, Epoch: a.Epoch}
+		present = append(present, stored)
+		onAllReplicas := true // only in-sync replicas count; others may be about to be added
 		for _, replica := range m.InSync {
 			onAllReplicas = onAllReplicas &&
 				(replica.Member == 0 || p.links[replica] != nil && p.links[replica].shards[i] == a.Epoch)
 		}
 		if a.UnderReplicated && onAllReplicas {
-			underReplicated = append(underReplicated, k)
+			underReplicated = append(underReplicated, stored)
 		}
 	}
 	if !m.HasInSyncReplica(&to.Member) {
@@ -224,26 +225,27 @@ func (w *clusterWorld) view() View {
 	}
 }
 
-// checkReplicas verifies that every in-sync replica holds all acknowledged writes, except for under-replicated shards
-// of which it is not a surviving replica.
+// checkReplicas verifies that every in-sync replica holds all acknowledged writes. An under-replicated shard is checked
+// only on its surviving replicas.
 func (w *clusterWorld) checkReplicas() {
 	for i := range w.s.Shards() {
 		a := w.s.Assignment(i)
 		primary := w.s.ByNumber(a.Primary)
-		for _, c := range primary.InSync {
-			if to := w.processOf(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID &&
-				a.ReplicatedOn(c.IncarnationID) {
+		for _, replica := range primary.InSync {
+			if to := w.processOf(replica.Member); to != nil &&
+				w.s.ByNumber(replica.Member).IncarnationID == replica.IncarnationID &&
+				a.ReplicatedOn(replica.IncarnationID) {
 				if data := to.replication.standby[primary.IncarnationID].get(i, &a); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d is an in-sync replica of %d, but its shard %d has data %d, "+
-						"want %d: %+v", w.seed, w.now, c.Member, a.Primary, i, data, w.written[i], a)
+						"want %d: %+v", w.seed, w.now, replica.Member, a.Primary, i, data, w.written[i], a)
 				}
 			}
 		}
 	}
 }
 
-// survivors reports, for each shard, whether a live replica holds it.
-func (w *clusterWorld) survivors() (replicated []bool) {
+// replicatedShards reports, for each shard, whether a live replica holds it.
+func (w *clusterWorld) replicatedShards() (replicated []bool) {
 	survives := map[topology.MemberNumber]bool{}
 	for i := range w.s.Members() {
 		m := &w.s.Members()[i]

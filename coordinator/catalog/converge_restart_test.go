@@ -12,7 +12,7 @@ import (
 func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 	if p.restartDeadline != 0 && (w.now > p.restartDeadline || w.s.ShardCount(m.Number) == 0 && m.Restarting) &&
 		w.hasQuorumWithout(p) {
-		if p.up = false; w.now > quietFrom {
+		if p.up = false; w.now > faultsEndAt {
 			w.restart(p)
 		}
 		return
@@ -49,7 +49,7 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 	}
 }
 
-// switchover transfers shards to another process, first giving it a replica if it has none.
+// switchover transfers shards to the process to, first copying their data to its standby.
 func (w *clusterWorld) switchover(p *process, m *Member, to *process, shards []int, temporary bool) {
 	var stored []topology.StoredShard
 	other := w.s.ByID(to.m.ID)
@@ -68,10 +68,10 @@ func (w *clusterWorld) switchover(p *process, m *Member, to *process, shards []i
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
 		to.replication.standby[m.IncarnationID] = s
 	}
-	for _, k := range stored {
-		p.sealed[k.Shard], s.data[k.Shard] = k.Epoch, w.written[k.Shard]
+	for _, sh := range stored {
+		p.sealed[sh.Shard], s.data[sh.Shard] = sh.Epoch, w.written[sh.Shard]
 	}
-	p.switchoverTarget = to // until the outcome is certain
+	p.switchoverTarget = to // stays set until the outcome is certain
 	w.submit(NewSwitchover(m, other.incarnationRef(), stored, temporary), func(r Result) {
 		switch self := w.s.ByID(p.m.ID); {
 		case self == nil || self.Incarnation != p.m.Incarnation:

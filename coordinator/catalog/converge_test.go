@@ -12,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// clusterWorld simulates a whole cluster around one catalog. Processes start, crash, return with or without their logs,
-// and leave. The Raft group is reduced to its configuration, moves take time, and the leader's entries may be applied
-// late or lost.
+// clusterWorld simulates a whole cluster around one catalog. Processes start, crash, restart with or without their Raft
+// logs, and leave. The Raft group is modeled only by its configuration. Moves take time, and the leader's entries may
+// be applied late or lost.
 type clusterWorld struct {
 	t            *testing.T
 	rng          *rand.Rand
@@ -24,7 +24,7 @@ type clusterWorld struct {
 	peers        []Peer
 	leader       *process
 	term         uint64
-	control      *Controller
+	controller   *Controller
 	leases       LeaseManager
 	loads        Loads
 	due          map[int64][]*Entry
@@ -82,7 +82,7 @@ func (w *clusterWorld) apply(e *Entry) {
 	var before []topology.Assignment
 	var replicated []bool
 	if w.s.Shards() > 0 {
-		before, replicated = w.assignments(), w.survivors()
+		before, replicated = w.assignments(), w.replicatedShards()
 	}
 	r := w.s.Apply(w.s.Applied()+1, e.Encode())
 	if err := w.s.check(); err != nil {
@@ -97,7 +97,7 @@ func (w *clusterWorld) apply(e *Entry) {
 	}
 }
 
-// node returns the process with the given Raft ID, or nil if that log is lost.
+// node returns the process with the given Raft ID, or nil if that ID's log is lost.
 func (w *clusterWorld) node(raft uint64) *process {
 	for _, p := range w.nodes {
 		if p.m.RaftID == raft && !p.removed {
@@ -107,19 +107,19 @@ func (w *clusterWorld) node(raft uint64) *process {
 	return nil
 }
 
-// canLoseLog reports whether a majority of voters would still have their logs without the given process, so that the
-// group can eventually recover.
+// canLoseLog reports whether a majority of voters would still have their Raft logs if excluded lost its log. The group
+// can then eventually recover.
 func (w *clusterWorld) canLoseLog(excluded *process) bool {
-	voters, complete := 0, 0
+	voters, withLog := 0, 0
 	for _, p := range w.peers {
 		if n := w.node(p.ID); p.Voter {
 			voters++
 			if n != nil && n != excluded {
-				complete++
+				withLog++
 			}
 		}
 	}
-	return complete > voters/2
+	return withLog > voters/2
 }
 
 // hasQuorumWithout reports whether a quorum of voters is up without p.
@@ -169,12 +169,12 @@ func (w *clusterWorld) elect(p *process) {
 	w.leader = p
 	w.term++
 	w.leases.BecomeLeader(w.s, w.term, w.now)
-	w.control = NewController(w.now)
+	w.controller = NewController(w.now)
 }
 
 func (w *clusterWorld) propose(e *Entry) {
 	switch w.rng.IntN(20) {
-	case 0: // lost
+	case 0: // The entry is lost.
 	case 1, 2:
 		at := w.now + 100*(1+w.rng.Int64N(8))
 		w.due[at] = append(w.due[at], e)
@@ -198,9 +198,9 @@ func (w *clusterWorld) tick() {
 		w.propose(e)
 	}
 	w.finishMoves()
-	for _, a := range w.control.Decide(w.s, w.view()) {
+	for _, a := range w.controller.Decide(w.s, w.view()) {
 		w.actions++
-		w.act(a)
+		w.performAction(a)
 	}
 	w.checkMoves()
 	w.checkReplicas()
@@ -226,7 +226,7 @@ func (w *clusterWorld) runProcesses() {
 				p.heartbeatAt = w.now
 				w.leases.Heartbeat(w.s, p.m.ID, p.m.Incarnation, w.now)
 			}
-			if m.Leaving && w.now%1000 == 0 && w.s.ShardCount(m.Number) == 0 && !w.votes(p.m.RaftID) {
+			if m.Leaving && w.now%1000 == 0 && w.s.ShardCount(m.Number) == 0 && !w.isVoter(p.m.RaftID) {
 				w.propose(NewLeft(p.m.ID)) // as a real node does when it shuts down
 			}
 			for i := range w.s.Shards() {
@@ -247,7 +247,7 @@ func (w *clusterWorld) runProcesses() {
 	}
 }
 
-func (w *clusterWorld) votes(id uint64) bool {
+func (w *clusterWorld) isVoter(id uint64) bool {
 	return slices.ContainsFunc(w.peers, func(p Peer) bool { return p.ID == id && p.Voter })
 }
 
@@ -264,7 +264,7 @@ func (w *clusterWorld) raft() Raft {
 	return r
 }
 
-func (w *clusterWorld) act(a Action) {
+func (w *clusterWorld) performAction(a Action) {
 	switch a := a.(type) {
 	case Propose:
 		if b := a.Entry.GetMoveBegin(); b != nil && w.s.Assignment(int(b.GetShard())).MoveTarget != 0 {
@@ -281,7 +281,7 @@ func (w *clusterWorld) act(a Action) {
 		}
 	case ConfChange:
 		if w.rng.IntN(5) == 0 {
-			return // lost
+			return // The change is lost.
 		}
 		voter := slices.ContainsFunc(w.peers, func(p Peer) bool { return p.ID == a.RaftID && p.Voter })
 		w.peers = slices.DeleteFunc(w.peers, func(p Peer) bool { return p.ID == a.RaftID })
@@ -314,15 +314,15 @@ func (w *clusterWorld) checkQuorum(a ConfChange) {
 // finishMoves commits the moves that are due.
 func (w *clusterWorld) finishMoves() {
 	for i := range w.s.Shards() {
-		p := w.s.Assignment(i)
-		if p.MoveTarget == 0 {
+		assignment := w.s.Assignment(i)
+		if assignment.MoveTarget == 0 {
 			continue
 		}
-		at, ok := w.moves[p.MoveID]
+		at, ok := w.moves[assignment.MoveID]
 		if !ok {
-			w.moves[p.MoveID] = w.now + 200 + w.rng.Int64N(1500)
+			w.moves[assignment.MoveID] = w.now + 200 + w.rng.Int64N(1500)
 		} else if w.now >= at && w.transfer(i) {
-			w.propose(NewMoveCommit(i, p.MoveID))
+			w.propose(NewMoveCommit(i, assignment.MoveID))
 		}
 	}
 }
@@ -330,11 +330,11 @@ func (w *clusterWorld) finishMoves() {
 func (w *clusterWorld) checkMoves() {
 	total, pairs := 0, map[[2]topology.MemberNumber]bool{}
 	for i := range w.s.Shards() {
-		if p := w.s.Assignment(i); p.MoveTarget != 0 {
+		if assignment := w.s.Assignment(i); assignment.MoveTarget != 0 {
 			total++
-			pair := [2]topology.MemberNumber{p.Primary, p.MoveTarget}
+			pair := [2]topology.MemberNumber{assignment.Primary, assignment.MoveTarget}
 			if pairs[pair] {
-				w.t.Fatalf("two moves from %d to %d", p.Primary, p.MoveTarget)
+				w.t.Fatalf("two moves from %d to %d", assignment.Primary, assignment.MoveTarget)
 			}
 			pairs[pair] = true
 		}
@@ -378,7 +378,7 @@ func (w *clusterWorld) randomEvent() {
 					w.apply(prerequisite)
 				}
 				w.apply(e)
-				if p.removed = w.rng.IntN(2) == 0; !p.removed { // It will return with its abandoned data.
+				if p.removed = w.rng.IntN(2) == 0; !p.removed { // The removed node will restart with stale data.
 					p.m.RaftID++
 				}
 			}
@@ -386,7 +386,7 @@ func (w *clusterWorld) randomEvent() {
 	}
 }
 
-// restart restarts a process, possibly without its log.
+// restart restarts a process, possibly without its Raft log.
 func (w *clusterWorld) restart(p *process) {
 	if w.rng.IntN(3) == 0 && w.canLoseLog(p) {
 		p.m.RaftID++
@@ -399,17 +399,17 @@ func (w *clusterWorld) restart(p *process) {
 
 var seeds = flag.Uint64("seeds", 30, "number of seeds that TestClusterConverges runs")
 
-// quietFrom is the time at which faults stop and all processes return.
-const quietFrom = 60_000
+// faultsEndAt is the time at which faults end and all stopped processes restart.
+const faultsEndAt = 60_000
 
 // TestClusterConverges verifies that after any sequence of faults the shards end up balanced, the number of voters is
 // correct and the controller goes idle.
 func TestClusterConverges(t *testing.T) {
 	slowtest.Skip(t)
-	actions, stored, failedOver, switchedOver := 0, 0, 0, 0
+	actions, fromDisk, failedOver, switchedOver := 0, 0, 0, 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)
-		for w.now < quietFrom {
+		for w.now < faultsEndAt {
 			w.tick()
 			if w.rng.IntN(20) == 0 {
 				w.randomEvent()
@@ -422,27 +422,28 @@ func TestClusterConverges(t *testing.T) {
 		}
 		for w.now < 150_000 {
 			if w.now%10_000 == 0 && w.leader != nil {
-				w.control.Rebalance(w.now) // Load balancing would otherwise take minutes.
+				w.controller.Rebalance(w.now) // Load balancing would otherwise take minutes.
 			}
 			w.tick()
 		}
-		actions, stored, failedOver, switchedOver = actions+w.actions, stored+w.fromDisk, failedOver+
+		actions, fromDisk, failedOver, switchedOver = actions+w.actions, fromDisk+w.fromDisk, failedOver+
 			w.failedOver, switchedOver+w.switchedOver
 		w.actions = 0
 		for w.now < 230_000 {
 			w.tick()
 		}
-		if w.checkEnd(seed); t.Failed() {
+		if w.checkConverged(seed); t.Failed() {
 			return
 		}
 	}
-	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover", actions, stored, failedOver,
-		switchedOver); actions == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
+	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover",
+		actions, fromDisk, failedOver,
+		switchedOver); actions == 0 || fromDisk == 0 || failedOver == 0 || switchedOver == 0 {
 		t.Error("the simulation did not exercise every path")
 	}
 }
 
-func (w *clusterWorld) checkEnd(seed uint64) {
+func (w *clusterWorld) checkConverged(seed uint64) {
 	t, minShards, maxShards := w.t, MaxShards, 0
 	if w.actions > 0 {
 		t.Errorf("seed %d: %d actions after the cluster should have converged", seed, w.actions)
@@ -459,14 +460,14 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		if m.State != topology.Up || w.node(m.RaftID) == nil {
 			t.Errorf("seed %d: member %d is %v", seed, m.Number, m.State)
 		}
-		if m.Witness { // State.check verifies that it has no shards or replicas.
+		if m.Witness { // State.check verifies that a witness has no shards or replicas.
 			continue
 		}
 		owned := w.s.ShardCount(m.Number)
 		minShards, maxShards = min(minShards, owned), max(maxShards, owned)
 		replicas := 0
-		for _, c := range m.InSync {
-			replicas += boolToInt(c.Member != 0)
+		for _, replica := range m.InSync {
+			replicas += boolToInt(replica.Member != 0)
 		}
 		if replicas != min(w.s.ReplicationFactor(), dataNodes)-1 {
 			t.Errorf("seed %d: member %d has %d replicas", seed, m.Number, replicas)

@@ -1,5 +1,5 @@
-// Package catalog defines the metadata that the cluster agrees on through Raft: its members, the assignment of shards
-// to them, and the settings, scripts and functions that all nodes share. It contains four pure state machines, which
+// Package catalog defines the metadata that the cluster agrees on through Raft: the members, the assignment of shards
+// to members, and the settings, scripts and functions that all nodes share. It contains four pure state machines, which
 // package cluster drives with time, messages and log entries.
 //
 // State is the replicated state machine. Every member applies the same entries in the same order. An entry that changes
@@ -11,13 +11,13 @@
 //
 //   - A node may serve until LeaseDuration after it sent its latest acknowledged heartbeat, measured on its own
 //     monotonic clock.
-//   - The leader marks a node down when it has not acknowledged a heartbeat from it for DownAfter, measured on the
+//   - The leader marks a node down DownAfter after it last acknowledged a heartbeat from that node, measured on the
 //     leader's clock.
 //
-// A heartbeat is always sent before it is acknowledged. A node therefore stops serving before it is marked down,
-// provided that no clock runs more than 25% faster than another (DownAfter/LeaseDuration) and that the clocks keep
-// running while a machine is suspended. Before acknowledging a heartbeat, the leader must confirm its leadership with a
-// quorum and apply all entries committed by then.
+// A heartbeat is always sent before it is acknowledged, so a node stops serving before it is marked down. This assumes
+// that no clock runs more than 25% faster than another (DownAfter/LeaseDuration), and that the clocks keep running
+// while a machine is suspended. Before acknowledging a heartbeat, the leader must confirm its leadership with a quorum
+// and apply all entries committed by then.
 //
 // Controller runs on the leader. It chooses the Raft voters, starts failovers, and moves shards to balance the cluster
 // and to drain leaving members. It only reads the state and makes proposals, so nothing is lost when the leader

@@ -39,8 +39,8 @@ func NewLead(term uint64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Lead{Lead: &troupev1.CatalogLead{Term: term}}}
 }
 
-// NewJoin returns an entry that adds m to the cluster, or readmits it. The catalog assigns its number and state. The
-// entry is refused if the cluster's values differ from settings, which holds name-value pairs.
+// NewJoin returns an entry that adds m to the cluster, or readmits it. The catalog assigns the member's number and
+// state. settings holds the name-value pairs that m requires, and the entry is refused if the cluster's values differ.
 func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Join{Join: &troupev1.CatalogJoin{
 		Member: m.encodeSelf(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
@@ -90,8 +90,8 @@ func NewLeft(id string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Left{Left: &troupev1.CatalogLeft{Id: []byte(id)}}}
 }
 
-// NewRemove returns an entry that removes a member that is down, and chooses the members on which its shards restart
-// empty. If the entry would be refused, NewRemove returns that Refusal instead.
+// NewRemove returns an entry that removes a down member. It also chooses new primaries for the member's shards, which
+// restart empty. If the entry would be refused, NewRemove returns that Refusal instead.
 func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) {
 	m := s.ByID(id)
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// maxCandidateHeartbeatAge is how recent a replica's last heartbeat must be for it to be promoted. When two nodes fail
-// together, this prevents a failover from one to the other. It tolerates one lost or late heartbeat.
+// maxCandidateHeartbeatAge is how recent a replica's last heartbeat must be for the replica to be promoted. When two
+// nodes fail together, this prevents a failover from one to the other. The limit tolerates one lost or late heartbeat.
 const maxCandidateHeartbeatAge = 2*HeartbeatInterval + 100
 
 // lastHeartbeat returns m's latest heartbeat. If there is none, its Age is math.MaxInt64.
@@ -26,10 +26,11 @@ func (v *View) lastHeartbeat(m *Member) HeartbeatInfo {
 // responsive reports whether m has sent a heartbeat recently enough to be promoted.
 func (v *View) responsive(m *Member) bool { return v.lastHeartbeat(m).Age <= maxCandidateHeartbeatAge }
 
-// promotionFilter returns a predicate for the replicas that may be promoted for m right now. A replica must be
-// responsive, must not be shutting down, and must rank as high as the best candidate. If the best candidate is
-// unresponsive but not down, the failover waits for it, because a new leader may simply not have received its heartbeat
-// yet, and another candidate may lack shards or a surviving replica.
+// promotionFilter returns a predicate that accepts the replicas that may replace m right now. A replica must be
+// responsive, must not be shutting down, and must rank as high as the best candidate.
+//
+// If the best candidate is unresponsive but not down, the failover waits for it. A new leader may simply not have
+// received its heartbeat yet, and a lower-ranked candidate may lack shards or have no surviving replica.
 func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	best := s.stableCandidate(m, nil)
 	return func(replica *Member) bool {
@@ -38,8 +39,8 @@ func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	}
 }
 
-// stableCandidate is like PromotionCandidate, but skips members that may have stopped, provided that another candidate
-// holds all of the shards.
+// stableCandidate returns the best replica to promote in place of m, preferring members that are certainly still
+// running. It considers a member that may have stopped only if no other candidate holds all of m's shards.
 func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member {
 	chosen, complete := s.PromotionCandidate(m, func(replica *Member) bool {
 		return !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica))
@@ -50,7 +51,7 @@ func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member 
 	return chosen
 }
 
-// failoverEntry returns the entry that fails m over to promoted.
+// failoverEntry returns the entry that transfers m's shards to promoted. See NewFailover for ended.
 func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	e := NewFailover(m, promoted, ended, v.Loads.Keys(s, m.Number), v.At)
 	if age := v.lastHeartbeat(m).Age; age < math.MaxInt64 {
@@ -59,8 +60,8 @@ func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	return e
 }
 
-// failoverActions proposes a failover for each down member that has a complete replica. If a shard exists only on the
-// down member, the cluster waits for the member to return or for an operator to remove it (see NewRemove).
+// failoverActions proposes a failover for each down member whose shards are all held by one replica. If a shard exists
+// only on the down member, the cluster waits for the member to return or for an operator to remove it (see NewRemove).
 func failoverActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
@@ -77,10 +78,10 @@ func failoverActions(s *State, v View) (actions []Action) {
 	return actions
 }
 
-// ShouldFailOverIsolated reports whether m, which says that it can reach no other node, should be failed over to a live
-// replica that holds all acknowledged writes. The alternative is for m to continue alone and acknowledge writes that
-// exist nowhere else. The result is false if there is only one other live member, because it is then unclear which of
-// the two is isolated.
+// ShouldFailOverIsolated is called when m reports that it can reach no other node. It reports whether m should fail
+// over to a live replica that holds all acknowledged writes. The alternative is for m to continue alone and acknowledge
+// writes that exist nowhere else. The result is false if there is only one other live member, because it is then
+// unclear which of the two is isolated.
 func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 	others := 0
 	for i := range s.members {

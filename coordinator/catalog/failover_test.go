@@ -23,47 +23,48 @@ func addReplicas(t *testing.T, s *State, apply func(*Entry) Result, pairs string
 }
 
 // TestFailoverActions verifies that a down member fails over to a replica only if that replica is responsive and holds
-// all of its shards.
+// all of the member's shards.
 func TestFailoverActions(t *testing.T) {
 	for _, c := range []struct {
-		name, copies, down, silent, want string
-		change                           func(s *State)
+		name, replicas, down, unresponsive, want string
+		change                                   func(s *State)
 	}{
 		{name: "no replica", down: "a"},
-		{name: "no member is down", copies: "ab ac"},
-		{name: "a copy", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
-		{name: "two replicas", copies: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation 1"},
-		{name: "first replica is unresponsive", copies: "ab ac bc cb", down: "a", silent: "b",
+		{name: "no member is down", replicas: "ab ac"},
+		{name: "one replica", replicas: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "two replicas", replicas: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "first replica is unresponsive", replicas: "ab ac bc cb", down: "a", unresponsive: "b",
 			want: "promote member 3 for member 1, incarnation 1"},
-		{name: "only the unresponsive replica would have a surviving replica", copies: "ab ac bc", down: "a",
-			silent: "b"},
-		{name: "ring order breaks a tie", copies: "ac ab", down: "a",
+		{name: "only the unresponsive replica would have a surviving replica", replicas: "ab ac bc", down: "a",
+			unresponsive: "b"},
+		{name: "ring order breaks a tie", replicas: "ac ab", down: "a",
 			want: "promote member 2 for member 1, incarnation 1"},
-		{name: "both replicas are unresponsive", copies: "ab ac", down: "a", silent: "bc"},
-		{name: "first replica is also down", copies: "ab ac", down: "ab",
+		{name: "both replicas are unresponsive", replicas: "ab ac", down: "a", unresponsive: "bc"},
+		{name: "first replica is also down", replicas: "ab ac", down: "ab",
 			want: "promote member 3 for member 1, incarnation 1"},
-		{name: "first replica is leaving", copies: "ab ac", down: "a",
+		{name: "first replica is leaving", replicas: "ab ac", down: "a",
 			want:   "promote member 3 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "only replica is leaving", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1",
+		{name: "only replica is leaving", replicas: "ab", down: "a",
+			want:   "promote member 2 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "only replica is restarting and has no shards", copies: "ab", down: "a", change: func(s *State) {
+		{name: "only replica is restarting and has no shards", replicas: "ab", down: "a", change: func(s *State) {
 			s.ByID(id("b")).Restarting = true
 		}},
-		{name: "only replica is restarting but still has a shard", copies: "ab", down: "a",
+		{name: "only replica is restarting but still has a shard", replicas: "ab", down: "a",
 			want:   "promote member 2 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
-		{name: "first replica is restarting and has no shards", copies: "ab ac bc", down: "a",
+		{name: "first replica is restarting and has no shards", replicas: "ab ac bc", down: "a",
 			want:   "promote member 3 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
-		{name: "replica lacks a shard", copies: "ab", down: "a", change: func(s *State) {
+		{name: "replica lacks a shard", replicas: "ab", down: "a", change: func(s *State) {
 			s.shards[1].UnderReplicated = true
 		}},
-		{name: "member without shards may have prepared transactions", copies: "bc", down: "b",
+		{name: "member without shards may have prepared transactions", replicas: "bc", down: "b",
 			want: "promote member 3 for member 2, incarnation 2"},
 	} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
-		addReplicas(t, s, apply, c.copies)
+		addReplicas(t, s, apply, c.replicas)
 		for _, letter := range c.down {
 			apply(NewDown(s.ByID(id(string(letter))), 0, nil, 1))
 		}
@@ -72,7 +73,7 @@ func TestFailoverActions(t *testing.T) {
 		}
 		lastHeartbeat := func(m *Member) (HeartbeatInfo, bool) {
 			age := int64(maxCandidateHeartbeatAge)
-			if strings.Contains(c.silent, m.ID[:1]) {
+			if strings.Contains(c.unresponsive, m.ID[:1]) {
 				age++
 			}
 			return HeartbeatInfo{Age: age, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
@@ -130,7 +131,7 @@ func TestRemoveSkipsStoppingReplica(t *testing.T) {
 }
 
 // TestShouldFailOverIsolated verifies that an isolated member fails over only if its replica is up and a third member
-// shows that the replica is not the isolated one.
+// is responsive, which shows that the replica is not the isolated side.
 func TestShouldFailOverIsolated(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	unresponsive := ""
@@ -171,8 +172,8 @@ func TestReplicationFactor(t *testing.T) {
 }
 
 // TestUnderReplicatedUntilMarked verifies that only the primary's NewMarkReplicated clears UnderReplicated, even when
-// every replica is a surviving replica. One of them may hold the shard only in its replica of the failed node, which it
-// keeps only while the flag is set.
+// every replica is a surviving replica. A surviving replica may hold the shard only as part of the failed node's data,
+// which it frees once the flag is cleared.
 func TestUnderReplicatedUntilMarked(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 	addReplicas(t, s, apply, "ab ac bc")
@@ -188,9 +189,9 @@ func TestUnderReplicatedUntilMarked(t *testing.T) {
 	}
 }
 
-// TestUnclaimedShards switches a shard over to an incarnation that has died while its successor is trying to join. The
-// successor must search its disk for the shard before the shard restarts empty or fails over to a replica that lacks
-// it.
+// TestUnclaimedShards switches a shard over to b after b has died, while b's next incarnation is trying to join. The
+// new incarnation must search its disk for the shard. Otherwise the shard would restart empty, or fail over to a
+// replica that lacks it.
 func TestUnclaimedShards(t *testing.T) {
 	for _, found := range []topology.StoredShard{{Epoch: 2}, {}} {
 		s, apply := bootstrapped(t, 1, "a", "b", "c")
@@ -200,8 +201,9 @@ func TestUnclaimedShards(t *testing.T) {
 		join.GetJoin().Ended = 1
 		RestartInfo{ReplicaLogs: []topology.IncarnationID{a.IncarnationID}}.AddTo(join)
 		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))
-		if first, r := s.Prerequisite(join, View{}), apply(join); first != nil || r.Refused != UnclaimedShards {
-			t.Fatalf("prerequisite %v, join result %+v", first, r)
+		if prerequisite, r := s.Prerequisite(join, View{}), apply(join); prerequisite != nil ||
+			r.Refused != UnclaimedShards {
+			t.Fatalf("prerequisite %v, join result %+v", prerequisite, r)
 		}
 		AddStoredShards(join, []topology.StoredShard{found})
 		if r := apply(join); r.Refused == UnclaimedShards ||

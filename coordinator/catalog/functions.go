@@ -8,8 +8,8 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// maxRememberedSwaps is how many swap IDs are remembered, so that a duplicate entry is reported as successful instead
-// of stale.
+// maxRememberedSwaps is how many NewFunctionSwap IDs are remembered, so that a duplicate entry is reported as
+// successful instead of stale.
 const maxRememberedSwaps = 64
 
 // Functions is an immutable version of the function libraries. nil is version 0, which has no libraries.

@@ -25,7 +25,7 @@ func TestFunctionSwaps(t *testing.T) {
 		codes string
 	}{
 		{"first library", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "A"},
-		{"a rival", NewFunctionSwap(0, 2, libraries("b", "B")), StaleEpoch, "A"},
+		{"concurrent swap", NewFunctionSwap(0, 2, libraries("b", "B")), StaleEpoch, "A"},
 		{"add a library", NewFunctionSwap(1, 3, libraries("a", "", "b", "B")), Accepted, "AB"},
 		{"duplicate of the first swap", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "AB"},
 		{"keep an unknown library", NewFunctionSwap(2, 4, libraries("c", "")), Malformed, "AB"},

@@ -12,9 +12,9 @@ import (
 
 // A member that has a disk and replicas shuts down by starting a graceful restart. It switches its shards over to a
 // replica, remains their preferred primary, and gets them back when its next incarnation joins. The cluster does not
-// replace it in the meantime.
+// replace the member in the meantime.
 
-// NewGracefulRestart returns an entry that records that m is about to stop and will return soon. With cancel set, the
+// NewGracefulRestart returns an entry that announces that m is about to stop and will return soon. With cancel set, the
 // entry ends the restart instead, because m is staying up after all or the cluster has stopped waiting for it.
 func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 	return &Entry{
@@ -24,9 +24,9 @@ func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 	}
 }
 
-// NewSwitchover returns an entry that transfers shards from m, which must have stopped serving them, to a replica that
-// holds all of them. temporary means that m is restarting and becomes their preferred primary. The entry has no effect
-// if a shard's epoch or m's in-sync set has changed, so a NewReplicaDrop invalidates it.
+// NewSwitchover returns an entry that transfers shards from m to the replica to. m must have stopped serving the
+// shards, and the replica must hold all of them. temporary means that m is restarting and becomes their preferred
+// primary. The entry has no effect if a shard's epoch or m's in-sync set has changed, so NewReplicaDrop invalidates it.
 func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Switchover{Switchover: &troupev1.CatalogSwitchover{
 		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary,
@@ -51,9 +51,9 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 	return changed()
 }
 
-// mayHaveStopped reports whether m's process may already have exited, because it is restarting and has no shards left.
-// A restarting member that still has a shard is still running, so if it is promoted, it finds out in time to hand off
-// the new shards too.
+// mayHaveStopped reports whether m's process may already have exited, because m is restarting and has no shards left. A
+// restarting member keeps running while it has a shard. It is therefore safe to promote: it learns of the promotion in
+// time to hand off the new shards too.
 func (s *State) mayHaveStopped(m *Member) bool {
 	return m.Restarting && s.ShardCount(m.Number) == 0
 }
@@ -76,7 +76,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	done := 0
+	alreadyApplied := 0
 	for _, stored := range e.GetShards() {
 		if int(stored.GetShard()) >= len(s.shards) {
 			return refuse(UnknownShard)
@@ -84,15 +84,15 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		switch sh := &s.shards[stored.GetShard()]; {
 		case sh.Primary == target.Number && sh.FromSwitchover() && sh.PromotedFrom == primary.IncarnationID &&
 			sh.Epoch == stored.GetEpoch()+1:
-			done++ // duplicate entry
+			alreadyApplied++ // duplicate entry
 		case sh.Primary != primary.Number || sh.Epoch != stored.GetEpoch():
 			return refuse(StalePlan)
 		}
 	}
 	switch {
-	case done == len(e.GetShards()):
+	case alreadyApplied == len(e.GetShards()):
 		return unchanged()
-	case done > 0:
+	case alreadyApplied > 0:
 		return refuse(StalePlan)
 	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
@@ -123,13 +123,15 @@ func (s *State) replaceAfterSeconds() int64 {
 	return topology.DefaultReplaceAfter
 }
 
-// blocksHandoff reports whether waiting for the restarting member m prevents a leaving member from handing off its
-// shards, even though a third member could accept them. That happens if m is the preferred primary of one of those
-// shards, or if the leaving member wants to restart and all of its replicas, including m, are restarting too.
+// blocksHandoff reports whether the cluster should stop waiting for the restarting member m, because the wait keeps a
+// leaving member from handing off its shards to an available third member. That happens in two cases:
+//
+//   - m is the preferred primary of one of the leaving member's shards.
+//   - The leaving member is restarting, and so are all of its replicas, including m.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
 	restarting := func(n topology.MemberNumber) bool { return s.ByNumber(n).Restarting }
-	stuck := func(other topology.Member) bool {
+	isBlocked := func(other topology.Member) bool {
 		if other.State != topology.Leaving || s.ShardCount(other.Number) == 0 {
 			return false
 		}
@@ -139,7 +141,7 @@ func (s *State) blocksHandoff(m *Member) bool {
 		}) ||
 			other.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
 	}
-	return slices.ContainsFunc(members, stuck) &&
+	return slices.ContainsFunc(members, isBlocked) &&
 		slices.ContainsFunc(members, func(other topology.Member) bool { return other.AcceptsShards() })
 }
 
@@ -164,9 +166,10 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 	return actions
 }
 
-// hasUnclaimedShards reports whether a joining member omits a shard that its previous incarnation received by
-// switchover, even though its disk holds a replica of the source. A member that has searched without finding the shard
-// reports a StoredShard with a zero Epoch and MoveID.
+// hasUnclaimedShards reports whether the joining member m must first search its disk for a shard. That is the case if
+// its previous incarnation received the shard by switchover, the disk holds a replica of the old primary's log, and the
+// join entry does not list the shard. If the search finds nothing, the member lists the shard with a zero Epoch and
+// MoveID.
 func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for _, stored := range e.GetStoredShards() {

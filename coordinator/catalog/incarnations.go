@@ -11,10 +11,10 @@ import (
 // incarnationHistory tracks incarnation IDs, ended incarnations, failovers and the recovery point.
 type incarnationHistory struct {
 	lastIncarnationID topology.IncarnationID // the most recently assigned ID
-	// previous lists the ended incarnations whose data and prepare records a member still holds, after either a restart
-	// or a failover, oldest first. Topologies share the slice, so it is replaced rather than modified.
+	// previous lists the incarnations that ended in a restart or a failover, but whose data and prepare records survive
+	// on some member. The oldest comes first. Topologies share the slice, so it is replaced rather than modified.
 	previous []topology.PreviousIncarnation
-	// failovers lists the most recent failovers. It is shared in the same way.
+	// failovers lists the most recent failovers. Topologies share this slice too.
 	failovers     []topology.Failover
 	recoveryPoint RecoveryPoint // the latest recovery point
 }
@@ -25,11 +25,11 @@ func (h *incarnationHistory) recordFailover(failover topology.Failover) {
 	h.failovers = failovers[max(0, len(failovers)-maxFailoverHistory):]
 }
 
-// recordRestart records that m's incarnation has been followed by a new one. dataKept is true if the new one has the
-// old one's data.
+// recordRestart records that a new incarnation of m is replacing the current one. dataKept is true if the new
+// incarnation has its predecessor's data.
 func (h *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	switch {
-	case m.Incarnation == 0: // It has already been failed over.
+	case m.Incarnation == 0: // The member has already been failed over.
 		return
 	case !dataKept:
 		h.dropPrevious(m.Number)
@@ -40,8 +40,8 @@ func (h *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
-// transferPrevious makes successor responsible for m's incarnation, and for every previous incarnation that m was
-// responsible for.
+// transferPrevious makes successor responsible for resolving the transactions of m's incarnation, and of every previous
+// incarnation that m was responsible for.
 func (h *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
 	previous := append(slices.Clone(h.previous),
 		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})

@@ -6,22 +6,22 @@ const (
 	HeartbeatInterval = 300
 	// LeaseDuration is how long a node may serve after sending a heartbeat that was acknowledged.
 	LeaseDuration = 2000
-	// DownAfter is how long after the last acknowledgement the leader marks a node down. It exceeds LeaseDuration by
-	// 25%, which is how much faster the leader's clock may run than the node's. Real clocks differ by less than 0.1%;
-	// the remaining margin is for virtual machines whose clocks are being corrected.
+	// DownAfter is how long the leader waits after a node's last acknowledged heartbeat before it marks the node down.
+	// It exceeds LeaseDuration by 25%, so the leader's clock may run up to 25% faster than the node's. Real clocks
+	// differ by less than 0.1%; the remaining margin is for virtual machines whose clocks are being corrected.
 	DownAfter = 2500
 	// MinRestartTime is the minimum time between the end of one incarnation of a member and the admission of the next.
-	// A saga that takes less time does not need to check that it still holds its locks.
+	// A saga that finishes sooner cannot have lost its locks to a restart, so it does not need to check them.
 	MinRestartTime = 100
-	// maxPendingHeartbeats is how many sent heartbeats are tracked. It exceeds the number sent in LeaseDuration, after
-	// which an acknowledgement is useless.
+	// maxPendingHeartbeats is how many sent heartbeats are tracked. It covers more than LeaseDuration, and the
+	// acknowledgement of an older heartbeat could not renew the lease.
 	maxPendingHeartbeats = 16
 )
 
-// Lease is a node's time-limited right to serve its shards. The zero value grants no right.
+// Lease is a node's time-limited right to serve its shards. The zero value is not valid for serving.
 //
-// An acknowledgement takes effect only after the node has applied the catalog epoch at which it was granted. Otherwise
-// a node that lost its shards while it was down could serve them based on an outdated topology.
+// An acknowledgement carries the leader's catalog epoch, and takes effect only after the node has applied that epoch.
+// Otherwise a node that lost its shards while it was down could serve them based on an outdated topology.
 type Lease struct {
 	sent      [maxPendingHeartbeats]heartbeat
 	applied   uint64 // the latest catalog epoch that the node has applied
@@ -45,7 +45,7 @@ func (l *Lease) Sent(seq uint64, now int64) {
 func (l *Lease) Acked(seq, epoch uint64) {
 	h := &l.sent[seq%maxPendingHeartbeats]
 	if seq == 0 || h.seq != seq {
-		return // too old to matter
+		return // The heartbeat is too old to renew the lease.
 	}
 	h.acked, h.epoch = true, epoch
 	l.grant(h)

@@ -25,13 +25,12 @@ const (
 	UnknownIncarnation
 )
 
-// LeaseManager is the leader's side of the lease protocol. Its zero value is the state of a node that is not the
-// leader.
+// LeaseManager is the leader's side of the lease protocol. The zero value is the state of a follower.
 //
-// Once it has proposed marking a member down, it stops acknowledging that member's heartbeats until the proposal is
-// decided, because the entry could be applied at any time. A previous leader may have made such a proposal too. The
-// LeaseManager therefore acknowledges no heartbeats until the state has recorded this leader's term, after which
-// proposals from earlier terms are refused.
+// After proposing to mark a member down, the LeaseManager stops acknowledging that member's heartbeats until the
+// proposal is decided, because the entry could be applied at any time. A previous leader may have made such a proposal
+// too. The LeaseManager therefore acknowledges no heartbeats until the state has recorded this leader's term. From then
+// on, proposals from earlier terms are refused.
 type LeaseManager struct {
 	term           uint64 // 0 if this node is not the leader
 	leadProposedAt int64  // when the Lead entry was last proposed, or 0

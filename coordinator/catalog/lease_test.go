@@ -51,8 +51,8 @@ func TestLease(t *testing.T) {
 	}
 }
 
-// TestLeaseWaitsForEpoch verifies that a lease takes effect only once its epoch is applied, because the missing entries
-// may reassign the node's shards.
+// TestLeaseWaitsForEpoch verifies that a lease takes effect only once its epoch is applied, because the unapplied
+// entries may reassign the node's shards.
 func TestLeaseWaitsForEpoch(t *testing.T) {
 	var l Lease
 	l.Applied(5)
@@ -121,7 +121,7 @@ func TestLeaseManager(t *testing.T) {
 	down := tick(1100+DownAfter, "down")
 	if d := down[0].GetDown(); string(d.GetId()) != id("a") || d.GetAt() != 1000+1100+DownAfter ||
 		len(d.GetKeys()) != 1 || d.GetKeys()[0].GetKeys() != 7 {
-		t.Errorf("%v", down)
+		t.Errorf("unexpected Down entry: %v", down)
 	}
 	// While the Down entry is in flight, heartbeats do not renew the lease.
 	heartbeat("a", 1, 3601, NoResponse)
@@ -136,12 +136,12 @@ func TestLeaseManager(t *testing.T) {
 	tick(4702, "")
 	apply(up[0])
 	heartbeat("a", 1, 4703, Ack)
-	// A new incarnation starts afresh, whatever is in flight for the old one.
+	// A new incarnation gets a fresh lease, even if a Down entry for its predecessor is in flight.
 	heartbeat("b", 1, 7300, Ack)
 	down = tick(4703+DownAfter+100, "down")
 	apply(rejoinEntry("a", 2, 'a', nil, 0))
 	if r := apply(down[0]); r.Refused != StaleIncarnation {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want StaleIncarnation", r)
 	}
 	heartbeat("a", 2, 7304, Ack)
 	tick(7305, "")
@@ -161,26 +161,27 @@ func TestOldHeartbeatsDoNotMarkUp(t *testing.T) {
 	apply(NewDown(s.ByID(id("a")), 1, nil, 0))
 	lm.BecomeLeader(s, 1, 5000)
 	if e := lm.Tick(s, nil, 5001, 0); len(e) != 0 {
-		t.Errorf("%v", e)
+		t.Errorf("unexpected proposals: %v", e)
 	}
 	lm.Heartbeat(s, id("a"), 1, 5002)
 	if e := lm.Tick(s, nil, 5002+maxHeartbeatAge, 0); len(e) != 0 {
-		t.Errorf("%v", e)
+		t.Errorf("unexpected proposals: %v", e)
 	}
 	lm.Heartbeat(s, id("a"), 1, 9000)
 	if e := lm.Tick(s, nil, 9001, 0); len(e) != 1 || e[0].GetUp() == nil {
-		t.Errorf("%v", e)
+		t.Errorf("unexpected proposals: %v", e)
 	}
 }
 
-// leaseWorld simulates leases and changing leaders, in milliseconds of true time. Messages are delayed or lost, clocks
-// run at different rates, and a former leader's entry may be applied long after a new leader is elected.
+// leaseWorld simulates leases and leader changes. Its time is in milliseconds, and each node's clock runs at a
+// different rate relative to it. Messages are delayed or lost, and a former leader's entry may be applied long after a
+// new leader is elected.
 type leaseWorld struct {
 	t         *testing.T
 	rng       *rand.Rand
 	now       int64
 	s         *State
-	nodes     []*leaseNode // the latest incarnation of each of the three members, then older ones
+	nodes     []*leaseNode // the latest incarnation of each of the three members, followed by older incarnations
 	leader    int          // index into nodes, or -1
 	term      uint64
 	due       map[int64][]func()
@@ -203,9 +204,9 @@ type leaseNode struct {
 
 func (n *leaseNode) clock(now int64) int64 { return n.offset + int64(float64(now)*n.rate) }
 
-func (w *leaseWorld) after(f func()) {
+func (w *leaseWorld) deliverLater(f func()) {
 	if !w.faultFree && w.rng.IntN(10) == 0 {
-		return // lost
+		return // The message is lost.
 	}
 	delay := 1 + w.rng.Int64N(40)
 	if !w.faultFree && w.rng.IntN(5) == 0 {
@@ -215,7 +216,7 @@ func (w *leaseWorld) after(f func()) {
 }
 
 func (w *leaseWorld) propose(e *Entry) {
-	w.after(func() { w.s.Apply(w.s.Applied()+1, e.Encode()) })
+	w.deliverLater(func() { w.s.Apply(w.s.Applied()+1, e.Encode()) })
 }
 
 // sendHeartbeat sends a heartbeat to the leader, which confirms its leadership before responding.
@@ -228,12 +229,12 @@ func (w *leaseWorld) sendHeartbeat(i int) {
 		return
 	}
 	leads := func() bool { return w.leader == leader && w.term == term }
-	w.after(func() { // The heartbeat arrives.
-		w.after(func() { // The leadership check completes.
+	w.deliverLater(func() { // The heartbeat arrives.
+		w.deliverLater(func() { // The leadership check completes.
 			if l := w.nodes[leader]; leads() &&
 				l.leases.Heartbeat(w.s, n.member, n.incarnation, l.clock(w.now)) == Ack {
 				epoch := w.s.Epoch()
-				w.after(func() { n.lease.Acked(seq, epoch) })
+				w.deliverLater(func() { n.lease.Acked(seq, epoch) })
 			}
 		})
 	})
@@ -273,8 +274,8 @@ func (w *leaseWorld) step() {
 	w.now++
 }
 
-// restart starts a new incarnation of node i. The old one has either ended, which the new one may or may not know, or
-// keeps running unnoticed.
+// restart starts a new incarnation of node i. The old incarnation either ends or keeps running unnoticed. If it ends,
+// the new incarnation may or may not know that.
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
 	next := *old
@@ -316,7 +317,7 @@ func (w *leaseWorld) tick() {
 			w.sendHeartbeat(i)
 		}
 		epoch := w.s.Epoch()
-		w.after(func() { // The node applies the epoch after a delay.
+		w.deliverLater(func() { // The node applies the epoch after a delay.
 			n.applied = max(n.applied, epoch)
 			n.lease.Applied(epoch)
 		})
@@ -324,7 +325,7 @@ func (w *leaseWorld) tick() {
 	if l := w.nodes[w.leader]; w.rng.IntN(5) == 0 {
 		for _, e := range l.leases.Tick(w.s, nil, l.clock(w.now), 0) {
 			w.propose(e)
-			// The next leader may receive heartbeats from the node that this one is marking down.
+			// The next leader may receive heartbeats from the node that the current leader is marking down.
 			if e.GetDown() != nil && !w.faultFree && w.rng.IntN(3) == 0 {
 				w.elect(w.rng.IntN(3))
 				w.nodes[w.rng.IntN(len(w.nodes))].unresponsive = false

@@ -5,20 +5,21 @@ import "github.com/troupedb/troupe/actors/topology"
 // Catalog limits. Every node keeps the whole catalog in memory, and a snapshot must fit in one message of about 3.6
 // MiB. The largest possible member list takes 1 MiB of that.
 const (
-	// MaxShards keeps topologies small, and shards large enough to be worth moving.
+	// MaxShards limits the number of shards, which keeps topologies small and shards large enough to be worth moving.
 	MaxShards = 1024
 	// MaxMembers is the largest member number that fits in ten bits.
 	MaxMembers = topology.MaxMembers
 	// MaxText limits the length of member, zone and cluster names.
 	MaxText = 64
-	// MaxCommands limits the size of a member's command bitmap, in bytes. The bitmap has one bit for each number up to
-	// command.MaxNumber.
+	// MaxCommands limits the size of a member's command bitmap, in bytes. The bitmap has one bit for each command
+	// number up to command.MaxNumber.
 	MaxCommands = 256
 	// MaxHost is the maximum length of a DNS name.
 	MaxHost = 255
-	// MaxSettings is several times the number of settings that CONFIG supports.
+	// MaxSettings limits the number of settings. It is several times the number that CONFIG supports.
 	MaxSettings = 512
-	// MaxSettingName and MaxSettingValue limit a single setting, and MaxSettingBytes limits their total size.
+	// MaxSettingName and MaxSettingValue limit the size of a single setting, and MaxSettingBytes limits the total size
+	// of all settings.
 	MaxSettingName  = 128
 	MaxSettingValue = 64 << 10
 	MaxSettingBytes = 128 << 10
@@ -31,12 +32,13 @@ const (
 	MaxScriptBytes = 1 << 20
 	// MaxLibraryBytes limits the total size of the function libraries, so that they fit in one entry.
 	MaxLibraryBytes = 1000 << 10
-	// MaxEntry matches the consensus layer's limit on an entry. It fits the largest script, or all settings at once.
+	// MaxEntry matches the consensus layer's limit on an entry. It is large enough for the largest script, or for all
+	// settings at once.
 	MaxEntry = 1 << 20
 	// MaxSnapshot matches the consensus layer's limit on a snapshot.
 	MaxSnapshot = 3712 << 10
 	// MaxPreviousIncarnations limits how many ended incarnations with surviving data are remembered. It is enough for
-	// months of restarts, yet only a small part of the ID space, which is reused.
+	// months of restarts, yet leaves most incarnation IDs free for reuse.
 	MaxPreviousIncarnations = topology.MaxIncarnationID / 16
 	// maxFailoverHistory is how many recent failovers are kept for reporting.
 	maxFailoverHistory = 8

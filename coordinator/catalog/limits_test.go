@@ -69,7 +69,7 @@ func TestLargestCatalogFits(t *testing.T) {
 	}
 }
 
-func TestSettingsAreBoundedTogether(t *testing.T) {
+func TestTotalSettingsSizeIsLimited(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a")
 	half := strings.Repeat("x", MaxSettingValue-2)
 	for _, c := range []struct {

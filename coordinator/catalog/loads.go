@@ -31,8 +31,8 @@ type loadReport struct {
 	assignment  topology.Assignment // the shard's assignment at the time of the report
 }
 
-// Report records a member's shard loads. It ignores shards for which the member is not the primary, and reports from
-// any incarnation but the current one.
+// Report records a member's shard loads. It ignores reports from outdated incarnations, and shards that have a
+// different primary.
 func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoad) {
 	m := s.ByID(id)
 	if m == nil || m.Incarnation != incarnation {
@@ -92,17 +92,17 @@ func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 		if i >= len(s.shards) || s.shards[i].Primary != n || report.reporter == 0 {
 			continue
 		}
-		reported := report.reporter == n && report.incarnation == m.Incarnation &&
+		reportedByPrimary := report.reporter == n && report.incarnation == m.Incarnation &&
 			report.assignment.Epoch == s.shards[i].Epoch
-		if reported || report.reporter != n && report.onlyMovedSince(s) {
+		if reportedByPrimary || report.reporter != n && report.onlyMovedSince(s) {
 			keys = append(keys, KeyCount{Shard: i, Keys: report.Keys})
 		}
 	}
 	return keys
 }
 
-// onlyMovedSince reports whether the only change to the shard since the report is a move to its current primary. Its
-// data must not have been lost, and the reporter must still be a member.
+// onlyMovedSince reports whether the shard has moved once since the report and is otherwise unchanged. The shard must
+// not have lost its data, and the reporter must still be a member.
 func (r *loadReport) onlyMovedSince(s *State) bool {
 	current, reporter := &s.shards[r.Shard].Assignment, s.ByNumber(r.reporter)
 	return reporter != nil &&

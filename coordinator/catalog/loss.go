@@ -7,8 +7,8 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// maxLosses limits the list of unacknowledged losses. When it is full the oldest is dropped, so new losses are always
-// reported.
+// maxLosses limits the number of losses that await an operator's acknowledgement. At the limit the oldest is dropped,
+// so new losses are always reported.
 const maxLosses = 32
 
 // lossLog holds the data losses that no operator has acknowledged yet.

@@ -53,7 +53,7 @@ func TestStaleReplicaIsReleasedOnceReplaced(t *testing.T) {
 	}
 }
 
-func TestAcknowledgementLeavesLaterLosses(t *testing.T) {
+func TestAcknowledgeLossKeepsLaterLosses(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	for incarnation := uint64(2); incarnation <= 3; incarnation++ {
 		apply(NewDown(s.ByID(id("a")), 0, nil, 1))

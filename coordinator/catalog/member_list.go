@@ -58,7 +58,7 @@ func (l *memberList) lookupRef(ref *troupev1.CatalogIncarnation) (*Member, Refus
 	return l.lookupIncarnation(ref.GetId(), ref.GetIncarnation())
 }
 
-// dropReplicasOn removes the given member from every member's replica lists.
+// dropReplicasOn removes the given member from the replica lists of all members.
 func (l *memberList) dropReplicasOn(member topology.MemberNumber) {
 	for i := range l.members {
 		l.members[i].dropReplicaOn(member)

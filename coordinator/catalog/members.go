@@ -93,8 +93,8 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	return Result{Changed: true, Number: m.Number}
 }
 
-// nextIncarnationID allocates an ID for a new incarnation. It cycles through the ID space to delay reuse, because sagas
-// from an ended incarnation may still be remembered.
+// nextIncarnationID allocates an ID for a new incarnation. It cycles through the ID space to delay reuse, because other
+// nodes may still remember an ended incarnation's sagas.
 func (s *State) nextIncarnationID() topology.IncarnationID {
 	for {
 		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
@@ -106,9 +106,9 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 	}
 }
 
-// rejoin readmits an existing member. For a new incarnation, the member's moves are cancelled and its shards restart
-// empty unless their data is on its disk. The previous incarnation must be down or known to have ended, because
-// otherwise both could serve.
+// rejoin readmits the existing member m, which now describes itself as next. If next is a new incarnation, the member's
+// moves are cancelled, and its shards restart empty unless their data is on its disk. The previous incarnation must be
+// down or known to have ended, because otherwise both incarnations could serve.
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	next.Number, next.pastIncarnations, next.inSyncVersion = m.Number, m.pastIncarnations, m.inSyncVersion
 	if next.Incarnation == m.Incarnation {
@@ -151,7 +151,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	// A cluster-wide rollback has already recorded its own loss.
+	// Record the possible loss, unless a cluster-wide rollback (TruncateAt) has already recorded it.
 	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) {
 		s.recordLoss(topology.Loss{
 			Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number),
@@ -180,7 +180,7 @@ func (s *State) setKeyCounts(n topology.MemberNumber, keys []*troupev1.CatalogKe
 	}
 }
 
-// matchingShards reports, for each stored shard, whether it is the shard's current data.
+// matchingShards maps each stored shard's number to whether the stored version is current.
 func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, sh := range stored {
@@ -228,8 +228,8 @@ func (sh *shard) resetEmpty(loss *topology.Loss) {
 	sh.recordLostKeys(loss.At)
 }
 
-// recordLostKeys records that the shard lost its data. Losing an empty shard does not overwrite an earlier loss of
-// keys, because a node may crash repeatedly.
+// recordLostKeys records that the shard lost its data. A node may crash repeatedly, so the loss of an empty shard does
+// not overwrite the record of an earlier loss of keys.
 func (sh *shard) recordLostKeys(at int64) {
 	if sh.keys > 0 || sh.LostKeys == 0 {
 		sh.LostAt, sh.LostKeys = at, sh.keys

@@ -51,8 +51,8 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	case s.ByNumber(sh.MoveTarget).State == topology.Down:
 		return refuse(IneligibleTarget)
 	}
-	// The shard is fully replicated, because the target's log contains all of its data and the target adds no replica
-	// that missed the start of the move.
+	// The shard is fully replicated. The target's log contains all of the shard's data, and a replica that missed the
+	// start of the move cannot join the target's in-sync set.
 	sh.PromotedFrom, sh.PreferredPrimary, sh.UnderReplicated = 0, 0, false
 	sh.SurvivingReplicas = incarnationSet{}
 	sh.Epoch++

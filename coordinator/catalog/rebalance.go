@@ -58,7 +58,8 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		}
 		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
 		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, to) {
-			continue // The shard does not fit, and the source can keep it on disk even if it leaves.
+			// The shard does not fit on the target. The source can keep it on disk, even if the source shuts down.
+			continue
 		}
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
 			continue // The target's replicas should be in sync soon, unless no node has memory for them.
@@ -120,7 +121,8 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, noActiv
 	case placement.Load, placement.Busy:
 		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime ||
 			reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
-		// Load-balancing moves come in pairs and do not overlap with other moves. All moves of a round start together.
+		// Load-balancing moves come in pairs and do not overlap with other moves. All moves of a round start in the
+		// same call, which is why lastLoadMoveAt may equal v.Now.
 		return settled && noActiveMoves && sustained &&
 			(!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
 	}

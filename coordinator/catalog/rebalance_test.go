@@ -4,12 +4,12 @@ import "testing"
 
 // balanceTest runs a controller on loads that the test reports.
 type balanceTest struct {
-	t       *testing.T
-	s       *State
-	apply   func(*Entry) Result
-	control *Controller
-	raft    Raft
-	loads   Loads
+	t          *testing.T
+	s          *State
+	apply      func(*Entry) Result
+	controller *Controller
+	raft       Raft
+	loads      Loads
 }
 
 // newBalanceTest returns a balanceTest with four shards: 0 and 1 on b, and 2 and 3 on a.
@@ -19,7 +19,7 @@ func newBalanceTest(t *testing.T) *balanceTest {
 		apply(NewMoveBegin(i, 1, id("b")))
 		apply(NewMoveCommit(i, s.Assignment(i).MoveID))
 	}
-	return &balanceTest{t: t, s: s, apply: apply, control: NewController(0), raft: group("a", "a-b")}
+	return &balanceTest{t: t, s: s, apply: apply, controller: NewController(0), raft: parseRaftGroup("a", "a-b")}
 }
 
 // report reports each shard's size, in MiB.
@@ -32,7 +32,7 @@ func (b *balanceTest) report(sizes ...int64) {
 // expectActions runs the controller, checks its actions and applies them.
 func (b *balanceTest) expectActions(now int64, want string) {
 	b.t.Helper()
-	actions := b.control.Decide(b.s, View{Now: now, Raft: b.raft, Loads: &b.loads})
+	actions := b.controller.Decide(b.s, View{Now: now, Raft: b.raft, Loads: &b.loads})
 	if got := formatActions(b.s, actions); got != want {
 		b.t.Fatalf("at %d: got %s\nwant %s", now, got, want)
 	}
@@ -63,7 +63,7 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r.report(900, 100, 100, 900)
 	r.expectActions(sizeImbalanceTime+3, "")
 	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "")
-	r.control.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
+	r.controller.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
 	r.expectActions(sizeImbalanceTime+loadMoveInterval-1,
 		"move shard 0 at epoch 3 from member 1 to member 2: data_size; move shard "+
 			"1 at epoch 2 from member 2 to member 1: data_size")
@@ -107,7 +107,7 @@ func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
 	r.expectActions(0, "")
-	r.control.Rebalance(1)
+	r.controller.Rebalance(1)
 	r.expectActions(1,
 		"move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard 0 at epoch 2 from member 2 to "+
 			"member 1: data_size")
@@ -115,7 +115,7 @@ func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
 	r = newBalanceTest(t)
 	r.report(500, 500, 500, 500)
 	r.expectActions(0, "")
-	r.control.Rebalance(1)
+	r.controller.Rebalance(1)
 	r.expectActions(1, "")
 	r.report(100, 100, 900, 900)
 	r.expectNoActions(2, 2+sizeImbalanceTime)
@@ -149,9 +149,9 @@ func TestMovesForCommandRate(t *testing.T) {
 			"member 2 to member 1: command_load")
 
 	// None of these causes a move: a single hot shard, light traffic, or nearly balanced traffic.
-	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {
+	for _, rates := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {
 		r = newBalanceTest(t)
-		r.reportOps(work...)
+		r.reportOps(rates...)
 		r.expectNoActions(0, 2*loadMoveInterval)
 	}
 	r = newBalanceTest(t)
@@ -168,8 +168,8 @@ func TestMovesWaitForReplicas(t *testing.T) {
 		s, apply := bootstrapped(t, 1, "a", "b", "c")
 		addReplicas(t, s, apply, "ab")
 		apply(NewLeaving(id("a"), 1))
-		control, now := NewController(0), int64(ReplicaWaitTimeout-1)
-		if got := formatActions(s, control.beginMoves(s, View{Now: now})); got != "" {
+		controller, now := NewController(0), int64(ReplicaWaitTimeout-1)
+		if got := formatActions(s, controller.beginMoves(s, View{Now: now})); got != "" {
 			t.Fatal("a move started although b has no replica:", got)
 		}
 		if replicaAdded {
@@ -177,7 +177,7 @@ func TestMovesWaitForReplicas(t *testing.T) {
 		} else {
 			now++
 		}
-		if got := formatActions(s, control.beginMoves(s, View{Now: now})); got != move {
+		if got := formatActions(s, controller.beginMoves(s, View{Now: now})); got != move {
 			t.Errorf("replica added = %v: got %q, want %q", replicaAdded, got, move)
 		}
 	}

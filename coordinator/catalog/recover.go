@@ -2,10 +2,9 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Recover turns s into the state of a new cluster with the given ID, after a permanent loss of quorum. Only the members
-// for which present returns true remain. The shards of the other members fail over to surviving replicas where
-// possible, and restart empty otherwise. Recover bypasses the log, so the other members receive the result as a
-// snapshot.
+// Recover turns s into the state of a new cluster with the given ID, after a permanent loss of quorum. It keeps only
+// the members that satisfy present. The missing members' shards fail over to surviving replicas where possible, and
+// restart empty otherwise. Recover bypasses the log, so the other surviving members receive the result as a snapshot.
 func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at int64) error {
 	if s.clusterID == "" || !isID(id) {
 		return Malformed
@@ -23,8 +22,8 @@ func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at 
 	return nil
 }
 
-// Rebuild reconstructs the state of a cluster whose catalog is lost, from the one remaining member and the shards on
-// its disk. bootstrap must come from NewBootstrap. Like Recover, Rebuild bypasses the log.
+// Rebuild reconstructs a lost catalog from the one remaining member and the shards on its disk. bootstrap must come
+// from NewBootstrap. Like Recover, Rebuild bypasses the log.
 func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.StoredShard) (*State, error) {
 	next := New()
 	if r := next.Apply(1, bootstrap.Encode()); r.Refused != Accepted {
@@ -83,8 +82,8 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 	return nil
 }
 
-// Missing returns the number of shards and keys on absent members that have no complete replica among the present ones.
-// known is false if some of those shards have no reported key count.
+// Missing counts the shards and keys that a recovery would put at risk: those of absent members without a complete
+// replica on a present member. known is false if some of those shards have no reported key count.
 func (s *State) Missing(present func(*Member) bool, loads *Loads) (shards int, keys int64, known bool) {
 	known = true
 	for i := range s.members {

@@ -10,13 +10,13 @@ import (
 
 // After a power failure, each node's log ends at a different point in time, so a transaction may survive in one log but
 // not in another. The catalog therefore stores the latest recovery point that is durable on all disks (see package
-// recovery). If all members are down and one of them has lost power, every log is truncated to that point.
+// recovery). If all members are down and at least one has lost power, every log is truncated to that recovery point.
 
 // RecoveryPoint is a consistent cut across the logs of all members.
 type RecoveryPoint struct {
 	Number        uint64 `json:"number"`         // sequence number
 	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
-	// Empty if there is no valid recovery point. The slice is replaced rather than modified.
+	// Positions is empty if there is no valid recovery point. The slice is replaced rather than modified.
 	Positions []LogPosition `json:"positions"`
 }
 
@@ -24,7 +24,7 @@ type RecoveryPoint struct {
 type LogPosition struct {
 	IncarnationID topology.IncarnationID `json:"incarnation_id"`
 	Position      uint64                 `json:"position"`
-	// Identifies the boot of the incarnation's machine, or 0 if unknown.
+	// BootID identifies the machine boot during which the incarnation ran. It is 0 if unknown.
 	BootID uint64 `json:"boot_id"`
 }
 
@@ -36,8 +36,8 @@ func (rp *RecoveryPoint) PositionOf(id topology.IncarnationID) LogPosition {
 	return LogPosition{}
 }
 
-// LastRecoveryPoint returns the recovery point that the cluster would roll back to. It has no positions if the shard
-// layout has changed since it was taken.
+// LastRecoveryPoint returns the recovery point that the cluster would roll back to. The result has no positions if the
+// shard layout has changed since the point was taken.
 func (s *State) LastRecoveryPoint() RecoveryPoint {
 	layout := uint64(0)
 	for i := range s.shards {
@@ -49,9 +49,9 @@ func (s *State) LastRecoveryPoint() RecoveryPoint {
 	return s.recoveryPoint
 }
 
-// NewRecoveryPoint returns an entry that makes point the latest recovery point. point.Number must equal the number of
-// the current recovery point, unless point has no positions. An entry without positions invalidates the current
-// recovery point and any that are in progress.
+// NewRecoveryPoint returns an entry that makes point the latest recovery point. If point has positions, point.Number
+// must equal the current recovery point's number. If it has none, the entry invalidates the current recovery point and
+// any that are still being taken.
 func NewRecoveryPoint(point RecoveryPoint) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: point.encode()}}
 }
@@ -77,8 +77,8 @@ func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint,
 	return point, true
 }
 
-// applyRecoveryPoint does not increment the epoch, because recovery points are taken every second and do not affect
-// routing.
+// applyRecoveryPoint stores a recovery point. It does not increment the epoch, because recovery points are taken every
+// second and do not affect routing.
 func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	point, ok := decodeRecoveryPoint(e)
 	switch {
@@ -109,8 +109,8 @@ func (r RestartInfo) AddTo(join *Entry) {
 	}
 }
 
-// mayHaveLostLogTail reports whether the machine of a joining member has rebooted since the last recovery point without
-// a clean shutdown, so that the end of its log may be lost.
+// mayHaveLostLogTail reports whether a joining member may have lost the end of its log. That is the case if its machine
+// has rebooted since the last recovery point and the member did not shut down cleanly.
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
 	previousBootID := last.PositionOf(m.IncarnationID).BootID
@@ -139,8 +139,8 @@ func (s *State) newTruncate() *Entry {
 	}}
 }
 
-// applyTruncate requires every member to truncate its log at the last recovery point. None of the current incarnations
-// can be marked up again.
+// applyTruncate requires every member to truncate its log at the last recovery point. Afterwards, no current
+// incarnation can be marked up again, so every member must restart.
 func (s *State) applyTruncate(e *troupev1.CatalogTruncate) Result {
 	last := s.LastRecoveryPoint()
 	switch {
@@ -166,8 +166,8 @@ func (s *State) rollBackToRecoveryPoint() {
 	s.recoveryPoint = RecoveryPoint{Number: last.Number + 1}
 }
 
-// AfterRestart returns the state from which a member that has not rejoined yet should recover the cluster. If the
-// member has lost power, that is a copy of s rolled back to the last recovery point. Otherwise it is s itself.
+// AfterRestart returns the state to use when a restarted member recovers the cluster before it has rejoined. If the
+// member has lost power, the result is a copy of s rolled back to the last recovery point. Otherwise it is s itself.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
 	if m := s.ByID(id); m == nil ||
 		!s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{BootId: r.BootID, CleanShutdown: r.CleanShutdown}) {
@@ -184,8 +184,8 @@ func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, id topology.IncarnationID
 	return slices.Contains(e.GetReplicaLogs(), uint32(id))
 }
 
-// primariesReplicatedOnDisk returns the primaries for which m was an in-sync replica, and whose logs are on the disk
-// that m joins with.
+// primariesReplicatedOnDisk returns the primaries whose whole logs are on the joining member m's disk, because m was
+// their in-sync replica.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
 		if primary := &s.members[i]; (primary.HasInSyncReplica(&m.Member) || primary.DiskReplica == m.Number) &&
@@ -196,8 +196,8 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 	return primaries
 }
 
-// promotionInterrupted reports whether a joining member's disk still holds the replica from which its previous
-// incarnation should have opened sh after a failover.
+// promotionInterrupted reports whether a joining member can still complete a failover of sh that its restart
+// interrupted. That is the case if its disk still holds the failed primary's replicated log.
 func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, sh *shard) bool {
 	return sh.PromotedFrom != 0 && !sh.FromSwitchover() && s.hasReplicaLog(e, sh.PromotedFrom)
 }

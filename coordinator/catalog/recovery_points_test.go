@@ -30,7 +30,8 @@ func TestConsecutiveFailovers(t *testing.T) {
 	}
 }
 
-// withRecoveryPoint returns a three-member catalog with a recovery point. All members except those in up are down.
+// withRecoveryPoint returns a three-member catalog with a recovery point. up lists the members that are up, one letter
+// each; the others are down.
 func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
@@ -49,24 +50,24 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	return s, apply
 }
 
-func restart(letter string, r RestartInfo) *Entry {
+func restartEntry(letter string, r RestartInfo) *Entry {
 	e := NewJoin(testMember(letter, 2, uint64(letter[0])), nil, 2)
 	r.AddTo(e)
 	return e
 }
 
-// TestWhenLogsAreTruncated verifies that logs are truncated only if the end of one may be lost and no member can have
-// kept running.
+// TestWhenLogsAreTruncated verifies that logs are truncated only if some log may have lost its tail and no member can
+// still be running.
 func TestWhenLogsAreTruncated(t *testing.T) {
 	for _, c := range []struct {
-		name, up, heard string
+		name, up, responsive string
 		RestartInfo
 		moved, truncated, waits bool
 	}{
 		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, truncated: true},
 		{name: "all nodes were killed", RestartInfo: RestartInfo{BootID: 7}},
 		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
-		{name: "another node is still running", up: "c", heard: "c", RestartInfo: RestartInfo{BootID: 8}},
+		{name: "another node is still running", up: "c", responsive: "c", RestartInfo: RestartInfo{BootID: 8}},
 		{name: "another node is unresponsive", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
 		{name: "a shard has moved since the recovery point", RestartInfo: RestartInfo{BootID: 8}, moved: true},
 	} {
@@ -74,8 +75,8 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 		if c.moved {
 			s.shards[0].Epoch++
 		}
-		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
-			return HeartbeatInfo{}, m.ID[:1] == c.heard
+		e, v := restartEntry("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
+			return HeartbeatInfo{}, m.ID[:1] == c.responsive
 		}}
 		if truncated := s.Prerequisite(e, v).GetTruncate() != nil; truncated != c.truncated ||
 			!truncated && s.MustAwaitPeers(e, v) != c.waits {
@@ -89,14 +90,15 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 func TestTruncate(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "")
 	apply(s.newTruncate())
-	if r := apply(restart("b", RestartInfo{})); r.Refused != TruncationRequired || r.Move != 200 {
-		t.Errorf("%+v", r)
+	if r := apply(restartEntry("b", RestartInfo{})); r.Refused != TruncationRequired || r.Move != 200 {
+		t.Errorf("got %+v, want TruncationRequired at position 200", r)
 	}
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
 		t.Errorf("a paused incarnation was allowed back: %+v", r)
 	}
 	if err := apply(
-		restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
+		restartEntry("b",
+			RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 ||
@@ -106,6 +108,6 @@ func TestTruncate(t *testing.T) {
 	remove, _ := s.NewRemove(id("a"), nil, 3)
 	apply(s.Prerequisite(remove, View{}))
 	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
-		t.Errorf("%+v, %+v", a, s.previous)
+		t.Errorf("after the failover: assignment %+v, previous incarnations %+v", a, s.previous)
 	}
 }

@@ -23,8 +23,8 @@ func (r IncarnationRef) encode() *troupev1.CatalogIncarnation {
 }
 
 // NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must hold all of m's log, and the
-// given shards at their current epochs. m must already be waiting for the replica's acknowledgements when it proposes
-// the entry. The entry has no effect if the in-sync set has changed since m was read.
+// given shards at their current epochs. Before proposing the entry, m must start waiting for the replica's
+// acknowledgements. The entry has no effect if the in-sync set has changed since m was read from the catalog.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion,
@@ -33,8 +33,8 @@ func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredSh
 }
 
 // NewReplicaDrop returns an entry that removes replica from m's in-sync set. m must keep waiting for the replica's
-// acknowledgements until it knows that the entry was applied. After that, no earlier NewReplicaAdd can take effect.
-// isolated means that m can reach no other member, in which case the leader may refuse the entry; see
+// acknowledgements until it knows that the entry was applied. After that, no earlier NewReplicaAdd entry can take
+// effect. isolated means that m can reach no other member, in which case the leader may refuse the entry; see
 // ShouldFailOverIsolated.
 func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
@@ -43,17 +43,17 @@ func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
 	}}}
 }
 
-// NewMarkReplicated returns an entry that records that all of m's in-sync replicas hold the given shards at their
-// current epochs. It has no effect if the in-sync set has changed since m was read.
+// NewMarkReplicated returns an entry stating that all of m's in-sync replicas hold the given shards at their current
+// epochs. It has no effect if the in-sync set has changed since m was read from the catalog.
 func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MarkReplicated{MarkReplicated: &troupev1.CatalogMarkReplicated{
 		Primary: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), InSyncVersion: m.inSyncVersion,
 	}}}
 }
 
-// NewFailover returns an entry that transfers m's shards and prepared transactions to promoted, which must be an
-// in-sync replica of m or one of the fallbacks that lastResortCandidate allows. m must be down, unless ended asserts
-// that its incarnation has certainly stopped. In either case the incarnation can never return.
+// NewFailover returns an entry that transfers m's shards and prepared transactions to promoted. promoted must be an
+// in-sync replica of m, or a fallback that lastResortCandidate allows. m must be down, unless the caller sets ended to
+// assert that m's process has exited. Once the entry is applied, that incarnation can never return.
 func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
 		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
@@ -73,9 +73,9 @@ func (s *State) ReplicationFactor() int {
 }
 
 // PromotionCandidate returns the best in-sync replica to promote in place of m, or nil if none satisfies eligible. A
-// nil eligible accepts all. complete reports whether the candidate holds all of m's shards. Candidates are ranked by
-// the number of shards they lack, then by whether they are leaving, then by how many of m's replicas are also their
-// own, and finally by ring order.
+// nil eligible accepts every replica. complete reports whether the candidate holds all of m's shards. The best
+// candidate is the one that lacks the fewest shards. Ties go to a member that is not leaving, then to the one that
+// shares the most replicas with m, and finally to the first in ring order (see placement.Replicas).
 func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
 	var best []int
 	for _, ref := range m.InSync {
@@ -120,7 +120,8 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		}
 	}
 	for i := range present {
-		// If free is 0, the new replica is the only one.
+		// If free is 0, the new replica is the only in-sync replica, so the shards that it holds are now fully
+		// replicated.
 		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0
 	}
 	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
@@ -143,7 +144,7 @@ func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredS
 }
 
 // applyReplicaDrop removes a replica from the in-sync set. It counts as a change even if the replica is not in the set,
-// which invalidates any entry that adds it and is still in flight.
+// so that a NewReplicaAdd entry still in flight is refused.
 func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	primary, refused := s.lookupRef(e.GetPrimary())
 	switch {
@@ -251,7 +252,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 		default:
 			sh.resetEmpty(&loss)
 		}
-		// This applies to an emptied shard too, because the new primary's replicas do not know it yet.
+		// This applies to an emptied shard too, because the new primary's replicas do not have it yet.
 		sh.UnderReplicated = true
 	}
 	s.recordLoss(loss)
@@ -268,9 +269,9 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	return changed()
 }
 
-// candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with e. It returns
-// nil if no replica is eligible, or if the replica is incomplete and every shard that it lacks is on the joining
-// member's disk.
+// candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with the entry e.
+// It returns nil if no replica is eligible. It also returns nil if the best replica lacks some shards and the joining
+// member has all of those on its disk.
 func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
 	chosen, complete := s.PromotionCandidate(m, eligible)
 	if chosen == nil || complete {
@@ -286,9 +287,9 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	return nil
 }
 
-// Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. This
-// is usually a failover to a responsive replica, which preserves the data of the member's previous incarnation. It can
-// also truncate the logs after a power failure, or mark the member down.
+// Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. The
+// prerequisite is usually a failover to a responsive replica, which preserves the previous incarnation's data. It may
+// instead truncate the logs after a power failure, or mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
@@ -329,8 +330,8 @@ func (s *State) retireIncarnation(m *Member) {
 	s.dropReplicasOn(m.Number)
 }
 
-// Superseded reports whether the cluster has moved on without the given incarnation. Either it was failed over and the
-// member has not rejoined since, or the cluster rolled back to a recovery point while it was unresponsive.
+// Superseded reports whether the given incarnation may never serve again. That is the case if it was failed over and
+// the member has not rejoined since, or if the cluster rolled back to a recovery point while it was unresponsive.
 func (s *State) Superseded(id string, incarnation uint64) bool {
 	m := s.ByID(id)
 	return m != nil && (m.Incarnation == 0 && slices.Contains(m.pastIncarnations, incarnation) ||

@@ -12,13 +12,13 @@ import (
 
 // applySettings applies either all of the settings or none. The proposer has already validated their values.
 func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
-	created, next := map[string]bool{}, map[string]int{} // next holds the length of each value
+	created, valueLens := map[string]bool{}, map[string]int{} // valueLens maps each name to the length of its value
 	for _, v := range s.settings {
-		next[v.name] = len(v.value)
+		valueLens[v.name] = len(v.value)
 	}
 	for _, v := range e {
 		name := string(v.GetName())
-		next[name] = len(v.GetValue())
+		valueLens[name] = len(v.GetValue())
 		switch {
 		case name == "":
 			return refuse(Malformed)
@@ -30,9 +30,9 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 			created[name] = true
 		}
 	}
-	delete(next, UsersSetting)
+	delete(valueLens, UsersSetting)
 	size := 0
-	for name, length := range next { // Iteration order does not affect the result.
+	for name, length := range valueLens { // Iteration order does not affect the result.
 		size += len(name) + length
 	}
 	if len(s.settings)+len(created) > MaxSettings || size > MaxSettingBytes {
@@ -55,7 +55,7 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	return r
 }
 
-// digest returns the hash with which a node proves that it has a setting's value without revealing it.
+// digest hashes a setting, so that a node can prove that it knows the value without revealing it.
 func digest(node string, name, value []byte) []byte {
 	h := sha256.New()
 	for _, part := range [][]byte{[]byte("troupe setting"), []byte(node), name, value} {

@@ -5,16 +5,16 @@ import troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 // UsersSetting is the setting that stores the cluster's ACL users. It has its own size limit, MaxUsersBytes.
 const UsersSetting = "acl-users"
 
-// NewSettingsSwap returns a compare-and-swap entry that applies the settings in after if the cluster currently has
-// those in before. Both hold name-value pairs, and an unset setting compares equal to "". If the comparison fails, the
-// entry is refused with StaleEpoch.
+// NewSettingsSwap returns a compare-and-swap entry: if the cluster's settings match before, the entry applies after.
+// Both hold name-value pairs, and an unset setting compares equal to "". If the comparison fails, the entry is refused
+// with StaleEpoch.
 func NewSettingsSwap(before, after []string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_SettingsSwap{SettingsSwap: &troupev1.CatalogSettingsSwap{
 		Claims: claimsOf("", before), Settings: encodeSettings(after),
 	}}}
 }
 
-// claimsOf encodes settings with each value replaced by its digest.
+// claimsOf encodes name-value pairs as claims: settings whose values are replaced by their digests.
 func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
 	claims := encodeSettings(pairs)
 	for _, c := range claims {

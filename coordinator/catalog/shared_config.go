@@ -73,8 +73,8 @@ func (cfg *sharedConfig) findScript(sha string) (int, bool) {
 	return slices.BinarySearchFunc(cfg.scripts, sha, func(v script, sha string) int { return cmp.Compare(v.sha, sha) })
 }
 
-// checkClaims compares the digests of the settings that a node expects with the cluster's values, and returns a refusal
-// if any differs.
+// checkClaims compares a node's claims (see claimsOf) with the cluster's settings, and returns a refusal if any value
+// differs.
 func (cfg *sharedConfig) checkClaims(node string, claims []*troupev1.CatalogSetting) Refusal {
 	for _, c := range claims {
 		switch value, _ := cfg.Setting(string(c.GetName())); {

@@ -7,10 +7,10 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// A replica that is dropped from the in-sync set keeps its data until its primary is fully replicated again. It is
-// never promoted while the primary's data may still return, because it lacks acknowledged writes. It is promoted only
-// when the shards would otherwise restart empty, which happens when the primary restarts without a disk or an operator
-// removes it.
+// A replica that is dropped from the in-sync set becomes a stale replica, and keeps its data until its primary is fully
+// replicated again. Because it lacks acknowledged writes, it is never promoted while the primary's data may still
+// return. It is promoted only when the shards would otherwise restart empty: the primary restarts without a disk, or an
+// operator removes the primary.
 
 // replicaSet lists replicas, followed by zero values.
 type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
@@ -21,8 +21,8 @@ func withoutMember(set replicaSet, member topology.MemberNumber) (rest replicaSe
 	return rest
 }
 
-// addStale records a replica that has just left m's in-sync set. It goes first in the list, because it lacks the fewest
-// writes.
+// addStale records a replica that has just left m's in-sync set. The replica goes first in the list, because it lacks
+// the fewest writes.
 func (m *Member) addStale(replica topology.Replica) {
 	copy(m.Stale[1:], m.Stale[:])
 	m.Stale[0] = replica

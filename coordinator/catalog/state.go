@@ -61,8 +61,8 @@ func (s *State) Term() uint64 { return s.term }
 // Cluster returns the cluster's ID and name, which are empty before bootstrap.
 func (s *State) Cluster() (id, name string) { return s.clusterID, s.clusterName }
 
-// Origin returns the ID with which the cluster was bootstrapped, and how many times it has been recovered. Each
-// recovery assigns a new ID.
+// Origin returns the cluster's original ID and how many times the cluster has been recovered. Each recovery assigns a
+// new ID.
 func (s *State) Origin() (id string, recoveries int) {
 	return cmp.Or(s.origin, s.clusterID), int(s.recoveries)
 }

@@ -23,11 +23,11 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	if shard < s.Shards() {
 		assigned = s.Assignment(shard)
 	}
-	member := s.ByID(letter("who"))
+	member := s.ByID(letter("member"))
 	if member == nil {
 		member = &Member{Member: topology.Member{ID: id("e"), Incarnation: 1}}
 	}
-	late := func(n uint64, name string) uint64 { return n - uint64(rapid.IntRange(0, 4).Draw(t, name)/4) }
+	maybeStale := func(n uint64, name string) uint64 { return n - uint64(rapid.IntRange(0, 4).Draw(t, name)/4) }
 	keys := []KeyCount{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
 	at := int64(rapid.IntRange(0, 1000).Draw(t, "at"))
 	if s.Shards() > 0 && rapid.Bool().Draw(t, "replication entry") {
@@ -41,16 +41,16 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 		join.GetJoin().Member.DiskId = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has stored data") {
 			AddStoredShards(join, []topology.StoredShard{
-				{Shard: shard, Epoch: late(assigned.Epoch, "stored"), MoveID: assigned.SourceMoveID},
+				{Shard: shard, Epoch: maybeStale(assigned.Epoch, "stored"), MoveID: assigned.SourceMoveID},
 			})
 		}
 		return join
 	case 2:
-		return NewLead(late(s.Term()+1, "term"))
+		return NewLead(maybeStale(s.Term()+1, "term"))
 	case 3:
-		return NewDown(member, late(s.Term(), "term"), keys, at)
+		return NewDown(member, maybeStale(s.Term(), "term"), keys, at)
 	case 4:
-		return NewUp(member, late(s.Term(), "term"), at)
+		return NewUp(member, maybeStale(s.Term(), "term"), at)
 	case 5:
 		return NewLeaving(member.ID, at)
 	case 6:
@@ -63,11 +63,11 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 		}
 		return NewLeft(member.ID)
 	case 9, 10, 11:
-		return NewMoveBegin(shard, late(assigned.Epoch, "epoch"), letter("to"))
+		return NewMoveBegin(shard, maybeStale(assigned.Epoch, "epoch"), letter("to"))
 	case 12, 13:
-		return NewMoveCommit(shard, late(assigned.MoveID, "move"))
+		return NewMoveCommit(shard, maybeStale(assigned.MoveID, "move"))
 	case 14:
-		return NewMoveAbort(shard, late(assigned.MoveID, "move"))
+		return NewMoveAbort(shard, maybeStale(assigned.MoveID, "move"))
 	}
 	return rapid.SampledFrom([]*Entry{
 		NewSettings("a", "1", "b", "2"), NewSettings("a", "2"), NewScriptLoad([]byte("x")), NewScriptLoad([]byte("y")),
@@ -83,12 +83,12 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	}
 	var present []topology.StoredShard
 	for i := range s.Shards() {
-		if rapid.IntRange(0, 9).Draw(t, "has") > 0 {
+		if rapid.IntRange(0, 9).Draw(t, "shard present") > 0 {
 			present = append(present, topology.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 	}
 	primary := *member
-	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
+	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "stale in-sync version") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "replication entry kind") {
 	case 0, 1, 2:
 		return NewReplicaAdd(&primary, other.incarnationRef(), present)
@@ -99,12 +99,12 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	case 5:
 		return NewDown(member, s.Term(), nil, 1)
 	case 6, 7:
-		return NewGracefulRestart(member, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
+		return NewGracefulRestart(member, rapid.IntRange(0, 3).Draw(t, "cancel") == 0, 1)
 	case 8, 9:
 		present = slices.DeleteFunc(present, func(k topology.StoredShard) bool {
 			return s.Assignment(k.Shard).Primary != member.Number
 		})
-		return NewSwitchover(member, other.incarnationRef(), present, rapid.Bool().Draw(t, "lent"))
+		return NewSwitchover(member, other.incarnationRef(), present, rapid.Bool().Draw(t, "temporary"))
 	}
 	if promoted, _ := s.PromotionCandidate(member, nil); promoted != nil {
 		other = promoted
@@ -158,7 +158,7 @@ func TestRandomEntriesPreserveInvariants(t *testing.T) {
 	})
 }
 
-// checkStep verifies that the epoch increased exactly if the state changed.
+// checkStep verifies that the epoch increased if and only if the state changed.
 func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 	prev := New()
 	if err := prev.Restore(before); err != nil {
@@ -178,15 +178,16 @@ func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 
 func epochsAndPrimaries(s *State) (epochs []uint64, primaries []string) {
 	for i := range s.Shards() {
-		p := s.Assignment(i)
-		epochs = append(epochs, p.Epoch)
-		m := s.ByNumber(p.Primary)
+		assignment := s.Assignment(i)
+		epochs = append(epochs, assignment.Epoch)
+		m := s.ByNumber(assignment.Primary)
 		primaries = append(primaries, fmt.Sprint(m.ID, m.Incarnation))
 	}
 	return epochs, primaries
 }
 
-// checkEpochs verifies that shard epochs never decrease, and that each belongs to a single incarnation.
+// checkEpochs verifies that shard epochs never decrease, and that a shard has the same primary incarnation throughout
+// an epoch.
 func checkEpochs(t *rapid.T, s *State, epochs []uint64, primaries []string) {
 	newEpochs, newPrimaries := epochsAndPrimaries(s)
 	for i := range epochs {
@@ -324,8 +325,8 @@ func TestIncarnationIDsAreUnique(t *testing.T) {
 	}
 	s.lastIncarnationID = topology.MaxIncarnationID
 	apply(rejoinEntry("b", 9, 'b', nil, 0))
-	if p := s.ByID(id("b")).IncarnationID; p != 2 { // ID 1 is still in use by a.
-		t.Errorf("incarnation ID after wraparound is %d, want 2", p)
+	if incarnationID := s.ByID(id("b")).IncarnationID; incarnationID != 2 { // ID 1 is still in use by a.
+		t.Errorf("incarnation ID after wraparound is %d, want 2", incarnationID)
 	}
 }
 
@@ -356,7 +357,7 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	apply(NewMoveBegin(0, 1, id("b")))
 	apply(NewSettings("a", "1", "b", "2"))
-	complete := s.Snapshot()
+	valid := s.Snapshot()
 	for name, corrupt := range map[string]func(e *troupev1.CatalogSnapshot){
 		"unknown primary":       func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
 		"primary out of range":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
@@ -379,7 +380,7 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 		"settings epoch in the future":   func(e *troupev1.CatalogSnapshot) { e.SettingsEpoch = 99 },
 		"applied index behind the epoch": func(e *troupev1.CatalogSnapshot) { e.Applied = 1 },
 	} {
-		e, err := troupev1.DecodeCatalogSnapshot(complete)
+		e, err := troupev1.DecodeCatalogSnapshot(valid)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -391,7 +392,7 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 	if err := s.Restore([]byte{0xff}); err == nil {
 		t.Error("garbage was accepted")
 	}
-	if !bytes.Equal(s.Snapshot(), complete) {
+	if !bytes.Equal(s.Snapshot(), valid) {
 		t.Error("a rejected snapshot changed the state")
 	}
 	if err := New().Restore(New().Snapshot()); err != nil {
@@ -405,7 +406,7 @@ func TestMachineReportsResults(t *testing.T) {
 	m.Apply(1, NewBootstrap(id("c"), "", 1, testMember("a", 1, 1), 0).Encode())
 	m.Apply(2, NewLeft(id("a")).Encode())
 	if len(got) != 2 || !got[0].Changed || !errors.Is(got[1].Err(), NotLeaving) {
-		t.Errorf("%+v", got)
+		t.Errorf("unexpected results: %+v", got)
 	}
 	if err := (&Machine{State: New()}).Restore(m.Snapshot()); err != nil {
 		t.Error(err)
@@ -456,13 +457,13 @@ func FuzzApply(f *testing.F) {
 				t.Fatal(err)
 			}
 			if New().Restore(data) == nil && len(data) > 0 {
-				return // Restore has validated it.
+				return // Restore has validated the snapshot.
 			}
 		}
 	})
 }
 
-// TestClaims verifies that a node's startup settings must match the cluster's at the time that it joins, and that each
+// TestClaims verifies that a node's startup settings must match the cluster's settings when it joins, and that each
 // incarnation is checked only once.
 func TestClaims(t *testing.T) {
 	s := New()

@@ -8,13 +8,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// With a replication factor of three or more, a node may replicate both a failed primary and the member that is
-// promoted in its place. Such a surviving replica already holds the promoted shards, so it can be promoted in turn
-// while the new primary's other replicas are still receiving a full sync.
+// incarnationSet lists a shard's surviving replicas. With a replication factor of three or more, a node may replicate
+// both a failed primary and its successor. Such a node already holds the successor's new shards, so it can be promoted
+// in turn while the other replicas are still receiving a full sync.
 
 type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
-// survivingReplicas returns the replicas of promoted that already hold sh because they were also replicas of failed.
+// survivingReplicas returns the new primary's replicas that already hold sh because they also replicated the failed
+// primary.
 func (s *State) survivingReplicas(sh *shard, failed, promoted *Member) (surviving incarnationSet) {
 	for i, replica := range promoted.InSync {
 		if slices.Contains(failed.InSync[:], replica) && sh.ReplicatedOn(replica.IncarnationID) {
@@ -34,16 +35,16 @@ func (s *State) addSurvivingReplica(
 		if free := slices.Index(sh.SurvivingReplicas[:], 0); !sh.ReplicatedOn(replica) && free >= 0 {
 			sh.SurvivingReplicas[free], added = replica, true
 			// The shard stays under-replicated until the primary proposes NewMarkReplicated. An earlier surviving
-			// replica may hold the shard only in its replica of the failed incarnation, and it frees that data as soon
-			// as UnderReplicated is cleared.
+			// replica may hold the shard only as part of the failed incarnation's data, which it frees as soon as
+			// UnderReplicated is cleared.
 			sh.UnderReplicated = true
 		}
 	}
 	return added
 }
 
-// pruneSurvivingReplicas removes surviving replicas that are no longer in sync, and those of shards that are fully
-// replicated.
+// pruneSurvivingReplicas removes surviving replicas that are no longer in sync, and clears the lists of fully
+// replicated shards.
 func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		sh := &s.shards[i]
@@ -89,9 +90,10 @@ func (s *State) promotionCost(m, replica *Member) []int {
 	return []int{s.missingShards(m, replica), leaving, unshared, ringDistance}
 }
 
-// ringDistance returns the position of replica among m's replicas in ring order. It breaks ties between candidates that
-// share no replica with m. The first candidate in the ring normally replicates to the later ones. If it does not, it
-// has probably dropped them because they failed, so it is the best choice.
+// ringDistance returns replica's position among m's replicas in ring order (see placement.Replicas). It breaks ties
+// between candidates that share no replica with m. The first candidate in the ring normally replicates to the later
+// candidates. If it shares none of them, it has probably dropped them because they failed, which makes it the best
+// choice.
 func (s *State) ringDistance(m, replica *Member) int {
 	return slices.Index(append(placement.Replicas(s.topologyMembers(), m.Number, len(s.members)), replica.Number),
 		replica.Number)
@@ -106,8 +108,8 @@ func (s *State) topologyMembers() []topology.Member {
 	return members
 }
 
-// lastResortCandidate is like PromotionCandidate, for a member that an operator removes. It falls back to a replica on
-// a restarted member's disk, and then to a stale replica.
+// lastResortCandidate returns the replica to promote when m is removed from the cluster. It prefers an in-sync replica,
+// then a replica on a restarted member's disk, and finally a stale replica.
 func (s *State) lastResortCandidate(m *Member, eligible func(*Member) bool) *Member {
 	chosen := s.stableCandidate(m, eligible)
 	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != topology.Down {

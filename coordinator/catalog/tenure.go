@@ -6,8 +6,8 @@ type LeaderTenure struct {
 	since int64
 }
 
-// OutlastsLeases reports whether this node has led in term for long enough that every lease granted by another leader
-// has expired. It must be called only while the node is the leader.
+// OutlastsLeases reports whether this node has been the leader in term for so long that all leases from earlier leaders
+// have expired. It must be called only while the node is the leader.
 func (t *LeaderTenure) OutlastsLeases(term uint64, now int64) bool {
 	if t.term != term {
 		t.term, t.since = term, now

@@ -94,7 +94,7 @@ func (a args) loads(s *State) *Loads {
 	return l
 }
 
-// storedShards parses stored=shard:epoch,shard:m7, where m7 means move 7.
+// storedShards parses stored=shard:epoch,shard:m7, where m7 stands for the move with ID 7.
 func (a args) storedShards() (stored []topology.StoredShard) {
 	for pair := range strings.SplitSeq(a.values["stored"], ",") {
 		var k topology.StoredShard
@@ -193,7 +193,7 @@ func (tr *transcript) incarnationRef(a args) IncarnationRef {
 func (tr *transcript) run(line string) string {
 	command, a := parse(line)
 	switch command {
-	case "prerequisite": // of a join
+	case "prerequisite": // Apply the entry that must precede a join.
 		v := View{At: int64(a.number("at", 0)), Loads: a.loads(tr.s)}
 		if a.arg(1) == "no-heartbeats" { // No member has sent a recent heartbeat.
 			v.LastHeartbeat = func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }
@@ -204,12 +204,12 @@ func (tr *transcript) run(line string) string {
 		}
 		return tr.apply(e)
 	case "show":
-		return show(tr.s)
+		return formatState(tr.s)
 	case "replay":
-		return result(tr.s.Apply(tr.index, NewBalance(true).Encode()))
+		return formatResult(tr.s.Apply(tr.index, NewBalance(true).Encode()))
 	case "garbage":
 		tr.index++
-		return result(tr.s.Apply(tr.index, []byte{0xff, 1, 2}))
+		return formatResult(tr.s.Apply(tr.index, []byte{0xff, 1, 2}))
 	case "remove":
 		e, err := tr.s.NewRemove(id(a.arg(0)), a.keys(), int64(a.number("at", 0)))
 		if err != nil {
@@ -238,10 +238,10 @@ func (tr *transcript) apply(e *Entry) string {
 	if r.Move != 0 {
 		tr.moves[int(e.GetMoveBegin().GetShard())] = r.Move
 	}
-	return result(r)
+	return formatResult(r)
 }
 
-func result(r Result) string {
+func formatResult(r Result) string {
 	if err := r.Err(); err != nil {
 		return err.Error()
 	}
@@ -258,7 +258,7 @@ func result(r Result) string {
 	return out
 }
 
-func show(s *State) string {
+func formatState(s *State) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "epoch %d term %d\n", s.Epoch(), s.Term())
 	for _, m := range s.Members() {
@@ -267,39 +267,40 @@ func show(s *State) string {
 		if m.Restarting {
 			b.WriteString("  restarting\n")
 		}
-		for _, c := range m.InSync {
-			if c != (topology.Replica{}) {
-				fmt.Fprintf(&b, "  in-sync replica: incarnation %d of member %d\n", c.IncarnationID, c.Member)
+		for _, replica := range m.InSync {
+			if replica != (topology.Replica{}) {
+				fmt.Fprintf(&b, "  in-sync replica: incarnation %d of member %d\n",
+					replica.IncarnationID, replica.Member)
 			}
 		}
 	}
-	for _, f := range s.previous {
-		fmt.Fprintf(&b, "previous incarnation %d held by member %d", f.IncarnationID, f.Member)
-		if f.ResolvedAs != 0 {
-			fmt.Fprintf(&b, " as %d from the log of %d", f.ResolvedAs, f.SourceLog)
+	for _, prev := range s.previous {
+		fmt.Fprintf(&b, "previous incarnation %d held by member %d", prev.IncarnationID, prev.Member)
+		if prev.ResolvedAs != 0 {
+			fmt.Fprintf(&b, ", resolved as %d, source log %d", prev.ResolvedAs, prev.SourceLog)
 		}
 		b.WriteByte('\n')
 	}
 	for i := range s.Shards() {
-		p := s.Assignment(i)
-		fmt.Fprintf(&b, "shard %d primary %d epoch %d", i, p.Primary, p.Epoch)
-		if p.SinceEpoch != p.Epoch {
-			fmt.Fprintf(&b, " since %d", p.SinceEpoch)
+		assignment := s.Assignment(i)
+		fmt.Fprintf(&b, "shard %d primary %d epoch %d", i, assignment.Primary, assignment.Epoch)
+		if assignment.SinceEpoch != assignment.Epoch {
+			fmt.Fprintf(&b, " since %d", assignment.SinceEpoch)
 		}
-		if p.PromotedFrom != 0 {
-			fmt.Fprintf(&b, " promoted from incarnation %d", p.PromotedFrom)
+		if assignment.PromotedFrom != 0 {
+			fmt.Fprintf(&b, " promoted from incarnation %d", assignment.PromotedFrom)
 		}
-		if p.UnderReplicated {
+		if assignment.UnderReplicated {
 			b.WriteString(" under-replicated")
 		}
-		if p.PreferredPrimary != 0 {
-			fmt.Fprintf(&b, " preferred primary %d", p.PreferredPrimary)
+		if assignment.PreferredPrimary != 0 {
+			fmt.Fprintf(&b, " preferred primary %d", assignment.PreferredPrimary)
 		}
-		if p.MoveTarget != 0 {
-			fmt.Fprintf(&b, " to %d move %d", p.MoveTarget, p.MoveID)
+		if assignment.MoveTarget != 0 {
+			fmt.Fprintf(&b, " to %d move %d", assignment.MoveTarget, assignment.MoveID)
 		}
-		if p.LostAt != 0 {
-			fmt.Fprintf(&b, " lost %d keys at %d", p.LostKeys, p.LostAt)
+		if assignment.LostAt != 0 {
+			fmt.Fprintf(&b, " lost %d keys at %d", assignment.LostKeys, assignment.LostAt)
 		}
 		b.WriteByte('\n')
 	}
@@ -320,7 +321,7 @@ func TestTranscripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := &transcript{s: New(), moves: map[int]uint64{}}
+			tr := &transcript{s: New(), moves: map[int]uint64{}}
 			var got []string
 			for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 				command, want, _ := strings.Cut(block, "\n----\n")
@@ -329,7 +330,7 @@ func TestTranscripts(t *testing.T) {
 					line, rest, _ := strings.Cut(command, "\n")
 					comment, command = comment+line+"\n", rest
 				}
-				output := p.run(strings.TrimSuffix(command, "\n----"))
+				output := tr.run(strings.TrimSuffix(command, "\n----"))
 				if output != want && !*rewrite {
 					t.Errorf("%s\n%s\nwant\n%s", command, output, want)
 				}

@@ -7,15 +7,14 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// ClusterVersion is the newest cluster version that this build supports, and the version of a cluster that it
-// bootstraps.
+// ClusterVersion is the newest cluster version that this build supports. New clusters start at this version.
 //
-// The cluster version makes rolling upgrades safe. A release that adds a catalog entry, message or file format that the
-// previous release cannot read increments ClusterVersion, and uses the addition only once that version is in force (see
-// topology.Topology.ClusterVersion).
+// The cluster version makes rolling upgrades safe. A release must increment ClusterVersion if it adds a catalog entry,
+// message or file format that the previous release cannot read. It may use the addition only once the new version is in
+// force (see topology.Topology.ClusterVersion).
 //
-// Invariant: every member supports the version in force. A node that does not is refused when it joins or restarts, and
-// the leader raises the version only when all members support the next one. The version never decreases.
+// Invariant: every member supports the version in force. A node without that support is refused when it joins or
+// restarts, and the leader raises the version only when all members support the next one. The version never decreases.
 const ClusterVersion = 1
 
 // minClusterVersion is the oldest cluster version that this build supports.

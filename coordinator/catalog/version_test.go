@@ -11,7 +11,7 @@ func TestRollingUpgrade(t *testing.T) {
 		version, ok := heartbeats[m.ID]
 		return HeartbeatInfo{MaxClusterVersion: version}, ok
 	}}
-	// start joins a new process of the named member that supports the versions from oldest to newest.
+	// start joins or rejoins the named member with support for cluster versions oldest through newest.
 	start := func(name string, oldest, newest uint32, want Refusal) {
 		t.Helper()
 		var previous uint64
@@ -32,18 +32,18 @@ func TestRollingUpgrade(t *testing.T) {
 	start("c", next, next, UnsupportedVersion)
 	start("a", current, next, Accepted)
 	if raiseVersionActions(s, view) != nil {
-		t.Fatal("raise proposed without a heartbeat from b")
+		t.Fatal("version increase proposed without a heartbeat from b")
 	}
 	heartbeats[id("b")] = current
 	if raiseVersionActions(s, view) != nil {
-		t.Fatal("raise proposed before b was upgraded")
+		t.Fatal("version increase proposed before b was upgraded")
 	}
 
 	start("b", current, next, Accepted)
 	stale := raiseVersionActions(s, view)[0].(Propose).Entry
 	start("b", current, current, Accepted) // A downgrade is possible until the version is raised.
 	if apply(stale).Refused == Accepted || s.clusterVersion != current {
-		t.Fatal("raise accepted after b was downgraded")
+		t.Fatal("version increase accepted after b was downgraded")
 	}
 
 	start("b", current, next, Accepted)

@@ -51,8 +51,8 @@ func (c *Controller) nextConfChange(s *State, v View) Action {
 	return c.demoteUnwanted(s, v, wanted)
 }
 
-// demoteUnwanted demotes an unwanted voter, starting with dead and then leaving ones, or removes a peer that is no
-// longer a member. If the unwanted voter is the leader, it transfers leadership instead.
+// demoteUnwanted demotes one unwanted voter, in the order of demotionRank, or removes a Raft peer that is no longer a
+// member. If the unwanted voter is the leader, it transfers leadership instead.
 func (c *Controller) demoteUnwanted(s *State, v View, wanted []uint64) Action {
 	peers := slices.Clone(v.Raft.Peers)
 	slices.SortFunc(peers, func(a, b Peer) int {
@@ -76,8 +76,8 @@ func (c *Controller) demoteUnwanted(s *State, v View, wanted []uint64) Action {
 	return nil
 }
 
-// demotionRank orders peers for demotion, lowest first. A leaving member precedes healthy ones, because it can shut
-// down only after it has been demoted.
+// demotionRank orders Raft peers for demotion, lowest first: unreliable peers, leaving members, healthy followers, and
+// finally the leader. Leaving members go early because they can shut down only after they have been demoted.
 func (c *Controller) demotionRank(s *State, v View, p Peer) int {
 	switch m := s.ByRaftID(p.ID); {
 	case !countsForQuorum(s, v, p):
@@ -145,9 +145,9 @@ func (c *Controller) voterCandidates(s *State, v View) (candidates []voterCandid
 			continue
 		}
 		if p.Voter {
-			downSince, failed := c.downSince[m.RaftID]
-			failed = failed && v.Now-downSince >= voterReplaceTimeout
-			candidates = append(candidates, voterCandidate{m, true, p.ID == v.Raft.Self, failed})
+			downSince, dead := c.downSince[m.RaftID]
+			dead = dead && v.Now-downSince >= voterReplaceTimeout
+			candidates = append(candidates, voterCandidate{m, true, p.ID == v.Raft.Self, dead})
 		} else if v.alive(m) && isCaughtUp(v, p) {
 			candidates = append(candidates, voterCandidate{m, false, false, false})
 		}
@@ -155,17 +155,17 @@ func (c *Controller) voterCandidates(s *State, v View) (candidates []voterCandid
 	return candidates
 }
 
-// desiredVoters returns the Raft IDs of the members that should be voters: one, three or five members that are not
-// leaving, whether up or down, spread across zones. Current voters win ties. If every member is leaving, the current
-// voters remain.
+// desiredVoters returns the Raft IDs of the one, three or five members that should be voters. It spreads them across
+// zones and excludes leaving members, but not down members. Current voters win ties. If every member is leaving, the
+// current voters remain.
 func (c *Controller) desiredVoters(s *State, v View) []uint64 {
-	members := 0
+	staying := 0
 	for i := range s.members {
 		if !s.members[i].Leaving {
-			members++
+			staying++
 		}
 	}
-	size := min(MaxVoters, (members+1)/2*2-1) // the largest odd number that does not exceed members
+	size := min(MaxVoters, (staying+1)/2*2-1) // the largest odd number that does not exceed members
 	candidates := c.voterCandidates(s, v)
 	for i := range candidates {
 		candidates[i].dead = candidates[i].dead || size == 1 && candidates[i].member.Restarting
@@ -195,9 +195,9 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 	return ids
 }
 
-// spreadOverZones chooses size candidates, preferring live ones and then the zone with the fewest chosen so far. Within
-// a zone it prefers a witness, because voting is its purpose. If there is only one voter it avoids witnesses, so that
-// the data nodes do not depend on one.
+// spreadOverZones chooses size candidates. It prefers live candidates, and then the zone with the fewest chosen so far.
+// Within a zone it prefers a witness, whose only purpose is to vote. If size is 1, it avoids witnesses instead, so that
+// the data nodes do not depend on a witness.
 func spreadOverZones(candidates []voterCandidate, size int) (chosen []voterCandidate) {
 	zones := map[string]int{}
 	witnessRank := func(c voterCandidate) int {

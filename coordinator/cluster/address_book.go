@@ -10,8 +10,8 @@ import (
 type addressBook struct {
 	mu      sync.Mutex
 	entries map[string]membership.Member // by node ID
-	// addrs maps Raft IDs to the addresses that their messages came from, for nodes that the local catalog does not
-	// list.
+	// addrs maps Raft IDs to the source addresses of their messages. It is used to reach nodes that the local catalog
+	// does not list.
 	addrs map[uint64]string
 }
 

@@ -16,8 +16,8 @@ import (
 const (
 	// voteDuration is how long a node's bootstrap vote prevents it from voting for another node.
 	voteDuration = 3 * time.Second
-	// electionTimeout is how long after requesting votes a node may still bootstrap. The margin below voteDuration
-	// allows for clock error and paused processes.
+	// electionTimeout is how long a candidate has to collect its votes. It is shorter than voteDuration to allow for
+	// clock error and paused processes.
 	electionTimeout = time.Second
 )
 

@@ -15,8 +15,8 @@ import (
 // fastPollInterval is the polling interval for short waits, such as for the log to be replayed.
 const fastPollInterval = 5 * time.Millisecond
 
-// Cluster represents this node's membership in a cluster. Its state belongs to the components below, each of which
-// uses only those that are listed before it.
+// Cluster represents this node's membership in a cluster. Its state is divided among the components below. Each
+// component depends only on the ones listed before it.
 type Cluster struct {
 	opts       *Options
 	self       *localNode
@@ -35,7 +35,7 @@ type Cluster struct {
 	heartbeats *heartbeatSender
 }
 
-// localNode identifies this process, and holds its connection to the rest of the node.
+// localNode holds this process's identity, and the hooks that connect the cluster to the rest of the node.
 type localNode struct {
 	id          identity
 	incarnation uint64
@@ -70,7 +70,7 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 		if nameErr := (*nameTakenError)(nil); errors.As(context.Cause(ctx), &nameErr) {
 			err = nameErr
 		}
-		cancel(nil) // Stop waits for watchName.
+		cancel(nil) // End watchName, because Stop waits for it.
 		c.Stop()
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 	return c
 }
 
-// start implements Start. cancel cancels ctx.
+// start implements Start. cancel is the cancel function of ctx, and aborts the startup with a cause.
 func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (err error) {
 	if c.joiner.previous.ended, err = c.self.dir.recordIncarnation(c.self.incarnation); err != nil {
 		return err
@@ -149,7 +149,8 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	}
 	c.handleRequests()
 	c.tasks.start(func() { c.joiner.watchName(ctx, cancel) })
-	// If all nodes restart together, one must lead before it has rejoined, to mark the previous incarnations down.
+	// Run the leader's loop before joining. If all nodes restart together, one of them must act as leader to mark the
+	// previous incarnations down, or none could rejoin.
 	c.tasks.start(c.leader.run)
 	discoveryCtx, stopDiscovery := context.WithCancel(c.tasks.ctx)
 	defer stopDiscovery()
@@ -191,7 +192,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
 }
 
-// Run starts calling the hooks. They have received the current state by the time it returns.
+// Run starts delivering changes to the hooks. The hooks have received the current state by the time Run returns.
 func (c *Cluster) Run(h Hooks) {
 	h.setDefaults()
 	watcher := &catalogWatcher{

@@ -24,8 +24,8 @@ func TestLeaderDies(t *testing.T) {
 	dead := g.leader()
 	number := dead.Topology().Self
 	dead.stop()
-	// An election normally takes less than a lease, so no other node has to stop serving, but it may take longer on a
-	// busy machine.
+	// An election is normally shorter than a lease, so the other nodes keep serving. It may take longer on a busy
+	// machine, so wait for leases instead of asserting that they never lapsed.
 	g.waitAll("a new leader", func(n *node) bool {
 		topo := n.Topology()
 		return topo.Leader != 0 && topo.Leader != number && topo.Member(number).State == topology.Down
@@ -59,7 +59,7 @@ func TestHeartbeatsAreBatched(t *testing.T) {
 	}
 }
 
-// TestReportBeforeRaftStarts verifies that a node that is still looking for a cluster refuses a request for a report.
+// TestReportBeforeRaftStarts verifies that a node refuses report requests while it is still looking for a cluster.
 func TestReportBeforeRaftStarts(t *testing.T) {
 	t.Parallel()
 	c := newCluster(&Options{}, &localNode{})
@@ -110,13 +110,13 @@ func TestPartition(t *testing.T) {
 	g.wait("the lease to expire", func() bool { return !partitioned.serves() })
 	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == partitioned })
 	for _, n := range others {
-		g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
+		g.wait("the Down state", func() bool { return n.Topology().Member(number).State == topology.Down })
 	}
 	if partitioned.serves() {
 		t.Error("the node is serving while marked down")
 	}
 	g.partition(partitioned, false)
-	g.waitAll("up", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
+	g.waitAll("the Up state", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
 	g.waitAll("a lease", (*node).serves)
 }
 
@@ -152,7 +152,7 @@ func TestSettingsReachAllNodes(t *testing.T) {
 	if len(late.settings) != 31 {
 		t.Errorf("a newly joined node has settings %v", late.settings)
 	}
-	for _, n := range g.up() {
+	for _, n := range g.runningNodes() {
 		n.mu.Lock()
 		if !slices.IsSorted(n.epochs) || len(slices.Compact(slices.Clone(n.epochs))) != len(n.epochs) {
 			t.Errorf("topology epochs are not strictly increasing: %v", n.epochs)

@@ -20,19 +20,19 @@ const (
 	minJoinBackoff, maxJoinBackoff = 200 * time.Millisecond, 3 * time.Second
 )
 
-// discovery finds other nodes when this one starts, and decides which of them bootstraps the cluster if there is none.
+// discovery finds other nodes at startup. If no cluster exists yet, it decides which node bootstraps one.
 type discovery struct {
 	opts *Options
 	self *localNode
 	net  *network
 
-	progress func(what string) // reports what the node is waiting for
-	attempts *joinAttempts     // attempts to contact the other members after a restart
+	progress func(status string) // reports what the node is waiting for
+	attempts *joinAttempts       // attempts to contact the other members after a restart
 	election bootstrapElection
 }
 
-// run finds other nodes, and reports whether this node should bootstrap the cluster. A node that is already a
-// member searches in the background instead, until the background context is done.
+// run finds other nodes, and reports whether this node should bootstrap the cluster. If the node is already a member,
+// the search continues after run returns, until the context background is done.
 func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err error) {
 	if d.net.clusterID() != "" {
 		d.rediscover(background)
@@ -82,8 +82,9 @@ func (d *discovery) scanProgress() string {
 	return "waiting for one of " + strings.Join(others, ", ") + " to bootstrap the cluster"
 }
 
-// rediscover searches for the other members after a restart, until this node has rejoined. It tries their addresses in
-// the catalog, and also scans this machine, where their ports may have changed.
+// rediscover searches for the other members after a restart, until this node has rejoined. It tries the addresses in
+// the catalog. It also scans this machine's discovery ports, because local members may have restarted on different
+// ports.
 func (d *discovery) rediscover(ctx context.Context) {
 	d.attempts = d.startJoinAttempts(ctx, slices.Concat(d.net.memberAddrs(), d.opts.Join))
 	if len(d.opts.Join) == 0 {
@@ -112,8 +113,8 @@ func (a *joinAttempts) awaitFirstRound(ctx context.Context) error {
 	return nil
 }
 
-// startJoinAttempts tries in the background to join the nodes at addrs. Until ctx is done, it retries whenever this
-// node sees no cluster. Stop does not wait for it, because an attempt cannot be interrupted.
+// startJoinAttempts starts a goroutine that tries to join the nodes at addrs. Until ctx is done, it retries whenever
+// this node sees no cluster. Stop does not wait for the goroutine, because an attempt cannot be interrupted.
 func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *joinAttempts {
 	attempts := &joinAttempts{firstRoundDone: make(chan struct{})}
 	if len(addrs) == 0 {
@@ -147,8 +148,8 @@ func (a *joinAttempts) err() error {
 	return a.lastErr
 }
 
-// discoverViaSeeds contacts the --join addresses until one of the nodes knows a cluster, or until enough nodes are
-// present and this one is elected to bootstrap.
+// discoverViaSeeds contacts the --join addresses until it finds a cluster, or until enough nodes are present and this
+// node is elected to bootstrap.
 func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -175,7 +176,7 @@ func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err e
 	}
 }
 
-// allRefused reports whether every contacted node has permanently refused this one.
+// allRefused reports whether err shows that every contacted node has permanently refused the join.
 func allRefused(err error) bool {
 	anyRefused := false
 	for _, e := range flattenErrors(err) {
@@ -207,7 +208,7 @@ func flattenErrors(err error) []error {
 	return errs
 }
 
-// oneLineError formats joined errors on one line, omitting those from this node's attempts to join itself.
+// oneLineError formats joined errors on one line. It omits the errors from this node's attempts to join itself.
 func oneLineError(err error) error {
 	var messages []string
 	for _, e := range flattenErrors(err) {
@@ -224,7 +225,7 @@ func (d *discovery) seedProgress(alive []string, joinErr error) string {
 	case count < 2 && joinErr != nil:
 		return "no node to join yet: " + oneLineError(joinErr).Error()
 	case count < 2:
-		return "calling " + strings.Join(d.opts.Join, ", ")
+		return "contacting " + strings.Join(d.opts.Join, ", ")
 	case d.opts.Expect == 0:
 		return fmt.Sprintf("found %d nodes (%s), but none belongs to a cluster: start them with --bootstrap-expect "+
 			"%d to create one",

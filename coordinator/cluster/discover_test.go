@@ -21,7 +21,7 @@ func TestBootstrapAlone(t *testing.T) {
 	topo := n.Topology()
 	if len(topo.Members) != 1 || topo.Self != 1 || topo.Leader != 1 || len(topo.Voters) != 1 || topo.Shards() != 12 ||
 		topo.ClusterName != g.name {
-		t.Fatalf("%+v", topo)
+		t.Fatalf("unexpected topology: %+v", topo)
 	}
 	if !n.serves() {
 		t.Error("the node has no lease")
@@ -31,14 +31,15 @@ func TestBootstrapAlone(t *testing.T) {
 	}
 }
 
-// expecting returns options for nodes that know each other's addresses and bootstrap once expect of them are up.
-func (g *group) expecting(nodes, expect int) []Options {
+// expectOptions returns options for the given number of nodes. The nodes know each other's addresses, and bootstrap a
+// cluster once expect of them are up.
+func (g *group) expectOptions(nodes, expect int) []Options {
 	var opts []Options
 	var join []string
 	for i := range nodes {
 		o := g.options()
 		o.Name, o.Expect = fmt.Sprint("n", i+1), expect
-		opts, join = append(opts, o), append(join, gossip(o))
+		opts, join = append(opts, o), append(join, gossipAddr(o))
 	}
 	for i := range opts {
 		opts[i].Join = join
@@ -60,20 +61,20 @@ func TestExpectThree(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	g.startTogether(g.expecting(3, 3)...)
+	g.startTogether(g.expectOptions(3, 3)...)
 	g.waitOneCluster(3)
 	g.waitVoters(3)
 }
 
-// TestMoreNodesThanExpected verifies that nodes form one cluster even if there are more than expected and they first
-// see different subsets.
+// TestMoreNodesThanExpected starts more nodes than --bootstrap-expect requires, each initially seeing a different
+// subset. They must form a single cluster.
 func TestMoreNodesThanExpected(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	opts := g.expecting(5, 3)
+	opts := g.expectOptions(5, 3)
 	for i := range opts { // Each node knows itself and the next two.
-		opts[i].Join = []string{gossip(opts[i]), gossip(opts[(i+1)%5]), gossip(opts[(i+2)%5])}
+		opts[i].Join = []string{gossipAddr(opts[i]), gossipAddr(opts[(i+1)%5]), gossipAddr(opts[(i+2)%5])}
 	}
 	g.startTogether(opts...)
 	g.waitOneCluster(5)
@@ -85,7 +86,7 @@ func TestExpectWaits(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	opts := g.expecting(3, 3)
+	opts := g.expectOptions(3, 3)
 	started := make(chan *node, 2)
 	early := []*node{newNode(opts[1]), newNode(opts[2])}
 	for _, n := range early {
@@ -127,7 +128,8 @@ func TestVotersFollowMembers(t *testing.T) {
 	g.waitVoters(5)
 }
 
-// joinerAt is like joiner, for several nodes that start at the same time.
+// joinerAt returns the options for a joining node with index i. Unlike joiner, it gives distinct names to nodes that
+// start at the same time.
 func (g *group) joinerAt(i int) Options {
 	o := g.joiner()
 	o.Name, o.ClientPort = fmt.Sprint("n", i+1), 6000+i
@@ -139,7 +141,7 @@ func TestDiscover(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	base := freeSpan()
+	base := nextPortRange()
 	var opts []Options
 	for i := range 3 {
 		o := g.options()
@@ -166,10 +168,10 @@ func TestOtherCluster(t *testing.T) {
 
 	other := newGroup(t)
 	o = other.options()
-	o.Name, o.Dir, o.Join, o.Expect = "m1", t.TempDir(), []string{gossip(o)}, 1
+	o.Name, o.Dir, o.Join, o.Expect = "m1", t.TempDir(), []string{gossipAddr(o)}, 1
 	m := other.start(o)
 	m.stop()
-	o.Join = []string{gossip(g.nodes[0].opts)}
+	o.Join = []string{gossipAddr(g.nodes[0].opts)}
 	if _, err := boot(testContext(t), t, o); err == nil ||
 		!strings.Contains(err.Error(), "different cluster than the nodes in --join") {
 		t.Errorf("--dir from a different cluster than --join: %v", err)
@@ -193,13 +195,13 @@ func TestStartCanBeCancelled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	base := freeSpan()
+	base := nextPortRange()
 	for name, change := range map[string]func(*Options){
-		"nobody":   func(o *Options) { o.Join = []string{"127.0.0.1:9"} },
-		"silent":   func(o *Options) { o.Join = []string{silent.Addr().String()} },
-		"expected": func(o *Options) { o.Join, o.Expect = []string{gossip(*o)}, 3 },
-		"discover": func(o *Options) {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base)) // neither a node nor a free port
+		"closed port":           func(o *Options) { o.Join = []string{"127.0.0.1:9"} },
+		"unresponsive listener": func(o *Options) { o.Join = []string{silent.Addr().String()} },
+		"too few nodes":         func(o *Options) { o.Join, o.Expect = []string{gossipAddr(*o)}, 3 },
+		"local discovery": func(o *Options) {
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base)) // The port is taken, but not by a node.
 			if err != nil {
 				t.Error(err)
 				return
@@ -223,7 +225,7 @@ func TestStartCanBeCancelled(t *testing.T) {
 				if !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("Start returned %v", err)
 				}
-			case <-time.After(deadline):
+			case <-time.After(testTimeout):
 				t.Fatal("Start did not return")
 			}
 		})
@@ -236,7 +238,7 @@ func TestStartFails(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	n := g.options()
-	n.Dir, n.Join, n.Expect = t.TempDir(), []string{gossip(n)}, 1
+	n.Dir, n.Join, n.Expect = t.TempDir(), []string{gossipAddr(n)}, 1
 	g.start(n)
 	for _, c := range []struct {
 		want   string
@@ -261,14 +263,14 @@ func TestStartFails(t *testing.T) {
 }
 
 // TestDuplicateName verifies that a second node with the same name is refused while the first responds, and can replace
-// it afterwards.
+// the first after it stops.
 func TestDuplicateName(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 2)
 	for i, n := range g.nodes {
 		for _, o := range []Options{g.joiner(), g.withDir(g.joiner())} {
-			o.Name, o.Join = n.opts.Name, []string{gossip(g.nodes[1-i].opts)}
+			o.Name, o.Join = n.opts.Name, []string{gossipAddr(g.nodes[1-i].opts)}
 			second := newNode(o)
 			if err := second.boot(testContext(t)); err == nil ||
 				!strings.Contains(err.Error(), "node "+o.Name+" is already running at 127.0.0.1:600") {

@@ -21,7 +21,7 @@ type localData struct {
 	raft  *raftGroup
 
 	previousKeys []catalog.KeyCount // the key counts that the previous incarnation recorded
-	// restored is set if the node's shards start with data that was saved somewhere other than on a Disk.
+	// restored is set if Options.Prepare loaded the shards' initial data from a source other than Options.Disk.
 	restored bool
 }
 
@@ -45,9 +45,9 @@ func (ld *localData) storedShards() (stored []topology.StoredShard) {
 	return stored
 }
 
-// claimSwitchoverShards recovers shards that the previous incarnation received by switchover but did not open before it
-// stopped. They would otherwise restart empty. It returns the shards that it searched for. The catalog refuses a node
-// that skips this step with catalog.UnclaimedShards.
+// claimSwitchoverShards recovers shards that the previous incarnation received by switchover but never opened. They
+// would otherwise restart empty. It returns the shards that it searched for. If a node skips this step, the catalog
+// refuses its join with catalog.UnclaimedShards.
 func (ld *localData) claimSwitchoverShards(ctx context.Context) (searched []int) {
 	if ld.opts.Disk == nil || ld.self.hooks.Load() != nil || len(ld.opts.Disk.RestartInfo().ReplicaLogs) == 0 ||
 		!ld.raft.catchUp(ctx) {
@@ -69,8 +69,8 @@ func (ld *localData) claimSwitchoverShards(ctx context.Context) (searched []int)
 	return searched
 }
 
-// storedShardsAfterSearch is like storedShards, but also marks the searched shards that claimSwitchoverShards did not
-// find.
+// storedShardsAfterSearch returns the stored shards, plus an element with a zero epoch for each searched shard that
+// claimSwitchoverShards did not find.
 func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredShard {
 	stored := ld.storedShards()
 	ld.store.read(func(s *catalog.State) {
@@ -87,8 +87,8 @@ func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredSh
 	return stored
 }
 
-// unclaimedShards returns the epochs of the shards that member n has just received by switchover but does not have in
-// stored, grouped by source incarnation.
+// unclaimedShards finds the shards that member n has just received by switchover but that are missing from stored. It
+// returns their epochs, keyed by source incarnation and then by shard.
 func unclaimedShards(
 	s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard,
 ) map[topology.IncarnationID]map[int]uint64 {
@@ -114,8 +114,8 @@ func (ld *localData) isOrphan() bool {
 	return id == "" && ld.self.id.Cluster != "" && len(ld.storedShards()) > 0
 }
 
-// initialEpochs returns the shard epochs if the shards should start with data that this node saved somewhere other than
-// on a Disk. That applies when the node bootstraps the cluster or is its only member. Otherwise it returns nil.
+// initialEpochs returns the shard epochs to pass to Options.Prepare, or nil if Prepare must not load saved data.
+// Loading is allowed if the node bootstraps the cluster, or if it is the only member and has no shards on its Disk.
 func (ld *localData) initialEpochs(bootstrap bool) (epochs []uint64) {
 	if bootstrap {
 		return slices.Repeat([]uint64{1}, ld.opts.Shards)

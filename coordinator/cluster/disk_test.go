@@ -17,8 +17,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// durable adds a directory and a disk to o.
-func (g *group) durable(o Options) Options {
+// withDisk adds a directory and a disk to o.
+func (g *group) withDisk(o Options) Options {
 	o = g.withDir(o)
 	o.Disk = newFakeDisk()
 	return o
@@ -28,39 +28,41 @@ func (g *group) durable(o Options) Options {
 func newDurableGroup(t testing.TB, n int) *group {
 	t.Helper()
 	g := newGroup(t)
-	opts := g.expecting(n, n)
+	opts := g.expectOptions(n, n)
 	for i := range opts {
-		opts[i] = g.durable(opts[i])
+		opts[i] = g.withDisk(opts[i])
 	}
 	g.startTogether(opts...)
 	g.waitOneCluster(n)
-	g.spread()
+	g.spreadShards()
 	return g
 }
 
-// spread waits until every node has its share of the shards and no shard is moving.
-func (g *group) spread() {
+// spreadShards commits moves until every node has its share of the shards and no shard is moving.
+func (g *group) spreadShards() {
 	g.t.Helper()
 	g.wait("shards on all nodes", func() bool {
-		n := g.up()[0]
+		n := g.runningNodes()[0]
 		topo, moving := n.Topology(), false
-		for i, p := range topo.Assignments {
-			if p.MoveTarget != 0 { // There is no real data to transfer.
+		for i, a := range topo.Assignments {
+			if a.MoveTarget != 0 { // There is no real data to transfer.
 				moving = true
-				commitMove(testContext(g.t), n, topo, i, g.up())
+				commitMove(testContext(g.t), n, topo, i, g.runningNodes())
 			}
 		}
-		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.ShardCount() < 12/len(g.up()) })
+		return !moving && !slices.ContainsFunc(g.runningNodes(), func(n *node) bool {
+			return n.ShardCount() < 12/len(g.runningNodes())
+		})
 	})
 	g.waitAll("identical assignments", func(n *node) bool {
-		return slices.Equal(n.Topology().Assignments, g.up()[0].Topology().Assignments)
+		return slices.Equal(n.Topology().Assignments, g.runningNodes()[0].Topology().Assignments)
 	})
 }
 
 // lostShards returns the shards that have lost their data.
 func lostShards(topo *topology.Topology) (shards []int) {
-	for i, p := range topo.Assignments {
-		if p.LostAt != 0 {
+	for i, a := range topo.Assignments {
+		if a.LostAt != 0 {
 			shards = append(shards, i)
 		}
 	}
@@ -97,15 +99,16 @@ func TestFullClusterRestart(t *testing.T) {
 	if emptied := lostShards(after); len(emptied) > 0 || after.ClusterID != before.ClusterID {
 		t.Errorf("shards %v were lost", emptied)
 	}
-	for i, p := range after.Assignments {
-		if w := before.Assignments[i]; p.Primary != w.Primary || p.SinceEpoch != w.SinceEpoch || p.Epoch <= w.Epoch {
-			t.Errorf("shard %d was %+v, now %+v", i, w, p)
+	for i, current := range after.Assignments {
+		if prev := before.Assignments[i]; current.Primary != prev.Primary || current.SinceEpoch != prev.SinceEpoch ||
+			current.Epoch <= prev.Epoch {
+			t.Errorf("shard %d was %+v, now %+v", i, prev, current)
 		}
 	}
 }
 
-// TestSwitchoverToKilledNode kills a node while a shard is being switched over to it. Its next incarnation must recover
-// the shard from the replica on its disk.
+// TestSwitchoverToKilledNode kills a node while a shard is being switched over to it. The node's next incarnation must
+// recover the shard from the replica on its disk.
 func TestSwitchoverToKilledNode(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -126,7 +129,7 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	topo, target := from.Topology(), to.Topology().LocalMember()
 	shard := slices.IndexFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == topo.Self })
 	to.stop()
-	to.opts.Disk.(*fakeDisk).stored = []topology.IncarnationID{topo.LocalMember().IncarnationID}
+	to.opts.Disk.(*fakeDisk).replicaLogs = []topology.IncarnationID{topo.LocalMember().IncarnationID}
 	shards := []topology.StoredShard{{Shard: shard, Epoch: topo.Assignments[shard].Epoch}}
 	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: target.Number,
 		IncarnationID: target.IncarnationID}, shards, false, func(uint64) {}); err != nil {
@@ -138,8 +141,8 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	return nil
 }
 
-// TestRemovedNodeMovesDataAside verifies that a node that was removed while it was down moves its data aside, logs the
-// location and rejoins empty.
+// TestRemovedNodeMovesDataAside removes a node while it is down. On restart the node must move its data aside, log the
+// new location and rejoin empty.
 func TestRemovedNodeMovesDataAside(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -149,7 +152,7 @@ func TestRemovedNodeMovesDataAside(t *testing.T) {
 	number := n.Topology().Self
 	n.stop()
 	operator := g.nodes[0]
-	g.wait("down", func() bool { return operator.Topology().Member(number).State == topology.Down })
+	g.wait("the Down state", func() bool { return operator.Topology().Member(number).State == topology.Down })
 	g.wait("the node to be removed", func() bool { return operator.Remove(testContext(t), number) == nil })
 	g.start(g.restartOptions(n, false))
 	g.waitOneCluster(3)
@@ -161,8 +164,8 @@ func TestRemovedNodeMovesDataAside(t *testing.T) {
 	}
 }
 
-// TestDiskMissing verifies that a node whose directory has lost its shards refuses to start instead of opening them
-// empty.
+// TestDiskMissing verifies that a node refuses to start if its shards are missing from its directory, instead of
+// opening them empty.
 func TestDiskMissing(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -181,7 +184,7 @@ func TestDiskMissing(t *testing.T) {
 	}
 }
 
-// TestSequentialShutdown stops the nodes one at a time, so that the last one ends up with all shards. On restart, the
+// TestSequentialShutdown stops the nodes one at a time, so that the last node ends up with all shards. On restart, the
 // others must wait for that node instead of bootstrapping a new cluster.
 func TestSequentialShutdown(t *testing.T) {
 	slowtest.Skip(t)
@@ -232,7 +235,8 @@ func TestSimultaneousShutdown(t *testing.T) {
 	var wg sync.WaitGroup
 	for _, n := range old {
 		wg.Go(func() {
-			time.Sleep(rand.N(300 * time.Millisecond)) // so that some moves have started when the last node stops
+			// Stagger the nodes, so that some moves have started when the last node stops.
+			time.Sleep(rand.N(300 * time.Millisecond))
 			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
 				t.Errorf("%s: %v", n.opts.Name, err)
 			}
@@ -257,8 +261,8 @@ func TestSimultaneousShutdown(t *testing.T) {
 	}
 }
 
-// TestRemovedWhilePartitioned verifies that a running node that was removed during a partition keeps its data and asks
-// to be restarted.
+// TestRemovedWhilePartitioned removes a running node during a partition. The node must keep its data and ask to be
+// restarted.
 func TestRemovedWhilePartitioned(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -270,7 +274,7 @@ func TestRemovedWhilePartitioned(t *testing.T) {
 	}
 	number, disk := partitioned.Topology().Self, partitioned.opts.Disk.(*fakeDisk)
 	g.partition(partitioned, true)
-	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
+	g.wait("the Down state", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
 	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
 	g.partition(partitioned, false)
 	g.wait("instructions in the log", func() bool {
@@ -305,12 +309,12 @@ func TestLogMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.nodes = nil
-	lost.Join, lost.Expect = []string{gossip(lost)}, 1 // These options would let it bootstrap alone.
+	lost.Join, lost.Expect = []string{gossipAddr(lost)}, 1 // These options would let the node bootstrap alone.
 	n, started := newNode(lost), make(chan error, 1)
 	go func() { started <- n.boot(testContext(t)) }()
 	g.wait("a message about the missing log", func() bool { return n.log.contains("no catalog log") })
 	g.start(other)
-	if err := g.nodes[0].net.gossip.Join([]string{gossip(lost)}); err != nil {
+	if err := g.nodes[0].net.gossip.Join([]string{gossipAddr(lost)}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-started; err != nil {
@@ -330,8 +334,8 @@ func TestLogMissing(t *testing.T) {
 	}
 }
 
-// TestRecoverAtStart stops all nodes and restarts only a minority of the voters. When one of the waiting nodes is told
-// to recover, they must continue with their data.
+// TestRecoverAtStart stops all nodes and restarts only a minority of the voters. After a recovery on one of the waiting
+// nodes, all restarted nodes must continue with their data.
 func TestRecoverAtStart(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -354,9 +358,9 @@ func TestRecoverAtStart(t *testing.T) {
 	for _, n := range survivors {
 		g.wait("a message about the missing nodes", func() bool { return n.log.contains("needs 2 of its 3 voters") })
 	}
-	early := survivors[0].log.pending.Load()
-	g.wait("the other survivor", func() bool { return len(early.Missing().Nodes) == 2 })
-	if err := early.Recover(testContext(t)); err != nil {
+	pending := survivors[0].log.pending.Load()
+	g.wait("the other survivor", func() bool { return len(pending.Missing().Nodes) == 2 })
+	if err := pending.Recover(testContext(t)); err != nil {
 		t.Fatal(err, survivors[0].log.text.String(), survivors[1].log.text.String())
 	}
 	for range survivors {
@@ -374,13 +378,13 @@ func TestRecoverAtStart(t *testing.T) {
 	}
 }
 
-// TestRebuild verifies that a sole node with data but no catalog log can be told to continue with that data.
+// TestRebuild verifies that a single node with data but no catalog log can be recovered with that data.
 func TestRebuild(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	o := g.durable(g.options())
-	o.Join, o.Expect = []string{gossip(o)}, 1
+	o := g.withDisk(g.options())
+	o.Join, o.Expect = []string{gossipAddr(o)}, 1
 	n := g.start(o)
 	before := n.Topology()
 	n.stop()
@@ -392,11 +396,11 @@ func TestRebuild(t *testing.T) {
 	started := make(chan error, 1)
 	go func() { started <- n.boot(testContext(t)) }()
 	g.wait("instructions in the log", func() bool { return n.log.contains("`troupe cluster recover` to continue") })
-	w := n.log.pending.Load()
-	if m := w.Missing(); m.Shards != 0 || w.Topology().Assignments[11].Primary != 1 {
+	pending := n.log.pending.Load()
+	if m := pending.Missing(); m.Shards != 0 || pending.Topology().Assignments[11].Primary != 1 {
 		t.Errorf("missing: %+v", m)
 	}
-	if err := w.Recover(testContext(t)); err != nil {
+	if err := pending.Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-started; err != nil {
@@ -408,10 +412,10 @@ func TestRebuild(t *testing.T) {
 		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s",
 			after.ClusterID, before.ClusterID, r.Count, id)
 	}
-	for i, p := range after.Assignments {
-		if !p.Matches(topology.StoredShard{Epoch: before.Assignments[i].Epoch}) ||
-			p.Epoch <= before.Assignments[i].Epoch {
-			t.Errorf("shard %d was %+v, now %+v", i, before.Assignments[i], p)
+	for i, a := range after.Assignments {
+		if !a.Matches(topology.StoredShard{Epoch: before.Assignments[i].Epoch}) ||
+			a.Epoch <= before.Assignments[i].Epoch {
+			t.Errorf("shard %d was %+v, now %+v", i, before.Assignments[i], a)
 		}
 	}
 	g.start(g.restartOptions(n, false)) // The rebuilt cluster survives a restart.

@@ -11,17 +11,18 @@
 //   - discovery finds other nodes, and joiner bootstraps or joins a cluster with the shards in localData.
 //   - heartbeatSender sends heartbeats to the leader, whose acknowledgements renew the lease in leaseHolder.
 //   - leader responds to heartbeats and runs the lease manager and the controller while this node is the leader.
-//   - reports holds what the members' heartbeats say about them.
+//   - reports holds the status that members report in their heartbeats.
 //   - proposer submits entries to the catalog.
 //   - recoverer lets a cluster continue after it has permanently lost quorum.
 //   - catalogWatcher calls the hooks when the topology, the settings or a member's reachability changes.
 //
 // Start loads the node's identity and Raft log, opens the control port, replays the log and starts gossip. It then
 // discovers other nodes and either bootstraps a cluster or asks to join one, listing the shards that are on its disk.
-// It fails if a live node has the same name. A node whose log shows that it is a member asks to rejoin immediately,
-// under the same Raft ID; any other node takes a new one. While a node waits, an operator can inspect or recover it
-// through PendingNode.
+// It fails if a live node has the same name. If the log shows that the node is already a member, the node immediately
+// asks to rejoin under the same Raft ID. Otherwise it takes a new Raft ID. While a node waits, an operator can inspect
+// or recover it through PendingNode.
 //
-// Gossip is the authority for node addresses, and the catalog for node identities. The catalog may hold the address of
-// a previous incarnation, and may need that very node's vote to record the new one.
+// Gossip is the authority for node addresses, and the catalog is the authority for node identities. The catalog's
+// addresses are not enough: a restarted node may have a new address, and the catalog may need that node's vote to
+// record it.
 package cluster

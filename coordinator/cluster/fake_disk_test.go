@@ -17,11 +17,11 @@ type fakeDisk struct {
 	mu     sync.Mutex
 	id     uint64
 	shards map[int]topology.StoredShard
-	// arrived holds the moves whose data is on the disk, but whose commit the node has not seen yet.
+	// arrived holds, by shard, the incoming moves whose data is on the disk but whose commit the node has not seen yet.
 	arrived    map[int]topology.Assignment
 	movedAside int // number of calls to MoveAside
-	// stored lists the incarnations of which the disk holds complete replicas.
-	stored []topology.IncarnationID
+	// replicaLogs lists the incarnations whose logs are fully replicated on this disk.
+	replicaLogs []topology.IncarnationID
 }
 
 func newFakeDisk() *fakeDisk {
@@ -54,14 +54,14 @@ func (d *fakeDisk) MoveAside() (string, error) {
 }
 
 func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
-	return catalog.RestartInfo{ReplicaLogs: d.stored}
+	return catalog.RestartInfo{ReplicaLogs: d.replicaLogs}
 }
 
 func (d *fakeDisk) ClaimSwitchoverShards(source topology.IncarnationID, epochs map[int]uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for n, epoch := range epochs {
-		if slices.Contains(d.stored, source) {
+		if slices.Contains(d.replicaLogs, source) {
 			d.shards[n] = topology.StoredShard{Shard: n, Epoch: epoch}
 		}
 	}
@@ -78,24 +78,24 @@ func (d *fakeDisk) applyTopology(topo *topology.Topology) {
 		return
 	}
 	clear(d.shards)
-	for i, p := range topo.Assignments {
-		if p.Primary == topo.Self {
-			d.shards[i] = topology.StoredShard{Shard: i, Epoch: p.Epoch}
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self {
+			d.shards[i] = topology.StoredShard{Shard: i, Epoch: a.Epoch}
 		}
-		if begun, ok := d.arrived[i]; ok && p.Epoch > begun.Epoch {
+		if begun, ok := d.arrived[i]; ok && a.Epoch > begun.Epoch {
 			delete(d.arrived, i)
 		}
 	}
 }
 
-// commitMove commits the move of a shard that is listed in topo, after putting the data on the target's disk if it has
-// one. The target may stop before it sees the commit. Errors are ignored, because callers retry.
+// commitMove commits the shard's move as it appears in topo. It first puts the data on the target's disk, if the target
+// has one, because the target may stop before it sees the commit. Errors are ignored, because callers retry.
 func commitMove(ctx context.Context, proposer *node, topo *topology.Topology, shard int, nodes []*node) {
 	begun := topo.Assignments[shard]
 	for _, n := range nodes {
 		if disk, ok := n.opts.Disk.(*fakeDisk); ok && n.opts.Name == topo.Member(begun.MoveTarget).Name {
 			disk.mu.Lock()
-			// Otherwise topo is outdated, and the shard has already arrived.
+			// If the disk has a newer epoch, topo is outdated and the shard has already arrived.
 			if disk.shards[shard].Epoch <= begun.Epoch {
 				disk.arrived[shard] = begun
 			}

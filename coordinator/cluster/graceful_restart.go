@@ -33,7 +33,8 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Wait for the entry to be applied locally, so that shards promoted before it are handed off too.
+	// Also wait for the entry to be applied locally, so that the handoff includes shards that failed over to this node
+	// before the entry.
 	for c.raft.neededForQuorum() || c.store.topology().Epoch < r.Epoch {
 		select {
 		case <-ctx.Done():

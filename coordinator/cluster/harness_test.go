@@ -21,8 +21,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// deadline is a timeout that no passing test reaches.
-const deadline = 40 * time.Second
+// testTimeout is long enough that a passing test never reaches it.
+const testTimeout = 40 * time.Second
 
 // TestMain raises the number of parallel tests.
 func TestMain(m *testing.M) {
@@ -59,8 +59,9 @@ func freePort(t testing.TB) int {
 	return 0
 }
 
-// freeSpan reserves enough ports for Discover to scan, and returns the first.
-func freeSpan() int {
+// nextPortRange allocates enough consecutive ports for Discover to scan, and returns the first. It does not check that
+// they are free.
+func nextPortRange() int {
 	const span = 64
 	return int(ports.Add(span)) - span + 1
 }
@@ -69,7 +70,7 @@ func freeSpan() int {
 type logs struct {
 	mu      sync.Mutex
 	text    bytes.Buffer
-	pending atomic.Pointer[PendingNode] // the handle from the last progress message
+	pending atomic.Pointer[PendingNode] // the PendingNode passed to the last Progress call
 }
 
 func (l *logs) Write(b []byte) (int, error) {
@@ -78,9 +79,9 @@ func (l *logs) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-func (l *logs) progress(w PendingNode, what string) {
-	l.pending.Store(&w)
-	fmt.Fprintln(l, "say:", what)
+func (l *logs) progress(pending PendingNode, status string) {
+	l.pending.Store(&pending)
+	fmt.Fprintln(l, "progress:", status)
 }
 
 func (l *logs) contains(text string) bool {
@@ -125,7 +126,7 @@ func (g *group) options() Options {
 	}
 }
 
-func gossip(o Options) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(o.GossipPort)) }
+func gossipAddr(o Options) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(o.GossipPort)) }
 
 // boot creates and starts a node, without adding it to a group.
 func boot(ctx context.Context, t testing.TB, o Options) (*node, error) {
@@ -210,12 +211,12 @@ func (n *node) lease() time.Duration {
 }
 
 func testContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), deadline)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// start starts a node, and fails the test unless it becomes a member.
+// start starts a node, and fails the test if the node does not join.
 func (g *group) start(o Options) *node {
 	g.t.Helper()
 	n, err := boot(testContext(g.t), g.t, o)
@@ -242,18 +243,18 @@ func (n *node) stop() {
 func (g *group) bootstrap() *node {
 	g.t.Helper()
 	o := g.options()
-	o.Join, o.Expect = []string{gossip(o)}, 1
+	o.Join, o.Expect = []string{gossipAddr(o)}, 1
 	return g.start(o)
 }
 
-// joiner returns the options for a node that joins the first one.
+// joiner returns the options for a node that joins the group's first node.
 func (g *group) joiner() Options {
 	o := g.options()
-	o.Join = []string{gossip(g.nodes[0].opts)}
+	o.Join = []string{gossipAddr(g.nodes[0].opts)}
 	return o
 }
 
-// startTogether starts nodes concurrently, and fails the test unless all become members.
+// startTogether starts nodes concurrently, and fails the test if any of them does not join.
 func (g *group) startTogether(opts ...Options) {
 	g.t.Helper()
 	started := make([]*node, len(opts))
@@ -288,7 +289,7 @@ func startCluster(t testing.TB, n int) *group {
 
 func (g *group) wait(what string, ok func() bool) {
 	g.t.Helper()
-	for end := time.Now().Add(deadline); !ok(); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			for _, n := range g.nodes {
 				if n.tasks.ctx.Err() == nil {
@@ -316,7 +317,7 @@ func (g *group) partition(target *node, blocked bool) {
 	}
 }
 
-func (g *group) up() (up []*node) {
+func (g *group) runningNodes() (up []*node) {
 	for _, n := range g.nodes {
 		if n.tasks.ctx.Err() == nil {
 			up = append(up, n)
@@ -328,7 +329,7 @@ func (g *group) up() (up []*node) {
 // waitAll waits until ok is true on every running node.
 func (g *group) waitAll(what string, ok func(n *node) bool) {
 	g.t.Helper()
-	for _, n := range g.up() {
+	for _, n := range g.runningNodes() {
 		g.wait(what+" at "+n.opts.Name, func() bool { return ok(n) })
 	}
 }
@@ -346,7 +347,7 @@ func (g *group) waitVoters(count int) {
 func (g *group) leader() (leader *node) {
 	g.t.Helper()
 	g.wait("a leader", func() bool {
-		for _, n := range g.up() {
+		for _, n := range g.runningNodes() {
 			if st := n.raft.status(); st.IsLeader && st.Settled {
 				leader = n
 			}

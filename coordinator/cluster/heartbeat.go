@@ -7,8 +7,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// One in every voterHeartbeatRatio heartbeats is also sent to the other voters. One of them will be the next leader,
-// and needs to know what is lost if the current leader fails.
+// voterHeartbeatRatio controls how often a heartbeat is also sent to the other voters: one in every
+// voterHeartbeatRatio. One of those voters will be the next leader, and it needs the key counts to report any data lost
+// with the current leader.
 const voterHeartbeatRatio = 4
 
 // heartbeatInterval is the time from an acknowledgement to the next heartbeat, and between unacknowledged heartbeats.
@@ -29,8 +30,8 @@ type heartbeatSender struct {
 // run sends heartbeats until the node stops.
 func (hs *heartbeatSender) run() {
 	defer hs.lease.renew.Stop()
-	// Sequence numbers start at the incarnation, so that an acknowledgement meant for a previous incarnation cannot
-	// renew this one's lease.
+	// Sequence numbers start at the incarnation number, so that an acknowledgement meant for a previous incarnation
+	// cannot renew the current lease.
 	var lastRejoin time.Time
 	quorumLost := false
 	for seq := hs.self.incarnation; ; seq++ {
@@ -39,15 +40,15 @@ func (hs *heartbeatSender) run() {
 		if !stalled {
 			quorumLost = hs.logQuorumChange(quorumLost)
 		}
-		unknown := false
+		rejoinRequested := false
 		select {
 		case <-hs.tasks.ctx.Done():
 			return
 		case <-hs.lease.rejoinNeeded:
-			unknown = true
+			rejoinRequested = true
 		case <-hs.lease.renew.C:
 		}
-		if (unknown || !stalled && hs.lease.longExpired()) && time.Since(lastRejoin) > joinRetryInterval {
+		if (rejoinRequested || !stalled && hs.lease.longExpired()) && time.Since(lastRejoin) > joinRetryInterval {
 			lastRejoin = time.Now()
 			hs.tasks.start(hs.joiner.rejoin)
 		}

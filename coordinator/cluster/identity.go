@@ -21,8 +21,8 @@ import (
 type identity struct {
 	ID     string `json:"id"`      // 40 hexadecimal digits
 	RaftID uint64 `json:"raft_id"` // changes whenever the node starts a new Raft log
-	// Cluster is the original ID of the node's cluster, which ties the shard data to that cluster even if the log is
-	// lost. Recoveries is how many times the cluster has been recovered, and Shards is its number of shards.
+	// Cluster is the original ID of the node's cluster. It ties the shard data to that cluster even if the Raft log is
+	// lost. Recoveries is how many times the cluster has been recovered, and Shards is the cluster's number of shards.
 	Cluster    string `json:"cluster,omitempty"`
 	Recoveries int    `json:"recoveries,omitempty"`
 	Shards     int    `json:"shards,omitempty"`
@@ -36,7 +36,7 @@ const (
 // newRaftID returns a random Raft ID for a new log.
 func newRaftID() uint64 {
 	var b [8]byte
-	_, _ = rand.Read(b[:])                         // It never returns an error.
+	_, _ = rand.Read(b[:])                         // rand.Read never fails.
 	return binary.LittleEndian.Uint64(b[:])>>1 | 1 // Avoid 0 and the IDs that raft reserves.
 }
 
@@ -63,8 +63,8 @@ type nodeDir struct {
 	dropLogOnClose atomic.Bool
 }
 
-// openNodeDir returns the node's identity and its log. A log is continued only under the Raft ID that wrote it, because
-// it contains that ID's votes and acknowledgements.
+// openNodeDir returns the node's identity and its Raft log. A log may be reused only under the Raft ID that wrote it,
+// because it contains that ID's votes and acknowledgements.
 func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	if opts.Dir == "" {
 		nd = &nodeDir{}

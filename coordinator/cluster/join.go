@@ -18,11 +18,11 @@ import (
 // joinRetryInterval is how long a node whose join was accepted waits to receive the catalog before it retries.
 const joinRetryInterval = 3 * time.Second
 
-// clusterGoneTimeout is how long a node that has none of a cluster's data waits to see a member before it gives up on
-// that cluster. It exceeds the time for which gossip may mistake a busy node for a failed one.
+// clusterGoneTimeout is how long a joining node waits to see a member before it gives up on the cluster. It applies
+// only if the node has none of that cluster's data. It is longer than gossip may mistake a busy node for a failed one.
 const clusterGoneTimeout = 5 * time.Second
 
-// errClusterGone means that no remaining node knows the cluster that this node was joining.
+// errClusterGone means that no live node belongs to the cluster that this node was joining.
 var errClusterGone = errors.New("the cluster no longer exists")
 
 // joiner makes this node a member of a cluster, and makes it rejoin when the catalog no longer knows it.
@@ -39,7 +39,7 @@ type joiner struct {
 	discovery *discovery
 	recoverer *recoverer
 
-	progress func(what string) // reports what the node is waiting for
+	progress func(status string) // reports what the node is waiting for
 	previous previousRun
 	// leaving prevents the node from rejoining automatically.
 	leaving atomic.Bool
@@ -76,19 +76,20 @@ func (j *joiner) joinOrBootstrap(ctx, background context.Context) error {
 	}
 }
 
-// register adds this node to the catalog, and waits until the local catalog state includes it. It returns
-// errClusterGone if that has become impossible and the node is free to join another cluster.
+// register adds this node to the catalog, and waits until the local catalog state includes the node. It returns
+// errClusterGone if the cluster no longer exists, in which case the node is free to join another.
 func (j *joiner) register(ctx context.Context, bootstrap bool) error {
-	var accepted time.Time
-	seen := time.Now() // when a member of the cluster was last seen
+	var acceptedAt time.Time
+	memberSeenAt := time.Now() // when a member of the cluster was last seen
 	for {
 		if j.net.recoveredClusterNode() != nil {
 			j.opts.Logger.Warn("cluster was recovered while this node was down, joining the recovered cluster")
 			return errClusterGone
 		}
 		if _, hasCluster := j.net.aliveNodes(); hasCluster || bootstrap {
-			seen = time.Now()
-		} else if id, _ := j.store.cluster(); id == "" && time.Since(seen) > clusterGoneTimeout && !j.data.isOrphan() {
+			memberSeenAt = time.Now()
+		} else if id, _ := j.store.cluster(); id == "" && time.Since(memberSeenAt) > clusterGoneTimeout &&
+			!j.data.isOrphan() {
 			return errClusterGone
 		}
 		if m, ok := j.store.selfMember(); ok && m.Incarnation == j.self.incarnation {
@@ -98,11 +99,11 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 		if bootstrap {
 			progress = "bootstrapping cluster " + j.opts.Cluster
 		}
-		if accepted.IsZero() || time.Since(accepted) > joinRetryInterval {
+		if acceptedAt.IsZero() || time.Since(acceptedAt) > joinRetryInterval {
 			var refusal catalog.Refusal
 			switch err := j.tryRegister(ctx, bootstrap, j.opts.Settings); {
 			case err == nil:
-				accepted = time.Now()
+				acceptedAt = time.Now()
 			case errors.Is(err, catalog.NameTaken):
 				return j.newNameTakenError()
 			case errors.Is(err, catalog.DataAbandoned):
@@ -147,8 +148,8 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 
 var errNoMemberReachable = errors.New("no member is reachable")
 
-// tryRegister makes one attempt to bootstrap or join. settings are the initial settings of a new cluster, or those that
-// an existing cluster must have.
+// tryRegister makes one attempt to bootstrap or join. When bootstrapping, settings holds the cluster's initial
+// settings. When joining, it holds the settings that the cluster must already have.
 func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []string) error {
 	var searched []int
 	if !bootstrap {
@@ -182,12 +183,14 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 	}
 	lastErr := errNoMemberReachable
 	members := j.net.gossip.Members()
-	newest := 0 // Skip nodes with fewer recoveries; they missed the latest one or are not part of it.
+	// Skip nodes with a lower recovery count, because they are not part of the most recently recovered cluster.
+	maxRecoveries := 0
 	for _, m := range members {
-		newest = max(newest, m.Recovery.Count)
+		maxRecoveries = max(maxRecoveries, m.Recovery.Count)
 	}
 	for _, m := range members {
-		if m.Status != membership.Alive || m.ClusterID == "" || m.ID == j.self.id.ID || m.Recovery.Count < newest {
+		if m.Status != membership.Alive || m.ClusterID == "" || m.ID == j.self.id.ID ||
+			m.Recovery.Count < maxRecoveries {
 			continue
 		}
 		clusterID := m.CurrentClusterID()
@@ -285,8 +288,8 @@ func (j *joiner) rejoin() {
 // supersededWait is how long a refused node waits for the catalog entry that explains the refusal.
 const supersededWait = 2 * time.Second
 
-// awaitSuperseded is like store.superseded, but waits briefly, because a refusal can arrive before the entry that
-// caused it.
+// awaitSuperseded reports whether this incarnation has been superseded. It waits up to supersededWait, because a
+// refusal can arrive before the catalog entry that caused it.
 func (j *joiner) awaitSuperseded() bool {
 	deadline := time.Now().Add(supersededWait)
 	for ; !j.store.superseded(j.self.incarnation); time.Sleep(supersededWait / 200) {

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// When in-memory data is lost with a process, the leader knows how many keys were affected, unless all nodes stop at
-// once. To cover that case, a node with a directory also saves its key counts there.
+// When a process dies with in-memory data, the leader normally knows from heartbeats how many keys were lost. That
+// fails if all nodes stop at once, so a node with a directory also saves its key counts there.
 const (
 	keysFile = "keys.json"
 	// keyCountInterval is how often the counts are saved. They do not need to be exact.

@@ -13,8 +13,9 @@ import (
 const (
 	// leaderTickInterval is how often the leader runs the lease manager and the controller.
 	leaderTickInterval = 100 * time.Millisecond
-	// batchDelay is how long a heartbeat waits for others, so that the leader can confirm its leadership once for the
-	// whole batch. Nodes time their next heartbeat from the response, so a batch stays aligned from then on.
+	// batchDelay is how long the leader collects heartbeats, so that it can confirm its leadership once for the whole
+	// batch. Nodes schedule their next heartbeat relative to the response, so the heartbeats of one batch keep arriving
+	// together.
 	batchDelay = 50 * time.Millisecond
 	// maxPendingHeartbeats limits the heartbeats that await confirmation.
 	maxPendingHeartbeats = 4096
@@ -106,8 +107,9 @@ func (l *leader) scheduleBatch() {
 // confirmTimeout limits the wait for a quorum.
 const confirmTimeout = time.Second
 
-// confirm checks with a quorum that this node is still the leader, once for all pending heartbeats. It uses ReadIndex,
-// which also succeeds on followers, so it verifies that the node is the leader in the same term both before and after.
+// confirm checks with a quorum that this node is still the leader, once for all pending heartbeats. It uses ReadIndex.
+// Because ReadIndex also succeeds on followers, confirm verifies before and after the call that the node is the leader
+// in the same term.
 func (l *leader) confirm() {
 	if l.confirming || len(l.pending) == 0 {
 		return
@@ -276,7 +278,7 @@ func (l *leader) acceptHeartbeat(from transport.From, h heartbeat) {
 	}
 	select {
 	case l.inbox <- pendingHeartbeat{from.ID, from.Address, from.Incarnation, h.seq}:
-	default: // Drop it. The sender will send another soon.
+	default: // Drop the heartbeat. The sender will send another soon.
 	}
 }
 

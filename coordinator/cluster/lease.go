@@ -35,7 +35,7 @@ func (h *leaseHolder) valid() bool {
 	return h.state.Valid(leaseNow())
 }
 
-// expired reports whether this node had a lease that has run out.
+// expired reports whether this node's lease has run out. It is false before the first lease is granted.
 func (h *leaseHolder) expired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -43,8 +43,8 @@ func (h *leaseHolder) expired() bool {
 	return ok && leaseNow() > until
 }
 
-// longExpired reports whether this node has been without a lease for so long that it may have been removed from
-// the Raft group, in which case it would never learn who the leader is.
+// longExpired reports whether the lease expired so long ago that this node may have been removed from the Raft group. A
+// removed node would never learn who the leader is.
 func (h *leaseHolder) longExpired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 )
 
 // leaveTimeout is how long a leaving node waits for a catalog leader, or for down members to return and accept its
-// shards. It is generous because an election takes a second and a slow machine can appear to be down.
+// shards. The timeout is generous because an election takes a second and a slow machine can appear to be down.
 const leaveTimeout = 10 * time.Second
 
 // leaveTimeoutWithDisk replaces leaveTimeout for a node that persists its data, which loses nothing by giving up early.
@@ -21,13 +21,14 @@ const leaveTimeoutWithDisk = 5 * time.Second
 // on its disk.
 var ErrShardsRetained = errors.New("the node's shards remain on its disk")
 
-// Leave moves this node's shards to other members and then removes the node from the cluster, giving up when the
+// Leave moves this node's shards to other members and then removes the node from the cluster. It gives up when the
 // context is done. If no member can accept the shards, it returns ErrShardsRetained, or catalog.NoEligibleMember if the
-// node has no disk. It does so immediately if all other members are leaving too.
+// node has no disk. If all other members are leaving too, it returns that error without waiting.
 //
-// savesData means that this node, though it has no Disk, saves the data when the whole cluster shuts down. It then
-// waits for the other members to move their shards to it. Unless the leave is interrupted or fails, the node announces
-// its departure through gossip.
+// savesData means that this node has no Disk but saves the data when the whole cluster shuts down. In that case it
+// waits for the other members to move their shards to it.
+//
+// Unless the leave is interrupted or fails, the node announces its departure through gossip.
 func (c *Cluster) Leave(parent context.Context, savesData bool) error {
 	c.joiner.leaving.Store(true)
 	ctx, cancel := context.WithCancelCause(parent)
@@ -100,7 +101,8 @@ func (l leaver) markLeaving(ctx context.Context) error {
 	}
 }
 
-// mustStay reports whether no member accepts shards and no lower-numbered leaving member still has any.
+// mustStay reports whether this node must stay to collect the other members' shards. That is the case if no member
+// accepts shards, and this node has the lowest number among the leaving members that still have shards.
 func (l leaver) mustStay() bool {
 	topo := l.c.store.topology()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
@@ -142,10 +144,9 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 	}
 }
 
-// noMemberRemains reports whether all other data nodes are leaving or have left, in which case waiting for them is
-// pointless. If this node has a disk, only members that are up and responsive count as remaining. Otherwise members
-// that are down also count if includeDown is set, and leaving members with shards count if this node saves the
-// cluster's data.
+// noMemberRemains reports whether no other data node is worth waiting for. If this node has a disk, it waits only for
+// members that are up and responsive. Without a disk it waits for members that are up, for down members if includeDown
+// is set, and for leaving members with shards if l.savesData is set.
 func (l leaver) noMemberRemains(includeDown bool) bool {
 	topo := l.c.store.topology()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {

@@ -24,8 +24,8 @@ func (g *group) autoCommitMoves() {
 		wg.Go(func() {
 			for {
 				topo := n.Topology()
-				for i, p := range topo.Assignments {
-					if p.MoveTarget != 0 && p.Primary == topo.Self {
+				for i, a := range topo.Assignments {
+					if a.MoveTarget != 0 && a.Primary == topo.Self {
 						commitMove(testContext(g.t), n, topo, i, nodes)
 					}
 				}
@@ -48,7 +48,7 @@ func TestLeave(t *testing.T) {
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	g.autoCommitMoves()
-	n := g.nodes[0] // It has all of the shards.
+	n := g.nodes[0] // This node has all of the shards.
 	if n.ShardCount() == 0 {
 		t.Fatal("the first node has no shards")
 	}
@@ -58,19 +58,19 @@ func TestLeave(t *testing.T) {
 	n.stop()
 	g.waitOneCluster(2)
 	g.waitVoters(1)
-	for _, n := range g.up() {
-		for i, p := range n.Topology().Assignments {
-			if p.Primary == 1 || p.LostAt != 0 {
-				t.Errorf("shard %d: %+v", i, p)
+	for _, n := range g.runningNodes() {
+		for i, a := range n.Topology().Assignments {
+			if a.Primary == 1 || a.LostAt != 0 {
+				t.Errorf("shard %d: %+v", i, a)
 			}
 		}
-		g.wait("goodbye", func() bool {
+		g.wait("gossip to report the departure", func() bool {
 			m, ok := n.net.nodes.lookup(g.nodes[0].self.id.ID)
 			return ok && m.Status == membership.Left
 		})
 	}
 	g.waitAll("a lease", (*node).serves)
-	g.start(g.restartOptions(n, false)) // It can join again.
+	g.start(g.restartOptions(n, false)) // The node can join again.
 	g.waitOneCluster(3)
 }
 
@@ -147,7 +147,7 @@ func TestRemove(t *testing.T) {
 	}
 	before := g.nodes[0].self.id
 	g.nodes[0].stop()
-	g.wait("down", func() bool { return operator.Topology().Member(1).State == topology.Down })
+	g.wait("the Down state", func() bool { return operator.Topology().Member(1).State == topology.Down })
 	g.wait("the node to be removed", func() bool { // The other members may briefly appear down during an election.
 		err := operator.Remove(testContext(t), 1)
 		if err != nil && !errors.Is(err, catalog.NoEligibleMember) {
@@ -167,8 +167,7 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestRemovedNodeRejoins verifies that a node without a disk that was removed during a partition rejoins by itself as a
-// new member.
+// TestRemovedNodeRejoins removes a diskless node during a partition. The node must rejoin by itself as a new member.
 func TestRemovedNodeRejoins(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -182,7 +181,7 @@ func TestRemovedNodeRejoins(t *testing.T) {
 	g.partition(partitioned, true)
 	for _, n := range g.nodes {
 		if n != partitioned {
-			g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
+			g.wait("the Down state", func() bool { return n.Topology().Member(number).State == topology.Down })
 		}
 	}
 	g.wait("the partitioned node to lose its leader", func() bool { return partitioned.raft.status().Leader == 0 })

@@ -12,29 +12,30 @@ import (
 
 // Kinds of control messages.
 const (
-	kindRaft          transport.Kind = 1 + iota // Raft traffic for the catalog
-	kindHeartbeat                               // member to leader
-	kindHeartbeatAck                            // leader to member
-	kindPropose                                 // request to any member: forward a join entry; used only as kindJoin
-	kindRebalance                               // request to the leader: rebalance now
-	kindLeaderPropose                           // request to the leader: propose an entry
-	kindReport                                  // request to the leader: return the members' heartbeat reports
-	kindBootstrapVote                           // request: vote for the sender to bootstrap the cluster
-	kindIncarnation                             // request: return the recipient's incarnation
-	kindLogPosition                             // request: return the term and index of the last Raft entry
-	kindRecover                                 // request: recover the cluster
-	kindMembership                              // request: check whether the sender is a member
-	kindRecoveryPoint                           // request from the leader: a recovery.Request
+	kindRaft         transport.Kind = 1 + iota // Raft traffic for the catalog
+	kindHeartbeat                              // member to leader
+	kindHeartbeatAck                           // leader to member
+	// Request to any member: forward a join entry to the leader; always sent as kindJoin.
+	kindPropose
+	kindRebalance     // request to the leader: rebalance now
+	kindLeaderPropose // request to the leader: propose an entry
+	kindReport        // request to the leader: return the members' heartbeat reports
+	kindBootstrapVote // request: vote for the sender to bootstrap the cluster
+	kindIncarnation   // request: return the recipient's incarnation
+	kindLogPosition   // request: return the term and index of the last Raft entry
+	kindRecover       // request: recover the cluster
+	kindMembership    // request: check whether the sender is a member
+	kindRecoveryPoint // request from the leader: a recovery.Request
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.
-const kindCheckMembership = transport.Foreign | kindMembership
+const kindCheckMembership = transport.AllowCrossCluster | kindMembership
 
 // Requests that a node may send before it is a member.
 const (
-	kindJoin      = transport.Joining | kindPropose
-	kindElect     = transport.Joining | kindBootstrapVote
-	kindCheckName = transport.Joining | kindIncarnation
+	kindJoin      = transport.AllowBeforeJoin | kindPropose
+	kindElect     = transport.AllowBeforeJoin | kindBootstrapVote
+	kindCheckName = transport.AllowBeforeJoin | kindIncarnation
 )
 
 var errMalformed = errors.New("malformed message")
@@ -79,8 +80,8 @@ func (d *decoder) count() int64 {
 	return int64(v)
 }
 
-// below reads a number that must be less than limit.
-func (d *decoder) below(limit int) int {
+// intBelow reads a number that must be less than limit.
+func (d *decoder) intBelow(limit int) int {
 	v := d.uint()
 	if v >= uint64(limit) {
 		d.bad = true
@@ -90,11 +91,11 @@ func (d *decoder) below(limit int) int {
 }
 
 func (d *decoder) member() topology.MemberNumber {
-	return topology.MemberNumber(d.below(topology.MaxMembers + 1))
+	return topology.MemberNumber(d.intBelow(topology.MaxMembers + 1))
 }
 
 func (d *decoder) text(limit int) string {
-	n := d.below(limit + 1)
+	n := d.intBelow(limit + 1)
 	if d.bad || n > len(d.b) {
 		d.bad = true
 		return ""
@@ -143,13 +144,13 @@ func (h *heartbeat) encode() []byte {
 func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	d := decoder{b: b}
 	h.seq = d.uint()
-	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.below(2) == 1}
-	for range d.below(catalog.MaxShards + 1) {
+	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.intBelow(2) == 1}
+	for range d.intBelow(catalog.MaxShards + 1) {
 		h.loads = append(h.loads,
-			catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.count(), Load: d.count()})
+			catalog.ShardLoad{Shard: d.intBelow(catalog.MaxShards), Keys: d.count(), Load: d.count()})
 	}
 	h.moves = d.moves()
-	h.maxClusterVersion = uint32(d.below(1 << 16))
+	h.maxClusterVersion = uint32(d.intBelow(1 << 16))
 	for i := range h.loads {
 		h.loads[i].OpsPerSec = d.count()
 	}
@@ -161,13 +162,13 @@ func appendStallText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// maxPhase limits the length of a move's phase name.
-const maxPhase = 32
+// maxPhaseLen limits the length of a move's phase name.
+const maxPhaseLen = 32
 
 func appendMoves(b []byte, moves []Move) []byte {
 	b = binary.AppendUvarint(b, uint64(len(moves)))
 	for _, m := range moves {
-		phase := m.Phase[:min(len(m.Phase), maxPhase)]
+		phase := m.Phase[:min(len(m.Phase), maxPhaseLen)]
 		b = binary.AppendUvarint(b, uint64(m.Shard))
 		b = binary.AppendUvarint(b, m.ID)
 		b = binary.AppendUvarint(b, uint64(len(phase)))
@@ -180,9 +181,9 @@ func appendMoves(b []byte, moves []Move) []byte {
 }
 
 func (d *decoder) moves() (moves []Move) {
-	for range d.below(catalog.MaxShards + 1) {
+	for range d.intBelow(catalog.MaxShards + 1) {
 		moves = append(moves, Move{
-			Shard: d.below(catalog.MaxShards), ID: d.uint(), Phase: d.text(maxPhase),
+			Shard: d.intBelow(catalog.MaxShards), ID: d.uint(), Phase: d.text(maxPhaseLen),
 			Age: d.count(), Keys: d.count(), Bytes: d.count(), KeysLeft: d.count(),
 		})
 	}
@@ -204,7 +205,7 @@ func (a *heartbeatAck) encode() []byte {
 
 func parseHeartbeatAck(b []byte) (heartbeatAck, error) {
 	d := decoder{b: b}
-	a := heartbeatAck{d.uint(), catalog.HeartbeatResponse(d.below(int(catalog.UnknownIncarnation) + 1)), d.uint()}
+	a := heartbeatAck{d.uint(), catalog.HeartbeatResponse(d.intBelow(int(catalog.UnknownIncarnation) + 1)), d.uint()}
 	return a, d.finish()
 }
 
@@ -218,13 +219,13 @@ func encodeResult(r catalog.Result) []byte {
 func parseResult(b []byte) (catalog.Result, error) {
 	d := decoder{b: b}
 	r := catalog.Result{
-		Epoch: d.uint(), Refused: catalog.Refusal(d.below(1 << 8)), Number: d.member(),
+		Epoch: d.uint(), Refused: catalog.Refusal(d.intBelow(1 << 8)), Number: d.member(),
 		Move: d.uint(),
 	}
 	return r, d.finish()
 }
 
-// encode serializes a report. Key counts are offset by one, so that Unknown is encoded as 0.
+// encode serializes a report. Key counts are offset by one, so that Unknown (-1) is encoded as 0.
 func (r *Report) encode() []byte {
 	b := binary.AppendUvarint(nil, uint64(len(r.Heartbeats)))
 	for _, h := range r.Heartbeats {
@@ -247,17 +248,17 @@ func (r *Report) encode() []byte {
 
 func parseReport(b []byte) (r Report, err error) {
 	d := decoder{b: b}
-	for range d.below(topology.MaxMembers + 1) {
+	for range d.intBelow(topology.MaxMembers + 1) {
 		r.Heartbeats = append(r.Heartbeats, HeartbeatAge{d.member(), d.count(), d.text(maxStallText)})
 	}
-	for range d.below(catalog.MaxShards + 1) {
+	for range d.intBelow(catalog.MaxShards + 1) {
 		r.Keys = append(r.Keys, d.count()-1)
 	}
 	r.Moves = d.moves()
-	for range d.below(catalog.MaxShards + 1) {
+	for range d.intBelow(catalog.MaxShards + 1) {
 		r.Plan = append(r.Plan,
-			placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(),
-				Reason: placement.Reason(d.below(1 << 8))})
+			placement.Move{Shard: d.intBelow(catalog.MaxShards), From: d.member(), To: d.member(),
+				Reason: placement.Reason(d.intBelow(1 << 8))})
 	}
 	return r, d.finish()
 }

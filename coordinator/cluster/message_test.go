@@ -17,20 +17,20 @@ func TestMessages(t *testing.T) {
 		3, Stall{"shard 1", true},
 	}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	a := heartbeatAck{9, catalog.UnknownIncarnation, 1 << 40}
 	if got, err := parseHeartbeatAck(a.encode()); err != nil || got != a {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	r := catalog.Result{Epoch: 1 << 60, Refused: catalog.NotDown, Number: 1023, Move: 7}
 	if got, err := parseResult(encodeResult(r)); err != nil || got != r {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("round trip returned %+v, %v", got, err)
 	}
-	p := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
+	report := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
 		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Busy}}}
-	if got, err := parseReport(p.encode()); err != nil || !reflect.DeepEqual(got, p) {
-		t.Errorf("%+v, %v", got, err)
+	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
+		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	from, to, msg, err := parseRaft(raftMessage(1, 1<<63, []byte("x")))
 	if from != 1 || to != 1<<63 || string(msg) != "x" || err != nil {
@@ -43,24 +43,24 @@ func TestMessages(t *testing.T) {
 func TestBadMessages(t *testing.T) {
 	parsers := map[string]func([]byte) error{
 		"heartbeat": func(b []byte) error { _, err := parseHeartbeat(b); return err },
-		"answer":    func(b []byte) error { _, err := parseHeartbeatAck(b); return err },
+		"ack":       func(b []byte) error { _, err := parseHeartbeatAck(b); return err },
 		"result":    func(b []byte) error { _, err := parseResult(b); return err },
 		"report":    func(b []byte) error { _, err := parseReport(b); return err },
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
 	h := heartbeat{300, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}}
-	p := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil}
-	complete := map[string][]byte{
-		"heartbeat": h.encode(), "answer": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": p.encode(),
+	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil}
+	encoded := map[string][]byte{
+		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),
 	}
 	for name, parse := range parsers {
-		for n := range complete[name] {
-			if parse(complete[name][:n]) == nil {
-				t.Errorf("%s: accepted the first %d of %d bytes", name, n, len(complete[name]))
+		for n := range encoded[name] {
+			if parse(encoded[name][:n]) == nil {
+				t.Errorf("%s: accepted the first %d of %d bytes", name, n, len(encoded[name]))
 			}
 		}
-		if err := parse(append(complete[name], 0)); err != nil {
+		if err := parse(append(encoded[name], 0)); err != nil {
 			t.Errorf("%s with trailing bytes: %v", name, err)
 		}
 		rapid.Check(t, func(t *rapid.T) { _ = parse(rapid.SliceOfN(rapid.Byte(), 0, 64).Draw(t, "bytes")) })
@@ -69,7 +69,7 @@ func TestBadMessages(t *testing.T) {
 		t.Error("a raft message without IDs was accepted")
 	}
 	long := heartbeat{seq: 1, moves: []Move{{Phase: string(make([]byte, 99))}}}
-	if got, err := parseHeartbeat(long.encode()); err != nil || len(got.moves[0].Phase) != maxPhase {
+	if got, err := parseHeartbeat(long.encode()); err != nil || len(got.moves[0].Phase) != maxPhaseLen {
 		t.Errorf("phase has %d bytes, error %v", len(got.moves[0].Phase), err)
 	}
 }

@@ -12,12 +12,12 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Node names are unique. A node that starts with another node's name is refused as long as that node responds. An
+// Node names are unique. A node that starts with another node's name is refused while that node responds. An
 // unresponsive node may still serve its shards briefly, or return with them, so the new node waits until the catalog's
-// leader has marked it down.
+// leader has marked the old node down.
 
 // nameCheckTimeout is how long a process has to confirm that it is still running. It allows for a busy machine, because
-// a process that misses it can lose its membership and its data.
+// a process that misses the deadline can lose its membership and its data.
 const nameCheckTimeout = time.Second
 
 // nameTakenError aborts the start of a node whose name is in use.
@@ -59,10 +59,10 @@ func (j *joiner) watchName(ctx context.Context, cancel context.CancelCauseFunc) 
 	}
 }
 
-// checkNameAvailable runs on the leader, and checks that a joining node may use the ID and name that it requests. It
-// returns catalog.NameTaken if a responsive process has either, or an error that tells the operator what to do. If the
-// joiner holds the previous incarnation's port on this machine, that incarnation must have ended, and join is updated
-// to say so.
+// checkNameAvailable checks that a joining node may use its ID and name. It runs on the leader. It returns
+// catalog.NameTaken if a responsive process has the same ID or name, and an error with instructions if an unresponsive
+// member has the name. If the joining node listens on its previous incarnation's loopback port, that incarnation must
+// have ended, and checkNameAvailable records this in join.Ended.
 func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
 	var existing topology.Member
 	joiner := join.GetMember()

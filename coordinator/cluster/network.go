@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// network connects this node to the others. It owns the control port and gossip, and knows the nodes' addresses and
-// which of them are alive.
+// network connects this node to the other nodes. It owns the control port and gossip, and tracks each node's address
+// and liveness.
 type network struct {
 	opts  *Options
 	self  *localNode
@@ -50,7 +50,7 @@ func (n *network) startTransport() error {
 	}
 	id := n.self.id.ID
 	for port := first; port < first+tries; port++ {
-		// Check the port first, because Proto.Actor is slow to report that it is in use.
+		// Check the port first, because Proto.Actor is slow to report a port that is in use.
 		l, err := net.Listen("tcp", net.JoinHostPort(n.opts.Bind, strconv.Itoa(port)))
 		if err == nil {
 			l.Close()
@@ -97,8 +97,8 @@ func (n *network) startGossip(origin string) (err error) {
 	return fmt.Errorf("listen for gossip (--gossip-port): %w", err)
 }
 
-// actorAddr returns a member's control address. It prefers gossip after a restart, because the catalog may still have
-// the previous incarnation's address.
+// actorAddr returns a member's control address. If the member has restarted, it prefers the address from gossip,
+// because the catalog may still have the previous incarnation's.
 func (n *network) actorAddr(m *topology.Member) string {
 	host, port := m.Host, m.ActorPort
 	if node, ok := n.nodes.lookup(m.ID); ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation {
@@ -126,8 +126,8 @@ func (n *network) raftAddr(id uint64) (addr string) {
 	return addr
 }
 
-// memberAddrs returns the other members' gossip addresses according to the catalog, because gossip may have forgotten
-// some.
+// memberAddrs returns the other members' gossip addresses according to the catalog, which includes members that gossip
+// has forgotten.
 func (n *network) memberAddrs() (addrs []string) {
 	if topo := n.store.topology(); topo != nil {
 		for i := range topo.Members {
@@ -154,7 +154,7 @@ func (n *network) selfMember() catalog.Member {
 	}}
 }
 
-// aliveNodes returns the sorted names of the live nodes, including this one, and whether any of them belongs to a
+// aliveNodes returns the sorted names of all live nodes, including the local node, and whether any of them belongs to a
 // cluster.
 func (n *network) aliveNodes() (names []string, hasCluster bool) {
 	for _, m := range n.gossip.Members() {
@@ -167,7 +167,7 @@ func (n *network) aliveNodes() (names []string, hasCluster bool) {
 	return names, hasCluster
 }
 
-// unresponsiveMembers lists the members that gossip does not consider alive.
+// unresponsiveMembers returns a comma-separated list of the members that gossip does not consider alive.
 func (n *network) unresponsiveMembers() string {
 	var names []string
 	n.store.read(func(s *catalog.State) {
@@ -188,8 +188,8 @@ func (n *network) isPresent(m *catalog.Member) bool {
 		ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
 }
 
-// recoveredClusterNode returns a live node of a newer cluster that was recovered from this node's, or nil if there is
-// none.
+// recoveredClusterNode detects that another node has recovered this node's cluster. It returns a live node of the most
+// recently recovered cluster, or nil if there is none.
 func (n *network) recoveredClusterNode() (found *membership.Member) {
 	origin, recoveries := "", 0
 	n.store.read(func(s *catalog.State) { origin, recoveries = s.Origin() })
@@ -204,8 +204,9 @@ func (n *network) recoveredClusterNode() (found *membership.Member) {
 	return found
 }
 
-// hasSurvivor reports whether gossip sees the current incarnation of any data node alive. Such a node may be marked
-// down only because the catalog had no leader, and may have acknowledged writes after the last recovery point.
+// hasSurvivor reports whether any data node's current incarnation is still alive according to gossip. Such a node may
+// be marked down only because the catalog had no leader, and may have acknowledged writes after the last recovery
+// point.
 func (n *network) hasSurvivor(s *catalog.State) bool {
 	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
 		node, ok := n.nodes.lookup(m.ID)
@@ -233,7 +234,7 @@ func (n *network) handleCheckName(context.Context, transport.From, []byte) ([]by
 	return binary.AppendUvarint(nil, n.self.incarnation), nil
 }
 
-// describeMember returns a member's name and gossip address, for messages.
+// describeMember returns a member's name and gossip address, for logs and progress messages.
 func describeMember(m *topology.Member) string {
 	return fmt.Sprintf("%s at %s", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 }

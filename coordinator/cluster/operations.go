@@ -29,7 +29,7 @@ func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
 	return err
 }
 
-// Remove removes a member that is down from the cluster. Its shards fail over to a replica if there is one, and
+// Remove removes a down member from the cluster. The member's shards fail over to a replica if there is one, and
 // otherwise restart empty on other members.
 func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	id, err := c.store.memberID(n)
@@ -60,7 +60,8 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	}
 }
 
-// errReducesReplication refuses a move. See catalog.State.MoveReducesReplication.
+// errReducesReplication is returned for a move that would leave the shard with fewer replicas. See
+// catalog.State.MoveReducesReplication.
 var errReducesReplication = errors.New("the target node has fewer in-sync replicas than the shard has now: retry " +
 	"when `troupe cluster status` shows that its replicas are in sync")
 
@@ -129,8 +130,8 @@ func (c *Cluster) SetSettings(ctx context.Context, pairs ...string) error {
 	return err
 }
 
-// SwapSettings applies the settings in after if the cluster currently has those in before, and reports whether it did.
-// Both hold name-value pairs.
+// SwapSettings is a compare-and-swap: if the cluster's settings match before, it applies after. Both hold name-value
+// pairs. It reports whether the swap took place.
 func (c *Cluster) SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error) {
 	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(before, after)); errors.Is(err, catalog.StaleEpoch) {
 		return false, nil
@@ -150,7 +151,7 @@ func (c *Cluster) FlushScripts(ctx context.Context) (epoch uint64, err error) {
 	return r.Epoch, err
 }
 
-// AcknowledgeLoss stops the reporting of all data losses up to and including the given ID.
+// AcknowledgeLoss acknowledges all data losses up to and including the given ID, so that they are no longer reported.
 func (c *Cluster) AcknowledgeLoss(ctx context.Context, through uint64) error {
 	_, err := c.Propose(ctx, catalog.NewAcknowledgeLoss(through))
 	return err

@@ -23,8 +23,8 @@ import (
 type Options struct {
 	// Name is the node's name, which must be unique in the cluster. Cluster is the cluster's name.
 	Name, Cluster, Zone string
-	// Bind is the address that the gossip and control ports listen on. Host is the address at which other nodes reach
-	// this one.
+	// Bind is the listening address for the gossip and control ports. Host is the address that other nodes use to reach
+	// this node.
 	Bind, Host string
 	// The caller must already be listening on ClientPort, ClusterModePort and PeerPort. For GossipPort and ActorPort, 0
 	// selects the first free port in the default range.
@@ -33,11 +33,11 @@ type Options struct {
 	// Commands is a bitmap of the command numbers that the node supports. See command.Table.NumberSet.
 	Commands string
 	Storage
-	// Join lists the addresses of nodes to join. With Join set, Expect is the number of nodes that must be up to
-	// bootstrap a cluster, or 0 if this node should never bootstrap one.
+	// Join lists the addresses of nodes to join. If Join is set, Expect is the number of nodes that must be up before a
+	// cluster is bootstrapped, or 0 if this node should never bootstrap a cluster.
 	Join   []string
 	Expect int
-	// Discoverable lets other nodes on this machine find this one even though its GossipPort is fixed.
+	// Discoverable lets other nodes on this machine find this node even though its GossipPort is fixed.
 	Discoverable bool
 	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.
 	Secret nodeauth.Secret
@@ -46,7 +46,7 @@ type Options struct {
 	System *system.System
 	Logger *slog.Logger
 	// Progress receives a description of what the node is waiting for during Start.
-	Progress func(w PendingNode, what string)
+	Progress func(node PendingNode, status string)
 
 	basePort int // first discovery port, or 0 for the default
 }
@@ -61,27 +61,27 @@ type Storage struct {
 
 // Disk gives a joining node access to the shard data that its previous incarnation left behind.
 type Disk interface {
-	// ID returns the random, nonzero ID of the data directory, which distinguishes it from an empty one.
+	// ID returns the data directory's random, nonzero ID, which distinguishes the directory from an empty replacement.
 	ID() uint64
 	// StoredShards returns the shards that are currently on disk, each at most once.
 	StoredShards() []topology.StoredShard
-	// MoveAside moves data that the cluster has abandoned out of the way, and returns its new location. The disk is
-	// then empty and has a new ID. MoveAside is called before any shard is opened.
-	MoveAside() (where string, err error)
+	// MoveAside sets aside data that the cluster has abandoned, and returns its new path. The disk is then empty and
+	// has a new ID. MoveAside is called before any shard is opened.
+	MoveAside() (path string, err error)
 	// RestartInfo returns what the disk records about how the previous incarnation ended.
 	RestartInfo() catalog.RestartInfo
 	// Truncate discards the log after position. It is called before any shard is opened.
 	Truncate(position uint64) error
-	// ClaimSwitchoverShards adds shards to the stored ones, at the given epochs, if they are in the disk's replica of
-	// the incarnation that handed them off. It is called before any shard is opened.
-	ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error
+	// ClaimSwitchoverShards searches the disk for the shards in epochs, using its replica of the source incarnation's
+	// log. Each shard that it finds becomes a stored shard at the given epoch. It is called before any shard is opened.
+	ClaimSwitchoverShards(source topology.IncarnationID, epochs map[int]uint64) error
 }
 
 // BootstrapOptions controls whether and how this node creates a new cluster.
 type BootstrapOptions struct {
 	// Witness makes the node a voter that never holds shards. A witness never bootstraps a cluster.
 	Witness bool
-	// Isolated makes the node a cluster of its own: it joins no other node, and no other node can join it.
+	// Isolated makes the node a single-node cluster: it joins no other node, and no other node can join it.
 	Isolated bool
 	// Shards is the number of shards in a new cluster.
 	Shards int
@@ -93,13 +93,13 @@ type BootstrapOptions struct {
 	InitialSettings func() []string
 	// Prepare, if not nil, is called before the node bootstraps or joins a cluster. If it fails, so does Start.
 	//
-	// epochs holds the shard epochs if the node is about to bootstrap, while other nodes wait, or is returning as the
-	// only member with nothing on its Disk. Prepare then reports whether the shards start with data that it has loaded.
-	// In all other cases epochs is nil.
-	Prepare func(ctx context.Context, epochs []uint64) (brought bool, err error)
+	// A non-nil epochs holds the shard epochs, and means that Prepare may load saved data into the shards. Prepare
+	// reports whether it did. Loading is allowed in two cases: the node is about to bootstrap (other nodes wait in the
+	// meantime), or it is returning as the only member and has nothing on its Disk.
+	Prepare func(ctx context.Context, epochs []uint64) (loaded bool, err error)
 }
 
-// extraSettings returns the result of InitialSettings, if that is set.
+// extraSettings returns the result of InitialSettings, or nil if InitialSettings is nil.
 func (o *BootstrapOptions) extraSettings() []string {
 	if o.InitialSettings == nil {
 		return nil
@@ -110,10 +110,10 @@ func (o *BootstrapOptions) extraSettings() []string {
 // Hooks connects the rest of the node to the cluster. Calls to one hook do not overlap unless noted. Any hook may be
 // nil.
 type Hooks struct {
-	// TopologyChanged receives each newer topology, though intermediate ones may be skipped. Its leader and voters may
-	// be out of date; Cluster.Topology returns the current ones.
+	// TopologyChanged receives each newer topology, though intermediate versions may be skipped. The topology's leader
+	// and voters may be out of date; Cluster.Topology returns the current values.
 	TopologyChanged func(*topology.Topology)
-	// Suspect is called when a member becomes, or stops being, suspected of being down.
+	// Suspect is called when this node starts or stops suspecting that member n is down.
 	Suspect func(n topology.MemberNumber, suspected bool)
 	// LeaseChanged receives the time until which the node may serve its shards, as measured by clock.Now.
 	LeaseChanged func(until time.Duration)
@@ -129,8 +129,8 @@ type Hooks struct {
 	Functions func(*catalog.Functions)
 	// ScriptsFlushed is called when all cached scripts must be dropped.
 	ScriptsFlushed func()
-	// Superseded is called once, when the cluster has moved on without this incarnation, typically after a failover.
-	// The incarnation must not serve again, but the member may rejoin as a new one.
+	// Superseded is called once if the cluster replaces this incarnation, typically by a failover. The incarnation must
+	// not serve again, but the member may rejoin as a new incarnation.
 	Superseded func()
 	// BeforeLeave is called when a leaving node has no shards left, just before it is removed. It should wait for the
 	// node's sagas to finish.
@@ -177,7 +177,7 @@ func (h *Hooks) setDefaults() {
 }
 
 // A node without a fixed control port uses the first free port in this range. The range lies below the discovery ports,
-// so it never collides with a port that another node derives from a typical client port.
+// so it does not collide with the ports that other nodes derive from typical client ports.
 const (
 	firstActorPort = membership.DiscoveryPort - actorPortSpan
 	actorPortSpan  = 64
@@ -195,7 +195,8 @@ func (o *Options) check() error {
 	if o.Shards < 1 || o.Shards > catalog.MaxShards {
 		return fmt.Errorf("cannot use %d shards: the number must be between 1 and %d", o.Shards, catalog.MaxShards)
 	}
-	if o.Isolated { // Stay off the discovery ports, where other nodes would warn about a different secret.
+	// Avoid the standard discovery ports, because other nodes that probe them would warn about a different secret.
+	if o.Isolated {
 		o.basePort = cmp.Or(o.basePort, firstActorPort-membership.PortSpan)
 	}
 	o.Name = cmp.Or(o.Name, nodeName(o.Host, o.ClientPort))

@@ -11,8 +11,8 @@ import (
 // it to see which nodes are missing and to recover the cluster without them.
 type PendingNode struct{ c *Cluster }
 
-// Topology returns the catalog as the previous incarnation last knew it, or nil if it knew none. If the catalog log is
-// lost, the result is reconstructed from the disk.
+// Topology returns the last topology that the previous incarnation saw, or nil if there is none. If the catalog log is
+// lost, the topology is reconstructed from the shards on disk.
 func (p PendingNode) Topology() *topology.Topology {
 	if !p.c.data.isOrphan() {
 		return p.c.Topology()
@@ -32,7 +32,7 @@ func (p PendingNode) Topology() *topology.Topology {
 	return topo
 }
 
-// Missing returns what Recover would abandon.
+// Missing returns the nodes and data that Recover would abandon.
 func (p PendingNode) Missing() Missing {
 	if p.c.data.isOrphan() {
 		return Missing{Nodes: []string{"all other nodes"}, Shards: p.c.self.id.Shards - len(p.c.data.storedShards()),

@@ -12,7 +12,7 @@ import (
 )
 
 // A member's previous incarnation may still be running behind a network partition, and may serve until its lease
-// expires. The catalog therefore admits a new incarnation only when the previous one is marked down or is known to have
+// expires. The catalog therefore admits a new incarnation only when its predecessor is marked down or is known to have
 // ended.
 
 // incarnationFile records the last incarnation that held the lock on the node's directory.
@@ -20,12 +20,13 @@ const incarnationFile = "incarnation.json"
 
 type incarnationRecord struct {
 	Incarnation uint64 `json:"incarnation"`
-	// The machine's boot ID; holding the lock proves that this incarnation has ended only within the same boot.
+	// Boot is the machine's boot ID. Acquiring the directory lock proves that the recorded incarnation has ended only
+	// if the boot ID is unchanged.
 	Boot string `json:"boot"`
 }
 
-// recordIncarnation records that this incarnation holds the directory. It returns the incarnation that held it before
-// if that one is known to have ended, and 0 otherwise.
+// recordIncarnation records that this incarnation holds the directory lock. It returns the previous holder if that
+// incarnation is known to have ended, and 0 otherwise.
 func (nd *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error) {
 	if nd.dir == "" {
 		return 0, nil
@@ -52,12 +53,13 @@ func (nd *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err erro
 // previousRun is what a node knows about its member's previous incarnation.
 type previousRun struct {
 	ended          uint64    // the previous incarnation, if it is known to have ended
-	exclusiveSince time.Time // when this process acquired the directory lock and the port, which are exclusive
+	exclusiveSince time.Time // when this process acquired the directory lock and the control port
 	tenure         catalog.LeaderTenure
 }
 
-// endedIncarnation returns this member's previous incarnation if it is known to have ended, or if this node has been
-// the leader for so long that any lease it held must have expired. Otherwise it returns 0.
+// endedIncarnation returns this member's previous incarnation if that incarnation can no longer be serving, and 0
+// otherwise. Either its process is known to have ended, or this node has been the leader for so long that all earlier
+// leases have expired.
 func (j *joiner) endedIncarnation() uint64 {
 	st := j.raft.status()
 	m, ok := j.store.selfMember()

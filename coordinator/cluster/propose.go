@@ -25,7 +25,7 @@ var errNoLeader = errors.New("the catalog has no leader: a majority of the voter
 
 var errStopped = errors.New("the node is stopping")
 
-// proposer submits entries to the catalog's leader. On the leader, it also validates the entries of other nodes.
+// proposer submits entries to the catalog's leader. On the leader, it also validates entries that other nodes submit.
 type proposer struct {
 	opts    *Options
 	self    *localNode
@@ -117,14 +117,14 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 
 var errNotOwnJoin = errors.New("a join request may carry only the sender's own join")
 
-// isOwnJoin reports whether e is the join of the process that sent it. A non-member may propose nothing else.
+// isOwnJoin reports whether e is the sender's own join entry. A non-member may propose nothing else.
 func isOwnJoin(from transport.From, e *catalog.Entry) bool {
 	m := e.GetJoin().GetMember()
 	return m != nil && string(m.GetId()) == from.ID && m.GetIncarnation() == from.Incarnation
 }
 
-// handleJoin receives a join from a node that may not know the leader. It validates the entry itself, because the
-// leader treats a forwarded entry as this member's own.
+// handleJoin receives a join entry from a node that may not know the leader, and forwards it. It validates the entry
+// first, because the leader attributes a forwarded entry to the forwarding member.
 func (p *proposer) handleJoin(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	e, err := troupev1.DecodeCatalogEntry(payload)
 	if err != nil {
@@ -170,8 +170,8 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 		} else if err != nil {
 			return nil, err
 		}
-		// The leader usually has better key counts for the previous incarnation than the node itself. They are
-		// appended, and later counts take precedence.
+		// The leader usually has more recent key counts for the previous incarnation than the joining node does. They
+		// are appended to the node's own, and later counts take precedence.
 		join.At = time.Now().UnixMilli()
 		p.reports.addKeyCounts(join)
 	}

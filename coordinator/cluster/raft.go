@@ -51,7 +51,8 @@ func (g *raftGroup) start(bootstrap bool) error {
 // runner returns the node's Raft runner, or nil if it has not been started.
 func (g *raftGroup) runner() *runner.Runner { return g.current.Load() }
 
-// status returns the Raft status, or the zero value if Raft is not running. Other nodes may send requests before it is.
+// status returns the Raft status, or the zero value if Raft is not running. Requests from other nodes may arrive before
+// Raft has started.
 func (g *raftGroup) status() consensus.Status {
 	if r := g.runner(); r != nil {
 		return r.Status()
@@ -65,8 +66,8 @@ func (g *raftGroup) replace(r *runner.Runner) {
 	g.current.Store(r)
 }
 
-// successor returns the node's Raft runner after r has stopped. It waits for any recovery in progress, which replaces
-// the runner. If nothing replaced r, it returns r.
+// successor returns the runner that replaced the stopped runner r, or r itself if there is none. It waits for any
+// recovery in progress, because a recovery replaces the runner.
 func (g *raftGroup) successor(r *runner.Runner) *runner.Runner {
 	g.replacing.Lock()
 	defer g.replacing.Unlock()
@@ -76,8 +77,8 @@ func (g *raftGroup) successor(r *runner.Runner) *runner.Runner {
 	return r
 }
 
-// resume starts Raft on an existing log, and returns once the entries known to be committed have been applied. It
-// discards a log that contains no cluster, which means that the node stopped before it became a member.
+// resume starts Raft on an existing log, and returns once the entries known to be committed have been applied. If the
+// log contains no cluster, the node stopped before it became a member, and resume discards the log.
 func (g *raftGroup) resume(ctx context.Context) error {
 	if len(g.self.dir.log.Groups()) == 0 {
 		return nil
@@ -111,14 +112,15 @@ func (g *raftGroup) resume(ctx context.Context) error {
 	return g.discard()
 }
 
-// discard stops Raft and discards its log, when the node cannot join the cluster that the log was for. The next log
-// gets a new Raft ID.
+// discard stops Raft and discards its log. It is called when the node cannot join the cluster that the log belongs to.
+// The next log gets a new Raft ID.
 func (g *raftGroup) discard() error {
 	g.runner().Stop()
 	g.current.Store(nil)
 	g.store.reset()
-	renewed, err := g.self.dir.resetLog(g.self.id)
-	g.self.id.RaftID = renewed.RaftID // Other goroutines may be reading the remaining fields.
+	newIdentity, err := g.self.dir.resetLog(g.self.id)
+	// Assign only RaftID, because other goroutines may be reading the other fields.
+	g.self.id.RaftID = newIdentity.RaftID
 	return err
 }
 
@@ -206,7 +208,7 @@ func (g *raftGroup) quorumProgress() string {
 	quorum := len(st.Conf.Voters)/2 + 1
 	if len(present) >= quorum {
 		progress := "waiting for a catalog leader to be elected"
-		// Other nodes may have a newer configuration that needs one of these.
+		// Other nodes may have a newer configuration in which an unresponsive member is a voter.
 		if missing := g.net.unresponsiveMembers(); missing != "" {
 			progress += "; the election may need " + missing
 		}

@@ -16,9 +16,9 @@ import (
 )
 
 // A cluster that has permanently lost a majority of its voters cannot agree on anything, not even on removing them. An
-// operator can force it to continue with the surviving nodes. The survivor with the longest log starts a new
-// single-voter Raft group under a new cluster ID, so messages from the lost nodes are ignored if they ever return. The
-// other survivors learn of the recovery through gossip, check that they are members of the new cluster, and join it
+// operator can force the cluster to continue with the surviving nodes. The survivor with the longest Raft log starts a
+// new single-voter Raft group under a new cluster ID, so messages from the lost nodes are ignored if they ever return.
+// The other survivors learn of the recovery through gossip, check that they are members of the new cluster, and join it
 // with their data.
 
 var (
@@ -39,7 +39,8 @@ type Missing struct {
 	Keys   int64 // Unknown if some shards have no reported count
 }
 
-// recoverer forces a cluster without quorum to continue, and moves this node to a cluster that another node recovered.
+// recoverer forces a cluster that has lost quorum to continue. If another node performed the recovery, recoverer moves
+// this node to the recovered cluster.
 type recoverer struct {
 	opts    *Options
 	self    *localNode
@@ -51,7 +52,7 @@ type recoverer struct {
 	data    *localData
 }
 
-// missing returns what run would abandon.
+// missing returns the nodes and data that a recovery would abandon.
 func (rc *recoverer) missing() (m Missing) {
 	rc.store.read(func(s *catalog.State) {
 		rc.reports.withLoads(func(loads *catalog.Loads) {
@@ -81,19 +82,19 @@ func (rc *recoverer) run(ctx context.Context) error {
 	if err := rc.checkQuorumLost(); err != nil {
 		return err
 	}
-	longest, err := rc.longestLog(ctx)
+	longestLogAddr, err := rc.longestLog(ctx)
 	if err != nil {
 		return err
 	}
-	if longest != "" {
-		_, err := rc.net.transport.Request(ctx, longest, kindRecover, nil)
+	if longestLogAddr != "" {
+		_, err := rc.net.transport.Request(ctx, longestLogAddr, kindRecover, nil)
 		return err
 	}
 	return rc.forceNewCluster()
 }
 
-// checkQuorumLost returns nil if the cluster has lost quorum, and otherwise an error that explains why it cannot be
-// recovered.
+// checkQuorumLost returns nil if the cluster has lost quorum. Otherwise it returns an error that explains why a
+// recovery is not possible.
 func (rc *recoverer) checkQuorumLost() error {
 	if rc.raft.runner() == nil || rc.store.topology() == nil {
 		return errNoCatalog
@@ -116,8 +117,8 @@ func (rc *recoverer) checkQuorumLost() error {
 	return nil
 }
 
-// longestLog queries the other survivors, and returns the address of the one with the most up-to-date Raft log, or ""
-// if that is this node. If any survivor has an entry that the lost quorum committed, it is in that log.
+// longestLog finds the survivor with the most up-to-date Raft log. It returns that node's address, or "" if it is the
+// local node. That log contains every committed entry that any survivor has.
 func (rc *recoverer) longestLog(ctx context.Context) (addr string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
@@ -208,7 +209,7 @@ func (rc *recoverer) joinRecoveredCluster(ctx context.Context, node *membership.
 		return err
 	}
 	d := decoder{b: b}
-	isMember, id := d.below(2), d.text(len(node.ID))
+	isMember, id := d.intBelow(2), d.text(len(node.ID))
 	switch {
 	case d.bad:
 		return errMalformed
@@ -244,8 +245,8 @@ func (rc *recoverer) handleCheckMembership(_ context.Context, from transport.Fro
 	return b, nil
 }
 
-// rebuildCatalog makes an orphaned node the only member of its cluster, with the data on its disk and the settings that
-// it was started with.
+// rebuildCatalog creates a new catalog for a node that has shard data but no catalog log (see localData.isOrphan). The
+// node becomes the only member, with the data on its disk and its startup settings.
 func (rc *recoverer) rebuildCatalog() error {
 	if rc.raft.runner() == nil {
 		return errNoCatalog

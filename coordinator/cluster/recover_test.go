@@ -22,8 +22,8 @@ func hasExactMembers(n *node, members ...string) bool {
 			return false
 		}
 	}
-	for _, p := range topo.Assignments {
-		if topo.Member(p.Primary) == nil {
+	for _, a := range topo.Assignments {
+		if topo.Member(a.Primary) == nil {
 			return false
 		}
 	}
@@ -37,7 +37,7 @@ func TestRecover(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	o := g.options()
-	o.Join, o.Expect, o.Dir = []string{gossip(o)}, 1, t.TempDir()
+	o.Join, o.Expect, o.Dir = []string{gossipAddr(o)}, 1, t.TempDir()
 	g.start(o)
 	for range 4 {
 		o := g.joiner()
@@ -46,9 +46,9 @@ func TestRecover(t *testing.T) {
 	}
 	g.waitVoters(5)
 	g.wait("shards on all nodes", func() bool {
-		for i, p := range g.nodes[0].Topology().Assignments {
-			if p.MoveTarget != 0 { // There is no real data to transfer.
-				_ = g.nodes[0].EndMove(testContext(t), i, p.MoveID, true)
+		for i, a := range g.nodes[0].Topology().Assignments {
+			if a.MoveTarget != 0 { // There is no real data to transfer.
+				_ = g.nodes[0].EndMove(testContext(t), i, a.MoveID, true)
 			}
 		}
 		return !slices.ContainsFunc(g.nodes, func(n *node) bool { return n.ShardCount() < 2 })
@@ -76,9 +76,9 @@ func TestRecover(t *testing.T) {
 	if after.ClusterID == before.ClusterID || after.ClusterID != survivors[0].Topology().ClusterID {
 		t.Errorf("cluster ID was %s, now %s", before.ClusterID, after.ClusterID)
 	}
-	for i, p := range before.Assignments { // The survivor keeps its shards.
-		if p.Primary == before.Self && after.Assignments[i] != p {
-			t.Errorf("shard %d was %+v, now %+v", i, p, after.Assignments[i])
+	for i, a := range before.Assignments { // The survivor keeps its shards.
+		if a.Primary == before.Self && after.Assignments[i] != a {
+			t.Errorf("shard %d was %+v, now %+v", i, a, after.Assignments[i])
 		}
 	}
 	if _, err := survivors[1].Propose(testContext(t), catalog.NewSettings("a", "b")); err != nil {
@@ -86,7 +86,7 @@ func TestRecover(t *testing.T) {
 	}
 
 	o = g.options()
-	o.Join = []string{gossip(survivors[1].opts)}
+	o.Join = []string{gossipAddr(survivors[1].opts)}
 	g.start(o)
 	g.waitAll("the new node to join", func(n *node) bool { return hasExactMembers(n, "n4", "n5", "n6") })
 
@@ -110,7 +110,7 @@ func TestRecoverLearner(t *testing.T) {
 		t.Fatalf("%d voters", len(topo.Voters))
 	}
 	g.leader().stop()
-	survivor := g.up()[0]
+	survivor := g.runningNodes()[0]
 	g.wait("quorum to be lost", func() bool {
 		return survivor.recoverer.checkQuorumLost() == nil && len(survivor.Missing().Nodes) == 1
 	})

@@ -15,19 +15,21 @@ var errIncarnationEnded = errors.New("this node's incarnation is no longer curre
 // AddReplica adds a replica to this node's in-sync set, and returns once the catalog has applied the change. The
 // replica must hold the node's whole log, and the given shards at their current epochs.
 //
-// From before the call until DropReplica succeeds, the caller must not commit anything that the replica lacks. That
-// holds even if AddReplica fails, because the entry may still be applied later. catalog.ShardMissing means that this
-// node has since gained a shard, or that a shard's epoch has changed.
+// The caller must wait for the replica's acknowledgement before committing any write, starting before this call and
+// until DropReplica succeeds. That holds even if AddReplica fails, because the entry may still be applied later.
+// catalog.ShardMissing means that this node has since gained a shard, or that a shard's epoch has changed.
 func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stored []topology.StoredShard) error {
 	return c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewReplicaAdd(self, ref, stored)
 	})
 }
 
-// DropReplica removes a replica from this node's in-sync set. Until it returns nil, the replica may still be promoted.
-// isolated means that this node has no link to any other member; the error is then catalog.ReplicaRequired if the node
-// is about to be failed over. retained means that the replica keeps its data, so the catalog lists it as a stale
-// replica.
+// DropReplica removes a replica from this node's in-sync set. Until DropReplica returns nil, the replica may still be
+// promoted.
+//
+// isolated means that this node has no link to any other member. DropReplica then returns catalog.ReplicaRequired if
+// the leader decides to fail this node over instead. retained means that the replica keeps its data, so the catalog
+// lists it as a stale replica.
 func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, isolated, retained bool) error {
 	err := c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		e := catalog.NewReplicaDrop(self, ref, isolated)
@@ -40,9 +42,9 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, iso
 	return err
 }
 
-// MarkReplicated records that all of this node's in-sync replicas hold the given shards at their current epochs. It may
-// have no effect if the in-sync set changes concurrently. A newer topology then follows, in which the shards are still
-// UnderReplicated.
+// MarkReplicated records that all of this node's in-sync replicas hold the given shards at their current epochs. If the
+// in-sync set changes concurrently, the call may succeed without effect. The caller then receives a newer topology in
+// which the shards are still UnderReplicated.
 func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredShard) error {
 	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.self.incarnation {
@@ -54,12 +56,12 @@ func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredSh
 	return nil
 }
 
-// Switchover transfers shards at the given epochs to a replica that holds all of them. No node may be serving them.
-// temporary means that this node is restarting and should get them back.
+// Switchover transfers shards at the given epochs to a replica that holds all of them. No node may be serving the
+// shards. temporary means that this node is restarting and should get them back.
 //
-// Unless ctx is done or this node stops, the outcome is settled when Switchover returns. After an error, the replica
-// has been dropped from the in-sync set, so a delayed entry cannot take effect. awaitEpoch must block until the node
-// has applied the topology up to the given epoch.
+// Unless ctx is done or this node stops, the outcome is final when Switchover returns. After an error, the replica has
+// been dropped from the in-sync set, so a delayed entry cannot take effect. awaitEpoch must block until the node has
+// applied the topology up to the given epoch.
 func (c *Cluster) Switchover(
 	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
 	awaitEpoch func(epoch uint64),
@@ -92,15 +94,16 @@ func (c *Cluster) proposeReplicaChange(
 ) error {
 	for {
 		var e *catalog.Entry
-		err, ended := errIncarnationEnded, false
+		err, replicaEnded := errIncarnationEnded, false
 		c.store.read(func(s *catalog.State) {
 			self, other := s.ByID(c.self.id.ID), s.ByNumber(replica.Member)
 			switch {
 			case self == nil || self.Incarnation != c.self.incarnation:
 			case other == nil || other.IncarnationID != replica.IncarnationID || other.Incarnation == 0:
-				// A replica on disk remains promotable until it is dropped.
+				// The replica's incarnation has ended, but the copy on its disk (DiskReplica) can be promoted until it
+				// is dropped.
 				if err = errReplicaEnded; self.DiskReplica != 0 {
-					e, err, ended = catalog.NewReplicaDrop(self, catalog.IncarnationRef{}, false), nil, true
+					e, err, replicaEnded = catalog.NewReplicaDrop(self, catalog.IncarnationRef{}, false), nil, true
 				}
 			default:
 				e, err = newEntry(self, catalog.IncarnationRef{ID: other.ID, Incarnation: other.Incarnation}), nil
@@ -110,7 +113,7 @@ func (c *Cluster) proposeReplicaChange(
 			return err
 		}
 		r, err := c.Propose(ctx, e)
-		if err == nil && ended {
+		if err == nil && replicaEnded {
 			return errReplicaEnded
 		}
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {

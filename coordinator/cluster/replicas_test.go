@@ -13,9 +13,9 @@ import (
 // shards returns the node's shards and their epochs, as a complete replica would hold them.
 func (n *node) shards() (stored []topology.StoredShard) {
 	topo := n.Topology()
-	for i, p := range topo.Assignments {
-		if p.Primary == topo.Self {
-			stored = append(stored, topology.StoredShard{Shard: i, Epoch: p.Epoch})
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self {
+			stored = append(stored, topology.StoredShard{Shard: i, Epoch: a.Epoch})
 		}
 	}
 	return stored
@@ -41,14 +41,14 @@ func (g *group) pauseMoves() {
 		g.t.Fatal(err)
 	}
 	g.waitAll("all moves to finish", func(n *node) bool {
-		return !slices.ContainsFunc(n.Topology().Assignments, func(p topology.Assignment) bool {
-			return p.MoveTarget != 0
+		return !slices.ContainsFunc(n.Topology().Assignments, func(a topology.Assignment) bool {
+			return a.MoveTarget != 0
 		})
 	})
 }
 
-// TestFailover verifies that a partitioned node fails over to its in-sync replica rather than to a dropped one, learns
-// that it was superseded, and can rejoin as a new incarnation.
+// TestFailover verifies that a partitioned node fails over to its in-sync replica rather than to a dropped replica. The
+// node must then learn that it was superseded, and be able to rejoin as a new incarnation.
 func TestFailover(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -81,7 +81,7 @@ func TestFailover(t *testing.T) {
 	if successor, resolvedAs := topo.Successor(before.IncarnationID); successor.Number != topo.Self ||
 		resolvedAs != before.IncarnationID ||
 		topo.Member(before.Number).State != topology.Down {
-		t.Errorf("%+v, %+v", topo.PreviousIncarnations, topo.Members)
+		t.Errorf("after the failover: previous incarnations %+v, members %+v", topo.PreviousIncarnations, topo.Members)
 	}
 	if err := candidate.MarkReplicated(testContext(t), candidate.shards()); err != nil {
 		t.Error(err)
@@ -140,7 +140,7 @@ func TestIsolatedNodeFailsOver(t *testing.T) {
 	n, replica := g.nodes[1], g.nodes[2]
 	number, refused := n.Topology().Self, false
 	g.wait("the failover", func() bool {
-		// On a slow machine the leader may have changed or missed heartbeats, in which case it allows the drop.
+		// On a slow machine the leader may have changed or missed heartbeats, in which case the leader allows the drop.
 		switch err := n.DropReplica(testContext(t), replica.asReplica(), true, false); {
 		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
@@ -158,7 +158,7 @@ func TestIsolatedNodeFailsOver(t *testing.T) {
 }
 
 // TestRemoveWaitsForStoppingReplica verifies that a node cannot be removed while its only replica is shutting down,
-// which would lose its data.
+// because the removal would lose the node's data.
 func TestRemoveWaitsForStoppingReplica(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

@@ -15,7 +15,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Unknown marks a number in a Report that has not been reported.
+// Unknown is the value of a count in a Report if no member has reported it.
 const Unknown = -1
 
 // reportTimeout is how long Report waits for the leader. It is short because reports are used to diagnose unhealthy
@@ -24,7 +24,7 @@ const reportTimeout = time.Second
 
 // Report summarizes the heartbeats that the catalog's leader has received.
 type Report struct {
-	Heartbeats []HeartbeatAge // one per member from which this leader has received a heartbeat
+	Heartbeats []HeartbeatAge // one per member that has sent this leader a heartbeat
 	Keys       []int64        // indexed by shard; Unknown if not reported
 	Moves      []Move
 	Plan       []placement.Move // the additional moves that a rebalance would make
@@ -40,7 +40,7 @@ type HeartbeatAge struct {
 // Move is the progress of a shard move, as reported by the shard's primary.
 type Move struct {
 	Shard int
-	ID    uint64 // the move ID, or 0 for a replica's full sync, whose counts cover all shards that it lacks
+	ID    uint64 // the move ID; 0 for a replica's full sync, in which case the counts cover all shards being synced
 	Phase string
 	Age   int64 // milliseconds since the move started
 	Keys  int64 // keys sent
@@ -49,8 +49,8 @@ type Move struct {
 	KeysLeft int64
 }
 
-// reports holds the contents of the heartbeats that this node has received as the leader or a voter. Its mutex may be
-// taken while the store's is held, but never the other way around.
+// reports holds the contents of the heartbeats that this node has received as the leader or a voter. The lock order is
+// store.mu before reports.mu.
 type reports struct {
 	opts  *Options
 	self  *localNode
@@ -61,8 +61,8 @@ type reports struct {
 	mu         sync.Mutex
 	loads      catalog.Loads
 	heartbeats map[string]lastHeartbeat // by node ID
-	// isolated maps node IDs to the incarnations whose heartbeats are ignored, so that they fail over to their
-	// replicas.
+	// isolated maps each isolated node's ID to its incarnation. The leader ignores heartbeats from these incarnations,
+	// so that they fail over to their replicas.
 	isolated map[string]uint64
 }
 
@@ -142,8 +142,8 @@ func (rs *reports) leaderReport() (r Report) {
 	return r
 }
 
-// localReport returns what this node knows without the leader: its own state and, if it is a voter, the key counts from
-// the heartbeats that other members have sent to it.
+// localReport builds a report without the leader. It contains this node's own state and, on a voter, the key counts
+// from other members' heartbeats.
 func (rs *reports) localReport() (r Report) {
 	r.Keys = rs.leaderReport().Keys
 	hooks := rs.self.hooks.Load()
@@ -210,7 +210,8 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 	})
 }
 
-// screenProposal runs on the leader before it proposes e. It returns an entry that must be applied first, or a refusal.
+// screenProposal checks e on the leader before it is proposed. It returns an entry that must be applied first, or a
+// refusal.
 func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry, refused catalog.Refusal) {
 	rs.store.read(func(s *catalog.State) {
 		rs.mu.Lock()

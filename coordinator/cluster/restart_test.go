@@ -18,22 +18,22 @@ func (g *group) withDir(o Options) Options {
 	return o
 }
 
-// restartOptions stops a node and returns the options for restarting it, on new ports if moved is set. If other nodes
-// are up, it will join them instead of bootstrapping.
-func (g *group) restartOptions(n *node, moved bool) Options {
+// restartOptions stops a node and returns the options for restarting it, on new ports if newPorts is set. If other
+// nodes are up, the node will join them instead of bootstrapping.
+func (g *group) restartOptions(n *node, newPorts bool) Options {
 	n.stop()
 	o := n.opts
-	if up := g.up(); len(up) > 0 {
-		o.Join, o.Expect = []string{gossip(up[0].opts)}, 0
+	if up := g.runningNodes(); len(up) > 0 {
+		o.Join, o.Expect = []string{gossipAddr(up[0].opts)}, 0
 	}
-	if moved {
+	if newPorts {
 		o.GossipPort, o.ActorPort = freePort(g.t), freePort(g.t)
 	}
 	return o
 }
 
-// reboot removes the record of the last incarnation that held the node's directory, which has the same effect as a
-// reboot.
+// reboot simulates a reboot by deleting the node's incarnation file, so that the node cannot prove that its previous
+// incarnation has ended.
 func (g *group) reboot(o Options) {
 	if err := os.Remove(filepath.Join(o.Dir, incarnationFile)); err != nil {
 		g.t.Fatal(err)
@@ -46,7 +46,7 @@ func TestRestartWithDirectory(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	o := g.withDir(g.options())
-	o.Join, o.Expect = []string{gossip(o)}, 1
+	o.Join, o.Expect = []string{gossipAddr(o)}, 1
 	n := g.start(o)
 	if err := n.SetSettings(testContext(t), "maxmemory", "7"); err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestRestartWithDirectory(t *testing.T) {
 	originalID, before := n.self.id, n.Topology()
 	for i := range 2 {
 		o := g.restartOptions(n, true)
-		if i == 1 { // As the only voter, it knows that no other leader can have renewed its old lease.
+		if i == 1 { // As the only voter, the node knows that no other leader can have renewed its old lease.
 			g.reboot(o)
 		}
 		n = g.start(o)
@@ -73,12 +73,12 @@ func TestRestartWithDirectory(t *testing.T) {
 	}
 }
 
-// TestRestartAllOnSwappedPorts simulates a power failure after which every node returns on ports that another node had.
+// TestRestartAllOnSwappedPorts simulates a power failure after which every node restarts on another node's old ports.
 func TestRestartAllOnSwappedPorts(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	opts := g.expecting(3, 3)
+	opts := g.expectOptions(3, 3)
 	for i := range opts {
 		opts[i] = g.withDir(opts[i])
 	}
@@ -94,7 +94,7 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	}
 	old := g.nodes
 	g.nodes = nil
-	for i := range opts { // Each node takes the next one's ports.
+	for i := range opts { // Each node takes the next node's ports.
 		next := old[(i+1)%3].opts
 		opts[i].GossipPort, opts[i].ActorPort = next.GossipPort, next.ActorPort
 		opts[i].Expect = 0
@@ -104,13 +104,13 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	g.waitOneCluster(3)
 	g.waitVoters(3)
 	g.waitAll("a lease", (*node).serves)
-	if now := g.nodes[0].Topology().ClusterID; now != id {
-		t.Errorf("cluster ID is %s, was %s", now, id)
+	if got := g.nodes[0].Topology().ClusterID; got != id {
+		t.Errorf("cluster ID is %s, was %s", got, id)
 	}
 }
 
-// TestRestartWithoutDirectory verifies that a node that restarts under the same name is the same member with a new Raft
-// ID, and that the old ID is removed from the group.
+// TestRestartWithoutDirectory verifies that a node that restarts under the same name remains the same member, but gets
+// a new Raft ID. The old Raft ID must be removed from the group.
 func TestRestartWithoutDirectory(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -136,8 +136,8 @@ func (g *group) awaitReplacement(old, current identity) {
 	})
 }
 
-// TestLostLog verifies that a node whose log is lost gets a new Raft ID, and that a node whose identity is lost does
-// not reuse the log.
+// TestLostLog verifies that a node gets a new Raft ID if its Raft log is lost, and does not reuse the log if its
+// identity file is lost.
 func TestLostLog(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -168,8 +168,8 @@ func TestLostLog(t *testing.T) {
 	g.waitOneCluster(4)
 }
 
-// TestInterruptedBootstrap verifies that a node that created a Raft group, but stopped before bootstrapping a cluster
-// in it, can join another cluster.
+// TestInterruptedBootstrap stops a node after it has created a Raft group but before it has bootstrapped a cluster. The
+// node must be able to join another cluster.
 func TestInterruptedBootstrap(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -225,7 +225,7 @@ func TestLostData(t *testing.T) {
 		}) < 0
 	}
 	g.waitAll("the loss", func(m *node) bool { return allLost(m.Topology(), true) })
-	for _, m := range g.up() {
+	for _, m := range g.runningNodes() {
 		g.wait("a message about the loss", func() bool {
 			return m.log.contains("data lost") && m.log.contains("keys=1266")
 		})
@@ -239,19 +239,19 @@ func TestLostDataAfterFullRestart(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	o := g.withDir(g.options())
-	o.Join, o.Expect = []string{gossip(o)}, 1
+	o.Join, o.Expect = []string{gossipAddr(o)}, 1
 	n := g.start(o)
 	n.mu.Lock()
 	n.loads = []catalog.ShardLoad{{Shard: 2, Keys: 77}}
 	n.mu.Unlock()
 	name := filepath.Join(o.Dir, keysFile)
-	g.wait("a note", func() bool {
+	g.wait("the key counts to be saved", func() bool {
 		b, err := os.ReadFile(name)
 		return err == nil && strings.Contains(string(b), "77")
 	})
 	n = g.start(g.restartOptions(n, false))
 	if p := n.Topology().Assignments[2]; p.LostKeys != 77 || p.LostAt == 0 {
-		t.Errorf("%+v", p)
+		t.Errorf("the loss of 77 keys was not recorded: %+v", p)
 	}
 	n.stop()
 	for _, text := range []string{"[{", `[{"Shard":-1},{"Shard":99999}]`} {
@@ -264,12 +264,12 @@ func TestLostDataAfterFullRestart(t *testing.T) {
 }
 
 // TestNewClusterOnlyWhenAllStateIsLost restarts two of three nodes without state. They must wait for the third, which
-// still knows the cluster, and may bootstrap a new one only after it has lost its state too.
+// still knows the cluster. They may bootstrap a new cluster only after the third has lost its state too.
 func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	opts := g.expecting(3, 3)
+	opts := g.expectOptions(3, 3)
 	g.startTogether(opts...)
 	g.waitVoters(3)
 	before := g.nodes[0].Topology().ClusterID
@@ -296,18 +296,18 @@ func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 		g.add(n)
 	}
 	g.waitOneCluster(3)
-	if now := g.nodes[0].Topology().ClusterID; now == before {
+	if got := g.nodes[0].Topology().ClusterID; got == before {
 		t.Error("the cluster ID did not change")
 	}
 }
 
-// TestRecoverFromOnlyLog restarts all nodes when only one has kept its log, so the old cluster can never elect a
+// TestRecoverFromOnlyLog restarts all nodes when only one has kept its Raft log, so the old cluster can never elect a
 // leader. That node must suggest a recovery, after which all nodes form one cluster.
 func TestRecoverFromOnlyLog(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	opts := g.expecting(3, 3)
+	opts := g.expectOptions(3, 3)
 	opts[0] = g.withDir(opts[0])
 	g.startTogether(opts...)
 	g.waitVoters(3)

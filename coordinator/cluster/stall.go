@@ -5,19 +5,18 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
-// maxStallText limits the length of Stall.Description in messages.
+// maxStallText limits the length of Stall.Description in control messages.
 const maxStallText = 128
 
-// Stall describes an event loop or shard that makes no progress. The zero value means that there is none.
+// Stall describes an event loop or shard that is making no progress. The zero value means that nothing is stalled.
 type Stall struct {
 	Description string // a human-readable sentence without a final period
 	// TimedOut reports that the stall has lasted so long that the node should fail over.
 	TimedOut bool
 }
 
-// givesUpLease reports whether this node has stopped renewing its lease because it is stalled. A sole voter keeps
-// renewing it, because a node that is failed over restarts, and the cluster cannot operate while its only voter is
-// down.
+// givesUpLease reports whether this node should let its lease expire because it is stalled. A sole voter always renews
+// its lease: a failover would restart the node, and the cluster cannot operate while its only voter is down.
 func (g *raftGroup) givesUpLease() bool {
 	hooks := g.self.hooks.Load()
 	if hooks == nil || !hooks.Stall().TimedOut {

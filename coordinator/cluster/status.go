@@ -30,8 +30,8 @@ func (c *Cluster) Script(sha string) (body string, ok bool) {
 	return body, ok
 }
 
-// CatalogLog returns the index of the last entry that this node has applied, and the size in bytes of the applied
-// entries that are still in its log.
+// CatalogLog returns the index of the last catalog entry that this node has applied, and the total size of the applied
+// entries still in its Raft log, in bytes.
 func (c *Cluster) CatalogLog() (index, bytes uint64) {
 	status := c.raft.status()
 	return status.Applied, status.LogBytes
@@ -41,7 +41,7 @@ func (c *Cluster) CatalogLog() (index, bytes uint64) {
 // false and the report contains only what this node knows.
 func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) { return c.reports.fetch(ctx) }
 
-// Missing returns what Recover would abandon.
+// Missing returns the nodes and data that Recover would abandon.
 func (c *Cluster) Missing() Missing { return c.recoverer.missing() }
 
 // RejectionStats counts the traffic that the gossip and control ports have rejected.

@@ -21,10 +21,10 @@ type store struct {
 	waiters map[uint64]chan catalog.Result // by request ID
 	slots   *topology.Slots
 	status  consensus.Status
-	// nextClusterID is the ID of the recovered cluster that this node is switching to. It is empty once that cluster's
-	// state has arrived.
+	// nextClusterID is the ID of the recovered cluster that this node is switching to. It is cleared when that
+	// cluster's snapshot arrives.
 	nextClusterID string
-	changed       chan struct{} // capacity 1; signals that something has changed
+	changed       chan struct{} // capacity 1; wakes the catalogWatcher
 }
 
 func newStore(self string) *store {
@@ -155,7 +155,7 @@ func (s *store) read(f func(*catalog.State)) {
 	f(s.state)
 }
 
-// mutate calls f to modify the state directly, bypassing the log.
+// mutate calls f to modify the state directly, bypassing the Raft log.
 func (s *store) mutate(f func(*catalog.State)) {
 	s.read(f)
 	s.wake()
@@ -192,7 +192,7 @@ func (s *store) epoch() uint64 {
 	return s.state.Epoch()
 }
 
-// preview calls catalog.State.Preview.
+// preview calls catalog.State.Preview with the lock held.
 func (s *store) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +206,7 @@ func (s *store) functions() *catalog.Functions {
 	return s.state.Functions()
 }
 
-// superseded reports whether the cluster has moved on without the given incarnation of this node.
+// superseded reports whether the given incarnation of this node may never serve again. See catalog.State.Superseded.
 func (s *store) superseded(incarnation uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

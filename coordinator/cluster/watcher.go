@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// lossReminderInterval is how often a node logs the unacknowledged data losses again.
+// lossReminderInterval is how often a node logs a reminder of the data losses that no operator has acknowledged.
 const lossReminderInterval = 10 * time.Minute
 
 // catalogWatcher calls the hooks when the catalog changes.
@@ -113,8 +113,8 @@ func (w *catalogWatcher) syncScriptFlush() {
 
 // updateSuspicion decides which members are suspected of being down. On the data path, a member is suspected if either
 // gossip or the catalog considers it down. For control messages only gossip counts, because a member that the catalog
-// has marked down needs those messages to recover. A member that has left gossip and has no shards is not suspected,
-// because it still responds to outstanding requests and receives no new ones.
+// has marked down needs those messages to be marked up again. A member that has left gossip and has no shards is not
+// suspected, because it still responds to outstanding requests and receives no new requests.
 func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range topo.Members {
@@ -125,7 +125,7 @@ func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) {
 			unresponsive[w.net.actorAddr(m)] = down
 		}
 	}
-	for i := range topo.Members { // A live member may have reused the address.
+	for i := range topo.Members { // A live member may have reused an unresponsive member's address.
 		if m := &topo.Members[i]; m.Number == topo.Self || !w.net.nodes.unresponsive(m.ID) {
 			unresponsive[w.net.actorAddr(m)] = false
 		}
@@ -247,8 +247,8 @@ func shardCount(topo *topology.Topology, n topology.MemberNumber) (shards int) {
 var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and " +
 	"rejoin empty")
 
-// wasRemoved reports whether a running node with shards on its disk has just been removed from the catalog. It also
-// stops the node from rejoining automatically, which would discard those shards.
+// wasRemoved reports whether this node has just been removed from the catalog while it has shards on its disk. If so,
+// it also stops the node from rejoining automatically, which would discard those shards.
 func (w *catalogWatcher) wasRemoved(topo *topology.Topology) bool {
 	return w.opts.Disk != nil && w.last != nil && topo.Self == 0 && shardCount(w.last, w.last.Self) > 0 &&
 		!w.joiner.leaving.Swap(true)

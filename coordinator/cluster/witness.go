@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// witness watches the data nodes from a node that votes but stores no data. In a cluster with two data nodes, either
-// can fail, because the witness and the other one form a majority. Once both are permanently gone, the witness's
-// catalog is useless.
+// witness runs on a node that votes but stores no data, and watches the data nodes. A witness lets a cluster with two
+// data nodes survive the failure of either, because the witness and the remaining data node form a majority. Once all
+// data nodes are permanently gone, the witness's catalog is useless.
 type witness struct {
 	opts  *Options
 	self  *localNode
@@ -18,11 +18,11 @@ type witness struct {
 	net   *network
 }
 
-// run watches until the node stops. When all data nodes have stopped and none has a disk, it makes
-// the witness discard its catalog, and calls stop. New nodes would otherwise wait for the old ones, instead of
-// bootstrapping a cluster from the data that the old ones saved.
+// run watches the data nodes until this node stops. When all of them have stopped and none has a disk, it discards the
+// witness's catalog and calls stop. New data nodes would otherwise wait for their predecessors, instead of
+// bootstrapping a new cluster from the saved data.
 func (w *witness) run(stop func()) {
-	var since time.Time // when the last data node disappeared
+	var goneSince time.Time // when the last data node disappeared
 	for {
 		select {
 		case <-w.tasks.ctx.Done():
@@ -31,10 +31,10 @@ func (w *witness) run(stop func()) {
 		}
 		switch alive, left := w.dataNodeStatus(); {
 		case alive:
-			since = time.Time{}
-		case since.IsZero() && !left:
-			since = time.Now()
-		case left || time.Since(since) > clusterGoneTimeout:
+			goneSince = time.Time{}
+		case goneSince.IsZero() && !left:
+			goneSince = time.Now()
+		case left || time.Since(goneSince) > clusterGoneTimeout:
 			w.opts.Logger.Warn("all data nodes have stopped and none has a disk: witness is waiting for a new cluster")
 			w.self.dir.dropLogOnClose.Store(true)
 			stop()
@@ -43,8 +43,8 @@ func (w *witness) run(stop func()) {
 	}
 }
 
-// dataNodeStatus reports whether any data node is alive or can return with its data. If not, left reports whether all
-// of them announced their departure.
+// dataNodeStatus reports whether any data node is alive or can return with its data. If alive is false, left reports
+// whether all data nodes announced their departure.
 func (w *witness) dataNodeStatus() (alive, left bool) {
 	left = true
 	for _, m := range w.store.topology().Members {

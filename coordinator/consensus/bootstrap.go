@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
 
-// Bootstrap calls BootstrapAt for a brand-new group.
+// Bootstrap returns the initial state of a new single-node group, starting at index 1 and term 1. See BootstrapAt.
 func Bootstrap(id uint64, initial []byte) (wal.State, wal.Update, error) {
 	return BootstrapAt(id, 1, 1, initial)
 }
 
 // BootstrapAt returns the initial state of a single-node group, and the update that must be saved before the node
-// starts. initial is the machine's snapshot. The state starts with a snapshot at an index that no log contains, so
-// joining nodes are sent that snapshot and learn the configuration from it.
+// starts. initial is the state machine's snapshot. No log contains an entry at the snapshot's index, so joining nodes
+// are always sent a snapshot, and learn the configuration from it.
 func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update, error) {
 	if len(initial) > MaxSnapshot {
 		return wal.State{}, wal.Update{}, fmt.Errorf("%w: initial state of %d bytes", ErrTooLarge, len(initial))
@@ -30,8 +30,8 @@ func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update,
 	return s, wal.Update{Snapshot: &s.Snapshot, Reset: true, HardState: s.HardState, Sync: true}, err
 }
 
-// Salvage applies the log entries that are not known to be committed, because a lost quorum may have committed them. It
-// returns an index and a term greater than any that this node knows. The node must not be used afterwards.
+// Salvage applies the log entries that are not known to be committed, because the lost quorum may have committed them.
+// It returns an index and a term greater than any that this node has seen. The node must not be used afterwards.
 func (n *Node) Salvage() (index, term uint64, err error) {
 	last, err := n.store.LastIndex()
 	if err != nil {

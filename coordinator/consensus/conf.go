@@ -13,8 +13,8 @@ var (
 	ErrChangeInProgress = errors.New("consensus: configuration change in progress")
 	// ErrInvalidChange means that a change is not valid for the current configuration.
 	ErrInvalidChange = errors.New("consensus: invalid configuration change")
-	// ErrLearnerBehind means that a learner cannot be promoted because it is unresponsive or lagging. Its vote could be
-	// needed immediately.
+	// ErrLearnerBehind means that a learner cannot be promoted because it is unresponsive or lagging. Promoting it
+	// would be unsafe, because its vote could be needed immediately.
 	ErrLearnerBehind = errors.New("consensus: learner is not up to date")
 )
 
@@ -108,8 +108,8 @@ type Change struct {
 	ID   uint64
 }
 
-// ProposeConf proposes configuration changes, which take effect together. The ticket's Outcome is delivered when the
-// change is complete.
+// ProposeConf proposes configuration changes, which take effect together. It returns a ticket that identifies the
+// request. Advance delivers an Outcome with that ticket when the change is complete.
 func (n *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	switch {
 	case !n.isLeader():

@@ -1,8 +1,8 @@
 // Package consensus runs one node of a Raft group on top of the RawNode in go.etcd.io/raft, and applies committed
-// entries to a Machine.
+// entries to a state machine (Machine).
 //
-// A Node is a pure state machine. The caller feeds it messages, ticks and requests, and then handles each Ready in this
-// order:
+// A Node is deterministic and performs no I/O. The caller feeds it messages, ticks and requests, and then handles each
+// Ready in this order:
 //
 //  1. Send Ready.BeforeSave. A leader may send entries before it has saved them.
 //  2. Write Ready.Save to the log.
@@ -10,12 +10,12 @@
 //  4. Call Advance, which applies committed entries and reports the requests that have finished.
 //
 // No other method may be called between Ready and Advance. The package has no goroutines, clocks, sockets or files, and
-// its randomness is seeded. Package runner connects a Node to a log, a ticker and a network, and simulations supply
-// their own.
+// its randomness is seeded. Package runner connects a Node to a log, a ticker and a network; simulations supply fakes
+// instead.
 //
-// A group starts with one node, which bootstraps it as the only voter. All other nodes start empty, are added by the
-// leader and receive the state from it. A node that loses its log must return under a new ID, because the old ID has
-// cast votes and acknowledged entries.
+// A group starts with one node, which bootstraps it as the only voter. All other nodes start empty. The leader adds
+// them and sends them the state. A node that loses its log must return under a new ID, because the old ID has cast
+// votes and acknowledged entries.
 //
 // PreVote and CheckQuorum are enabled. The Node runs its own election timer, so that timeouts derive from its seed
 // rather than from system randomness.

@@ -54,7 +54,7 @@ func (n *Node) tickElection() {
 		return
 	}
 	n.resetElection()
-	_ = n.node.Campaign() // refused while a configuration change is waiting to be applied
+	_ = n.node.Campaign() // Campaign does nothing while a configuration change is waiting to be applied.
 }
 
 // tickSnapshots times out unacknowledged snapshots. They may have been lost, and raft would wait for them forever.

@@ -15,8 +15,8 @@ import (
 const (
 	// MaxProposal is the maximum size of an entry's data, in bytes.
 	MaxProposal = 1 << 20
-	// MaxSnapshot is the maximum size of a machine's snapshot, which must fit in one message. If the machine outgrows
-	// it, no more snapshots are taken and the log keeps growing. See Status.Oversize.
+	// MaxSnapshot is the maximum size of a state machine snapshot, which must fit in one message. If the state outgrows
+	// this limit, no more snapshots are taken and the log keeps growing. See Status.Oversize.
 	MaxSnapshot = 3712 << 10
 	// MaxMessage is the maximum size of a message, in bytes.
 	MaxMessage = MaxSnapshot + 256<<10
@@ -54,7 +54,8 @@ func (e *NotLeaderError) Error() string {
 type Machine interface {
 	// Apply applies a committed entry. It may retain data, but must not modify it.
 	Apply(index uint64, data []byte)
-	// Snapshot returns the encoded state, for use with Restore. The machine must not modify the result afterwards.
+	// Snapshot returns the encoded state, for use with Restore. The state machine must not modify the result
+	// afterwards.
 	Snapshot() []byte
 	// Restore replaces the state with a snapshot.
 	Restore(data []byte) error
@@ -77,8 +78,9 @@ type Config struct {
 	// HeartbeatTicks is the number of ticks between a leader's heartbeats. The default is 3.
 	HeartbeatTicks int
 	// A snapshot is taken after SnapshotEvery entries (default 4096) or SnapshotBytes of entry data (4 MiB). Up to
-	// KeepEntries (512) and KeepBytes (1 MiB) of earlier entries stay in the log, so that a slightly lagging node does
-	// not need the snapshot. The applied part of the log is therefore bounded by SnapshotBytes plus KeepBytes.
+	// KeepEntries (512) entries and KeepBytes (1 MiB) of data from before the snapshot stay in the log, so that a
+	// slightly lagging node does not need the snapshot. The size of the applied entries in the log is therefore bounded
+	// by SnapshotBytes plus KeepBytes.
 	SnapshotEvery, SnapshotBytes, KeepEntries, KeepBytes uint64
 	// Warn logs unexpected events, and Info logs the raft library's own warnings and errors. Either may be nil.
 	Warn, Info func(format string, args ...any)
@@ -117,8 +119,8 @@ type Node struct {
 	confState            *pb.ConfState
 
 	// The indexes of the last snapshot and the last attempt to take one, and the bytes applied since that attempt.
-	snapshotIndex, snapshotAttemptIndex, bytesSince uint64
-	// Size of the applied entries in the log that bytesSince does not count.
+	snapshotIndex, snapshotAttemptIndex, bytesSinceAttempt uint64
+	// keptBytes is the size of the applied entries in the log up to the last snapshot attempt.
 	keptBytes       uint64
 	oversize        int
 	unsavedSnapshot *wal.Snapshot
@@ -156,7 +158,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.store = store
-	store.fresh = n.freshSnapshot
+	store.takeSnapshot = n.freshSnapshot
 	if state.Snapshot.Index > 0 {
 		if err := cfg.Machine.Restore(state.Snapshot.Data); err != nil {
 			return nil, fmt.Errorf("consensus: restore snapshot at index %d: %w", state.Snapshot.Index, err)
@@ -238,11 +240,11 @@ func (n *Node) Status() Status {
 		ID: n.cfg.ID, Term: n.term, Leader: n.lead, IsLeader: n.isLeader(), Settled: n.settled(),
 		Applied: n.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm,
 		Snapshot: n.snapshotIndex,
-		LogBytes: n.keptBytes + n.bytesSince, Oversize: n.oversize, Conf: n.conf, Peers: n.peers(),
+		LogBytes: n.keptBytes + n.bytesSinceAttempt, Oversize: n.oversize, Conf: n.conf, Peers: n.peers(),
 	}
 }
 
-// peers returns the other nodes sorted by ID, which is the order in which raft visits them.
+// peers returns the other nodes. They are sorted by ID, because raft visits them in that order.
 func (n *Node) peers() []Peer {
 	if !n.isLeader() {
 		return nil

@@ -16,86 +16,86 @@ import (
 // newFaultFreeWorld returns a world without faults, with voters 1 to n.
 func newFaultFreeWorld(t testing.TB, n int) *world {
 	w := newWorld(t, 1, faults{})
-	w.until("a leader", func() bool { return w.leader() != nil && w.leader().raft.Status().Settled })
+	w.runUntil("a leader", func() bool { return w.leader() != nil && w.leader().raft.Status().Settled })
 	for id := uint64(2); id <= uint64(n); id++ {
-		w.add().start(false)
-		w.changeTo(Change{AddLearner, id})
-		w.changeTo(Change{Promote, id})
+		w.addNode().start(false)
+		w.mustChangeConf(Change{AddLearner, id})
+		w.mustChangeConf(Change{Promote, id})
 	}
 	return w
 }
 
-func (w *world) until(what string, ok func() bool) {
+func (w *world) runUntil(what string, ok func() bool) {
 	w.t.Helper()
 	for i := 0; !ok(); i++ {
 		if i > 20000 {
 			w.fail("timed out waiting for %s", what)
 		}
 		w.deliver()
-		if n := w.pick(); n.raft != nil && !n.paused && i%4 == 0 {
+		if n := w.randomNode(); n.raft != nil && !n.paused && i%4 == 0 {
 			n.raft.Tick()
-			n.work()
+			n.processReady()
 		}
 	}
 }
 
-func (w *world) changeTo(changes ...Change) {
+func (w *world) mustChangeConf(changes ...Change) {
 	w.t.Helper()
 	done := w.stats.Changes
-	w.until("the change", func() bool {
+	w.runUntil("the change", func() bool {
 		if l := w.leader(); l != nil && w.stats.Changes == done {
 			if ticket, err := l.raft.ProposeConf(changes...); err == nil {
 				l.pending[ticket] = pending{data: "change"}
 			}
-			l.work()
+			l.processReady()
 		}
 		return w.stats.Changes > done
 	})
 }
 
-func (w *world) put(n int) {
+func (w *world) commitEntries(n int) {
 	w.t.Helper()
 	for range n {
 		acked := len(w.acked)
-		w.until("an entry", func() bool {
+		w.runUntil("an entry", func() bool {
 			if l := w.leader(); l != nil && len(l.pending) == 0 && len(w.acked) == acked {
 				l.propose()
-				l.work()
+				l.processReady()
 			}
 			return len(w.acked) > acked
 		})
 	}
 }
 
-// TestReplace replaces one of five voters in a single configuration change, and then demotes the new one.
-func TestReplace(t *testing.T) {
+// TestReplaceVoter replaces one of five voters in a single configuration change, and then demotes the new voter.
+func TestReplaceVoter(t *testing.T) {
 	w := newFaultFreeWorld(t, 5)
-	w.put(3)
+	w.commitEntries(3)
 	replaced := w.leader().id%5 + 1
 	w.nodes[replaced].crash()
-	w.add().start(false)
-	w.changeTo(Change{AddLearner, 6})
-	w.until("the learner to catch up", func() bool { return w.nodes[6].m.last == w.highest })
+	w.addNode().start(false)
+	w.mustChangeConf(Change{AddLearner, 6})
+	w.runUntil("the learner to catch up", func() bool { return w.nodes[6].m.last == w.highest })
 	if s := w.nodes[6].raft.Status(); !slices.Equal(s.Conf.Learners, []uint64{6}) || s.Conf.IsVoter(6) {
-		t.Fatalf("%+v", s.Conf)
+		t.Fatalf("unexpected configuration: %+v", s.Conf)
 	}
-	w.changeTo(Change{Promote, 6}, Change{Remove, replaced})
+	w.mustChangeConf(Change{Promote, 6}, Change{Remove, replaced})
 	c := w.leader().raft.Status().Conf
 	if len(c.Voters) != 5 || c.Joint() || c.Contains(replaced) || !c.IsVoter(6) || len(c.Learners) > 0 {
-		t.Fatalf("%+v", c)
+		t.Fatalf("unexpected configuration: %+v", c)
 	}
-	w.changeTo(Change{Demote, 6})
+	w.mustChangeConf(Change{Demote, 6})
 	if c := w.leader().raft.Status().Conf; !slices.Equal(c.Learners, []uint64{6}) || len(c.Voters) != 4 {
-		t.Fatalf("%+v", c)
+		t.Fatalf("unexpected configuration: %+v", c)
 	}
 	w.settle()
 }
 
 func TestRefusedChanges(t *testing.T) {
 	w := newFaultFreeWorld(t, 2)
-	w.add().start(false)
+	w.addNode().start(false)
 	w.nodes[3].paused = true
-	w.changeTo(Change{AddLearner, 3})
+	w.mustChangeConf(Change{AddLearner, 3})
 	l := w.leader()
 	follower := w.nodes[3-l.id]
 	for _, c := range []struct {
@@ -141,30 +141,30 @@ func TestRefusedChanges(t *testing.T) {
 // TestLostSnapshot verifies that a snapshot that is silently lost is sent again.
 func TestLostSnapshot(t *testing.T) {
 	w := newFaultFreeWorld(t, 1)
-	w.put(60) // The start of the log is compacted away.
-	w.add().start(false)
-	w.cut[[2]uint64{1, 2}] = true
-	w.changeTo(Change{AddLearner, 2})
+	w.commitEntries(60) // The start of the log is compacted away.
+	w.addNode().start(false)
+	w.blockedLinks[[2]uint64{1, 2}] = true
+	w.mustChangeConf(Change{AddLearner, 2})
 	l := w.nodes[1]
 	for range 100 {
 		l.raft.Tick()
-		l.work()
+		l.processReady()
 	}
-	clear(w.cut)
-	w.until("the snapshot", func() bool { return w.nodes[2].m.last == w.highest })
+	clear(w.blockedLinks)
+	w.runUntil("the snapshot", func() bool { return w.nodes[2].m.last == w.highest })
 	if w.stats.Restored == 0 || w.nodes[2].raft.Status().Snapshot == 0 {
-		t.Fatalf("%+v", w.nodes[2].raft.Status())
+		t.Fatalf("the learner did not restore a snapshot: %+v", w.nodes[2].raft.Status())
 	}
 }
 
-// TestReadAfterRestart verifies that a sole voter whose commit index was not synced serves no read, for itself or a
-// learner, until it has applied everything that it acknowledged before the restart.
+// TestReadAfterRestart restarts a sole voter whose commit index was not synced. It must serve no read, for itself or
+// for a learner, until it has applied everything that it acknowledged before the restart.
 func TestReadAfterRestart(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newFaultFreeWorld(t, 1)
-		w.add().start(false)
-		w.changeTo(Change{AddLearner, 2})
-		w.put(5)
+		w.addNode().start(false)
+		w.mustChangeConf(Change{AddLearner, 2})
+		w.commitEntries(5)
 		w.nodes[1].fs = w.nodes[1].fs.AfterPowerLoss(seed)
 		w.nodes[1].start(false)
 		w.net = nil
@@ -177,18 +177,19 @@ func TestReadAfterRestart(t *testing.T) {
 			w.nodes[1].raft.Tick()
 		}
 		reads := w.stats.Reads
-		w.until("the reads", func() bool {
+		w.runUntil("the reads", func() bool {
 			return w.stats.Reads > reads && len(w.nodes[1].pending)+len(w.nodes[2].pending) == 0
 		})
 	}
 }
 
-// TestLearnerReadAfterRestart is like TestReadAfterRestart, for a learner's request that arrives at the worst time.
+// TestLearnerReadAfterRestart sends a learner's read request before the restarted leader has caught up on its commit
+// index. The read index must still cover every acknowledged entry.
 func TestLearnerReadAfterRestart(t *testing.T) {
 	w := newFaultFreeWorld(t, 1)
-	w.add().start(false)
-	w.changeTo(Change{AddLearner, 2})
-	w.put(5)
+	w.addNode().start(false)
+	w.mustChangeConf(Change{AddLearner, 2})
+	w.commitEntries(5)
 	n := w.nodes[1]
 	n.crash()
 	n.start(false)
@@ -227,26 +228,26 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 	}
 }
 
-type big struct{ size int }
+type growingMachine struct{ size int }
 
-func (b *big) Apply(_ uint64, data []byte) { b.size += len(data) }
-func (b *big) Snapshot() []byte            { return make([]byte, b.size) }
-func (b *big) Restore(data []byte) error   { b.size = len(data); return nil }
+func (b *growingMachine) Apply(_ uint64, data []byte) { b.size += len(data) }
+func (b *growingMachine) Snapshot() []byte            { return make([]byte, b.size) }
+func (b *growingMachine) Restore(data []byte) error   { b.size = len(data); return nil }
 
-// TestOversize verifies that the log is not compacted while the machine is too large for a snapshot.
-func TestOversize(t *testing.T) {
+// TestOversizedSnapshot verifies that the log is not compacted while the state machine is too large for a snapshot.
+func TestOversizedSnapshot(t *testing.T) {
 	log, err := wal.Open(vfs.NewMemory(), wal.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	state, first, err := Bootstrap(1, nil)
+	state, initial, err := Bootstrap(1, nil)
 	if err == nil {
-		err = log.Save(0, first)
+		err = log.Save(0, initial)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &big{}
+	m := &growingMachine{}
 	r, err := New(Config{ID: 1, Machine: m, State: state, SnapshotEvery: 2, KeepEntries: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -313,10 +314,10 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// messages returns one sample of each message type that nodes send.
-func messages(f *testing.F) [][]byte {
+// sampleMessages returns one sample of each message type that nodes send.
+func sampleMessages(f *testing.F) [][]byte {
 	w := newFaultFreeWorld(f, 3)
-	w.put(70)
+	w.commitEntries(70)
 	seen := map[pb.MessageType]bool{}
 	var samples [][]byte
 	w.f = faults{drop: 0.05, change: 0.02, crash: 0.002}
@@ -333,14 +334,14 @@ func messages(f *testing.F) [][]byte {
 	return samples
 }
 
-// FuzzValidate verifies that validate never panics. Well-formed messages with false contents are out of scope, because
-// nodes trust each other.
+// FuzzValidate verifies that validate never panics. Well-formed but malicious messages are out of scope, because nodes
+// trust each other.
 func FuzzValidate(f *testing.F) {
-	for _, m := range messages(f) {
+	for _, m := range sampleMessages(f) {
 		f.Add(m)
 	}
 	w := newFaultFreeWorld(f, 3)
-	w.put(10)
+	w.commitEntries(10)
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		for id := range uint64(3) {
 			m := &pb.Message{}
@@ -352,7 +353,7 @@ func FuzzValidate(f *testing.F) {
 	})
 }
 
-// stateless is a machine whose entries change nothing.
+// stateless is a state machine that ignores all entries.
 type stateless struct{}
 
 func (stateless) Apply(uint64, []byte) {}
@@ -364,11 +365,11 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state, first, err := Bootstrap(1, nil)
+	state, initial, err := Bootstrap(1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := log.Save(0, first); err != nil {
+	if err := log.Save(0, initial); err != nil {
 		t.Fatal(err)
 	}
 	r, err := New(Config{ID: 1, Machine: stateless{}, State: state})

@@ -66,8 +66,8 @@ func (n *Node) Ready() Ready {
 }
 
 // requiresDurability reports whether a message may be sent only after the node's state has been saved. This includes
-// vote requests, although raft does not require it. If a crash erased the requested term, the node could repeat the
-// same request with a different log.
+// vote requests, although raft does not require it. Otherwise a crash could erase the new term, and the node could
+// request votes for the same term again with a different log.
 func requiresDurability(t pb.MessageType) bool {
 	switch t {
 	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgPreVote:
@@ -138,7 +138,7 @@ func (n *Node) applySaved(rd *raft.Ready) error {
 			return fmt.Errorf("consensus: %w", err)
 		}
 		n.applied, n.appliedTerm = meta.GetIndex(), meta.GetTerm()
-		n.snapshotIndex, n.snapshotAttemptIndex, n.bytesSince, n.keptBytes = n.applied, n.applied, 0, 0
+		n.snapshotIndex, n.snapshotAttemptIndex, n.bytesSinceAttempt, n.keptBytes = n.applied, n.applied, 0, 0
 		n.setConf(meta.GetConfState())
 		n.abandonProposals()
 	}
@@ -158,7 +158,7 @@ func (n *Node) setConf(c *pb.ConfState) {
 // apply applies one committed entry.
 func (n *Node) apply(e *pb.Entry) error {
 	data := e.GetData()
-	n.bytesSince += uint64(len(data))
+	n.bytesSinceAttempt += uint64(len(data))
 	if e.GetType() == pb.EntryNormal {
 		if len(data) > 0 {
 			n.cfg.Machine.Apply(e.GetIndex(), data)
@@ -193,13 +193,14 @@ func (n *Node) freshSnapshot() (*pb.Snapshot, error) {
 		nil
 }
 
-// compact snapshots the machine if that is due, and trims the log. The snapshot is saved with the next Ready.
+// compact snapshots the state machine and trims the log, if a snapshot is due. The snapshot is saved with the next
+// Ready.
 func (n *Node) compact() error {
 	if n.applied-n.snapshotAttemptIndex < n.cfg.SnapshotEvery &&
-		(n.bytesSince < n.cfg.SnapshotBytes || n.applied == n.snapshotAttemptIndex) {
+		(n.bytesSinceAttempt < n.cfg.SnapshotBytes || n.applied == n.snapshotAttemptIndex) {
 		return nil
 	}
-	n.snapshotAttemptIndex, n.bytesSince, n.keptBytes = n.applied, 0, n.keptBytes+n.bytesSince
+	n.snapshotAttemptIndex, n.bytesSinceAttempt, n.keptBytes = n.applied, 0, n.keptBytes+n.bytesSinceAttempt
 	s, err := n.freshSnapshot()
 	if err != nil {
 		n.oversize++

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Outcome reports how a request ended. Err is nil if the request succeeded and has been applied locally, and is
-// otherwise ErrDropped or ErrUnknown.
+// Outcome reports the result of the request that Ticket identifies. Err is nil if the request succeeded and has been
+// applied locally, and is otherwise ErrDropped or ErrUnknown.
 type Outcome struct {
 	Ticket uint64
 	Err    error
@@ -26,8 +26,8 @@ func (n *Node) finish(ticket uint64, err error) {
 	n.outcomes = append(n.outcomes, Outcome{ticket, err})
 }
 
-// Propose appends an entry to the log, and must be called on the leader. A later Advance delivers the ticket's Outcome,
-// though none may arrive while the group has no leader.
+// Propose appends an entry to the log, and must be called on the leader. It returns a ticket that identifies the
+// request. A later Advance delivers an Outcome with that ticket, though possibly not until the group has a leader.
 func (n *Node) Propose(data []byte) (ticket uint64, err error) {
 	switch {
 	case !n.isLeader():
@@ -62,7 +62,8 @@ func (n *Node) resolveProposals(term uint64, hasData bool) {
 }
 
 // resolveChange completes the pending configuration change when its entry is applied. If that entry starts a joint
-// configuration, the change completes with the entry that leaves it, whichever leader appends that.
+// configuration, the change completes only when the group leaves the joint configuration, possibly under a later
+// leader.
 func (n *Node) resolveChange(term uint64, isConfChange bool) {
 	c := n.change
 	if c == nil {
@@ -105,8 +106,8 @@ func (n *Node) TransferLeader(to uint64) error {
 	return nil
 }
 
-// readQueue holds the pending reads. Each needs a commit index from the leader. Only one ReadIndex request is in flight
-// at a time, and all reads that arrive in the meantime share the next one.
+// readQueue holds the pending reads, each of which needs a commit index from the leader. Only one ReadIndex request is
+// in flight at a time, and all reads that arrive in the meantime share the next request.
 type readQueue struct {
 	random    splitMix64
 	waiting   []uint64 // tickets for the next request
@@ -122,8 +123,8 @@ type confirmedReads struct {
 	tickets []uint64
 }
 
-// ReadIndex starts a linearizable read. When the Outcome is delivered, the machine has applied every entry that was
-// committed before the call. It also works on followers and learners, and waits while there is no leader.
+// ReadIndex starts a linearizable read. When the Outcome is delivered, the state machine has applied every entry that
+// was committed before the call. ReadIndex also works on followers and learners, and waits while there is no leader.
 func (n *Node) ReadIndex() (ticket uint64, err error) {
 	q := &n.reads
 	pending := len(q.waiting) + len(q.inFlight)
@@ -139,9 +140,9 @@ func (n *Node) ReadIndex() (ticket uint64, err error) {
 	return n.lastTicket, nil
 }
 
-// requestReadIndex sends a ReadIndex request if reads are waiting and none is in flight. A leader must be settled
-// first, because as a sole voter, raft would respond immediately with a commit index that may predate what the node
-// acknowledged before a restart.
+// requestReadIndex sends a ReadIndex request if reads are waiting and no request is in flight. A leader must first
+// apply an entry from its own term (see settled). Otherwise, on a restarted sole voter, raft would respond immediately
+// with a commit index that may omit entries acknowledged before the restart.
 func (n *Node) requestReadIndex() {
 	q := &n.reads
 	if len(q.waiting) == 0 || len(q.inFlight) > 0 || n.lead == 0 || n.isLeader() && !n.settled() {

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 200, "number of seeds to run")
-	first = flag.Uint64("seed", 1, "first seed to run")
+	seeds     = flag.Int("seeds", 200, "number of seeds to run")
+	firstSeed = flag.Uint64("seed", 1, "first seed to run")
 )
 
 func faultsOf(seed uint64) faults {
@@ -31,7 +31,7 @@ func faultsOf(seed uint64) faults {
 func (w *world) step() {
 	w.deliver()
 	w.deliver()
-	n := w.pick()
+	n := w.randomNode()
 	if n.raft == nil {
 		if w.chance(0.03) {
 			n.start(false)
@@ -50,10 +50,10 @@ func (w *world) step() {
 	case k < 7:
 		n.read()
 	}
-	n.work()
+	n.processReady()
 	w.injectFaults()
 	if w.chance(w.f.change) {
-		w.change()
+		w.changeConf()
 	}
 }
 
@@ -78,32 +78,33 @@ func (n *node) read() {
 
 // injectFaults randomly crashes, pauses and partitions nodes.
 func (w *world) injectFaults() {
-	if n := w.pick(); n.raft != nil && w.chance(w.f.crash) {
+	if n := w.randomNode(); n.raft != nil && w.chance(w.f.crash) {
 		n.crash()
 	}
-	if n := w.pick(); w.chance(w.f.pause) {
+	if n := w.randomNode(); w.chance(w.f.pause) {
 		n.paused = true
 	}
 	if w.chance(w.f.partition) {
-		clear(w.cut)
+		clear(w.blockedLinks)
 		if w.rnd.IntN(2) == 0 {
 			return
 		}
-		isolated := w.pick().id
+		isolated := w.randomNode().id
 		oneWay := w.rnd.IntN(3) == 0
 		for _, id := range w.ids {
-			w.cut[[2]uint64{isolated, id}] = true
-			w.cut[[2]uint64{id, isolated}] = !oneWay
+			w.blockedLinks[[2]uint64{isolated, id}] = true
+			w.blockedLinks[[2]uint64{id, isolated}] = !oneWay
 		}
 	}
-	if n := w.pick(); n.raft != nil && w.chance(0.002) && n.raft.Status().IsLeader {
-		_ = n.raft.TransferLeader(w.pick().id)
-		n.work()
+	if n := w.randomNode(); n.raft != nil && w.chance(0.002) && n.raft.Status().IsLeader {
+		_ = n.raft.TransferLeader(w.randomNode().id)
+		n.processReady()
 	}
 }
 
-// change grows the group to five voters, and then keeps replacing members.
-func (w *world) change() {
+// changeConf proposes one configuration change. Successive calls grow the group to five voters, and then keep replacing
+// members.
+func (w *world) changeConf() {
 	n := w.leader()
 	if n == nil {
 		return
@@ -113,7 +114,7 @@ func (w *world) change() {
 	var changes []Change
 	switch {
 	case len(c.Learners) == 0 && len(w.ids) < 9:
-		fresh := w.add()
+		fresh := w.addNode()
 		fresh.start(false)
 		changes = []Change{{AddLearner, fresh.id}}
 	case len(c.Learners) == 0:
@@ -134,7 +135,7 @@ func (w *world) change() {
 	default:
 		w.fail("node %d: %v", n.id, err)
 	}
-	n.work()
+	n.processReady()
 }
 
 // leader returns the node that claims leadership in the highest term, or nil.
@@ -154,7 +155,7 @@ func (w *world) leader() *node {
 // settle stops all faults and waits until every node has caught up.
 func (w *world) settle() {
 	w.f = faults{}
-	clear(w.cut)
+	clear(w.blockedLinks)
 	for _, id := range w.ids {
 		if n := w.nodes[id]; n.raft == nil {
 			n.start(false)
@@ -167,9 +168,9 @@ func (w *world) settle() {
 		w.deliver()
 		w.deliver()
 		if i%2 == 0 {
-			n := w.pick()
+			n := w.randomNode()
 			n.raft.Tick()
-			n.work()
+			n.processReady()
 		}
 		if i%200 != 0 {
 			continue
@@ -181,7 +182,7 @@ func (w *world) settle() {
 		if !w.acked[last] {
 			last = fmt.Sprintf("p%d", w.proposed)
 			l.propose()
-			l.work()
+			l.processReady()
 		} else if w.settled(l) {
 			return
 		}
@@ -231,7 +232,7 @@ func TestSeeds(t *testing.T) {
 	slowtest.Skip(t)
 	var total stats
 	for i := range uint64(*seeds) {
-		seed := *first + i
+		seed := *firstSeed + i
 		s := newWorld(t, seed, faultsOf(seed)).run(2500)
 		total.Crashes += s.Crashes
 		total.Torn += s.Torn

@@ -13,18 +13,19 @@ import (
 
 type progress = tracker.Progress
 
-// storage is raft's in-memory view of the saved log. It takes a fresh snapshot whenever raft needs one for a follower,
-// because the saved snapshot may predate the configuration that added the follower, which would then reject it.
+// storage is raft's in-memory view of the saved log. It takes a fresh snapshot whenever raft needs one for a follower.
+// The saved snapshot may predate the follower's addition to the group, and a follower rejects a snapshot whose
+// configuration does not include it.
 type storage struct {
 	*raft.MemoryStorage
-	fresh func() (*pb.Snapshot, error)
+	takeSnapshot func() (*pb.Snapshot, error)
 }
 
 // Snapshot implements raft.Storage.
-func (s *storage) Snapshot() (*pb.Snapshot, error) { return s.fresh() }
+func (s *storage) Snapshot() (*pb.Snapshot, error) { return s.takeSnapshot() }
 
-// suffix finds the longest run of entries that ends at index last and fits both limits. It returns the index before
-// that run, and the size of the run's data.
+// suffix finds the longest run of entries that ends at index last and fits within maxEntries and maxBytes. It returns
+// the index before that run, and the size of the run's data.
 func (s *storage) suffix(last, maxEntries, maxBytes uint64) (before, bytes uint64) {
 	first, _ := s.FirstIndex()
 	entries, _ := s.Entries(first, last+1, math.MaxUint64) // An error means only that there are no entries.
@@ -39,8 +40,8 @@ func (s *storage) suffix(last, maxEntries, maxBytes uint64) (before, bytes uint6
 	return before, bytes
 }
 
-// newStorage loads the log from state. raft needs the term of the entry before the first readable one, which comes from
-// either the snapshot or the first retained entry.
+// newStorage loads the log from state. raft needs the term of the entry just before its first readable entry. That term
+// comes from either the snapshot or the first retained entry.
 func newStorage(state *wal.State, conf *pb.ConfState) (*storage, error) {
 	s := &storage{MemoryStorage: raft.NewMemoryStorage()}
 	index, term, entries := state.Snapshot.Index, state.Snapshot.Term, state.Entries

@@ -20,10 +20,10 @@ type world struct {
 	seed uint64
 	f    faults
 
-	nodes map[uint64]*node
-	ids   []uint64 // in order of creation
-	net   []envelope
-	cut   map[[2]uint64]bool // one-way links that drop all messages
+	nodes        map[uint64]*node
+	ids          []uint64 // in order of creation
+	net          []envelope
+	blockedLinks map[[2]uint64]bool // one-way links that drop all messages
 
 	// The history against which invariants are checked.
 	chain     map[uint64]uint64 // digest of everything applied, by index
@@ -59,7 +59,8 @@ type node struct {
 	pending map[uint64]pending // by ticket
 }
 
-// pending is a request in progress: a proposal, a configuration change, or a read that must observe index.
+// pending is a request in progress. data is "read", "change" or a proposal's data. For a read, index is the index that
+// the read must observe.
 type pending struct {
 	data  string
 	index uint64
@@ -115,10 +116,10 @@ func (m *machine) Restore(data []byte) error {
 
 func newWorld(t testing.TB, seed uint64, f faults) *world {
 	w := &world{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 7)), f: f,
-		nodes: map[uint64]*node{}, cut: map[[2]uint64]bool{}, chain: map[uint64]uint64{},
+		nodes: map[uint64]*node{}, blockedLinks: map[[2]uint64]bool{}, chain: map[uint64]uint64{},
 		appliedAt: map[string]uint64{},
 		leaders:   map[uint64]uint64{}, acked: map[string]bool{}, dropped: map[string]bool{}}
-	w.add().start(true)
+	w.addNode().start(true)
 	return w
 }
 
@@ -129,14 +130,14 @@ func (w *world) fail(format string, args ...any) {
 
 func (w *world) chance(p float64) bool { return w.rnd.Float64() < p }
 
-func (w *world) add() *node {
+func (w *world) addNode() *node {
 	n := &node{w: w, id: uint64(len(w.ids) + 1), fs: vfs.NewMemory()}
 	w.ids = append(w.ids, n.id)
 	w.nodes[n.id] = n
 	return n
 }
 
-func (w *world) pick() *node { return w.nodes[w.ids[w.rnd.IntN(len(w.ids))]] }
+func (w *world) randomNode() *node { return w.nodes[w.ids[w.rnd.IntN(len(w.ids))]] }
 
 // start starts a node from its disk.
 func (n *node) start(bootstrap bool) {
@@ -172,8 +173,8 @@ func (n *node) crash() {
 	n.raft, n.log, n.m = nil, nil, nil
 }
 
-// work processes everything that is ready, and may crash between any two steps.
-func (n *node) work() {
+// processReady handles all pending Ready batches, and may crash the node between any two steps.
+func (n *node) processReady() {
 	w := n.w
 	for n.raft != nil && n.raft.HasReady() {
 		rd := n.raft.Ready()
@@ -194,8 +195,8 @@ func (n *node) work() {
 		if err != nil {
 			w.fail("node %d: %v", n.id, err)
 		}
-		n.outcomes(result.Outcomes)
-		n.observe()
+		n.checkOutcomes(result.Outcomes)
+		n.checkLeadership()
 	}
 }
 
@@ -221,7 +222,7 @@ func (n *node) save(u *wal.Update) bool {
 
 var errCrash = errors.New("crash")
 
-func (n *node) outcomes(outcomes []Outcome) {
+func (n *node) checkOutcomes(outcomes []Outcome) {
 	w := n.w
 	for _, o := range outcomes {
 		p, ok := n.pending[o.Ticket]
@@ -258,7 +259,7 @@ func (n *node) outcomes(outcomes []Outcome) {
 	}
 }
 
-func (n *node) observe() {
+func (n *node) checkLeadership() {
 	s, w := n.raft.Status(), n.w
 	if !s.IsLeader {
 		return
@@ -297,11 +298,11 @@ func (w *world) deliver() {
 		w.net = slices.Delete(w.net, i, i+1)
 	}
 	n := w.nodes[e.to]
-	if n == nil || n.raft == nil || n.paused || w.cut[[2]uint64{e.from, e.to}] || w.chance(w.f.drop) {
+	if n == nil || n.raft == nil || n.paused || w.blockedLinks[[2]uint64{e.from, e.to}] || w.chance(w.f.drop) {
 		return
 	}
 	if err := n.raft.Step(e.data); err != nil {
 		w.fail("node %d: from %d: %v", n.id, e.from, err)
 	}
-	n.work()
+	n.processReady()
 }

@@ -13,17 +13,17 @@ type (
 type (
 	// BeginExport starts exporting the shard.
 	BeginExport struct{ Move uint64 }
-	// ExportChunk exports the next chunk and passes it to Source.Chunk. At most one is outstanding.
+	// ExportChunk exports the next chunk and passes it to Source.Chunk. At most one ExportChunk is outstanding.
 	ExportChunk struct {
 		Move uint64
 		Max  int
 	}
-	// Seal seals the shard, so that it stops serving.
+	// Seal stops the shard from serving commands.
 	Seal struct{}
-	// Resume unseals the shard while the export continues.
-	Resume struct{}
-	// Unseal ends the export and unseals the shard, which then serves as it did before the move.
+	// Unseal reverses Seal. The export continues.
 	Unseal struct{}
+	// AbortExport ends the export and unseals the shard, which then serves as it did before the move.
+	AbortExport struct{}
 	// Drop closes the shard and ends the export, because this node is no longer the primary.
 	Drop struct{}
 	// ProposeCommit proposes to the catalog that the target become the shard's primary.
@@ -39,7 +39,7 @@ type (
 type (
 	// BeginImport starts importing the shard.
 	BeginImport struct{ Move uint64 }
-	// ImportChunk imports a chunk and passes the result to Target.Imported. At most one is outstanding.
+	// ImportChunk imports a chunk and passes the result to Target.Imported. At most one ImportChunk is outstanding.
 	ImportChunk struct{ Chunk []byte }
 	// Open ends the import and opens the shard at the given epoch.
 	Open struct{ Epoch uint64 }
@@ -51,8 +51,8 @@ func (Send) action()          {}
 func (BeginExport) action()   {}
 func (ExportChunk) action()   {}
 func (Seal) action()          {}
-func (Resume) action()        {}
 func (Unseal) action()        {}
+func (AbortExport) action()   {}
 func (Drop) action()          {}
 func (ProposeCommit) action() {}
 func (ProposeAbort) action()  {}

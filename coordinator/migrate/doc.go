@@ -6,7 +6,7 @@
 //
 //  1. The source sends the shard's keys in chunks, followed by the changes made in the meantime. The target imports and
 //     acknowledges each chunk.
-//  2. When little remains, the source seals the shard and sends the rest.
+//  2. When little data remains, the source seals the shard, which stops it from serving, and sends the rest.
 //  3. Once the last chunk is acknowledged, the source proposes to commit the move. That catalog entry is the cutover.
 //  4. The source closes and frees the shard, and the target opens it at the new epoch.
 //
@@ -16,8 +16,8 @@
 //
 // Only the source proposes to commit, and only after the target has all of the data. The source remains the primary
 // until the entry is applied, but the shard is sealed, so neither side serves. If there is no decision within
-// SealTimeout, or the target is suspected of being down, the source proposes to abort. It unseals only when it sees the
-// abort applied, because its commit may have been applied first. Both sides derive the decision from the shard's
-// assignment (see OutcomeOf). As a result, at most one side serves at any time, and however a move ends, the primary
-// has all acknowledged writes.
+// SealTimeout, or the target is suspected of being down, the source proposes to abort. It unseals the shard only after
+// the abort has been applied, because the commit may have been applied first. Both sides derive the decision from the
+// shard's assignment (see OutcomeOf). As a result, at most one side serves at any time, and however a move ends, the
+// primary has all acknowledged writes.
 package migrate

@@ -2,27 +2,28 @@ package migrate
 
 // Limits for a move. Times are in milliseconds.
 const (
-	// ChunkBytes is the target size of a chunk. It is less than an event loop reads at once, so frames rarely arrive in
-	// pieces.
+	// ChunkBytes is the preferred size of a chunk. It is smaller than an event loop's reads, so a frame rarely needs
+	// more than one read.
 	ChunkBytes = 48 << 10
 	// Window and WindowBytes limit the number and total size of unacknowledged chunks. The source keeps them for
 	// retransmission, and the target may have to queue them.
 	Window      = 16
 	WindowBytes = 1 << 20
-	// SealBelow is the backlog of changes, in bytes, at or below which the shard is sealed once all keys have been
-	// sent. It is only a few chunks, so clients wait for just milliseconds.
+	// SealBelow is the backlog of changes, in bytes, that is small enough for the final step. Once all keys have been
+	// sent and the backlog is at most this size, the shard is sealed. Only a few chunks then remain, so clients wait
+	// for just milliseconds.
 	SealBelow = 256 << 10
 	// CatchUpTimeout is how long the source tries to get the backlog down to SealBelow before it seals the shard
 	// anyway.
 	CatchUpTimeout = 100
-	// LockedKeysTimeout is how long the export may be idle because sagas have locked all remaining keys. The shard is
-	// then sealed, which waits for those sagas.
+	// LockedKeysTimeout is how long the export may be idle because sagas have locked all remaining keys. The source
+	// then seals the shard, and sealing waits for those sagas to finish.
 	LockedKeysTimeout = 1000
-	// ThrottleBacklog is the backlog of changes, in bytes, above which the shard is sealed until the backlog is down to
-	// half that size. This lets a move finish no matter how fast clients write.
+	// ThrottleBacklog is the backlog of changes, in bytes, above which the source throttles clients. It seals the shard
+	// until the backlog is down to half this size, which lets a move finish no matter how fast clients write.
 	ThrottleBacklog = 1 << 20
-	// MaxBacklog limits the backlog of changes, in bytes, while the target is unresponsive and clients keep writing.
-	// Beyond it the move is aborted.
+	// MaxBacklog is the backlog of changes, in bytes, above which the move is aborted. The backlog can grow that large
+	// if the target is unresponsive and clients keep writing.
 	MaxBacklog = 64 << 20
 	// PollInterval is the delay before retrying an export that had nothing to send.
 	PollInterval = 2

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// The test shard's assignment during the move, and after a commit or an abort.
+// The test shard's assignment during the move, after a commit, and after an abort.
 var (
 	moving    = topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7, LostAt: 3}
 	committed = topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7, LostAt: 3}
@@ -19,9 +19,9 @@ var (
 
 func TestOutcomeOf(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		now  topology.Assignment
-		want Outcome
+		name    string
+		current topology.Assignment
+		want    Outcome
 	}{
 		{"unchanged", moving, Undecided},
 		{"committed", committed, Committed},
@@ -42,7 +42,7 @@ func TestOutcomeOf(t *testing.T) {
 			Superseded},
 		{"several epochs later", topology.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
 	} {
-		if got := OutcomeOf(moving, c.now); got != c.want {
+		if got := OutcomeOf(moving, c.current); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
@@ -79,7 +79,7 @@ func frame(kind FrameKind, seq uint64) *Frame {
 
 func remaining(n int) engine.Progress { return engine.Progress{Remaining: n} }
 
-const manyKeys = 100_000 // a large amount left to export
+const manyKeys = 100_000 // number of remaining keys for a move that is far from done
 
 func TestSourceCompletesMove(t *testing.T) {
 	s := NewSource(0, moving, 0)
@@ -88,20 +88,20 @@ func TestSourceCompletesMove(t *testing.T) {
 	expect(t, "no chunk available", s.Chunk(nil, false, nil, remaining(manyKeys), 2), "")
 	expect(t, "too early", s.Tick(3, 0), "")
 	expect(t, "poll again", s.Tick(2+PollInterval, 0), "ExportChunk")
-	expect(t, "little left", s.Chunk([]byte("1"), false, nil, remaining(0), 10), "chunk 1, Seal, ExportChunk")
+	expect(t, "all keys exported", s.Chunk([]byte("1"), false, nil, remaining(0), 10), "chunk 1, Seal, ExportChunk")
 	expect(t, "acknowledged", s.Frame(frame(FrameAck, 1), 11), "")
 	expect(t, "last chunk", s.Chunk([]byte("2"), true, nil, remaining(0), 12), "chunk 2")
 	expect(t, "late ack", s.Frame(frame(FrameAck, 1), 13), "")
 	expect(t, "ack of an unsent chunk", s.Frame(frame(FrameAck, 9), 13), "")
 	expect(t, "ack for another move", s.Frame(&Frame{Kind: FrameAck, Move: 8, Seq: 3}, 13), "")
-	expect(t, "all", s.Frame(frame(FrameAck, 3), 14), "ProposeCommit")
+	expect(t, "all chunks acknowledged", s.Frame(frame(FrameAck, 3), 14), "ProposeCommit")
 	expect(t, "undecided", s.Assigned(moving, 15), "")
-	expect(t, "again", s.Tick(14+ProposeInterval, 0), "ProposeCommit")
+	expect(t, "proposal is repeated", s.Tick(14+ProposeInterval, 0), "ProposeCommit")
 	expect(t, "committed", s.Assigned(committed, 300), "Drop")
 	if !s.Done() {
 		t.Error("the move is not done")
 	}
-	expect(t, "afterwards", s.Assigned(aborted, 301), "")
+	expect(t, "after the commit", s.Assigned(aborted, 301), "")
 }
 
 func TestSourceResends(t *testing.T) {
@@ -111,7 +111,7 @@ func TestSourceResends(t *testing.T) {
 	s.Chunk([]byte("1"), false, nil, remaining(manyKeys), 100)
 	expect(t, "too early", s.Tick(ResendAfter-1, 0), "")
 	expect(t, "resend timeout", s.Tick(ResendAfter, 0), "chunk 0, chunk 1")
-	expect(t, "once", s.Tick(ResendAfter+1, 0), "")
+	expect(t, "not repeated", s.Tick(ResendAfter+1, 0), "")
 	expect(t, "target is ready", s.Frame(frame(FrameReady, 1), 400), "chunk 1")
 	expect(t, "reconnected", s.Reconnected(401), "chunk 1")
 }
@@ -127,10 +127,11 @@ func TestSourceWindow(t *testing.T) {
 	if n != Window {
 		t.Errorf("%d chunks in flight, want %d", n, Window)
 	}
-	expect(t, "room", s.Frame(frame(FrameAck, 1), 2), "ExportChunk")
+	expect(t, "ack opens the window", s.Frame(frame(FrameAck, 1), 2), "ExportChunk")
 	s = NewSource(0, moving, 0)
 	s.Begin(0)
-	expect(t, "large", s.Chunk(make([]byte, WindowBytes), false, nil, remaining(manyKeys), 1), "chunk 0")
+	expect(t, "one chunk fills the window", s.Chunk(make([]byte, WindowBytes), false, nil, remaining(manyKeys), 1),
+		"chunk 0")
 }
 
 func TestSourceAborts(t *testing.T) {
@@ -141,10 +142,10 @@ func TestSourceAborts(t *testing.T) {
 		return s
 	}
 	s := begin()
-	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), remaining(manyKeys), 2), "abort: why")
-	expect(t, "again", s.Tick(2+ProposeInterval, 0), "abort: why")
+	expect(t, "export error", s.Chunk(nil, false, errors.New("failed"), remaining(manyKeys), 2), "abort: failed")
+	expect(t, "proposal is repeated", s.Tick(2+ProposeInterval, 0), "abort: failed")
 	expect(t, "ack after abort", s.Frame(frame(FrameAck, 1), 3), "")
-	expect(t, "aborted", s.Assigned(aborted, 4), "Unseal")
+	expect(t, "aborted", s.Assigned(aborted, 4), "AbortExport")
 
 	s = begin()
 	expect(t, "no ack", s.Tick(StallTimeout+1, 0), "abort: the target is not responding")
@@ -170,13 +171,13 @@ func TestSourceAborts(t *testing.T) {
 			expect(t, "all chunks acknowledged", s.Frame(frame(FrameAck, 2), 30), "ProposeCommit")
 		}
 		expect(t, "suspected while sealed", s.Suspected(31), "abort: the target is suspected of being down")
-		expect(t, "once", s.Suspected(32), "")
-		expect(t, "suspected and aborted", s.Assigned(aborted, 33), "Unseal")
-		expect(t, "over", s.Suspected(34), "")
+		expect(t, "not repeated", s.Suspected(32), "")
+		expect(t, "suspected and aborted", s.Assigned(aborted, 33), "AbortExport")
+		expect(t, "move has ended", s.Suspected(34), "")
 	}
 
 	s = begin()
-	expect(t, "gone", s.Assigned(topology.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
+	expect(t, "shard was reassigned", s.Assigned(topology.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
 }
 
 // TestSourceThrottles verifies that the source briefly seals the shard when changes outpace the transfer, and
@@ -187,15 +188,15 @@ func TestSourceThrottles(t *testing.T) {
 	chunk := func(left, backlog int, now int64) []Action {
 		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: backlog}, now)
 	}
-	expect(t, "much", chunk(manyKeys, ThrottleBacklog, 1), "chunk 0, ExportChunk")
+	expect(t, "backlog at the limit", chunk(manyKeys, ThrottleBacklog, 1), "chunk 0, ExportChunk")
 	expect(t, "backlog over the limit", chunk(manyKeys, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
 	expect(t, "backlog above half", chunk(manyKeys, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
-	expect(t, "less", chunk(manyKeys, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
+	expect(t, "backlog has shrunk", chunk(manyKeys, ThrottleBacklog/2, 4), "chunk 3, Unseal, ExportChunk")
 	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
 	expect(t, "backlog over the limit again", chunk(manyKeys, ThrottleBacklog+1, 2+SealTimeout),
 		"chunk 4, Seal, ExportChunk")
 	expect(t, "seal timer restarts", s.Tick(3+SealTimeout, ThrottleBacklog), "")
-	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
+	expect(t, "backlog has shrunk", s.Tick(4+SealTimeout, 0), "Unseal")
 	expect(t, "only changes remain", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
 	expect(t, "catch-up timeout", chunk(0, SealBelow+1, 5001+CatchUpTimeout), "chunk 6, Seal, ExportChunk")
 }
@@ -207,8 +208,8 @@ func TestSourceUnresponsiveTarget(t *testing.T) {
 	s.Begin(0)
 	s.Chunk([]byte("x"), false, nil, remaining(manyKeys), 1)
 	expect(t, "backlog over the limit", s.Tick(2, ThrottleBacklog+1), "Seal")
-	expect(t, "silence", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Resume")
-	expect(t, "much", s.Tick(2+ResendAfter, MaxBacklog), "")
+	expect(t, "target is unresponsive", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Unseal")
+	expect(t, "backlog at the limit", s.Tick(2+ResendAfter, MaxBacklog), "")
 	expect(t, "backlog over the maximum", s.Tick(3+ResendAfter, MaxBacklog+1),
 		"abort: the target cannot keep up with writes")
 }
@@ -234,28 +235,30 @@ func TestTarget(t *testing.T) {
 	expect(t, "another move", target.Frame(&Frame{Kind: FrameChunk, Move: 8}), "")
 	expect(t, "first chunk", target.Frame(frame(FrameChunk, 0)), "ImportChunk")
 	expect(t, "second chunk is queued", target.Frame(frame(FrameChunk, 1)), "")
-	expect(t, "again", target.Frame(frame(FrameChunk, 1)), "")
-	expect(t, "done", target.Imported(false, nil), "ack 1, ImportChunk")
-	expect(t, "done", target.Imported(false, nil), "ack 2")
+	expect(t, "duplicate chunk", target.Frame(frame(FrameChunk, 1)), "")
+	expect(t, "chunk imported", target.Imported(false, nil), "ack 1, ImportChunk")
+	expect(t, "chunk imported", target.Imported(false, nil), "ack 2")
 	expect(t, "the acknowledgement was lost", target.Frame(frame(FrameChunk, 0)), "ack 2")
 	expect(t, "reconnected", target.Reconnected(), "ready 2")
 	expect(t, "last chunk", target.Frame(frame(FrameChunk, 2)), "ImportChunk")
-	expect(t, "done", target.Imported(true, nil), "ack 3")
+	expect(t, "chunk imported", target.Imported(true, nil), "ack 3")
 	expect(t, "undecided", target.Assigned(moving), "")
 	expect(t, "committed", target.Assigned(committed), "Open")
 	if !target.Done() || target.Err() != nil {
-		t.Error("over:", target.Done(), target.Err())
+		t.Error("Done and Err after the commit:", target.Done(), target.Err())
 	}
-	expect(t, "afterwards", target.Frame(frame(FrameChunk, 2)), "")
+	expect(t, "after the commit", target.Frame(frame(FrameChunk, 2)), "")
 }
 
 func TestTargetDiscards(t *testing.T) {
-	for _, p := range []topology.Assignment{aborted, {Primary: 2, Epoch: 6, LostAt: 99}, {Primary: 3, Epoch: 9}} {
+	for _, assignment := range []topology.Assignment{
+		aborted, {Primary: 2, Epoch: 6, LostAt: 99}, {Primary: 3, Epoch: 9},
+	} {
 		target := NewTarget(0, moving)
 		target.Begin()
 		target.Frame(frame(FrameChunk, 0))
 		target.Imported(true, nil)
-		expect(t, "over", target.Assigned(p), "Discard")
+		expect(t, "move has ended", target.Assigned(assignment), "Discard")
 	}
 	target := NewTarget(0, moving)
 	target.Begin()

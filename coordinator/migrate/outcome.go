@@ -20,13 +20,13 @@ const (
 	Superseded
 )
 
-var outcomeNames = [...]string{"undecided", "committed", "aborted", "exchanged", "void"}
+var outcomeNames = [...]string{"undecided", "committed", "aborted", "switched_over", "superseded"}
 
 func (o Outcome) String() string { return outcomeNames[o] }
 
-// OutcomeOf determines a move's outcome from the shard's assignment at the start of the move and its current one. This
-// works because the epoch increases by one with each change of primary or loss of data, and the assignment names the
-// move that delivered the data. The caller may skip assignments, but must never go back to an older one.
+// OutcomeOf determines a move's outcome by comparing the shard's initial and current assignments. This works because
+// the epoch increases by one with each change of primary or loss of data, and the assignment names the move that
+// delivered the data. The caller may skip assignments, but must never pass one that is older than the last.
 func OutcomeOf(initial, current topology.Assignment) Outcome {
 	switch {
 	case current.Epoch == initial.Epoch && current.MoveID == initial.MoveID:

@@ -19,19 +19,19 @@ import (
 
 // world is a seeded simulation of two nodes, a catalog and the clients of one shard, with injected faults.
 type world struct {
-	t     *testing.T
-	rand  *rng.Rand
-	now   int64
-	table *command.Table
-	run   []engine.Handler
-	nodes [3]*node // indexed by member number, starting at 1
+	t        *testing.T
+	rand     *rng.Rand
+	now      int64
+	table    *command.Table
+	handlers []engine.Handler
+	nodes    [3]*node // indexed by member number, starting at 1
 
 	assigned  topology.Assignment
 	versions  []topology.Assignment // the history of assignments
 	proposals []func()
 	inFlight  []packet
 	faultFree bool // no more faults are injected
-	linkDown  bool // the link is down
+	linkDown  bool // the link between the nodes is down
 
 	model   map[string]string // the acknowledged state of the keys
 	commits int
@@ -42,13 +42,13 @@ type world struct {
 
 // node is one simulated node.
 type node struct {
-	number      topology.MemberNumber
-	e           *engine.Engine
-	source      *Source
-	target      *Target
-	seen        int      // index of the latest assignment that it knows
-	todo        []Action // pending actions on its shard, in order
-	incarnation int
+	number         topology.MemberNumber
+	e              *engine.Engine
+	source         *Source
+	target         *Target
+	seen           int      // index in world.versions of the latest assignment that the node has seen
+	pendingActions []Action // pending actions on its shard, in order
+	incarnation    int
 }
 
 type packet struct {
@@ -57,7 +57,7 @@ type packet struct {
 }
 
 func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Handler) *world {
-	w := &world{t: t, rand: rng.New(seed), table: table, run: run, model: map[string]string{}}
+	w := &world{t: t, rand: rng.New(seed), table: table, handlers: run, model: map[string]string{}}
 	w.assigned = topology.Assignment{Primary: 1, Epoch: 1}
 	w.versions = []topology.Assignment{w.assigned}
 	for n := range 2 {
@@ -75,25 +75,25 @@ func (nopEffects) Respond(*engine.SagaResponse)             {}
 // boot starts a new incarnation of a node, with its shard closed and empty.
 func (w *world) boot(n *node) {
 	n.e = engine.New(engine.Options{
-		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: nopEffects{},
+		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.handlers, Effects: nopEffects{},
 		Config: engine.DefaultConfig(),
 	})
 	n.e.SetCoordinators(0, nopEffects{})
 	n.e.Close()
-	n.source, n.target, n.todo = nil, nil, nil
+	n.source, n.target, n.pendingActions = nil, nil, nil
 	n.incarnation++
 }
 
-// changed records a new assignment in the simulated catalog.
+// setAssignment records a new assignment in the simulated catalog.
 
-func (w *world) changed(p topology.Assignment) {
-	w.assigned = p
-	w.versions = append(w.versions, p)
+func (w *world) setAssignment(assignment topology.Assignment) {
+	w.assigned = assignment
+	w.versions = append(w.versions, assignment)
 }
 
 func (w *world) propose(f func()) {
 	if !w.faultFree && w.rand.Intn(3) == 0 {
-		return // lost
+		return // The proposal is lost.
 	}
 	w.proposals = append(w.proposals, f)
 	if !w.faultFree && w.rand.Intn(5) == 0 {
@@ -102,62 +102,63 @@ func (w *world) propose(f func()) {
 }
 
 func (w *world) begin() {
-	p := w.assigned
-	p.MoveTarget, p.MoveID = 3-p.Primary, uint64(len(w.versions))
-	w.changed(p)
+	assignment := w.assigned
+	assignment.MoveTarget, assignment.MoveID = 3-assignment.Primary, uint64(len(w.versions))
+	w.setAssignment(assignment)
 }
 
 func (w *world) commit(move uint64) {
-	p := w.assigned
-	if p.MoveID != move {
+	assignment := w.assigned
+	if assignment.MoveID != move {
 		return
 	}
 	w.commits++
-	p.Primary, p.MoveTarget, p.MoveID, p.SourceMoveID = p.MoveTarget, 0, 0, move
-	p.Epoch++
-	w.changed(p)
+	assignment.Primary, assignment.MoveTarget, assignment.MoveID, assignment.SourceMoveID =
+		assignment.MoveTarget, 0, 0, move
+	assignment.Epoch++
+	w.setAssignment(assignment)
 }
 
 func (w *world) abort(move uint64) {
-	p := w.assigned
-	if p.MoveID != move {
+	assignment := w.assigned
+	if assignment.MoveID != move {
 		return
 	}
 	w.aborts++
-	p.MoveTarget, p.MoveID = 0, 0
-	w.changed(p)
+	assignment.MoveTarget, assignment.MoveID = 0, 0
+	w.setAssignment(assignment)
 }
 
 // crash restarts a node. Its shard's data is lost, and any move is cancelled.
 func (w *world) crash(n *node) {
 	w.crashes++
 	w.boot(n)
-	p := w.assigned
-	p.MoveTarget, p.MoveID = 0, 0
-	if p.Primary == n.number {
-		p.Epoch++
-		p.LostAt = w.now
+	assignment := w.assigned
+	assignment.MoveTarget, assignment.MoveID = 0, 0
+	if assignment.Primary == n.number {
+		assignment.Epoch++
+		assignment.LostAt = w.now
 		w.model = map[string]string{}
 	}
-	w.changed(p)
-	n.seen = len(w.versions) - 2 // The first assignment that it sees is the one from its rejoin.
+	w.setAssignment(assignment)
+	n.seen = len(w.versions) - 2 // The first assignment that the node sees is the one from its rejoin.
 }
 
-// learn delivers an assignment to a node.
-func (w *world) learn(n *node, version int) {
+// deliverAssignment delivers a version of the assignment to a node.
+func (w *world) deliverAssignment(n *node, version int) {
 	if version <= n.seen {
 		return
 	}
 	n.seen = version
-	p := w.versions[version]
+	assignment := w.versions[version]
 	if n.source != nil {
-		w.dispatch(n, n.source.Assigned(p, w.now))
+		w.dispatch(n, n.source.Assigned(assignment, w.now))
 		if n.source.Done() {
 			n.source = nil
 		}
 	}
 	if n.target != nil {
-		w.dispatch(n, n.target.Assigned(p))
+		w.dispatch(n, n.target.Assigned(assignment))
 		if err := n.target.Err(); err != nil {
 			w.t.Fatal(err)
 		}
@@ -167,22 +168,22 @@ func (w *world) learn(n *node, version int) {
 	}
 	w.settle(n)
 	switch {
-	case p.MoveID != 0 && p.Primary == n.number && n.source == nil:
-		w.reopen(n, p)
-		n.source = NewSource(0, p, w.now)
+	case assignment.MoveID != 0 && assignment.Primary == n.number && n.source == nil:
+		w.reopen(n, assignment)
+		n.source = NewSource(0, assignment, w.now)
 		w.dispatch(n, n.source.Begin(w.now))
-	case p.MoveID != 0 && p.MoveTarget == n.number && n.target == nil:
-		n.target = NewTarget(0, p)
+	case assignment.MoveID != 0 && assignment.MoveTarget == n.number && n.target == nil:
+		n.target = NewTarget(0, assignment)
 		w.dispatch(n, n.target.Begin())
-	case p.Primary == n.number:
-		w.reopen(n, p)
+	case assignment.Primary == n.number:
+		w.reopen(n, assignment)
 	}
 }
 
 // reopen opens a shard that is empty after a crash.
-func (w *world) reopen(n *node, p topology.Assignment) {
+func (w *world) reopen(n *node, assignment topology.Assignment) {
 	if n.e.Closed() {
-		n.e.Open(p.Epoch)
+		n.e.Open(assignment.Epoch)
 	}
 }
 
@@ -200,7 +201,7 @@ func (w *world) dispatch(n *node, actions []Action) {
 		case ProposeAbort:
 			w.propose(func() { w.abort(a.Move) })
 		default:
-			n.todo = append(n.todo, a)
+			n.pendingActions = append(n.pendingActions, a)
 		}
 	}
 }
@@ -239,13 +240,13 @@ func (w *world) deliver() {
 	}
 }
 
-// work performs the next action on a node's shard.
-func (w *world) work(n *node) {
-	if len(n.todo) == 0 {
+// runNextAction performs the next action on a node's shard.
+func (w *world) runNextAction(n *node) {
+	if len(n.pendingActions) == 0 {
 		return
 	}
-	a := n.todo[0]
-	n.todo = n.todo[1:]
+	a := n.pendingActions[0]
+	n.pendingActions = n.pendingActions[1:]
 	switch a := a.(type) {
 	case BeginExport:
 		n.e.BeginExport(a.Move)
@@ -260,9 +261,9 @@ func (w *world) work(n *node) {
 		}
 	case Seal:
 		n.e.Seal()
-	case Resume:
-		n.e.Unseal()
 	case Unseal:
+		n.e.Unseal()
+	case AbortExport:
 		n.e.EndExport(true)
 		n.e.Unseal()
 	case Drop:
@@ -287,13 +288,14 @@ func (w *world) work(n *node) {
 
 // settle performs all pending actions on a node's shard, before a new move starts there.
 func (w *world) settle(n *node) {
-	for len(n.todo) > 0 {
-		w.work(n)
+	for len(n.pendingActions) > 0 {
+		w.runNextAction(n)
 	}
 }
 
-// client sends a command to a node. Its reply, whether immediate or delayed, either updates the model or must match it.
-func (w *world) client(n *node) {
+// runClientCommand sends a random command to a node. The reply, whether immediate or delayed, either updates the model
+// or must match it.
+func (w *world) runClientCommand(n *node) {
 	w.clients++
 	key := fmt.Sprint("key ", w.rand.Intn(40))
 	argv := []string{"GET", key}
@@ -354,11 +356,11 @@ func (w *world) step() {
 	n := w.nodes[1+w.rand.Intn(2)]
 	switch k := w.rand.Intn(100); {
 	case k < 35:
-		w.work(n)
+		w.runNextAction(n)
 	case k < 60:
 		w.deliver()
 	case k < 75:
-		w.client(n)
+		w.runClientCommand(n)
 	case k < 87:
 		w.now += int64(w.rand.Intn(20))
 		n.e.Tick(w.now)
@@ -373,7 +375,7 @@ func (w *world) step() {
 		}
 	case k < 96:
 		if n.seen < len(w.versions)-1 {
-			w.learn(n, n.seen+1+w.rand.Intn(len(w.versions)-1-n.seen))
+			w.deliverAssignment(n, n.seen+1+w.rand.Intn(len(w.versions)-1-n.seen))
 		}
 	case w.faultFree:
 	case k < 97:
@@ -420,7 +422,7 @@ func (w *world) finish() {
 		a, b := w.nodes[1], w.nodes[2]
 		if w.assigned.MoveID == 0 && a.seen == len(w.versions)-1 && b.seen == a.seen && a.source == nil &&
 			b.source == nil &&
-			a.target == nil && b.target == nil && len(a.todo)+len(b.todo) == 0 {
+			a.target == nil && b.target == nil && len(a.pendingActions)+len(b.pendingActions) == 0 {
 			w.check()
 			return
 		}
@@ -437,7 +439,7 @@ func (w *world) check() {
 		w.t.Fatalf("the primary serves at epoch %d, want %d", primary.e.Epoch(), w.assigned.Epoch)
 	}
 	for range 200 {
-		w.client(primary)
+		w.runClientCommand(primary)
 	}
 	if n := primary.e.KS.Len(0); n != len(w.model) {
 		w.t.Fatalf("%d keys, want %d", n, len(w.model))

@@ -27,7 +27,7 @@ type Source struct {
 type exportState struct {
 	requested     bool  // an ExportChunk is outstanding
 	nextRequestAt int64 // earliest time for the next ExportChunk
-	scanIdleSince int64 // when the scan finished, or became blocked by saga locks
+	scanIdleSince int64 // when the scan of the shard's keys finished, or became blocked by saga locks
 	exportDone    bool  // the last chunk has been exported
 	progress      engine.Progress
 }
@@ -53,7 +53,7 @@ const (
 	finished
 )
 
-var phaseNames = [...]string{"copying", "sealed", "deciding", "aborting", "over"}
+var phaseNames = [...]string{"copying", "sealed", "deciding", "aborting", "finished"}
 
 // NewSource returns the Source for the move that assignment names. All times are in milliseconds on a monotonic clock.
 func NewSource(shard int, assignment topology.Assignment, now int64) *Source {
@@ -119,7 +119,7 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 }
 
 // updateSeal seals the shard when little remains to be sent, or when changes arrive faster than they can be sent. In
-// the latter case it unseals the shard once the backlog has halved or the target stops responding.
+// the second case it unseals the shard again once the backlog has halved or the target stops responding.
 func (s *Source) updateSeal(now int64) {
 	remaining, backlog, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
 	nearlyDone := remaining == 0 && (backlog <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
@@ -130,7 +130,7 @@ func (s *Source) updateSeal(now int64) {
 		s.emit(Seal{})
 	case s.phase == sealed && !nearlyDone && remaining > 0 && (backlog <= ThrottleBacklog/2 || unresponsive):
 		s.phase = copying
-		s.emit(Resume{})
+		s.emit(Unseal{})
 	case backlog > MaxBacklog:
 		s.abort("the target cannot keep up with writes", now)
 	}
@@ -209,8 +209,8 @@ func (s *Source) Reconnected(now int64) []Action {
 	return s.takeActions()
 }
 
-// Suspected must be called when the target is suspected of being down. It aborts a sealed move, so that blocked clients
-// do not have to wait for the target.
+// Suspected must be called when the target is suspected of being down. If the shard is sealed, it aborts the move, so
+// that blocked clients do not have to wait for the target.
 func (s *Source) Suspected(now int64) []Action {
 	if s.phase == sealed || s.phase == deciding {
 		s.abort("the target is suspected of being down", now)
@@ -271,7 +271,7 @@ func (s *Source) Assigned(assignment topology.Assignment, now int64) []Action {
 	case Undecided:
 		return nil
 	case Aborted:
-		s.emit(Unseal{})
+		s.emit(AbortExport{})
 	case Committed, SwitchedOver, Superseded:
 		s.emit(Drop{})
 	}

@@ -15,30 +15,30 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// flood simulates a shard that moves over a slow link while clients write as fast as it allows. Time advances in steps
-// of one millisecond.
+// flood simulates a shard that moves over a slow link while clients write as fast as the shard allows. Time advances in
+// steps of one millisecond.
 type flood struct {
-	from, to    *engine.Engine
-	set         *command.Info
-	value       []byte
-	keys        int
-	source      *Source
-	target      *Target
-	now         int64
-	todo        []Action // pending actions on the source's shard
-	inFlight    [][]byte // chunks in flight
-	blocked     int      // number of blocked clients
-	writes      int
-	lastWriteAt int64 // time of the last completed write
-	done        bool
+	from, to       *engine.Engine
+	set            *command.Info
+	value          []byte
+	keys           int
+	source         *Source
+	target         *Target
+	now            int64
+	pendingActions []Action // pending actions on the source's shard
+	inFlight       [][]byte // chunks in flight
+	blocked        int      // number of blocked clients
+	writes         int
+	lastWriteAt    int64 // time of the last completed write
+	done           bool
 }
 
 const (
-	floodClients = 50
-	floodWrites  = 60      // per millisecond, across all clients
-	floodLink    = 80_000  // bytes per millisecond
-	floodPause   = 60      // longest allowed time without a write, in milliseconds
-	floodEnd     = 600_000 // a move that takes longer is considered stuck
+	floodClients  = 50
+	floodWrites   = 60      // per millisecond, across all clients
+	floodLinkRate = 80_000  // bytes per millisecond
+	floodMaxPause = 60      // longest allowed time without a write, in milliseconds
+	floodTimeout  = 600_000 // a move that takes longer is considered stuck
 )
 
 func newFlood(t *testing.T, keys, size int) *flood {
@@ -101,16 +101,16 @@ func (f *flood) dispatch(actions []Action) {
 		case ProposeCommit:
 			f.done = true
 		default:
-			f.todo = append(f.todo, a)
+			f.pendingActions = append(f.pendingActions, a)
 		}
 	}
 }
 
-// work performs the source's pending actions on its shard.
-func (f *flood) work(t *testing.T) {
-	for len(f.todo) > 0 {
-		a := f.todo[0]
-		f.todo = f.todo[1:]
+// runActions performs the source's pending actions on its shard.
+func (f *flood) runActions(t *testing.T) {
+	for len(f.pendingActions) > 0 {
+		a := f.pendingActions[0]
+		f.pendingActions = f.pendingActions[1:]
 		switch a := a.(type) {
 		case BeginExport:
 			f.from.BeginExport(a.Move)
@@ -119,7 +119,7 @@ func (f *flood) work(t *testing.T) {
 			f.dispatch(f.source.Chunk(chunk, done, nil, f.from.ExportProgress(), f.now))
 		case Seal:
 			f.from.Seal()
-		case Resume:
+		case Unseal:
 			f.from.Unseal()
 		default:
 			t.Fatalf("%T: %+v", a, f.source.Status())
@@ -138,7 +138,7 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 			f.dispatch(f.target.Begin())
 			longest, budget := int64(0), 0
 			for ; !f.done; f.now++ {
-				if f.now > floodEnd {
+				if f.now > floodTimeout {
 					t.Fatalf("the move did not end: %+v", f.source.Status())
 				}
 				for range floodWrites {
@@ -146,19 +146,19 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 				}
 				longest = max(longest, f.now-f.lastWriteAt)
 				f.dispatch(f.source.Tick(f.now, int(f.from.Stats.ExportPendingBytes.Load())))
-				f.work(t)
-				for budget += floodLink; len(f.inFlight) > 0 && budget > len(f.inFlight[0]); {
+				f.runActions(t)
+				for budget += floodLinkRate; len(f.inFlight) > 0 && budget > len(f.inFlight[0]); {
 					chunk := f.inFlight[0]
 					f.inFlight, budget = f.inFlight[1:], budget-len(chunk)
 					f.dispatch(
 						f.target.Frame(&Frame{Kind: FrameChunk, Move: moving.MoveID, Seq: f.target.next, Body: chunk}))
-					f.work(t)
+					f.runActions(t)
 				}
-				budget = min(budget, floodLink)
+				budget = min(budget, floodLinkRate)
 			}
 			t.Logf("took %d ms for %d bytes, with %d writes; the longest pause was %d ms",
 				f.now, f.source.Status().Bytes, f.writes, longest)
-			if longest > floodPause {
+			if longest > floodMaxPause {
 				t.Errorf("writes were blocked for %d ms", longest)
 			}
 			if err := f.to.EndImport(f.now); err != nil {

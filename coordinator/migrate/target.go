@@ -23,8 +23,8 @@ type Target struct {
 	err       error
 }
 
-// ErrIncomplete means that the move was committed before the target had all of the data. That cannot happen as long as
-// only the source proposes the commit.
+// ErrIncomplete means that the move was committed before the target had all of the data. It indicates a bug, because
+// only the source proposes the commit, and only after the last chunk is acknowledged.
 var ErrIncomplete = errors.New("migrate: move committed before all data was received")
 
 // NewTarget returns the Target for the move that assignment names.

@@ -7,15 +7,16 @@ import (
 
 // Limits on the search for a swap.
 const (
-	maxBusy       = 4 // busiest nodes to consider
+	maxBusyNodes  = 4 // busiest nodes to consider
 	maxCandidates = 8 // shards to consider on each node
-	maxTries      = 8 // swaps to check against Plan
+	maxSwapTries  = 8 // swaps to check against Plan
 )
 
-// PlanOpsBalance returns a swap of two shards that shifts traffic from a busy member to the idlest one, or nil if no
-// swap helps. It should be called only when Plan, given minLoadDiff, finds no moves. It returns only a swap after which
-// Plan still finds none, because the two functions would otherwise undo each other's moves forever. minOpsDiff is the
-// difference in commands per second that is always tolerated.
+// PlanOpsBalance returns a swap of two shards that shifts traffic from a busy member to the least busy member, or nil
+// if no swap helps. minOpsDiff is the difference in commands per second that is always tolerated.
+//
+// It should be called only when Plan, given minLoadDiff, finds no moves. It rejects any swap that would make Plan find
+// moves, because the two functions would otherwise undo each other's work forever.
 func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff int64) []Move {
 	p := newPlanner(shards, members)
 	if p.assignCurrent(members); len(p.nodes) < 2 {
@@ -30,7 +31,7 @@ func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff in
 	}
 	slices.SortStableFunc(p.nodes, func(a, b *node) int { return cmp.Compare(b.opsPerSec, a.opsPerSec) })
 	idle, slack := p.nodes[len(p.nodes)-1], max(minOpsDiff, total/int64(len(p.nodes))/LoadSlack)
-	for _, busy := range p.nodes[:min(len(p.nodes), maxBusy)] {
+	for _, busy := range p.nodes[:min(len(p.nodes), maxBusyNodes)] {
 		if busy.opsPerSec-idle.opsPerSec <= slack {
 			break
 		}
@@ -66,5 +67,5 @@ func (p *planner) candidateSwaps(busy, idle *node, gain int64) (swaps []swap) {
 		}
 	}
 	slices.SortStableFunc(swaps, func(a, b swap) int { return cmp.Compare(a.gap, b.gap) })
-	return swaps[:min(len(swaps), maxTries)]
+	return swaps[:min(len(swaps), maxSwapTries)]
 }

@@ -17,7 +17,7 @@ func TestOpsBalanceTerminates(t *testing.T) {
 		}
 		for i := range shards {
 			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"),
-				OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "work")}
+				OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "ops per second")}
 		}
 		apply := func(moves []Move) bool {
 			for _, m := range moves {

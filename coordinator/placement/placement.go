@@ -14,14 +14,14 @@ const LoadSlack = 4
 // maxLoad caps a shard's load, so that sums over all shards cannot overflow.
 const maxLoad = 1 << 48
 
-// Member is the information that Plan needs about a cluster member.
+// Member describes a cluster member to Plan.
 type Member struct {
 	Number topology.MemberNumber
 	Zone   string
 	State  topology.State
 }
 
-// Shard is the information that Plan needs about a shard. A moving shard should be attributed to its target.
+// Shard describes a shard to Plan. For a moving shard, Primary should be the move's target.
 type Shard struct {
 	Primary topology.MemberNumber // the shard is unassigned if no member has this number
 	// Load is the shard's size in any unit, or 0 if it is unknown.
@@ -131,7 +131,7 @@ func (p *planner) addNodes(members []Member) {
 }
 
 // assignCurrent gives each node the shards that it already has. It returns the shards that need a new primary, heaviest
-// first, so that the lighter ones can fill the gaps.
+// first, so that the lighter shards can fill the gaps.
 func (p *planner) assignCurrent(members []Member) (unassigned []Move) {
 	states := map[topology.MemberNumber]topology.State{}
 	for _, m := range members {
@@ -174,8 +174,9 @@ func (n *node) drop(shard int, load int64) {
 	n.load -= load
 }
 
-// setQuotas sets the number of shards that each node should have. Any remainder goes first to nodes that already have
-// extra shards, which avoids moves, and then to the zone with the fewest extras for its size.
+// setQuotas sets the number of shards that each node should have. If the shards do not divide evenly, some nodes get
+// one extra. Extra shards go first to nodes that already have them, which avoids moves, and then to the zone with the
+// fewest extras for its size.
 func (p *planner) setQuotas(unassigned int) {
 	total := unassigned
 	for _, n := range p.nodes {
@@ -242,8 +243,8 @@ func (p *planner) move(shard int, from, to *node, reason Reason) {
 	p.record(Move{Shard: shard, From: from.Number, To: to.Number, Reason: reason})
 }
 
-// balanceCounts moves shards from nodes above their quota to nodes below it, each time choosing the shard whose load
-// best suits the recipient.
+// balanceCounts moves shards from nodes above their quota to nodes below it. It chooses the shards that bring each
+// recipient closest to the mean load.
 func (p *planner) balanceCounts() {
 	mean := p.totalLoad() / int64(len(p.nodes))
 	for {

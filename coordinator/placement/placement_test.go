@@ -47,7 +47,7 @@ func spread[N int | int64](byMember map[topology.MemberNumber]N, members []Membe
 	return slices.Max(values) - slices.Min(values)
 }
 
-func up(zones ...string) (members []Member) {
+func upMembers(zones ...string) (members []Member) {
 	for i, z := range zones {
 		members = append(members, Member{Number: topology.MemberNumber(i + 1), Zone: z})
 	}
@@ -62,13 +62,13 @@ func shardsOn(primaries ...int) (shards []Shard) {
 }
 
 func TestPlan(t *testing.T) {
-	weighed := func(shards []Shard, load ...int64) []Shard {
+	withLoads := func(shards []Shard, load ...int64) []Shard {
 		for i := range shards {
 			shards[i].Load = load[i]
 		}
 		return shards
 	}
-	state := func(members []Member, n int, s topology.State) []Member {
+	withState := func(members []Member, n int, s topology.State) []Member {
 		members[n-1].State = s
 		return members
 	}
@@ -79,26 +79,30 @@ func TestPlan(t *testing.T) {
 		members []Member
 		want    string
 	}{
-		{"nobody", shardsOn(1, 1), nil, ""},
-		{"alone", shardsOn(1, 1, 1), up(""), ""},
-		{"no member is up", shardsOn(1, 1), state(up(""), 1, topology.Down), ""},
-		{"second", shardsOn(1, 1, 1, 1), up("", ""), "0:1>2 shard_count, 1:1>2 shard_count"},
-		{"third", shardsOn(1, 1, 2, 2), up("", "", ""), "2:2>3 shard_count"},
-		{"already even", shardsOn(1, 2, 2, 3), up("", "", ""), ""},
-		{"leaving", shardsOn(1, 2, 2, 3), state(up("", "", ""), 2, topology.Leaving), "1:2>1 evacuate, 2:2>3 evacuate"},
-		{"down member keeps its shards", shardsOn(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
-		{"orphans move first", shardsOn(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
-		{"pinned shard stays", pinned(shardsOn(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 shard_count"},
-		{"pinned shard on a leaving member", pinned(shardsOn(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving),
+		{"no members", shardsOn(1, 1), nil, ""},
+		{"single member", shardsOn(1, 1, 1), upMembers(""), ""},
+		{"no member is up", shardsOn(1, 1), withState(upMembers(""), 1, topology.Down), ""},
+		{"second member joins", shardsOn(1, 1, 1, 1), upMembers("", ""), "0:1>2 shard_count, 1:1>2 shard_count"},
+		{"third member joins", shardsOn(1, 1, 2, 2), upMembers("", "", ""), "2:2>3 shard_count"},
+		{"already even", shardsOn(1, 2, 2, 3), upMembers("", "", ""), ""},
+		{"leaving", shardsOn(1, 2, 2, 3), withState(upMembers("", "", ""), 2, topology.Leaving),
+			"1:2>1 evacuate, 2:2>3 evacuate"},
+		{"down member keeps its shards", shardsOn(1, 1, 1, 2, 3, 3), withState(upMembers("", "", ""), 1, topology.Down),
+			""},
+		{"orphans move first", shardsOn(2, 7, 7, 0, 2, 2, 2), upMembers("", ""),
+			"1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
+		{"pinned shard stays", pinned(shardsOn(1, 1, 1, 2), 0), upMembers("", "", ""), "1:1>3 shard_count"},
+		{"pinned shard on a leaving member", pinned(shardsOn(1, 1, 2, 2), 0),
+			withState(upMembers("", ""), 1, topology.Leaving),
 			"1:1>2 evacuate"},
-		{"heaviest first", weighed(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), up("", ""),
+		{"heaviest first", withLoads(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), upMembers("", ""),
 			"1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
-		{"best-fitting shard", weighed(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 shard_count"},
-		{"exchange", weighed(shardsOn(1, 1, 2, 2), 9, 9, 1, 1), up("", ""), "0:1>2 data_size, 2:2>1 data_size"},
-		{"extra shard moves alone", weighed(shardsOn(1, 1, 2), 6, 6, 1), up("", ""), "0:1>2 data_size"},
-		{"small imbalance", weighed(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), up("", ""), ""},
-		{"one huge shard", weighed(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), up("", ""), ""},
-		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), up("a", "a", "b", "b"),
+		{"best-fitting shard", withLoads(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), upMembers("", ""), "0:1>2 shard_count"},
+		{"swap", withLoads(shardsOn(1, 1, 2, 2), 9, 9, 1, 1), upMembers("", ""), "0:1>2 data_size, 2:2>1 data_size"},
+		{"extra shard moves alone", withLoads(shardsOn(1, 1, 2), 6, 6, 1), upMembers("", ""), "0:1>2 data_size"},
+		{"small imbalance", withLoads(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), upMembers("", ""), ""},
+		{"one huge shard", withLoads(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), upMembers("", ""), ""},
+		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), upMembers("a", "a", "b", "b"),
 			"0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
 	} {
 		var got []string
@@ -111,8 +115,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// cluster generates random members, and shards with random primaries.
-func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
+// drawCluster generates random members, and shards with random primaries.
+func drawCluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	n := rapid.IntRange(1, 12).Draw(t, "members")
 	members := make([]Member, n)
 	for i := range members {
@@ -125,7 +129,7 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	}
 	shards := make([]Shard, rapid.IntRange(1, 64).Draw(t, "shards"))
 	for i := range shards {
-		shards[i].Primary = topology.MemberNumber(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
+		shards[i].Primary = topology.MemberNumber(rapid.IntRange(0, 2*n+1).Draw(t, "primary"))
 		if loaded {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load"))
 		}
@@ -135,7 +139,7 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 
 // drawMinDiff generates a tolerated difference in load.
 func drawMinDiff(t *rapid.T) int64 {
-	return rapid.SampledFrom([]int64{0, 0, 1, 100, 1000, 20_000}).Draw(t, "least")
+	return rapid.SampledFrom([]int64{0, 0, 1, 100, 1000, 20_000}).Draw(t, "minDiff")
 }
 
 func anyUp(members []Member) bool {
@@ -153,7 +157,7 @@ func stateOf(members []Member, n topology.MemberNumber) (topology.State, bool) {
 
 func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shards, members := cluster(t, true)
+		shards, members := drawCluster(t, true)
 		minDiff := drawMinDiff(t)
 		moves := Plan(shards, members, minDiff)
 		if !anyUp(members) {
@@ -200,7 +204,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 
 func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shards, members := cluster(t, true)
+		shards, members := drawCluster(t, true)
 		for i := range members {
 			members[i].State = topology.Up
 		}
@@ -238,7 +242,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 // its number of members.
 func TestZonesShareInProportion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		_, members := cluster(t, false)
+		_, members := drawCluster(t, false)
 		for i := range members {
 			members[i].State = topology.Up
 		}
@@ -262,17 +266,17 @@ func TestZonesShareInProportion(t *testing.T) {
 
 func TestLoadIsBalanced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shards, members := cluster(t, true)
+		shards, members := drawCluster(t, true)
 		for i := range members {
 			members[i].State = topology.Up
 		}
 		minDiff := drawMinDiff(t)
 		placed := apply(shards, Plan(shards, members, minDiff))
-		blind := slices.Clone(shards)
-		for i := range blind {
-			blind[i].Load = 0
+		withoutLoads := slices.Clone(shards)
+		for i := range withoutLoads {
+			withoutLoads[i].Load = 0
 		}
-		unweighed := apply(shards, Plan(blind, members, minDiff))
+		placedWithoutLoads := apply(shards, Plan(withoutLoads, members, minDiff))
 		heaviest := int64(0)
 		for _, s := range shards {
 			heaviest = max(heaviest, s.Load)
@@ -282,7 +286,7 @@ func TestLoadIsBalanced(t *testing.T) {
 			total += s.Load
 		}
 		slack := max(minDiff, total/int64(len(members))/LoadSlack)
-		loadAware, loadBlind := spread(loads(placed), members), spread(loads(unweighed), members)
+		loadAware, loadBlind := spread(loads(placed), members), spread(loads(placedWithoutLoads), members)
 		if loadAware > max(loadBlind, heaviest)+slack {
 			t.Fatalf("loads differ by %d, or by %d when planning ignores them; the heaviest shard is %d",
 				loadAware, loadBlind, heaviest)
@@ -290,21 +294,21 @@ func TestLoadIsBalanced(t *testing.T) {
 	})
 }
 
-// TestSmallImbalanceIsTolerated verifies that a difference of at most minDiff causes no moves, however large it is
+// TestSmallImbalanceIsTolerated verifies that a difference of at most minDiff causes no moves, even if it is large
 // relative to the mean.
 func TestSmallImbalanceIsTolerated(t *testing.T) {
 	shards := shardsOn(1, 1, 2, 2)
 	for i, load := range []int64{9, 9, 1, 1} {
 		shards[i].Load = load
 	}
-	if moves := Plan(shards, up("", ""), 15); len(moves) != 2 || moves[0].Reason != Load {
+	if moves := Plan(shards, upMembers("", ""), 15); len(moves) != 2 || moves[0].Reason != Load {
 		t.Fatalf("loads differ by 16 with minDiff 15: %v", moves)
 	}
-	if moves := Plan(shards, up("", ""), 16); moves != nil {
+	if moves := Plan(shards, upMembers("", ""), 16); moves != nil {
 		t.Fatalf("loads differ by 16 with minDiff 16: %v", moves)
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		shards, members := cluster(t, true)
+		shards, members := drawCluster(t, true)
 		for i := range members {
 			members[i].State = topology.Up
 		}
@@ -325,7 +329,7 @@ func TestHugeLoadsDoNotOverflow(t *testing.T) {
 	for i := range shards {
 		shards[i].Load = 1<<63 - 1 - int64(i)
 	}
-	if d := spread(counts(apply(shards, Plan(shards, up("", ""), 0))), up("", "")); d != 0 {
+	if d := spread(counts(apply(shards, Plan(shards, upMembers("", ""), 0))), upMembers("", "")); d != 0 {
 		t.Errorf("shard counts differ by %d", d)
 	}
 }

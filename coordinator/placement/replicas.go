@@ -7,29 +7,29 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Replicas returns up to count members that should replicate the log of member self. It picks the next members in a
-// ring of all members, so that each hosts about the same number of replicas, and prefers zones that have not been used
-// yet. Only members that are up or in a graceful restart are chosen, and never witnesses.
+// Replicas returns up to count members that should replicate the log of member self. It arranges all members in a ring
+// and picks those that follow self, so that each member hosts about the same number of replicas. It prefers zones that
+// do not hold the data yet. It chooses only members that are up or in a graceful restart, and never witnesses.
 func Replicas(members []topology.Member, self topology.MemberNumber, count int) (replicas []topology.MemberNumber) {
 	order := ring(slices.DeleteFunc(slices.Clone(members), func(m topology.Member) bool { return m.Witness }))
 	pos := slices.IndexFunc(order, func(m *topology.Member) bool { return m.Number == self })
 	if pos < 0 {
 		return nil
 	}
-	used := map[string]int{order[pos].Zone: 1}
-	next := slices.DeleteFunc(slices.Concat(order[pos+1:], order[:pos]), func(m *topology.Member) bool {
+	zoneCounts := map[string]int{order[pos].Zone: 1}
+	candidates := slices.DeleteFunc(slices.Concat(order[pos+1:], order[:pos]), func(m *topology.Member) bool {
 		return m.State != topology.Up && !m.Restarting
 	})
-	for len(replicas) < count && len(next) > 0 {
+	for len(replicas) < count && len(candidates) > 0 {
 		best := 0
-		for i, m := range next {
-			if used[m.Zone] < used[next[best].Zone] {
+		for i, m := range candidates {
+			if zoneCounts[m.Zone] < zoneCounts[candidates[best].Zone] {
 				best = i
 			}
 		}
-		used[next[best].Zone]++
-		replicas = append(replicas, next[best].Number)
-		next = slices.Delete(next, best, best+1)
+		zoneCounts[candidates[best].Zone]++
+		replicas = append(replicas, candidates[best].Number)
+		candidates = slices.Delete(candidates, best, best+1)
 	}
 	return replicas
 }
@@ -37,9 +37,9 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 // CanDropReplica reports whether the local node may now drop a replica that Replicas no longer selects. ready means
 // that all selected replicas are fully synced.
 //
-// With a replication factor of three or more, each member needs two replicas of which one also replicates the other, so
-// that the data survives if the promoted replica fails immediately. An old replica is therefore kept until every member
-// that relies on it has such a pair among its selected replicas.
+// With a replication factor of three or more, each member needs a chained pair of replicas: replicas A and B, where B
+// is also a replica of A. The data then survives even if A is promoted and fails immediately. An old replica is
+// therefore kept until every member that relies on it has a chained pair among its selected replicas.
 func CanDropReplica(topo *topology.Topology, replica *topology.Member, ready bool) bool {
 	self := topo.LocalMember()
 	switch {
@@ -57,8 +57,8 @@ func CanDropReplica(topo *topology.Topology, replica *topology.Member, ready boo
 	})
 }
 
-// replicaToEvict returns the old replica that must make way for a selected one because m's in-sync set is full, or 0 if
-// there is none.
+// replicaToEvict returns the old replica to drop when m's in-sync set is full and a newly selected replica needs its
+// place. It returns 0 if no eviction is needed.
 func replicaToEvict(topo *topology.Topology, m *topology.Member) topology.MemberNumber {
 	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
 	if slices.Contains(m.InSync[:], topology.Replica{}) ||
@@ -75,8 +75,8 @@ func replicaToEvict(topo *topology.Topology, m *topology.Member) topology.Member
 	return 0
 }
 
-// hasChainedReplicas reports whether m has two selected, in-sync replicas of which one is also a selected, in-sync
-// replica of the other. It also returns true if m should have fewer than two replicas.
+// hasChainedReplicas reports whether m has a chained pair of replicas (see CanDropReplica). Only replicas that are both
+// in sync and selected by Replicas count. It also returns true if m should have fewer than two replicas.
 func hasChainedReplicas(topo *topology.Topology, m *topology.Member) bool {
 	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
 	for _, n := range wanted {

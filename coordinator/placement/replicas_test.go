@@ -29,7 +29,7 @@ func parseMembers(zones string) (members []topology.Member) {
 func TestReplicas(t *testing.T) {
 	for _, c := range []struct {
 		members string
-		copies  int
+		count   int
 		want    string // the replicas of each member
 	}{
 		{"a", 1, "[[]]"},
@@ -42,17 +42,18 @@ func TestReplicas(t *testing.T) {
 		{"aa-a", 1, "[[3] [3] [1]]"},
 		{"aabb", 1, "[[3] [4] [2] [1]]"}, // the ring is 1 3 2 4
 		{"abc", 1, "[[2] [3] [1]]"},
-		{"aaab", 1, "[[4] [4] [4] [3]]"}, // The other zone is preferred, however many replicas it then hosts.
+		// The other zone is preferred, no matter how many replicas its member then hosts.
+		{"aaab", 1, "[[4] [4] [4] [3]]"},
 		{"aaab", 2, "[[4 2] [4 3] [4 1] [3 1]]"},
 		{"aabbcc", 2, "[[3 5] [4 6] [5 2] [6 1] [2 4] [1 3]]"},
 	} {
 		members := parseMembers(c.members)
 		var got [][]topology.MemberNumber
 		for i := range members {
-			got = append(got, Replicas(members, members[i].Number, c.copies))
+			got = append(got, Replicas(members, members[i].Number, c.count))
 		}
 		if fmt.Sprint(got) != c.want {
-			t.Errorf("%s, %d replicas: got %v, want %s", c.members, c.copies, got, c.want)
+			t.Errorf("%s, %d replicas: got %v, want %s", c.members, c.count, got, c.want)
 		}
 	}
 	if got := Replicas(parseMembers("ab"), 9, 1); got != nil {
@@ -60,12 +61,12 @@ func TestReplicas(t *testing.T) {
 	}
 }
 
-// TestReplicasAreSpread verifies that each member gets as many replicas as possible, in as many zones as possible. With
-// equal zones, every member must host the same number. Adding a member to a single zone must change only a few members'
-// replicas.
+// TestReplicasAreSpread verifies that each member gets as many replicas as possible, in as many zones as possible. If
+// the zones are equal in size, every member must host the same number of replicas. In a single-zone cluster, adding a
+// member must change only a few members' replicas.
 func TestReplicasAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		perZone, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
+		perZone, zones := rapid.IntRange(1, 5).Draw(t, "members per zone"), rapid.IntRange(1, 4).Draw(t, "zones")
 		replicaCount := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "replicas")
 		text := ""
 		for range perZone {
@@ -75,9 +76,9 @@ func TestReplicasAreSpread(t *testing.T) {
 		for i := range members {
 			replicas := Replicas(members, members[i].Number, replicaCount)
 			seen := map[string]bool{members[i].Zone: true}
-			for _, p := range replicas {
-				hosted[p]++
-				seen[members[p-1].Zone] = true
+			for _, replica := range replicas {
+				hosted[replica]++
+				seen[members[replica-1].Zone] = true
 			}
 			unique := slices.Compact(slices.Sorted(slices.Values(replicas)))
 			if len(unique) != min(replicaCount, len(members)-1) || slices.Contains(unique, members[i].Number) ||

@@ -16,7 +16,7 @@ func (p *planner) balanceSizes(minDiff int64) {
 	}
 }
 
-// swapOnce makes one swap for the most heavily loaded node that has a useful one, and reports whether it found any.
+// swapOnce makes one swap, trying the most heavily loaded nodes first. It reports whether it found a useful swap.
 func (p *planner) swapOnce(slack int64) bool {
 	order := slices.Clone(p.nodes)
 	slices.SortFunc(order, func(a, b *node) int {
@@ -39,9 +39,9 @@ func (p *planner) swapOnce(slack int64) bool {
 	return false
 }
 
-// bestSwap finds the shard that hi should give to lo, and the one that it should take in return, to bring their loads
-// as close together as possible. The swap must shift a load of at least gain. If hi has one more shard than lo, it may
-// take nothing in return, in which case take is -1.
+// bestSwap finds the exchange that brings the loads of hi and lo closest together: hi gives lo the shard give, and
+// receives the shard take. The swap must shift a load of at least gain. If hi has one more shard than lo, it may
+// receive nothing, in which case take is -1.
 func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 	takes := p.byLoad(lo)
 	oneWay := len(hi.shards) == len(lo.shards)+1

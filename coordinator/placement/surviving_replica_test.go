@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// TestReplicasAreChained verifies that with a replication factor of three, one replica of each member replicates to the
-// other, for any distribution of members across zones. The data could not survive two consecutive failovers otherwise.
+// TestReplicasAreChained verifies that with a replication factor of three, one of each member's two replicas replicates
+// to the other, for any distribution of members across zones. Otherwise the data could not survive two consecutive
+// failovers.
 func TestReplicasAreChained(t *testing.T) {
 	slowtest.Skip(t)
 	const zones, maxPerZone = 5, 5 // up to 5 members in each of 5 zones
@@ -30,11 +31,11 @@ func TestReplicasAreChained(t *testing.T) {
 			}
 		}
 		for _, m := range members {
-			p := Replicas(members, m.Number, 2)
-			if len(p) == 2 && !slices.Contains(Replicas(members, p[0], 2), p[1]) &&
-				!slices.Contains(Replicas(members, p[1], 2), p[0]) {
+			replicas := Replicas(members, m.Number, 2)
+			if len(replicas) == 2 && !slices.Contains(Replicas(members, replicas[0], 2), replicas[1]) &&
+				!slices.Contains(Replicas(members, replicas[1], 2), replicas[0]) {
 				t.Fatalf("zone sizes %v: member %d has replicas %v, and neither replicates to the other",
-					sizes, m.Number, p)
+					sizes, m.Number, replicas)
 			}
 		}
 	}
@@ -43,7 +44,7 @@ func TestReplicasAreChained(t *testing.T) {
 // ringSim is a cluster whose members add and drop replicas as the real replication layer does.
 type ringSim struct{ topology.Topology }
 
-// step makes a member add or drop one replica, and reports whether it did.
+// step makes the member self add or drop other as a replica, and reports whether it did either.
 func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	c.Self = self
 	local, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
@@ -83,9 +84,9 @@ func (c *ringSim) hasChain(m *topology.Member) bool {
 	})
 }
 
-// TestRingKeepsChainsWhileMemberJoins verifies that every other member keeps a chained pair of replicas while a member
-// enters the ring, in any order of full syncs. In the end each member must have exactly its selected replicas, even if
-// its in-sync set was full.
+// TestRingKeepsChainsWhileMemberJoins adds a member to the ring, with full syncs finishing in random order. All
+// existing members must keep a chained pair of replicas throughout. In the end each member must have exactly its
+// selected replicas, even if its in-sync set was full.
 func TestRingKeepsChainsWhileMemberJoins(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(600) {

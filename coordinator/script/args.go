@@ -2,7 +2,8 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// The check methods read argument n of the running function and raise Lua's standard error if it is invalid.
+// checkTable returns argument n of the running function. Like the other check methods, it raises Lua's standard error
+// if the argument is invalid.
 
 func (m *vm) checkTable(L *lua.LState, n int) *lua.LTable {
 	t, ok := L.Get(n).(*lua.LTable)
@@ -28,10 +29,10 @@ func (m *vm) checkNumber(L *lua.LState, n int) float64 {
 	return f
 }
 
-// checkInt reads an argument that Lua converts to a C int, which keeps its low 32 bits.
+// checkInt returns argument n as a C int. As in Lua, the conversion keeps only the low 32 bits.
 func (m *vm) checkInt(L *lua.LState, n int) int { return int(int32(m.checkPosition(L, n))) }
 
-// checkPosition reads a position in a string, for which Lua keeps 64 bits.
+// checkPosition returns argument n as a string position. Unlike checkInt, it keeps all 64 bits, as Lua does.
 func (m *vm) checkPosition(L *lua.LState, n int) int { return int(truncate(m.checkNumber(L, n))) }
 
 func (m *vm) optPosition(L *lua.LState, n, fallback int) int {

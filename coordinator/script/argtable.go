@@ -6,12 +6,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// retainedArgs is the capacity that KEYS and ARGV keep between runs. It is more than most scripts need.
+// retainedArgs is the capacity that KEYS and ARGV keep between runs. Most scripts have fewer keys and arguments.
 const retainedArgs = 8
 
-// argTable is the table KEYS or ARGV. All runs of an interpreter use the same table and the same memory for its first
-// values, which is safe because no script can retain them. A script's changes to the table are undone by rebuilding it
-// in place.
+// argTable backs the KEYS or ARGV table. An interpreter reuses the table, and the memory of its first retainedArgs
+// values, in every run. This is safe because a script cannot keep a value after its run ends. The table is rebuilt in
+// place between runs, which undoes any changes that a script made to it.
 type argTable struct {
 	table  lua.LTable
 	blank  lua.LTable // the empty table, with its preallocated capacity
@@ -31,7 +31,7 @@ func newArgTable(L *lua.LState) *argTable {
 // valueAt returns a Lua value that aliases *s instead of copying it.
 func valueAt(s *lua.LString) lua.LValue {
 	v := lua.LValue(*s)
-	parts := (*[2]unsafe.Pointer)(unsafe.Pointer(&v)) // An interface is a type and a pointer to data.
+	parts := (*[2]unsafe.Pointer)(unsafe.Pointer(&v)) // An interface value is a type word followed by a data pointer.
 	parts[1] = unsafe.Pointer(s)
 	return v
 }
@@ -51,8 +51,8 @@ func (t *argTable) fill(L *lua.LState, items [][]byte) {
 	}
 }
 
-// clear empties a table that was filled with the given number of items, and releases everything that its retained
-// capacity refers to.
+// clear empties the table and drops all references from its retained capacity. filled is the number of items that were
+// passed to fill.
 func (t *argTable) clear(filled int) {
 	used := min(max(filled, t.table.MaxN()), retainedArgs)
 	t.table = t.blank

@@ -7,7 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// A script's changes to KEYS and ARGV are not visible to the next run on the same interpreter.
+// TestArgTablesAreReset verifies that a script's changes to KEYS and ARGV are not visible to the next run on the same
+// interpreter.
 func TestArgTablesAreReset(t *testing.T) {
 	e := New(Options{Idle: 1})
 	const inspect = `
@@ -49,7 +50,7 @@ func TestManyArgs(t *testing.T) {
 			want = "00nilnil"
 		}
 		if want = fmt.Sprintf("$%d\r\n%s\r\n", len(want), want); got != want {
-			t.Errorf("%d: %q", n, got)
+			t.Errorf("with %d keys and arguments: got %q", n, got)
 		}
 	}
 }

@@ -19,10 +19,10 @@ const (
 	MaxEvalBytes   = 16 << 20
 	// MaxLoadedBytes bounds the scripts from SCRIPT LOAD, which are never evicted.
 	MaxLoadedBytes = 32 << 20
-	// MaxCodeBytes bounds the compiled code of all cached scripts. Code beyond it is dropped, and compiled again when
-	// it is needed.
+	// MaxCodeBytes bounds the compiled code of all cached scripts. When the limit is reached, all compiled code is
+	// dropped, and each script is recompiled on its next run.
 	MaxCodeBytes = 32 << 20
-	// entryOverhead is the memory of an entry, its SHA1 and its slots in two maps.
+	// entryOverhead estimates the memory used by an entry, its SHA1 and its slots in the two maps.
 	entryOverhead = 256
 )
 
@@ -50,10 +50,10 @@ func (e *entry) compiledCode() *compiled {
 	return e.code.Load()
 }
 
-// Cache holds the scripts that a node knows. It is safe for concurrent use, and its zero value is empty.
+// Cache holds a node's cached scripts. It is safe for concurrent use, and its zero value is an empty cache.
 type Cache struct {
-	// last is the most recently found script, which is usually also the next one requested. It is only written under
-	// mu, so a script that has been removed cannot come back.
+	// last is the result of the most recent lookup, since the same script is usually requested again. It is only
+	// written under mu, so a concurrent lookup cannot restore a script that has been removed.
 	last atomic.Pointer[entry]
 
 	// compiling is held from a miss on a long script until its code is cached, so that concurrent requests for the
@@ -64,8 +64,8 @@ type Cache struct {
 	bySHA     map[string]*entry
 	byBody    map[string]*entry // used by EVAL, because a map hash is cheaper than SHA1
 	evictable []*entry          // in insertion order
-	// clock advances when a script is added, which is the only time that the order of use matters. A lookup therefore
-	// rarely has to write to its entry.
+	// clock is the logical time for LRU eviction. It advances only when a script is added, because nothing is evicted
+	// at any other time. Most lookups therefore find lastUsed up to date and need not write it.
 	clock                             uint64
 	evalBytes, loadedBytes, codeBytes int
 	flushes                           uint64
@@ -75,7 +75,7 @@ type Cache struct {
 // CacheStats describes a Cache.
 type CacheStats struct {
 	Scripts int
-	Bytes   int   // the size of their text and compiled code
+	Bytes   int   // the total size of the scripts' text and compiled code
 	Evicted int64 // scripts evicted since startup or ResetStats
 }
 
@@ -93,8 +93,8 @@ func (c *Cache) ResetStats() {
 	c.evicted = 0
 }
 
-// Load compiles a script unless it is cached, keeps it until the next Flush, and returns its SHA1. It must not be
-// called on an event loop if CompilesSlowly is true. The error is a reply.Error.
+// Load compiles a script if it is not cached yet, pins it in the cache until the next Flush, and returns its SHA1. It
+// must not be called on an event loop if CompilesSlowly is true. The error is a reply.Error.
 func (c *Cache) Load(body []byte) (sha string, err error) {
 	var code *compiled
 	e := c.findBody(body)
@@ -116,9 +116,9 @@ func (c *Cache) CompilesSlowly(body []byte) bool {
 	return len(body) > maxInlineCompile && c.findBody(body) == nil
 }
 
-// AddFromPeer adds a script that another node has accepted, without compiling it. A loaded script is never evicted. The
-// argument generation is the result of Generation before the script was requested: if the cache has been flushed since
-// then, the script is not added. AddFromPeer reports whether the cache holds the script.
+// AddFromPeer caches a script that another node has accepted, without compiling it, and reports whether the cache now
+// holds the script. If loaded is set, the script is pinned as it is by Load. The caller must obtain generation from
+// Generation before it requests the script. If the cache has been flushed since then, the script is not added.
 func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
 	e := c.findBody(body)
 	if e == nil {
@@ -132,7 +132,7 @@ func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
 	if c.flushes != generation {
 		return false
 	}
-	// If the loaded scripts are at their limit, add it as evictable. It can be fetched again after eviction.
+	// If pinning would exceed MaxLoadedBytes, add the script as evictable. It can be fetched again after eviction.
 	return c.add(e, nil, loaded) == nil || c.add(e, nil, false) == nil
 }
 
@@ -153,10 +153,10 @@ func (c *Cache) Flush() {
 	c.flushes++
 }
 
-// Exists reports whether the script with this SHA1, in any letter case, is cached.
+// Exists reports whether the script with the given SHA1 is cached. The SHA1 is case-insensitive.
 func (c *Cache) Exists(sha string) bool { return c.findSHA(bytesOf(sha)) != nil }
 
-// Script returns the text and the flags of the cached script with this SHA1, in any letter case.
+// Script returns the text and flags of the cached script with the given SHA1. The SHA1 is case-insensitive.
 func (c *Cache) Script(sha []byte) (body string, flags Flags, ok bool) {
 	e := c.findSHA(sha)
 	if e == nil {
@@ -165,13 +165,13 @@ func (c *Cache) Script(sha []byte) (body string, flags Flags, ok bool) {
 	return e.body, e.flags, true
 }
 
-// shaOf returns the SHA1 of a text in hexadecimal.
+// shaOf returns the hex-encoded SHA1 of text.
 func shaOf(text []byte) string {
 	sum := sha1.Sum(text)
 	return hex.EncodeToString(sum[:])
 }
 
-// newEntry copies a script. The error is a reply.Error.
+// newEntry returns an entry that holds a copy of body and the flags from its shebang line. The error is a reply.Error.
 func newEntry(body []byte) (*entry, error) {
 	if len(body) > MaxScriptBytes {
 		return nil, scriptError(tooLargeError(scriptName))
@@ -224,14 +224,14 @@ func (c *Cache) touch(e *entry) *entry {
 	return e
 }
 
-// add inserts a script unless it is present, and keeps its code unless that is nil. It fails only for a loaded script.
-// The caller holds mu.
+// add inserts a script if it is not cached yet, and attaches code to it if code is not nil. If loaded is set, it pins
+// the script, and fails if that would exceed MaxLoadedBytes. The caller holds mu.
 func (c *Cache) add(e *entry, code *compiled, loaded bool) error {
 	existing := c.bySHA[e.sha]
 	if existing != nil {
 		e = existing
 	} else {
-		// Copy the entry, because the caller's may have been removed from the cache and carry stale state.
+		// Copy the entry, because e may have been removed from the cache earlier and still carry stale state.
 		e = &entry{sha: e.sha, body: e.body, flags: e.flags}
 	}
 	switch {
@@ -269,7 +269,7 @@ func (c *Cache) removeEvictable(i int) {
 	c.evictable = slices.Delete(c.evictable, i, i+1)
 }
 
-// evict removes the least recently used script that is not loaded.
+// evict removes the least recently used evictable script.
 func (c *Cache) evict() {
 	oldest := 0
 	for i, e := range c.evictable {

@@ -18,8 +18,8 @@ func (m *vm) errorTable(text string) *lua.LTable {
 	return t
 }
 
-// arguments converts the running function's arguments to command arguments, which alias the script's strings and a
-// buffer of the interpreter. It returns an error message if they are invalid.
+// arguments converts the running function's arguments to command arguments. The results alias the script's strings and
+// m.argText. It returns an error message if an argument is invalid.
 func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 	n := L.GetTop()
 	if n == 0 {
@@ -40,7 +40,7 @@ func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 			return nil, errArgumentType
 		}
 	}
-	// The command copies each argument, even if all of them are the same string.
+	// Check the total size, because the command copies every argument even if they all share one Lua string.
 	if m.chargeWork(L, size/bytesPerWork); size > m.input+m.engine.opts.MemoryLimit {
 		m.terminate(errMemory)
 		m.stop(L)
@@ -91,7 +91,7 @@ func (m *vm) redisCallReturn(L *lua.LState) int {
 	return 1
 }
 
-// maxExactInt bounds the integers that a Lua number represents exactly.
+// maxExactInt is the magnitude up to which a Lua number represents every integer exactly.
 const maxExactInt = 1 << 53
 
 // roundTrips reports whether a reply is unchanged by conversion to a Lua value and back.
@@ -123,7 +123,8 @@ func (m *vm) command(L *lua.LState) (v lua.LValue, failed bool) {
 	return v, m.callReply.Buf[0] == '-'
 }
 
-// send runs the command given by the running function's arguments. It returns an error message if they are invalid.
+// send runs the command given by the running function's arguments and leaves the reply in m.callReply. It returns an
+// error message if the arguments are invalid.
 func (m *vm) send(L *lua.LState, replyUsed bool) (message string) {
 	args, message := m.arguments(L)
 	if message != "" {
@@ -151,8 +152,8 @@ func (m *vm) receive(L *lua.LState) lua.LValue {
 	return v
 }
 
-// call passes one command to the Caller. It converts an Abort panic into the termination of the run, because the
-// interpreter would swallow the panic.
+// call passes one command to the Caller. If the Caller panics with an Abort, call recovers and terminates the run,
+// because the interpreter would otherwise swallow the panic.
 func (m *vm) call(args [][]byte, replyUsed bool) {
 	defer func() {
 		switch r := recover().(type) {

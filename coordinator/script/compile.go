@@ -18,18 +18,19 @@ const (
 	libraryName = "user_function"
 	// MaxScriptBytes bounds the source text of a script, a library or a loadstring chunk.
 	MaxScriptBytes = 12 << 20
-	// maxTokens bounds the number of tokens in such a text. Compilation time and memory are proportional to it, and
-	// reach about a second and 100 MB at this limit.
+	// maxTokens bounds the number of tokens in a chunk. Compilation time and memory are proportional to the token
+	// count, and reach about a second and 100 MB at this limit.
 	maxTokens = 500_000
-	// maxDebuggedTokens is maxTokens for the debugger, which adds a call with all local variables to every statement.
+	// maxDebuggedTokens replaces maxTokens when a script is debugged. It is lower because the debugger inserts a call
+	// before every statement and passes all local variables to it.
 	maxDebuggedTokens = 30_000
-	// maxInlineCompile is the length of the longest text that may be compiled on an event loop, which takes a few
-	// milliseconds.
+	// maxInlineCompile is the maximum length of a text that may be compiled on an event loop. Compiling a text of this
+	// length takes a few milliseconds.
 	maxInlineCompile = 16 << 10
 )
 
-// largeCompilation is held while a text longer than maxInlineCompile is compiled, so that the memory of concurrent
-// compilations does not add up. An event loop never waits for it.
+// largeCompilation serializes the compilation of texts longer than maxInlineCompile, to bound peak memory use. An event
+// loop never waits for it.
 var largeCompilation sync.Mutex
 
 // chunkKind determines what the compiler may assume about a chunk.
@@ -37,9 +38,10 @@ type chunkKind uint8
 
 const (
 	anyChunk     chunkKind = iota // No assumptions, so every global is looked up.
-	libraryChunk                  // The chunk has the globals of functions.
-	scriptChunk                   // The chunk has the globals of scripts, and its result is the reply.
-	debugChunk                    // The chunk has the globals of scripts, and calls the debugger before each statement.
+	libraryChunk                  // The chunk sees the globals available to functions.
+	scriptChunk                   // The chunk sees the globals available to scripts, and its result is the reply.
+	// The chunk sees the globals available to scripts, and calls the debugger before each statement.
+	debugChunk
 )
 
 // syntaxError is a compile error of the form "chunk:line: text".
@@ -69,7 +71,8 @@ func compileScript(sha, body string, kind chunkKind) (*compiled, error) {
 	return c, nil
 }
 
-// compileChunk compiles Lua text. The upvalues of its main function are the interpreter's helpers that it uses.
+// compileChunk compiles Lua text. The main function of the result has one upvalue for each interpreter helper that the
+// chunk uses.
 func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -87,7 +90,7 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	if kind == debugChunk {
 		tokens = maxDebuggedTokens
 	}
-	// This check builds nothing, so a text with too many tokens costs no memory. It also rejects bytecode.
+	// syntax.Check builds no tree, so rejecting a text with too many tokens costs no memory. It also rejects bytecode.
 	isLocalFunction, err := syntax.Check(text, tokens)
 	if err != nil {
 		return nil, syntaxError(name + ":" + err.Error())
@@ -108,7 +111,8 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	return &compiled{proto: proto, names: w.varNames, size: codegen.Size(proto) + w.varNames.size()}, nil
 }
 
-// parseError converts an error for the few Lua 5.1 constructs that gopher-lua rejects, such as "goto" as an identifier.
+// parseError converts an error from gopher-lua's parser to a syntaxError. It is needed only for the few valid Lua 5.1
+// constructs that gopher-lua rejects, such as "goto" as an identifier.
 func parseError(err error, name string) error {
 	var pe *parse.Error
 	if !errors.As(err, &pe) {

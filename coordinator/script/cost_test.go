@@ -12,8 +12,9 @@ import (
 
 var errLeaveLoop = errors.New("leave the event loop")
 
-// runOnLoop runs a request as an event loop does, and reports whether it had to leave the loop.
-func runOnLoop(e *Engine, req Request) (left bool) {
+// runOnLoop runs a request with the limits that an event loop sets, and reports whether the run was aborted so that it
+// could be retried off the loop.
+func runOnLoop(e *Engine, req Request) (aborted bool) {
 	req.MaxSteps, req.OutOfSteps, req.OnEventLoop = 200_000, errLeaveLoop, true
 	if req.Caller == nil {
 		req.Caller = noopCaller{}
@@ -40,7 +41,8 @@ func TestLongTextIsNotCompiledOnAnEventLoop(t *testing.T) {
 	}
 }
 
-// Each script executes few instructions, one of which does a great deal of work.
+// TestExpensiveCallsLeaveTheEventLoop uses scripts that execute few instructions but do a great deal of work in library
+// calls. Each must be moved off the event loop.
 func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 	e := New(Options{})
 	const megabyte = "local s = string.rep('a', 1e6) "
@@ -72,10 +74,10 @@ func TestChecksAreFrequentWithLargeOperands(t *testing.T) {
 	e, large := New(Options{}), make([]byte, 8<<20)
 	req := Request{Body: []byte("for i = 1, 20 do local _ = ARGV[1] < ARGV[2] end"), Caller: overdueCaller{}}
 	if req.Args = [][]byte{large[:1], large[:1]}; runOnLoop(e, req) {
-		t.Error("a short script was checked")
+		t.Error("a short script with small arguments was preempted")
 	}
 	if req.Args = [][]byte{large, large}; !runOnLoop(e, req) {
-		t.Error("a script that compares large strings was not checked")
+		t.Error("a script that compares large strings was not preempted")
 	}
 }
 
@@ -127,7 +129,7 @@ func TestLargeFunctions(t *testing.T) {
 	}
 }
 
-// The cache's own estimate must be close to its actual heap usage.
+// TestCacheCountsItsMemory verifies that the cache's size estimate is close to its actual heap usage.
 func TestCacheCountsItsMemory(t *testing.T) {
 	heap := func() int {
 		var stats runtime.MemStats
@@ -155,7 +157,7 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 		e.AddFromPeer(body(i), e.Generation(), true)
 	}
 	if stats := e.Stats(); stats.Bytes > MaxLoadedBytes+MaxEvalBytes || stats.Evicted == 0 {
-		t.Errorf("%+v", stats)
+		t.Errorf("the cache exceeds its limit or evicted nothing: %+v", stats)
 	}
 	if _, err := e.Load(body(11)); err != errCacheFull {
 		t.Errorf("SCRIPT LOAD into a full cache: %v", err)

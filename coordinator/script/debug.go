@@ -16,8 +16,8 @@ type Console interface {
 	Prompt(lines []string) (command []string)
 }
 
-// maxStatementsPerStop is the number of statements, a few seconds' worth, after which the debugger stops a script on
-// its own.
+// maxStatementsPerStop is how many statements a script may run before the debugger stops it automatically. It amounts
+// to a few seconds.
 const maxStatementsPerStop = 5_000_000
 
 // debugger is one debugging session. It also acts as the script's Caller.
@@ -28,7 +28,7 @@ type debugger struct {
 	console        Console
 	source         []string
 	breakpoints    []int   // line numbers
-	frames         []frame // by stack depth, each as of its current statement
+	frames         []frame // indexed by stack depth; each is captured at the frame's current statement
 	step           bool    // Stop at the next line, and show command calls until then.
 	breakRequested bool    // The script has called redis.breakpoint.
 	sinceStop      int     // statements since the last stop
@@ -41,8 +41,9 @@ type frame struct {
 	locals     []lua.LValue // alternating names and values
 }
 
-// Debug is like Run for a request with a Body, but stops at the first line and at later breakpoints to prompt the
-// console. Output that has not been shown by the end remains in log, to which the Caller may also add lines.
+// Debug runs a request that has a Body under the debugger. It stops at the first line and at each breakpoint to prompt
+// the console. Output is buffered in log, and the Caller may add lines of its own. Any output after the last prompt is
+// still in log when Debug returns.
 func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Writer) error {
 	c, err := compileScript(shaOf(req.Body), string(req.Body), debugChunk)
 	if err != nil {

@@ -100,7 +100,7 @@ func (d *debugger) showLine(line int) {
 }
 
 func (d *debugger) trace() {
-	word := "In"
+	prefix := "In"
 	for _, f := range slices.Backward(d.frames) {
 		if f.stop == 0 {
 			continue
@@ -109,9 +109,9 @@ func (d *debugger) trace() {
 		if f.name == "" || f.name == "main chunk" || f.name[0] == '<' {
 			f.name = "top level"
 		}
-		d.Add(word + " " + f.name + ":")
+		d.Add(prefix + " " + f.name + ":")
 		d.showLine(f.line)
-		word = "From"
+		prefix = "From"
 	}
 }
 

@@ -25,10 +25,10 @@ const (
 
 // Log buffers the debugger's output until the next prompt.
 type Log struct {
-	lines  []string
-	bytes  int
-	maxLen int  // 0 means defaultMaxLen, and -1 means no limit
-	hinted bool // The user has been told about maxlen.
+	lines     []string
+	bytes     int
+	maxLen    int  // the truncation limit; 0 means defaultMaxLen, and -1 means no limit
+	hintShown bool // The user has been told about maxlen.
 }
 
 // Add appends lines. Output beyond maxLog is dropped.
@@ -57,15 +57,15 @@ func (l *Log) addTrimmed(line []byte) {
 		l.Add(string(line))
 		return
 	}
-	if l.Add(string(line[:l.limit()]) + " ..."); !l.hinted {
-		l.hinted = true
+	if l.Add(string(line[:l.limit()]) + " ..."); !l.hintShown {
+		l.hintShown = true
 		l.Add("<hint> The above reply was trimmed. Use 'maxlen 0' to disable trimming.")
 	}
 }
 
 func (l *Log) setMaxLen(args []string) {
 	if len(args) == 1 {
-		l.hinted, l.maxLen = true, -1
+		l.hintShown, l.maxLen = true, -1
 		if n := intArg(args, 0, 0); n != 0 {
 			l.maxLen = max(n, minMaxLen)
 		}
@@ -142,14 +142,14 @@ func showValue(text []byte, m *vm, v lua.LValue, depth int) []byte {
 }
 
 func showTable(text []byte, m *vm, t *lua.LTable, depth int) []byte {
-	array, n := true, 0
-	for k, _ := t.Next(lua.LNil); array && k != lua.LNil; k, _ = t.Next(k) {
+	isArray, n := true, 0
+	for k, _ := t.Next(lua.LNil); isArray && k != lua.LNil; k, _ = t.Next(k) {
 		n++
-		array = k == lua.LNumber(n)
+		isArray = k == lua.LNumber(n)
 	}
 	text = append(text, '{')
 	for k, v := t.Next(lua.LNil); k != lua.LNil && len(text) < maxLog; {
-		if !array {
+		if !isArray {
 			text = append(showValue(append(text, '['), m, k, depth+1), "]="...)
 		}
 		text = showValue(text, m, v, depth+1)

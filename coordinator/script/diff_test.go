@@ -32,18 +32,18 @@ func TestAgainstRedis(t *testing.T) {
 		}
 		for _, body := range strings.Split(string(text), "\n---\n") {
 			scripts++
-			compare(t, s, e, file.Name(), strings.TrimSuffix(body, "\n"))
+			compareWithRedis(t, s, e, file.Name(), strings.TrimSuffix(body, "\n"))
 		}
 	}
 	if scripts < 100 {
-		t.Errorf("only %d scripts", scripts)
+		t.Errorf("found only %d scripts in testdata, want at least 100", scripts)
 	}
 	if e.Recovered() != 0 {
 		t.Errorf("recovered %d panics", e.Recovered())
 	}
 }
 
-func compare(t *testing.T, s *server, e *Engine, name, body string) {
+func compareWithRedis(t *testing.T, s *server, e *Engine, name, body string) {
 	keys := [][]byte{[]byte("k1"), []byte("k2")}
 	args := [][]byte{[]byte("v1"), []byte("20"), []byte("0x10")}
 	for proto := range uint8(4) {
@@ -86,7 +86,7 @@ func TestGlobals(t *testing.T) {
 	}
 }
 
-// TestSyntaxErrors corrupts a script at random and compares the replies of SCRIPT LOAD with those of Redis.
+// TestSyntaxErrors corrupts a script at random and verifies that SCRIPT LOAD returns the same reply as in Redis.
 func TestSyntaxErrors(t *testing.T) {
 	valid := strings.Split("local a , b = 1.5e+3 , 0xF \n function a . b : c ( x , ... ) return ... , - x ^ 2 end ; "+
 		"--[=[ c ]=] \n "+

@@ -7,11 +7,12 @@
 // libraries are read-only proxies, which keeps a pooled interpreter clean between scripts. Compiled code bypasses the
 // proxies for the most common names. KEYS and ARGV are rebuilt in place for each run.
 //
-// A Library holds source code and the names of its functions. Each interpreter runs that code when it first needs one
-// of the functions.
+// A Library holds the source code from FUNCTION LOAD and the names of the functions that the code registers. Each
+// interpreter runs that code when it first needs one of the functions.
 //
-// For debugging, a script is compiled with a call before each statement, at which the debugger can stop.
+// For debugging, a script is compiled with a call to the debugger before each statement.
 //
-// A run is bounded by a kill flag, an instruction budget and a memory limit. A script cannot catch the termination of
-// its run, including by an Abort. The package uses no goroutines, clocks, files or global randomness.
+// A run is bounded by a kill flag, an instruction budget and a memory limit. The Caller can also terminate it by
+// panicking with an Abort. A script cannot catch any of these terminations. The package uses no goroutines, clocks,
+// files or global randomness.
 package script

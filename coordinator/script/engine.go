@@ -6,12 +6,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Defaults for Options, and other constants.
 const (
-	// DefaultMemoryLimit is the most live memory that one run may hold, in bytes.
+	// DefaultMemoryLimit is the default limit on the live memory of one run, in bytes.
 	DefaultMemoryLimit = 256 << 20
-	// DefaultStringLimit is the longest string that a script can build, in bytes. Redis's bulk limit is twice as large,
-	// but no run may exceed its memory limit.
+	// DefaultStringLimit is the default limit on the length of a string that a script builds, in bytes. Redis allows
+	// bulk strings twice as long, but such a string would exceed the run's memory limit.
 	DefaultStringLimit = 256 << 20
 	// DefaultIdle is how many idle interpreters an Engine keeps for reuse.
 	DefaultIdle = 16
@@ -21,9 +20,9 @@ const (
 
 // Options configures an Engine. Fields that are zero take their defaults.
 type Options struct {
-	MemoryLimit int    // the most live memory per run, in bytes
-	StringLimit int    // the longest string, in bytes
-	MaxSteps    uint64 // the most Lua instructions per run; 0 means no limit
+	MemoryLimit int    // maximum live memory per run, in bytes
+	StringLimit int    // maximum string length, in bytes
+	MaxSteps    uint64 // maximum Lua instructions per run; 0 means no limit
 	Idle        int    // interpreters kept for reuse
 	// Log receives the messages of redis.log, with a Redis log level from 0 (debug) to 3 (warning). It may be called
 	// concurrently. If it is nil, the messages are dropped.

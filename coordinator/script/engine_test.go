@@ -18,7 +18,7 @@ func TestCache(t *testing.T) {
 	}
 	if _, err := e.Load([]byte("return (")); err == nil ||
 		!strings.HasPrefix(err.Error(), "ERR Error compiling script (new function): user_script:1: ") {
-		t.Errorf("a broken script: %v", err)
+		t.Errorf("Load of an invalid script returned %v, want a compile error", err)
 	}
 	if got, flags, ok := e.Script([]byte(sha)); !ok || got != body || flags != NoWrites|AllowOOM {
 		t.Errorf("Script = %q, %b, %v", got, flags, ok)
@@ -44,12 +44,12 @@ func TestCache(t *testing.T) {
 	for range 2 { // Run by text. The second run needs no compilation.
 		eval(t, e, body, Request{})
 		if !e.Exists(sha) || e.Stats().Scripts != 1 {
-			t.Error("EVAL after Flush left no script in the cache")
+			t.Error("EVAL after Flush did not cache the script")
 		}
 	}
 	e.Flush()
 	if e.Exists(sha) {
-		t.Error("Flush left a script")
+		t.Error("the script is still cached after Flush")
 	}
 	got := eval(t, e, "#!lua\nreturn 1", Request{ReadOnly: true})
 	if got != "-ERR Can not execute a script with write flag using *_ro command.\r\n" {

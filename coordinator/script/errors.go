@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// position is the source and line at which an error was raised. The source is named as in Lua's debug library. The
-// field known is false outside any function.
+// position is the source and line at which an error was raised. The source has the format that Lua's debug library
+// uses, such as "@user_script". known is false if no function was running.
 type position struct {
 	source string
 	line   int
@@ -39,8 +39,8 @@ func (p position) prefix() string {
 	return strings.TrimPrefix(p.source, "@") + ":" + strconv.Itoa(p.line) + ": "
 }
 
-// fail raises an error with a message from this package. Level 1 prefixes the position of the running function's
-// caller, and level 0 adds no prefix.
+// fail raises a Lua error with the given message. If level is 1, the message is prefixed with the position of the
+// running function's caller. If level is 0, it has no prefix.
 func (m *vm) fail(L *lua.LState, level int, message string) {
 	if level > 0 {
 		if p, ok := positionAt(L, level); ok {
@@ -60,8 +60,8 @@ func (m *vm) raise(L *lua.LState, v lua.LValue) {
 	L.Error(v, 0)
 }
 
-// origin returns the position that Redis would report for an error raised now: that of the running function, or that of
-// its caller if it is not a Lua function.
+// origin returns the position that Redis would report for an error raised now. This is the running function's position,
+// or its caller's position if the running function is implemented in Go.
 func (m *vm) origin(L *lua.LState) position {
 	p, ok := positionAt(L, 0)
 	if ok && p.line < 0 {
@@ -114,8 +114,8 @@ func (m *vm) translate(text string) string {
 	return prefix + toLuaMessage(message, names, line, kind)
 }
 
-// toLuaMessage converts a gopher-lua message without its position prefix to the wording of Lua 5.1. The argument kind
-// is the type of the offending value, for messages that do not include it.
+// toLuaMessage converts a gopher-lua message, without its position prefix, to the wording of Lua 5.1. kind is the type
+// of the offending value, and is used if the message does not name the type.
 func toLuaMessage(message string, names varNames, line int, kind string) string {
 	if rest, ok := strings.CutPrefix(message, "attempt to index a non-table object("); ok {
 		typeName, key, _ := strings.Cut(rest, ") with key '")
@@ -157,8 +157,8 @@ func toLuaMessage(message string, names varNames, line int, kind string) string 
 	return message
 }
 
-// culpritKind returns the type of the local variable that caused an error on the running function's current line, or ""
-// unless the line has exactly one candidate.
+// culpritKind returns the type of the local variable that caused an error on the running function's current line. It
+// returns "" if the variable cannot be identified unambiguously.
 func (m *vm) culpritKind(L *lua.LState) string {
 	p, ok := positionAt(L, 0)
 	if !ok || p.source != "@"+m.chunk {

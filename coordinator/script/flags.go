@@ -33,8 +33,8 @@ var flagNames = [...]struct {
 	{"allow-cross-slot-keys", AllowCrossSlotKeys},
 }
 
-// ReadShebang parses the shebang line of a script and returns its flags and the remaining text. That text starts with
-// the line break, so that line numbers match the client's source.
+// ReadShebang parses the shebang line of a script and returns its flags and the remaining text. The remaining text
+// starts with the shebang's line break, so that line numbers match the client's source.
 func ReadShebang(body string) (flags Flags, rest string, err error) {
 	if !strings.HasPrefix(body, "#!") {
 		return Compat, body, nil

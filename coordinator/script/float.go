@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// Redis calls the C library for the functions of Lua's math table, and its results are almost always correctly
-// rounded. Go's are often not: math.Log10(1000) is less than 3, and math.Pow(10, 308) is off by several units in the
-// last place. The functions here compute with about 100 bits and round once. They also return NaN with the sign that
-// Redis shows on x86-64, because tostring prints it.
+// Redis implements Lua's math table with the C library, whose results are almost always correctly rounded. Go's results
+// often are not: math.Log10(1000) is less than 3, and math.Pow(10, 308) is off by several units in the last place. The
+// functions in this file compute with about 100 bits of precision and round once. They also return NaN with the same
+// sign as Redis on x86-64, because tostring prints the sign.
 
 var (
 	negativeNaN = math.Float64frombits(0xFFF8 << 48) // the result of an invalid operation
 	positiveNaN = math.Float64frombits(0x7FF8 << 48)
 )
 
-// wide is the unevaluated sum of two numbers, the second of which is below the last bit of the first.
+// wide is a double-double number: the unevaluated sum hi+lo, where lo is smaller than the last bit of hi.
 type wide struct{ hi, lo float64 }
 
 var (
@@ -46,7 +46,7 @@ func (a wide) div(b wide) wide {
 	return exactSum(q, a.add(b.mul(wide{hi: -q})).hi/b.hi)
 }
 
-// expm1 returns e^a - 1 for a magnitude of at most 1.
+// expm1 returns e^a - 1. It requires |a| <= 1.
 func (a wide) expm1() wide {
 	const halvings = 8
 	r := wide{a.hi / (1 << halvings), a.lo / (1 << halvings)}
@@ -65,7 +65,7 @@ func (a wide) exp() (factor wide, power int) {
 	return a.add(wideLn2.mul(wide{hi: -k})).expm1().add(wide{hi: 1}), int(k)
 }
 
-// maxExponent is a magnitude of x beyond which e^x certainly overflows or underflows.
+// maxExponent is a bound on |x| beyond which e^x is certain to overflow or underflow.
 const maxExponent = 800
 
 // scale returns a * 2^power, rounded once even if the result is subnormal.
@@ -82,7 +82,8 @@ func (a wide) scale(power int) float64 {
 	return math.Ldexp(rounded, smallest)
 }
 
-// wideLog returns the natural logarithm of a positive finite number. It refines Go's by one step of Newton's method.
+// wideLog returns the natural logarithm of a positive finite number. It refines the result of math.Log with one step of
+// Newton's method.
 func wideLog(x float64) wide {
 	m, k := math.Frexp(x)
 	if m < math.Sqrt2/2 {
@@ -186,7 +187,7 @@ func positivePow(x, y float64) float64 {
 	return factor.scale(power)
 }
 
-// luaSinh and luaCosh avoid Go's functions for large arguments, because those overflow too early.
+// luaSinh and luaCosh avoid math.Sinh and math.Cosh for large arguments, where they overflow too early.
 func luaSinh(x float64) float64 {
 	if a := math.Abs(x); a > 700 && a < maxExponent {
 		return math.Copysign(luaCosh(a), x)
@@ -202,7 +203,7 @@ func luaCosh(x float64) float64 {
 	return math.Cosh(x)
 }
 
-// luaAsin and luaAcos avoid Go's functions, which lose half of their digits near 1.
+// luaAsin and luaAcos avoid math.Asin and math.Acos, which lose half of their digits near 1.
 func luaAsin(x float64) float64 {
 	if math.Abs(x) > 1 {
 		return positiveNaN
@@ -231,10 +232,10 @@ func luaSqrt(x float64) float64 {
 	return math.Sqrt(x)
 }
 
-// piBits is the precision with which the largest number can still be reduced modulo pi/2.
+// piBits is the precision of pi that is needed to reduce the largest float64 modulo pi/2.
 const piBits = 1280
 
-// halfPi returns pi/2 with piBits bits, by the series of k! / (1 * 3 * ... * (2k+1)).
+// halfPi returns pi/2 to piBits bits, computed as the sum of k! / (1 * 3 * ... * (2k+1)).
 var halfPi = sync.OnceValue(func() *big.Float {
 	sum, term := new(big.Float).SetPrec(piBits), big.NewFloat(1).SetPrec(piBits)
 	for k := 1.0; k < piBits; k++ {
@@ -244,8 +245,8 @@ var halfPi = sync.OnceValue(func() *big.Float {
 	return sum
 })
 
-// reduceAngle splits a finite angle into the nearest multiple of pi/2, of which it returns the last two bits, and a
-// remainder. Go's own reduction loses digits near those multiples.
+// reduceAngle splits a finite angle into k*pi/2 plus a remainder, for the nearest integer k. It returns k mod 4 and the
+// remainder. The reduction in package math loses digits near multiples of pi/2.
 func reduceAngle(x float64) (quarters int64, remainder wide) {
 	const first, second = 0x1.921fb54442d18p0, 0x1.1a62633145c07p-54
 	const third = math.Pi/2 - first - second

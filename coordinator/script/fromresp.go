@@ -84,11 +84,11 @@ func (p *parser) aggregate(kind byte, text []byte, depth int) (v lua.LValue, ok 
 	}
 	switch kind {
 	case '%':
-		return p.mapping("map", int(n), depth)
+		return p.readMap("map", int(n), depth)
 	case '~':
 		return p.set(int(n), depth)
 	case '|': // Attributes are hidden from scripts.
-		if _, ok := p.mapping("", int(n), depth); !ok {
+		if _, ok := p.readMap("", int(n), depth); !ok {
 			return lua.LNil, false
 		}
 		return p.value(depth + 1)
@@ -104,7 +104,7 @@ func (p *parser) aggregate(kind byte, text []byte, depth int) (v lua.LValue, ok 
 	return t, true
 }
 
-func (p *parser) mapping(name string, n, depth int) (v lua.LValue, ok bool) {
+func (p *parser) readMap(name string, n, depth int) (v lua.LValue, ok bool) {
 	t := p.m.L.CreateTable(0, n)
 	for range n {
 		k, ok1 := p.value(depth + 1)

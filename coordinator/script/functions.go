@@ -42,13 +42,13 @@ func (e *Engine) ReadLibraries(sources []string) (*Functions, error) {
 	return e.readLibraries(sources, math.MaxInt64, math.MaxInt)
 }
 
-// RestoreLibraries is like ReadLibraries, for a payload from a client. All of its libraries share one instruction
-// budget.
+// RestoreLibraries reads the libraries in a client's FUNCTION RESTORE payload. Unlike in ReadLibraries, the libraries
+// share one instruction budget and one limit on the size of their function names and descriptions.
 func (e *Engine) RestoreLibraries(sources []string) (*Functions, error) {
 	return e.readLibraries(sources, restoreSteps, maxRestoredNames)
 }
 
-// maxRestoredNames limits the bytes of all function names and descriptions in one FUNCTION RESTORE.
+// maxRestoredNames limits the total size, in bytes, of the function names and descriptions in one FUNCTION RESTORE.
 const maxRestoredNames = 1 << 20
 
 func (e *Engine) readLibraries(sources []string, budget int64, nameBudget int) (*Functions, error) {
@@ -121,7 +121,7 @@ func (s *Functions) Sources() (sources []string) {
 	return sources
 }
 
-// Bytes returns the length of all code, function names and descriptions.
+// Bytes returns the total length of the code, function names and descriptions.
 func (s *Functions) Bytes() (n int) {
 	for _, l := range s.Libraries {
 		n += len(l.Code) + l.nameBytes()

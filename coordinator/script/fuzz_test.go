@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// hostile holds attempts to escape the sandbox or to break the interpreter. Each must fail or have no effect. They also
-// seed the fuzzer.
-var hostile = []string{
+// hostileScripts holds attempts to escape the sandbox or to break the interpreter. Each must fail or have no effect.
+// They also seed the fuzzer.
+var hostileScripts = []string{
 	"os.exit()", "io.open('/etc/passwd')", "require('os')", "dofile('/etc/passwd')",
 	"loadfile('/etc/passwd')()", "package.loadlib('x','y')", "debug.getinfo(1)",
 	"return loadstring('\\27Lua\\81\\0')()", "return load(function() return '\\27Lua' end)()",
@@ -67,8 +67,8 @@ var hostile = []string{
 	"\xff\xfe",
 }
 
-// benign is a script whose result shows whether an interpreter is still intact.
-const benign = `local s=('x'):rep(2) local t={3,1,2} table.sort(t)
+// canaryScript is a harmless script whose result shows whether an interpreter is still intact.
+const canaryScript = `local s=('x'):rep(2) local t={3,1,2} table.sort(t)
 	return {s, t[1], tostring(1/3), type(redis.call), cjson.encode({1}), math.random(100), pcall(error)}`
 
 // tryScript runs a script in both RESP versions and returns the last reply.
@@ -90,16 +90,16 @@ func tryScript(t *testing.T, e *Engine, body string, echoOnly bool) (got string)
 
 func TestHostile(t *testing.T) {
 	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
-	want := eval(t, New(Options{}), benign, Request{})
+	want := eval(t, New(Options{}), canaryScript, Request{})
 	before := openFiles(t)
-	for _, body := range hostile {
+	for _, body := range hostileScripts {
 		recovered := e.Recovered()
 		got := tryScript(t, e, body, false)
 		malformed := strings.Contains(body, "'raw'") && strings.Contains(got, errPanic.Error())
 		if n := e.Recovered() - recovered; n != 0 && !malformed {
 			t.Errorf("%.200s: recovered %d panics, replied %.200q", body, n, got)
 		}
-		if after := eval(t, e, benign, Request{}); after != want {
+		if after := eval(t, e, canaryScript, Request{}); after != want {
 			t.Errorf("after %.200s: %q, want %q", body, after, want)
 		}
 	}
@@ -118,7 +118,7 @@ func openFiles(t *testing.T) int {
 }
 
 func FuzzScript(f *testing.F) {
-	for _, body := range hostile {
+	for _, body := range hostileScripts {
 		if len(body) < 4096 {
 			f.Add(body)
 		}
@@ -145,8 +145,8 @@ func FuzzScript(f *testing.F) {
 	})
 }
 
-// sandboxCorpus holds scripts for each class of Lua vulnerability in Redis, along with a string that each reply must
-// contain.
+// sandboxCorpus maps each class of Lua vulnerability found in Redis to test cases. A case is a script and a substring
+// that its reply must contain.
 var sandboxCorpus = map[string][][2]string{
 	"escape through libraries (CVE-2022-0543)": {
 		{"return package.loadlib('liblua5.1.so.0','luaopen_io')", "nonexistent global variable 'package'"},
@@ -191,19 +191,19 @@ var sandboxCorpus = map[string][][2]string{
 	},
 }
 
-// TestSandbox runs the corpus as scripts and as functions. Each must produce exactly one reply and leave no trace for
-// the next client.
+// TestSandbox runs sandboxCorpus both as scripts and as functions. Each case must produce exactly one reply and must
+// not affect the next run.
 func TestSandbox(t *testing.T) {
-	for _, run := range []func(testing.TB, *Engine, string, Request) string{eval, asFunction} {
+	for _, run := range []func(testing.TB, *Engine, string, Request) string{eval, evalAsFunction} {
 		e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
-		want := run(t, e, benign, Request{})
+		want := run(t, e, canaryScript, Request{})
 		for class, scripts := range sandboxCorpus {
 			for _, s := range scripts {
 				got := run(t, e, s[0], Request{})
 				if _, rest := reply.Parse([]byte(got)); !strings.Contains(got, s[1]) || len(rest) > 0 {
 					t.Errorf("%s: %s replied %.200q, want %q", class, s[0], got, s[1])
 				}
-				if after := run(t, e, benign, Request{}); after != want || e.Recovered() > 0 {
+				if after := run(t, e, canaryScript, Request{}); after != want || e.Recovered() > 0 {
 					t.Fatalf("%s: after %s: %q and %d panics", class, s[0], after, e.Recovered())
 				}
 			}
@@ -221,7 +221,7 @@ func FuzzLibrary(f *testing.F) {
 			fcall(e, l, Request{Caller: &fakeCaller{echoOnly: true}})
 		}
 		if e.Recovered() > 0 {
-			t.Fatal("a panic")
+			t.Fatal("the interpreter recovered from a panic")
 		}
 	})
 }

@@ -85,7 +85,7 @@ func (m *vm) concatMeta(L *lua.LState) int {
 	return 1
 }
 
-// failNamed raises an error about a value, using the script's name for it.
+// failNamed raises an error about v. The message includes the name of the variable that holds v, if it is known.
 func (m *vm) failNamed(L *lua.LState, message string, kind byte, key string, v lua.LValue) {
 	name := ""
 	if p, ok := positionAt(L, 1); ok && p.source == "@"+m.chunk {
@@ -108,8 +108,8 @@ func (m *vm) metamethod(L *lua.LState, v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
-// enterNative counts a call from a library function back into Lua. The caller decrements m.nativeCalls when the call
-// returns, and code that catches an error resets it.
+// enterNative counts a call from a library function back into Lua. The caller must decrement m.nativeCalls when the
+// call returns. If the call raises an error, the code that catches the error restores the count.
 func (m *vm) enterNative(L *lua.LState) {
 	if m.nativeCalls >= nativeDepth {
 		m.fail(L, 0, "stack overflow")
@@ -117,7 +117,7 @@ func (m *vm) enterNative(L *lua.LState) {
 	m.nativeCalls++
 }
 
-// invoke calls a function from a library function and returns its first result.
+// invoke calls fn on behalf of a library function and returns fn's first result.
 func (m *vm) invoke(L *lua.LState, fn lua.LValue, args ...lua.LValue) lua.LValue {
 	m.enterNative(L)
 	L.Push(fn)
@@ -174,7 +174,7 @@ func (m *vm) countKey(L *lua.LState, t *lua.LTable, k lua.LValue) {
 	}
 }
 
-// allocated charges for a table or a closure that one instruction has created.
+// allocated charges for a newly created table or closure.
 func (m *vm) allocated(L *lua.LState) int {
 	switch v := L.Get(1).(type) {
 	case *lua.LTable:
@@ -237,7 +237,7 @@ func (m *vm) operator(event string) lua.LGFunction {
 // numberBlock is how many numbers share one allocation.
 const numberBlock = 32
 
-// number returns f as a value. Like the virtual machine, it allocates numbers in blocks, but it keeps the sign of zero.
+// number converts f to a Lua value. It allocates numbers in blocks as gopher-lua does, but preserves the sign of zero.
 func (m *vm) number(f float64) lua.LValue {
 	if len(m.numbers) == 0 {
 		m.numbers = make([]lua.LNumber, numberBlock)
@@ -245,7 +245,8 @@ func (m *vm) number(f float64) lua.LValue {
 	slot := &m.numbers[0]
 	*slot, m.numbers = lua.LNumber(f), m.numbers[1:]
 	v := lua.LValue(lua.LNumber(0))
-	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = unsafe.Pointer(slot) // An interface is a type and a pointer to data.
+	// An interface value is a type word followed by a data pointer.
+	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = unsafe.Pointer(slot)
 	return v
 }
 

@@ -8,14 +8,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// host is the additional state of an interpreter that runs functions.
+// host is the additional state of an interpreter that runs functions (FCALL) rather than scripts.
 //
-// Each interpreter runs a library's code separately, and runs it again after dropping the result. Anything that
-// functions store in their library's variables is therefore at best a cache, which another call may not see.
+// Each interpreter runs a library's top-level code separately, and may discard the result and run the code again.
+// Functions can therefore use their library's variables only as a cache, because a later call may not see the values.
 type host struct {
 	m *vm
-	// loadGlobals holds the globals that a library's top-level code sees. While that code runs, loading holds what it
-	// has registered, and otherwise it is nil.
+	// loadGlobals holds the globals that a library's top-level code sees. loading collects the functions that the code
+	// registers, and is nil unless the code is running.
 	loadGlobals *lua.LTable
 	loading     *registry
 	instances   map[*Library]instance
@@ -29,8 +29,8 @@ type instance struct {
 	stateful  bool             // The callbacks may retain values between calls.
 }
 
-// maxAllocated is how many bytes calls may allocate before an interpreter drops its libraries. This bounds what they
-// can retain.
+// maxAllocated is how many bytes function calls may allocate before the interpreter drops its library instances. This
+// bounds the memory that library variables can retain.
 const maxAllocated = 64 << 20
 
 // scriptsOnly lists the globals that functions do not have. loadAPI lists the fields of "redis" that a library's
@@ -78,7 +78,7 @@ func (h *host) load(c *compiled) (*registry, error) {
 	return r, err
 }
 
-// call runs a function and leaves its result on the stack. The code of its library is c.
+// call runs f and leaves its result on the stack. c is the compiled code of f's library.
 func (h *host) call(f *Function, c *compiled) error {
 	m := h.m
 	if set := m.engine.Functions(); set.Version != h.version {
@@ -95,7 +95,8 @@ func (h *host) call(f *Function, c *compiled) error {
 		h.instances[f.library] = inst
 		m.meter.reset(m.max)
 	}
-	if m.L.Push(inst.callbacks[f.index]); !inst.stateful { // As for a script, the arguments need not be copied.
+	// The function cannot retain its arguments, so they need not be copied.
+	if m.L.Push(inst.callbacks[f.index]); !inst.stateful {
 		m.keys.fill(m.L, m.req.Keys)
 		m.argv.fill(m.L, m.req.Args)
 		m.L.Push(&m.keys.table)
@@ -105,7 +106,7 @@ func (h *host) call(f *Function, c *compiled) error {
 	h.push(m.req.Keys)
 	h.push(m.req.Args)
 	err := m.L.PCall(2, 1, nil)
-	if m.stopReason != nil { // The call was interrupted at an arbitrary point and may run again.
+	if m.stopReason != nil { // The call was cut short and may be retried, so discard the library's state.
 		delete(h.instances, f.library)
 	}
 	if h.allocated += m.live + m.charged + int(m.steps%checkEvery)*bytesPerStep; h.allocated > maxAllocated {

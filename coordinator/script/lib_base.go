@@ -12,7 +12,8 @@ import (
 const (
 	// maxUnpack is how many values unpack may return, as in Redis.
 	maxUnpack = 7999
-	// maxResults is the same limit for other library functions, which in Redis have already used part of the stack.
+	// maxResults is how many values other library functions may return. It is lower than maxUnpack because in Redis
+	// these functions have already used part of the stack.
 	maxResults = 7990
 )
 
@@ -100,7 +101,7 @@ func (m *vm) baseGetmetatable(L *lua.LState) int {
 	return 1
 }
 
-// metatable returns the metatable of t as scripts see it. The real metatable of a proxy is hidden.
+// metatable returns the metatable of t as scripts see it. It hides the real metatable of a read-only proxy.
 func (m *vm) metatable(t *lua.LTable) lua.LValue {
 	if _, ok := m.proxied[t]; ok {
 		return t.Metatable.(*lua.LTable).RawGetString(visibleMetaField)
@@ -180,8 +181,8 @@ func (m *vm) baseNext(L *lua.LState) int {
 	return 2
 }
 
-// neverKeyOf reports whether k has certainly never been a key of t. For such a key, gopher-lua's Next would restart
-// from the first key.
+// neverKeyOf reports whether k is known never to have been a key of t. Given such a key, gopher-lua's Next would
+// restart from the first key instead of failing.
 func neverKeyOf(t *lua.LTable, k lua.LValue) bool {
 	if arrayIndex(k) > 0 {
 		return *arrayOf(t) == nil

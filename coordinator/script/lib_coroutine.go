@@ -4,10 +4,10 @@ import lua "github.com/yuin/gopher-lua"
 
 // thread is the state of a coroutine.
 type thread struct {
-	fn     *lua.LFunction
-	status string
-	native int // the value of m.nativeCalls when it was resumed
-	slots  int // the number of stack slots charged so far
+	fn          *lua.LFunction
+	status      string
+	nativeCalls int // the value of m.nativeCalls when it was resumed
+	slots       int // the number of stack slots charged so far
 }
 
 func (m *vm) coroutineFunctions() library {
@@ -21,7 +21,8 @@ func (m *vm) coroutineFunctions() library {
 	}
 }
 
-// newThread creates a coroutine with small stacks from argument 1.
+// newThread creates a coroutine that runs the function in argument 1. The coroutine gets smaller stacks than the main
+// thread.
 func (m *vm) newThread(L *lua.LState) *lua.LState {
 	fn, ok := L.Get(1).(*lua.LFunction)
 	if !ok || fn.IsG {
@@ -61,11 +62,11 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 		resumer.status = "normal"
 		defer func() { resumer.status = "running" }()
 	}
-	co.status, co.native = "running", m.nativeCalls
+	co.status, co.nativeCalls = "running", m.nativeCalls
 	state, err, results := L.Resume(th, co.fn, args...)
 	grown := stackSlots(th) - co.slots
 	co.slots += grown
-	m.nativeCalls = co.native - 1
+	m.nativeCalls = co.nativeCalls - 1
 	co.status = "suspended"
 	if state != lua.ResumeYield {
 		co.status = "dead"
@@ -135,7 +136,7 @@ func (m *vm) coWrap(L *lua.LState) int {
 
 func (m *vm) coYield(L *lua.LState) int {
 	co := m.threads[L]
-	if co == nil || m.nativeCalls != co.native {
+	if co == nil || m.nativeCalls != co.nativeCalls {
 		m.fail(L, 0, "attempt to yield across metamethod/C-call boundary")
 	}
 	return L.Yield(arguments(L, 1)...)

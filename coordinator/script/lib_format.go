@@ -133,8 +133,8 @@ func (m *vm) convert(L *lua.LState, out []byte, d directive, arg int) []byte {
 	return out
 }
 
-// widthBefore returns how many padding bytes precede a zero byte formatted with %c. C's string functions keep only
-// those.
+// widthBefore returns how many padding bytes precede a zero byte that is formatted with %c. Only this padding is
+// output, because C's string functions stop at the zero byte.
 func widthBefore(d directive) int {
 	if d.minus {
 		return 0
@@ -179,7 +179,7 @@ func (d directive) sign(negative bool) string {
 	return ""
 }
 
-// digits pads the digits of an integer with zeros to the precision.
+// digits pads an integer's digits with leading zeros up to the directive's precision.
 func (d *directive) digits(s string) string {
 	if d.prec >= 0 {
 		d.zero = false

@@ -16,7 +16,7 @@ const (
 	jsonPrecision   = 14
 )
 
-// How encode treats NaN and infinities.
+// The values of jsonConfig.encodeInvalid, which determines how cjson.encode treats NaN and infinities.
 const (
 	invalidOff = iota
 	invalidOn
@@ -260,26 +260,26 @@ func (w *jsonWriter) number(n lua.LNumber) {
 
 // arrayLen returns the length of a table that is encoded as an array, or -1 if it is encoded as an object.
 func (w *jsonWriter) arrayLen(t *lua.LTable) int {
-	top, items, array := 0, 0, true
+	maxIndex, items, isArray := 0, 0, true
 	t.ForEach(func(k, _ lua.LValue) {
 		n, ok := k.(lua.LNumber)
 		if !ok || n < 1 || float64(n) != math.Floor(float64(n)) || float64(n) > math.MaxInt32 {
-			array = false
+			isArray = false
 			return
 		}
-		top = max(top, int(n))
+		maxIndex = max(maxIndex, int(n))
 		items++
 	})
-	if !array {
+	if !isArray {
 		return -1
 	}
-	if w.cfg.sparseRatio > 0 && top > items*w.cfg.sparseRatio && top > w.cfg.sparseSafe {
+	if w.cfg.sparseRatio > 0 && maxIndex > items*w.cfg.sparseRatio && maxIndex > w.cfg.sparseSafe {
 		if !w.cfg.sparseConvert {
 			w.fail(t, "excessively sparse array")
 		}
 		return -1
 	}
-	return top
+	return maxIndex
 }
 
 func (w *jsonWriter) table(t *lua.LTable, depth int) {

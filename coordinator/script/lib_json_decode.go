@@ -30,8 +30,8 @@ var jsonPunctuation = map[byte]jsonToken{
 	':': jsonColon, ',': jsonComma,
 }
 
-// jsonReader decodes one JSON text. After a call of next, kind holds the token or an error description, at holds the
-// index of its first byte, and value holds its Lua value.
+// jsonReader decodes one JSON text. After each call to next, the kind field holds the token or an error description,
+// the at field holds the index of the token's first byte, and the value field holds its Lua value.
 type jsonReader struct {
 	m     *vm
 	L     *lua.LState
@@ -58,13 +58,13 @@ func (m *vm) jsonDecode(L *lua.LState, cfg *jsonConfig) int {
 	v := r.read()
 	r.next()
 	if r.kind != jsonEnd {
-		r.expected("the end")
+		r.failExpected("the end")
 	}
 	L.Push(v)
 	return 1
 }
 
-func (r *jsonReader) expected(want string) {
+func (r *jsonReader) failExpected(want string) {
 	r.m.fail(r.L, 1, fmt.Sprintf("Expected %s but found %s at character %d", want, r.kind, r.at+1))
 }
 
@@ -99,7 +99,7 @@ func (r *jsonReader) next() {
 	rest := r.src[r.pos:]
 	switch {
 	case c == '"':
-		r.text()
+		r.readString()
 	case c == '-' || isDigit(c):
 		if !r.cfg.decodeInvalid && r.invalidNumber() {
 			r.setError("invalid number")
@@ -107,11 +107,11 @@ func (r *jsonReader) next() {
 		}
 		r.number()
 	case strings.HasPrefix(rest, "true"):
-		r.word(jsonBoolean, lua.LTrue, 4)
+		r.setToken(jsonBoolean, lua.LTrue, 4)
 	case strings.HasPrefix(rest, "false"):
-		r.word(jsonBoolean, lua.LFalse, 5)
+		r.setToken(jsonBoolean, lua.LFalse, 5)
 	case strings.HasPrefix(rest, "null"):
-		r.word(jsonNull, r.m.null, 4)
+		r.setToken(jsonNull, r.m.null, 4)
 	case strings.IndexByte("iInN+", c) >= 0 && r.cfg.decodeInvalid && r.invalidNumber():
 		r.number()
 	default:
@@ -119,7 +119,7 @@ func (r *jsonReader) next() {
 	}
 }
 
-func (r *jsonReader) word(kind jsonToken, v lua.LValue, n int) {
+func (r *jsonReader) setToken(kind jsonToken, v lua.LValue, n int) {
 	r.kind, r.value = kind, v
 	r.pos += n
 }
@@ -152,7 +152,7 @@ func (r *jsonReader) number() {
 		r.setError("invalid number")
 		return
 	}
-	r.word(jsonNumber, lua.LNumber(f), n)
+	r.setToken(jsonNumber, lua.LNumber(f), n)
 }
 
 // numberLen returns the length of the number at the start of s.
@@ -211,11 +211,11 @@ var jsonEscapes = map[byte]byte{
 	'"': '"', '\\': '\\', '/': '/', 'b': '\b', 't': '\t', 'n': '\n', 'f': '\f', 'r': '\r',
 }
 
-func (r *jsonReader) text() {
+func (r *jsonReader) readString() {
 	r.pos++
 	if n := strings.IndexAny(r.src[r.pos:], "\"\\\x00"); n >= 0 && r.src[r.pos+n] == '"' {
 		r.m.reserve(r.L, n)
-		r.word(jsonString, lua.LString([]byte(r.src[r.pos:r.pos+n])), n+1)
+		r.setToken(jsonString, lua.LString([]byte(r.src[r.pos:r.pos+n])), n+1)
 		return
 	}
 	var out []byte
@@ -227,7 +227,7 @@ func (r *jsonReader) text() {
 			return
 		case c == '"':
 			r.m.reserve(r.L, len(out))
-			r.word(jsonString, lua.LString(textOf(out)), 1)
+			r.setToken(jsonString, lua.LString(textOf(out)), 1)
 			return
 		case c != '\\':
 			out = append(out, c)
@@ -298,7 +298,7 @@ func (r *jsonReader) read() lua.LValue {
 		defer func() { r.depth-- }()
 		return r.array()
 	}
-	r.expected("value")
+	r.failExpected("value")
 	return lua.LNil
 }
 
@@ -318,12 +318,12 @@ func (r *jsonReader) object() lua.LValue {
 	}
 	for {
 		if r.kind != jsonString {
-			r.expected("object key string")
+			r.failExpected("object key string")
 		}
 		k := r.value
 		r.next()
 		if r.kind != jsonColon {
-			r.expected("colon")
+			r.failExpected("colon")
 		}
 		r.next()
 		r.m.setElement(r.L, t, k, r.read())
@@ -332,7 +332,7 @@ func (r *jsonReader) object() lua.LValue {
 			return t
 		}
 		if r.kind != jsonComma {
-			r.expected("comma or object end")
+			r.failExpected("comma or object end")
 		}
 		r.next()
 	}
@@ -351,7 +351,7 @@ func (r *jsonReader) array() lua.LValue {
 			return t
 		}
 		if r.kind != jsonComma {
-			r.expected("comma or array end")
+			r.failExpected("comma or array end")
 		}
 		r.next()
 	}

@@ -70,7 +70,7 @@ func (m *vm) mathLibrary() *lua.LTable {
 func (m *vm) mathUnary(fn func(float64) float64) lua.LGFunction {
 	return func(L *lua.LState) int {
 		x := m.checkNumber(L, 1)
-		if x == x { // NaN is returned as it is, with its sign.
+		if x == x { // NaN is returned unchanged, to preserve its sign.
 			x = fn(x)
 		}
 		L.Push(m.number(x))
@@ -113,24 +113,24 @@ func (m *vm) mathModf(L *lua.LState) int {
 }
 
 func (m *vm) mathMax(L *lua.LState) int {
-	top := m.checkNumber(L, 1)
+	largest := m.checkNumber(L, 1)
 	for i := 2; i <= L.GetTop(); i++ {
-		if f := m.checkNumber(L, i); f > top {
-			top = f
+		if f := m.checkNumber(L, i); f > largest {
+			largest = f
 		}
 	}
-	L.Push(m.number(top))
+	L.Push(m.number(largest))
 	return 1
 }
 
 func (m *vm) mathMin(L *lua.LState) int {
-	low := m.checkNumber(L, 1)
+	smallest := m.checkNumber(L, 1)
 	for i := 2; i <= L.GetTop(); i++ {
-		if f := m.checkNumber(L, i); f < low {
-			low = f
+		if f := m.checkNumber(L, i); f < smallest {
+			smallest = f
 		}
 	}
-	L.Push(m.number(low))
+	L.Push(m.number(smallest))
 	return 1
 }
 

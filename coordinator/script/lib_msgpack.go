@@ -121,17 +121,17 @@ func (p *packer) integer(n int64) {
 // table writes an array if the keys are exactly 1 to n, and a map otherwise.
 func (p *packer) table(t *lua.LTable, depth int) {
 	p.m.chargeWork(p.L, 1+slotsOf(t))
-	n, top, array := 0, 0, true
+	n, maxIndex, isArray := 0, 0, true
 	t.ForEach(func(k, _ lua.LValue) {
 		n++
 		i, ok := k.(lua.LNumber)
 		if !ok || i <= 0 || i > math.MaxInt32 || float64(int(i)) != float64(i) {
-			array = false
+			isArray = false
 			return
 		}
-		top = max(top, int(i))
+		maxIndex = max(maxIndex, int(i))
 	})
-	if array && top == n {
+	if isArray && maxIndex == n {
 		p.header(n, 0x90, 0xdc)
 		for i := 1; i <= n; i++ {
 			p.value(t.RawGetInt(i), depth+1)
@@ -204,7 +204,7 @@ type unpacker struct {
 	data string
 }
 
-// maxUnpackDepth bounds the nesting of decoded values. Lua's stack overflows at that depth.
+// maxUnpackDepth bounds the nesting of decoded values. It is the depth at which the Lua stack overflows in Redis.
 const maxUnpackDepth = 7990
 
 func (u *unpacker) read(n uint64) string {
@@ -235,7 +235,7 @@ func (u *unpacker) value(depth int) lua.LValue {
 	case c < 0x80:
 		return lua.LNumber(c)
 	case c < 0x90:
-		return u.mapping(uint64(c&0xf), depth)
+		return u.readMap(uint64(c&0xf), depth)
 	case c < 0xa0:
 		return u.array(uint64(c&0xf), depth)
 	case c < 0xc0:
@@ -243,10 +243,10 @@ func (u *unpacker) value(depth int) lua.LValue {
 	case c >= 0xe0:
 		return lua.LNumber(int8(c))
 	}
-	return u.wide(c, depth)
+	return u.typedValue(c, depth)
 }
 
-func (u *unpacker) wide(c byte, depth int) lua.LValue {
+func (u *unpacker) typedValue(c byte, depth int) lua.LValue {
 	switch c {
 	case 0xc0:
 		return lua.LNil
@@ -273,7 +273,7 @@ func (u *unpacker) wide(c byte, depth int) lua.LValue {
 	case 0xdc, 0xdd:
 		return u.array(u.uint(2<<(c-0xdc)), depth)
 	case 0xde, 0xdf:
-		return u.mapping(u.uint(2<<(c-0xde)), depth)
+		return u.readMap(u.uint(2<<(c-0xde)), depth)
 	}
 	u.m.fail(u.L, 1, "Bad data format in input.")
 	return lua.LNil
@@ -294,7 +294,7 @@ func (u *unpacker) array(n uint64, depth int) lua.LValue {
 	return t
 }
 
-func (u *unpacker) mapping(n uint64, depth int) lua.LValue {
+func (u *unpacker) readMap(n uint64, depth int) lua.LValue {
 	u.m.charge(u.L, sizeTable)
 	t := u.m.L.CreateTable(0, int(min(n, uint64(len(u.data)), 64)))
 	for range n {

@@ -6,15 +6,15 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// protectedCall calls the function that lies below nargs arguments on the stack. It returns the number of results, or
-// the error value.
+// protectedCall calls a function in protected mode. The function and its nargs arguments must be on top of the stack.
+// It returns the number of results, or the error value.
 func (m *vm) protectedCall(L *lua.LState, nargs int) (n int, errValue lua.LValue) {
 	m.enterNative(L)
-	native := m.nativeCalls
+	nativeCalls := m.nativeCalls
 	base := L.GetTop() - nargs - 1
 	L.Insert(m.trampoline, base+1)
 	err := L.PCall(nargs+1, lua.MultRet, nil)
-	m.nativeCalls = native - 1
+	m.nativeCalls = nativeCalls - 1
 	if err == nil {
 		return L.GetTop() - base, nil
 	}
@@ -93,8 +93,8 @@ func (m *vm) baseLoad(L *lua.LState) int {
 	return m.loadText(L, string(text), name)
 }
 
-// compileCost is the memory that compilation needs per byte of source, and maxCompileCost is the most that it needs for
-// any source.
+// compileCost is the memory that compilation needs per byte of source, and maxCompileCost is the upper bound for a
+// source of any length.
 const (
 	compileCost    = 100
 	maxCompileCost = 200 * maxTokens

@@ -13,7 +13,7 @@ const (
 	versionNum = 7<<16 | 0<<8 | 15
 
 	logWarning = 3 // the highest log level
-	replAll    = 3 // both replication targets
+	replAll    = 3 // REPL_AOF | REPL_REPLICA
 
 	// maxLogMessage is the length to which redis.log truncates a message, as in Redis.
 	maxLogMessage = 1023

@@ -135,8 +135,9 @@ func (m *vm) strSub(L *lua.LState) int {
 	return 1
 }
 
-// index is like strings.Index, but charges for its work. It searches only for a prefix of a long needle, because
-// crafted input can make strings.Index compare the whole needle at every position, and that call cannot be interrupted.
+// index returns the same result as strings.Index and charges for the work. It passes only a prefix of a long needle to
+// strings.Index and compares the rest itself. Otherwise, crafted input could make one uninterruptible call compare the
+// whole needle at every position.
 func (m *vm) index(L *lua.LState, s, needle string) int {
 	prefix := needle[:min(len(needle), bytesPerWork)]
 	for at := 0; ; at++ {

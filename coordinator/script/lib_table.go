@@ -90,13 +90,13 @@ func (m *vm) tabSetn(L *lua.LState) int {
 }
 
 func (m *vm) tabMaxn(L *lua.LState) int {
-	top := lua.LNumber(0)
+	maxKey := lua.LNumber(0)
 	m.unwrap(m.checkTable(L, 1)).ForEach(func(k, _ lua.LValue) {
-		if n, ok := k.(lua.LNumber); ok && n > top {
-			top = n
+		if n, ok := k.(lua.LNumber); ok && n > maxKey {
+			maxKey = n
 		}
 	})
-	L.Push(top)
+	L.Push(maxKey)
 	return 1
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Library is a library of functions. It is immutable.
+// Library is a set of functions that FUNCTION LOAD registers from one source text. It is immutable.
 type Library struct {
 	Name      string
 	Code      string     // including the shebang line
@@ -27,8 +27,8 @@ type Function struct {
 	index   int // in library.Functions
 }
 
-// NewLibrary returns a library that ReadLibrary has already accepted, on any node. It takes ownership of functions. The
-// code is compiled when one of the functions is first called.
+// NewLibrary returns a library whose code has already passed ReadLibrary, possibly on another node. It takes ownership
+// of the functions slice. The code is compiled when one of the functions is first called.
 func NewLibrary(name, code string, functions []Function) *Library {
 	l := &Library{Name: name, Code: code, Functions: functions}
 	for i := range functions {
@@ -37,8 +37,8 @@ func NewLibrary(name, code string, functions []Function) *Library {
 	return l
 }
 
-// nameBytes returns the length of the names and descriptions of the functions. They can be much longer than the code,
-// because the code can compute them.
+// nameBytes returns the total length of the function names and descriptions. This can far exceed the length of the
+// code, because the code can generate them.
 func (l *Library) nameBytes() (n int) {
 	for i := range l.Functions {
 		f := &l.Functions[i]
@@ -61,8 +61,8 @@ func (l *Library) compile() (*compiled, error) {
 	return code, err
 }
 
-// loadSteps is how many instructions a library's code may execute to register its functions. It is roughly the half
-// second that Redis allows, but the same on every node.
+// loadSteps is how many instructions a library's code may execute to register its functions. It approximates Redis's
+// 500 ms timeout. Unlike a timeout, an instruction count gives the same result on every node.
 const loadSteps = 20_000_000
 
 // restoreSteps is the combined instruction budget of all libraries in one FUNCTION RESTORE.
@@ -70,7 +70,7 @@ const restoreSteps = 5 * loadSteps
 
 const errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
 
-const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one " +
+const errInvalidName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one " +
 	"character long"
 
 // ReadLibrary runs the code of a library to discover its functions, which may take half a second. The error is a
@@ -80,7 +80,8 @@ func (e *Engine) ReadLibrary(code string) (*Library, error) {
 	return e.readLibrary(code, &budget)
 }
 
-// readLibrary is like ReadLibrary, but subtracts the instructions that it uses from budget and fails if that runs out.
+// readLibrary implements ReadLibrary. It subtracts the executed instructions from budget, and fails if the budget runs
+// out.
 func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if *budget <= 0 {
 		return nil, errLoadTimeout
@@ -89,7 +90,8 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Compiled as anyChunk, the top-level code cannot reach the globals that only functions may use.
+	// Compile as anyChunk, so that every global is looked up. This keeps the top-level code from reaching the globals
+	// that only registered functions may use.
 	c, err := compileLibrary(code, anyChunk)
 	if err != nil {
 		return nil, err
@@ -150,7 +152,7 @@ func LibraryName(code string) (name string, err error) {
 	case !named:
 		return "", reply.Error("ERR Library name was not given")
 	case !isName(name):
-		return "", reply.Error("ERR " + badName)
+		return "", reply.Error("ERR " + errInvalidName)
 	case !strings.EqualFold(engine, "lua"):
 		return "", reply.Error("ERR Engine '" + oneLine(engine) + "' not found")
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// libraryOf returns the code of a library with one function.
+// libraryOf returns the code of a library that runs the top-level code in locals and registers one function, f, with
+// the given body.
 func libraryOf(locals, body string) string {
 	return "#!lua name=l\n" + locals + " redis.register_function('f', function(KEYS, ARGV) " + body + "\nend)"
 }
@@ -25,8 +26,8 @@ func fcall(e *Engine, l *Library, req Request) string {
 	return string(out.Buf)
 }
 
-// asFunction is like eval, but runs body as a library function.
-func asFunction(t testing.TB, e *Engine, body string, req Request) string {
+// evalAsFunction runs body as a library function and returns the raw reply.
+func evalAsFunction(t testing.TB, e *Engine, body string, req Request) string {
 	l, err := e.ReadLibrary(libraryOf("", body))
 	if err != nil {
 		return "-" + err.Error() + "\r\n"
@@ -34,8 +35,8 @@ func asFunction(t testing.TB, e *Engine, body string, req Request) string {
 	return fcall(e, l, req)
 }
 
-// A function may retain its arguments in library variables, but only up to a limit, and an aborted call resets those
-// variables.
+// TestLibraryVariables verifies that a function can retain its arguments in library variables, but only up to
+// maxAllocated, and that an aborted call resets the variables.
 func TestLibraryVariables(t *testing.T) {
 	e := New(Options{})
 	l, err := e.ReadLibrary(
@@ -81,7 +82,7 @@ func TestRetainedArgumentsAreCopied(t *testing.T) {
 		first := fcall(e, l, req)
 		req.Args[0][0] = 'b'
 		if second := fcall(e, l, req); second != first || first != "$1\r\na\r\n" {
-			t.Errorf("%s: %q, and then %q", locals, first, second)
+			t.Errorf("%s: first call returned %q, second call returned %q", locals, first, second)
 		}
 	}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// checkEvery is the number of Lua instructions, about 20 µs, between checks of the kill flag and the budgets.
+	// checkEvery is the number of Lua instructions between checks of the kill flag and the budgets. It amounts to about
+	// 20 µs.
 	checkEvery = 1024
 	// One instruction can scan a whole string or table, so checks are more frequent when a run holds a lot of data. The
 	// interval is scanBytes divided by the bytes held, but at least minCheckEvery instructions.
@@ -19,12 +20,13 @@ const (
 	minCheckEvery = 8
 	// bytesPerWork is how many allocated or scanned bytes count as one instruction.
 	bytesPerWork = 64
-	// bytesPerStep estimates how much an instruction can allocate without being charged. For example, a table that gets
-	// its first field takes 2 KB in three instructions.
+	// bytesPerStep estimates how much an instruction can allocate without being charged. For example, creating a table
+	// and setting its first field allocates 2 KB in three instructions.
 	bytesPerStep = 256
 	// countEvery is how many bytes may be allocated before live memory is measured again.
 	countEvery = 64 << 20
-	// bigString is the minimum length of a string that is counted only once, however many references to it exist.
+	// bigString is the length at which strings are deduplicated when live memory is measured. A shorter string is
+	// counted once per reference.
 	bigString = 64
 	// Approximate sizes, in bytes, of the Go values that represent Lua values.
 	sizeTable    = 128
@@ -37,8 +39,8 @@ const (
 	minElementValue = 20
 )
 
-// meter bounds a run's time and memory. It is installed as the interpreter's context, which the interpreter consults at
-// each instruction.
+// meter bounds a run's time and memory. It implements context.Context, because gopher-lua calls its context's Done
+// method before each instruction.
 type meter struct {
 	vm           *vm
 	steps        uint64
@@ -46,7 +48,7 @@ type meter struct {
 	max          uint64 // the limit on steps; 0 means no limit
 	charged      int    // bytes allocated since live memory was last measured
 	live         int    // live bytes at the last measurement
-	chargedExact int    // the part of charged that is exact and not estimated from steps
+	chargedExact int    // the part of charged that was counted exactly, not estimated from steps
 	input        int    // bytes of the code, the keys and the arguments
 	stride       int    // instructions between the last check and the next
 	stopReason   error  // why the run is being terminated; the script cannot catch it
@@ -152,8 +154,8 @@ func (mt *meter) Value(any) any { return nil }
 
 var _ context.Context = (*meter)(nil)
 
-// charge counts memory that a library function is about to allocate, and raises an error if that exceeds the limit. The
-// memory also counts as work, so that a script leaves its event loop before it fills a large buffer.
+// charge counts n bytes that a library function is about to allocate, and raises an error if they exceed the memory
+// limit. The bytes also count as work, so that a script is moved off the event loop before it fills a large buffer.
 func (m *vm) charge(L *lua.LState, n int) {
 	if m.chargedExact += n; n >= bytesPerWork {
 		m.chargeWork(L, n/bytesPerWork)
@@ -252,7 +254,8 @@ func (w *heapWalker) visit(v lua.LValue) {
 	}
 }
 
-// code adds a prototype that loadstring created. The script's own code is counted by the cache.
+// code adds the size of a prototype that loadstring created. It skips the script's own code, which the cache accounts
+// for.
 func (w *heapWalker) code(p *lua.FunctionProto) {
 	if _, ok := w.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(w.m.chunk) {
 		return
@@ -268,7 +271,8 @@ func (w *heapWalker) code(p *lua.FunctionProto) {
 	mark(p)
 }
 
-// table adds a table, including the slots and keys of deleted elements, which it never releases.
+// table adds the size of a table. This includes the slots and keys of deleted elements, because gopher-lua never
+// releases them.
 func (w *heapWalker) table(t *lua.LTable) {
 	array, keys := *arrayOf(t), hashKeysOf(t)
 	w.total += sizeTable + sizeElement*cap(array) + sizeField*len(keys)
@@ -286,8 +290,9 @@ func (w *heapWalker) table(t *lua.LTable) {
 	}
 }
 
-// stack adds the values on a thread's stack. The interpreter has no accessor for the stack, but its debug interface can
-// read locals by index in both directions from a frame, up to the ends of the stack.
+// stack adds the values on a thread's stack. gopher-lua has no accessor for the stack, but GetLocal accepts any index
+// relative to a frame. The scan therefore goes up and then down from the top frame until it reaches each end of the
+// stack.
 func (w *heapWalker) stack(L *lua.LState) {
 	frame, ok := L.GetStack(0)
 	if !ok {
@@ -309,7 +314,7 @@ func (w *heapWalker) stack(L *lua.LState) {
 	}
 }
 
-// local is like GetLocal, but returns an empty name past either end of the stack.
+// local wraps GetLocal, and returns an empty name instead of panicking if i is past either end of the stack.
 func local(L *lua.LState, frame *lua.Debug, i int) (name string, v lua.LValue) {
 	defer func() {
 		if recover() != nil {

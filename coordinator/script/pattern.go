@@ -92,7 +92,7 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 func isHex(c byte) bool   { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f' }
 func isPunct(c byte) bool { return '!' <= c && c <= '~' && !isAlpha(c) && !isDigit(c) }
 
-// inClass reports whether c is in the character class that the letter class names.
+// inClass reports whether c belongs to a character class. class is the letter after the %, such as 'd' for digits.
 func inClass(c, class byte) bool {
 	var in bool
 	switch class | 0x20 {
@@ -195,7 +195,7 @@ func (s *matcher) match(i, p int) int {
 				return i
 			}
 			return -1
-		case c == '%' && s.special(p+1):
+		case c == '%' && s.isSpecialEscape(p+1):
 			if i, p = s.escape(i, p); i < 0 {
 				return -1
 			}
@@ -211,14 +211,14 @@ func (s *matcher) match(i, p int) int {
 			}
 			p = end + 1
 		case '*':
-			return s.longest(i, p, end)
+			return s.matchGreedy(i, p, end)
 		case '+':
 			if !s.single(i, p, end) {
 				return -1
 			}
-			return s.longest(i+1, p, end)
+			return s.matchGreedy(i+1, p, end)
 		case '-':
-			return s.shortest(i, p, end)
+			return s.matchLazy(i, p, end)
 		default:
 			if !s.single(i, p, end) {
 				return -1
@@ -229,7 +229,7 @@ func (s *matcher) match(i, p int) int {
 	return i
 }
 
-func (s *matcher) special(p int) bool {
+func (s *matcher) isSpecialEscape(p int) bool {
 	c := s.patAt(p)
 	return c == 'b' || c == 'f' || isDigit(c)
 }
@@ -289,7 +289,7 @@ func (s *matcher) balance(i, p int) int {
 	}
 }
 
-func (s *matcher) longest(i, p, end int) int {
+func (s *matcher) matchGreedy(i, p, end int) int {
 	n := 0
 	for s.single(i+n, p, end) {
 		n++
@@ -302,7 +302,7 @@ func (s *matcher) longest(i, p, end int) int {
 	return -1
 }
 
-func (s *matcher) shortest(i, p, end int) int {
+func (s *matcher) matchLazy(i, p, end int) int {
 	for {
 		if r := s.match(i, end+1); r >= 0 {
 			return r
@@ -389,11 +389,11 @@ func (s *matcher) captures(from, to int, orFullMatch bool) []lua.LValue {
 	return out
 }
 
-// maxSharedString is the length of the longest string whose substrings share its memory.
+// maxSharedString is the maximum length of a string that shares its memory with its substrings.
 const maxSharedString = 128
 
-// slice returns a substring. It copies the substrings of long strings, because a chain of ever shorter slices would
-// otherwise keep the whole string alive without being charged for it.
+// slice returns s[from:to]. It copies the substring if s is long, because a short substring would otherwise keep all of
+// s alive while being charged only for its own length.
 func (m *vm) slice(L *lua.LState, s string, from, to int) lua.LString {
 	if len(s) <= maxSharedString || to-from == len(s) {
 		return lua.LString(s[from:to])

@@ -29,7 +29,7 @@ func (p *pool) get() *vm {
 	return m
 }
 
-// put returns an interpreter to the pool. It closes the interpreter instead if that is tainted or the pool is full.
+// put returns an interpreter to the pool. If the interpreter is tainted or the pool is full, put closes it instead.
 func (p *pool) put(m *vm) {
 	if !m.tainted && p.spare.CompareAndSwap(nil, m) {
 		return

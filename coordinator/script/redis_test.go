@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// server is a redis-server that a test has started.
+// server is a redis-server process started by a test.
 type server struct {
 	t    testing.TB
 	addr string

@@ -52,7 +52,7 @@ func (reg *registry) add(r *registration) (reason string) {
 	}
 	switch {
 	case !isName(r.Name):
-		return badName
+		return errInvalidName
 	case reg.names[r.Name]:
 		return "Function already exists in the library"
 	case reg.bytes > maxRegistered:

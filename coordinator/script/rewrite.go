@@ -24,13 +24,14 @@ const (
 	helperAllocated = hidden + "allocated" // a new table or closure that may be large
 )
 
-// maxConcat is the most operands in one call of helperConcat. Each needs a register, and a function has 200.
+// maxConcat is the maximum number of operands in one call to helperConcat. Each operand needs a register, and a
+// function has only 200 registers.
 const maxConcat = 60
 
 type rewriter struct {
 	analysis
 	returnsReply bool // A return statement at this point returns the script's reply.
-	stops        int  // calls of helperStop so far
+	stops        int  // calls to helperStop generated so far
 }
 
 // newRewriter returns a rewriter for one chunk. The argument isLocalFunction is the result of syntax.Check.
@@ -51,7 +52,7 @@ func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter 
 	}}
 }
 
-// runtime returns what the code generator needs in addition to the rewritten chunk.
+// runtime returns the helper names and callbacks that the code generator needs.
 func (w *rewriter) runtime() *codegen.Runtime {
 	return &codegen.Runtime{
 		HelperPrefix: hidden, Mod: helperMod, Pow: helperPow, Allocated: helperAllocated, ParseNumber: literalValue,
@@ -228,7 +229,7 @@ func (w *rewriter) definition(s *ast.FuncDefStmt) ast.Stmt {
 }
 
 func (w *rewriter) body(f *ast.FunctionExpr, params []string) {
-	replies := w.returnsReply
+	outerReturnsReply := w.returnsReply
 	w.returnsReply = false
 	var prologue []ast.Stmt
 	if decls := w.decls[f]; f.ParList.HasVargs && decls[len(params)].used {
@@ -237,7 +238,7 @@ func (w *rewriter) body(f *ast.FunctionExpr, params []string) {
 		prologue[0].SetLine(f.Line())
 	}
 	f.Stmts = append(append(prologue, boxes(params, w.decls[f], f.Line())...), w.stmts(f.Stmts)...)
-	w.returnsReply = replies
+	w.returnsReply = outerReturnsReply
 }
 
 // bound rewrites a bound of a numeric for loop, which Lua converts to a number if it is a string.

@@ -11,8 +11,8 @@ import (
 // levels of nesting, but operator chains of any length.
 const maxSyntaxDepth = 4000
 
-// reachSetmetatable lists the globals through which a chunk can set a metatable.
-var reachSetmetatable = []string{"setmetatable", "_G", "load", "loadstring"}
+// setmetatableGlobals lists the globals through which a chunk can set a metatable.
+var setmetatableGlobals = []string{"setmetatable", "_G", "load", "loadstring"}
 
 // analysis resolves the names in a chunk before it is rewritten.
 type analysis struct {
@@ -30,8 +30,8 @@ type analysis struct {
 	varNames        varNames
 	visible         map[ast.Stmt][]variable // the locals in scope at each statement; only when debugging
 
-	// sequential holds the targets t[i] that a loop assigns in every iteration, where i counts up by one and t is
-	// declared outside the loop. Unless either variable is assigned, the table grows by one slot at a time.
+	// sequential holds each target t[i] that a loop assigns in every iteration, where i counts up by one and t is
+	// declared outside the loop. Unless t or i is reassigned, such a table grows by one slot at a time.
 	sequential map[*ast.AttrGetExpr]bool
 	// metatables is set if tables may have metatables, because the chunk can reach setmetatable.
 	metatables bool
@@ -206,7 +206,7 @@ func (a *analysis) expr(e ast.Expr) {
 	case *ast.IdentExpr:
 		b := a.innermost[e.Value]
 		if b == nil {
-			a.metatables = a.metatables || slices.Contains(reachSetmetatable, e.Value)
+			a.metatables = a.metatables || slices.Contains(setmetatableGlobals, e.Value)
 			return
 		}
 		if a.uses[e], b.used = b, true; b.fn != a.fn {

@@ -7,8 +7,8 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// maxShownLocals is how many of a function's most recent locals the debugger can see. Each needs two extra registers,
-// and a function has 200.
+// maxShownLocals limits the locals that the debugger can see to the most recently declared ones. Passing a local to the
+// debugger takes two extra registers, and a function has only 200.
 const maxShownLocals = 32
 
 // variable is a local variable along with its name.

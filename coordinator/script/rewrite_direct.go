@@ -7,7 +7,8 @@ import (
 )
 
 // directNames lists frequently used globals and library functions. No script can change them, so rewritten code
-// accesses them as upvalues. Reading one as a global would go through two or four tables.
+// accesses them as upvalues. Going through the read-only proxies would take two table lookups for a global and four for
+// a library function.
 var directNames = [...]string{
 	"KEYS", "ARGV", nameCall, "redis.pcall", "redis.error_reply", "redis.status_reply", "redis.sha1hex",
 	"ipairs", "next", "pairs", "pcall", "select", "tonumber", "tostring", "type", "unpack",
@@ -24,7 +25,7 @@ const nameCall = "redis.call"
 // one value.
 var singleResult = []string{nameCall, "redis.pcall", "tonumber", "tostring", "math.floor", "math.ceil", "cjson.encode"}
 
-// returnsOneValue reports whether the rewritten expression e is a call of a function in singleResult.
+// returnsOneValue reports whether the rewritten expression e calls a function in singleResult.
 func returnsOneValue(e ast.Expr) bool {
 	if c, ok := e.(*ast.FuncCallExpr); ok {
 		id, ok := c.Func.(*ast.IdentExpr)
@@ -68,7 +69,8 @@ func (a *analysis) directName(e ast.Expr) string {
 	return name
 }
 
-// replaceCall redirects the rewritten expression e to the helper if it is a call of redis.call.
+// replaceCall makes the rewritten expression e call helper instead of redis.call. It does nothing if e is any other
+// expression.
 func replaceCall(e ast.Expr, helper string) {
 	c, ok := e.(*ast.FuncCallExpr)
 	if !ok {

@@ -104,7 +104,7 @@ func (w *rewriter) table(t *ast.TableExpr) {
 			}
 		}
 		if f.Value = w.value(f.Value); returnsOneValue(f.Value) {
-			single(f.Value) // A constructor of known size needs no call of helperAllocated.
+			single(f.Value) // The constructor's size is then known, so it need not call helperAllocated.
 		}
 	}
 }
@@ -115,8 +115,8 @@ func nilExpr(original ast.Expr) ast.Expr {
 	return n
 }
 
-// isComputedKey reports whether a key may have any value, so that assigning to it may grow a table by much more than
-// one element.
+// isComputedKey reports whether key might be a large integer. Assigning to such a key can grow the table's array by
+// many slots at once.
 func isComputedKey(key ast.Expr) bool {
 	switch key.(type) {
 	case *ast.StringExpr, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr:
@@ -172,10 +172,10 @@ func (w *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 		return w.assignMany(s)
 	}
 	get, ok := s.Lhs[0].(*ast.AttrGetExpr)
-	guard := ok && w.mayGrowTable(get)
+	needsKeyCheck := ok && w.mayGrowTable(get)
 	s.Lhs[0] = w.target(s.Lhs[0])
 	w.values(s.Rhs)
-	if !guard {
+	if !needsKeyCheck {
 		return s
 	}
 	if obj, ok := get.Object.(*ast.IdentExpr); ok {
@@ -195,10 +195,10 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 	values := &ast.LocalAssignStmt{Names: nil, Exprs: s.Rhs}
 	values.SetLine(line)
 	values.SetLastLine(s.LastLine())
-	guarded := make([]bool, len(s.Lhs))
+	needsKeyCheck := make([]bool, len(s.Lhs))
 	for i, lhs := range s.Lhs {
 		if get, ok := lhs.(*ast.AttrGetExpr); ok {
-			guarded[i] = w.mayGrowTable(get)
+			needsKeyCheck[i] = w.mayGrowTable(get)
 		}
 		s.Lhs[i] = w.target(lhs)
 		values.Names = append(values.Names, "\x01value"+strconv.Itoa(i))
@@ -217,7 +217,7 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 		target.SetLine(line)
 		stmts = append(stmts, target)
 		get.Object, get.Key = ident(table, line), ident(key, line)
-		if guarded[i] {
+		if needsKeyCheck[i] {
 			get.Key = call(helperKey, line, ident(table, line), get.Key)
 		}
 	}

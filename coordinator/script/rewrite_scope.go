@@ -10,15 +10,15 @@ type binding struct {
 	used     bool
 	index    int // in scopes.bindings
 	shadowed *binding
-	alias    string // the entry of directNames that it is initialized to, or ""
+	alias    string // the directNames entry that the variable is initialized to, or ""
 }
 
-// boxed reports whether the variable is both captured by a closure and assigned. gopher-lua detaches closures from
-// their enclosing function whenever an error is raised, so such a variable is stored in a one-element table that both
-// share.
+// boxed reports whether the variable is both captured by a closure and assigned. Whenever an error is raised,
+// gopher-lua closes all upvalues, after which a closure and its enclosing function have separate copies of the
+// variable. A boxed variable is therefore stored in a one-element table, which they continue to share.
 func (b *binding) boxed() bool { return b != nil && b.captured && b.assigned }
 
-// scopes resolves names as the rewriter descends.
+// scopes tracks the local variables that are in scope as the analysis walks the syntax tree.
 type scopes struct {
 	names     []string
 	bindings  []*binding
@@ -43,7 +43,7 @@ func (s *scopes) release(mark int) {
 	s.names, s.bindings = s.names[:mark], s.bindings[:mark]
 }
 
-// maxSmallIndex is the number of slots that gopher-lua gives to every array.
+// maxSmallIndex is the initial number of slots that gopher-lua allocates for a table's array.
 const maxSmallIndex = 32
 
 // smallLiteral reports whether e is a number literal that is too small to make a table large.

@@ -16,14 +16,14 @@ type Caller interface {
 	Call(args [][]byte, w *reply.Writer, replyUsed bool)
 }
 
-// ACLChecker is implemented by a Caller that supports redis.acl_check_cmd. The result known is false for a command that
+// ACLChecker is implemented by a Caller that supports redis.acl_check_cmd. CheckACL sets known to false if the command
 // does not exist.
 type ACLChecker interface {
 	CheckACL(args [][]byte) (known, allowed bool)
 }
 
-// Abort is the panic value with which a Caller terminates the script immediately. Lua's pcall cannot catch it, and Run
-// returns it.
+// Abort is the value that a Caller panics with to terminate the script immediately. Lua's pcall cannot catch it, and
+// Run returns it as its error.
 type Abort struct{ Reason error }
 
 func (a Abort) Error() string { return "script aborted: " + a.Reason.Error() }
@@ -31,15 +31,14 @@ func (a Abort) Error() string { return "script aborted: " + a.Reason.Error() }
 // Unwrap returns the Caller's reason.
 func (a Abort) Unwrap() error { return a.Reason }
 
-// Request is one EVAL or FCALL. It runs Function if that is set, otherwise Body if that is set, and otherwise the
-// cached script with the given SHA.
+// Request is one EVAL or FCALL. The first of Function, Body and SHA that is set selects the code to run.
 type Request struct {
 	Function   *Function
 	SHA, Body  []byte
 	Keys, Args [][]byte // must not be modified during the run, because Lua strings alias them
 	Caller     Caller
-	// ReadOnly is set for EVAL_RO and FCALL_RO. Run rejects scripts that declare writes, while the Caller must reject
-	// write commands.
+	// ReadOnly is set for EVAL_RO and FCALL_RO. Run rejects a script whose flags allow writes. Rejecting individual
+	// write commands is up to the Caller.
 	ReadOnly bool
 	// Seed seeds math.random. Zero gives the sequence of a freshly started redis-server.
 	Seed uint32
@@ -47,17 +46,18 @@ type Request struct {
 	Kill *atomic.Bool
 	// MaxSteps, if not 0, overrides Options.MaxSteps.
 	MaxSteps uint64
-	// OutOfSteps, if not nil, is the reason in the Abort that Run returns when the script exceeds MaxSteps. If it is
-	// nil, the script gets an error reply instead.
+	// OutOfSteps determines what happens when the script exceeds MaxSteps. If it is set, Run returns an Abort with
+	// OutOfSteps as the reason. If it is nil, Run appends an error reply.
 	OutOfSteps error
-	// OnEventLoop forbids compiling a long text. Run then returns an Abort with OutOfSteps, which must be set.
+	// OnEventLoop forbids compiling a text longer than maxInlineCompile. Run returns an Abort instead, with OutOfSteps
+	// as the reason, so OutOfSteps must be set too.
 	OnEventLoop bool
 }
 
 // Preemptor is implemented by a Caller whose script runs on an event loop.
 type Preemptor interface {
-	// Overdue reports whether the script has held the event loop for too long. The run then ends as it does when it
-	// exceeds MaxSteps. This covers instructions that take long because their operands are large.
+	// Overdue reports whether the script has held the event loop for too long. If so, the run ends as if it had
+	// exceeded MaxSteps. The step count alone is not enough, because an instruction with large operands can be slow.
 	Overdue() bool
 }
 
@@ -93,7 +93,7 @@ type run struct {
 	names        varNames
 	libraryError bool     // The current error was raised by this package and needs no translation.
 	errorPos     position // where the current error was raised
-	culprit      string   // the type of the value that caused it, or "" if unknown
+	culprit      string   // the type of the value that caused the current error, or "" if unknown
 	nativeCalls  int      // the number of library functions that are calling back into Lua
 	random       rand48
 	threads      map[*lua.LState]*thread
@@ -118,7 +118,7 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 	return err
 }
 
-// runRequest is like Run, but uses this interpreter and the given compiled code.
+// runRequest runs the compiled code c on this interpreter. It is the body of Run and Debug.
 func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	name, flags := c.sha, c.flags
 	if f := req.Function; f != nil {
@@ -175,13 +175,13 @@ func (m *vm) callScript(c *compiled) error {
 	return m.L.PCall(0, 1, nil)
 }
 
-// maxRetainedBytes is the size of the largest buffer that an interpreter keeps between runs.
+// maxRetainedBytes is the maximum size of a buffer that an interpreter keeps between runs.
 const maxRetainedBytes = 64 << 10
 
 // finish releases everything that belonged to the run.
 func (m *vm) finish() {
-	// The interpreter may be inconsistent after an unfinished coroutine, or after a run that was terminated by anything
-	// other than an Abort.
+	// Do not reuse the interpreter if a coroutine is unfinished, or if the run was terminated by anything other than an
+	// Abort. Its state may be inconsistent.
 	if len(m.threads) > 0 || m.stopReason != nil && !isAbort(m.stopReason) {
 		m.tainted = true
 	}
@@ -242,8 +242,8 @@ func (m *vm) recordPanic() {
 	m.terminate(errPanic)
 }
 
-// trampolineCall reinstalls the error handler inside a PCall, and then calls its first argument with the remaining
-// ones.
+// trampolineCall calls its first argument with the remaining arguments. It first reinstalls onLuaError, because PCall
+// replaces the error handler.
 func (m *vm) trampolineCall(L *lua.LState) int {
 	L.Panic = m.panic
 	L.Call(L.GetTop()-1, lua.MultRet)
@@ -279,7 +279,7 @@ func (m *vm) errorValue(err error) lua.LValue {
 	return api.Object
 }
 
-// replyError appends the reply for an error that the named script or function did not catch.
+// replyError appends the reply for an uncaught error in the named script or function.
 func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
 	text := m.errorText(v)
 	if pos := m.errorPos; pos.known {

@@ -28,7 +28,7 @@ func (f *fakeCaller) Call(args [][]byte, w *reply.Writer, _ bool) {
 	case "abort":
 		panic(Abort{f.abort})
 	case "boom":
-		panic("caller's defect")
+		panic("injected panic in the Caller")
 	case "set":
 		w.OK()
 	case "raw": // The script supplies the reply.

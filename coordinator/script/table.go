@@ -15,13 +15,15 @@ var (
 	positionsOffset = fieldOffset[lua.LTable, map[lua.LValue]int]("k2i")
 )
 
-// maxArraySlots is the first integer key that a table keeps in its hash part. gopher-lua allocates a slot for every
-// key below the largest one in the array, so with its default of 2^26 a single key such as a user's ID could exceed the
-// memory limit. An array of this size fits within DefaultMemoryLimit while it is sparse, and exceeds the limit before
-// it is full (see minElementValue), so the length operator never has to look into the hash part.
+// maxArraySlots is the smallest positive integer key that a table stores in its hash part instead of its array.
+// gopher-lua allocates a slot for every index below the largest one in the array. With its default of 2^26, one large
+// key, such as a user ID, could exceed the memory limit.
+//
+// At this size, a sparse array fits within DefaultMemoryLimit, but a full array does not (see minElementValue). A
+// sequence can therefore never continue into the hash part, so the length operator need not look there.
 const maxArraySlots = 1 << 23
 
-// configureTables applies maxArraySlots, which gopher-lua takes from a global variable.
+// configureTables sets gopher-lua's global array size limit to maxArraySlots.
 var configureTables = sync.OnceFunc(func() { lua.MaxArrayIndex = maxArraySlots })
 
 // fieldOffset returns the offset of a field of type F in the struct S. It panics if there is no such field.
@@ -33,12 +35,12 @@ func fieldOffset[S, F any](name string) uintptr {
 	return field.Offset
 }
 
-// arrayOf returns the slots of a table's positive integer keys.
+// arrayOf returns a table's array part, which holds its positive integer keys.
 func arrayOf(t *lua.LTable) *[]lua.LValue {
 	return (*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), arrayOffset))
 }
 
-// hashKeysOf returns all other keys that a table has ever had.
+// hashKeysOf returns every key that has ever been in a table's hash part, including deleted keys.
 func hashKeysOf(t *lua.LTable) map[lua.LValue]int {
 	return *(*map[lua.LValue]int)(unsafe.Add(unsafe.Pointer(t), positionsOffset))
 }
@@ -75,7 +77,7 @@ func trimArray(t *lua.LTable, n int) {
 	}
 }
 
-// nextEntry is like LTable.Next, but tolerates an array that has shrunk since k was returned.
+// nextEntry wraps LTable.Next so that it still works if the array has shrunk since k was returned.
 func nextEntry(t *lua.LTable, k lua.LValue) (key, value lua.LValue) {
 	if size := len(*arrayOf(t)); arrayIndex(k) > size {
 		if k = lua.LNil; size > 0 {

@@ -8,7 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// maxResultDepth is the deepest nesting of a result. Redis overflows its Lua stack at that depth.
+// maxResultDepth is the maximum nesting depth of a script's result. It is the depth at which the Lua stack overflows in
+// Redis.
 const maxResultDepth = 7990
 
 // resultWriter converts a script's result to a reply.
@@ -104,7 +105,7 @@ func (r *resultWriter) table(t *lua.LTable, depth int) bool {
 		return true
 	}
 	if inner, ok := t.RawGetString("map").(*lua.LTable); ok {
-		return r.mapping(r.m.unwrap(inner), depth)
+		return r.writeMap(r.m.unwrap(inner), depth)
 	}
 	if inner, ok := t.RawGetString("set").(*lua.LTable); ok {
 		return r.set(r.m.unwrap(inner), depth)
@@ -142,7 +143,7 @@ func count(t *lua.LTable) (n int) {
 	return n
 }
 
-func (r *resultWriter) mapping(t *lua.LTable, depth int) bool {
+func (r *resultWriter) writeMap(t *lua.LTable, depth int) bool {
 	r.out.Map(count(t))
 	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
 		if !r.value(k, depth+1) || !r.value(v, depth+1) {

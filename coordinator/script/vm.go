@@ -8,24 +8,23 @@ import (
 
 // Sizes of an interpreter's stacks.
 const (
-	// callDepth is the deepest nesting of calls. Lua 5.1 allows 20,000.
+	// callDepth is the maximum call depth. Lua 5.1 also allows 20,000.
 	callDepth = 20000
-	// coroutineDepth is callDepth for coroutines, each of which has a stack of
-	// its own.
+	// coroutineDepth is the maximum call depth in a coroutine. Each coroutine has its own stack.
 	coroutineDepth = 220
 	// registerStart, registerStep and registerMax are the initial size, the growth increment and the maximum size of
 	// the value stack, in values of 16 bytes.
 	registerStart = 4096
 	registerStep  = 16384
 	registerMax   = 512 << 10
-	// coroutineRegisters is registerStart for coroutines.
+	// coroutineRegisters is the initial size of a coroutine's value stack.
 	coroutineRegisters = 256
 	// nativeDepth bounds calls from library functions back into Lua, each of
 	// which nests on the Go stack. Lua 5.1 allows 200.
 	nativeDepth = 195
 )
 
-// vm is one interpreter. It belongs to one run at a time.
+// vm is one Lua interpreter. It is used by one run at a time.
 type vm struct {
 	run
 	engine      *Engine
@@ -47,7 +46,7 @@ type vm struct {
 		script *compiled
 		main   *lua.LFunction
 	}
-	host    *host // nil if it runs scripts instead of functions
+	host    *host // nil unless the interpreter runs functions
 	tainted bool
 	numbers []lua.LNumber // the unused part of the current block; see number
 }
@@ -148,23 +147,23 @@ func (m *vm) table(functions library) *lua.LTable {
 	return t
 }
 
-// openStrings sets the metatable of strings. Unlike in Lua, it has arithmetic metamethods: gopher-lua converts strings
-// to numbers by different rules than Lua, but consults the metatable first. Scripts see only __index.
+// openStrings sets the string metatable. Unlike Lua's, this metatable has arithmetic metamethods. gopher-lua consults
+// them before it applies its own string-to-number conversion, which differs from Lua's. Scripts see only __index.
 func (m *vm) openStrings() {
-	real := m.L.CreateTable(0, 8)
+	meta := m.L.CreateTable(0, 8)
 	strings := m.realGlobals.RawGetString("string")
-	real.RawSetString("__index", strings)
+	meta.RawSetString("__index", strings)
 	for event := range arithmetic {
-		real.RawSetString("__"+event, m.L.NewFunction(m.operator(event)))
+		meta.RawSetString("__"+event, m.L.NewFunction(m.operator(event)))
 	}
-	real.RawSetString("__unm", m.L.NewFunction(m.negateString))
-	m.L.SetMetatable(lua.LString(""), real)
-	shown := m.L.CreateTable(0, 1)
-	shown.RawSetString("__index", strings)
-	m.stringMeta = m.protect(shown)
+	meta.RawSetString("__unm", m.L.NewFunction(m.negateString))
+	m.L.SetMetatable(lua.LString(""), meta)
+	visibleMeta := m.L.CreateTable(0, 1)
+	visibleMeta.RawSetString("__index", strings)
+	m.stringMeta = m.protect(visibleMeta)
 }
 
-// visibleMetaField is the field of a proxy's metatable that holds the metatable that scripts see.
+// visibleMetaField names a field in a proxy's real metatable. The field holds the metatable that scripts see.
 const visibleMetaField = "shown"
 
 // protect returns a read-only proxy for t.

@@ -11,13 +11,13 @@ type Ref uint32
 const (
 	// unit is the allocation granularity in bytes. Refs count in units, so 31 bits can address 16 GiB per shard.
 	unit = 8
-	// pageBytes is the largest amount of memory that a size class acquires at once. It is large enough to make page
-	// bookkeeping rare. A class with few records uses subpages instead.
+	// pageBytes is the size of a full page, which is the most memory that a size class acquires at once. It is large
+	// enough to make page bookkeeping rare. A class with few records uses smaller subpages instead.
 	pageBytes = 64 << 10
 	pageUnits = pageBytes / unit
 	pageShift = 13 // log2(pageUnits)
-	// maxBlock is the size of the largest record that is stored in a page, because a page must hold several blocks of
-	// its class. Anything larger is a largeRecord.
+	// maxBlock is the maximum size of a record that is stored in a page. It is small enough for a page to hold several
+	// blocks. Anything larger is a largeRecord.
 	maxBlock = 4096
 	// maxPages limits an arena to the range that a Ref can address.
 	maxPages = int(largeBit) / pageUnits
@@ -47,8 +47,8 @@ func (p *page) bytes() int64 { return sizeBytes(p.size) }
 
 // Arena allocates the records of one shard. It is not safe for concurrent use.
 type Arena struct {
-	// RetainPages makes each size class keep its last page when that becomes empty. It suits an arena that is
-	// repeatedly filled and emptied, because acquiring a page and releasing it can each cost a page fault.
+	// RetainPages makes each size class keep its last page even when the page is empty. It suits an arena that is
+	// repeatedly filled and emptied, because acquiring and releasing a page can each cost a page fault.
 	RetainPages bool
 
 	arenaCounters                   // placed first, next to the other fields that PrefetchMetadata fetches
@@ -57,8 +57,8 @@ type Arena struct {
 	partial        [numClasses]int32
 	classPageUnits [numClasses]uint32 // total size of each class's pages, in units
 	spare          []int32            // unused page numbers
-	// empty is a page that is held but belongs to no class, or noPage. A growing collection passes through many size
-	// classes, and each class can reuse the page that the previous one vacated.
+	// empty is a cached empty page that belongs to no class, or noPage. A growing collection passes through many size
+	// classes, and each class can reuse the page that the previous class vacated.
 	empty     int32
 	resources *arenaResources
 	cleanup   runtime.Cleanup
@@ -90,8 +90,8 @@ func NewArena() *Arena {
 	return a
 }
 
-// init resets the arena to the empty state. It must work in place, because the cleanup is tied to the arena's address:
-// a copy would lose its pages as soon as the original was garbage collected.
+// init resets the arena to the empty state. It must work in place, because the cleanup is tied to the arena's address.
+// A copied Arena would lose its pages as soon as the original was garbage collected.
 func (a *Arena) init() {
 	*a = Arena{large: make([]largeRecord, 1), resources: &arenaResources{}, empty: noPage}
 	a.maxPages = maxPages
@@ -207,7 +207,7 @@ func (a *Arena) addPage(class int8) int32 {
 	return i
 }
 
-// nextPageSize returns the size of the next page for a class whose pages total the given number of units. The page is a
+// nextPageSize returns the size of a class's next page, given the total units in its existing pages. The new page is a
 // fraction of that total, which keeps unused space small relative to the data.
 func nextPageSize(class int8, units uint32) uint8 {
 	size := minPageSize[class]
@@ -238,8 +238,8 @@ func (a *Arena) acquirePage(size uint8) int32 {
 	return i
 }
 
-// retire removes an empty page from its class. One such page is kept for the next class that needs a page, until Trim
-// is called or the last record is freed.
+// retire removes an empty page from its class. The arena caches one empty page for reuse by any class, until Trim is
+// called or the last record is freed.
 func (a *Arena) retire(i int32) {
 	a.pages[i].class = -1
 	if a.empty == noPage && a.resident > a.pages[i].bytes() && !a.RetainPages {
@@ -252,8 +252,8 @@ func (a *Arena) retire(i int32) {
 	}
 }
 
-// Trim frees the memory that the arena keeps only for reuse: the empty page, and the slots for large records if none is
-// in use. Call it periodically.
+// Trim frees the memory that the arena caches for reuse: the empty page and, if there are no large records, the slices
+// that track them. Call it periodically.
 func (a *Arena) Trim() {
 	if len(a.largeFree) > 0 && len(a.largeFree) == len(a.large)-1 {
 		a.releaseLargeIndex()

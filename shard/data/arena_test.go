@@ -5,13 +5,14 @@ import (
 	"testing"
 )
 
-// An arena can be used again after Close, and the garbage collector must not release its pages while it is reachable.
+// TestReusedArenaKeepsItsPages verifies that an arena can be reused after Close, and that the garbage collector does
+// not release its pages while it is still reachable.
 func TestReusedArenaKeepsItsPages(t *testing.T) {
 	a := NewArena()
 	defer a.Close()
 	a.Close()
 	r := a.Alloc(0, []byte("key"), 0, 0)
-	for range 3 { // Cleanups run in no particular order, so one round does not show that all of them have run.
+	for range 3 { // Cleanups run in no particular order, so one GC cycle may not run all of them.
 		done := make(chan struct{})
 		runtime.AddCleanup(new([64]byte), func(done chan struct{}) { close(done) }, done)
 		runtime.GC()

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// MinExtentSize is the size in bytes of the smallest value that is stored in its own extent.
+	// MinExtentSize is the minimum size, in bytes, of a value that is stored in its own extent.
 	MinExtentSize = 32 << 10
 	// extentPage is the granularity at which the operating system provides memory.
 	extentPage = 4 << 10
 	// extentSteps is the number of extent size classes between consecutive powers of two.
 	extentSteps = 8
-	// extentRegion is the number of bytes mapped at a time for extents. They use physical memory only once they are
-	// written to.
+	// extentRegion is the number of bytes mapped at a time for extents. A mapped page uses no physical memory until it
+	// is written to.
 	extentRegion = 64 << 20
 	// maxIdleExtents is the number of bytes of physical memory that unused extents may retain.
 	maxIdleExtents = 64 << 20
@@ -50,9 +50,9 @@ func (e *Extent) Release() {
 	}
 }
 
-// Offer registers part, a subslice of the extent's memory, so that a shard storing exactly these bytes can adopt them
-// instead of copying them. The bytes are not modified from then on while the caller holds its reference. Offer returns
-// part. Call Withdraw to end the offer.
+// Offer registers part, a subslice of the extent's memory, so that a shard that stores exactly these bytes can adopt
+// them instead of copying them. From then on, the bytes are not modified while the caller holds its reference. Offer
+// returns part. Call Withdraw to end the offer.
 func (e *Extent) Offer(part []byte) []byte {
 	if len(part) < MinExtentSize {
 		return part
@@ -76,7 +76,7 @@ func (e *Extent) Withdraw() {
 	e.Release()
 }
 
-// Offered reports whether val is currently offered by an extent.
+// Offered reports whether val has been registered with Extent.Offer and not yet withdrawn.
 func Offered(val []byte) bool { return len(val) >= MinExtentSize && isOffered(val) }
 
 func isOffered(val []byte) bool {
@@ -99,9 +99,9 @@ func acquireOffered(val []byte) *Extent {
 // extents is the process-wide pool that provides the memory of all extents.
 var extents = extentPool{offers: map[*byte]*Extent{}}
 
-// extentPool caches extent buffers by size class. Buffers are never unmapped. An unused buffer either has its physical
-// memory discarded or is kept intact for the next extent of its size, because faulting in new memory costs as much as
-// reading a value into it.
+// extentPool caches extent buffers by size class. Buffers are never unmapped. An unused buffer is either warm, with its
+// physical memory intact, or cold, with its physical memory discarded. Warm buffers are worth keeping because faulting
+// in new memory costs as much as reading a value into it.
 type extentPool struct {
 	mu     sync.Mutex
 	sizes  [64 * extentSteps]extentClass
@@ -115,7 +115,7 @@ type extentPool struct {
 type extentClass struct {
 	warm    [][]byte // backed by physical memory; reused last in, first out
 	cold    [][]byte // physical memory has been discarded
-	minWarm int      // low-water mark of len(warm) since the last reclaim; that many were not needed
+	minWarm int      // low-water mark of len(warm) since the last reclaim, i.e. the number of buffers that went unused
 }
 
 // extentClassOf returns the index and the size in bytes of the smallest class that holds n bytes.
@@ -176,8 +176,8 @@ func (p *extentPool) discardToCold(s *extentClass, buf []byte) {
 	p.mu.Unlock()
 }
 
-// reclaim discards half of the warm buffers that were not needed since the previous call, so that memory which is
-// needed occasionally is released only gradually.
+// reclaim discards half of the warm buffers that have gone unused since the previous call. Releasing them gradually
+// preserves buffers that are needed only occasionally.
 func (p *extentPool) reclaim() {
 	for i := range p.sizes {
 		s := &p.sizes[i]

@@ -68,8 +68,8 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 	}
 }
 
-// TestOfferedValue verifies that the arena adopts an offered value without copying it, and does not write to it while
-// the offering side may still read it.
+// TestOfferedValue verifies that the arena adopts an offered value without copying it, and does not modify the value
+// while the caller of Offer may still read it.
 func TestOfferedValue(t *testing.T) {
 	a := NewArena()
 	defer a.Close()

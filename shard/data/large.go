@@ -82,8 +82,8 @@ func (a *Arena) freeLarge(r Ref) {
 	a.chargeLargeIndex()
 }
 
-// maxIdleLargeSlots is the number of slots for large records that an arena keeps until the next Trim when none is in
-// use. This avoids reallocating them when one value is repeatedly set and deleted.
+// maxIdleLargeSlots is how many unused slots Arena.large may keep after the last large record is freed. Keeping them
+// until the next Trim avoids reallocation when one value is repeatedly set and deleted.
 const maxIdleLargeSlots = 16
 
 // releaseLargeIndex frees the slots for large records. None of them may be in use.
@@ -92,8 +92,9 @@ func (a *Arena) releaseLargeIndex() {
 	a.chargeLargeIndex()
 }
 
-// resizeLarge implements Resize for a large record. It grows by an extra quarter, so that repeated appends take
-// amortized constant copying. If the extent is shared, the value is copied and the other holders keep the original.
+// resizeLarge implements Resize for a large record. When it grows the buffer, it adds a quarter of spare capacity, so
+// that repeated appends take amortized constant time. If the extent is shared, the value is copied and the other
+// references keep the original.
 func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	l := a.largeAt(r)
 	smallSize := smallHeader + len(l.key) + vlen
@@ -137,7 +138,8 @@ func (a *Arena) PinValue(r Ref) *Extent {
 	return e
 }
 
-// AllocVal is like Alloc but also sets the value. It adopts val if an extent offers it, and copies it otherwise.
+// AllocVal creates a record with the given key and value. If val has been offered by an extent (see Extent.Offer), the
+// record adopts it. Otherwise val is copied.
 func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
 	if len(val) >= MinExtentSize {
 		if e := acquireOffered(val); e != nil {
@@ -149,7 +151,8 @@ func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
 	return r
 }
 
-// SetVal is like Resize but also sets the value, which is adopted or copied as in AllocVal.
+// SetVal replaces the record's value with val, which is adopted or copied as in AllocVal. The record may move, so
+// SetVal returns its new Ref.
 func (a *Arena) SetVal(r Ref, val []byte) Ref {
 	if len(val) >= MinExtentSize {
 		if e := acquireOffered(val); e != nil {

@@ -16,15 +16,14 @@ const (
 	allFree = 1<<blockPages - 1
 	// maxIdleBlocks is the number of unused blocks (16 MiB in total) that keep their physical memory for reuse.
 	maxIdleBlocks = 8
-	// sparseBelow is the number of pages in use below which a huge page is wasteful, because it occupies more than four
-	// times the memory in use. Such a block switches to regular pages and discards its free pages, until denseFrom
-	// pages are in use again.
+	// sparseBelow and denseFrom are thresholds on a block's pages in use. Below sparseBelow, a huge page would occupy
+	// more than four times the memory in use, so the block switches to regular pages and discards its free pages. It
+	// switches back to a huge page at denseFrom.
 	sparseBelow = blockPages / 4
 	denseFrom   = blockPages / 2
 )
 
 // pool provides pages to all arenas in the process, so that shards share huge pages instead of each filling its own.
-// Like subpages and extents, it is shared between shards.
 var pool = pagePool{byAddr: map[uintptr]*block{}}
 
 // block is one huge page, divided into arena pages.
@@ -38,8 +37,8 @@ type block struct {
 
 func (b *block) inUse() int { return blockPages - bits.OnesCount32(b.free) }
 
-// rank returns the block's allocation priority, where higher goes first. Blocks with more pages in use rank highest,
-// followed by unused blocks that still have physical memory. A block at fullRank has no free page.
+// rank returns the block's allocation priority. Pages are allocated from the highest-ranked block. Fuller blocks rank
+// higher, and an unused block ranks higher if it still has physical memory. A block at fullRank has no free page.
 func (b *block) rank() int {
 	switch n := b.inUse(); {
 	case n > 0:
@@ -56,8 +55,8 @@ func (b *block) bytes() []byte { return unsafe.Slice((*byte)(b.base), blockBytes
 
 func (b *block) page(i int) []byte { return b.bytes()[i*pageBytes : (i+1)*pageBytes] }
 
-// pagePool allocates pages from the fullest blocks, so that the others can become empty. Memory is normally released a
-// whole block at a time, because the kernel would soon refill smaller holes to form a huge page again.
+// pagePool allocates pages from the fullest blocks, so that the other blocks can become empty. It normally releases
+// memory a whole block at a time, because the kernel would soon fill in smaller holes to form a huge page again.
 type pagePool struct {
 	mu     sync.Mutex
 	byRank [fullRank + 1][]*block
@@ -124,11 +123,12 @@ func (p *pagePool) put(page unsafe.Pointer) {
 	}
 }
 
-// maxReclaimBlocks is the number of blocks that one call of Reclaim makes sparse, which takes on the order of 100 µs.
+// maxReclaimBlocks is the maximum number of blocks that one call to Reclaim makes sparse. It limits the call to about
+// 100 µs.
 const maxReclaimBlocks = 16
 
-// Reclaim releases the free memory of mostly empty blocks and of idle extents. Call it a few times per second. It is
-// not done on every free, because blocks that are being emptied or filled are best left alone.
+// Reclaim releases the free memory of mostly empty blocks and of idle extents. Call it a few times per second. This
+// work is not done on every free, because a mostly empty block is often about to be emptied or refilled anyway.
 func Reclaim() {
 	pool.reclaim()
 	extents.reclaim()
@@ -150,13 +150,13 @@ func MappedBytes() int64 {
 func (p *pagePool) reclaim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next, done := p.fullest(), 0
+	next, reclaimed := p.fullest(), 0
 	for rank := 2; rank <= sparseBelow; rank++ { // 1 to sparseBelow-1 pages are in use
 		for _, b := range p.byRank[rank] {
 			if b.sparse || b == next {
 				continue
 			}
-			if done++; done > maxReclaimBlocks {
+			if reclaimed++; reclaimed > maxReclaimBlocks {
 				return
 			}
 			p.makeSparse(b)

@@ -104,8 +104,8 @@ func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 	}
 }
 
-// TestPoolPrefersResidentBlocks verifies that an empty block whose memory is still resident is reused before one whose
-// memory was released.
+// TestPoolPrefersResidentBlocks verifies that the pool reuses empty blocks that still have physical memory before
+// blocks whose memory was released.
 func TestPoolPrefersResidentBlocks(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	var held []unsafe.Pointer

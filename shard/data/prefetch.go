@@ -15,8 +15,8 @@ func (t *Table) PrefetchGroup(h uint64) bool {
 	return true
 }
 
-// PrefetchPage prefetches the page metadata of the record that PrefetchRecord will fetch. The record's group should
-// already be in the cache.
+// PrefetchPage prefetches the page metadata that PrefetchRecord needs for hash h. Call PrefetchGroup first, so that the
+// group is already in the CPU cache.
 func (t *Table) PrefetchPage(a *Arena, h uint64) {
 	if r := t.likelyBlock(a, h); r != 0 {
 		prefetch(unsafe.Pointer(&a.base[r>>pageShift]))
@@ -24,9 +24,9 @@ func (t *Table) PrefetchPage(a *Arena, h uint64) {
 	}
 }
 
-// PrefetchRecord prefetches the record that a lookup of hash h is most likely to compare, unless it is a large record.
-// If there is no such record, it prefetches the block that a new record is most likely to use. The group should already
-// be in the cache.
+// PrefetchRecord prefetches the record that a lookup of hash h is most likely to read, unless it is a large record. If
+// there is no such record, it prefetches the block that a new record is most likely to use. Call PrefetchGroup first,
+// so that the group is already in the CPU cache.
 func (t *Table) PrefetchRecord(a *Arena, h uint64) {
 	if r := t.likelyBlock(a, h); r != 0 && a.base[r>>pageShift] != nil {
 		p := a.ptr(r)
@@ -62,19 +62,20 @@ func (a *Arena) Prefetch(r Ref) {
 // PrefetchLine prefetches the cache line at p. It does not read *p, so it is safe while other goroutines write to it.
 func PrefetchLine[T any](p *T) { prefetch(unsafe.Pointer(p)) }
 
-// PrefetchAll is like PrefetchLine for every cache line of *p. It does nothing if p is nil.
+// PrefetchAll prefetches every cache line of *p without reading it. It does nothing if p is nil.
 func PrefetchAll[T any](p *T) {
 	if p != nil {
 		prefetchLines(unsafe.Pointer(p), unsafe.Add(unsafe.Pointer(p), unsafe.Sizeof(*p)-1))
 	}
 }
 
-// PrefetchFields is like PrefetchLine for the fields of one struct, from first to the start of last.
+// PrefetchFields prefetches the cache lines from *first through the start of *last. Both must be fields of the same
+// struct.
 func PrefetchFields[A, B any](first *A, last *B) {
 	prefetchLines(unsafe.Pointer(first), unsafe.Pointer(last))
 }
 
-// PrefetchSlice is like PrefetchLine for the start of a slice's backing array, even if the slice has length 0.
+// PrefetchSlice prefetches the first cache line of a slice's backing array, even if the slice has length 0.
 func PrefetchSlice[T any](s []T) {
 	if cap(s) > 0 {
 		prefetch(unsafe.Pointer(unsafe.SliceData(s)))

@@ -123,8 +123,8 @@ func (a *Arena) Val(r Ref) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(p, offset)), int(*(*uint16)(unsafe.Add(p, 6))))
 }
 
-// ValWithCap is like Val, but the slice's capacity extends to the end of the block. Modify it and pass the result to
-// Store.
+// ValWithCap returns the record's value as a slice whose capacity extends to the end of the block. The caller may
+// modify or append to the slice, and must then pass it to Store.
 func (a *Arena) ValWithCap(r Ref) []byte {
 	val := a.Val(r)
 	if r&largeBit != 0 {

@@ -38,8 +38,8 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 	return pos, pos >= scanEnd
 }
 
-// ScanPage is like Scan but stops after want records, whereas Scan may visit several times as many. It visits more only
-// if they share the position of the last record.
+// ScanPage iterates like Scan, but stops after want records, whereas Scan may visit several times as many. It exceeds
+// want only to include records that have the same position as the last one.
 func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
 	var buf [64]scanEntry
 	for want > 0 {
@@ -54,17 +54,17 @@ func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref
 			continue
 		}
 		end = min(end, pos+2*s.span(want)) // doubled, so that one pass usually finds enough
-		visited := s.between(a, hash, pos, end, buf[:0])
-		if len(visited) > want {
-			slices.SortFunc(visited, func(x, y scanEntry) int { return cmp.Compare(x.pos, y.pos) })
+		candidates := s.between(a, hash, pos, end, buf[:0])
+		if len(candidates) > want {
+			slices.SortFunc(candidates, func(x, y scanEntry) int { return cmp.Compare(x.pos, y.pos) })
 		}
-		for i, entry := range visited {
-			if i >= want && entry.pos != visited[i-1].pos {
+		for i, entry := range candidates {
+			if i >= want && entry.pos != candidates[i-1].pos {
 				return entry.pos, false
 			}
 			f(entry.ref)
 		}
-		pos, want = end, want-len(visited)
+		pos, want = end, want-len(candidates)
 	}
 	return pos, pos >= scanEnd
 }
@@ -85,8 +85,8 @@ func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, dst []scanEntr
 	return dst
 }
 
-// span returns the width of a range of the hash space that holds about want of the segment's records. The result is a
-// power of two that divides the segment's width.
+// span returns the width of a hash range that holds about want records in this segment. The result is a power of two
+// that divides the segment's width.
 func (s *segment) span(want int) uint64 {
 	width := s.width()
 	for n := int(s.used); n/2 >= want && width > 1; n /= 2 {
@@ -95,5 +95,5 @@ func (s *segment) span(want int) uint64 {
 	return width
 }
 
-// width returns the size of the part of the hash space that the segment covers.
+// width returns the width of the hash range that the segment covers.
 func (s *segment) width() uint64 { return uint64(scanEnd) >> s.depth }

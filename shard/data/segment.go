@@ -52,8 +52,8 @@ func (s *segment) line(g int) line { return line{unsafe.Add(s.mem, g<<lineShift)
 func (l line) ref(i int) *Ref   { return (*Ref)(unsafe.Add(l.p, refsAt+i*refBytes)) }
 func (l line) ctrl(i int) *byte { return (*byte)(unsafe.Add(l.p, i)) }
 
-// overflow returns the counter of records whose home is this group or an earlier one, but that are stored in a later
-// one.
+// overflow returns the group's overflow counter, which counts the records whose probe sequence passed over this group
+// because it was full.
 func (l line) overflow() *uint32 { return (*uint32)(unsafe.Add(l.p, groupSize)) }
 
 // words returns the 12 control bytes: 8 in head and 4 in the low half of tail.

@@ -6,13 +6,13 @@ import (
 	"unsafe"
 )
 
-// Arenas use pages of seven sizes. Size 0 is 1 KiB, and each further size is twice the previous one. All but the
-// largest are subpages of a full page, so that a node can have many nearly empty shards cheaply.
+// Arenas use seven page sizes, numbered 0 to 6. Size 0 is 1 KiB, and each size is twice the previous one. All but the
+// largest are subpages carved out of a full page, which keeps nearly empty shards cheap.
 const (
 	minSubpageBytes = 1 << 10
 	fullSize        = 6 // the size of a full page, pageBytes
 	sizeMask        = 7
-	// pageGrowthDivisor limits the next page of a size class to this fraction of the memory that the class already
+	// pageGrowthDivisor limits a size class's next page to 1/pageGrowthDivisor of the memory that the class already
 	// holds.
 	pageGrowthDivisor = 4
 )
@@ -67,7 +67,7 @@ func (p *subpagePool) get(size uint8) unsafe.Pointer {
 	return unsafe.Add(page.base, int64(i)*sizeBytes(size))
 }
 
-// put frees a page or subpage that get returned for the same size.
+// put frees a page or subpage. size must be the size that was passed to get.
 func (p *subpagePool) put(ptr unsafe.Pointer, size uint8) {
 	if size == fullSize {
 		p.pages.put(ptr)

@@ -126,13 +126,14 @@ func (d *segmentDir) double() {
 	d.depth++
 }
 
-// span returns the range of directory entries that point to the segment of the given depth for hash h.
+// span returns the range of directory entries that point to the segment containing hash h. depth is that segment's
+// depth.
 func (d *segmentDir) span(h uint64, depth uint8) (first, n int) {
 	n = 1 << (d.depth - depth)
 	return int(h>>(64-d.depth)) &^ (n - 1), n
 }
 
-// Replace replaces r, whose key hashes to h, with moved.
+// Replace updates the table after record r, whose key hashes to h, has been reallocated as moved.
 func (t *Table) Replace(h uint64, r, moved Ref) {
 	s := t.segment(h)
 	*s.findRef(h, r).ref() = moved

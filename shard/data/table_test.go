@@ -17,11 +17,11 @@ func narrowHash(key []byte) uint64 { return testHash(key) & 0xE000_0000_0070_000
 
 func TestTableAgainstMap(t *testing.T) {
 	for name, hash := range map[string]Hasher{"good": testHash, "narrow": narrowHash} {
-		t.Run(name, func(t *testing.T) { rapid.Check(t, func(t *rapid.T) { tableModel(t, hash) }) })
+		t.Run(name, func(t *testing.T) { rapid.Check(t, func(t *rapid.T) { checkTableAgainstMap(t, hash) }) })
 	}
 }
 
-func tableModel(t *rapid.T, hash Hasher) {
+func checkTableAgainstMap(t *rapid.T, hash Hasher) {
 	a := NewArena()
 	defer a.Close()
 	var table Table
@@ -66,11 +66,13 @@ func tableModel(t *rapid.T, hash Hasher) {
 // TestTableScanGuarantee verifies that a scan visits every record that is present throughout, even when the table grows
 // and shrinks substantially during the scan.
 func TestTableScanGuarantee(t *testing.T) {
-	t.Run("Scan", func(t *testing.T) { scanGuarantee(t, (*Table).Scan, 200) })
-	t.Run("ScanPage", func(t *testing.T) { scanGuarantee(t, (*Table).ScanPage, 10) })
+	t.Run("Scan", func(t *testing.T) { checkScanGuarantee(t, (*Table).Scan, 200) })
+	t.Run("ScanPage", func(t *testing.T) { checkScanGuarantee(t, (*Table).ScanPage, 10) })
 }
 
-func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, func(Ref)) (uint64, bool), limit int) {
+func checkScanGuarantee(
+	t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, func(Ref)) (uint64, bool), limit int,
+) {
 	a := NewArena()
 	defer a.Close()
 	var table Table
@@ -233,8 +235,8 @@ func TestArenaRetainPages(t *testing.T) {
 	}
 }
 
-// TestArenaTrim verifies that a record that grows through all size classes occupies at most two extra pages, and that
-// Trim releases unused pages.
+// TestArenaTrim verifies that growing a record through all size classes takes at most two extra pages, and that Trim
+// releases unused pages.
 func TestArenaTrim(t *testing.T) {
 	a := NewArena()
 	defer a.Close()

@@ -23,8 +23,8 @@ func HeapSize(n uintptr) int64 {
 }
 
 // Capacity is the total size of small records (up to 4 KiB each) that an arena accepts from clients. It leaves headroom
-// below the Ref address limit, so that commands that were already admitted, or that are allowed when memory is short,
-// can complete.
+// below the Ref address limit for commands that were already admitted and for commands that are allowed when memory is
+// short.
 const Capacity = int64(maxPages) * pageBytes * 7 / 8
 
 // SetMaxPages lowers the number of pages that the arena can address, so that tests can fill it.

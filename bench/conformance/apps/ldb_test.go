@@ -50,7 +50,7 @@ func sendCommand(c *client.Conn, args ...string) string {
 	return v.Format() + "\n"
 }
 
-// runDebugSession returns the transcript of a session, followed by the keys that it leaves behind.
+// runDebugSession returns the transcript of a debugging session, followed by the values of the keys afterward.
 func runDebugSession(t *testing.T, port, mode, session string) string {
 	c, other := connect(t, port), connect(t, port)
 	transcript := sendCommand(other, "FLUSHALL") + sendCommand(c, "SCRIPT", "DEBUG", mode) +
@@ -58,7 +58,7 @@ func runDebugSession(t *testing.T, port, mode, session string) string {
 		sendCommand(c, "EVAL", debuggedScript, "1", "a", "5")
 	for command := range strings.SplitSeq(session, ";") {
 		transcript += "> " + command + "\n" + sendCommand(c, strings.Fields(command)...)
-		if mode == "YES" { // the session must not block other clients or be visible to them
+		if mode == "YES" { // a YES session must neither block other clients nor expose its writes to them
 			transcript += sendCommand(other, "EXISTS", "a", "b", "c", "d", "e", "h")
 		}
 	}

@@ -19,7 +19,8 @@ const (
 	waitTimeout = 2 * time.Minute
 )
 
-// startServers starts a redis-server and a cluster. It returns the port of the redis-server and of one cluster node.
+// startServers starts a redis-server and a Troupe cluster. It returns the redis-server's port and one cluster node's
+// port.
 func startServers(t *testing.T) (redis, troupe string) {
 	redis = target.StartRedis(t, "--enable-debug-command", "yes").Addr
 	gossip, err := freeport.Find(nodes)

@@ -16,8 +16,8 @@ import (
 
 var suites = flag.Bool("suites", false, "run the asynq and go-redis test suites, which take several minutes")
 
-// maxAttempts is the number of times a test in a suite may run. Many tests sleep for a fixed time and fail on a busy
-// machine with any server.
+// maxAttempts is how many times a suite's test may be tried. Many of those tests sleep for a fixed time, so they fail
+// on a busy machine with any server.
 const maxAttempts = 3
 
 // results maps a test name to its failure output, or to "" if it passed.
@@ -26,8 +26,8 @@ type results map[string]string
 // A suite runs the named tests against the server at port, or all tests if names is nil.
 type suite func(port string, names []string) results
 
-// compareSuite checks that every test that passes with redis-server also passes with Troupe, except for
-// knownDifferences. At least minPassing tests must pass with redis-server.
+// compareSuite runs a suite against both servers. Every test that passes with redis-server must also pass with Troupe,
+// unless it is in knownDifferences. At least minPassing tests must pass with redis-server.
 func compareSuite(t *testing.T, run suite, minPassing int, knownDifferences map[string]string) {
 	redis, troupe := startServers(t)
 	var redisResults results
@@ -93,14 +93,15 @@ func fetchModule(t *testing.T, module string) string {
 // testResultPattern matches one test in the output of go test -v, and captures its output, result and name.
 var testResultPattern = regexp.MustCompile(`(?ms)^=== RUN(.*?)^--- (PASS|FAIL): (\S+)`)
 
-// TestAsynq runs the tests of the two asynq packages that use Redis. They use different databases.
+// TestAsynq runs the tests of the two asynq packages that use Redis. The packages use different databases, so they can
+// share a server.
 func TestAsynq(t *testing.T) {
 	dir := fetchModule(t, "github.com/hibiken/asynq@v0.25.1")
 	goTool(t, dir, "test", "-vet=off", "-c", "-o", dir, ".", "./internal/rdb")
 	compareSuite(t, func(port string, names []string) results {
 		all := results{}
 		for _, pkg := range []string{"asynq", "rdb"} {
-			// Test names from the other package keep their prefix, so they match nothing.
+			// Strip this package's prefix. Names from the other package keep theirs, so they match nothing.
 			pattern := strings.ReplaceAll(anyOf(names), pkg+" ", "^")
 			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", pattern,
 				"-redis_addr", "127.0.0.1:"+port).CombinedOutput()
@@ -133,7 +134,7 @@ func TestGoRedis(t *testing.T) {
 		}
 		cmd := exec.CommandContext(t.Context(), "./suite", "-test.run", "TestGinkgoSuite", "-ginkgo.seed", "1",
 			"-ginkgo.focus", focus, "-ginkgo.json-report", file)
-		// With RE_CLUSTER, the suite does not use other servers.
+		// RE_CLUSTER keeps the suite from using any other server.
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "RE_CLUSTER=true", "REDIS_VERSION=7.0", "REDIS_PORT="+port)
 		out, _ := cmd.CombinedOutput()
 		all, err := readGinkgo(file)
@@ -145,7 +146,7 @@ func TestGoRedis(t *testing.T) {
 }
 
 // patchPorts makes go-redis's tests read their port from the environment. They hard-code 6379 in many places and would
-// flush any server running there.
+// flush any server on that port.
 func patchPorts(t *testing.T, dir string) {
 	ports := strings.NewReplacer(`redisStackPort = "6379"`, `redisStackPort = os.Getenv("REDIS_PORT")`, `:6379"`, `:1"`)
 	option := regexp.MustCompile(`(Addr: +"[\w.]*):6379"`)

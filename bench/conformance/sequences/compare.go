@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// timeTolerance is the allowed difference between times, in milliseconds, because the two servers are queried one after
-// the other. Times in a sequence are 1,000 seconds apart.
+// timeTolerance is the allowed difference, in milliseconds, between the times that the two servers return. Some
+// tolerance is needed because they are queried one after the other. It cannot hide a wrong result, because the times in
+// a sequence are at least 1,000 seconds apart.
 const timeTolerance = 60_000
 
 // timeUnits maps each command that returns a time to the unit of its reply, in milliseconds.
@@ -37,7 +38,7 @@ func commandName(args []string) string {
 	return name
 }
 
-// equivalent reports whether two replies to a command match in everything that Redis guarantees.
+// equivalent reports whether two replies to a command are equal, ignoring differences that Redis leaves unspecified.
 func equivalent(args []string, want, got client.Value) bool {
 	if equal(want, got) {
 		return true
@@ -61,7 +62,7 @@ func equivalent(args []string, want, got client.Value) bool {
 		return equal(want, got) || hasOption("WITHDIST") && floatsClose(want, got, 1.1e-4)
 	}
 	switch name {
-	case "object refcount": // above 1 while a transaction still references the argument
+	case "object refcount": // Redis returns more than 1 while a transaction still references the argument
 		return len(want.Text) == 1 && len(got.Text) == 1
 	case "zrange":
 		return args[1][0] == 'd' && floatsClose(want, got, 0)
@@ -117,8 +118,8 @@ func sorted(v client.Value, width int) client.Value {
 	return v
 }
 
-// stripVolatile removes storage details and wall-clock times from an XPENDING or XINFO reply. The times are a
-// consumer's idle time and an entry's delivery time, which is the second-to-last field of a pending entry.
+// stripVolatile removes storage details and wall-clock times from an XPENDING or XINFO reply. It removes each
+// consumer's idle time and each pending entry's delivery time, which is the entry's second-to-last field.
 func stripVolatile(v client.Value) client.Value {
 	v.Elems = slices.Clone(v.Elems)
 	for i := range v.Elems {

@@ -16,8 +16,8 @@ type generator struct {
 	expiryCount, lastID int
 	ids                 []string // stream entry IDs, in the order of creation
 
-	cumulativeWeights []float64 // running total of the weights of the grammar's commands
-	keysPerFamily     int       // number of keys in each family
+	cumulativeWeights []float64 // running total of the command weights, parallel to grammar
+	keysPerFamily     int       // number of keys with each prefix; see families
 	defaultConfig     bool      // the sequence uses Redis's default configuration
 
 	draft
@@ -48,13 +48,14 @@ func mayBlock(c *Command) bool {
 	return slices.ContainsFunc(c.Args, func(a Arg) bool { return a.Name == "timeout" })
 }
 
-// families maps a command group to the prefix of the keys that it usually operates on. Prefix g is for geospatial
-// sorted sets. The additional prefix y is for sorted sets in which all scores are 0, because only those have a
-// lexicographic order.
+// families maps a command group to its key family, which is the prefix of the keys that the group usually operates on.
+// Family g holds geospatial sorted sets. An additional family, y, holds sorted sets whose scores are all 0, because
+// lexicographic ranges are defined only for equal scores.
 var families = map[string]string{"string": "s", "bitmap": "s", "list": "l", "set": "t", "sorted-set": "z", "hash": "h",
 	"geo": "g", "hyperloglog": "p", "stream": "x"}
 
-// creatingCommands create keys, and destructiveCommands remove data that other commands need.
+// creatingCommands create keys, so they are generated more often. destructiveCommands remove data that other commands
+// need, so they are generated less often.
 var (
 	creatingCommands = split("set setrange setbit mset rpush lpush sadd hset zadd zincrby geoadd pfadd xadd " +
 		"xgroup~create xreadgroup")
@@ -119,7 +120,7 @@ func (g *generator) generate(c *Command) Call {
 	g.family = families[g.command.Group]
 	switch {
 	case strings.HasPrefix(g.command.Name, "sort"):
-		g.family = pick(g, split("l t")) // SORT converts a Redis sorted set to a skiplist regardless of its size
+		g.family = pick(g, split("l t")) // avoid sorted sets, which Redis's SORT converts to skiplists
 	case g.family == "":
 		g.family = pick(g, split("s l t z h g p x"))
 	case strings.Contains(g.command.Name, "lex"), g.command.Name == "zadd" && g.chance(0.3),
@@ -238,7 +239,8 @@ func (g *generator) fixUp() {
 		}
 	case "copy", "rename", "renamenx":
 		if g.family == "x" && !g.defaultConfig {
-			g.args = append(g.args[:1], "s1", "s2") // a copied stream uses the default node size
+			// Avoid streams, because a copied stream uses the default stream node size.
+			g.args = append(g.args[:1], "s1", "s2")
 		}
 	case "geosearchstore", "georadius", "georadiusbymember":
 		if g.hasToken("STORE") || g.hasToken("STOREDIST") || name == "geosearchstore" {
@@ -299,8 +301,8 @@ func (g *generator) fixRange() {
 	g.args[at], g.args[at+1] = g.draw(bounds), g.draw(bounds)
 }
 
-// zeroScores rewrites a ZADD so that all members have score 0. It drops the options, because members may look like
-// numbers.
+// zeroScores rewrites a ZADD so that all members have score 0. It generates new members and drops the options, because
+// the existing scores cannot be told apart from numeric members.
 func (g *generator) zeroScores() {
 	g.args = g.args[:2]
 	for range 1 + g.r.IntN(4) {
@@ -308,7 +310,8 @@ func (g *generator) zeroScores() {
 	}
 }
 
-// fixSort removes STORE and LIMIT if the order is undefined, as it is for equal weights and for unsorted set members.
+// fixSort removes STORE and LIMIT if the result order is undefined, which happens with equal weights and with unsorted
+// set members.
 func (g *generator) fixSort() {
 	unsorted := g.hasToken("BY") && (g.keys[0][0] == 't' || g.hasToken("ALPHA"))
 	if !unsorted {
@@ -340,8 +343,8 @@ func (g *generator) corrupt() {
 	}
 }
 
-// neverCorrupted lists the commands for which an extra or missing argument could block for a long time, use a lot of
-// memory, or make the result implementation-defined.
+// neverCorrupted lists the commands that corrupt leaves well-formed. An extra or missing argument could make them block
+// for a long time, use a lot of memory, or return an implementation-defined result.
 var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": true, "bzpopmax": true, "blmove": true,
 	"brpoplpush": true,
 	"blmpop":     true, "bzmpop": true, "xread": true, "xreadgroup": true, "sort": true, "srandmember": true,

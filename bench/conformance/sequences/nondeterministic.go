@@ -48,7 +48,7 @@ func sameShape(a, b client.Value) bool {
 	return a.Kind == b.Kind && a.Nil == b.Nil && slices.EqualFunc(a.Elems, b.Elems, sameShape)
 }
 
-// contents returns the elements of a collection, mapped to their values or scores.
+// contents returns the elements of the collection at key, each mapped to its value or score.
 func contents(request requester, key string) map[string]string {
 	var all client.Value
 	width := 2
@@ -109,8 +109,8 @@ func checkRandomMembers(redis, troupe requester, args []string) string {
 	return ""
 }
 
-// checkPop checks that the popped members were in the set and have been removed. It then rewrites the set on both
-// servers with Redis's remaining members.
+// checkPop checks that the popped members were in the set and have been removed. The two servers may have popped
+// different members, so it then rewrites the set on both with the members that remain in Redis.
 func checkPop(redis, troupe requester, args []string) string {
 	if len(args) < 2 {
 		return checkRandomMembers(redis, troupe, args)
@@ -167,7 +167,7 @@ func checkRandomKey(redis, troupe requester, args []string) string {
 	return ""
 }
 
-// maxScans is far more calls than a cursor needs to return to 0.
+// maxScans limits the calls in one full scan. A correct scan needs far fewer.
 const maxScans = 10_000
 
 // checkScan checks that a full scan returns the same elements on both servers.
@@ -209,7 +209,7 @@ func scanAll(request requester, args []string) (found []string, err client.Value
 	return slices.Compact(found), client.Value{}
 }
 
-// checkDump checks that each server restores the same value from the other's payload.
+// checkDump checks that each server can restore the other's DUMP payload and that the restored values are equal.
 func checkDump(redis, troupe requester, args []string) string {
 	want, got := redis(args...), troupe(args...)
 	if !sameShape(want, got) {
@@ -218,7 +218,7 @@ func checkDump(redis, troupe requester, args []string) string {
 	if want.Kind != client.Bulk || want.Nil {
 		return ""
 	}
-	const copied = "copied"
+	const copyKey = "copied"
 	digest := ""
 	for _, attempt := range []struct {
 		name    string
@@ -226,17 +226,17 @@ func checkDump(redis, troupe requester, args []string) string {
 		payload client.Value
 	}{{"redis-server", redis, want}, {"redis-server", redis, got}, {"troupe", troupe, want}} {
 		payload := strconv.Quote(string(attempt.payload.Text))
-		if v := attempt.ask("RESTORE", copied, "0", string(attempt.payload.Text), "REPLACE"); v.Kind != client.Simple {
+		if v := attempt.ask("RESTORE", copyKey, "0", string(attempt.payload.Text), "REPLACE"); v.Kind != client.Simple {
 			return attempt.name + " failed to restore the payload " + payload + ": " + v.Format()
 		}
-		restored := string(attempt.ask("DEBUG", "DIGEST-VALUE", copied).Elems[0].Text)
+		restored := string(attempt.ask("DEBUG", "DIGEST-VALUE", copyKey).Elems[0].Text)
 		if digest == "" {
 			digest = restored
 		}
 		if restored != digest {
 			return attempt.name + " restored a different value from the payload " + payload
 		}
-		attempt.ask("DEL", copied)
+		attempt.ask("DEL", copyKey)
 	}
 	return ""
 }

@@ -70,7 +70,8 @@ func (cmp *Comparer) Close() {
 	}
 }
 
-// read reads a reply. If that fails, it returns the failure as an error reply, both now and on all later calls.
+// read reads a reply from the given node. After a connection error, this call and all later calls return that error as
+// an error reply.
 func (s *server) read(node int) client.Value {
 	if s.err == nil {
 		v, err := s.nodes[node].Read(replyTimeout)
@@ -181,8 +182,8 @@ func (cmp *Comparer) runPipeline(calls []Call) *Difference {
 	return first
 }
 
-// equivalent extends the package-level equivalent to ignore a side effect of SORT: Redis converts sorted sets to
-// skiplists regardless of their size, which is not guaranteed behaviour.
+// equivalent extends the package-level equivalent to ignore a side effect of SORT: Redis converts a sorted set to a
+// skiplist regardless of its size. Troupe does not have to reproduce that.
 func (cmp *Comparer) equivalent(args []string, want, got client.Value) bool {
 	converted := cmp.hasSort && commandName(args) == "object encoding" && string(want.Text) == "skiplist" &&
 		string(got.Text) == "listpack"
@@ -284,7 +285,7 @@ var readCommands = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0"
 	"hash": {"HGETALL"},
 	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"}}
 
-// diffContents shows both servers' values of the key that query found to be different.
+// diffContents formats a key's value on both servers. query is the command that revealed a difference in that key.
 func (cmp *Comparer) diffContents(db string, query []string) string {
 	key := query[len(query)-1]
 	if query[0] == "XINFO" {

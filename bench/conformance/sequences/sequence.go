@@ -26,7 +26,7 @@ const (
 	ScriptUndeclared          // called from a script that does not declare its keys
 )
 
-// script runs the command given in its arguments.
+// script is a Lua script that runs the command passed in ARGV.
 const script = "return redis.call(unpack(ARGV))"
 
 // A Sequence is the list of calls generated from one seed.
@@ -42,7 +42,8 @@ var defaults = [][2]string{{"hash-max-listpack-entries", "512"}, {"hash-max-list
 	{"zset-max-listpack-value", "64"}, {"set-max-intset-entries", "512"}, {"list-max-listpack-size", "-2"},
 	{"stream-node-max-entries", "100"}, {"stream-node-max-bytes", "4096"}, {"hll-sparse-max-bytes", "3000"}}
 
-// setups lower the limits on collection length or element size, so that collections change their encoding early.
+// setups lists the configurations that sequences run with. All but the first lower the limits on collection length or
+// element size, so that collections change their encoding early.
 var setups = [][][2]string{
 	nil,
 	{{"hash-max-listpack-entries", "4"}, {"zset-max-listpack-entries", "4"}, {"set-max-intset-entries", "4"},

@@ -10,8 +10,8 @@ import (
 // shrinkTimeout limits the time spent searching for a shorter sequence.
 const shrinkTimeout = 15 * time.Second
 
-// Shrink searches for the shortest sequence that still produces a difference. found must be the difference that running
-// seq produced.
+// Shrink searches for the shortest sequence that still produces a difference. The found argument must be the result of
+// running seq.
 func (cmp *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
 	end := time.Now().Add(shrinkTimeout)
 	differs := func(calls []Call) bool {
@@ -36,15 +36,15 @@ func (cmp *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Differe
 		return seq, found
 	}
 	for size := len(seq.Calls) / 2; size > 0; {
-		if removed := removeParts(func() []Call { return seq.Calls }, size, differs); !removed || size > 1 {
+		if removed := removeChunks(func() []Call { return seq.Calls }, size, differs); !removed || size > 1 {
 			size /= 2
 		}
 	}
 	for i := 0; i < len(seq.Calls); i++ {
-		for _, simpler := range simplifications(&seq.Calls[i]) {
-			for simpler != nil && i < len(seq.Calls) {
-				next := simpler(&seq.Calls[i])
-				if next == nil || !differs(replaced(seq.Calls, i, *next)) {
+		for _, simplify := range simplifications(&seq.Calls[i]) {
+			for simplify != nil && i < len(seq.Calls) {
+				next := simplify(&seq.Calls[i])
+				if next == nil || !differs(withCall(seq.Calls, i, *next)) {
 					break
 				}
 			}
@@ -53,8 +53,8 @@ func (cmp *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Differe
 	return seq, found
 }
 
-// removeParts tries to remove each run of size calls, and reports whether it removed any.
-func removeParts(calls func() []Call, size int, differs func([]Call) bool) (removed bool) {
+// removeChunks tries to remove each group of size consecutive calls, and reports whether it removed any.
+func removeChunks(calls func() []Call, size int, differs func([]Call) bool) (removed bool) {
 	for at := 0; at < len(calls()); {
 		rest := slices.Delete(slices.Clone(calls()), at, min(at+size, len(calls())))
 		if len(rest) > 0 && differs(rest) {
@@ -66,22 +66,23 @@ func removeParts(calls func() []Call, size int, differs func([]Call) bool) (remo
 	return removed
 }
 
-func replaced(calls []Call, i int, call Call) []Call {
+func withCall(calls []Call, i int, call Call) []Call {
 	out := slices.Clone(calls)
 	out[i] = call
 	return out
 }
 
-// simplifications returns functions that each simplify a call by one step, or return nil if they no longer apply.
+// simplifications returns the ways to simplify c. Each function returns a call that is one step simpler, or nil if its
+// simplification does not apply.
 func simplifications(c *Call) []func(*Call) *Call {
 	out := []func(*Call) *Call{
-		func(c *Call) *Call { return changed(c, c.Node != 0, func(c *Call) { c.Node = 0 }) },
-		func(c *Call) *Call { return changed(c, c.Mode != Plain, func(c *Call) { c.Mode = Plain }) },
-		func(c *Call) *Call { return changed(c, len(c.Inner) == 1, func(c *Call) { *c = c.Inner[0] }) },
+		func(c *Call) *Call { return modifiedCopy(c, c.Node != 0, func(c *Call) { c.Node = 0 }) },
+		func(c *Call) *Call { return modifiedCopy(c, c.Mode != Plain, func(c *Call) { c.Mode = Plain }) },
+		func(c *Call) *Call { return modifiedCopy(c, len(c.Inner) == 1, func(c *Call) { *c = c.Inner[0] }) },
 	}
 	for i := len(c.Inner) - 1; i >= 0; i-- {
 		out = append(out, func(c *Call) *Call {
-			return changed(c, len(c.Inner) > 1 && i < len(c.Inner), func(c *Call) {
+			return modifiedCopy(c, len(c.Inner) > 1 && i < len(c.Inner), func(c *Call) {
 				c.Inner = slices.Delete(slices.Clone(c.Inner), i, i+1)
 			})
 		})
@@ -89,7 +90,7 @@ func simplifications(c *Call) []func(*Call) *Call {
 	for i := len(c.Args) - 1; i > 1; i-- {
 		for _, n := range []int{1, 2} {
 			out = append(out, func(c *Call) *Call {
-				return changed(c, i+n <= len(c.Args), func(c *Call) {
+				return modifiedCopy(c, i+n <= len(c.Args), func(c *Call) {
 					c.Args = slices.Delete(slices.Clone(c.Args), i, i+n)
 				})
 			})
@@ -98,7 +99,7 @@ func simplifications(c *Call) []func(*Call) *Call {
 	return out
 }
 
-func changed(c *Call, applicable bool, change func(*Call)) *Call {
+func modifiedCopy(c *Call, applicable bool, change func(*Call)) *Call {
 	if !applicable {
 		return nil
 	}
@@ -107,7 +108,8 @@ func changed(c *Call, applicable bool, change func(*Call)) *Call {
 	return &next
 }
 
-// Report formats a difference and the sequence that reproduces it as a case, whose lines can be pasted into redis-cli.
+// Report formats a difference and the sequence that reproduces it. The sequence is written as a conformance case, and
+// its lines can also be pasted into redis-cli.
 func Report(seq Sequence, d *Difference) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "=== seed %d\n", seq.Seed)

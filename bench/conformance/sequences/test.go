@@ -23,8 +23,8 @@ func Test(t testing.TB, redis string, troupe []string, defaultCount uint64) {
 	TestWith(t, redis, troupe, defaultCount, func(Sequence) func() { return func() {} })
 }
 
-// TestWith is like Test, but calls the before hook for each sequence. If the sequence passes, it calls the function
-// that the hook returned, while both servers still hold the sequence's keys.
+// TestWith runs sequences as Test does, with hooks. It calls before ahead of each sequence. If the sequence passes, it
+// calls the function that before returned, while both servers still hold the sequence's keys.
 func TestWith(t testing.TB, redis string, troupe []string, defaultCount uint64, before func(Sequence) (after func())) {
 	t.Helper()
 	grammar, err := ReadGrammar(redis)

@@ -8,8 +8,8 @@ import (
 // A pool holds the possible values of an argument: common ones, and rare edge cases that are drawn occasionally.
 type pool struct{ common, rare []string }
 
-// edgeIntegers holds integers at the limits of their types, and strings that are not integers. None is out of range for
-// strtoull, because a range error can make a later SORT fail in redis-server.
+// edgeIntegers holds integers at the limits of their types, and strings that are not integers. All the integers are
+// within the range of strtoull, because a range error can make a later SORT fail in redis-server.
 var edgeIntegers = append(split(`9223372036854775807 -9223372036854775808 9223372036854775808 -9223372036854775809
 	2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 4611686018427387904 -4611686018427387904
 	18446744073709551615 1e3 1.0 +1 -0 01 0x10 abc --1 -`), "", " 1", "1 ", "1\x00")
@@ -19,11 +19,11 @@ var (
 	integers   = pool{split("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edgeIntegers}
 	geoMembers = pool{split("a b c d"), []string{"none", ""}}
 	counts     = pool{split("1 2 3 10"), edgeIntegers}
-	// A negative count sets the length of the reply, so a large one would exhaust memory. The only large negative count
-	// here is one that servers reject.
+	// With a negative count, the reply has exactly -count elements, so a large negative count would exhaust memory. The
+	// only one here is a value that both servers reject.
 	sampleCounts = pool{split("0 1 2 3 5 -1 -2 -7 100"), split("9223372036854775807 -9223372036854775808 abc 1.0 -0")}
-	// No value is out of range, because that leaves error state behind in redis-server, which can make its next SORT
-	// fail.
+	// All of these values are within the range of a double. A range error leaves state behind in redis-server that can
+	// make its next SORT fail.
 	doubles = pool{split("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"),
 		append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
 		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7 123456789012345678 0.30000000000000004`),
@@ -32,7 +32,7 @@ var (
 	lexBounds   = pool{
 		append(split("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(split("a -x ++ 1"), ""),
 	}
-	// Offsets are small, because writing at an offset allocates the value up to it.
+	// Valid offsets are small, because a write extends the string up to its offset.
 	offsets = pool{split("0 1 2 3 7 8 9 15 31 64 100 400"),
 		split("-1 536870912 9223372036854775807 -9223372036854775808 4294967296 abc 1.0")}
 	bitOffsets = pool{split("0 1 2 3 7 8 9 15 31 64 100 400 3000"),
@@ -65,7 +65,7 @@ var (
 	consumers     = pool{split("c1 c2 c3"), []string{""}}
 )
 
-// values maps an argument to its pool. A key is "command argument", an argument name, or a type.
+// values maps an argument to its pool. Lookups try "command argument" first, then the argument's name, then its type.
 var values = map[string]pool{
 	"integer": integers, "double": doubles, "string": members, "pattern": patterns,
 

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	startTimeout = 20 * time.Second // generous, even for a loaded machine
+	startTimeout = 20 * time.Second // long enough for a heavily loaded machine
 	stopTimeout  = 5 * time.Second  // time between SIGTERM and SIGKILL
 	pollInterval = 5 * time.Millisecond
 	logTail      = 8 << 10 // bytes of server output to show when a test fails
@@ -39,8 +39,8 @@ func (s *Server) Log() string { return s.log.String() }
 // Done returns a channel that is closed when the process exits.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Stop terminates the process and waits for it. It returns the exit status, which is nil for exit code 0, even if the
-// process had already exited. It may be called more than once.
+// Stop terminates the process, if it is still running, and waits for it to exit. It returns the exit status, which is
+// nil for exit code 0. Stop may be called more than once.
 func (s *Server) Stop() error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {

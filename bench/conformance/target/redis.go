@@ -13,8 +13,8 @@ import (
 // RedisVersion is the Redis release used for golden files and live comparisons.
 const RedisVersion = "7.0.15"
 
-// StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. It
-// needs exactly RedisVersion, and may skip the test; see redistest.Require.
+// StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. If
+// RedisVersion is not installed, it skips or fails the test; see redistest.Require.
 func StartRedis(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, missing := findRedis()
@@ -29,29 +29,30 @@ const (
 	ValkeyEnv = "TROUPE_VALKEY_SERVER" // valkey-server 9.1
 )
 
-// StartRedis8 is like StartRedis, but runs the Redis 8.8 server that TROUPE_REDIS8_SERVER names.
+// StartRedis8 runs the Redis 8.8 binary at TROUPE_REDIS8_SERVER, with the same options as StartRedis.
 func StartRedis8(t testing.TB, args ...string) *Server {
 	t.Helper()
 	return startServer(t, serverFromEnv(t, Redis8Env, "8.8"), args)
 }
 
-// StartValkey is like StartRedis, but runs the Valkey 9.1 server that TROUPE_VALKEY_SERVER names.
+// StartValkey runs the Valkey 9.1 binary at TROUPE_VALKEY_SERVER, with the same options as StartRedis.
 func StartValkey(t testing.TB, args ...string) *Server {
 	t.Helper()
 	return startServer(t, serverFromEnv(t, ValkeyEnv, "9.1"), args)
 }
 
-// serverFromEnv returns the binary named by an environment variable, and checks that it is the given release.
+// serverFromEnv returns the binary path from an environment variable, after checking that the binary reports the given
+// release.
 func serverFromEnv(t testing.TB, variable, release string) string {
 	t.Helper()
 	bin := os.Getenv(variable)
 	missing := ""
 	if bin == "" {
-		missing = variable + " is not set; it must point to a server of release " + release
+		missing = variable + " is not set; it must point to a server binary, version " + release
 	}
 	redistest.Require(t, missing)
 	if out, err := exec.Command(bin, "--version").CombinedOutput(); !strings.Contains(string(out), "v="+release+".") {
-		t.Fatalf("%s=%s is not a server of release %s: %s %v", variable, bin, release, out, err)
+		t.Fatalf("%s=%s is not server version %s: %s %v", variable, bin, release, out, err)
 	}
 	return bin
 }
@@ -62,7 +63,7 @@ func startServer(t testing.TB, bin string, args []string) *Server {
 	// Set the cluster bus port explicitly, because the default one might not be free.
 	base := []string{"--port", strconv.Itoa(port), "--cluster-port", strconv.Itoa(freePort(t)), "--bind", "127.0.0.1",
 		"--save", "", "--appendonly", "no"}
-	// A config file must come first, and replaces the other flags.
+	// A config file must be the first argument. It replaces all the default flags except --port.
 	if len(args) > 0 && strings.HasSuffix(args[0], ".conf") {
 		base, args = []string{args[0], "--port", strconv.Itoa(port)}, args[1:]
 	}

@@ -18,8 +18,9 @@ import (
 type Options struct {
 	Args []string // extra command-line arguments, placed after "--port N"
 	Env  []string // extra "NAME=value" variables, added to the test's environment
-	// Invariants builds the server with the invariants tag. Among other checks, it then keeps a second copy of each
-	// shard from its log records and compares the two after every command. A violation fails the command.
+	// Invariants builds the server with the invariants tag. Among other checks, such a server replays each shard's log
+	// records into a shadow copy and compares the copy with the shard after every command. A violation fails the
+	// command.
 	Invariants bool
 	Dir        string // working directory; defaults to a new temporary directory
 }
@@ -58,8 +59,9 @@ func inheritedEnv() []string {
 // ClusterSecret is the cluster secret of all nodes started by tests.
 const ClusterSecret = "the cluster secret of the tests"
 
-// NodeEnv returns the environment variables for a node started by a test. They keep it out of the home directory and
-// make it choose free ports, because the ports derived from a random client port may belong to another test.
+// NodeEnv returns the environment variables for a node started by a test. They set the cluster secret, so that the node
+// does not use the one in the home directory. They also make the node choose free ports, because the ports that it
+// would derive from its client port may belong to another test.
 func NodeEnv(isolated bool) []string {
 	env := []string{"TROUPE_CLUSTER_MODE_PORT=0", "TROUPE_CONSOLE_PORT=0"}
 	if !isolated {
@@ -83,8 +85,8 @@ var (
 	})
 )
 
-// build compiles cmd/troupe with the given build tags, and with testhooks, which makes it read the TROUPE_TEST_
-// environment variables.
+// build compiles cmd/troupe with the given build tags. It always adds the testhooks tag, which makes the binary read
+// the TROUPE_TEST_* environment variables.
 func build(name string, tags ...string) (string, error) {
 	root, err := ModuleRoot()
 	if err != nil {

@@ -15,13 +15,13 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// readBuffer is the size of a loop's reply buffer. One read can hold the replies to a pipeline of 64 MGETs of ten
+// readBuffer is the size of a loop's reply buffer. It holds the replies to a pipeline of 64 MGETs, each returning ten
 // 64-byte values.
 const readBuffer = 64 << 10
 
 // Builtin is the built-in load driver. The zero value is ready to use.
 type Builtin struct {
-	loops func([]net.Conn, []*pipe) (loop, error) // nil selects the best loop for the platform
+	newLoop func([]net.Conn, []*pipe) (loop, error) // nil selects the best loop for the platform
 }
 
 // Name returns "builtin".
@@ -50,7 +50,7 @@ func (d Builtin) Open(ctx context.Context, job Job) (Session, error) {
 func (d Builtin) open(
 	ctx context.Context, job Job, t *workload.Template, r *routes, sources func(int) *workload.Sources,
 ) (*session, error) {
-	newLoop := d.loops
+	newLoop := d.newLoop
 	if newLoop == nil {
 		newLoop = platformLoop
 	}
@@ -155,13 +155,14 @@ func (s *session) resetNulls() (n int64) {
 	return n
 }
 
-// prefillPipeline is deep enough to make system call overhead negligible.
+// prefillPipeline is the pipeline depth of a prefill. It is deep enough to make system call overhead negligible.
 const prefillPipeline = 64
 
-// prefillClients is enough to keep the server busy while the loop prepares the next requests.
+// prefillClients is the number of connections in a prefill. It is enough to keep the server busy while the loop
+// prepares the next requests.
 const prefillClients = 8
 
-// Prefill writes the data that a workload needs. It sends the request at least once for every number in fill.Over, in
+// Prefill writes the data that a workload needs. It sends fill.Request at least once for every number in fill.Over, in
 // order, and ignores the job's Workload and Pipeline. It uses a single loop, because the numbers come from one
 // sequence. Slot-aware clients fill one primary at a time.
 func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (Outcome, error) {
@@ -193,7 +194,7 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 	return total, nil
 }
 
-// prefill sends count requests with numbers from the given source.
+// prefill sends count requests, filling their placeholders from numbers.
 func (d Builtin) prefill(
 	ctx context.Context, job Job, fill workload.Prefill, r *routes, count uint64, numbers workload.Source,
 ) (Outcome, error) {

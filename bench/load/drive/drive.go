@@ -73,8 +73,8 @@ type Session interface {
 }
 
 const (
-	// highestLatency is the upper bound of the histogram. A slower server counts as stalled and fails the round much
-	// earlier.
+	// highestLatency is the upper bound of the histogram. A round fails with errStalled long before a reply could take
+	// this long.
 	highestLatency = 2 * time.Minute
 	// significantDigits makes percentiles accurate to 0.1%.
 	significantDigits = 3
@@ -105,7 +105,8 @@ func newQuota(l Limit, now time.Time) *quota {
 	return q
 }
 
-// reserve claims n more requests, all or none, and reports whether it succeeded.
+// reserve claims n more requests and reports whether the round may continue. It grants all n even if fewer remain, so
+// that pipelines are always whole.
 func (q *quota) reserve(n int, now time.Time) bool {
 	if q.deadline.IsZero() {
 		return q.remaining.Add(-int64(n)) > -int64(n)
@@ -113,7 +114,7 @@ func (q *quota) reserve(n int, now time.Time) bool {
 	return now.Before(q.deadline)
 }
 
-// stallTimeout is far longer than any pause of a healthy server under load.
+// stallTimeout is how long a round waits for data before it fails. A healthy server under load never pauses this long.
 const stallTimeout = 30 * time.Second
 
 // errStalled reports that no data arrived for stallTimeout.

@@ -17,10 +17,10 @@ import (
 
 var shape = workload.Shape{Keys: 500, Collections: 10, ValueSize: 20, Seed: 1}
 
-// everyLoop runs a test with both the portable loop and the platform's loop.
-func everyLoop(t *testing.T, test func(t *testing.T, d Builtin)) {
+// forEachLoop runs a test with both the portable loop and the platform-specific loop.
+func forEachLoop(t *testing.T, test func(t *testing.T, d Builtin)) {
 	t.Run("platform", func(t *testing.T) { test(t, Builtin{}) })
-	t.Run("goroutines", func(t *testing.T) { test(t, Builtin{loops: newGoroutineLoop}) })
+	t.Run("goroutines", func(t *testing.T) { test(t, Builtin{newLoop: newGoroutineLoop}) })
 }
 
 func jobFor(t *testing.T, addr, name string, pipeline, clients, threads int) Job {
@@ -35,7 +35,7 @@ func jobFor(t *testing.T, addr, name string, pipeline, clients, threads int) Job
 	}
 }
 
-func open(t *testing.T, d Driver, job Job) Session {
+func openSession(t *testing.T, d Driver, job Job) Session {
 	t.Helper()
 	s, err := d.Open(context.Background(), job)
 	if err != nil {
@@ -45,14 +45,14 @@ func open(t *testing.T, d Driver, job Job) Session {
 	return s
 }
 
-func ok([]string) string { return "+OK\r\n" }
+func replyOK([]string) string { return "+OK\r\n" }
 
 func TestRoundCountsMatchServer(t *testing.T) {
-	everyLoop(t, func(t *testing.T, d Builtin) {
+	forEachLoop(t, func(t *testing.T, d Builtin) {
 		for _, chunk := range []int{0, 1} {
-			server := resptest.Start(t, chunk, ok)
+			server := resptest.Start(t, chunk, replyOK)
 			job := jobFor(t, server.Addr, "SET", 4, 5, 2)
-			s := open(t, d, job)
+			s := openSession(t, d, job)
 			total := int64(0)
 			for range 3 {
 				out, err := s.Round(context.Background(), Limit{Requests: 202})
@@ -75,8 +75,8 @@ func TestRoundCountsMatchServer(t *testing.T) {
 }
 
 func TestKeysDiffer(t *testing.T) {
-	server := resptest.Start(t, 0, ok)
-	s := open(t, Builtin{}, jobFor(t, server.Addr, "SET", 8, 2, 1))
+	server := resptest.Start(t, 0, replyOK)
+	s := openSession(t, Builtin{}, jobFor(t, server.Addr, "SET", 8, 2, 1))
 	if _, err := s.Round(context.Background(), Limit{Requests: 400}); err != nil {
 		t.Fatal(err)
 	}
@@ -93,9 +93,9 @@ func TestKeysDiffer(t *testing.T) {
 }
 
 func TestTimedRoundEnds(t *testing.T) {
-	everyLoop(t, func(t *testing.T, d Builtin) {
-		server := resptest.Start(t, 0, ok)
-		s := open(t, d, jobFor(t, server.Addr, "SET", 2, 2, 1))
+	forEachLoop(t, func(t *testing.T, d Builtin) {
+		server := resptest.Start(t, 0, replyOK)
+		s := openSession(t, d, jobFor(t, server.Addr, "SET", 2, 2, 1))
 		out, err := s.Round(context.Background(), Limit{Duration: 10 * time.Millisecond})
 		if err != nil || out.Requests == 0 || out.Elapsed < 10*time.Millisecond {
 			t.Fatalf("%+v, %v", out, err)
@@ -104,7 +104,7 @@ func TestTimedRoundEnds(t *testing.T) {
 }
 
 func TestTransactionIsOneRequest(t *testing.T) {
-	everyLoop(t, func(t *testing.T, d Builtin) {
+	forEachLoop(t, func(t *testing.T, d Builtin) {
 		server := resptest.Start(t, 3, func(args []string) string {
 			switch args[0] {
 			case "MULTI":
@@ -114,7 +114,7 @@ func TestTransactionIsOneRequest(t *testing.T) {
 			}
 			return "+QUEUED\r\n"
 		})
-		s := open(t, d, jobFor(t, server.Addr, "EXEC", 3, 2, 1))
+		s := openSession(t, d, jobFor(t, server.Addr, "EXEC", 3, 2, 1))
 		out, err := s.Round(context.Background(), Limit{Requests: 30})
 		if err != nil {
 			t.Fatal(err)
@@ -130,16 +130,16 @@ func TestBadServersFailTheRound(t *testing.T) {
 		answer func([]string) string
 		want   string
 	}{
-		"error":        {func([]string) string { return "-OOM no room\r\n" }, "OOM no room"},
-		"nested error": {func([]string) string { return "*2\r\n+OK\r\n-WRONGTYPE x\r\n" }, "WRONGTYPE"},
-		"disconnect":   {func([]string) string { return resptest.HangUp }, "the server"},
-		"no RESP":      {func([]string) string { return "HTTP/1.1 400\r\n" }, "not a RESP reply"},
-		"too many":     {func([]string) string { return "+OK\r\n+OK\r\n" }, "were expected"},
+		"error":            {func([]string) string { return "-OOM no room\r\n" }, "OOM no room"},
+		"nested error":     {func([]string) string { return "*2\r\n+OK\r\n-WRONGTYPE x\r\n" }, "WRONGTYPE"},
+		"disconnect":       {func([]string) string { return resptest.HangUp }, "the server"},
+		"not RESP":         {func([]string) string { return "HTTP/1.1 400\r\n" }, "not a RESP reply"},
+		"too many replies": {func([]string) string { return "+OK\r\n+OK\r\n" }, "were expected"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			everyLoop(t, func(t *testing.T, d Builtin) {
+			forEachLoop(t, func(t *testing.T, d Builtin) {
 				server := resptest.Start(t, 0, c.answer)
-				s := open(t, d, jobFor(t, server.Addr, "SET", 1, 3, 2))
+				s := openSession(t, d, jobFor(t, server.Addr, "SET", 1, 3, 2))
 				_, err := s.Round(context.Background(), Limit{Requests: 100})
 				if err == nil || !strings.Contains(err.Error(), c.want) {
 					t.Fatalf("%v", err)
@@ -150,28 +150,29 @@ func TestBadServersFailTheRound(t *testing.T) {
 }
 
 func TestCancelStopsBlockedRound(t *testing.T) {
-	everyLoop(t, func(t *testing.T, d Builtin) {
+	forEachLoop(t, func(t *testing.T, d Builtin) {
 		ctx, cancel := context.WithCancel(context.Background())
 		server := resptest.Start(t, 0, func([]string) string { cancel(); return "" })
-		s := open(t, d, jobFor(t, server.Addr, "SET", 1, 2, 1))
+		s := openSession(t, d, jobFor(t, server.Addr, "SET", 1, 2, 1))
 		if _, err := s.Round(ctx, Limit{Requests: 100}); !errors.Is(err, context.Canceled) {
 			t.Fatalf("%v", err)
 		}
 	})
 }
 
-// A pipeline larger than the socket buffers completes, against a server that replies before it has read everything.
+// A pipeline larger than the socket buffers completes even though the server starts replying before it has read the
+// whole pipeline.
 func TestPipelineLargerThanSocketBuffers(t *testing.T) {
 	slowtest.Skip(t)
-	everyLoop(t, func(t *testing.T, d Builtin) {
-		server := resptest.Start(t, 0, ok)
+	forEachLoop(t, func(t *testing.T, d Builtin) {
+		server := resptest.Start(t, 0, replyOK)
 		job := jobFor(t, server.Addr, "SET", 200, 1, 1)
 		job.Shape.ValueSize = 100_000
 		var err error
 		if job.Workload, err = workload.ByName("SET", job.Shape); err != nil {
 			t.Fatal(err)
 		}
-		s := open(t, d, job)
+		s := openSession(t, d, job)
 		out, err := s.Round(context.Background(), Limit{Requests: 400})
 		if err != nil || out.Requests != 400 {
 			t.Fatalf("%+v, %v", out, err)
@@ -185,8 +186,8 @@ func TestPipelineLargerThanSocketBuffers(t *testing.T) {
 }
 
 func TestPrefillWritesEveryKey(t *testing.T) {
-	everyLoop(t, func(t *testing.T, d Builtin) {
-		server := resptest.Start(t, 0, ok)
+	forEachLoop(t, func(t *testing.T, d Builtin) {
+		server := resptest.Start(t, 0, replyOK)
 		job := jobFor(t, server.Addr, "GET", 1, 3, 2)
 		if _, err := d.Prefill(context.Background(), job, *job.Workload.Prefill); err != nil {
 			t.Fatal(err)
@@ -215,12 +216,12 @@ func TestOpenFailsWithoutServer(t *testing.T) {
 
 func TestQuotaEnforcesLimit(t *testing.T) {
 	q := newQuota(Limit{Requests: 10}, time.Now())
-	given := 0
+	reserved := 0
 	for q.reserve(4, time.Now()) {
-		given += 4
+		reserved += 4
 	}
-	if given != 12 || q.reserve(4, time.Now()) {
-		t.Fatalf("reserved %d requests in batches of 4 from a quota of 10", given)
+	if reserved != 12 || q.reserve(4, time.Now()) {
+		t.Fatalf("reserved %d requests in batches of 4 from a quota of 10", reserved)
 	}
 	now := time.Now()
 	q = newQuota(Limit{Duration: time.Second}, now)

@@ -88,7 +88,7 @@ func (l *epollLoop) close() {
 func (l *epollLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram) error {
 	l.active = 0
 	for i := range l.pipes {
-		if err := l.next(i, q); err != nil {
+		if err := l.startPipeline(i, q); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (l *epollLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrh
 		}
 		quietSince = time.Now()
 		for _, e := range l.events[:n] {
-			if err := l.event(e, q, done, h); err != nil {
+			if err := l.handleEvent(e, q, done, h); err != nil {
 				return err
 			}
 		}
@@ -114,9 +114,9 @@ func (l *epollLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrh
 	return nil
 }
 
-// event handles one ready connection. It reads before it writes, because a server with a full output buffer may stop
-// reading, which would block the rest of the pipeline.
-func (l *epollLoop) event(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hdrhistogram.Histogram) error {
+// handleEvent handles one ready connection. It reads before it writes, because a server with a full output buffer may
+// stop reading, which would block the rest of the pipeline.
+func (l *epollLoop) handleEvent(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hdrhistogram.Histogram) error {
 	i := l.byFD[e.Fd]
 	if e.Events&^unix.EPOLLOUT != 0 {
 		requests, answered, err := l.read(i, h)
@@ -126,7 +126,7 @@ func (l *epollLoop) event(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hd
 		}
 		if answered {
 			l.active--
-			return l.next(i, q)
+			return l.startPipeline(i, q)
 		}
 	}
 	if len(l.pipes[i].unsent) > 0 {
@@ -135,8 +135,8 @@ func (l *epollLoop) event(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hd
 	return nil
 }
 
-// next starts the connection's next pipeline if the quota allows it.
-func (l *epollLoop) next(i int, q *quota) error {
+// startPipeline starts connection i's next pipeline if the quota allows it.
+func (l *epollLoop) startPipeline(i int, q *quota) error {
 	now := time.Now()
 	p := l.pipes[i]
 	if !q.reserve(p.template.Requests, now) {

@@ -37,9 +37,9 @@ func (p *pipe) begin(now time.Time) {
 	p.sentAt = now
 }
 
-// received consumes bytes from the server, records the latency of the requests that they complete in h, and returns the
-// number of those requests. done reports whether the whole pipeline has completed. An error reply is returned as an
-// error.
+// received consumes bytes from the server and returns the number of requests that they complete. It records the
+// latencies of those requests in h. done reports whether the whole pipeline has completed. An error reply is returned
+// as an error.
 func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (requests int, done bool, err error) {
 	replies, err := p.counter.Feed(b)
 	if err != nil {
@@ -78,7 +78,7 @@ func errorWithHint(text string) error {
 	return fmt.Errorf("the server replied %q%s", text, hint)
 }
 
-// resetNulls returns the number of null replies since the last call, and resets it.
+// resetNulls returns the number of null replies since the last call and resets the count.
 func (p *pipe) resetNulls() int64 {
 	n := p.counter.Nulls
 	p.counter.Nulls = 0

@@ -33,8 +33,8 @@ type RedisBenchmark struct {
 // Name returns "redis-benchmark".
 func (RedisBenchmark) Name() string { return "redis-benchmark" }
 
-// Supports reports whether redis-benchmark can run a job. It can only send single commands to one address, and it draws
-// each random number independently.
+// Supports reports whether redis-benchmark can run a job. redis-benchmark sends only single commands to one address. It
+// also draws each random number independently, so the keys of a request cannot share a hash tag.
 func (RedisBenchmark) Supports(job Job) bool {
 	return len(job.Workload.Request) == 1 && !job.Workload.Tagged && len(job.Endpoints) == 1 && job.Slots == nil
 }
@@ -74,12 +74,12 @@ func (s benchmarkSession) Round(ctx context.Context, limit Limit) (Outcome, erro
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watched := make(chan struct{})
+	monitorDone := make(chan struct{})
 	go func() {
-		defer close(watched)
+		defer close(monitorDone)
 		monitorServer(ctx, cancel, s.job.Endpoints[0])
 	}()
-	defer func() { cancel(nil); <-watched }()
+	defer func() { cancel(nil); <-monitorDone }()
 
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, s.path, args...)
@@ -164,7 +164,8 @@ var (
 	summaryLine = regexp.MustCompile(`^[\d.]+ +[\d.]+ +([\d.]+) +[\d.]+ +([\d.]+) +([\d.]+)$`)
 )
 
-// point is one line of redis-benchmark's percentile distribution: count requests took at most latency.
+// point is one line of redis-benchmark's percentile distribution: the number of requests that finished within a
+// latency.
 type point struct {
 	count   int64
 	latency time.Duration
@@ -176,7 +177,7 @@ type summary struct {
 	rate           float64
 	latency        Latency // without P999, which is derived from points
 	points         []point
-	inCumulative   bool // the second distribution repeats the first on a linear scale
+	inCumulative   bool // parsing the "Cumulative distribution" section, which repeats the points
 	foundLatencies bool
 }
 

@@ -98,7 +98,7 @@ func TestBenchmarkArguments(t *testing.T) {
 
 func TestBenchmarkFailuresAreReported(t *testing.T) {
 	job := jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1)
-	s := open(t, RedisBenchmark{Path: fakeBinary(t, "echo Error from server: OOM >&2; exit 1")}, job)
+	s := openSession(t, RedisBenchmark{Path: fakeBinary(t, "echo Error from server: OOM >&2; exit 1")}, job)
 	if _, err := s.Round(context.Background(), Limit{Requests: 10}); err == nil ||
 		!strings.Contains(err.Error(), "Error from server: OOM") {
 		t.Fatalf("%v", err)
@@ -120,7 +120,7 @@ func TestBenchmarkFailuresAreReported(t *testing.T) {
 // redis-benchmark is stopped when its server is unreachable, because it would otherwise wait forever.
 func TestBenchmarkStopsWhenServerIsUnreachable(t *testing.T) {
 	slowtest.Skip(t)
-	s := open(t, RedisBenchmark{Path: fakeBinary(t, "exec sleep 600")}, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
+	s := openSession(t, RedisBenchmark{Path: fakeBinary(t, "exec sleep 600")}, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, err := s.Round(context.Background(), Limit{Requests: 10})
 	if err == nil || !strings.Contains(err.Error(), "became unreachable") {
 		t.Fatalf("%v", err)

@@ -10,18 +10,18 @@ import (
 // routes decides where each client connects and which keys it uses.
 //
 // A plain client uses any key. A slot-aware client connects to one primary and draws only that primary's keys, as
-// redis-benchmark does, so its pipelines are never split. Primaries get clients in proportion to their slots, so every
-// key is as likely as with plain clients.
+// redis-benchmark does, so its pipelines are never split. Clients are assigned to primaries in proportion to their slot
+// counts, so the overall key distribution is the same as with plain clients.
 type routes struct {
 	endpoints []target.Endpoint
-	// filters creates the key filter for the clients of each endpoint. It is nil if clients may use any key.
+	// filters holds, for each endpoint, a constructor for its key filter. It is nil if clients may use any key.
 	filters    []func(workload.Source) *slotFilter
-	space      workload.Space // the source that the filters wrap
+	space      workload.Space // selects the source that the filters wrap
 	assignment []int          // maps each client to an endpoint; nil means round-robin
 }
 
-// newRoutes assigns the clients of a job to endpoints. key is the argument that requests are routed by, or "" if any
-// primary will do.
+// newRoutes assigns the clients of a job to endpoints. key is the request's routing key, or "" if the request can go to
+// any primary.
 func newRoutes(job *Job, key string) (*routes, error) {
 	if job.Slots == nil {
 		return &routes{endpoints: job.Endpoints}, nil
@@ -36,19 +36,19 @@ func newRoutes(job *Job, key string) (*routes, error) {
 	r := &routes{space: k.Space}
 	var weights []int
 	for node, e := range job.primaries() {
-		first, err := newSlotFilter(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node,
+		prototype, err := newSlotFilter(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node,
 			unlimitedDraws)
 		if err != nil {
 			return nil, err
 		}
-		fallback, ok := first.first(job.Shape.SpaceSize(k.Space))
+		fallback, ok := prototype.lowest(job.Shape.SpaceSize(k.Space))
 		if !ok {
-			continue // there are so few keys that this primary has none
+			continue // with very few keys, a primary may own none
 		}
 		r.endpoints = append(r.endpoints, e)
 		weights = append(weights, job.Slots.SlotCount(node))
 		r.filters = append(r.filters, func(src workload.Source) *slotFilter {
-			filter := *first
+			filter := *prototype
 			k, _ := workload.NewKey(key) // loops must not share the key's buffer
 			filter.key, filter.source, filter.tries, filter.fallback = k, src, maxDraws, fallback
 			return &filter
@@ -99,8 +99,7 @@ func (r *routes) route(client int) int {
 
 func (r *routes) endpoint(client int) target.Endpoint { return r.endpoints[r.route(client)] }
 
-// sources returns, for one loop, the sources for the clients of each endpoint. All of them draw from the same
-// underlying sources.
+// sources returns one loop's number sources, indexed by endpoint. All of them draw from base.
 func (r *routes) sources(base *workload.Sources) []*workload.Sources {
 	all := make([]*workload.Sources, len(r.endpoints))
 	for i := range all {
@@ -115,8 +114,8 @@ func (r *routes) sources(base *workload.Sources) []*workload.Sources {
 }
 
 const (
-	// maxDraws limits the search for a key of a primary that has few of the likely keys. A primary with a fair share
-	// needs far fewer draws.
+	// maxDraws limits how many numbers a slotFilter draws before it uses its fallback. The limit is reached only if a
+	// skewed distribution rarely yields a key that the primary owns.
 	maxDraws = 4096
 	// unlimitedDraws is the limit for sequences, which eventually yield every number.
 	unlimitedDraws = 1 << 62
@@ -162,8 +161,8 @@ func (f *slotFilter) count(end uint64) (sum uint64) {
 	return sum
 }
 
-// first returns the lowest number below end that passes the filter.
-func (f *slotFilter) first(end uint64) (uint64, bool) {
+// lowest returns the lowest number below end that passes the filter.
+func (f *slotFilter) lowest(end uint64) (uint64, bool) {
 	for n := range end {
 		if f.accepts(n) {
 			return n, true

@@ -14,17 +14,17 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// fakeCluster is three servers that all answer CLUSTER SLOTS. A test can move the slot boundaries between them.
+// fakeCluster is a set of three servers that support CLUSTER SLOTS. A test can move the slot boundaries between them.
 type fakeCluster struct {
 	servers []*resptest.Server
 	bounds  [2]atomic.Int64 // the first slots of the second and third servers
-	load    func(node int, args []string) string
+	handler func(node int, args []string) string
 }
 
-func startCluster(t *testing.T, load func(node int, args []string) string) *fakeCluster {
+func startCluster(t *testing.T, handler func(node int, args []string) string) *fakeCluster {
 	t.Helper()
-	f := &fakeCluster{load: load}
-	f.bounds[0].Store(4096) // a quarter, a half, a quarter
+	f := &fakeCluster{handler: handler}
+	f.bounds[0].Store(4096) // the servers own a quarter, a half and a quarter of the slots
 	f.bounds[1].Store(12288)
 	f.servers = make([]*resptest.Server, 3)
 	for i := range f.servers {
@@ -35,7 +35,7 @@ func startCluster(t *testing.T, load func(node int, args []string) string) *fake
 			case "AUTH":
 				return "+OK\r\n"
 			}
-			return f.load(i, args)
+			return f.handler(i, args)
 		})
 	}
 	return f
@@ -78,7 +78,7 @@ func (f *fakeCluster) job(t *testing.T, name string, slotAware bool) Job {
 	}
 	if slotAware {
 		var err error
-		if job.Slots, err = target.AskSlots(context.Background(), job.Endpoints); err != nil {
+		if job.Slots, err = target.FetchSlots(context.Background(), job.Endpoints); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,39 +92,39 @@ func (f *fakeCluster) connections() (n []int) {
 	return n
 }
 
-func okEverywhere(int, []string) string { return "+OK\r\n" }
+func replyOKOnAllNodes(int, []string) string { return "+OK\r\n" }
 
 func TestPlainClientsAreSpreadEvenly(t *testing.T) {
-	f := startCluster(t, okEverywhere)
+	f := startCluster(t, replyOKOnAllNodes)
 	job := f.job(t, "SET", false)
-	s := open(t, Builtin{}, job)
+	s := openSession(t, Builtin{}, job)
 	if _, err := s.Round(context.Background(), Limit{Requests: 800}); err != nil {
 		t.Fatal(err)
 	}
 	if got := f.connections(); !slices.Equal(got, []int{3, 3, 2}) {
 		t.Fatalf("connections per address for 8 clients: %v", got)
 	}
-	elsewhere := 0
+	misrouted := 0
 	for i, server := range f.servers {
 		for _, args := range server.Commands("SET") {
 			if f.primary(args[1]) != i {
-				elsewhere++
+				misrouted++
 			}
 		}
 	}
-	if elsewhere < 200 {
-		t.Fatalf("only %d of 800 keys went to a node other than their primary", elsewhere)
+	if misrouted < 200 {
+		t.Fatalf("only %d of 800 keys went to a node other than their primary", misrouted)
 	}
 }
 
 func TestSlotAwareClientsUseThePrimary(t *testing.T) {
-	everyLoop(t, func(t *testing.T, d Builtin) {
+	forEachLoop(t, func(t *testing.T, d Builtin) {
 		for name, keyAt := range map[string]int{"SET": 1, "LPUSH": 1, "HSET": 1, "ZADD": 1} {
-			f := startCluster(t, okEverywhere)
+			f := startCluster(t, replyOKOnAllNodes)
 			job := f.job(t, name, true)
 			job.Shape.Collections = 200
 			before := f.connections()
-			s := open(t, d, job)
+			s := openSession(t, d, job)
 			idle := func(server *resptest.Server) bool { return len(server.Commands(name)) == 0 }
 			// A client that starts late may find the quota used up.
 			for round := 0; round == 0 || round < 100 && slices.ContainsFunc(f.servers, idle); round++ {
@@ -152,10 +152,10 @@ func TestSlotAwareClientsUseThePrimary(t *testing.T) {
 }
 
 func TestMultiKeyCommandsGoToAnyPrimary(t *testing.T) {
-	f := startCluster(t, okEverywhere)
+	f := startCluster(t, replyOKOnAllNodes)
 	job := f.job(t, "MSET", true)
 	before := f.connections()
-	s := open(t, Builtin{}, job)
+	s := openSession(t, Builtin{}, job)
 	if _, err := s.Round(context.Background(), Limit{Requests: 40}); err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func TestTaggedRequestsGoToTheirPrimary(t *testing.T) {
 	for _, name := range []string{"MSET", "EXEC", "EVAL", "SUNION"} {
 		job := f.job(t, name, true)
 		job.Workload = job.Workload.WithTags(job.Shape)
-		s := open(t, Builtin{}, job)
+		s := openSession(t, Builtin{}, job)
 		if _, err := s.Round(context.Background(), Limit{Requests: 200}); err != nil {
 			t.Fatal(err)
 		}
@@ -193,7 +193,7 @@ func TestTaggedRequestsGoToTheirPrimary(t *testing.T) {
 }
 
 func TestSlotAwarePrefillWritesEveryKeyToItsPrimary(t *testing.T) {
-	f := startCluster(t, okEverywhere)
+	f := startCluster(t, replyOKOnAllNodes)
 	job := f.job(t, "GET", true)
 	out, err := Builtin{}.Prefill(context.Background(), job, *job.Workload.Prefill)
 	if err != nil {
@@ -209,16 +209,16 @@ func TestSlotAwarePrefillWritesEveryKeyToItsPrimary(t *testing.T) {
 		}
 	}
 	if len(seen) != int(shape.Keys) || out.Requests < int64(shape.Keys) {
-		t.Fatalf("%d keys of %d, %+v", len(seen), shape.Keys, out)
+		t.Fatalf("wrote %d keys, want %d; outcome %+v", len(seen), shape.Keys, out)
 	}
 }
 
 // With a single key, only its primary receives requests.
 func TestPrimariesWithoutKeysGetNoClients(t *testing.T) {
-	f := startCluster(t, okEverywhere)
+	f := startCluster(t, replyOKOnAllNodes)
 	job := f.job(t, "SET", true)
 	job.Shape.Keys = 1
-	s := open(t, Builtin{}, job)
+	s := openSession(t, Builtin{}, job)
 	if _, err := s.Round(context.Background(), Limit{Requests: 80}); err != nil {
 		t.Fatal(err)
 	}
@@ -229,30 +229,30 @@ func TestPrimariesWithoutKeysGetNoClients(t *testing.T) {
 	}
 }
 
-// A slotFilter falls back to a known key if its source only yields keys of other nodes.
+// A slotFilter falls back to a known key if its source yields only other nodes' keys.
 func TestSlotFilterFallsBack(t *testing.T) {
-	f := startCluster(t, okEverywhere)
+	f := startCluster(t, replyOKOnAllNodes)
 	job := f.job(t, "SET", true)
 	foreign := f.primary("key:000000000000")
 	node := (foreign + 1) % 3
-	o, err := newSlotFilter(workload.NewSequence(1), job.Workload.Key, job.Slots, node, maxDraws)
+	filter, err := newSlotFilter(workload.NewSequence(1), job.Workload.Key, job.Slots, node, maxDraws)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var ok bool
-	if o.fallback, ok = o.first(1000); !ok || !o.accepts(o.fallback) {
+	if filter.fallback, ok = filter.lowest(1000); !ok || !filter.accepts(filter.fallback) {
 		t.Fatal("none of a thousand keys belongs to the node")
 	}
-	if n := o.Next(); n != o.fallback {
+	if n := filter.Next(); n != filter.fallback {
 		t.Fatalf("got %d, want the fallback", n)
 	}
 }
 
 func TestAssignClientsIsProportionalAtEveryStep(t *testing.T) {
 	weights := []int{1, 0, 3, 2}
-	dealt := assignClients(600, weights)
+	assigned := assignClients(600, weights)
 	counts := make([]int, len(weights))
-	for i, p := range dealt {
+	for i, p := range assigned {
 		counts[p]++
 		for q, w := range weights {
 			if fair := float64(w*(i+1)) / 6; float64(counts[q]) > fair+1 || float64(counts[q]) < fair-1 {

@@ -22,14 +22,14 @@ const (
 	maxErrorTexts = 8
 )
 
-// Steady is a load that continues through server failures. It counts errors, reconnects (trying the other addresses if
-// necessary), and reports results every second.
+// Steady generates a fixed-rate load that continues through server failures. It counts errors, reconnects (trying the
+// other addresses if necessary), and reports results every second.
 type Steady struct {
 	// Jobs lists what is sent. Client i runs Jobs[i mod len(Jobs)]. Clients, Pipeline and Endpoints are taken from the
 	// first job.
 	Jobs []Job
-	// Rate is the total number of requests scheduled per second. A request that is delayed by slow replies has its
-	// latency measured from its scheduled time. If Rate is 0, each client sends as soon as it has its replies.
+	// Rate is the total number of requests scheduled per second. Latency is measured from a request's scheduled time,
+	// so it includes any wait behind slow replies. If Rate is 0, each client sends as soon as it has its replies.
 	Rate     int
 	Duration time.Duration
 }
@@ -40,14 +40,14 @@ type Second struct {
 	Requests int64         // requests that got any reply
 	Errors   int64         // error replies, lost requests and failed dials
 	Misses   int64         // null replies for keys that had been written
-	Unsent   int64         // in the total only: scheduled but never sent, because replies were late
+	Unsent   int64         // requests left unsent because replies were late; set only in the total
 	Latency  Latency
 }
 
-// Run sends the load until Duration has passed or ctx is done, and passes the results of every second to the each
-// callback. It returns the totals and the first few distinct errors.
-func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, error) {
-	r := &steadyRun{Steady: s, second: newHistogram(), total: newHistogram()}
+// Run sends the load until Duration has passed or ctx is done, and calls onSecond with each second's results. It
+// returns the totals and the first few distinct errors.
+func (s *Steady) Run(ctx context.Context, onSecond func(Second)) (Second, []string, error) {
+	r := &steadyRun{Steady: s, secondHist: newHistogram(), totalHist: newHistogram()}
 	routing, err := r.newRouting(s.Jobs[0].Slots)
 	if err != nil {
 		return Second{}, nil, err
@@ -57,24 +57,25 @@ func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, 
 	if err != nil {
 		return Second{}, nil, err
 	}
-	running, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
+	reportCtx, cancel := context.WithCancel(ctx)
+	clientsDone := make(chan struct{})
 	r.begin = time.Now()
 	go func() {
-		defer close(ended)
+		defer close(clientsDone)
 		var wg sync.WaitGroup
 		for _, c := range clients {
 			wg.Go(func() { c.run(ctx) })
 		}
 		wg.Wait()
 	}()
-	r.report(running, each, ended)
+	r.report(reportCtx, onSecond, clientsDone)
 	cancel()
 	r.refreshing.Wait()
 	return r.sum(), r.errorTexts, ctx.Err()
 }
 
-// connect creates and connects all clients. Unlike later failures, a failure here is an error.
+// connect creates and connects all clients. A dial failure here aborts the run, whereas later failures are only
+// counted.
 func (r *steadyRun) connect(ctx context.Context) ([]*steadyClient, error) {
 	var clients []*steadyClient
 	for i := range r.Jobs[0].Clients {
@@ -100,10 +101,10 @@ type steadyRun struct {
 	refreshMu  sync.Mutex // held during a CLUSTER SLOTS request
 	refreshing sync.WaitGroup
 
-	mu              sync.Mutex // guards the fields below
-	current, totals Second     // counts for the current second, and for all earlier ones
-	second, total   *hdrhistogram.Histogram
-	errorTexts      []string
+	mu                    sync.Mutex // guards the fields below
+	current, totals       Second     // counts for the current second, and for all earlier ones
+	secondHist, totalHist *hdrhistogram.Histogram
+	errorTexts            []string
 }
 
 // routing holds the routes of all clients, derived from one CLUSTER SLOTS reply.
@@ -126,7 +127,8 @@ func (r *steadyRun) newRouting(slots *target.SlotMap) (*routing, error) {
 	return rt, nil
 }
 
-// refresh fetches the slot map, unless it was fetched after since. If no server replies, the old map stays in use.
+// refresh fetches the slot map, unless the current map is newer than since. If no server replies, the current map stays
+// in use.
 func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 	r.refreshMu.Lock()
 	defer r.refreshMu.Unlock()
@@ -136,7 +138,7 @@ func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 	}
 	job := r.Jobs[0]
 	job.Slots = old.slots
-	slots, err := target.AskSlots(ctx, append(slices.Clone(job.Endpoints), job.primaries()...))
+	slots, err := target.FetchSlots(ctx, append(slices.Clone(job.Endpoints), job.primaries()...))
 	if err == nil {
 		var rt *routing
 		if rt, err = r.newRouting(slots); err == nil {
@@ -152,8 +154,8 @@ func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 // second, and would otherwise produce a nearly empty line.
 const minFinalInterval = 100 * time.Millisecond
 
-// report passes the results of every second to the each callback until the clients have finished.
-func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan struct{}) {
+// report calls onSecond with each second's results until the clients have finished.
+func (r *steadyRun) report(ctx context.Context, onSecond func(Second), done <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	refreshed, reported := r.begin, time.Duration(0)
@@ -162,13 +164,13 @@ func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan s
 		case <-done:
 			if last := r.finishSecond(); last.Errors > 0 ||
 				last.Requests > 0 && (reported == 0 || last.At-reported > minFinalInterval) {
-				each(last)
+				onSecond(last)
 			}
 			return
 		case now := <-tick.C:
 			s := r.finishSecond()
 			reported = s.At
-			each(s)
+			onSecond(s)
 			if now.Sub(refreshed) >= slotRefreshInterval {
 				refreshed = now
 				// Refresh in the background, because a server may not reply.
@@ -184,12 +186,12 @@ func (r *steadyRun) finishSecond() Second {
 	defer r.mu.Unlock()
 	s := r.current
 	s.At = time.Since(r.begin)
-	s.Latency = latencies(r.second)
+	s.Latency = latencies(r.secondHist)
 	r.totals.Requests += s.Requests
 	r.totals.Errors += s.Errors
 	r.totals.Misses += s.Misses
-	r.total.Merge(r.second)
-	r.second.Reset()
+	r.totalHist.Merge(r.secondHist)
+	r.secondHist.Reset()
 	r.current = Second{}
 	return s
 }
@@ -199,7 +201,7 @@ func (r *steadyRun) sum() Second {
 	defer r.mu.Unlock()
 	s := r.totals
 	s.At = time.Since(r.begin)
-	s.Latency = latencies(r.total)
+	s.Latency = latencies(r.totalHist)
 	return s
 }
 
@@ -211,7 +213,7 @@ func (r *steadyRun) recordReplies(requests, failed, misses int64, took time.Dura
 	r.current.Errors += failed
 	r.current.Misses += misses
 	took = max(1, min(took, highestLatency))
-	_ = r.second.RecordValues(int64(took), requests) // cannot fail, because took is within the histogram's bounds
+	_ = r.secondHist.RecordValues(int64(took), requests) // cannot fail, because took is within the histogram's bounds
 }
 
 // recordUnsent counts requests that were scheduled but still unsent when the load ended.

@@ -42,23 +42,23 @@ func runSteady(t *testing.T, s *Steady) (Second, []Second, string) {
 // Every scheduled request is either sent or counted as unsent.
 func TestSteadyAccountsForEveryScheduledRequest(t *testing.T) {
 	slowtest.Skip(t)
-	server := resptest.Start(t, 0, ok)
+	server := resptest.Start(t, 0, replyOK)
 	set, incr := jobFor(t, server.Addr, "SET", 1, 6, 1), jobFor(t, server.Addr, "INCR", 1, 6, 1)
 	total, seconds, texts := runSteady(t, steadyFor(1200*time.Millisecond, 500, set, incr))
 	if total.Requests+total.Unsent != 600 || total.Errors != 0 || texts != "" {
-		t.Fatalf("%+v of 600, %s", total, texts)
+		t.Fatalf("got %+v, want 600 sent or unsent requests and no errors: %s", total, texts)
 	}
 	if len(seconds) < 1 || total.Latency.P50 <= 0 || total.Latency.Max < total.Latency.P99 {
 		t.Fatalf("%+v in %d seconds", total, len(seconds))
 	}
 	if a, b := len(server.Commands("SET")), len(server.Commands("INCR")); a == 0 || b == 0 ||
 		int64(a+b) != total.Requests {
-		t.Fatalf("%d SET and %d INCR of %d", a, b, total.Requests)
+		t.Fatalf("the server received %d SETs and %d INCRs, want a mix of %d in total", a, b, total.Requests)
 	}
 }
 
 func TestSteadyUnthrottled(t *testing.T) {
-	f := startCluster(t, okEverywhere)
+	f := startCluster(t, replyOKOnAllNodes)
 	total, _, _ := runSteady(t, steadyFor(100*time.Millisecond, 0, f.job(t, "SET", false)))
 	for i, server := range f.servers {
 		if n := len(server.Commands("SET")); n < 2 {
@@ -67,7 +67,7 @@ func TestSteadyUnthrottled(t *testing.T) {
 	}
 }
 
-// When the server stalls, the requests scheduled during the stall include the wait in their latency.
+// When the server stalls, the latency of the requests scheduled during the stall includes their wait.
 func TestSteadyLatencyIncludesStall(t *testing.T) {
 	var once sync.Once
 	server := resptest.Start(t, 0, func([]string) string {
@@ -77,8 +77,8 @@ func TestSteadyLatencyIncludesStall(t *testing.T) {
 	s := steadyFor(500*time.Millisecond, 100, jobFor(t, server.Addr, "SET", 1, 1, 1))
 	s.Jobs[0].Clients = 1
 	total, _, _ := runSteady(t, s)
-	// A request is scheduled every 10 ms. About 30 of the 50 wait more than 100 ms to be sent, although all but the
-	// first then get an immediate reply.
+	// A request is scheduled every 10 ms. About 30 of the 50 requests wait more than 100 ms to be sent, although every
+	// request but the first gets an immediate reply.
 	if total.Latency.P50 < 100*time.Millisecond || total.Latency.Max < 400*time.Millisecond || total.Requests < 2 {
 		t.Fatalf("%+v", total)
 	}

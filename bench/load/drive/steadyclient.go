@@ -25,31 +25,31 @@ const (
 
 // steadyClient is one client of a steady load. It reconnects as needed.
 type steadyClient struct {
-	load        *steadyRun
-	number      int
-	job         int // index into Jobs
-	template    *workload.Template
-	base        *workload.Sources // yields any key
-	sources     *workload.Sources // yields the keys of the connected server
-	routing     *routing          // the routing in use
-	conn        net.Conn          // nil while disconnected
-	addr        string
-	failedDials int  // consecutive failed dials
-	moved       bool // the server replied with MOVED
-	counter     reply.Counter
-	buf, in     []byte
-	due         time.Time     // scheduled time of the next pipeline
-	interval    time.Duration // between pipelines; 0 if unthrottled
+	load         *steadyRun
+	index        int
+	job          int // index into Jobs
+	template     *workload.Template
+	base         *workload.Sources // yields any key
+	sources      *workload.Sources // yields the keys of the connected server
+	routing      *routing          // the routing in use
+	conn         net.Conn          // nil while disconnected
+	addr         string
+	failedDials  int  // consecutive failed dials
+	moved        bool // the server replied with MOVED
+	counter      reply.Counter
+	buf, readBuf []byte
+	due          time.Time     // scheduled time of the next pipeline
+	interval     time.Duration // between pipelines; 0 if unthrottled
 }
 
-func (r *steadyRun) newClient(number int) *steadyClient {
-	n := number % len(r.Jobs)
+func (r *steadyRun) newClient(index int) *steadyClient {
+	n := index % len(r.Jobs)
 	job := &r.Jobs[n]
 	c := &steadyClient{
-		load: r, number: number, job: n,
+		load: r, index: index, job: n,
 		template: workload.Compile(job.Workload.Request, r.Jobs[0].Pipeline),
-		base:     job.Shape.Sources(job.Skew, uint64(number)+1),
-		in:       make([]byte, steadyBuffer),
+		base:     job.Shape.Sources(job.Skew, uint64(index)+1),
+		readBuf:  make([]byte, steadyBuffer),
 	}
 	c.buf = bytes.Clone(c.template.Bytes)
 	if r.Rate > 0 {
@@ -63,7 +63,7 @@ func (r *steadyRun) newClient(number int) *steadyClient {
 func (c *steadyClient) run(ctx context.Context) {
 	end := c.load.begin.Add(c.load.Duration)
 	// Stagger the clients across the interval.
-	c.due = c.load.begin.Add(time.Duration(float64(c.interval) * float64(c.number) / float64(c.load.Jobs[0].Clients)))
+	c.due = c.load.begin.Add(time.Duration(float64(c.interval) * float64(c.index) / float64(c.load.Jobs[0].Clients)))
 	defer func() {
 		c.disconnect()
 		if c.interval > 0 && ctx.Err() == nil && c.due.Before(end) {
@@ -81,8 +81,8 @@ func (c *steadyClient) run(ctx context.Context) {
 		if ctx.Err() != nil || !c.ensureConnected(ctx) {
 			return
 		}
-		// If slow replies delayed this request, its latency counts from its scheduled time. A late wakeup of the driver
-		// itself is not charged to the server.
+		// If slow replies delayed this request, its latency is measured from its scheduled time. If the client slept
+		// and merely woke late, the delay is not charged to the server.
 		start := time.Now()
 		if late && c.interval > 0 {
 			start = c.due
@@ -147,17 +147,17 @@ func (c *steadyClient) dial(ctx context.Context) error {
 func (c *steadyClient) reroute(routing *routing) {
 	c.routing = routing
 	routes := routing.jobs[c.job]
-	route := routes.route(c.number / len(c.load.Jobs))
+	route := routes.route(c.index / len(c.load.Jobs))
 	c.sources = routes.sources(c.base)[route]
 	if c.conn != nil && routing.slots != nil && routes.endpoints[route].Addr != c.addr {
 		c.disconnect()
 	}
 }
 
-// endpoint returns the client's assigned endpoint. After failed dials it cycles through the others.
+// endpoint returns the client's assigned endpoint. After a failed dial, it cycles through the other endpoints.
 func (c *steadyClient) endpoint() target.Endpoint {
 	routes := c.routing.jobs[c.job]
-	route := routes.route(c.number / len(c.load.Jobs))
+	route := routes.route(c.index / len(c.load.Jobs))
 	return routes.endpoints[(route+c.failedDials)%len(routes.endpoints)]
 }
 
@@ -169,7 +169,7 @@ func (c *steadyClient) disconnect() {
 }
 
 // sendPipeline sends one pipeline and reads its replies. On failure it counts the lost requests and closes the
-// connection, whose state is then unknown.
+// connection, because replies may still be in flight on it.
 func (c *steadyClient) sendPipeline(ctx context.Context, start time.Time) {
 	began := time.Now()
 	answered, err := c.roundTrip(ctx, start)
@@ -203,11 +203,11 @@ func (c *steadyClient) roundTrip(ctx context.Context, start time.Time) (answered
 	}
 	repliesPerRequest := c.template.Replies / c.template.Requests
 	for replies := 0; replies < c.template.Replies; {
-		n, err := conn.Read(c.in)
+		n, err := conn.Read(c.readBuf)
 		if err != nil {
 			return answered, err
 		}
-		got, err := c.counter.Feed(c.in[:n])
+		got, err := c.counter.Feed(c.readBuf[:n])
 		replies += got
 		if err == nil && replies > c.template.Replies {
 			err = errors.New("the server sent more replies than expected")
@@ -222,8 +222,8 @@ func (c *steadyClient) roundTrip(ctx context.Context, start time.Time) (answered
 	return answered, nil
 }
 
-// recordReplies records completed requests, with the errors and nulls that the counter has seen since the last call. It
-// counts at most one error per request, even for a transaction.
+// recordReplies records completed requests, along with the errors and nulls that the reply counter has seen since the
+// last call. It counts at most one error per request, even for a transaction.
 func (c *steadyClient) recordReplies(requests int, took time.Duration) {
 	if text := c.counter.FirstError; text != "" {
 		c.load.recordFailure(0,

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Chart dimensions in SVG units. The chart is scaled so that chartWidth fills the window. A bar is tall enough for its
-// value to fit next to it.
+// Chart dimensions in SVG units. The chart is scaled so that chartWidth fills the window. A bar is as tall as its value
+// label.
 const (
 	chartWidth        = 960
 	chartMargin       = 16
@@ -42,7 +42,7 @@ type legend struct {
 	Name  string
 }
 
-// line is a curve or a grid line.
+// line is a data curve or a grid line.
 type line struct {
 	Class  string
 	Points string // in SVG syntax
@@ -87,11 +87,11 @@ func (r *Report) WriteSVG(w io.Writer) error { return r.writeChart(w, "svg") }
 func (r *Report) WriteHTML(w io.Writer) error { return r.writeChart(w, "page") }
 
 func (r *Report) writeChart(w io.Writer, name string) error {
-	c := r.layout
+	layout := r.layout
 	if r.Watch != nil {
-		c = r.watchLayout
+		layout = r.watchLayout
 	}
-	if err := chartTemplate.ExecuteTemplate(w, name, c()); err != nil {
+	if err := chartTemplate.ExecuteTemplate(w, name, layout()); err != nil {
 		return fmt.Errorf("writing the chart: %w", err)
 	}
 	return nil

@@ -46,7 +46,7 @@ type Server struct {
 	Replicas  int    `json:"replicas,omitempty"` // per primary; known only for a cluster that the run started
 }
 
-// label returns the server's name, followed by its version unless the name includes it.
+// label returns the server's name, followed by its version unless the name already contains the version.
 func (s Server) label() string {
 	if strings.Contains(s.Name, s.Version) {
 		return s.Name
@@ -68,7 +68,7 @@ type Round struct {
 	DriverCores  float64 `json:"driver_cores,omitempty"`
 }
 
-// Side holds the results of one server in one row.
+// Side holds the results of the target or of one peer in one row.
 type Side struct {
 	Rounds []Round `json:"rounds"`
 	Median Round   `json:"median"` // the median of each field, computed independently
@@ -84,7 +84,7 @@ type Row struct {
 	Peers    []PeerSide `json:"peers,omitempty"`
 }
 
-// PeerSide holds a peer's results in one row, and the target's ratios to them.
+// PeerSide holds a peer's results in one row, along with the target-to-peer ratios.
 type PeerSide struct {
 	Name string `json:"name"`
 	Side
@@ -109,7 +109,7 @@ type Memory struct {
 	Peers  []PeerFootprint `json:"peers,omitempty"`
 }
 
-// PeerFootprint holds a peer's memory measurement, and the target's ratios to it.
+// PeerFootprint holds a peer's memory measurement, along with the target-to-peer ratios.
 type PeerFootprint struct {
 	Name string `json:"name"`
 	Footprint
@@ -132,7 +132,7 @@ type MemoryRatios struct {
 	Each float64 `json:"bytes_each"`
 }
 
-// Add adds a peer's rounds to the row, and computes their medians and the target's ratios to them.
+// Add adds a peer's rounds to the row and computes their medians and the target-to-peer ratios.
 func (r *Row) Add(peer string, rounds []Round) {
 	side := Side{Rounds: rounds, Median: medianRound(rounds)}
 	t, p := r.Target.Median, side.Median
@@ -157,7 +157,7 @@ func NewMemory(kind string, count int, target Footprint) Memory {
 	return Memory{Kind: kind, Count: count, Target: target.withUnitCost(count)}
 }
 
-// Add adds a peer's footprint and computes the target's ratios to it.
+// Add adds a peer's footprint and computes the target-to-peer ratios.
 func (m *Memory) Add(peer string, f Footprint) {
 	f = f.withUnitCost(m.Count)
 	m.Peers = append(m.Peers, PeerFootprint{Name: peer, Footprint: f, Ratios: MemoryRatios{

@@ -194,10 +194,10 @@ func TestOutputFitsATerminal(t *testing.T) {
 	r.Peers[0].Name = "troupe-46ddf5e"
 	r.Rows = append(r.Rows, row("GETRANGE key:__rand_int__ 0 100000", 64, []Round{round(1.5e6)}, []Round{round(2.5e6)}))
 	r.Notes = []string{strings.Repeat("a word and another ", 20)}
-	alone := &Report{Target: r.Target,
+	withoutPeers := &Report{Target: r.Target,
 		Rows: []Row{NewRow("GETRANGE key:__rand_int__ 0 100000", 64, "builtin", []Round{round(1.5e6)})}}
 	var b bytes.Buffer
-	if err := errors.Join(r.WriteTable(&b), alone.WriteTable(&b)); err != nil {
+	if err := errors.Join(r.WriteTable(&b), withoutPeers.WriteTable(&b)); err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(b.String()) {
@@ -252,7 +252,7 @@ func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 			}
 		}
 	}
-	// The background, two legend entries, and three pairs of bars per row.
+	// Expect the background, two legend entries, and three pairs of bars per row.
 	if want := 3 + len(r.Rows)*3*2; rects != want {
 		t.Errorf("%d rectangles, want %d", rects, want)
 	}
@@ -261,9 +261,9 @@ func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 			t.Errorf("no %q in the page", want)
 		}
 	}
-	for _, outside := range []string{"href", "src=", "<script"} {
-		if strings.Contains(page.String(), outside) {
-			t.Errorf("the page is not self-contained: %s", outside)
+	for _, externalRef := range []string{"href", "src=", "<script"} {
+		if strings.Contains(page.String(), externalRef) {
+			t.Errorf("the page is not self-contained: %s", externalRef)
 		}
 	}
 }

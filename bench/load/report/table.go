@@ -12,8 +12,8 @@ import (
 // unknown is shown for a value that was not measured.
 const unknown = "-"
 
-// WriteTable writes the report as aligned text that fits a terminal, with one table per peer. Values that do not fit
-// appear only in the JSON report.
+// WriteTable writes the report as aligned text that fits a terminal, with one table per peer. The tables omit some
+// metrics, which are available in the JSON report.
 func (r *Report) WriteTable(w io.Writer) error {
 	var b strings.Builder
 	if r.Watch != nil { // the per-second lines have already been printed
@@ -114,7 +114,7 @@ func (r *Report) targetCells() [][]string {
 	return cells
 }
 
-// comparisonTable renders the target next to one peer: three metrics for each, followed by their ratios.
+// comparisonTable renders the target next to one peer. It shows three metrics for each side, followed by their ratios.
 func (r *Report) comparisonTable(peer int) string {
 	columns := []string{"ops/s", "CPU µs", "p99 ms"}
 	cells := [][]string{
@@ -186,7 +186,7 @@ func formatFixed(v float64, digits int) string {
 
 func mebibytes(bytes float64) string { return formatFixed(bytes/(1<<20), 1) }
 
-// formatSignificant formats v with three significant digits, or as a whole number if it has more.
+// formatSignificant formats v with three significant digits. Values of 100 or more are formatted as whole numbers.
 func formatSignificant(v float64) string {
 	switch {
 	case v <= 0:
@@ -222,7 +222,7 @@ func formatCount(v float64) string {
 	return s
 }
 
-// leftColumns is the number of left-aligned name columns. The others hold numbers and are right-aligned.
+// leftColumns is the number of left-aligned name columns. The remaining columns hold numbers and are right-aligned.
 const leftColumns = 1
 
 // align pads each cell to the width of its column, with two spaces between columns.

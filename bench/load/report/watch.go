@@ -2,7 +2,8 @@ package report
 
 import "fmt"
 
-// Watch holds the per-second results of a steady load, for example while a node joins.
+// Watch holds the per-second results of a --watch-latency run, which applies a steady load during an event such as a
+// node join.
 type Watch struct {
 	Workloads []string `json:"workloads"`
 	Clients   int      `json:"clients"`
@@ -19,8 +20,8 @@ type Watch struct {
 }
 
 // WatchSecond holds the results of one second of a steady load. A request counts in the second in which its reply
-// arrived. Its latency is measured from its scheduled time, so a stalled server is also charged for the requests that
-// it kept from being sent.
+// arrived. Its latency is measured from its scheduled time, to avoid coordinated omission: a stall also counts against
+// the requests that could not be sent during it.
 type WatchSecond struct {
 	At        float64 `json:"at"` // seconds since the load started
 	Requests  int64   `json:"requests"`

@@ -90,7 +90,7 @@ func (c *chart) addThroughput(p plotArea, seconds []WatchSecond) {
 	barWidth := max((watchRight-watchLeft)/max(p.seconds, 1)*0.6, 2)
 	for _, s := range seconds {
 		if bad := s.Errors + s.Misses; bad > 0 {
-			y := min(p.y(float64(bad)), p.top+p.height-3) // keep a single error visible among thousands of requests
+			y := min(p.y(float64(bad)), p.top+p.height-3) // minimum bar height, so that a single error is visible
 			c.Bars = append(c.Bars,
 				bar{X: p.x(s.At) - barWidth, Y: y, Width: barWidth, Height: p.top + p.height - y, Class: "bad"})
 		}

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// HangUp is the reply that makes the server close the connection.
+// HangUp is a special handler result that makes the server close the connection.
 const HangUp = "hang up"
 
 // Server listens on a free loopback port until the test ends.
@@ -49,7 +49,7 @@ func Start(t *testing.T, chunk int, handler func(args []string) string) *Server 
 	return s
 }
 
-// Commands returns the arguments of every command received so far with the given name, ignoring case. An empty name
+// Commands returns the arguments of all received commands that have the given name, ignoring case. An empty name
 // matches all commands.
 func (s *Server) Commands(name string) [][]string {
 	s.mu.Lock()

@@ -14,7 +14,7 @@ import (
 const (
 	// dialTimeout is ample for any network on which a load test makes sense.
 	dialTimeout = 5 * time.Second
-	// replyTimeout covers a FLUSHALL of tens of millions of keys.
+	// replyTimeout is long enough for a FLUSHALL of tens of millions of keys.
 	replyTimeout = 2 * time.Minute
 )
 
@@ -48,7 +48,8 @@ func (e Endpoint) Dial(ctx context.Context) (net.Conn, error) {
 	return c, nil
 }
 
-// controlConn is a connection for occasional commands outside the load, sent one at a time.
+// controlConn is a connection for administrative commands such as INFO. It carries no load and sends one command at a
+// time.
 type controlConn struct{ conn *client.Conn }
 
 func (e Endpoint) control(ctx context.Context) (*controlConn, error) {
@@ -61,16 +62,16 @@ func (e Endpoint) control(ctx context.Context) (*controlConn, error) {
 
 // do sends one command and returns the text of a status, integer or bulk reply.
 func (c controlConn) do(args ...string) (string, error) {
-	v, err := c.doNested(args...)
+	v, err := c.doValue(args...)
 	if err == nil && (v.Nil || v.IsAggregate()) {
 		err = fmt.Errorf("expected a string in reply to %s, got %.60s", args[0], v.Format())
 	}
 	return string(v.Text), err
 }
 
-// doNested sends one command and returns its reply. An error reply is returned as a reply.Error, and leaves the
-// connection usable.
-func (c controlConn) doNested(args ...string) (client.Value, error) {
+// doValue sends one command and returns its reply, which may be of any type. An error reply is returned as a
+// reply.Error and leaves the connection usable.
+func (c controlConn) doValue(args ...string) (client.Value, error) {
 	v, err := c.conn.Do(replyTimeout, args...)
 	switch {
 	case errors.Is(err, reply.ErrProtocol):

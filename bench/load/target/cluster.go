@@ -38,7 +38,8 @@ func StartCluster(ctx context.Context, name, binary string, replicas, maxClients
 	return s, nil
 }
 
-// formCluster joins the processes into one cluster and attaches to it. The first processes become the primaries.
+// formCluster joins the processes into one cluster and attaches to it. The first clusterPrimaries processes become the
+// primaries.
 func (s *Started) formCluster(ctx context.Context, name string) error {
 	for i, p := range s.programs {
 		if err := p.waitForPing(ctx); err != nil {
@@ -78,7 +79,7 @@ func (s *Started) formCluster(ctx context.Context, name string) error {
 	return s.WaitForReplicas(ctx)
 }
 
-// replicate makes p a replica of primary, which it must already know.
+// replicate makes p a replica of primary. The two nodes must already have met.
 func (p *program) replicate(ctx context.Context, primary *program) error {
 	c, err := Endpoint{Addr: primary.addr}.control(ctx)
 	if err != nil {
@@ -92,8 +93,8 @@ func (p *program) replicate(ctx context.Context, primary *program) error {
 	return p.runCommands(ctx, [][]string{{"CLUSTER", "REPLICATE", id}})
 }
 
-// WaitForReplicas waits until every asynchronous replica has applied all that its primary has written so far. A round
-// that ended earlier would leave part of its replication work uncounted, and would slow down the next round.
+// WaitForReplicas waits until every asynchronous replica has applied everything that its primary has written so far.
+// Without this wait, some of a round's replication work would go uncounted and would slow down the next round.
 func (s *Started) WaitForReplicas(ctx context.Context) error {
 	for i, replica := range s.Servers {
 		if !replica.replica {

@@ -19,8 +19,8 @@ type Group struct {
 	// Servers lists all members, starting with those at Endpoints. Two addresses of the same process count as one
 	// server.
 	Servers []*Server
-	// Unreachable lists the members that other members named but that did not respond. Their resource usage is not
-	// counted.
+	// Unreachable lists the addresses that appear in a cluster's member list but did not respond. Their resource usage
+	// is not counted.
 	Unreachable []string
 }
 
@@ -118,8 +118,8 @@ func (g *Group) PIDs() []int {
 	return pids
 }
 
-// Source returns the least reliable of the servers' measurement sources, because a sum is only as good as its worst
-// part.
+// Source returns the least reliable of the servers' measurement sources, because that source limits the accuracy of the
+// sum.
 func (g *Group) Source() string {
 	source := SourceKernel
 	for _, s := range g.Servers {
@@ -132,11 +132,11 @@ func (g *Group) Source() string {
 
 // Slots returns the slot map from the first endpoint that provides one.
 func (g *Group) Slots(ctx context.Context) (*SlotMap, error) {
-	return AskSlots(ctx, g.Endpoints)
+	return FetchSlots(ctx, g.Endpoints)
 }
 
-// AskSlots queries the endpoints in order and returns the first slot map that it gets.
-func AskSlots(ctx context.Context, endpoints []Endpoint) (*SlotMap, error) {
+// FetchSlots queries the endpoints in order and returns the first slot map that it gets.
+func FetchSlots(ctx context.Context, endpoints []Endpoint) (*SlotMap, error) {
 	var errs []error
 	for _, e := range endpoints {
 		m, err := e.Slots(ctx)
@@ -148,8 +148,8 @@ func AskSlots(ctx context.Context, endpoints []Endpoint) (*SlotMap, error) {
 	return nil, errors.Join(errs...)
 }
 
-// Keys returns the key count that each server reports. A Redis Cluster node counts its own keys, and a Troupe node
-// counts those of the whole cluster.
+// Keys returns the key count that each server reports, skipping replicas. A Redis Cluster node counts only its own
+// keys, whereas a Troupe node counts the whole cluster's.
 func (g *Group) Keys() ([]int64, error) {
 	counts := make([]int64, 0, len(g.Servers))
 	for _, s := range g.Servers {
@@ -168,12 +168,13 @@ func (g *Group) Keys() ([]int64, error) {
 // KeysOf returns the keys among a command's arguments, as COMMAND GETKEYS reports them. It returns nil for a command
 // without keys.
 func (g *Group) KeysOf(ctx context.Context, args []string) ([]string, error) {
-	c, err := g.Endpoints[0].control(ctx) // the server may have closed the existing control connection
+	// Dial again, because the server may have closed the existing control connection.
+	c, err := g.Endpoints[0].control(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer c.conn.Close()
-	reply, err := c.doNested(append([]string{"COMMAND", "GETKEYS"}, args...)...)
+	reply, err := c.doValue(append([]string{"COMMAND", "GETKEYS"}, args...)...)
 	if isErrorReply(err) {
 		return nil, nil
 	}
@@ -220,8 +221,8 @@ func (g *Group) CPU(from, to []Meter) (sum time.Duration) {
 	return sum
 }
 
-// Memory returns the total resident memory of all servers, or zeros if it is unknown for any server. The summed peaks
-// need not have occurred at the same time.
+// Memory returns the total resident memory of all servers, or a zero Memory if it is unknown for any server. Peak is
+// the sum of the individual peaks, which may have occurred at different times.
 func (g *Group) Memory() (sum Memory, err error) {
 	for _, s := range g.Servers {
 		m, err := s.Memory()

@@ -17,8 +17,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// member starts a fake server that replies to INFO and CLUSTER NODES with the given texts.
-func member(t *testing.T, info string, nodes *string) *resptest.Server {
+// fakeMember starts a fake server that replies to INFO and CLUSTER NODES with the given texts.
+func fakeMember(t *testing.T, info string, nodes *string) *resptest.Server {
 	return resptest.Start(t, 0, func(args []string) string {
 		switch args[0] {
 		case "PING":
@@ -45,7 +45,7 @@ func endpointsOf(servers ...*resptest.Server) (all []Endpoint) {
 	return all
 }
 
-func group(t *testing.T, endpoints []Endpoint) *Group {
+func attachTestGroup(t *testing.T, endpoints []Endpoint) *Group {
 	t.Helper()
 	g, err := AttachGroup(context.Background(), "target", endpoints, 0)
 	if err != nil {
@@ -58,18 +58,18 @@ func group(t *testing.T, endpoints []Endpoint) *Group {
 // Resource usage is summed across all live members, even if only one receives load.
 func TestMembersWithoutLoadAreCounted(t *testing.T) {
 	var nodes string
-	a := member(t, "run_id:a\r\nredis_version:1\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n",
+	a := fakeMember(t, "run_id:a\r\nredis_version:1\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n",
 		&nodes)
-	b := member(t, "run_id:b\r\nredis_version:2\r\nused_cpu_sys:3\r\nused_cpu_user:4\r\nused_memory_rss:500\r\n",
+	b := fakeMember(t, "run_id:b\r\nredis_version:2\r\nused_cpu_sys:3\r\nused_cpu_user:4\r\nused_memory_rss:500\r\n",
 		&nodes)
-	replica := member(t, "run_id:c\r\nredis_version:2\r\nrole:slave\r\nused_cpu_sys:5\r\nused_cpu_user:6\r\n"+
+	replica := fakeMember(t, "run_id:c\r\nredis_version:2\r\nrole:slave\r\nused_cpu_sys:5\r\nused_cpu_user:6\r\n"+
 		"used_memory_rss:50\r\n", &nodes)
 	nodes = fmt.Sprintf("id1 %s@1,host master - 0 0 1 connected 0-1\nid2 %s@1 myself,master - 0 0 1 connected\n"+
 		"id3 %s@2 slave id1 0 0 1 connected\n"+
 		"id4 127.0.0.1:1@2 master - 0 0 1 connected\nid5 127.0.0.1:2@2 master,fail - 0 0 1 disconnected\n"+
 		"id6 :0@0 master,noaddr - 0 0 1 disconnected\n",
 		a.Addr, b.Addr, replica.Addr)
-	g := group(t, endpointsOf(a))
+	g := attachTestGroup(t, endpointsOf(a))
 	if g.Addr() != a.Addr || g.Version() != "redis 1, redis 2" || len(g.Servers) != 3 || g.Source() != SourceInfo {
 		t.Fatalf("%+v", g)
 	}
@@ -91,12 +91,12 @@ func TestMembersWithoutLoadAreCounted(t *testing.T) {
 	}
 }
 
-// If one server's usage is unknown, so is the group's.
-func TestUnknownPartMakesTheSumUnknown(t *testing.T) {
+// If one server's resource usage is unknown, the group's total is unknown too.
+func TestGroupUsageUnknownIfAnyServerUnknown(t *testing.T) {
 	var nodes string
-	a := member(t, "run_id:a\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n", &nodes)
-	b := member(t, "run_id:b\r\n", &nodes)
-	g := group(t, endpointsOf(a, b))
+	a := fakeMember(t, "run_id:a\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n", &nodes)
+	b := fakeMember(t, "run_id:b\r\n", &nodes)
+	g := attachTestGroup(t, endpointsOf(a, b))
 	to, err := g.Meter()
 	if err != nil || g.Source() != SourceNone || g.CPU(make([]Meter, 2), to) != 0 {
 		t.Fatalf("%v %v", g.Source(), err)
@@ -110,18 +110,18 @@ func TestUnknownPartMakesTheSumUnknown(t *testing.T) {
 // otherwise.
 func TestTwoAddressesOfOneProcessAreCountedOnce(t *testing.T) {
 	var nodes string
-	a := member(t, "run_id:same\r\n", &nodes)
-	b := member(t, "run_id:same\r\n", &nodes)
-	if g := group(t, endpointsOf(a, b)); len(g.Servers) != 1 || len(g.Endpoints) != 2 {
+	a := fakeMember(t, "run_id:same\r\n", &nodes)
+	b := fakeMember(t, "run_id:same\r\n", &nodes)
+	if g := attachTestGroup(t, endpointsOf(a, b)); len(g.Servers) != 1 || len(g.Endpoints) != 2 {
 		t.Fatalf("%+v", g)
 	}
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("this system has no /proc")
 	}
 	info := "process_id:" + strconv.Itoa(os.Getpid()) + "\r\n"
-	c := member(t, "run_id:c\r\n"+info, &nodes)
-	d := member(t, "run_id:d\r\n"+info, &nodes)
-	if g := group(t, endpointsOf(c, d)); len(g.Servers) != 1 || !slices.Equal(g.PIDs(), []int{os.Getpid()}) {
+	c := fakeMember(t, "run_id:c\r\n"+info, &nodes)
+	d := fakeMember(t, "run_id:d\r\n"+info, &nodes)
+	if g := attachTestGroup(t, endpointsOf(c, d)); len(g.Servers) != 1 || !slices.Equal(g.PIDs(), []int{os.Getpid()}) {
 		t.Fatalf("%+v", g)
 	}
 }
@@ -190,7 +190,8 @@ func TestControlRepliesAreBounded(t *testing.T) {
 	}
 }
 
-// StartCluster forms a real Redis Cluster with replicas whose members can be discovered, and Stop removes it.
+// StartCluster forms a real Redis Cluster with replicas. All of its members can be discovered from one node, and Stop
+// removes them.
 func TestClusterLifecycle(t *testing.T) {
 	slowtest.Skip(t)
 	redistest.Program(t, "redis-server")
@@ -231,7 +232,7 @@ func TestClusterLifecycle(t *testing.T) {
 	if stored != 2 {
 		t.Errorf("%d nodes store the key, want its primary and one replica", stored)
 	}
-	one := group(t, c.Endpoints[:1])
+	one := attachTestGroup(t, c.Endpoints[:1])
 	if len(one.Servers) != 6 || len(one.Unreachable) > 0 {
 		t.Errorf("discovered %d servers from one node; unreachable: %q", len(one.Servers), one.Unreachable)
 	}

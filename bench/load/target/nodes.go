@@ -57,11 +57,11 @@ func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, er
 	return s, nil
 }
 
-// waitForReplicationFactor waits until every shard has as many in-sync replicas as the configuration asks for, because
-// writes are cheaper until then. It does nothing for a program without a replication-factor setting.
+// waitForReplicationFactor waits until every shard has the configured number of in-sync replicas. Writes are cheaper
+// until then, which would skew the results. It does nothing for a program without a replication-factor setting.
 func (s *Started) waitForReplicationFactor(ctx context.Context) error {
 	control := s.Servers[0].control
-	setting, err := control.doNested("CONFIG", "GET", "replication-factor")
+	setting, err := control.doValue("CONFIG", "GET", "replication-factor")
 	if isErrorReply(err) || err == nil && len(setting.Elems) != 2 {
 		return nil
 	}
@@ -83,8 +83,8 @@ func (s *Started) waitForReplicationFactor(ctx context.Context) error {
 	})
 }
 
-// slotStablePeriod is how long the slot map must stay unchanged to count as final. Empty shards move at a rate of many
-// per second.
+// slotStablePeriod is how long the slot map must stay unchanged to count as final. During rebalancing, several empty
+// shards move every second.
 const slotStablePeriod = 2 * time.Second
 
 // waitForStableSlots waits until all nodes have reported the same slot map for slotStablePeriod. Otherwise slot-aware
@@ -109,7 +109,8 @@ func (s *Started) waitForStableSlots(ctx context.Context, limit time.Duration) e
 	})
 }
 
-// launch starts the next node. It does not wait, because a node may not serve clients until the others are up.
+// launch starts the next node. It does not wait for the node, which may be unable to serve clients until the other
+// nodes are up.
 func (s *Started) launch(l Launch, ports, join []string) error {
 	dir, err := makeTempDir()
 	if err != nil {

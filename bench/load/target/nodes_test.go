@@ -16,12 +16,12 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// asNode is the argument that makes the test binary act as a node of a fake cluster.
-const asNode = "-as-node"
+// fakeNodeFlag is the argument that makes the test binary act as a node of a fake cluster.
+const fakeNodeFlag = "-as-node"
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == asNode {
-		if err := node(os.Args[2:]); err != nil {
+	if len(os.Args) > 1 && os.Args[1] == fakeNodeFlag {
+		if err := runFakeNode(os.Args[2:]); err != nil {
 			fmt.Println(err)
 			os.Exit(1)
 		}
@@ -30,10 +30,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// node runs a fake cluster node. Its arguments are a shared directory, its port and its own directory. It registers by
-// creating a file named after its port in the shared directory, and writes its remaining arguments there for the test
-// to inspect.
-func node(args []string) error {
+// runFakeNode runs a fake cluster node. Its first three arguments are a shared directory, its port and its own
+// directory. It registers by creating a file in the shared directory, named after its port. The file holds the
+// remaining arguments, for the test to inspect.
+func runFakeNode(args []string) error {
 	sharedDir, port, dir := args[0], args[1], args[2]
 	if _, err := os.Stat(dir); err != nil {
 		return err
@@ -93,10 +93,11 @@ func serveNode(c net.Conn, sharedDir string) {
 	}
 }
 
-// moveFor is how long a new member has extra slots, to simulate slot migration.
-const moveFor = time.Second
+// migrationTime is how long a new member has extra slots, which simulates slot migration.
+const migrationTime = time.Second
 
-// assignSlots gives each member one slot, and the last member all remaining slots.
+// assignSlots returns a CLUSTER SLOTS reply that gives the last member all slots except one for each other member. A
+// member that registered within migrationTime gets ten more.
 func assignSlots(sharedDir string) string {
 	members, err := os.ReadDir(sharedDir)
 	if err != nil {
@@ -106,7 +107,7 @@ func assignSlots(sharedDir string) string {
 	first := 0
 	for i, m := range members {
 		last := i
-		if about, err := m.Info(); err == nil && time.Since(about.ModTime()) < moveFor {
+		if info, err := m.Info(); err == nil && time.Since(info.ModTime()) < migrationTime {
 			last += 10
 		}
 		if i == len(members)-1 {
@@ -125,7 +126,8 @@ func TestStartNodesLifecycle(t *testing.T) {
 	launch := Launch{
 		Program: os.Args[0],
 		Args: []string{
-			asNode, sharedDir, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}", "{nodes}",
+			fakeNodeFlag, sharedDir, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}",
+			"{nodes}",
 		},
 	}
 	s, err := StartNodes(context.Background(), "target", launch, 3)
@@ -171,7 +173,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 }
 
 func TestNodeThatDoesNotStartShowsItsOutput(t *testing.T) {
-	launch := Launch{Program: os.Args[0], Args: []string{asNode, "/no/such/place", "{port}", "{dir}"}}
+	launch := Launch{Program: os.Args[0], Args: []string{fakeNodeFlag, "/no/such/place", "{port}", "{dir}"}}
 	_, err := StartNodes(context.Background(), "target", launch, 2)
 	if err == nil || !strings.Contains(err.Error(), "exited during startup: open /no/such/place") {
 		t.Fatalf("%v", err)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// Started is a group of servers that this process started.
+// Started is a group of servers that run as children of this process.
 type Started struct {
 	*Group
 	// Replicas is the number of replicas that each primary has.

@@ -15,8 +15,8 @@ import (
 // clockTick is the unit of CPU time in /proc/<pid>/stat. USER_HZ is 100 on every architecture that Go supports.
 const clockTick = 10 * time.Millisecond
 
-// cpuSample is a process's CPU time from two sources. threads has nanosecond resolution but covers only live threads;
-// stat has tick resolution but includes threads that have exited.
+// cpuSample is a process's CPU time from two sources. The per-thread times have nanosecond resolution but cover only
+// live threads. The total from /proc/<pid>/stat has only clock-tick resolution but includes threads that have exited.
 type cpuSample struct {
 	threads map[string]time.Duration
 	stat    time.Duration
@@ -77,7 +77,7 @@ func (p process) cpu() (cpuSample, error) {
 // parseStat returns utime+stime from a /proc/<pid>/stat line. The command name may contain spaces and parentheses, so
 // fields are counted from the last closing parenthesis.
 func parseStat(line []byte) (time.Duration, error) {
-	const utime, stime = 11, 12 // counted from the state, which follows the name
+	const utime, stime = 11, 12 // field indexes, counted from the first field after the name
 	end := bytes.LastIndexByte(line, ')')
 	fields := strings.Fields(string(line[end+1:]))
 	if end < 0 || len(fields) <= stime {
@@ -150,11 +150,11 @@ func (p process) listensOn(port string) bool {
 			inodes["socket:["+inode+"]"] = true
 		}
 	}
-	open, err := filepath.Glob(filepath.Join(p.dir, "fd", "*"))
+	fds, err := filepath.Glob(filepath.Join(p.dir, "fd", "*"))
 	if err != nil {
 		return false
 	}
-	for _, fd := range open {
+	for _, fd := range fds {
 		if link, err := os.Readlink(fd); err == nil && inodes[link] {
 			return true
 		}
@@ -162,7 +162,7 @@ func (p process) listensOn(port string) bool {
 	return false
 }
 
-// listeners returns the socket inodes that listen on a port in a /proc/net/tcp table.
+// listeners parses a /proc/net/tcp table and returns the inodes of the sockets that listen on port.
 func listeners(table string, port uint64) []string {
 	const localAddress, state, inode, listen = 1, 3, 9, "0A"
 	var found []string

@@ -48,7 +48,7 @@ func makeTempDir() (string, error) {
 	return dir, nil
 }
 
-// start starts a server that will listen on addr. program.stop removes dir.
+// start starts a server that will listen on addr. The returned program owns dir and removes it when stopped.
 func start(kind, addr, dir, path string, args ...string) (*program, error) {
 	p := &program{kind: kind, addr: addr, dir: dir, exited: make(chan struct{})}
 	p.cmd = exec.Command(path, args...)
@@ -59,15 +59,16 @@ func start(kind, addr, dir, path string, args ...string) (*program, error) {
 	}
 	go func() {
 		defer close(p.exited)
-		// The exit status adds nothing to the output, which await reports if the server exits early.
+		// Ignore the exit status. If the server exits early, await reports its output, which is more informative.
 		_ = p.cmd.Wait()
 	}()
 	return p, nil
 }
 
-// environment returns this process's environment without the TROUPE_ variables, so that a server is configured by its
-// command line. The replication factor and the number of shards are kept, because users vary them in comparisons.
-// Persistence is disabled with variables and not flags, because other Troupe binaries may not know the flags.
+// environment returns the environment for a child server. It drops the TROUPE_* variables, so that the server is
+// configured by its command line. It keeps the replication factor and the shard count, because users vary them in
+// comparisons. Persistence is disabled through variables rather than flags, because another Troupe build may not accept
+// the same flags.
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
@@ -79,7 +80,8 @@ func environment() []string {
 	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no", "TROUPE_CLUSTER_SECRET="+clusterSecret())
 }
 
-// clusterSecret is shared by the nodes that this process starts, which keeps them separate from the user's own nodes.
+// clusterSecret is a random secret for the nodes that this process starts. It keeps them from joining the user's own
+// cluster.
 var clusterSecret = sync.OnceValue(nodeauth.Generate)
 
 // await calls ready until it succeeds, the process exits, or the time limit passes.

@@ -18,7 +18,7 @@ const (
 	SourceNone   = "none"   // neither is available
 )
 
-// Server is a server under load, with the means to measure it.
+// Server is a server under load. It provides the server's CPU time and memory usage.
 type Server struct {
 	Endpoint
 	Version string // product and version, such as "redis 7.0.15"
@@ -48,8 +48,8 @@ func Attach(ctx context.Context, e Endpoint, pid int) (*Server, error) {
 // Close closes the control connection.
 func (s *Server) Close() { s.control.conn.Close() }
 
-// troupeVersion is the prefix of Server.Version for a Troupe node.
-const troupeVersion = "troupe "
+// troupeVersionPrefix is the prefix of Server.Version for a Troupe node.
+const troupeVersionPrefix = "troupe "
 
 func (s *Server) identify(pid int) error {
 	_, err := s.control.do("PING")
@@ -64,12 +64,12 @@ func (s *Server) identify(pid int) error {
 		return err
 	}
 	s.Version = strings.TrimSpace("redis " + info["redis_version"])
-	// A fork reports its real version in a separate field.
+	// A Redis fork such as Valkey reports its own version in <server_name>_version.
 	if product := info["server_name"]; info[product+"_version"] != "" {
 		s.Version = product + " " + info[product+"_version"]
 	}
 	if v := info["troupe_version"]; v != "" {
-		s.Version = troupeVersion + v
+		s.Version = troupeVersionPrefix + v
 	}
 	s.id, s.replica = info["run_id"], info["role"] == "slave"
 	if pid != 0 {
@@ -210,7 +210,7 @@ func (s *Server) Memory() (Memory, error) {
 	return Memory{RSS: rss}, nil
 }
 
-// OwnCPU returns the CPU time that this process has used, or 0 on systems without /proc.
+// OwnCPU returns the CPU time used by the benchmark process itself, or 0 on systems without /proc.
 func OwnCPU() time.Duration {
 	line, err := os.ReadFile("/proc/self/stat")
 	if err != nil {

@@ -22,7 +22,7 @@ type SlotMap struct {
 	slotCounts []int              // number of slots of each node
 }
 
-// unassigned marks a slot that has no primary yet, while a map is being parsed.
+// unassigned marks a slot that has no primary yet. It occurs only while a map is being parsed.
 const unassigned = 1<<16 - 1
 
 // Primary returns the index in Nodes of the primary for a key.
@@ -46,14 +46,14 @@ func (e Endpoint) Slots(ctx context.Context) (*SlotMap, error) {
 	return c.slots(addr)
 }
 
-// dialClusterMode connects to the port on which the server answers CLUSTER SLOTS, and returns that address. A Troupe
-// node uses its cluster-mode port for this, which CONFIG GET reveals.
+// dialClusterMode connects to the port on which the server supports CLUSTER SLOTS, and returns the connection and its
+// address. For a Troupe node, that is the cluster-mode port, which is read with CONFIG GET.
 func (e Endpoint) dialClusterMode(ctx context.Context) (*controlConn, string, error) {
 	c, err := e.control(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	v, err := c.doNested("CONFIG", "GET", "cluster-mode-port")
+	v, err := c.doValue("CONFIG", "GET", "cluster-mode-port")
 	if err != nil && !isErrorReply(err) {
 		c.conn.Close()
 		return nil, "", err
@@ -69,7 +69,7 @@ func (e Endpoint) dialClusterMode(ctx context.Context) (*controlConn, string, er
 }
 
 func (c *controlConn) slots(addr string) (*SlotMap, error) {
-	reply, err := c.doNested("CLUSTER", "SLOTS")
+	reply, err := c.doValue("CLUSTER", "SLOTS")
 	if err != nil {
 		return nil, fmt.Errorf("CLUSTER SLOTS at %s: %w", addr, err)
 	}
@@ -146,12 +146,12 @@ func parseRange(r client.Value, queriedAddr string) (first, last int, addr strin
 	return first, last, net.JoinHostPort(host, port), nil
 }
 
-// members returns the addresses of the members of the server's cluster, or nil if the server is not in a cluster or
-// does not list them. It omits members that the server itself cannot reach.
+// members returns the addresses of all nodes in the server's cluster, except those that the server cannot reach. It
+// returns nil if the server is not in a cluster or does not list the nodes.
 func (s *Server) members() ([]string, error) {
 	text, err := s.control.do("CLUSTER", "NODES")
 	switch {
-	case isErrorReply(err) && strings.HasPrefix(s.Version, troupeVersion):
+	case isErrorReply(err) && strings.HasPrefix(s.Version, troupeVersionPrefix):
 		return s.control.troupeMembers()
 	case isErrorReply(err):
 		return nil, nil
@@ -188,7 +188,8 @@ func parseMember(line string) (addr string, ok bool) {
 	return net.JoinHostPort(addr[:cut], addr[cut+1:]), true
 }
 
-// troupeMembers lists the members with TROUPE STATUS, for a Troupe port that is not in cluster mode.
+// troupeMembers lists the members with TROUPE STATUS. It is used on a Troupe node's regular client port, which rejects
+// CLUSTER NODES.
 func (c *controlConn) troupeMembers() (addrs []string, err error) {
 	text, err := c.do("TROUPE", "STATUS")
 	if err != nil {

@@ -49,7 +49,7 @@ func TestPeerLifecycle(t *testing.T) {
 	addr, dir := p.Addr(), p.programs[0].dir
 	found := attach(t, addr, 0)
 	if found.PID != p.programs[0].cmd.Process.Pid || found.Source != SourceKernel {
-		t.Errorf("found pid %d by %s, want %d", found.PID, found.Source, p.programs[0].cmd.Process.Pid)
+		t.Errorf("got pid %d from source %s, want pid %d", found.PID, found.Source, p.programs[0].cmd.Process.Pid)
 	}
 	before, err := p.Meter()
 	if err != nil {
@@ -123,7 +123,7 @@ func TestOwnProcessIsFound(t *testing.T) {
 	}
 	server := infoServer(t, "process_id:"+strconv.Itoa(os.Getpid())+"\r\n")
 	if s := attach(t, server.Addr, 0); s.PID != os.Getpid() || s.Source != SourceKernel {
-		t.Fatalf("pid %d by %s", s.PID, s.Source)
+		t.Fatalf("got pid %d from source %s, want this process from the kernel", s.PID, s.Source)
 	}
 }
 
@@ -147,27 +147,28 @@ func TestServerWithEmptyInfo(t *testing.T) {
 
 func TestAttachErrors(t *testing.T) {
 	http := resptest.Start(t, 0, func([]string) string { return "HTTP/1.1 400 Bad Request\r\n" })
-	locked := resptest.Start(t, 0, func([]string) string { return "-WRONGPASS invalid\r\n" })
-	shut := resptest.Start(t, 0, func([]string) string { return "-NOAUTH Authentication required.\r\n" })
+	wrongPass := resptest.Start(t, 0, func([]string) string { return "-WRONGPASS invalid\r\n" })
+	noAuth := resptest.Start(t, 0, func([]string) string { return "-NOAUTH Authentication required.\r\n" })
 	empty := resptest.Start(t, 0, func([]string) string { return "\r\n" })
 	for name, c := range map[string]struct {
 		endpoint Endpoint
 		pid      int
 		want     string
 	}{
-		"nobody":   {Endpoint{Addr: "127.0.0.1:1"}, 0, "cannot connect to 127.0.0.1:1"},
-		"http":     {Endpoint{Addr: http.Addr}, 0, "is this a Redis server?"},
-		"empty":    {Endpoint{Addr: empty.Addr}, 0, "not a RESP reply"},
-		"password": {Endpoint{Addr: locked.Addr, Username: "a", Password: "b"}, 0, "check the user name and password"},
-		"shut":     {Endpoint{Addr: shut.Addr}, 0, "requires a password; set --pass"},
-		"pid":      {Endpoint{Addr: infoServer(t, "").Addr}, 1 << 30, "--target-pid"},
+		"no server": {Endpoint{Addr: "127.0.0.1:1"}, 0, "cannot connect to 127.0.0.1:1"},
+		"http":      {Endpoint{Addr: http.Addr}, 0, "is this a Redis server?"},
+		"empty":     {Endpoint{Addr: empty.Addr}, 0, "not a RESP reply"},
+		"wrong password": {Endpoint{Addr: wrongPass.Addr, Username: "a", Password: "b"}, 0,
+			"check the user name and password"},
+		"missing password": {Endpoint{Addr: noAuth.Addr}, 0, "requires a password; set --pass"},
+		"pid":              {Endpoint{Addr: infoServer(t, "").Addr}, 1 << 30, "--target-pid"},
 	} {
 		_, err := Attach(context.Background(), c.endpoint, c.pid)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if got := locked.Commands("AUTH"); len(got) != 1 || strings.Join(got[0], " ") != "AUTH a b" {
+	if got := wrongPass.Commands("AUTH"); len(got) != 1 || strings.Join(got[0], " ") != "AUTH a b" {
 		t.Errorf("%q", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // Custom returns a workload for one user-supplied command, quoted as in redis-cli. KeyPlaceholder in the command stands
-// for a random key number. The keys key:<number> are prefilled, as for GET.
+// for a random key number. The workload prefills the same key:<number> keys as the GET workload.
 func Custom(text string, shape Shape) (Workload, error) {
 	parser, limits := resp.Parser{}, resp.DefaultLimits()
 	args, _, err := parser.Next([]byte(strings.TrimSpace(text)+"\r\n"), &limits)

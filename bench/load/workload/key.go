@@ -2,9 +2,9 @@ package workload
 
 import "strings"
 
-// Key is a key template that contains one number.
+// Key is a key name that contains one placeholder.
 type Key struct {
-	// Space is the space that the number is drawn from.
+	// Space is the range that the placeholder's number is drawn from.
 	Space Space
 
 	text []byte
@@ -12,16 +12,16 @@ type Key struct {
 }
 
 // NewKey parses an argument that contains one placeholder. It returns false if there is none.
-func NewKey(word string) (*Key, bool) {
-	at := strings.Index(word, "__rand_")
+func NewKey(arg string) (*Key, bool) {
+	at := strings.Index(arg, "__rand_")
 	if at < 0 {
 		return nil, false
 	}
-	space, ok := spaceOf(word[at:])
-	return &Key{Space: space, text: []byte(word), at: at}, ok
+	space, ok := spaceOf(arg[at:])
+	return &Key{Space: space, text: []byte(arg), at: at}, ok
 }
 
-// Of returns the key with the number n. The result is valid until the next call.
+// Of returns the key with its placeholder replaced by n. The result is valid until the next call.
 func (k *Key) Of(n uint64) []byte {
 	putDigits(k.text[k.at:k.at+DigitCount], n)
 	return k.text

@@ -29,7 +29,7 @@ func digit(i int) string { return string(rune('0' + i)) }
 
 // multiKeyWorkloads returns the multi-key workloads with untagged keys.
 func multiKeyWorkloads(value string, keys *Prefill) []Workload {
-	all := withNames(untagged, value)
+	all := multiKeyWorkloadsWith(untagged, value)
 	for i := range all {
 		switch all[i].Name {
 		case "MSET":
@@ -46,7 +46,7 @@ func multiKeyWorkloads(value string, keys *Prefill) []Workload {
 
 // taggedWorkloads returns the multi-key workloads with one hash tag per request.
 func taggedWorkloads(value string) []Workload {
-	all := withNames(tagged, value)
+	all := multiKeyWorkloadsWith(tagged, value)
 	for i := range all {
 		all[i].Tagged = true
 		all[i].Key = tagged.key(0)
@@ -68,7 +68,7 @@ func taggedWorkloads(value string) []Workload {
 	return all
 }
 
-func withNames(n keyNames, value string) []Workload {
+func multiKeyWorkloadsWith(n keyNames, value string) []Workload {
 	mget := []string{"MGET"}
 	for i := range KeysPerMulti {
 		mget = append(mget, n.key(i))
@@ -76,7 +76,8 @@ func withNames(n keyNames, value string) []Workload {
 	return []Workload{
 		{Name: "MSET", Description: "write 10 keys", Request: singleCommand(mset(n, value)...)},
 		{Name: "MGET", Description: "read 10 keys", Request: singleCommand(mget...), MustHit: true},
-		{Name: "SUNION", Description: "join 2 sets", Request: singleCommand("SUNION", n.set(0), n.set(1))},
+		{Name: "SUNION", Description: "compute the union of 2 sets",
+			Request: singleCommand("SUNION", n.set(0), n.set(1))},
 		{Name: "EXEC", Description: "a transaction of 4 commands on 4 keys", Request: [][]string{
 			{"MULTI"},
 			{"SET", n.key(0), value},

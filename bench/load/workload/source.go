@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 )
 
-// A Source yields the numbers that replace one kind of placeholder.
-// Sources are not safe for concurrent use: each loop owns its own.
+// A Source yields the numbers that replace one kind of placeholder. Sources are not safe for concurrent use, so each
+// event loop has its own.
 type Source interface {
 	Next() uint64
 }
@@ -63,15 +63,15 @@ func (s *Sequence) Next() uint64 {
 // Derflinger, 1996). Unlike Zipf in math/rand/v2, it accepts exponents of 1 and below, such as YCSB's customary 0.99.
 // It needs no table of n entries.
 type zipf struct {
-	n, skew     float64
-	low, high   float64 // the inverted range: integral(1.5)-1 and integral(n+0.5)
-	squeeze     float64 // a draw this close below its rank is accepted without evaluating integral
-	rng         *rand.Rand
-	lastOfRange uint64
+	n, skew   float64
+	low, high float64 // the inverted range: integral(1.5)-1 and integral(n+0.5)
+	squeeze   float64 // a draw this close below its rank is accepted without evaluating integral
+	rng       *rand.Rand
+	maxRank   uint64
 }
 
 func newZipf(n uint64, skew float64, rng *rand.Rand) *zipf {
-	z := &zipf{n: float64(n), skew: skew, rng: rng, lastOfRange: n - 1}
+	z := &zipf{n: float64(n), skew: skew, rng: rng, maxRank: n - 1}
 	z.low = z.integral(1.5) - 1
 	z.high = z.integral(z.n + 0.5)
 	z.squeeze = 2 - z.inverse(z.integral(2.5)-z.density(2))
@@ -84,7 +84,7 @@ func (z *zipf) Next() uint64 {
 		x := z.inverse(u)
 		k := min(max(math.Floor(x+0.5), 1), z.n)
 		if k-x <= z.squeeze || u >= z.integral(k+0.5)-z.density(k) {
-			return min(uint64(k)-1, z.lastOfRange)
+			return min(uint64(k)-1, z.maxRank)
 		}
 	}
 }
@@ -104,19 +104,19 @@ func (z *zipf) inverse(y float64) float64 {
 	return math.Exp(y * ratioLog1p(t))
 }
 
-// seriesBelow is the threshold below which (e^x-1)/x and log(1+x)/x use their series expansions, because the quotients
-// lose precision near 0 and are undefined at 0.
-const seriesBelow = 1e-8
+// seriesThreshold is the magnitude below which (e^x-1)/x and log(1+x)/x use their series expansions, because the
+// quotients lose precision near 0 and are undefined at 0.
+const seriesThreshold = 1e-8
 
 func ratioExpm1(x float64) float64 {
-	if math.Abs(x) > seriesBelow {
+	if math.Abs(x) > seriesThreshold {
 		return math.Expm1(x) / x
 	}
 	return 1 + x/2
 }
 
 func ratioLog1p(x float64) float64 {
-	if math.Abs(x) > seriesBelow {
+	if math.Abs(x) > seriesThreshold {
 		return math.Log1p(x) / x
 	}
 	return 1 - x/2

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// keys returns every argument of the commands that has a hash tag.
-func keys(commands [][]string) (all []string) {
+// taggedKeys returns all command arguments that start with a hash tag.
+func taggedKeys(commands [][]string) (all []string) {
 	for _, args := range commands {
 		for _, w := range args {
 			if strings.HasPrefix(w, "{") {
@@ -20,7 +20,8 @@ func keys(commands [][]string) (all []string) {
 	return all
 }
 
-// In a tagged pipeline, each request has distinct keys in a single slot, and requests use different slots.
+// In a tagged pipeline, the keys of one request are distinct and share a slot, while different requests use different
+// slots.
 func TestTaggedRequestsUseOneSlot(t *testing.T) {
 	for name, wantKeys := range map[string]int{"MSET": 10, "MGET": 10, "SUNION": 2, "EXEC": 4, "EVAL": 2} {
 		w, err := ByName(name, shape)
@@ -34,15 +35,15 @@ func TestTaggedRequestsUseOneSlot(t *testing.T) {
 		commands := parseCommands(t, buf)
 		slots := map[uint16]bool{}
 		for i := range tpl.Requests {
-			request := keys(commands[i*len(w.Request) : (i+1)*len(w.Request)])
+			request := taggedKeys(commands[i*len(w.Request) : (i+1)*len(w.Request)])
 			requestSlots := map[uint16]bool{}
-			different := map[string]bool{}
+			distinct := map[string]bool{}
 			for _, k := range request {
 				requestSlots[slot.Of([]byte(k))] = true
-				different[k] = true
+				distinct[k] = true
 				slots[slot.Of([]byte(k))] = true
 			}
-			if len(requestSlots) != 1 || len(different) != wantKeys || len(request) != wantKeys {
+			if len(requestSlots) != 1 || len(distinct) != wantKeys || len(request) != wantKeys {
 				t.Fatalf("%s: keys %q in %d slots", name, request, len(requestSlots))
 			}
 		}
@@ -60,12 +61,12 @@ func TestTaggedReadsHitPrefilledKeys(t *testing.T) {
 	}
 	w = w.WithTags(shape)
 	fill := Compile(w.Prefill.Request, int(shape.SpaceSize(w.Prefill.Over)))
-	from := shape.Sources(0, 1)
-	from[w.Prefill.Over] = NewSequence(shape.SpaceSize(w.Prefill.Over))
+	sources := shape.Sources(0, 1)
+	sources[w.Prefill.Over] = NewSequence(shape.SpaceSize(w.Prefill.Over))
 	buf := bytes.Clone(fill.Bytes)
-	fill.Patch(buf, from)
+	fill.Patch(buf, sources)
 	prefilled := map[string]bool{}
-	for _, k := range keys(parseCommands(t, buf)) {
+	for _, k := range taggedKeys(parseCommands(t, buf)) {
 		prefilled[k] = true
 	}
 	if len(prefilled) != int(shape.Keys) {
@@ -74,14 +75,14 @@ func TestTaggedReadsHitPrefilledKeys(t *testing.T) {
 	tpl := Compile(w.Request, 50)
 	buf = bytes.Clone(tpl.Bytes)
 	tpl.Patch(buf, shape.Sources(0, 2))
-	for _, k := range keys(parseCommands(t, buf)) {
+	for _, k := range taggedKeys(parseCommands(t, buf)) {
 		if !prefilled[k] {
 			t.Fatalf("%s was not written", k)
 		}
 	}
 }
 
-// A workload's Key, which slot-aware clients route by, appears in its request with the same number.
+// Slot-aware clients route by a workload's Key, so the request must contain that key, expanded with the same number.
 func TestRoutingKeyAppearsInRequest(t *testing.T) {
 	for _, name := range Names() {
 		w, err := ByName(name, shape)
@@ -96,16 +97,16 @@ func TestRoutingKeyAppearsInRequest(t *testing.T) {
 			if !ok {
 				t.Fatalf("%s: %q", name, w.Key)
 			}
-			from := shape.Sources(0, 1)
-			from[k.Space] = NewSequence(1)
+			sources := shape.Sources(0, 1)
+			sources[k.Space] = NewSequence(1)
 			tpl := Compile(w.Request, 1)
 			buf := bytes.Clone(tpl.Bytes)
-			tpl.Patch(buf, from)
+			tpl.Patch(buf, sources)
 			if key := "\r\n" + string(k.Of(0)) + "\r\n"; !strings.Contains(string(buf), key) {
 				t.Errorf("%s: no %q in %q", name, key, buf)
 			}
-			from[k.Space] = listed{7, 7, 7}.source()
-			tpl.Patch(buf, from)
+			sources[k.Space] = fixedSource{7, 7, 7}.source()
+			tpl.Patch(buf, sources)
 			if key := "\r\n" + string(k.Of(7)) + "\r\n"; !strings.Contains(string(buf), key) {
 				t.Errorf("%s: no %q in %q", name, key, buf)
 			}

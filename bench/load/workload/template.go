@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// Space is the kind of number a placeholder stands for.
+// Space identifies the range that a placeholder's numbers are drawn from.
 type Space uint8
 
 // The spaces a placeholder can draw from.
 const (
 	KeySpace        Space = iota // one of Shape.Keys keys (or fields, or members)
 	CollectionSpace              // one of Shape.Collections lists, hashes, sets, sorted sets
-	MemberSpace                  // one of membersPerSpace members of a small set
+	MemberSpace                  // one of the memberRange members of a small set
 	TagSpace                     // one of Shape's hash tags, drawn once per request
-	SameSpace                    // one of the collections, drawn once per request
-	OnceSpace                    // a single number without a placeholder, for data that exists only once
-	spaces
+	SameSpace                    // one of the collections; drawn once and reused throughout the request
+	OnceSpace                    // has one value and no placeholder; used to run a prefill only once
+	numSpaces
 )
 
 // Placeholders in command arguments. KeyPlaceholder is the one that redis-benchmark supports. All have the same length,
@@ -53,8 +53,8 @@ type Template struct {
 	placeholders []placeholder
 }
 
-// Compile encodes a pipeline of copies of a request. A request is one command, or several for a transaction, and each
-// command is a list of arguments.
+// Compile encodes a pipeline that repeats request the given number of times. A request is one command, or several
+// commands for a transaction. Each command is a list of arguments.
 func Compile(request [][]string, pipeline int) *Template {
 	t := &Template{Requests: pipeline, Replies: pipeline * len(request)}
 	for range pipeline {
@@ -70,7 +70,7 @@ func Compile(request [][]string, pipeline int) *Template {
 // findPlaceholders records the placeholders of the request that starts at offset from, and overwrites them with zeros.
 func (t *Template) findPlaceholders(from int) {
 	text := string(t.Bytes[from:])
-	var seen [spaces]bool
+	var seen [numSpaces]bool
 	for at := 0; ; {
 		i := strings.Index(text[at:], "__rand_")
 		if i < 0 {
@@ -120,11 +120,11 @@ func appendCommand(b []byte, args []string) []byte {
 }
 
 // Sources holds one Source for each Space.
-type Sources [spaces]Source
+type Sources [numSpaces]Source
 
 // Patch writes fresh numbers into buf, a copy of t.Bytes.
 func (t *Template) Patch(buf []byte, sources *Sources) {
-	var last [spaces]uint64
+	var last [numSpaces]uint64
 	for _, s := range t.placeholders {
 		if !s.repeat {
 			last[s.space] = sources[s.space].Next()

@@ -13,16 +13,17 @@ const (
 	rangeLength, readLength = 100, 10
 )
 
-// typeWorkloads returns the per-data-type workloads, which "all" does not include. Unless filled is set, the large
-// values are empty, which is much faster to build.
+// typeWorkloads returns the per-data-type workloads, which "all" does not include. If filled is false, the large values
+// are left empty, which is much faster when only the names are needed.
 func typeWorkloads(shape Shape, filled bool) []Workload {
 	value := shape.Value()
 	key := func(name string) string { return name + ":" + SamePlaceholder }
 	member := "m:" + MemberPlaceholder
 	all := []Workload{
-		{Name: "HGET", Description: "read one field of 16", Request: singleCommand("HGET", key("fields"), member),
+		{Name: "HGET", Description: "read one field of a 16-field hash",
+			Request: singleCommand("HGET", key("fields"), member),
 			MustHit: true,
-			Prefill: prefillCollections(buildCommand("HSET", key("fields"), membersPerSpace, func(i int) []string {
+			Prefill: prefillCollections(buildCommand("HSET", key("fields"), memberRange, func(i int) []string {
 				return []string{memberName(i), value}
 			}))},
 		{Name: "RPOP", Description: "push one value and pop one",
@@ -33,7 +34,7 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 				buildCommand("RPUSH", key("list"), rangeLength, func(int) []string { return []string{value} }))},
 		{Name: "SISMEMBER", Description: "test set membership",
 			Request: singleCommand("SISMEMBER", key("members"), member),
-			Prefill: prefillCollections(buildCommand("SADD", key("members"), membersPerSpace, func(i int) []string {
+			Prefill: prefillCollections(buildCommand("SADD", key("members"), memberRange, func(i int) []string {
 				return []string{memberName(i)}
 			}))},
 		{Name: "ZINCRBY", Description: "increment a score",
@@ -47,7 +48,7 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 			Prefill: prefillCollections(buildCommand("ZADD", key("ranks"), rangeLength, scoredMember))},
 		{Name: "PFADD", Description: "add one element to a HyperLogLog",
 			Request: singleCommand("PFADD", key("count"), "element:"+KeyPlaceholder)},
-		{Name: "XADD", Description: "add one entry to a stream of 1000",
+		{Name: "XADD", Description: "add one entry to a stream capped at 1,000 entries",
 			Request: singleCommand("XADD", key("log"), "MAXLEN", "~", "1000", "*", "field", value)},
 		{Name: "XREAD", Description: "read 10 entries",
 			Request: singleCommand("XREAD", "COUNT", "10", "STREAMS", key("events"), "0"), Key: key("events"),
@@ -88,11 +89,11 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 		smallSet, largeSet, largeZset, sortedKeys, largeString = 1000, 100_000, 10_000, 10_000, 1<<20
 	}
 	value := shape.Value()
-	once := func(requests ...[]string) *Prefill { return &Prefill{Request: requests, Over: OnceSpace} }
-	sets := func(command, key string, n, from int, element func(int) []string) []string {
+	prefillOnce := func(requests ...[]string) *Prefill { return &Prefill{Request: requests, Over: OnceSpace} }
+	withElements := func(command, key string, n, from int, element func(int) []string) []string {
 		return buildCommand(command, key, n, func(i int) []string { return element(i + from) })
 	}
-	plain := func(i int) []string { return []string{memberName(i)} }
+	plainMember := func(i int) []string { return []string{memberName(i)} }
 	keys := []string{"MSET"}
 	for i := range sortedKeys {
 		keys = append(keys, "object:"+strconv.Itoa(i), value)
@@ -101,19 +102,21 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 	return []Workload{
 		{Name: "SINTER", Description: "intersect sets of 1,000 and 100,000 members",
 			Request: singleCommand("SINTER", "set:large", "set:small"),
-			Prefill: once(sets("SADD", "set:large", largeSet, 0, plain),
-				sets("SADD", "set:small", smallSet, largeSet-smallSet/2, plain))},
+			Prefill: prefillOnce(withElements("SADD", "set:large", largeSet, 0, plainMember),
+				withElements("SADD", "set:small", smallSet, largeSet-smallSet/2, plainMember))},
 		{Name: "ZUNIONSTORE", Slow: true, Description: "compute the union of two sorted sets of 10,000 members",
 			Request: singleCommand("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
-			Prefill: once(sets("ZADD", "zset:a", largeZset, 0, scoredMember),
-				sets("ZADD", "zset:b", largeZset, largeZset/2, scoredMember))},
+			Prefill: prefillOnce(withElements("ZADD", "zset:a", largeZset, 0, scoredMember),
+				withElements("ZADD", "zset:b", largeZset, largeZset/2, scoredMember))},
 		{Name: "SORT", Slow: true, Description: "look up 10,000 keys",
 			Request: singleCommand("SORT", "numbers", "BY", "nosort", "GET", "object:*"),
-			Prefill: once([]string{"DEL", "numbers"}, keys,
-				sets("RPUSH", "numbers", sortedKeys, 0, func(i int) []string { return []string{strconv.Itoa(i)} }))},
+			Prefill: prefillOnce([]string{"DEL", "numbers"}, keys,
+				withElements("RPUSH", "numbers", sortedKeys, 0, func(i int) []string {
+					return []string{strconv.Itoa(i)}
+				}))},
 		{Name: "BITOP", Description: "AND two 1 MB strings",
 			Request: singleCommand("BITOP", "AND", "text:both", "text:a", "text:b"),
-			Prefill: once([]string{"SET", "text:a", text}, []string{"SET", "text:b", text})},
+			Prefill: prefillOnce([]string{"SET", "text:a", text}, []string{"SET", "text:b", text})},
 	}
 }
 
@@ -139,7 +142,7 @@ func buildCommand(command, key string, n int, element func(i int) []string) []st
 	return args
 }
 
-// memberName returns the i-th member, formatted as MemberPlaceholder would expand.
+// memberName returns the name of the i-th member, zero-padded to match an expanded MemberPlaceholder.
 func memberName(i int) string { return fmt.Sprintf("m:%0*d", DigitCount, i) }
 
 func scoredMember(i int) []string { return []string{strconv.Itoa(i), memberName(i)} }

@@ -10,10 +10,10 @@ import (
 const (
 	// KeysPerMulti is the number of keys in MSET and MGET. It matches redis-benchmark's MSET test.
 	KeysPerMulti = 10
-	// membersPerSet and membersPerSpace define the sets for SUNION: ten draws from sixteen members, so that two sets
-	// overlap.
-	membersPerSet   = 10
-	membersPerSpace = 16
+	// Each set for SUNION is filled with membersPerSet draws from memberRange possible members, so that any two sets
+	// are likely to overlap.
+	membersPerSet = 10
+	memberRange   = 16
 )
 
 // transferScript moves one unit from one key to another.
@@ -38,14 +38,15 @@ func (s Shape) Value() string {
 	return string(b)
 }
 
-// Sources returns new random sources for one loop. Each loop must use a different stream.
+// Sources returns new random sources for one event loop. Each loop must pass a different stream, which selects an
+// independent random sequence.
 func (s Shape) Sources(skew float64, stream uint64) *Sources {
 	return &Sources{
-		KeySpace:        NewSource(s.Keys, skew, s.Seed, stream*uint64(spaces)),
-		CollectionSpace: NewSource(s.Collections, skew, s.Seed, stream*uint64(spaces)+1),
-		MemberSpace:     NewSource(membersPerSpace, 0, s.Seed, stream*uint64(spaces)+2),
-		TagSpace:        NewSource(s.tags(), skew, s.Seed, stream*uint64(spaces)+3),
-		SameSpace:       NewSource(s.Collections, skew, s.Seed, stream*uint64(spaces)+4),
+		KeySpace:        NewSource(s.Keys, skew, s.Seed, stream*uint64(numSpaces)),
+		CollectionSpace: NewSource(s.Collections, skew, s.Seed, stream*uint64(numSpaces)+1),
+		MemberSpace:     NewSource(memberRange, 0, s.Seed, stream*uint64(numSpaces)+2),
+		TagSpace:        NewSource(s.tags(), skew, s.Seed, stream*uint64(numSpaces)+3),
+		SameSpace:       NewSource(s.Collections, skew, s.Seed, stream*uint64(numSpaces)+4),
 		OnceSpace:       NewSequence(1),
 	}
 }
@@ -62,10 +63,11 @@ func (s Shape) SpaceSize(space Space) uint64 {
 	case OnceSpace:
 		return 1
 	}
-	return membersPerSpace
+	return memberRange
 }
 
-// tags returns the number of hash tags, chosen so that the workload with the most keys per request uses Keys keys.
+// tags returns the number of hash tags. A request has at most KeysPerMulti keys per tag, so the largest workload uses
+// about s.Keys keys in total.
 func (s Shape) tags() uint64 { return (s.Keys + KeysPerMulti - 1) / KeysPerMulti }
 
 // Prefill describes the data to write before a workload's first round. Request is sent once for every number in Over,
@@ -139,7 +141,8 @@ func (w Workload) WithTags(shape Shape) Workload {
 	return w
 }
 
-// Fill returns the prefill that writes 16-byte keys with the shape's value. The memory measurement uses it.
+// Fill returns a prefill that writes shape.Keys string keys with 16-byte names. The read workloads and the memory
+// measurement use it.
 func Fill(shape Shape) Prefill {
 	const key = "key:" + KeyPlaceholder
 	return Prefill{Request: singleCommand("SET", key, shape.Value()), Over: KeySpace, Key: key}

@@ -47,12 +47,12 @@ func parseCommands(t *testing.T, b []byte) [][]string {
 	return out
 }
 
-// listed is a source that yields the given numbers.
-type listed []uint64
+// fixedSource is a Source that yields the given numbers.
+type fixedSource []uint64
 
-func (l listed) source() *listed { return &l }
+func (l fixedSource) source() *fixedSource { return &l }
 
-func (l *listed) Next() uint64 {
+func (l *fixedSource) Next() uint64 {
 	n := (*l)[0]
 	*l = (*l)[1:]
 	return n
@@ -61,12 +61,12 @@ func (l *listed) Next() uint64 {
 func TestTemplateIsPatchedInPlace(t *testing.T) {
 	tpl := Compile([][]string{{"HSET", "h:" + CollectionPlaceholder, "f:" + KeyPlaceholder, "__rand_other"}}, 2)
 	buf := bytes.Clone(tpl.Bytes)
-	from := &Sources{
-		KeySpace:        listed{999_999_999_998, 999_999_999_999}.source(),
-		CollectionSpace: listed{3, 7}.source(),
+	sources := &Sources{
+		KeySpace:        fixedSource{999_999_999_998, 999_999_999_999}.source(),
+		CollectionSpace: fixedSource{3, 7}.source(),
 		MemberSpace:     NewSequence(1),
 	}
-	tpl.Patch(buf, from)
+	tpl.Patch(buf, sources)
 	want := [][]string{
 		{"HSET", "h:000000000003", "f:999999999998", "__rand_other"},
 		{"HSET", "h:000000000007", "f:999999999999", "__rand_other"},
@@ -74,9 +74,9 @@ func TestTemplateIsPatchedInPlace(t *testing.T) {
 	if got := parseCommands(t, buf); !slices.EqualFunc(got, want, slices.Equal) {
 		t.Fatalf("%q", got)
 	}
-	from[CollectionSpace] = NewSequence(1)
-	from[KeySpace] = listed{3, 3}.source() // shorter numbers must overwrite all digits of longer ones
-	tpl.Patch(buf, from)
+	sources[CollectionSpace] = NewSequence(1)
+	sources[KeySpace] = fixedSource{3, 3}.source() // shorter numbers must overwrite all digits of longer ones
+	tpl.Patch(buf, sources)
 	if got := parseCommands(t, buf)[0][2]; got != "f:000000000003" {
 		t.Fatalf("%q", got)
 	}
@@ -107,8 +107,8 @@ func TestPatchDoesNotAllocate(t *testing.T) {
 		t.Fatal(err)
 	}
 	tpl := Compile(w.Request, 16)
-	buf, from := bytes.Clone(tpl.Bytes), shape.Sources(0.99, 1)
-	if n := testing.AllocsPerRun(50, func() { tpl.Patch(buf, from) }); n != 0 {
+	buf, sources := bytes.Clone(tpl.Bytes), shape.Sources(0.99, 1)
+	if n := testing.AllocsPerRun(50, func() { tpl.Patch(buf, sources) }); n != 0 {
 		t.Fatalf("%v allocations", n)
 	}
 }

@@ -13,17 +13,18 @@ import (
 )
 
 const (
-	// DefaultTick is the default time between ticks. With an election timeout of 10 to 20 ticks and a heartbeat every
-	// 3, a failed leader is replaced after 0.5 to 1 s.
+	// DefaultTick is the default time between ticks. With an election timeout of 10 to 20 ticks and a heartbeat every 3
+	// ticks, a failed leader is replaced after 0.5 to 1 s.
 	DefaultTick = 50 * time.Millisecond
 	// inboxSize is the capacity of the queue for messages and requests. When it is full, messages are dropped, as they
 	// might be on a network, and requests block.
 	inboxSize = 1024
-	// batchSize is how many more queued events are handled before their results are saved.
+	// batchSize is the maximum number of additional queued events that the runner handles before it saves their
+	// results.
 	batchSize = 256
 )
 
-// ErrStopped means that the runner has stopped, because of Stop or an error from the log or the machine. Pending
+// ErrStopped means that the runner has stopped, because of Stop or an error from the log or the state machine. Pending
 // requests may or may not have been applied.
 var ErrStopped = errors.New("runner: stopped")
 
@@ -38,8 +39,8 @@ type Config struct {
 	Tick      time.Duration // 0 selects DefaultTick
 	// Send transmits a message, and may drop it. It takes ownership of msg and must not block.
 	Send func(to uint64, msg []byte)
-	// Observe, if set, is called when the leader, role, term or configuration changes. Like the machine, it runs on the
-	// runner's goroutine and must not block.
+	// Observe, if set, is called when the leader, role, term or configuration changes. It runs on the runner's
+	// goroutine and must not block.
 	Observe func(consensus.Status)
 }
 
@@ -63,7 +64,8 @@ type Runner struct {
 type event struct {
 	msg []byte
 	do  func(*consensus.Node) (ticket uint64, err error)
-	// result receives the error from do or, failing that, the ticket's outcome. It is nil if no caller is waiting.
+	// result receives the error from do or, if do returns a ticket, the ticket's outcome. It is nil if no caller is
+	// waiting.
 	result chan<- error
 }
 
@@ -104,9 +106,10 @@ func start(cfg Config, state wal.State) (*Runner, error) {
 	return r, nil
 }
 
-// ForceNewGroup stops this runner after a permanent loss of quorum, and starts a new one as the only voter of a new
-// group. It first applies every entry in the log, whether committed or not, and then calls change, which may modify the
-// machine and returns the machine's last applied index. After an error, the log is unusable if it has been modified.
+// ForceNewGroup stops this runner after a permanent loss of quorum, and starts a new runner as the only voter of a new
+// group. It first applies every entry in the log, whether committed or not. It then calls change, which may modify the
+// state machine and must return the last applied index. If ForceNewGroup fails after writing to the log, the log is
+// unusable.
 func (r *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runner, error) {
 	r.Stop()
 	if r.err != nil {
@@ -151,8 +154,8 @@ func (r *Runner) Propose(ctx context.Context, data []byte) error {
 	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.Node) (uint64, error) { return node.Propose(data) })
 }
 
-// ReadIndex waits until the machine has applied every entry that was committed before the call. It may be called on any
-// node.
+// ReadIndex waits until the state machine has applied every entry that was committed before the call. It may be called
+// on any node.
 func (r *Runner) ReadIndex(ctx context.Context) error {
 	return r.submit(ctx, nil, func(node *consensus.Node) (uint64, error) { return node.ReadIndex() })
 }

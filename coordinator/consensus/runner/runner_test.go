@@ -16,9 +16,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-const deadline = 30 * time.Second
+const testTimeout = 30 * time.Second
 
-// list is a machine that stores every applied entry.
+// list is a state machine that stores every applied entry.
 type list struct {
 	mu      sync.Mutex
 	entries []string
@@ -135,7 +135,7 @@ func (c *cluster) kill(id uint64) *vfs.Memory {
 
 func (c *cluster) wait(what string, ok func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(deadline); !ok(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
 			for id, m := range c.nodes {
 				c.t.Logf("%d: %+v, %v", id, m.Status(), m.Err())
@@ -161,7 +161,7 @@ func (c *cluster) leader() (id uint64) {
 }
 
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), deadline)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -172,7 +172,7 @@ func (c *cluster) propose(data string) {
 	c.wait(data, func() bool { return c.nodes[c.leader()].Propose(testContext(c.t), []byte(data)) == nil })
 }
 
-func (c *cluster) change(changes ...consensus.Change) {
+func (c *cluster) changeConf(changes ...consensus.Change) {
 	c.t.Helper()
 	c.wait(fmt.Sprint(changes), func() bool {
 		return c.nodes[c.leader()].ChangeConf(testContext(c.t), changes...) == nil
@@ -186,13 +186,13 @@ func threeVoters(t *testing.T) *cluster {
 	c.propose("first")
 	for _, id := range []uint64{2, 3} {
 		c.start(id, vfs.NewMemory(), false)
-		c.change(consensus.Change{Kind: consensus.AddLearner, ID: id})
-		c.change(consensus.Change{Kind: consensus.Promote, ID: id})
+		c.changeConf(consensus.Change{Kind: consensus.AddLearner, ID: id})
+		c.changeConf(consensus.Change{Kind: consensus.Promote, ID: id})
 	}
 	return c
 }
 
-func (c *cluster) equal(wanted []string) {
+func (c *cluster) waitForEntries(wanted []string) {
 	c.t.Helper()
 	for id, m := range c.nodes {
 		c.wait(fmt.Sprintf("node %d", id), func() bool { return slices.Equal(m.machine.values(), wanted) })
@@ -216,7 +216,7 @@ func TestKillAndRestart(t *testing.T) {
 		wanted = append(wanted, v)
 		c.start(id, fs, false)
 	}
-	c.equal(wanted)
+	c.waitForEntries(wanted)
 
 	// Kill all nodes at once, and restart them from their disks.
 	disks := map[uint64]*vfs.Memory{}
@@ -227,10 +227,10 @@ func TestKillAndRestart(t *testing.T) {
 		c.start(id, fs, false)
 	}
 	c.propose("last")
-	c.equal(append(wanted, "last"))
+	c.waitForEntries(append(wanted, "last"))
 	if s := c.nodes[c.leader()].Status(); !slices.Equal(s.Conf.Voters, []uint64{1, 2, 3}) || s.Snapshot < 40 ||
 		len(s.Peers) != 2 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("unexpected leader status: %+v", s)
 	}
 }
 
@@ -271,14 +271,15 @@ func TestFollower(t *testing.T) {
 			if l == id {
 				return
 			}
-		case <-time.After(deadline):
+		case <-time.After(testTimeout):
 			t.Fatal("Observe did not report the new leader")
 		}
 	}
 }
 
-// TestUnknown verifies that a partitioned leader reports an unknown outcome, and that its entry is later replaced.
-func TestUnknown(t *testing.T) {
+// TestPartitionedLeaderOutcomeIsUnknown verifies that a proposal on a partitioned leader returns ErrUnknown, and that
+// its entry is later replaced.
+func TestPartitionedLeaderOutcomeIsUnknown(t *testing.T) {
 	c := threeVoters(t)
 	var notLeader *consensus.NotLeaderError
 	var old uint64
@@ -298,14 +299,14 @@ func TestUnknown(t *testing.T) {
 	go func() { late <- c.nodes[old].Propose(testContext(t), []byte("partitioned 2")) }()
 	c.propose("committed")
 	c.partition(old, false)
-	// It may have stepped down before it received the proposal.
+	// The old leader may have stepped down before it received the proposal.
 	if err := <-late; !errors.Is(err, consensus.ErrDropped) && !errors.As(err, &notLeader) {
 		t.Fatal(err)
 	}
-	c.equal([]string{"first", "committed"})
+	c.waitForEntries([]string{"first", "committed"})
 }
 
-func TestConcurrent(t *testing.T) {
+func TestConcurrentProposals(t *testing.T) {
 	c := threeVoters(t)
 	lead := c.nodes[c.leader()]
 	before := lead.fs.Syncs()
@@ -322,7 +323,7 @@ func TestConcurrent(t *testing.T) {
 	t.Logf("%d syncs for 200 proposals", lead.fs.Syncs()-before)
 }
 
-// TestFailure verifies that a failure of the log or the machine stops the runner with an error, and that invalid
+// TestFailure verifies that a failure of the log or the state machine stops the runner with an error, and that invalid
 // messages do not.
 func TestFailure(t *testing.T) {
 	t.Run("log", func(t *testing.T) {
@@ -351,7 +352,7 @@ func TestFailure(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	t.Run("machine", func(t *testing.T) {
+	t.Run("state machine", func(t *testing.T) {
 		c := newCluster(t)
 		m := c.start(1, vfs.NewMemory(), true)
 		c.leader()

@@ -15,8 +15,8 @@ import (
 
 var seeds = flag.Int("seeds", 400, "number of seeds to run")
 
-// model tracks what the log should hold. It keeps the state after each update since the last sync, because a crash may
-// leave any one of them.
+// model tracks what the log should hold. It keeps the state after each update since the last sync, because the log may
+// hold any of those states after a crash.
 type model struct {
 	rnd    *rand.Rand
 	states []map[uint64]State // states[0] is durable
@@ -38,7 +38,7 @@ func (m *model) update(id uint64) (Update, State) {
 	switch k := rnd.IntN(10); {
 	case k == 0: // a snapshot received from the leader
 		index := last + uint64(rnd.IntN(5)) + 1
-		u.Snapshot, u.Reset = &Snapshot{index, term, []byte{1}, fmt.Appendf(nil, "of another at %d", index)}, true
+		u.Snapshot, u.Reset = &Snapshot{index, term, []byte{1}, fmt.Appendf(nil, "leader snapshot at %d", index)}, true
 		s.Snapshot, s.Entries, first, last = *u.Snapshot, nil, index+1, index
 	case k <= 2 && len(s.Entries) > 2: // a local snapshot
 		i := rnd.IntN(len(s.Entries))
@@ -46,7 +46,7 @@ func (m *model) update(id uint64) (Update, State) {
 		if e.Index <= s.Snapshot.Index {
 			break
 		}
-		u.Snapshot = &Snapshot{e.Index, e.Term, []byte{2}, fmt.Appendf(nil, "own at %d", e.Index)}
+		u.Snapshot = &Snapshot{e.Index, e.Term, []byte{2}, fmt.Appendf(nil, "local snapshot at %d", e.Index)}
 		u.First = max(first, e.Index-uint64(rnd.IntN(i+1)))
 		s.Snapshot = *u.Snapshot
 		s.Entries = s.Entries[u.First-first:]
@@ -87,7 +87,7 @@ func (m *model) step(l *Log) error {
 	return err
 }
 
-// match returns the index of the possible state that the log holds.
+// match returns the index in m.states of the state that the log holds, and fails the test if there is none.
 func (m *model) match(t *testing.T, l *Log) int {
 	t.Helper()
 	got := map[uint64]State{}

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// group is a Raft group's state, without the data of its entries and snapshot. Writing an update and replaying it
-// change the state in the same way.
+// group is a Raft group's state, without its entry and snapshot data. Writing an update and replaying it both go
+// through apply, so they change the state in the same way.
 type group struct {
 	hard        HardState
 	snap        Snapshot // without Data

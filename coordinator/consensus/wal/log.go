@@ -22,24 +22,24 @@ type Log struct {
 	fs          vfs.FS
 	segmentSize int64
 
-	mu        sync.Mutex
-	flushDone sync.Cond // signalled when a flush ends
-	err       error
-	flushing  bool
-	groups    map[uint64]*group
-	recovered map[uint64]*State // states that were read by Open and not yet returned by Load
-	segments  []uint64          // the segments on disk, in order, excluding those still in pending
-	stale     []string          // snapshot files to remove after the next flush
+	mu             sync.Mutex
+	flushDone      sync.Cond // signalled when a flush ends
+	err            error
+	flushing       bool
+	groups         map[uint64]*group
+	recovered      map[uint64]*State // states that were read by Open and not yet returned by Load
+	segments       []uint64          // the segments on disk, in order, excluding those still in pending
+	staleSnapshots []string          // snapshot files to remove after the next flush
 
 	// The end of the log, including buffered records.
 	seq    uint64
 	offset int64
 	// The durable offset in segment seq, and the offset recorded by the last sync marker.
-	durable, marked int64
+	durableOffset, markedOffset int64
 
 	pending   []chunk
 	queued    uint64 // total number of updates buffered so far
-	synced    uint64 // how many of those are durable
+	synced    uint64 // number of queued updates that are durable
 	truncated int64
 
 	file vfs.File // the last segment written; used only by the flush in progress
@@ -173,7 +173,7 @@ func (l *Log) bufferPiece(id uint64, g *group, u *Update) {
 // retireSnapshot schedules a snapshot's file for removal, unless the next snapshot has the same name.
 func (l *Log) retireSnapshot(id uint64, s, next *Snapshot) {
 	if s.Index != 0 && (next == nil || snapshotName(id, s) != snapshotName(id, next)) {
-		l.stale = append(l.stale, snapshotName(id, s))
+		l.staleSnapshots = append(l.staleSnapshots, snapshotName(id, s))
 	}
 }
 
@@ -182,10 +182,10 @@ func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
 	if l.offset >= l.segmentSize {
 		l.beginSegment()
 	}
-	if l.durable > l.marked {
-		l.marked = l.durable
+	if l.durableOffset > l.markedOffset {
+		l.markedOffset = l.durableOffset
 		l.write(kindSyncMarker, 0, func(dst []byte) []byte {
-			return binary.LittleEndian.AppendUint64(dst, uint64(l.durable))
+			return binary.LittleEndian.AppendUint64(dst, uint64(l.durableOffset))
 		})
 	}
 	l.write(kind, id, payload)
@@ -194,7 +194,7 @@ func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
 // beginSegment starts the next segment and buffers its header.
 func (l *Log) beginSegment() {
 	l.seq++
-	l.offset, l.durable, l.marked = 0, 0, 0
+	l.offset, l.durableOffset, l.markedOffset = 0, 0, 0
 	l.pending = append(l.pending, chunk{seq: l.seq, startsSegment: true})
 	l.write(kindHeader, 0, func(dst []byte) []byte { return appendHeader(dst, l.groups) })
 }
@@ -210,7 +210,7 @@ func (l *Log) write(kind byte, id uint64, payload func([]byte) []byte) {
 }
 
 // flush makes the buffered updates durable if wait is set or flushThreshold has been reached. If another flush is in
-// progress, callers wait for it, and one of them then writes the updates of all.
+// progress, callers wait for it, and one of them then flushes on behalf of all the others.
 func (l *Log) flush(wait bool) error {
 	if n := len(l.pending); !wait && (n == 0 || n == 1 && len(l.pending[0].buf) < flushThreshold) {
 		return nil
@@ -229,8 +229,8 @@ func (l *Log) flush(wait bool) error {
 // once the records that replace them are durable.
 func (l *Log) flushOnce() {
 	chunks, upTo, seq, offset := l.pending, l.queued, l.seq, l.offset
-	obsolete, stale := l.obsoleteSegments(), l.stale
-	l.pending, l.stale = nil, nil
+	obsolete, stale := l.obsoleteSegments(), l.staleSnapshots
+	l.pending, l.staleSnapshots = nil, nil
 	l.flushing = true
 	l.mu.Unlock()
 	err := l.writeOut(chunks)
@@ -245,7 +245,7 @@ func (l *Log) flushOnce() {
 	} else {
 		l.synced = upTo
 		if seq == l.seq {
-			l.durable = offset
+			l.durableOffset = offset
 		}
 		for _, c := range chunks {
 			if c.startsSegment {
@@ -257,7 +257,7 @@ func (l *Log) flushOnce() {
 	l.flushDone.Broadcast()
 }
 
-// obsoleteSegments returns the segments on disk that hold no entries that any group needs.
+// obsoleteSegments returns the segments on disk whose entries are no longer needed by any group.
 func (l *Log) obsoleteSegments() []uint64 {
 	live := map[uint64]bool{l.seq: true}
 	if n := len(l.segments); n > 0 {
@@ -316,8 +316,8 @@ func (l *Log) createSegment(seq uint64) error {
 	return nil
 }
 
-// remove deletes files, and returns the segments that were removed. Failed removals are retried by the next flush for
-// segments, and by Open for snapshots.
+// remove deletes obsolete segments and stale snapshot files, and returns the segments that were removed. If a removal
+// fails, the next flush retries it for a segment, and Open retries it for a snapshot.
 func (l *Log) remove(obsolete []uint64, stale []string) []uint64 {
 	var removed []uint64
 	for _, s := range obsolete {
@@ -341,10 +341,10 @@ func (l *Log) Close() error {
 	for l.flushing {
 		l.flushDone.Wait()
 	}
-	if l.err == nil && l.durable > l.marked {
-		l.marked = l.durable
+	if l.err == nil && l.durableOffset > l.markedOffset {
+		l.markedOffset = l.durableOffset
 		l.write(kindSyncMarker, 0, func(dst []byte) []byte {
-			return binary.LittleEndian.AppendUint64(dst, uint64(l.durable))
+			return binary.LittleEndian.AppendUint64(dst, uint64(l.durableOffset))
 		})
 		l.flushOnce()
 	}

@@ -168,8 +168,8 @@ func TestInvalidUpdates(t *testing.T) {
 		"reset without a snapshot": {Update{Reset: true}, ErrGap},
 		"reset and gap": {Update{Reset: true, Snapshot: &Snapshot{Index: 9}, Entries: entries(1, 6, 6)},
 			ErrGap},
-		"entry": {Update{Entries: []Entry{{6, 1, 0, make([]byte, MaxEntry+1)}}}, ErrTooLarge},
-		"conf":  {Update{Snapshot: &Snapshot{Index: 3, Conf: make([]byte, MaxConf+1)}}, ErrTooLarge},
+		"oversized entry":         {Update{Entries: []Entry{{6, 1, 0, make([]byte, MaxEntry+1)}}}, ErrTooLarge},
+		"oversized configuration": {Update{Snapshot: &Snapshot{Index: 3, Conf: make([]byte, MaxConf+1)}}, ErrTooLarge},
 	} {
 		if err := l.Save(1, c.u); !errors.Is(err, c.err) {
 			t.Errorf("%s: %v", name, err)
@@ -178,8 +178,8 @@ func TestInvalidUpdates(t *testing.T) {
 	save(t, l, 1, Update{Entries: entries(2, 4, 4), Sync: true})
 }
 
-// TestLargeUpdate verifies that a large update is split into pieces, none of which has a commit index beyond its
-// entries.
+// TestLargeUpdate verifies that a large update is split into several records, and that no record has a commit index
+// beyond its own entries.
 func TestLargeUpdate(t *testing.T) {
 	const segment = 16 << 20 // All entries must fit into the segment that the test truncates.
 	fs := vfs.NewMemory()
@@ -221,17 +221,17 @@ func TestTornTail(t *testing.T) {
 		fs := vfs.NewMemory()
 		fs.SetFile(segmentName(1), data[:cut])
 		l := open(t, fs, 0)
-		full := uint64(len(slices.DeleteFunc(slices.Clone(ends), func(e int) bool { return e > cut })))
+		complete := uint64(len(slices.DeleteFunc(slices.Clone(ends), func(e int) bool { return e > cut })))
 		s := load(t, l, 1)
-		if s.Term != full || full > 0 && len(s.Entries) != int(full)+1 {
-			t.Fatalf("truncated at %d: %+v, want %d updates", cut, s, full)
+		if s.Term != complete || complete > 0 && len(s.Entries) != int(complete)+1 {
+			t.Fatalf("truncated at %d: %+v, want %d updates", cut, s, complete)
 		}
 		if cut >= header && l.Stats().Truncated != int64(cut-max(header, lastEnd(data, cut))) {
 			t.Fatalf("truncated at %d: Open discarded %d bytes", cut, l.Stats().Truncated)
 		}
 		// The log must accept further updates.
-		save(t, l, 1, Update{Entries: entries(99, full+1, full+1), HardState: HardState{99, 0, 0}, Sync: true})
-		if s := load(t, open(t, fs.AfterPowerLoss(uint64(cut)), 0), 1); s.Term != 99 || s.Entries[full].Term != 99 {
+		save(t, l, 1, Update{Entries: entries(99, complete+1, complete+1), HardState: HardState{99, 0, 0}, Sync: true})
+		if s := load(t, open(t, fs.AfterPowerLoss(uint64(cut)), 0), 1); s.Term != 99 || s.Entries[complete].Term != 99 {
 			t.Fatalf("truncated at %d: %+v after a further update", cut, s)
 		}
 	}
@@ -302,7 +302,7 @@ func TestCorruption(t *testing.T) {
 	}
 }
 
-// TestGroupCommit verifies that updates that arrive during a sync share the next one.
+// TestGroupCommit verifies that updates that arrive during a sync share the next sync.
 func TestGroupCommit(t *testing.T) {
 	fs := vfs.NewMemory()
 	l := open(t, fs, 0)

@@ -75,14 +75,14 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c == nil { // Its header was never completed, so it holds nothing.
+		if c == nil { // The segment's header was never completed, so the segment holds nothing.
 			seqs = seqs[:i]
 			continue
 		}
 		contents[seqs[i]] = c
 		if newest {
-			l.groups, l.seq, l.offset, l.marked = c.groups, seqs[i], c.offset, c.marked
-			l.durable = c.offset
+			l.groups, l.seq, l.offset, l.markedOffset = c.groups, seqs[i], c.offset, c.marked
+			l.durableOffset = c.offset
 		}
 	}
 	for id, g := range l.groups {
@@ -114,8 +114,8 @@ func (c *segmentContent) entry(group, index uint64) (Entry, bool) {
 	return e, ok
 }
 
-// readSegment reads one segment. If it is the newest, a torn write at its end is truncated, and the result is nil if
-// nothing else remains.
+// readSegment reads one segment. For the newest segment, it truncates a torn write at the end, and returns nil if that
+// leaves the segment empty.
 func (l *Log) readSegment(seq uint64, newest bool) (*segmentContent, error) {
 	name := segmentName(seq)
 	b, err := l.fs.ReadFile(name)
@@ -209,7 +209,7 @@ func (l *Log) start(seqs []uint64) error {
 	return errors.Join(f.Sync(), l.fs.SyncDir())
 }
 
-// removeOrphans removes files that no record refers to, which a crash between two steps can leave behind.
+// removeOrphans removes temporary and snapshot files that no record refers to. A crash can leave such files behind.
 func (l *Log) removeOrphans(names []string) error {
 	known := map[string]bool{}
 	for id, g := range l.groups {

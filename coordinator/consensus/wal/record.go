@@ -116,7 +116,7 @@ func (d *decoder) bytes() []byte {
 	return v
 }
 
-// count reads a number of elements, each of which must take at least one byte.
+// count reads an element count. Each element takes at least one byte, so the count cannot exceed the remaining length.
 func (d *decoder) count() int {
 	n := d.uvarint()
 	if n > uint64(len(d.b)) {

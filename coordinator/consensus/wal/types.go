@@ -23,8 +23,8 @@ const (
 	// after other files have filled the disk.
 	preallocateBytes = 4 << 20
 
-	// pieceSize is the size of the entries at which an update is split into another record. entryOverhead is the size
-	// that is counted for each entry in addition to its data.
+	// pieceSize is the amount of entry data at which an update is split into multiple records. Each entry counts as
+	// entryOverhead bytes in addition to its data.
 	pieceSize     = 4 << 20
 	entryOverhead = 32
 	// flushThreshold is the number of buffered bytes at which updates are written even though no caller is waiting for
@@ -67,13 +67,13 @@ type Snapshot struct {
 	Data        []byte
 }
 
-// Update is an addition to a group's log. It is atomic across a crash, except that a very large batch of entries is
-// split into pieces, of which a prefix may survive.
+// Update is an addition to a group's log. It survives a crash completely or not at all, with one exception: a very
+// large batch of entries is split into several records, and a crash may preserve only the first few.
 type Update struct {
 	// Snapshot, if not nil, replaces the group's snapshot. If Reset is set, all existing entries are discarded too.
 	Snapshot *Snapshot
 	Reset    bool
-	// Entries replace the log from the index of the first one onward.
+	// Entries replace all existing entries from Entries[0].Index onward.
 	Entries []Entry
 	// First, if not 0, is the index of the first entry that is still needed.
 	First uint64

@@ -60,10 +60,10 @@ func (m *mover) applyToShard(a migrate.Action) {
 			e.Seal()
 			m.sealedAt.Store(int64(time.Since(m.started)))
 		})
-	case migrate.Resume:
+	case migrate.Unseal:
 		m.pacer.sealing = false
 		m.onSource((*engine.Engine).Unseal)
-	case migrate.Unseal:
+	case migrate.AbortExport:
 		m.onSource(func(e *engine.Engine) {
 			e.EndExport(true)
 			e.Unseal()
@@ -113,7 +113,7 @@ type proposal struct {
 	done   atomic.Bool
 }
 
-// proposalTimeout bounds a single proposal. The move's state machine retries after a timeout.
+// proposalTimeout bounds a single proposal. The move's state machine proposes again after a timeout.
 const proposalTimeout = 2 * time.Second
 
 // propose asks the catalog to commit or abort the move, unless the same proposal is already in flight. The outcome

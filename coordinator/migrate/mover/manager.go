@@ -26,13 +26,13 @@ type Committer interface {
 type Peers interface {
 	// SendFrame sends a frame that consists of header and body. Delivery is not guaranteed.
 	SendFrame(to topology.MemberNumber, header, body []byte)
-	// Suspected reports whether a member is suspected to be down.
+	// Suspected reports whether a member is suspected of being down.
 	Suspected(topology.MemberNumber) bool
 }
 
-// Switcher moves a shard by a switchover, which copies no data.
+// Switcher moves a shard by promoting an existing replica (a switchover), which copies no data.
 type Switcher interface {
-	// SwapRoles reports whether it has switched the shard over to the given member.
+	// SwapRoles tries to switch the shard over to the given member, and reports whether it succeeded.
 	SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool
 }
 
@@ -51,14 +51,14 @@ type Options struct {
 	Disk      Disk
 	Committer Committer // nil if the node is not in a cluster
 	Switcher  Switcher  // nil if the node does not replicate
-	// CommandCount returns the number of commands served. A move slows down while it rises.
+	// CommandCount returns the number of commands served. Moves slow down while the count is rising.
 	CommandCount func() uint64
-	// OnPanic receives the value of a panic that a move has recovered from.
+	// OnPanic is called with the panic value when a mover recovers from a panic.
 	OnPanic func(any)
 	Logger  *slog.Logger
 }
 
-// Progress describes a move of which this node is the source.
+// Progress describes an outgoing shard move.
 type Progress struct {
 	ID                        uint64
 	Shard                     int
@@ -68,7 +68,7 @@ type Progress struct {
 	Bytes, KeysSent, KeysLeft int64
 }
 
-// Manager tracks the shard moves of which this node is the source or the target. It is safe for concurrent use.
+// Manager tracks this node's incoming and outgoing shard moves. It is safe for concurrent use.
 type Manager struct {
 	opts    Options
 	started time.Time
@@ -88,7 +88,7 @@ func New(opts Options) *Manager {
 	return m
 }
 
-// Active returns the number of moves of which this node is the source or the target.
+// Active returns the number of incoming and outgoing moves.
 func (m *Manager) Active() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,7 +128,7 @@ func (m *Manager) ApplyTopology(topo *topology.Topology) {
 }
 
 // HandleFrame passes a frame to its shard's mover. It runs on an event loop. If there is no mover, the frame is
-// dropped: it is either late, or early and will be retransmitted.
+// dropped: either its move has ended, or this node has not seen the move yet and the frame will be retransmitted.
 func (m *Manager) HandleFrame(from topology.MemberNumber, content []byte) error {
 	f, err := migrate.Parse(content)
 	if err != nil {
@@ -152,7 +152,8 @@ func (m *Manager) PeerConnected(peer topology.MemberNumber) {
 	}
 }
 
-// removeIfIdle removes a mover that has no move in progress and no pending topology update. It reports whether it did.
+// removeIfIdle removes mv if it has no move in progress and no pending topology update, and reports whether mv was
+// removed.
 func (m *Manager) removeIfIdle(mv *mover) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 // moveTick is how often a move's state machine is ticked.
 const moveTick = migrate.PollInterval * time.Millisecond
 
-// mover drives the successive moves of one shard from or to this node. Its goroutine feeds events to the move's state
-// machine and executes the resulting actions. The shard receives the actions of all its moves in order.
+// mover drives all moves of one shard to or from this node, one after another. Its goroutine feeds events to the
+// current move's state machine and executes the resulting actions. Having one goroutine per shard keeps the actions of
+// successive moves in order.
 type mover struct {
 	*Manager
 	shard  int
@@ -26,8 +27,8 @@ type mover struct {
 	target     *migrate.Target
 	initial    topology.Assignment // the shard's assignment when the move began
 	startedAt  time.Time
-	sealedAt   atomic.Int64  // when the shard was sealed, in nanoseconds since started; 0 if it was not
-	proposedAt time.Duration // when the commit was first proposed, relative to started; 0 if it was not
+	sealedAt   atomic.Int64  // when the shard was sealed, in nanoseconds since Manager.started; 0 if not sealed
+	proposedAt time.Duration // when the commit was first proposed, relative to Manager.started; 0 if not proposed
 	proposal   *proposal
 	pacer      pacer
 }
@@ -103,7 +104,7 @@ func (m *mover) handleAssignment(update assignmentUpdate) {
 	case update.Primary:
 		m.begin(update.Assignment)
 		if switcher := m.opts.Switcher; switcher != nil && switcher.SwapRoles(m.ctx, m.shard, update.MoveTarget) {
-			return // the switchover is done and the new topology has been applied
+			return // The switchover is done and the new topology has been applied.
 		}
 		m.source = migrate.NewSource(m.shard, update.Assignment, m.now())
 		m.execute(m.source.Begin(m.now()))
@@ -118,7 +119,7 @@ func (m *mover) begin(assignment topology.Assignment) {
 	m.initial, m.startedAt = assignment, time.Now()
 	m.sealedAt.Store(0)
 	m.proposedAt, m.pacer = 0, pacer{}
-	m.commandDelta() // ignore commands that ran before the move
+	m.commandDelta() // Ignore commands that ran before the move.
 	m.opts.Logger.Info("shard move started", "shard", m.shard, "move", assignment.MoveID, "from", assignment.Primary,
 		"to", assignment.MoveTarget)
 }
@@ -138,7 +139,7 @@ func (m *mover) finish(current topology.Assignment) {
 			log = log.With("deciding", time.Since(m.started)-m.proposedAt)
 		}
 		if st.AbortReason != "" {
-			log = log.With("because", st.AbortReason)
+			log = log.With("reason", st.AbortReason)
 		}
 	}
 	switch {
@@ -154,7 +155,7 @@ func (m *mover) finish(current topology.Assignment) {
 	m.status.Store(nil)
 }
 
-// handleReconnect notifies the state machine if node n, which has reconnected, is the other side of the move.
+// handleReconnect notifies the state machine if the reconnected member n is the other side of the move.
 func (m *mover) handleReconnect(n topology.MemberNumber) {
 	switch {
 	case m.source != nil && n == m.initial.MoveTarget:

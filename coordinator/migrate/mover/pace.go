@@ -8,12 +8,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// pacer keeps a shard move from slowing down clients. The state machine requests a chunk as soon as its window
-// allows, and the request waits here until it may run.
+// pacer keeps a shard move from slowing down clients. The state machine requests a chunk as soon as its window allows,
+// and the pacer delays that request.
 //
 // While neither node is serving commands, chunks are sent as fast as possible. Otherwise they are sent one at a time,
-// each followed by a pause. Pauses are skipped when so many changes have built up behind the scan cursor that clients
-// would have to wait for them at the end of the move.
+// each followed by a pause. Pauses are skipped while there is a large backlog of changes to keys that were already
+// sent, because clients would have to wait for that backlog at the end of the move.
 type pacer struct {
 	pending          *migrate.ExportChunk // the request waiting to run, or nil
 	requestedAt      time.Time            // when the last chunk was requested; zero if none is in flight
@@ -24,14 +24,14 @@ type pacer struct {
 }
 
 const (
-	// maxPauseFactor is the longest pause after a chunk, as a multiple of the time from its request to its
-	// acknowledgement. If clients ran fewer commands than this, their number is used as the factor. A move therefore
-	// takes at most a sixth of the nodes' time while they are busy.
+	// maxPauseFactor is the longest pause after a chunk, as a multiple of the chunk's round-trip time. If clients ran
+	// fewer than maxPauseFactor commands, the command count is the factor. A move therefore takes at most a sixth of
+	// the nodes' time while they are busy.
 	maxPauseFactor = 5
 	minMovePause   = time.Millisecond
 	maxMovePause   = 200 * time.Millisecond
-	// slowMovePeriod is how long a move may use long pauses. After that it favors finishing, because it may not be
-	// keeping up with the write rate.
+	// slowMovePeriod is how long a move may use long pauses. After that the pauses are minimal, because the move may
+	// not be keeping up with the write rate.
 	slowMovePeriod = time.Minute
 	// maxIdleChunks is how many chunks may be in flight while clients are idle. A higher value would delay the next
 	// client command.
@@ -54,13 +54,13 @@ func (p *pacer) pause(roundTrip time.Duration, allowLong bool) {
 
 // exportChunk exports the next chunk if one has been requested and pacing allows it.
 func (m *mover) exportChunk() {
-	a := m.pacer.pending
-	if a == nil || !m.mayExport() {
+	request := m.pacer.pending
+	if request == nil || !m.mayExport() {
 		return
 	}
 	m.pacer.pending, m.pacer.requestedAt = nil, time.Now()
-	m.runWithResult(shardResult{move: a.Move}, func(e *engine.Engine, r *shardResult) {
-		r.chunk, r.done = e.ExportChunk(a.Move, a.Max)
+	m.runWithResult(shardResult{move: request.Move}, func(e *engine.Engine, r *shardResult) {
+		r.chunk, r.done = e.ExportChunk(request.Move, request.Max)
 		r.err = nil
 		r.progress = e.ExportProgress()
 	})

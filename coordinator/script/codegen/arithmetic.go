@@ -7,15 +7,17 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// The virtual machine turns a result of negative zero into positive zero, because it shares the values of small
-// integers. Scripts can see the difference in tostring(0 * -1) or in 1 / x. An operation that can yield negative zero
-// is therefore accompanied by one comparison with zero, which leads to a slow path that computes the result again.
-// Slow paths are placed after the function's regular code, so that the usual case executes no jump.
+// The virtual machine turns a result of negative zero into positive zero, because it caches the values of small
+// integers. Scripts can see the difference in tostring(0 * -1) or in 1 / x. Each operation that can yield negative zero
+// is therefore compiled with a comparison against zero, which branches to a slow path that recomputes the result. Slow
+// paths are placed after the function's regular code, so that the common case takes no jump.
 
-// instructions maps the operators that the virtual machine implements correctly, apart from the sign of zero.
+// instructions maps an operator to its opcode. It has only the operators that the virtual machine implements correctly,
+// apart from the sign of zero.
 var instructions = map[string]int{"+": lua.OP_ADD, "-": lua.OP_SUB, "*": lua.OP_MUL, "/": lua.OP_DIV}
 
-// recompute holds the functions that slow paths call with both operands. They have no state, so they can be constants.
+// recompute maps an opcode to the function that its slow path calls with both operands. The functions are stateless, so
+// they can be stored in the constant table.
 var recompute = map[int]*lua.LFunction{
 	lua.OP_ADD: recomputeWith(func(a, b lua.LNumber) lua.LNumber { return a + b }),
 	lua.OP_SUB: recomputeWith(func(a, b lua.LNumber) lua.LNumber { return a - b }),
@@ -23,8 +25,8 @@ var recompute = map[int]*lua.LFunction{
 	lua.OP_DIV: recomputeWith(func(a, b lua.LNumber) lua.LNumber { return a / b }),
 }
 
-// recomputeWith returns a function that applies op to its first two arguments if both are numbers. Otherwise a
-// metamethod has computed the result, which is the last argument.
+// recomputeWith returns a function that applies op to its first two arguments if both are numbers. Otherwise the
+// function returns its last argument, which is the result that a metamethod has already computed.
 func recomputeWith(op func(a, b lua.LNumber) lua.LNumber) *lua.LFunction {
 	return &lua.LFunction{IsG: true, GFunction: func(L *lua.LState) int {
 		a, aIsNumber := L.Get(1).(lua.LNumber)
@@ -52,17 +54,18 @@ func (f *function) arithmetic(e *ast.ArithmeticOpExpr, dst int) {
 		f.helperOperation(e, dst)
 		return
 	}
-	checked, product := f.mayBeNegativeZero(e, maxAnalysisDepth), op == lua.OP_MUL || op == lua.OP_DIV
-	if checked && product && f.free == dst && dst < maxRegisters/2 {
-		f.reserve(1) // The result must not overwrite an operand, and there is room to avoid a move.
+	needsCheck, isMulOrDiv := f.mayBeNegativeZero(e, maxAnalysisDepth), op == lua.OP_MUL || op == lua.OP_DIV
+	if needsCheck && isMulOrDiv && f.free == dst && dst < maxRegisters/2 {
+		f.reserve(1) // The result must not overwrite an operand. Registers are plentiful, so use one to avoid a move.
 	}
 	p := slowPath{op: op, dst: dst, line: e.Line()}
-	if _, ok := e.Lhs.(*ast.NumberExpr); ok { // Lua adds this constant last, which matters for the sign of zero.
+	// Lua adds the left constant to the table last, which matters for the sign of zero.
+	if _, ok := e.Lhs.(*ast.NumberExpr); ok {
 		p.b, p.a = f.operand(e.Rhs), f.operand(e.Lhs)
 	} else {
 		p.a, p.b = f.operand(e.Lhs), f.operand(e.Rhs)
 	}
-	if f.line = e.Line(); !checked {
+	if f.line = e.Line(); !needsCheck {
 		f.emit(op, dst, p.a, p.b)
 		return
 	}
@@ -73,7 +76,7 @@ func (f *function) arithmetic(e *ast.ArithmeticOpExpr, dst int) {
 		f.reserve(1)
 	}
 	p.zero = f.constantOperand(f.zero - 1)
-	if product { // A product can underflow, so it is the result that is checked.
+	if isMulOrDiv { // A product or quotient can underflow, so check the result instead of the operands.
 		if dst == p.a || dst == p.b {
 			p.dst = f.reserve(1)
 		}
@@ -98,7 +101,7 @@ func (f *function) helperOperation(e *ast.ArithmeticOpExpr, dst int) {
 		helper = f.Pow
 	}
 	base := f.free
-	if _, ok := e.Lhs.(*ast.NumberExpr); ok { // The order of constants is the same as in arithmetic.
+	if _, ok := e.Lhs.(*ast.NumberExpr); ok { // Add the constants in the same order as the arithmetic method does.
 		f.reserve(2)
 		f.push(e.Rhs)
 		f.evaluate(e.Lhs, base+1)
@@ -121,11 +124,12 @@ func (f *function) helperOperation(e *ast.ArithmeticOpExpr, dst int) {
 // maxAnalysisDepth is how many levels of operands mayBeNegativeZero examines. The limit keeps compilation linear.
 const maxAnalysisDepth = 3
 
-// mayBeNegativeZero returns false only if e can be proved not to need a slow path.
+// mayBeNegativeZero reports whether e may evaluate to negative zero. It is conservative, and returns true when in
+// doubt.
 func (f *function) mayBeNegativeZero(e ast.Expr, depth int) bool {
 	switch e := e.(type) {
 	case *ast.NumberExpr:
-		return f.ParseNumber(e.Value) == 0 // It takes its sign from the function's first zero.
+		return f.ParseNumber(e.Value) == 0 // A zero literal has the sign of the function's first zero constant.
 	case *ast.UnaryLenOpExpr:
 		return false
 	case *ast.IdentExpr:
@@ -149,7 +153,7 @@ func (f *function) mayBeNegativeZero(e ast.Expr, depth int) bool {
 	return true
 }
 
-// flushSlowPaths emits the pending slow paths here if they would otherwise be too far away for a jump.
+// flushSlowPaths emits the pending slow paths at the current position if they might otherwise end up out of jump range.
 func (f *function) flushSlowPaths() {
 	const instructionsPerPath = 9
 	if len(f.slowPaths) > 0 && f.pc()-f.slowPaths[0].resume+instructionsPerPath*len(f.slowPaths) > maxJump/4 {
@@ -164,17 +168,17 @@ func (f *function) emitSlowPaths() {
 	for _, p := range f.slowPaths {
 		f.bind(p.entry)
 		f.line = p.line
-		product := p.op == lua.OP_MUL || p.op == lua.OP_DIV
-		if !product {
+		isMulOrDiv := p.op == lua.OP_MUL || p.op == lua.OP_DIV
+		if !isMulOrDiv {
 			f.emit(lua.OP_EQ, 0, p.b, p.zero)
 			f.jumpBack(lua.OP_JMP, 0, p.operation)
 		}
 		f.emitWide(lua.OP_LOADK, p.free, f.constant(recompute[p.op]))
 		f.move(p.free+1, p.a)
-		if f.move(p.free+2, p.b); product {
+		if f.move(p.free+2, p.b); isMulOrDiv {
 			f.move(p.free+3, p.dst)
 		}
-		f.emit(lua.OP_CALL, p.free, 3+flag(product), 2)
+		f.emit(lua.OP_CALL, p.free, 3+boolToInt(isMulOrDiv), 2)
 		f.move(p.dst, p.free)
 		f.jumpBack(lua.OP_JMP, 0, p.resume)
 	}

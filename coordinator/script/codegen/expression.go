@@ -7,10 +7,11 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// allValues stands for a number of values that is only known at run time. Instructions encode counts plus one.
+// allValues is a value count that is known only at run time. Instructions encode a count plus one, so it is encoded as
+// 0.
 const allValues = -1
 
-// largeClosure is the number of upvalues above which the creation of a closure is reported to Runtime.Allocated.
+// largeClosure is the upvalue count above which a new closure is reported to Runtime.Allocated.
 const largeClosure = 32
 
 // literal returns the value of e if it is a literal, and nil otherwise.
@@ -37,7 +38,8 @@ func (f *function) push(e ast.Expr) int {
 	return r
 }
 
-// register returns a register that holds the value of e: a local variable's own, or a new one.
+// register returns a register that holds the value of e. If e is a local variable, this is the variable's register.
+// Otherwise e is evaluated into a new register.
 func (f *function) register(e ast.Expr) int {
 	if v := f.local(e); v != nil {
 		return v.register
@@ -45,7 +47,7 @@ func (f *function) register(e ast.Expr) int {
 	return f.push(e)
 }
 
-// operand is like register, but refers to a literal as a constant.
+// operand returns an instruction operand for e: a constant if e is a literal, and a register otherwise.
 func (f *function) operand(e ast.Expr) int {
 	if v := f.literal(e); v != nil {
 		return f.constantOperand(f.constant(v))
@@ -53,7 +55,7 @@ func (f *function) operand(e ast.Expr) int {
 	return f.register(e)
 }
 
-// isOpen reports whether e yields any number of values at the end of a list.
+// isOpen reports whether e is a call or "..." that can yield any number of values when it ends a list.
 func isOpen(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
@@ -64,15 +66,15 @@ func isOpen(e ast.Expr) bool {
 	return false
 }
 
-// pushResults evaluates a call or "..." into count new registers. It reserves none for allValues.
+// pushResults evaluates a call or "..." into count new registers. If count is allValues, no registers are reserved.
 //
-// The virtual machine clears every register above the results, so they must be the last registers in use.
+// The virtual machine clears every register above the results, so the results must occupy the last registers in use.
 func (f *function) pushResults(e ast.Expr, count int) {
 	if call, ok := e.(*ast.FuncCallExpr); ok {
 		f.call(call, lua.OP_CALL, count)
 		return
 	}
-	f.usesDots = true
+	f.usesVarargs = true
 	f.emit(lua.OP_VARARG, f.reserve(max(count, 0)), count+1, 0)
 }
 
@@ -112,8 +114,8 @@ func (f *function) pushExactly(list []ast.Expr, count int) int {
 	return first
 }
 
-// evaluate stores the value of e in a reserved register. If that is a local variable, it is written last, so e may
-// refer to it.
+// evaluate stores the value of e in dst, which must be reserved. If dst holds a local variable, it is written last, so
+// e may refer to that variable.
 func (f *function) evaluate(e ast.Expr, dst int) {
 	free := f.free
 	if dst == free-1 && dst >= len(f.locals) {
@@ -147,7 +149,8 @@ func (f *function) evaluate(e ast.Expr, dst int) {
 	f.free = free
 }
 
-// operator is the part of evaluate for operators. free is the first register that evaluate's caller does not use.
+// operator evaluates the operator expression e into dst. free is the first register that evaluate's caller does not
+// use.
 func (f *function) operator(e ast.Expr, dst, free int) {
 	unary := func(op int, operand ast.Expr) {
 		r := f.register(operand)
@@ -166,7 +169,7 @@ func (f *function) operator(e ast.Expr, dst, free int) {
 		unary(lua.OP_LEN, e.Expr)
 	case *ast.RelationalOpExpr:
 		f.branch(e, true, &target)
-		f.emit(lua.OP_LOADBOOL, dst, 0, 1) // It skips the next instruction.
+		f.emit(lua.OP_LOADBOOL, dst, 0, 1) // Load false and skip the next instruction.
 		f.bind(target)
 		f.emit(lua.OP_LOADBOOL, dst, 1, 0)
 	case *ast.LogicalOpExpr:
@@ -200,7 +203,7 @@ func (f *function) getField(e *ast.AttrGetExpr, dst int) {
 	f.emit(op, dst, table, key)
 }
 
-func flag(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
@@ -227,17 +230,17 @@ func (f *function) branch(e ast.Expr, jumpIf bool, target *label) {
 		f.jump(target)
 	default:
 		if v := f.literal(e); v == nil {
-			f.emit(lua.OP_TEST, f.register(e), 0, flag(jumpIf))
+			f.emit(lua.OP_TEST, f.register(e), 0, boolToInt(jumpIf))
 			f.jump(target)
 		} else if lua.LVAsBool(v) == jumpIf {
-			f.constant(v) // Lua loads it, which matters for the sign of zero.
+			f.constant(v) // Lua adds the literal to the constant table, which matters for the sign of zero.
 			f.jump(target)
 		}
 	}
 	f.free = free
 }
 
-// branchWithValue is like branch, and stores the value of e in a register if it jumps.
+// branchWithValue emits the same jump as branch, and also stores the value of e in dst when the jump is taken.
 func (f *function) branchWithValue(e ast.Expr, jumpIf bool, dst int, target *label) {
 	free := f.free
 	if logical, ok := e.(*ast.LogicalOpExpr); ok {
@@ -250,7 +253,7 @@ func (f *function) branchWithValue(e ast.Expr, jumpIf bool, dst int, target *lab
 		f.branchWithValue(logical.Rhs, jumpIf, dst, target)
 		f.bind(skip)
 	} else if v := f.literal(e); v == nil || lua.LVAsBool(v) == jumpIf {
-		f.emit(lua.OP_TESTSET, dst, f.register(e), flag(jumpIf))
+		f.emit(lua.OP_TESTSET, dst, f.register(e), boolToInt(jumpIf))
 		f.jump(target)
 	}
 	f.free = free
@@ -262,21 +265,21 @@ func (f *function) compare(e *ast.RelationalOpExpr, jumpIf bool) {
 	f.line = e.Line()
 	switch e.Operator {
 	case "==":
-		f.emit(lua.OP_EQ, flag(jumpIf), a, b)
+		f.emit(lua.OP_EQ, boolToInt(jumpIf), a, b)
 	case "~=":
-		f.emit(lua.OP_EQ, flag(!jumpIf), a, b)
+		f.emit(lua.OP_EQ, boolToInt(!jumpIf), a, b)
 	case "<":
-		f.emit(lua.OP_LT, flag(jumpIf), a, b)
+		f.emit(lua.OP_LT, boolToInt(jumpIf), a, b)
 	case ">":
-		f.emit(lua.OP_LT, flag(jumpIf), b, a)
+		f.emit(lua.OP_LT, boolToInt(jumpIf), b, a)
 	case "<=":
-		f.emit(lua.OP_LE, flag(jumpIf), a, b)
+		f.emit(lua.OP_LE, boolToInt(jumpIf), a, b)
 	default:
-		f.emit(lua.OP_LE, flag(jumpIf), b, a)
+		f.emit(lua.OP_LE, boolToInt(jumpIf), b, a)
 	}
 }
 
-// call emits a call whose results go to new registers. It reserves none for allValues.
+// call emits a call that stores its results in new registers. If results is allValues, no registers are reserved.
 func (f *function) call(e *ast.FuncCallExpr, op, results int) {
 	base, name := f.free, e.Method
 	if e.Func != nil {
@@ -297,7 +300,7 @@ func (f *function) call(e *ast.FuncCallExpr, op, results int) {
 	f.reserve(max(results, 0))
 }
 
-// calleeName returns the name by which error messages refer to a called function.
+// calleeName returns the name of a called function, for use in error messages.
 func calleeName(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -314,7 +317,7 @@ func calleeName(e ast.Expr) string {
 func (f *function) pushTable(e *ast.TableExpr) int {
 	items := 0
 	for _, field := range e.Fields {
-		items += flag(field.Key == nil)
+		items += boolToInt(field.Key == nil)
 	}
 	table, batch := f.reserve(1), 1
 	f.emit(lua.OP_NEWTABLE, table, min(items, maxOperand), min(len(e.Fields)-items, maxOperand))

@@ -11,12 +11,12 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// Limits of one function. The first two are Lua's, and the others follow from the instruction format.
+// Per-function limits. The first two come from Lua, and the others follow from the instruction format.
 const (
 	maxLocals    = 200
 	maxRegisters = 250
 	maxUpvalues  = 255
-	maxIndex     = 1<<18 - 1 // of a constant or an inner function
+	maxIndex     = 1<<18 - 1 // the largest index of a constant or an inner function
 	maxJump      = 1<<17 - 1
 	maxOperand   = 1<<9 - 1
 	// constantBit marks an operand as the index of a constant instead of a register.
@@ -25,7 +25,8 @@ const (
 
 // Runtime connects generated code with the interpreter that will run it.
 type Runtime struct {
-	// HelperPrefix begins the names that are upvalues of the main function. Other undeclared names are globals.
+	// HelperPrefix is the prefix of all helper names. Helpers are upvalues of the main function, and all other
+	// undeclared names are globals.
 	HelperPrefix string
 	// Mod and Pow name the helpers that implement the operators % and ^.
 	Mod, Pow string
@@ -37,7 +38,7 @@ type Runtime struct {
 	ParseNumber func(literal string) float64
 }
 
-// Error reports a function that exceeds a limit.
+// Error is a compile error, such as a function that exceeds a limit.
 type Error struct {
 	Line    int
 	Message string
@@ -75,7 +76,8 @@ type variable struct {
 	register int
 	shadowed *variable
 	debug    *lua.DbgLocalInfo
-	// counter is set for the variable of a numeric for loop that is never assigned, which is never negative zero.
+	// counter is set if this is the variable of a numeric for loop and the body never assigns to it. Such a variable is
+	// never negative zero.
 	counter bool
 }
 
@@ -84,13 +86,13 @@ type function struct {
 	*chunk
 	parent *function
 	proto  *lua.FunctionProto
-	line   int // of the instructions that are emitted next
+	line   int // the source line of the next instructions to be emitted
 
-	locals   []*variable // local i is in register i
-	free     int         // the first register that holds neither a local nor a temporary value
-	upvalues []*variable
-	arg      *variable // Lua 5.1's table of variable arguments, if the function has one
-	usesDots bool
+	locals      []*variable // local i is in register i
+	free        int         // the first register that holds neither a local nor a temporary value
+	upvalues    []*variable
+	arg         *variable // Lua 5.1's table of variable arguments, if the function has one
+	usesVarargs bool
 
 	// constants maps values to their indexes. As in Lua 5.1, 0 and -0 are one constant, with the sign that came first.
 	constants map[lua.LValue]int
@@ -131,7 +133,8 @@ func (c *chunk) compileFunction(parent *function, e *ast.FunctionExpr, method bo
 
 func lastLine(n ast.PositionHolder) int { return max(n.Line(), n.LastLine()) }
 
-// stringConstantsOffset locates a field of prototypes that the virtual machine needs and gopher-lua does not export.
+// stringConstantsOffset is the offset of FunctionProto.stringConstants. The virtual machine needs this field, but
+// gopher-lua does not export it.
 var stringConstantsOffset = func() uintptr {
 	field, ok := reflect.TypeFor[lua.FunctionProto]().FieldByName("stringConstants")
 	if !ok || field.Type != reflect.TypeFor[[]string]() {
@@ -143,7 +146,7 @@ var stringConstantsOffset = func() uintptr {
 // finish completes the prototype and releases its spare capacity.
 func (f *function) finish() *lua.FunctionProto {
 	p := f.proto
-	if f.usesDots {
+	if f.usesVarargs {
 		p.IsVarArg &^= lua.VarArgNeedsArg
 	}
 	p.NumUpvalues, p.DbgUpvalues = uint8(len(f.upvalues)), make([]string, len(f.upvalues))
@@ -272,7 +275,8 @@ func (f *function) appendConstant(v lua.LValue) int {
 	return len(f.proto.Constants) - 1
 }
 
-// constantOperand returns an operand for a constant, which takes a register if its index is too large.
+// constantOperand returns an operand for the constant at index. If the index is too large to encode, it loads the
+// constant into a new register.
 func (f *function) constantOperand(index int) int {
 	if index < constantBit {
 		return index | constantBit
@@ -304,8 +308,8 @@ func (f *function) move(dst, src int) {
 	}
 }
 
-// mergeMoves lets the virtual machine execute the instructions from start on in one step, if all of them are moves.
-// They remain in place, so it is still valid to jump to one of them.
+// mergeMoves merges the instructions from start onward into one MOVEN instruction, if all of them are moves. The
+// individual moves remain in place, so a jump to one of them is still valid.
 func (f *function) mergeMoves(start int) {
 	code := f.proto.Code[start:]
 	if len(code) > 1 && !slices.ContainsFunc(code, func(word uint32) bool { return int(word>>26) != lua.OP_MOVE }) {
@@ -313,7 +317,7 @@ func (f *function) mergeMoves(start int) {
 	}
 }
 
-// label is a position that is not known yet. It holds the jumps that lead to it.
+// label is a jump target whose position is not known yet. It holds the positions of the jumps that lead to it.
 type label []int
 
 func (f *function) jump(dst *label) {

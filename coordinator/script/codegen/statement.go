@@ -78,7 +78,7 @@ func (f *function) localStatement(s *ast.LocalAssignStmt) {
 	}
 }
 
-// assign evaluates all values and assigns the first.
+// assign evaluates all values and assigns the first one to target.
 func (f *function) assign(target ast.Expr, values []ast.Expr) {
 	value := func() int {
 		if len(values) == 1 {

@@ -69,7 +69,7 @@ func (p *parser) expect(kind string) {
 	}
 }
 
-// close expects the token that matches an opener on the given line.
+// close consumes the closing token for an opener, such as "(" or "do", that appeared on the given line.
 func (p *parser) close(kind, opener string, line int) {
 	if p.kind != kind && p.line != line {
 		p.fail(fmt.Sprintf("'%s' expected (to close '%s' at line %d)", kind, opener, line), p.text)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The token kinds that differ from their text, as they appear in error messages.
+// Token kinds, spelled as in error messages. The kind of any other token is its own text.
 const (
 	name    = "<name>"
 	number  = "<number>"
@@ -23,7 +23,7 @@ type lexer struct {
 	rest       string
 	line       int
 	lastLine   int    // the line on which the previous token ended
-	kind, text string // of the current token
+	kind, text string // the kind and text of the current token
 
 	tokens, maxTokens int
 }
@@ -37,10 +37,10 @@ func (l *lexer) fail(message, near string) {
 	panic(&Error{l.line, message})
 }
 
-func isDigit(c byte) bool   { return '0' <= c && c <= '9' }
-func isLetter(c byte) bool  { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' }
-func isNewline(c byte) bool { return c == '\n' || c == '\r' }
-func inName(c byte) bool    { return isLetter(c) || isDigit(c) }
+func isDigit(c byte) bool    { return '0' <= c && c <= '9' }
+func isLetter(c byte) bool   { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isNewline(c byte) bool  { return c == '\n' || c == '\r' }
+func isNameByte(c byte) bool { return isLetter(c) || isDigit(c) }
 
 // at returns byte i of the remaining input, or 0 past its end.
 func (l *lexer) at(i int) byte {
@@ -87,7 +87,7 @@ func (l *lexer) next() {
 	case l.rest == "":
 		l.kind, l.text = eof, eof
 	case isLetter(c):
-		if l.kind, l.text = name, l.consume(l.span(0, inName)); slices.Contains(keywords, l.text) {
+		if l.kind, l.text = name, l.consume(l.span(0, isNameByte)); slices.Contains(keywords, l.text) {
 			l.kind = l.text
 		}
 	case isDigit(c), c == '.' && isDigit(l.at(1)):
@@ -143,7 +143,7 @@ func (l *lexer) number() string {
 	if l.at(i)|0x20 == 'e' && (l.at(i+1) == '+' || l.at(i+1) == '-') {
 		i += 2
 	}
-	text := l.consume(l.span(i, inName))
+	text := l.consume(l.span(i, isNameByte))
 	goLiteral := strings.ToLower(text)
 	if strings.HasPrefix(goLiteral, "0x") && !strings.Contains(goLiteral, "p") {
 		goLiteral += "p0"
@@ -184,7 +184,7 @@ func (l *lexer) quoted() string {
 	}
 }
 
-// equals returns the end of the run of '=' that follows the first byte.
+// equals returns the index just past the run of '=' that starts at index 1.
 func (l *lexer) equals() int { return l.span(1, func(c byte) bool { return c == '=' }) }
 
 // bracket returns the length of the opening long bracket at the current position, or 0 if there is none.
@@ -203,11 +203,11 @@ func (l *lexer) long(kind string) string {
 		l.char()
 	}
 	// Search once, because testing for a very long bracket at every position would take quadratic time.
-	after := strings.Index(l.rest, end)
-	if after >= 0 {
-		text, after = slices.Grow(text, after+len(end)), len(l.rest)-after
+	remaining := strings.Index(l.rest, end)
+	if remaining >= 0 {
+		text, remaining = slices.Grow(text, remaining+len(end)), len(l.rest)-remaining
 	}
-	for len(l.rest) != after {
+	for len(l.rest) != remaining {
 		if l.rest == "" {
 			l.fail("unfinished long "+kind, eof)
 		}

@@ -10,7 +10,8 @@ import (
 func (e *CatalogEntry) Encode() []byte {
 	b, err := proto.Marshal(e)
 	if err != nil {
-		panic("proto: cannot encode catalog entry: " + err.Error()) // unreachable: no required or string fields
+		// Unreachable: the message has no required or string fields.
+		panic("proto: cannot encode catalog entry: " + err.Error())
 	}
 	return b
 }
@@ -28,7 +29,8 @@ func DecodeCatalogEntry(b []byte) (*CatalogEntry, error) {
 func (s *CatalogSnapshot) Encode() []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	if err != nil {
-		panic("proto: cannot encode catalog snapshot: " + err.Error()) // unreachable: no required or string fields
+		// Unreachable: the message has no required or string fields.
+		panic("proto: cannot encode catalog snapshot: " + err.Error())
 	}
 	return b
 }

@@ -11,8 +11,8 @@ func Append(dst, src []byte) []byte {
 	return append(dst, src...)
 }
 
-// appendLarge reserves at least one extra chunk when it grows dst, so that appending a few bytes after a large value
-// does not reallocate it again.
+// appendLarge appends src to dst in chunks. When it grows dst, it reserves at least one extra chunk, so that appending
+// a few bytes after a large value does not cause another reallocation.
 func appendLarge(dst, src []byte) []byte {
 	n := len(dst) + len(src)
 	if n > cap(dst) {
@@ -33,7 +33,7 @@ func Copy(dst, src []byte) {
 	copy(dst, src)
 }
 
-// copyChunk must not be inlined, because the function call gives the runtime a preemption point.
+// copyChunk copies one chunk. It must not be inlined, because the function call gives the runtime a preemption point.
 //
 //go:noinline
 func copyChunk(dst, src []byte) { copy(dst[:chunkSize], src) }

@@ -2,9 +2,9 @@ package geohash
 
 import "math"
 
-// ExactDistance is like Distance, but matches the precision of the C library that Redis uses. That library's
-// trigonometric functions are correct to the last digit in all but about one case in a thousand, whereas with package
-// math about half of all distances are off by one in the last digit. ExactDistance takes about a microsecond, and is
+// ExactDistance returns the great-circle distance with the precision of the C library that Redis uses. That library's
+// trigonometric functions are correct to the last digit in all but about one case in a thousand. Distance uses package
+// math, so about half of its results are off by one in the last digit. ExactDistance takes about a microsecond, and is
 // used for distances that are stored at full precision.
 func ExactDistance(a, b Point) float64 {
 	v := sin((b.Lon*degree - a.Lon*degree) / 2).hi
@@ -46,7 +46,8 @@ func normalize(hi, lo float64) doubleDouble {
 func sin(x float64) doubleDouble { return series(doubleDouble{x, 0}, x, 1) }
 func cos(x float64) doubleDouble { return series(doubleDouble{1, 0}, x, 0) }
 
-// series sums the Taylor series whose first term is term, which contains x to the power n.
+// series sums the Taylor series of the sine or cosine at x. term is the first term, and n is the power of x in that
+// term.
 func series(term doubleDouble, x, n float64) doubleDouble {
 	const negligible = 1e-33
 	square := doubleDouble{x, 0}.mul(doubleDouble{x, 0})

@@ -17,7 +17,7 @@ func drawPoint(t *rapid.T, name string) Point {
 // TestRoundTripPrecision verifies that a point and its decoded score lie in the same cell, less than a meter apart.
 func TestRoundTripPrecision(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		p := drawPoint(rt, "place")
+		p := drawPoint(rt, "point")
 		q := Decode(Encode(p))
 		if d := Distance(p, q); d > 1 {
 			rt.Fatalf("%v became %v, %g m away", p, q, d)
@@ -32,7 +32,8 @@ func TestRoundTripPrecision(t *testing.T) {
 // of them.
 func TestRangesCover(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		// Avoid the poles and the edges of the map, where the nine cells do not cover the whole shape in Redis either.
+		// Avoid the poles and the edges of the map. There the nine cells do not cover the whole shape, and Redis has
+		// the same limitation.
 		s := Shape{Center: Point{
 			rapid.Float64Range(-90, 90).Draw(rt, "longitude"), rapid.Float64Range(-60, 60).Draw(rt, "latitude"),
 		}}

@@ -45,7 +45,7 @@ func parseSegment(pattern []byte, start int) (seg segment, end int) {
 }
 
 // Match reports whether the pattern matches all of s, and subtracts the steps that it took from the budget. If the
-// budget is negative afterwards, matching was abandoned and the result has no meaning.
+// budget is negative afterward, matching was abandoned and the result must be ignored.
 func (c *Pattern) Match(s []byte, budget *int) bool {
 	if !c.first.matchesStart(s, budget) {
 		return false

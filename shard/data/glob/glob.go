@@ -45,8 +45,8 @@ func matchSegment(pattern, s []byte, nocase bool) (p, i int, ok bool) {
 	return p, i, true
 }
 
-// Searches reports whether the pattern has a segment between two stars. The time to match any other pattern does not
-// grow with the length of the string.
+// Searches reports whether matching the pattern requires a search through the string, which is the case if it has a
+// segment between two stars. The time to match any other pattern does not grow with the length of the string.
 func Searches(pattern []byte) bool {
 	afterStar := false
 	for p := 0; p < len(pattern); {
@@ -62,7 +62,7 @@ func Searches(pattern []byte) bool {
 	return false
 }
 
-// skipStars returns the first position at or after p that holds no star.
+// skipStars returns the position of the first byte at or after p that is not a star.
 func skipStars(pattern []byte, p int) int {
 	for p < len(pattern) && pattern[p] == '*' {
 		p++

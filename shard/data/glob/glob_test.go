@@ -135,33 +135,33 @@ func TestTooComplex(t *testing.T) {
 func TestManyStarsStayCheap(t *testing.T) {
 	s := bytes.Repeat([]byte("a"), 5_000)
 	if Match([]byte(strings.Repeat("a*", 500)+"b"), s, false) {
-		t.Error("matched without a b")
+		t.Error("a pattern that ends in b matched a string without one")
 	}
 	if !Match([]byte(strings.Repeat("*a", 500)), s, false) {
-		t.Error("did not match")
+		t.Error("a pattern with 500 stars did not match")
 	}
 }
 
-// backtrack is the reference implementation, which tries each star against every split. The empty string is a special
-// case because Redis needs at least one byte of input before it tries a pattern.
+// backtrack is the reference implementation, which tries every possible length for each star. The empty string is a
+// special case, because Redis needs at least one byte of input before it tries a pattern.
 func backtrack(p, s []byte, nocase bool) bool {
 	if len(s) == 0 {
 		return len(p) == 0
 	}
-	var rest func(p, s []byte) bool
-	rest = func(p, s []byte) bool {
+	var match func(p, s []byte) bool
+	match = func(p, s []byte) bool {
 		switch {
 		case len(p) == 0:
 			return len(s) == 0
 		case p[0] == '*':
-			return rest(p[1:], s) || len(s) > 0 && rest(p, s[1:])
+			return match(p[1:], s) || len(s) > 0 && match(p, s[1:])
 		case len(s) == 0:
 			return false
 		}
 		next, ok := matchOne(p, 0, s[0], nocase)
-		return ok && rest(p[next:], s[1:])
+		return ok && match(p[next:], s[1:])
 	}
-	return rest(p, s)
+	return match(p, s)
 }
 
 func TestMatchAgainstBacktracking(t *testing.T) {

@@ -2,11 +2,12 @@ package glob
 
 import "math/bits"
 
-// directSteps is the number of segment bytes that search may read, plus two per position, before it switches to
-// shiftAnd. It approximates the cost of building the table for shiftAnd.
+// directSteps controls when search switches from naive matching to shiftAnd: once it has read more than directSteps
+// segment bytes, plus two for each position tried. The value approximates the cost of building shiftAnd's table.
 const directSteps = 256
 
-// search returns the end of the leftmost match in s of a segment that has n elements, or -1 if there is none.
+// search returns the end of the segment's leftmost match in s, or -1 if there is none. n is the number of elements in
+// the segment.
 func search(segment []byte, n int, s []byte, nocase bool) (end int) {
 	steps := 0
 	for i := 0; i+n <= len(s); i++ {

@@ -2,7 +2,7 @@ package hll
 
 import "slices"
 
-// Edit modifies a sketch with copy-on-write semantics. It copies the caller's bytes before the first change.
+// Edit modifies a sketch with copy-on-write semantics: the caller's bytes are copied before the first change.
 type Edit struct {
 	Bytes []byte // the sketch; initially the caller's memory
 	// SparseLimit is the length in bytes beyond which a sparse sketch becomes dense.

@@ -13,9 +13,9 @@ func TestModel(t *testing.T) {
 		limit := rapid.SampledFrom([]int{0, 40, 300, 3000, 1 << 20}).Draw(rt, "limit")
 		e := Edit{Bytes: New(), SparseLimit: limit}
 		var model Registers
-		near := rapid.IntRange(0, registers-200).Draw(rt, "near")
+		baseIndex := rapid.IntRange(0, registers-200).Draw(rt, "baseIndex")
 		for range rapid.IntRange(0, 400).Draw(rt, "steps") {
-			index := near + rapid.IntRange(0, 199).Draw(rt, "index")
+			index := baseIndex + rapid.IntRange(0, 199).Draw(rt, "index")
 			value := uint8(rapid.SampledFrom([]int{1, 1, 2, 3, 32, 33, 51}).Draw(rt, "value"))
 			changed, err := e.Set(index, value)
 			if err != nil || changed != (model.Values[index] < value) {
@@ -54,8 +54,8 @@ func checkRegisters(rt *rapid.T, h []byte, model *Registers) {
 	}
 }
 
-// TestCorruptSketch verifies that no string with a sketch header causes a panic, and that an Edit does not modify the
-// caller's bytes.
+// TestCorruptSketch verifies that arbitrary bytes after a valid header never cause a panic, and that an Edit does not
+// modify the caller's bytes.
 func TestCorruptSketch(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := append(New()[:headerSize], rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(rt, "runs")...)

@@ -12,10 +12,10 @@ const selfTestElements = 100_000
 // SelfTest adds elements derived from seed to a dense sketch and to an initially sparse one. It returns an error if
 // their counts disagree or are off by more than six standard errors.
 func SelfTest(seed uint64) error {
-	const usualLimit = 3000
+	const defaultSparseLimit = 3000
 	d, _ := ToDense(New())
-	dense, sparse := Edit{Bytes: d, Copied: true}, Edit{Bytes: New(), Copied: true, SparseLimit: usualLimit}
-	next := 1
+	dense, sparse := Edit{Bytes: d, Copied: true}, Edit{Bytes: New(), Copied: true, SparseLimit: defaultSparseLimit}
+	nextCheck := 1
 	for n := 1; n <= selfTestElements; n++ {
 		var element [8]byte
 		binary.LittleEndian.PutUint64(element[:], uint64(n)^seed)
@@ -24,10 +24,10 @@ func SelfTest(seed uint64) error {
 		if _, err := sparse.Set(index, value); err != nil {
 			return err
 		}
-		if n < next {
+		if n < nextCheck {
 			continue
 		}
-		next *= 10
+		nextCheck *= 10
 		a, _ := Count(dense.Bytes)
 		b, err := Count(sparse.Bytes)
 		if err != nil || a != b {

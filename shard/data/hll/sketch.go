@@ -63,8 +63,8 @@ func SetCachedCount(h []byte, n int64) { binary.LittleEndian.PutUint64(h[countAt
 // InvalidateCount marks the sketch's cached count as stale.
 func InvalidateCount(h []byte) { h[staleAt] |= staleBit }
 
-// RegisterFor returns the register that an element maps to, and the minimum value of that register once the element is
-// added.
+// RegisterFor returns the index of the register that an element maps to, and the value that adding the element raises
+// the register to.
 func RegisterFor(element []byte) (index int, value uint8) {
 	h := hash(element)
 	return int(h & (registers - 1)), uint8(bits.TrailingZeros64(h>>indexBits|1<<hashBits)) + 1

@@ -63,12 +63,13 @@ type sparsePos struct {
 	offset, prev int // offsets of the run and of the previous run; prev is -1 if there is none
 }
 
-// runTable maps the first byte of a run to the number of registers that it represents, and to whether a second byte
-// adds to that number.
+// runTable is indexed by the first byte of a run. Each entry holds the number of registers that the byte represents,
+// and whether the run has a second byte that adds to this number.
 var runTable = func() (table [256]struct{ registers, long int16 }) {
 	for b := range table {
 		r := runAt([]byte{byte(b)}, 0)
-		table[b].registers, table[b].long = int16(r.len), int16(1-r.size) // long is a mask
+		// Long is -1 (all bits set) for a two-byte run, and 0 otherwise.
+		table[b].registers, table[b].long = int16(r.len), int16(1-r.size)
 	}
 	return table
 }()
@@ -85,8 +86,9 @@ func shortRuns(w uint64) int {
 	return 8 + int((w&pairs+w>>8&pairs)*0x0001000100010001>>48)
 }
 
-// skip returns the offset and first register of a run shortly before the one that contains the given register, or of
-// the first run. It sums blocks of bytes without branching, because the kinds of runs are unpredictable.
+// skip fast-forwards to a run shortly before the one that contains register index, and returns that run's offset and
+// first register. It returns the first run if nothing can be skipped. It sums blocks of bytes without branching,
+// because a branch on the kind of run would be unpredictable.
 func skip(h []byte, index int) (offset, first int) {
 	const block = 8
 	offset = headerSize

@@ -11,8 +11,8 @@ import (
 // headerLen is the size in bytes of the header, which holds the width and the count.
 const headerLen = 8
 
-// MaxLen is the maximum number of elements in a Set. It keeps offsets well within 32 bits, and is far more than any
-// server stores in one array.
+// MaxLen is the maximum number of elements in a Set. It keeps offsets well within 32 bits, and is far above any
+// practical intset size.
 const MaxLen = 1 << 27
 
 // Set is a sorted array of distinct integers in Redis's intset layout.
@@ -21,7 +21,7 @@ type Set []byte
 // New returns an empty set.
 func New() Set { return Init(nil) }
 
-// Init is like New but reuses the memory of b if it is large enough.
+// Init returns an empty set that reuses the memory of b if b is large enough.
 func Init(b []byte) Set {
 	s := append(Set(b[:0]), make([]byte, headerLen)...)
 	s.setWidth(2)
@@ -188,12 +188,12 @@ func widthOf(v int64) int {
 	return 8
 }
 
-// shrinkSlack is the number of bytes by which capacity must exceed twice the length before a removal reallocates. It
-// avoids copying small sets.
+// shrinkSlack keeps small sets from being copied. A removal reallocates the set only if its capacity exceeds twice its
+// length by more than shrinkSlack bytes.
 const shrinkSlack = 32
 
-// grow ensures capacity for n more bytes. It adds an eighth extra, so that additions take amortized constant copying
-// while sets that stop growing waste little.
+// grow ensures capacity for n more bytes. It reserves an extra eighth, which amortizes the cost of copying and wastes
+// little memory in sets that stop growing.
 func grow(s Set, n int) Set {
 	need := len(s) + n
 	if need <= cap(s) {

@@ -16,8 +16,8 @@ const (
 	// MaxBytes limits the size of a pack, as in Redis, so that its 32-bit total cannot overflow. Exceeding it panics,
 	// so callers must convert to another encoding first; see Fits.
 	MaxBytes = 1 << 30
-	// shrinkSlack is the number of bytes by which capacity must exceed twice the length before a removal reallocates.
-	// It avoids copying small packs.
+	// shrinkSlack keeps small packs from being copied. A removal reallocates the pack only if its capacity exceeds
+	// twice its length by more than shrinkSlack bytes.
 	shrinkSlack = 64
 )
 
@@ -30,7 +30,7 @@ type Pack []byte
 // New returns an empty pack.
 func New() Pack { return Init(nil) }
 
-// Init is like New but reuses the memory of b if it is large enough.
+// Init returns an empty pack that reuses the memory of b if b is large enough.
 func Init(b []byte) Pack {
 	p := append(Pack(b[:0]), 0, 0, 0, 0, 0, 0, eof)
 	p.setTotal()
@@ -58,7 +58,8 @@ func (p Pack) Fits(n int) bool { return n <= MaxBytes && len(p)+n+2*maxOverhead 
 // maxOverhead is the maximum size of an entry's header, and also of its trailer.
 const maxOverhead = 5
 
-// Len returns the number of elements. With 65535 or more, it has to count them.
+// Len returns the number of elements. It takes linear time if there are 65535 or more, because the header cannot hold
+// the count.
 func (p Pack) Len() int {
 	if n := p.count(); n != countUnknown {
 		return n
@@ -137,7 +138,7 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 		c := p[off]
 		if c&0xc0 == enc6Str { // fast path for short strings, by far the most common case
 			end := off + 1 + int(c&0x3f)
-			// Names usually differ in their last byte.
+			// Compare the last byte first, because that is where field names usually differ.
 			if (len(b) == 0 || p[end-1] == b[len(b)-1]) && string(p[off+1:end]) == string(b) {
 				return off
 			}
@@ -153,8 +154,8 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 	return None
 }
 
-// findInt is Find for the case in which b is the decimal form of v. A pack loaded from elsewhere may still store it as
-// a string.
+// findInt implements Find when b is the decimal form of v. It also compares strings, because a pack that was loaded
+// from elsewhere may store the number as a string.
 func (p Pack) findInt(off int, v int64, b []byte, skip int) int {
 	for p[off] != eof {
 		if e := p.Get(off); e.IsInt() && e.Int == v || !e.IsInt() && bytes.Equal(e.Str, b) {
@@ -265,8 +266,8 @@ func (p Pack) recount() int {
 	return n
 }
 
-// grow ensures capacity for n more bytes. It adds a quarter extra, so that appends take amortized constant copying
-// while packs that stop growing waste little.
+// grow ensures capacity for n more bytes. It reserves an extra quarter, which amortizes the cost of copying and wastes
+// little memory in packs that stop growing.
 func grow(p Pack, n int) Pack {
 	need := len(p) + n
 	if need <= cap(p) {

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/bench/redistest"
 )
 
-// texts generates elements of every encoding, concentrating on the boundaries between encodings.
-func texts() *rapid.Generator[string] {
+// elementTexts generates elements of every encoding, concentrating on the boundaries between encodings.
+func elementTexts() *rapid.Generator[string] {
 	long := func(n int) *rapid.Generator[string] {
 		return rapid.Custom(func(t *rapid.T) string {
 			return strings.Repeat(rapid.SampledFrom([]string{"x", "1"}).Draw(t, "fill"),
@@ -192,7 +192,7 @@ func (m *model) check(t *rapid.T, probe string) {
 }
 
 func TestModel(t *testing.T) {
-	draw := texts()
+	draw := elementTexts()
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{p: New()}
 		for range rapid.IntRange(1, 25).Draw(t, "ops") {
@@ -288,7 +288,7 @@ func TestMemoryOverhead(t *testing.T) {
 
 func TestFits(t *testing.T) {
 	if p := New(); !p.Fits(1<<20) || p.Fits(MaxBytes) || p.Fits(math.MaxInt) {
-		t.Error("Fits is wrong")
+		t.Error("Fits should accept 1 MiB and reject MaxBytes or more")
 	}
 }
 
@@ -299,7 +299,7 @@ func TestLayoutAgainstRedisDump(t *testing.T) {
 	const hashListpack = 16
 	conn.Send([]string{"CONFIG", "SET", "hash-max-listpack-value", "100000"})
 	conn.Text()
-	gen := rapid.SliceOfNDistinct(texts(), 1, 12, rapid.ID[string])
+	gen := rapid.SliceOfNDistinct(elementTexts(), 1, 12, rapid.ID[string])
 	for seed := range 200 {
 		fields := gen.Example(seed)
 		args, p := []string{"HSET", "h"}, New()

@@ -19,7 +19,7 @@ type floatText struct {
 	exp       int    // exponent, clipped to ±maxExp
 }
 
-// maxExp is the limit to which written exponents are clamped. It is large enough that the value is out of range for any
+// maxExp is the limit that parsed exponents are clamped to. It is large enough that the value is out of range for any
 // possible mantissa, and small enough that adding digit counts cannot overflow.
 const maxExp = 1 << 40
 
@@ -73,9 +73,9 @@ func scanFloat(b []byte) (t floatText, ok bool) {
 		t.inf = true
 		return t, true
 	}
-	mark := byte('e')
+	expLetter := byte('e')
 	if len(b) > 2 && b[0] == '0' && lower(b[1]) == 'x' {
-		t.hex, mark = true, 'p'
+		t.hex, expLetter = true, 'p'
 		b = b[2:]
 	}
 	t.intDigits, b = cutDigits(b, t.hex)
@@ -88,7 +88,7 @@ func scanFloat(b []byte) (t floatText, ok bool) {
 	if len(b) == 0 {
 		return t, true
 	}
-	if lower(b[0]) != mark {
+	if lower(b[0]) != expLetter {
 		return t, false
 	}
 	t.hasExp = true
@@ -159,8 +159,8 @@ func AppendFloat17(dst []byte, v float64) []byte {
 	return appendG17(dst, v)
 }
 
-// AppendDouble appends v in the format that Redis uses for scores in compact encodings. It is like AppendFloat17,
-// except that integers up to 2^62 are written without an exponent.
+// AppendDouble appends v in the format that Redis uses for scores in compact encodings. The format differs from
+// AppendFloat17 only in that integers up to 2^62 are written without an exponent.
 func AppendDouble(dst []byte, v float64) []byte {
 	const limit = 1 << 62
 	if -limit <= v && v <= limit && v == math.Trunc(v) && !isNegZero(v) {

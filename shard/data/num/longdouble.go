@@ -35,8 +35,8 @@ type LongDouble struct {
 	neg, inf bool
 }
 
-// ParseLongDouble is like ParseFloat, but with the range and precision of a long double. b may be at most 5119 bytes
-// long.
+// ParseLongDouble parses the same syntax as ParseFloat, with the range and precision of a long double. b may be at most
+// 5119 bytes long.
 func ParseLongDouble(b []byte) (v LongDouble, ok bool) {
 	if len(b) > maxLongText {
 		return v, false
@@ -81,8 +81,8 @@ func AddLong(dst []byte, a, b *LongDouble) ([]byte, error) {
 	return sum.append(dst), nil
 }
 
-// AddLongDouble is like AddLong for operands in text form. It appends what INCRBYFLOAT stores for the old value a and
-// the increment b. It returns ErrNotFloat if an operand is invalid, and ErrNaNOrInf if the sum is not finite.
+// AddLongDouble parses the old value a and the increment b, and appends their sum as INCRBYFLOAT stores it. It returns
+// ErrNotFloat if an operand is invalid, and ErrNaNOrInf if the sum is not finite.
 func AddLongDouble(dst, a, b []byte) ([]byte, error) {
 	x, ok := ParseLongDouble(a)
 	if !ok {

@@ -10,8 +10,8 @@ const (
 	// longMaxDigits exceeds the decimal exponent of every long double. It is used to reject numbers that are far out of
 	// range before doing any big-number arithmetic.
 	longMaxDigits = 5000
-	// shortDigits is the number of digits that fit in two words. shortFrac is the number of those that may be
-	// fractional, so that the corresponding power of ten fits in one word.
+	// shortDigits and shortFrac limit the fast path in setShort. shortDigits is the number of digits that fit in two
+	// 64-bit words. At most shortFrac of them may be fractional, so that the divisor, a power of ten, fits in one word.
 	shortDigits = 38
 	shortFrac   = 19
 )

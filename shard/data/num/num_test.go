@@ -106,8 +106,8 @@ func TestParseFloat(t *testing.T) {
 
 func TestAppendFloats(t *testing.T) {
 	for _, c := range []struct {
-		v                     float64
-		reply, stored, humane string
+		v                    float64
+		reply, stored, human string
 	}{
 		{0, "0", "0", "0"},
 		{math.Copysign(0, -1), "-0", "-0", "0"},
@@ -130,7 +130,7 @@ func TestAppendFloats(t *testing.T) {
 		got := [3]string{
 			string(AppendFloat17(nil, c.v)), string(AppendDouble(nil, c.v)), string(AppendHuman([]byte("x"), c.v)),
 		}
-		if want := [3]string{c.reply, c.stored, "x" + c.humane}; got != want {
+		if want := [3]string{c.reply, c.stored, "x" + c.human}; got != want {
 			t.Errorf("%v: got %q, want %q", c.v, got, want)
 		}
 	}
@@ -207,7 +207,7 @@ func TestLongDoubleFromInt(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if inf, ok := ParseLongDouble([]byte("-inf")); !ok || !inf.IsInf() || a.IsInf() {
-		t.Error("IsInf is wrong")
+		t.Error("IsInf should be true for -inf and false for a finite value")
 	}
 }
 

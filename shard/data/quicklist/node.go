@@ -28,10 +28,10 @@ const (
 	slideDivisor = 8
 	// initialNodeBytes is the initial buffer size of a node that is added next to existing nodes.
 	initialNodeBytes = 1024
-	// fullSizeFromNodes is the node count from which a new node gets a full-size buffer immediately, because one buffer
-	// is then a small fraction of the list.
+	// fullSizeFromNodes is the list length, in nodes, at which new nodes start out with a full-size buffer. One buffer
+	// is then only a small fraction of the list.
 	fullSizeFromNodes = 4
-	// shrinkAbove is the buffer size up to which shrinking is not worthwhile.
+	// shrinkAbove is the buffer size above which shrinking is worthwhile.
 	shrinkAbove = 128
 )
 
@@ -106,8 +106,8 @@ func (l *List) shrink(n *node) {
 	n.lo = 0
 }
 
-// shrinkEnd is shrink for a node that is being popped from. In a list with many nodes it does nothing, because the
-// whole buffer will soon be freed.
+// shrinkEnd shrinks a node that is being popped from. In a list with many nodes it does nothing, because the whole
+// buffer will soon be freed.
 func (l *List) shrinkEnd(n *node) {
 	if l.nodes < fullSizeFromNodes {
 		l.shrink(n)
@@ -206,8 +206,9 @@ func (l *List) newNode(prev *node, size int) *node {
 	return n
 }
 
-// startSize returns the initial buffer size for a new node next to neighbor, given the size of its first entry. The
-// neighbor is full, so it predicts how much a node will hold, whether the limit is in bytes or in elements.
+// startSize returns the initial buffer size for a new node next to neighbor. size is the size of the new node's first
+// entry. The neighbor is full, so its size predicts how much the new node will hold, whether the limit is in bytes or
+// in elements.
 func (l *List) startSize(neighbor *node, size int) int {
 	if neighbor == nil {
 		return size
@@ -234,7 +235,8 @@ func (l *List) unlink(n *node) {
 	l.nodes--
 }
 
-// split moves the entries of n from offset at onward to a new node after n. at must be inside the run.
+// split moves the tail of n's run, starting at the given offset, to a new node after n. The offset must be inside the
+// run.
 func (l *List) split(n *node, at int) {
 	moved := n.buf[at:]
 	m := l.newNode(n, len(moved))

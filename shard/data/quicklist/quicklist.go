@@ -8,10 +8,11 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 )
 
-// DefaultFill is Redis's default list-max-listpack-size, which means nodes of 8 KiB.
+// DefaultFill is Redis's default list-max-listpack-size, which limits nodes to 8 KiB. See New for the meaning of a
+// fill.
 const DefaultFill = -2
 
-// minFill is the lowest fill, which means nodes of 64 KiB.
+// minFill is the lowest valid fill, which limits nodes to 64 KiB.
 const minFill = -5
 
 // countFillBytes limits the size of a node in bytes when the fill is an element count.
@@ -33,12 +34,12 @@ type limit struct {
 	count uint16
 }
 
-// plainThreshold is the size in bytes from which an element gets a plain node of its own. It applies to lists created
-// after it is set, and also limits their nodes to less than that size. If it is 0, only elements larger than a node are
-// stored in plain nodes.
+// plainThreshold is the minimum size, in bytes, of an element that gets its own plain node. It affects only lists that
+// are created after it is set, and also keeps their other nodes below that size. If it is 0, only elements larger than
+// a node are stored in plain nodes.
 var plainThreshold atomic.Uint32
 
-// SetPlainThreshold sets the process-wide size from which elements get a plain node. It implements DEBUG
+// SetPlainThreshold sets the process-wide minimum size of an element that gets a plain node. It implements DEBUG
 // QUICKLIST-PACKED-THRESHOLD.
 func SetPlainThreshold(bytes uint32) { plainThreshold.Store(bytes) }
 
@@ -48,7 +49,7 @@ func ExceedsPlainThreshold(bytes int) bool {
 	return n > 0 && bytes >= int(n)
 }
 
-// noCountLimit is more entries than fit in the largest node.
+// noCountLimit disables the count limit, because even the largest node cannot hold this many entries.
 const noCountLimit = math.MaxUint16
 
 // listBytes is the allocated size of a List itself.
@@ -81,8 +82,8 @@ func (l *List) MemBytes() int { return listBytes + l.mem }
 // Nodes returns the number of nodes.
 func (l *List) Nodes() int { return int(l.nodes) }
 
-// EachNode calls f with the encoded entries of each node and their count, starting at the node that begins with element
-// i, until f returns false. For a plain node, entries is a single element without any encoding.
+// EachNode calls f with each node's encoded entries and entry count, until f returns false. It starts at the node whose
+// first element has index i. For a plain node, entries is a single unencoded element.
 func (l *List) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
 	if i >= l.length {
 		return
@@ -200,7 +201,7 @@ func (l *List) setSingle(n *node, e *listpack.Entry) {
 	n.count, n.plain = 1, false
 }
 
-// insertAt inserts b at offset at in n's buffer, which may be the end of the run.
+// insertAt inserts b into n at the given buffer offset, which may be the end of the run.
 func (l *List) insertAt(n *node, at int, b []byte) {
 	e := listpack.Str(b)
 	size := e.Size()

@@ -269,8 +269,8 @@ func TestMemoryOverhead(t *testing.T) {
 	}
 }
 
-// TestMovingWindow verifies that memory stays bounded when a list of limited length is pushed to and popped from at
-// both ends.
+// TestMovingWindow verifies that memory stays bounded when elements are pushed and popped at both ends while the length
+// stays about the same.
 func TestMovingWindow(t *testing.T) {
 	l := New(DefaultFill)
 	for i := range 50_000 {

@@ -67,7 +67,7 @@ func (t *Tree) newInner() *node {
 	return &node{scores: make([]float64, 0, fanout), refs: make([]uint32, 0, fanout), branch: new(branch)}
 }
 
-// newLike returns an empty node of the same kind as n.
+// newLike returns an empty leaf if n is a leaf, and an empty inner node otherwise.
 func (t *Tree) newLike(n *node) *node {
 	if n.leaf() {
 		return t.newLeaf(leafCap)

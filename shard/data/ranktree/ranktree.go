@@ -71,8 +71,8 @@ func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 	}
 }
 
-// splitIfFull splits n if it is full. It returns the node and index that now correspond to index i of n, and the new
-// right neighbor of n, if any.
+// splitIfFull makes room for an insertion at index i of n, by splitting n if it is full. It returns the node and index
+// at which to insert, and the new right neighbor if n was split.
 func (t *Tree) splitIfFull(n *node, i int) (target *node, index int, right *node) {
 	count := n.len()
 	if count < n.limit() {

@@ -41,12 +41,12 @@ func comparePairs(a, b pair) int {
 	return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member))
 }
 
-// model pairs a tree with the sorted slice that it should equal.
+// model pairs a tree with a sorted slice of the elements that the tree should contain.
 type model struct {
-	t    *rapid.T
-	tb   *table
-	tree *Tree
-	want []pair
+	t     *rapid.T
+	table *table
+	tree  *Tree
+	want  []pair
 }
 
 func (m *model) find(p pair) (int, bool) { return slices.BinarySearchFunc(m.want, p, comparePairs) }
@@ -54,7 +54,7 @@ func (m *model) find(p pair) (int, bool) { return slices.BinarySearchFunc(m.want
 func (m *model) insert(score float64, member string) {
 	p := pair{score, member, 0}
 	i, found := m.find(p)
-	p.ref = m.tb.add(member)
+	p.ref = m.table.add(member)
 	if added := m.tree.Insert(score, p.ref); added == found {
 		m.t.Fatalf("Insert(%v, %q) = %v", score, member, added)
 	}
@@ -70,7 +70,7 @@ func (m *model) delete(p pair) {
 		m.t.Fatalf("Delete(%v, %q) = %d, %v", p.score, p.member, ref, ok)
 	}
 	if ok {
-		m.tb.members[ref] = nil
+		m.table.members[ref] = nil
 		m.want = slices.Delete(m.want, i, i+1)
 	}
 }
@@ -78,7 +78,7 @@ func (m *model) delete(p pair) {
 func (m *model) update(p pair, score float64) {
 	i, found := m.find(p)
 	moved := pair{score, p.member, 0}
-	if _, taken := m.find(moved); taken && score != p.score {
+	if _, exists := m.find(moved); exists && score != p.score {
 		return // a member has only one score in a sorted set
 	}
 	if ok := m.tree.Update(p.score, []byte(p.member), score); ok != found {
@@ -97,7 +97,7 @@ func (m *model) deleteRange(start, count int) {
 	var got []uint32
 	m.tree.DeleteRange(start, count, func(_ float64, ref uint32) {
 		got = append(got, ref)
-		m.tb.members[ref] = nil
+		m.table.members[ref] = nil
 	})
 	end := min(start+count, len(m.want))
 	for i, p := range m.want[start:end] {
@@ -108,7 +108,8 @@ func (m *model) deleteRange(start, count int) {
 	m.want = slices.Delete(m.want, start, end)
 }
 
-// burst performs many operations of one kind. It derives them from a single seed to keep failing cases small.
+// burst performs many operations of one kind. It derives them from a single drawn seed, which keeps the failing cases
+// that rapid reports small.
 func (m *model) burst() {
 	n := rapid.SampledFrom([]int{1, 5, 60, 300, 3000}).Draw(m.t, "n")
 	kind := rapid.IntRange(0, 8).Draw(m.t, "kind")
@@ -255,8 +256,8 @@ func checkNodes(t *rapid.T, tree *Tree) {
 func TestModel(t *testing.T) {
 	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{t: t, tb: &table{}}
-		m.tree = New(m.tb)
+		m := &model{t: t, table: &table{}}
+		m.tree = New(m.table)
 		for range rapid.IntRange(1, 12).Draw(t, "bursts") {
 			m.burst()
 		}
@@ -294,8 +295,8 @@ func TestSeekMember(t *testing.T) {
 	}
 }
 
-// TestUpdateInPlaceKeepsKeys uses a tree of three levels, in which a score that is updated in place may be the key of
-// its leaf, of the leaf's parent, or of neither.
+// TestUpdateInPlaceKeepsKeys verifies that updating a score in place also updates its copies in the inner nodes. The
+// tree has three levels, so the score may be copied in one or both levels above its leaf.
 func TestUpdateInPlaceKeepsKeys(t *testing.T) {
 	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -309,7 +310,7 @@ func TestUpdateInPlaceKeepsKeys(t *testing.T) {
 			i := rapid.IntRange(0, n/leafCap-1).Draw(t, "leaf") * leafCap
 			it := tree.At(i)
 			score := it.Score()
-			newScore := score + rapid.Float64Range(-0.2, 0.2).Draw(t, "by")
+			newScore := score + rapid.Float64Range(-0.2, 0.2).Draw(t, "delta")
 			if !tree.Update(score, tb.Member(it.Ref()), newScore) {
 				t.Fatalf("Update(%v) found nothing", score)
 			}

@@ -5,7 +5,7 @@ import (
 	"sort"
 )
 
-// maxDepth limits the height of a tree. 2^32 elements in nodes that are a quarter full need no more than 9 levels.
+// maxDepth limits the height of a tree. Even if all nodes are only a quarter full, 2^32 elements need at most 9 levels.
 const maxDepth = 12
 
 // path records the child taken at each inner node on the way from the root to a leaf.
@@ -43,8 +43,8 @@ const (
 	byMember              // member only, for a set in which all scores are equal
 )
 
-// bound partitions the elements. An element is before the bound if it is less than the bound, or if it is equal and
-// after is set.
+// bound is a search target that divides the elements in two. An element is before the bound if it compares less. An
+// equal element is before the bound only if the after field is set.
 type bound struct {
 	order  order
 	after  bool
@@ -62,12 +62,12 @@ func (t *Tree) countBefore(n *node, b *bound) int {
 		return lo
 	}
 	// Count the keys starting at lo whose score equals the bound's.
-	equal := sort.Search(n.len()-lo, func(i int) bool { return n.scores[lo+i] != b.score })
+	numEqual := sort.Search(n.len()-lo, func(i int) bool { return n.scores[lo+i] != b.score })
 	switch {
 	case b.order == byKey:
-		return t.searchMembers(n, lo, lo+equal, b)
+		return t.searchMembers(n, lo, lo+numEqual, b)
 	case b.after:
-		return lo + equal
+		return lo + numEqual
 	}
 	return lo
 }
@@ -106,8 +106,8 @@ func (t *Tree) memberBefore(ref uint32, b *bound) bool {
 	return c < 0 || b.after && c == 0
 }
 
-// descend finds the first element that is not before b and returns its leaf and index. If i is the length of leaf, the
-// element is the first of the next leaf, or does not exist.
+// descend finds the first element that is not before b and returns its leaf and index. If i equals leaf.len(), the
+// element is the first one in the next leaf, or there is no such element.
 func (t *Tree) descend(b *bound, p *path) (leaf *node, i int) {
 	n := t.root
 	for !n.leaf() {

@@ -2,9 +2,9 @@ package rdb
 
 import "errors"
 
-// A few bytes of input can expand to a large amount of memory. LZF expands up to 88 times, and a stream repeats its
-// field names in every entry and a group's name in every pending entry. These factors multiply, so instead of limiting
-// each one, everything that a value expands to is charged to one budget.
+// A few bytes of input can expand to a large amount of memory. LZF data expands by a factor of up to 88, and a stream
+// repeats its field names in every entry and a group's name in every pending entry. These factors multiply, so they are
+// not limited separately. Instead, everything that a value expands to is charged to one budget.
 const (
 	// A RESTORE payload may expand to at most maxExpansion times its size plus freeExpansion bytes, regardless of the
 	// available memory. Files are exempt, because a node must always be able to load a snapshot that it wrote.
@@ -24,7 +24,8 @@ var errExpansion = errors.New("the value expands to far more than its encoded si
 // budget tracks the memory cost of the value that is being read.
 type budget struct {
 	limit int64 // maximum bytes of memory for one value; 0 means no limit
-	// atomic is set if the value is written in one transaction, which holds its expanded form until it commits.
+	// atomic is set if the value is written in one transaction. The transaction keeps the expanded form in memory until
+	// it commits.
 	atomic   bool
 	start    int64 // the offset of the value in the input
 	expanded int64 // bytes produced so far
@@ -34,7 +35,8 @@ type budget struct {
 // resetBudget starts accounting for the next value.
 func (s *source) resetBudget() { s.budget.start, s.budget.expanded, s.budget.stored = s.offset(), 0, 0 }
 
-// charge adds to the cost of the current value. It reports whether reading may continue.
+// charge adds to the current value's cost and reports whether reading may continue. expanded is the number of bytes
+// decoded, and stored is their estimated memory in a keyspace.
 func (s *source) charge(expanded, stored int) bool {
 	b := &s.budget
 	if b.atomic {

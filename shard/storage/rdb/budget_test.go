@@ -69,7 +69,7 @@ func TestOneBudgetPerValue(t *testing.T) {
 		return value
 	}
 	packed := new(compressor).append(nil, make([]byte, 2*limit), 0)
-	long := bytes.Repeat([]byte("n"), 10_000)
+	longName := bytes.Repeat([]byte("n"), 10_000)
 	for name, c := range map[string]struct {
 		value []byte
 		limit int64
@@ -81,12 +81,12 @@ func TestOneBudgetPerValue(t *testing.T) {
 		"set":                 {collection(typeSet, 1), limit, ErrTooLarge},
 		"hash":                {collection(typeHash, 2), limit, ErrTooLarge},
 		"sorted set":          {collection(typeSortedSet, 1), limit, ErrTooLarge},
-		"stream":              {craftStream(250, 100, long), limit, ErrTooLarge},
+		"stream":              {craftStream(250, 100, longName), limit, ErrTooLarge},
 		"many fields":         {craftStream(1, 1, make([][]byte, 100_000)...), limit, ErrTooLarge},
-		"stream, no limit":    {craftStream(250, 100, long), 0, errExpansion},
-		"pending, no limit":   {craftPendingStream(bytes.Repeat(long, 10), 1000), 0, errExpansion},
+		"stream, no limit":    {craftStream(250, 100, longName), 0, errExpansion},
+		"pending, no limit":   {craftPendingStream(bytes.Repeat(longName, 10), 1000), 0, errExpansion},
 		"list, no limit":      {collection(typeList, 1), 0, nil},
-		"stream within limit": {craftStream(10, 100, long[:100]), limit, nil},
+		"stream within limit": {craftStream(10, 100, longName[:100]), limit, nil},
 	} {
 		cfg := engine.DefaultConfig()
 		err := ReadPayload(AppendFooter(slices.Clone(c.value)), &keyspace.Entry{}, cfg, c.limit, false,

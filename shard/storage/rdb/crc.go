@@ -5,8 +5,8 @@ import "hash/crc64"
 // polynomial is the bit-reversed polynomial of CRC-64/Jones, the checksum that Redis uses.
 const polynomial = 0x95ac9329ac4bc9b5
 
-var checksums = crc64.MakeTable(polynomial)
+var crcTable = crc64.MakeTable(polynomial)
 
 // checksum updates crc with the bytes of b. Unlike the standard library, Redis does not invert the value before and
 // after the update.
-func checksum(crc uint64, b []byte) uint64 { return ^crc64.Update(^crc, checksums, b) }
+func checksum(crc uint64, b []byte) uint64 { return ^crc64.Update(^crc, crcTable, b) }

@@ -69,7 +69,8 @@ func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 	return e.value(dst, ks, r)
 }
 
-// Value is like Begin but omits the key.
+// Value appends the type and value of record r, without the key. As with Begin, a non-nil Cursor means that the value
+// is large and must be completed with More.
 func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	return e.value(append(dst, typeOf(ks, r)), ks, r)
 }
@@ -163,7 +164,8 @@ func (e *Encoder) Element(dst []byte, kind keyspace.Kind, name, val []byte) []by
 	return dst
 }
 
-// node appends one node of a list. Redis 7.0 uses plain nodes only for elements that do not fit in any listpack.
+// node appends one quicklist node. Like Redis 7.0, it writes a plain node only for an element that is too large for any
+// listpack.
 func (e *Encoder) node(dst, entries []byte, n int, plain bool) []byte {
 	switch {
 	case !plain:

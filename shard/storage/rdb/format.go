@@ -1,7 +1,7 @@
 package rdb
 
-// Version is the RDB version that this package writes, that of Redis 7.0. Newest is the newest version that it reads,
-// that of Redis 8.8. Valkey has had its own version numbers since Valkey 9, which writes newestValkey.
+// Version is the RDB version that this package writes (Redis 7.0), and Newest is the newest version that it reads
+// (Redis 8.8). Valkey 9 started its own numbering, of which firstValkey through newestValkey are supported.
 const (
 	Version      = 10
 	Newest       = 14
@@ -9,8 +9,8 @@ const (
 	newestValkey = 80
 )
 
-// supportedVersion reports whether files and payloads of the given version can be read. New features always use new
-// type bytes, so they are detected when they occur.
+// supportedVersion reports whether files and payloads of the given version can be read. Unsupported features in a
+// supported version are detected later, by their type bytes.
 func supportedVersion(version int) bool {
 	return version >= 1 && version <= Newest || version >= firstValkey && version <= newestValkey
 }

@@ -9,7 +9,7 @@ import (
 
 func TestChecksum(t *testing.T) {
 	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
-		t.Errorf("%x", got)
+		t.Errorf("wrong checksum: %x", got)
 	}
 	long := bytes.Repeat([]byte("0123456789"), 1000)
 	if whole, parts := checksum(0, long), checksum(checksum(0, long[:17]), long[17:]); whole != parts {
@@ -22,7 +22,7 @@ func TestCompressionRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var text []byte
 		for range rapid.IntRange(0, 50).Draw(t, "pieces") {
-			if n := len(text); n > 0 && rapid.Bool().Draw(t, "again") {
+			if n := len(text); n > 0 && rapid.Bool().Draw(t, "repeat") {
 				from := rapid.IntRange(0, n-1).Draw(t, "from")
 				text = append(text, text[from:min(n, from+rapid.IntRange(1, 9000).Draw(t, "n"))]...)
 				continue

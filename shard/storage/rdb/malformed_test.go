@@ -37,8 +37,8 @@ func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) e
 	return nil
 }
 
-// malformedValues maps the description of a defect or an unsupported feature to a value that has it. Each value starts
-// with its type byte.
+// malformedValues holds encoded values that must be rejected, keyed by a description of the defect or unsupported
+// feature. Each value starts with its type byte.
 var malformedValues = map[string]string{
 	"string of 2^60 bytes":               "\x00\x81\x10\x00\x00\x00\x00\x00\x00\x00",
 	"string longer than the input":       "\x00\x80\x3f\xff\xff\xffabc",
@@ -101,7 +101,7 @@ func TestMalformedPayloads(t *testing.T) {
 		t.Logf("%s: %v", name, err)
 		if unsupported := strings.HasPrefix(name, "a module") ||
 			strings.HasSuffix(name, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: wrong kind of error: %v", name, err)
 		}
 	}
 }

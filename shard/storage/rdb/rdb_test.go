@@ -112,7 +112,7 @@ func seedCommands(now int64) (cmds []seedCommand) {
 		args := map[string][]string{}
 		for j := range n {
 			text, number := fmt.Sprintf("element %d", j), fmt.Sprint(j*j*j*997-5)
-			// Push singly, because a batch would convert the encoding earlier.
+			// Push one element at a time, because a batch would convert the encoding earlier.
 			do("RPUSH", fmt.Sprintf("list of %d", i), text)
 			args["texts"] = append(args["texts"], text, number)
 			args["HSET"] = append(args["HSET"], text, number, number, text)
@@ -179,7 +179,7 @@ func TestFileRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s.Version != rdb.Version || s.Properties["redis-ver"] != "7.0.15" || s.Bytes != int64(len(file)) {
-			t.Errorf("%+v", s)
+			t.Errorf("unexpected summary: %+v", s)
 		}
 		checkSameKeys(t, h.Engine.KS, keyspaces)
 		if _, s, err := load(file, h.Now+50000, h.Config); err != nil || s.Expired != 1 {

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// maxProperties and maxProperty limit the number and the size of the auxiliary fields that a Summary retains.
+// maxProperties and maxProperty limit the number and the size of the auxiliary fields in Summary.Properties.
 const (
 	maxProperties = 64
 	maxProperty   = 1 << 10
@@ -29,15 +29,16 @@ type Options struct {
 	Now    int64          // Unix milliseconds; expired keys are skipped unless Config.NoExpiry is set
 	Shards int
 	Shard  func(slot uint16) int
-	// Emit receives a batch of operations for a shard. The batches must be applied in order, either by one
-	// keyspace.Import or by one each. Emit returns a buffer to reuse for the next batch, or nil. An error stops the
-	// read.
+	// Emit receives a batch of operations for a shard. The batches must be applied in order, and may share a
+	// keyspace.Import or use one each. Emit returns a buffer to reuse for the next batch, or nil. If it returns an
+	// error, Read stops.
 	Emit func(shard int, ops []byte) (next []byte, err error)
 	// Progress, if not nil, is called periodically with the number of keys read since the previous call.
 	Progress func(keys int)
 	// MaxValue is the maximum number of bytes of memory for one value. 0 allows any size.
 	MaxValue int64
-	// Strict enables duplicate detection for large collections too. Otherwise that is left to the keyspace.Import.
+	// Strict makes Read check large collections for duplicate elements. By default it checks only small ones and leaves
+	// the rest to keyspace.Import.
 	Strict bool
 }
 
@@ -220,7 +221,7 @@ func (r *reader) verifyChecksum() {
 }
 
 // entry reads a key and its value.
-func (r *reader) entry(kind byte) {
+func (r *reader) entry(rdbType byte) {
 	r.key = append(r.key[:0], r.text()...)
 	r.Name = r.key
 	if r.err != nil {
@@ -238,7 +239,7 @@ func (r *reader) entry(kind byte) {
 	r.shard = r.Shard(slot.Of(r.key))
 	r.ops = r.batches[r.shard]
 	r.keyStart = len(r.ops)
-	switch empty := r.value(kind); {
+	switch empty := r.value(rdbType); {
 	case empty:
 		r.Empty++
 	case r.expired():

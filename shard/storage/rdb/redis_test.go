@@ -83,8 +83,8 @@ func TestRedisReadsTroupeFiles(t *testing.T) {
 	}
 }
 
-// TestTroupeReadsRedisFiles runs the same commands on Troupe and Redis and verifies that Redis's file loads as the keys
-// that Troupe has.
+// TestTroupeReadsRedisFiles runs the same commands on Troupe and Redis, and verifies that loading Redis's file produces
+// the same keys as Troupe has.
 func TestTroupeReadsRedisFiles(t *testing.T) {
 	slowtest.Skip(t)
 	for _, options := range [][]string{
@@ -100,7 +100,7 @@ func TestTroupeReadsRedisFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s.Properties["redis-bits"] != "64" {
-			t.Errorf("%+v", s)
+			t.Errorf("unexpected summary: %+v", s)
 		}
 		checkSameKeys(t, h.Engine.KS, keyspaces)
 	}

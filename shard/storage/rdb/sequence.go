@@ -16,14 +16,14 @@ const (
 	formZipmap
 )
 
-// sequence iterates over the strings of a compactly encoded collection. The two most recently returned strings are
-// valid at the same time.
+// sequence iterates over the strings of a compactly encoded collection. A returned string stays valid across one
+// further call to next, so that a field and its value can be used together.
 type sequence struct {
 	rest      []byte
 	head      []byte // the header; needed only for ziplists and zipmaps
 	form      byte
 	malformed bool // the input is malformed
-	odd       int
+	parity    int
 	digits    [2][num.MaxIntLen]byte
 
 	n          int // number of strings read so far
@@ -74,7 +74,7 @@ func (s *sequence) next() (text []byte, ok bool) {
 	if len(s.rest) == 0 || s.malformed {
 		return nil, false
 	}
-	s.odd = 1 - s.odd
+	s.parity = 1 - s.parity
 	s.n++
 	switch s.form {
 	case formListpack:
@@ -95,7 +95,7 @@ func (s *sequence) next() (text []byte, ok bool) {
 	return text, !s.malformed
 }
 
-func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.odd][:0], n) }
+func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.parity][:0], n) }
 
 // cut consumes and returns the next n bytes.
 func (s *sequence) cut(n uint64) []byte {
@@ -118,8 +118,8 @@ const (
 	zipShort = 0xF1 // 0xF1 is 0 and 0xFD is 12
 )
 
-// longLength introduces a four-byte length: that of the previous entry in a ziplist, or that of the next string in a
-// zipmap.
+// longLength is a marker byte that precedes a four-byte length. In a ziplist this is the previous entry's length, and
+// in a zipmap it is the next string's length.
 const longLength = 254
 
 // ziplistEntry reads a ziplist entry, which consists of the previous entry's length, the encoding and length, and the
@@ -166,7 +166,7 @@ func (s *sequence) zipmapEntry() []byte {
 	case n > longLength:
 		s.malformed = true
 	}
-	if s.odd == 1 {
+	if s.parity == 1 {
 		return s.cut(n)
 	}
 	unused := uint64(s.cut(1)[0])

@@ -13,9 +13,9 @@ import (
 const (
 	// readBuffer is the size of the input buffer in bytes.
 	readBuffer = 256 << 10
-	// maxText is the length of the longest string that is accepted. It exceeds what Redis allows.
+	// maxText is the maximum length of a string in the input. It exceeds what Redis allows.
 	maxText = 1 << 30
-	// maxRetainedBuffer is the size of the largest string buffer that is kept for reuse.
+	// maxRetainedBuffer is the maximum size of a string buffer that is kept for reuse.
 	maxRetainedBuffer = 1 << 20
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// An RDB stream consists of its nodes, its metadata and its consumer groups. Each node is a base ID and a listpack. The
-// listpack starts with a header: the live and deleted entry counts, the number of fields in the first entry, their
-// names, and 0. Each entry then has flags, its ID relative to the base, the number of fields, names and values, and its
-// own element count. The field count and names are omitted if they match the header.
+// An RDB stream consists of its nodes (blocks of entries), its metadata and its consumer groups. Each node is a base ID
+// and a listpack. The listpack starts with a header: the live and deleted entry counts, the number of fields in the
+// first entry, their names, and 0. Each entry then has flags, its ID relative to the base, the number of fields, names
+// and values, and its own element count. The field count and names are omitted if they match the header.
 const (
 	entryDeleted    = 1
 	entrySameFields = 2
@@ -24,11 +24,12 @@ const idBytes = 16
 
 // Estimates for the memory budget.
 const (
-	// A loaded stream stores its field names once per node, and a node is at most this large.
+	// nodeBytes and nodeEntries are the assumed limits of a stream node. They matter because a loaded stream stores its
+	// field names once per node.
 	nodeBytes, nodeEntries = 4096, 100
 	// fieldOverhead is the temporary memory for each field of the entry that is being loaded.
 	fieldOverhead = 48
-	// partOverhead is the memory of a group, consumer or pending entry, excluding names.
+	// partOverhead is the memory used by a group, consumer or pending entry, excluding names.
 	partOverhead = 48
 )
 
@@ -47,7 +48,7 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-// streamNode appends node i.
+// streamNode appends node i of the stream.
 func (e *Encoder) streamNode(dst []byte, s *stream.Stream, i int) []byte {
 	base, names, entries := s.Node(i)
 	p := listpack.Init(e.pack).AppendInt(int64(len(entries))).AppendInt(0).AppendInt(int64(len(names)))
@@ -122,11 +123,11 @@ type streamReader struct {
 	n     int      // number of entries read
 	names [][]byte // field names of the node's first entry
 	texts []byte   // encoded fields and values of the current entry
-	// sameFieldsRun counts the consecutive entries that have the fields in names.
+	// sameFieldsRun counts the consecutive entries whose field names match the node header.
 	sameFieldsRun int
 }
 
-func (d *decoder) stream(kind byte) {
+func (d *decoder) stream(rdbType byte) {
 	r := streamReader{decoder: d}
 	d.kind = keyspace.Stream
 	d.ops = d.AppendLarge(d.ops, keyspace.Stream, 0)
@@ -139,12 +140,12 @@ func (d *decoder) stream(kind byte) {
 		base := idOf(key)
 		r.node(base, newSequence(formListpack, d.text()))
 	}
-	state := r.state(kind)
+	state := r.state(rdbType)
 	groups := map[string]bool{}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
-		r.group(kind, &state, r.uniqueName("group", groups))
+		r.group(rdbType, &state, r.uniqueName("group", groups))
 	}
-	if kind >= typeStream4 {
+	if rdbType >= typeStream4 {
 		r.producers()
 	}
 }
@@ -152,7 +153,7 @@ func (d *decoder) stream(kind byte) {
 // producers reads the state of idempotent producers, which Redis 8.6 and later write even if XADD IDMP was never used.
 func (r *streamReader) producers() {
 	r.length() // how long an idempotency key is kept
-	r.length() // how many of them are kept
+	r.length() // how many idempotency keys are kept
 	if r.length() > 0 {
 		r.fail("a stream with idempotent producers (XADD IDMP), which %w", ErrUnsupported)
 	}
@@ -174,7 +175,7 @@ func (r *streamReader) uniqueName(kind string, seen map[string]bool) string {
 	return name
 }
 
-// part adds a part of the stream other than an entry.
+// part charges for and emits a non-entry element of the stream: its metadata, a group, a consumer or a pending entry.
 func (r *streamReader) part(name, val []byte) {
 	if r.charge(len(name)+len(val), partOverhead) {
 		r.element(name, val)
@@ -232,7 +233,7 @@ func (r *streamReader) node(base stream.ID, seq *sequence) {
 	}
 }
 
-// fieldCount reads a field count and checks that it fits both the rest of the node and the budget.
+// fieldCount reads a field count and checks it against both the remaining node size and the budget.
 func (s items) fieldCount(r *streamReader) int {
 	n := s.number()
 	if s.malformed = s.malformed || n < 0 || n > int64(len(s.rest)) || !r.canAfford(int(n)*fieldOverhead); s.malformed {
@@ -241,7 +242,7 @@ func (s items) fieldCount(r *streamReader) int {
 	return int(n)
 }
 
-// entry reads the fields of an entry into r.texts. It returns their number and an estimate of the entry's memory.
+// entry reads an entry's fields into r.texts. It returns the field count and an estimate of the entry's memory.
 func (r *streamReader) entry(s items, sameFields bool) (fields, stored int) {
 	r.texts = r.texts[:0]
 	if fields = len(r.names); !sameFields {
@@ -273,10 +274,10 @@ func (r *streamReader) entry(s items, sameFields bool) (fields, stored int) {
 
 func (r *streamReader) id() stream.ID { return stream.ID{Ms: r.length(), Seq: r.length()} }
 
-func (r *streamReader) state(kind byte) (state stream.State) {
+func (r *streamReader) state(rdbType byte) (state stream.State) {
 	entries := r.length()
 	state.Entries, state.Last, state.Added = r.n, r.id(), int64(r.n)
-	if kind != typeStream {
+	if rdbType != typeStream {
 		r.id() // the first entry's ID
 		state.Deleted, state.Added = r.id(), int64(r.length())
 	}
@@ -311,13 +312,13 @@ func (r *streamReader) estimateEntriesRead(last stream.ID, state *stream.State) 
 	return -1
 }
 
-func (r *streamReader) group(kind byte, state *stream.State, name string) {
+func (r *streamReader) group(rdbType byte, state *stream.State, name string) {
 	last := r.id()
-	read := r.estimateEntriesRead(last, state)
-	if kind != typeStream {
-		read = int64(r.length())
+	entriesRead := r.estimateEntriesRead(last, state)
+	if rdbType != typeStream {
+		entriesRead = int64(r.length())
 	}
-	r.part(r.build.Group(name, last, max(read, -1)))
+	r.part(r.build.Group(name, last, max(entriesRead, -1)))
 	pending := map[stream.ID]delivery{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {
 		id := r.rawID()
@@ -330,11 +331,11 @@ func (r *streamReader) group(kind byte, state *stream.State, name string) {
 	consumers := map[string]bool{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {
 		name := r.uniqueName("consumer", consumers)
-		seen := int64(r.uint64())
-		if kind >= typeStream3 {
+		seenTime := int64(r.uint64())
+		if rdbType >= typeStream3 {
 			r.uint64() // the consumer's last active time
 		}
-		r.part(r.build.Consumer(name, seen))
+		r.part(r.build.Consumer(name, seenTime))
 		for n := r.length(); n > 0 && r.err == nil; n-- {
 			id := r.rawID()
 			d, exists := pending[id]
@@ -346,7 +347,7 @@ func (r *streamReader) group(kind byte, state *stream.State, name string) {
 			r.part(r.build.Pending(id, d.time, d.count))
 		}
 	}
-	if kind >= typeStream5 && r.length() > 0 {
+	if rdbType >= typeStream5 && r.length() > 0 {
 		r.fail("a stream with entries released by XNACK, which %w", ErrUnsupported)
 	}
 	if len(pending) > 0 {

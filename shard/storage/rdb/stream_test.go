@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// TestStreamFormatVersions loads streams in the format of Redis 5, which lacks the counters, and in that of Redis 7.2
-// and later, which adds each consumer's active time.
+// TestStreamFormatVersions loads a stream in three formats: Redis 5, which lacks the counters; Redis 7.0; and Redis
+// 7.2, which adds each consumer's active time.
 func TestStreamFormatVersions(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Do("XADD key 1-1 a 1 b 2")
@@ -25,7 +25,7 @@ func TestStreamFormatVersions(t *testing.T) {
 	older = strings.Replace(older, "\x05group\x01\x01\x01", "\x05group\x01\x01", 1)
 	newer := strings.Replace(string(value), "alice"+seen, "alice"+seen+"12345678", 1)
 	if len(older) != len(value)-6 || len(newer) != len(value)+8 {
-		t.Fatalf("%q", value)
+		t.Fatalf("cannot derive the other formats from %q", value)
 	}
 	want := h.Do("XINFO STREAM key FULL")
 	for kind, text := range map[byte]string{15: older, 19: string(value), 21: newer} {

@@ -21,14 +21,14 @@ func appendLength(dst []byte, n uint64) []byte {
 }
 
 const (
-	// maxShortInt is the length of the longest string that may be encoded as an integer.
+	// maxShortInt is the maximum length of a string that may be encoded as an integer.
 	maxShortInt = 11
-	// minCompressed is the length of the shortest string that is compressed, and minSavings is the number of bytes that
+	// minCompressed is the minimum length of a string that is compressed, and minSavings is the number of bytes that
 	// compression must save. Both match Redis.
 	minCompressed = 21
 	minSavings    = 4
-	// maxCompressed is the length of the longest string that is compressed, because compressing more at once would take
-	// too long.
+	// maxCompressed is the maximum length of a string that is compressed. Compressing a longer string in one call would
+	// take too long.
 	maxCompressed = 1 << 20
 )
 

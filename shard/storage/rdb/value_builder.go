@@ -28,14 +28,15 @@ var (
 )
 
 // valueBuilder turns decoded elements into operations for a keyspace.Import. It uses the compact encoding for a
-// collection as long as the configured limits allow.
+// collection until the collection exceeds the configured limits.
 type valueBuilder struct {
 	keyspace.Entry
 	cfg *engine.Config
 	ops []byte
 	// flush is called in the middle of a large value when ops has reached batchBytes.
 	flush func()
-	// strict enables duplicate detection for large values too. Otherwise that is left to the keyspace.Import.
+	// strict enables duplicate detection in large collections. By default only small ones are checked here, and the
+	// rest are left to keyspace.Import.
 	strict bool
 
 	kind      keyspace.Kind
@@ -167,8 +168,8 @@ func (b *valueBuilder) element(name, val []byte) {
 	}
 }
 
-// hasDuplicate reports whether any element occurs twice. It is called periodically, so that input which repeats
-// elements endlessly is rejected before it uses much memory.
+// hasDuplicate reports whether any element occurs twice. It is also called periodically while a collection is read, so
+// that input with endlessly repeated elements is rejected before it uses much memory.
 func (b *valueBuilder) hasDuplicate() bool {
 	slices.Sort(b.names)
 	b.nextCheck = max(firstDuplicateCheck, 4*len(b.names))

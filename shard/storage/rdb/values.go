@@ -31,34 +31,34 @@ var kinds = map[byte]struct {
 }
 
 // value reads a value of the given type. empty reports whether it is a collection with no elements.
-func (d *decoder) value(kind byte) (empty bool) {
-	if kind == typeString {
+func (d *decoder) value(rdbType byte) (empty bool) {
+	if rdbType == typeString {
 		if text := d.text(); d.charge(len(text), len(text)) {
 			d.str(text)
 		}
 		return false
 	}
-	if kind == typeStream || kind == typeStream2 || kind == typeStream3 ||
-		!d.valkey && (kind == typeStream4 || kind == typeStream5) {
-		d.stream(kind)
+	if rdbType == typeStream || rdbType == typeStream2 || rdbType == typeStream3 ||
+		!d.valkey && (rdbType == typeStream4 || rdbType == typeStream5) {
+		d.stream(rdbType)
 		return false
 	}
-	info, exists := kinds[kind]
-	withExpiry := kind == typeOldHashTTL || !d.valkey && kind >= typeOldHashPackTTL && kind <= typeHashPackTTL
+	info, exists := kinds[rdbType]
+	withExpiry := rdbType == typeOldHashTTL || !d.valkey && rdbType >= typeOldHashPackTTL && rdbType <= typeHashPackTTL
 	if withExpiry {
 		info.kind = keyspace.Hash
 	} else if !exists {
-		d.failUnsupported(kind)
+		d.failUnsupported(rdbType)
 		return false
 	}
 	d.begin(info.kind)
-	switch kind {
+	switch rdbType {
 	case typeList, typeSet, typeHash, typeOldSortedSet, typeSortedSet:
-		d.elements(kind)
+		d.elements(rdbType)
 	case typeListZiplists, typeListNodes:
-		d.nodes(kind, info.form)
+		d.nodes(rdbType, info.form)
 	case typeOldHashTTL, typeOldHashPackTTL, typeHashTTL, typeHashPackTTL:
-		d.hashWithExpiry(kind)
+		d.hashWithExpiry(rdbType)
 	case typeSetIntset:
 		d.integers()
 	default:
@@ -79,14 +79,14 @@ func (d *decoder) check(err error) {
 }
 
 // failUnsupported fails the read with an error that names the unsupported value type.
-func (d *decoder) failUnsupported(kind byte) {
+func (d *decoder) failUnsupported(rdbType byte) {
 	switch {
-	case kind == typeOldModule || kind == typeModule:
+	case rdbType == typeOldModule || rdbType == typeModule:
 		d.fail("a value of the module %s, which %w", moduleName(d.length()), ErrUnsupported)
-	case !d.valkey && kind == typeArray:
+	case !d.valkey && rdbType == typeArray:
 		d.fail("an array, which %w", ErrUnsupported)
 	default:
-		d.fail("unknown value type %d", kind)
+		d.fail("unknown value type %d", rdbType)
 	}
 }
 
@@ -103,11 +103,11 @@ func (d *decoder) addElement(name, val []byte) {
 }
 
 // elements reads a collection that is written element by element.
-func (d *decoder) elements(kind byte) {
+func (d *decoder) elements(rdbType byte) {
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		d.name = append(d.name[:0], d.text()...)
 		var val []byte
-		switch kind {
+		switch rdbType {
 		case typeHash:
 			val = d.text()
 		case typeSortedSet:
@@ -119,9 +119,10 @@ func (d *decoder) elements(kind byte) {
 	}
 }
 
-// hashWithExpiry reads a hash in an encoding that stores an expiry with each field. Redis keeps this encoding after the
-// last expiry is removed, so the hash is rejected only if a field actually has one.
-func (d *decoder) hashWithExpiry(kind byte) {
+// hashWithExpiry reads a hash in an encoding that stores an expiry with each field. Field expiry is not supported.
+// However, Redis keeps this encoding after the last expiry is removed, so the hash is rejected only if a field actually
+// has an expiry.
+func (d *decoder) hashWithExpiry(rdbType byte) {
 	add := func(value []byte, expires bool) {
 		if expires {
 			d.fail("a hash whose fields expire, which %w", ErrUnsupported)
@@ -129,11 +130,11 @@ func (d *decoder) hashWithExpiry(kind byte) {
 			d.addElement(d.name, value)
 		}
 	}
-	if kind == typeHashTTL || kind == typeHashPackTTL {
+	if rdbType == typeHashTTL || rdbType == typeHashPackTTL {
 		d.uint64() // This is the earliest expiry, which may be out of date.
 	}
 	var value []byte
-	if kind == typeOldHashTTL || kind == typeHashTTL {
+	if rdbType == typeOldHashTTL || rdbType == typeHashTTL {
 		for n := d.length(); n > 0 && d.err == nil; n-- {
 			// Redis writes the expiry first, with 0 for none. Valkey writes it last, with -1 for none.
 			expires := !d.valkey && d.length() != 0
@@ -182,10 +183,10 @@ func (d *decoder) oldScore() []byte {
 }
 
 // nodes reads a list that is stored as a sequence of nodes.
-func (d *decoder) nodes(kind, form byte) {
+func (d *decoder) nodes(rdbType, form byte) {
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		container := uint64(nodePacked)
-		if kind == typeListNodes {
+		if rdbType == typeListNodes {
 			container = d.length()
 		}
 		switch text := d.text(); {

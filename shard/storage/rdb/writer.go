@@ -37,8 +37,8 @@ func (w *Writer) Aux(name, value string) {
 	w.write(w.e.text(w.e.text([]byte{opAux}, []byte(name)), []byte(value)))
 }
 
-// Database starts the keys of database db. keys and volatile are size hints: the number of keys, and the number of
-// those with an expiry.
+// Database starts the keys of database db. keys and volatile are size hints: the total number of keys, and the number
+// of keys with an expiry.
 func (w *Writer) Database(db, keys, volatile int) {
 	b := append(appendLength([]byte{opDatabase}, uint64(db)), opResize)
 	w.write(appendLength(appendLength(b, uint64(keys)), uint64(volatile)))

@@ -67,7 +67,7 @@ func countRange(c *engine.Ctx, val []byte) {
 	if !ok {
 		return
 	}
-	if start < 0 && end < 0 && start > end { // checked before the unit is parsed
+	if start < 0 && end < 0 && start > end { // as in Redis, this is checked before the unit is parsed
 		c.Out.Int(0)
 		return
 	}
@@ -79,7 +79,8 @@ func countRange(c *engine.Ctx, val []byte) {
 	c.Out.Int(countBits(val, from, to))
 }
 
-// bytesPerElementCost is the number of bytes that can be scanned in the time it takes to read one collection element.
+// bytesPerElementCost converts bytes to the unit of ExceedsBudget. Scanning this many bytes takes about as long as
+// reading one collection element.
 const bytesPerElementCost = 256
 
 // bitsPerUnit parses argument i as BIT or BYTE. The default is BYTE.

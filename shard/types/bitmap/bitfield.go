@@ -196,15 +196,15 @@ func (op *fieldOp) add(value, delta int64) (sum int64, fits bool) {
 
 func (op *fieldOp) addUnsigned(value uint64, delta int64) (sum int64, fits bool) {
 	limit := uint64(1)<<op.width - 1
-	over := value > limit || delta > 0 && uint64(delta) > limit-value
-	under := !over && delta < 0 && -uint64(delta) > value
+	overflow := value > limit || delta > 0 && uint64(delta) > limit-value
+	underflow := !overflow && delta < 0 && -uint64(delta) > value
 	switch {
-	case op.overflow == saturate && over:
+	case op.overflow == saturate && overflow:
 		return int64(limit), false
-	case op.overflow == saturate && under:
+	case op.overflow == saturate && underflow:
 		return 0, false
 	}
-	return int64((value + uint64(delta)) & limit), !over && !under
+	return int64((value + uint64(delta)) & limit), !overflow && !underflow
 }
 
 // addSigned detects overflow with the same comparisons as Redis, including their wraparound. As a result, a value far
@@ -214,15 +214,15 @@ func (op *fieldOp) addSigned(value, delta int64) (sum int64, fits bool) {
 	lowest := -limit - 1
 	maxDelta, minDelta := limit-value, lowest-value
 	narrow := op.width < 64
-	over := value > limit || (narrow || value >= 0 && delta > 0) && delta > maxDelta
-	under := !over && (value < lowest || (narrow || value < 0 && delta < 0) && delta < minDelta)
+	overflow := value > limit || (narrow || value >= 0 && delta > 0) && delta > maxDelta
+	underflow := !overflow && (value < lowest || (narrow || value < 0 && delta < 0) && delta < minDelta)
 	switch {
-	case op.overflow == saturate && over:
+	case op.overflow == saturate && overflow:
 		return limit, false
-	case op.overflow == saturate && under:
+	case op.overflow == saturate && underflow:
 		return lowest, false
 	}
-	return (value + delta) << (64 - op.width) >> (64 - op.width), !over && !under
+	return (value + delta) << (64 - op.width) >> (64 - op.width), !overflow && !underflow
 }
 
 func parseFields(c *engine.Ctx, ops []fieldOp) ([]fieldOp, bool) {
@@ -230,14 +230,14 @@ func parseFields(c *engine.Ctx, ops []fieldOp) ([]fieldOp, bool) {
 	for i := 2; i < len(c.Args); {
 		op := fieldOp{overflow: mode}
 		operands := 2
-		left := len(c.Args) - i - 1
+		remaining := len(c.Args) - i - 1
 		switch {
-		case c.ArgIs(i, "GET") && left >= 2:
-		case c.ArgIs(i, "SET") && left >= 3:
+		case c.ArgIs(i, "GET") && remaining >= 2:
+		case c.ArgIs(i, "SET") && remaining >= 3:
 			op.verb, operands = fieldSet, 3
-		case c.ArgIs(i, "INCRBY") && left >= 3:
+		case c.ArgIs(i, "INCRBY") && remaining >= 3:
 			op.verb, operands = fieldIncrBy, 3
-		case c.ArgIs(i, "OVERFLOW") && left >= 1:
+		case c.ArgIs(i, "OVERFLOW") && remaining >= 1:
 			var ok bool
 			if mode, ok = parseOverflow(c, i+1); !ok {
 				return nil, false

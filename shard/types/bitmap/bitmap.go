@@ -46,9 +46,9 @@ func offset(c *engine.Ctx, arg []byte, width int64) (bitOffset int64, ok bool) {
 	return n * multiplier, true
 }
 
-// growToBit creates or extends the key's string so that it contains bit number last. It returns the string and whether
-// it was created or extended. If the key holds another type or there is not enough memory, it writes the error and ok
-// is false.
+// growToBit creates or extends the key's string so that it includes the bit at offset last. It returns the string and
+// reports whether it was created or extended. If the key holds another type or there is not enough memory, it writes
+// the error reply and ok is false.
 func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	r, ok := c.FindString()
 	if !ok {
@@ -68,7 +68,8 @@ func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	return str.Edit(c, r, n, n), n > oldLen, true
 }
 
-// edit returns the key's string for modifying bits [pos, pos+n), which must already exist.
+// edit prepares bits [pos, pos+n) of the key's string for modification and returns the whole string. The bits must
+// already exist.
 func edit(c *engine.Ctx, pos int64, n uint) []byte {
 	return str.Edit(c, c.Find(), int(pos>>3), int((pos+int64(n)-1)>>3)+1)
 }

@@ -37,14 +37,14 @@ func popcount(s []byte) (n int64) {
 	return n
 }
 
-// findBit returns the position of the first 1 bit in [from, to), or of the first 0 bit if one is false. It returns -1
-// if there is none.
-func findBit(s []byte, from, to int64, one bool) int64 {
+// findBit returns the position of the first bit in [from, to) that has the wanted value, which is 1 if wantSet is true
+// and 0 otherwise. It returns -1 if there is no such bit.
+func findBit(s []byte, from, to int64, wantSet bool) int64 {
 	if from >= to {
 		return -1
 	}
 	flip := byte(0) // XOR mask that turns the wanted bit into a 1
-	if !one {
+	if !wantSet {
 		flip = 0xFF
 	}
 	i := from >> 3

@@ -123,8 +123,9 @@ const (
 	errExpireGTLT reply.Error = "ERR GT and LT options at the same time are not compatible"
 )
 
-// unsupported returns the error for an unknown option. It replaces CR and LF, which would terminate the reply early.
-func unsupported(option []byte) reply.Error {
+// unsupportedOptionError returns the error for an unknown option. It replaces CR and LF, which would terminate the
+// reply early.
+func unsupportedOptionError(option []byte) reply.Error {
 	text := bytes.ReplaceAll(bytes.ReplaceAll(option, []byte{'\r'}, []byte{' '}), []byte{'\n'}, []byte{' '})
 	return reply.Error("ERR Unsupported option " + string(text))
 }
@@ -180,7 +181,7 @@ func parseConditions(c *engine.Ctx) (cond expireConditions, ok bool) {
 		case c.ArgIs(i, "LT"):
 			cond.lt = true
 		default:
-			c.Out.Error(unsupported(c.Args[i]))
+			c.Out.Error(unsupportedOptionError(c.Args[i]))
 			return cond, false
 		}
 	}
@@ -195,8 +196,8 @@ func parseConditions(c *engine.Ctx) (cond expireConditions, ok bool) {
 	return cond, true
 }
 
-// allow reports whether the conditions allow replacing the key's current expiry with the given one. A current value of
-// 0 means no expiry, which counts as later than any time.
+// allow reports whether the conditions allow replacing the key's current expiry with a new one. If current is 0, the
+// key has no expiry, which counts as later than any time.
 func (cond *expireConditions) allow(current, expiry int64) bool {
 	switch {
 	case cond.nx && current != 0, cond.xx && current == 0:

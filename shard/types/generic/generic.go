@@ -58,7 +58,7 @@ func Commands(makers *keyspace.Makers) []engine.Command {
 	}
 }
 
-// keyStep returns the spec of a step whose first argument is its only key.
+// keyStep returns the spec of a step (an internal command) whose first argument is its only key.
 func keyStep(number uint16, name string, arity int, flags command.Flag, access command.KeyAccess) command.Spec {
 	return command.Spec{
 		Name: name, Number: number, Group: command.GroupGeneric, Arity: arity, Flags: flags | command.Internal,

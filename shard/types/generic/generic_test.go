@@ -149,7 +149,7 @@ func content(h *enginetest.Harness, key string) string {
 	return strings.Join(append(fields, kind, h.Do("OBJECT ENCODING "+key), h.Do("PEXPIRETIME "+key)), " ")
 }
 
-// TestImages copies values of various types and encodings to another key by way of an image.
+// TestImages serializes values of various types and encodings as images and stores them at another key.
 func TestImages(t *testing.T) {
 	for _, n := range []int{1, 50, 700} {
 		h := newHarness(t)

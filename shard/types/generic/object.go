@@ -129,7 +129,7 @@ const (
 		"time to adjust."
 )
 
-// maxEmbedded is the length in bytes of the longest string that Redis stores with the embstr encoding.
+// maxEmbedded is the maximum length, in bytes, of a string that Redis stores with the embstr encoding.
 const maxEmbedded = 44
 
 // peekOrNull returns the key's record without counting an access. If the key does not exist, it replies with null.
@@ -181,8 +181,8 @@ func objectFreq(c *engine.Ctx) {
 	}
 }
 
-// Redis shares the objects of small integers, unless the eviction policy needs an access clock per key. It reports a
-// fixed reference count for shared objects.
+// Redis shares one object among all keys that hold the same small integer, unless the eviction policy needs an access
+// clock per key. OBJECT REFCOUNT returns a fixed value for such a key, and Troupe imitates this.
 const (
 	sharedIntegers = 10000
 	sharedRefcount = 1<<31 - 1

@@ -14,8 +14,8 @@ import (
 // the cursor of the next chunk, or 0 for the last chunk, and the key's TTL in milliseconds, or 0 if it does not expire.
 const DumpHeader = 16
 
-// dumpChunkBytes is the approximate size of the chunk of a large value that one step returns. A shard encodes that much
-// in about a millisecond.
+// dumpChunkBytes is the approximate size of each chunk when a large value is dumped in several steps. A shard encodes
+// one chunk in about a millisecond.
 const dumpChunkBytes = 128 << 10
 
 // ~dump <key> <cursor> replies with the chunk of the key's RDB-encoded value that starts at cursor, or with null if the

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// imageHeader is the size of the header before an image from keyspace.AppendImage. It holds the expiry in Unix
-// milliseconds, little-endian, or 0 for none.
+// imageHeader is the size of the header that precedes an image (a value serialized by keyspace.AppendImage). The header
+// holds the expiry in Unix milliseconds, little-endian, or 0 for none.
 const imageHeader = 8
 
 // ~image <key> [<limit> <min-ttl>] replies with the image of the key's value, or with null if the key does not exist.

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Steps of the commands that count keys. Each replies with 1 or 0.
+// The per-key steps of DEL, EXISTS and TOUCH. Each replies with 1 if the key existed and 0 otherwise.
 var (
 	stepDelSpec    = keyStep(270, "~del", 2, command.Write, command.RM|command.Delete)
 	stepExistsSpec = keyStep(275, "~exists", 2, command.ReadOnly|command.Fast, command.RO)

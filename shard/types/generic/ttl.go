@@ -92,8 +92,8 @@ const (
 	noKey    = -2
 )
 
-// writeExpiry replies with the key's expiry time if absolute is set, and with its remaining TTL otherwise. The result
-// is rounded to a multiple of unit milliseconds.
+// writeExpiry replies with the key's expiry time if absolute is set, and with its remaining TTL otherwise. unit is the
+// reply's unit in milliseconds, and the result is rounded to the nearest unit.
 func writeExpiry(c *engine.Ctx, absolute bool, unit int64) {
 	r := c.FindNoTouch()
 	if r == 0 {

@@ -24,7 +24,7 @@ var chunkSpec = command.Spec{
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
 }
 
-// Chunk is a parsed reply of ChunkStep.
+// Chunk is a parsed ChunkStep reply.
 type Chunk struct {
 	Next     []byte // cursor of the next chunk, or nil at the end
 	Count    int64  // the COUNT option; 0 means all
@@ -35,7 +35,7 @@ type Chunk struct {
 
 const chunkHeaderBytes = 1 + 3*8 + 1 + 8
 
-// ParseChunk parses a reply of ChunkStep, which must not be an error.
+// ParseChunk parses a ChunkStep reply. The reply must not be an error.
 func ParseChunk(b []byte) (c Chunk) {
 	if b[0] == 1 {
 		c.Next = b[1:25]
@@ -45,8 +45,8 @@ func ParseChunk(b []byte) (c Chunk) {
 	return c
 }
 
-// searchCursor is the position at which a search resumes: the index of a cell's score range, a score in it, and the
-// number of members with that score to skip.
+// searchCursor is the position at which a search resumes. It holds the index of a geohash cell, a score within that
+// cell's range, and how many members with that score have already been examined.
 type searchCursor struct {
 	cell, skip uint64
 	score      float64

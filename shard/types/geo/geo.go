@@ -13,7 +13,7 @@ import (
 var Commands = []engine.Command{
 	{Spec: &geoaddSpec, Run: geoadd},
 	{Spec: &geodistSpec, Run: geodist},
-	{Spec: &geohashSpec, Run: hashes},
+	{Spec: &geohashSpec, Run: runGeohash},
 	{Spec: &geoposSpec, Run: geopos},
 	{Spec: &geosearchSpec, Run: func(c *engine.Ctx) { search(c, options{isSearch: true}) }},
 	{Spec: &georadiusRoSpec, Run: func(c *engine.Ctx) { search(c, options{readOnly: true}) }},

@@ -23,7 +23,7 @@ var geohashSpec = command.Spec{
 	},
 }
 
-func hashes(c *engine.Ctx) {
+func runGeohash(c *engine.Ctx) {
 	z, _, ok := find(c)
 	if !ok {
 		return

@@ -49,8 +49,8 @@ type options struct {
 	order                         order
 }
 
-// parse parses the arguments. On failure it writes the error reply. If the key does not exist, z is empty and members
-// are not looked up.
+// parse parses the arguments. On failure it writes the error reply. If the key does not exist, z is empty and a center
+// member is not looked up.
 func (o *options) parse(c *engine.Ctx, z *zset.ZSet, exists bool) bool {
 	i := 2
 	if !o.isSearch {
@@ -99,7 +99,7 @@ func (o *options) parseMember(c *engine.Ctx, z *zset.ZSet, i int) (ok bool) {
 }
 
 func (o *options) parseRadius(c *engine.Ctx, i int) (ok bool) {
-	r, ok := length(c, i, errRadius)
+	r, ok := parseLength(c, i, errRadius)
 	if !ok {
 		return false
 	}
@@ -113,11 +113,11 @@ func (o *options) parseRadius(c *engine.Ctx, i int) (ok bool) {
 }
 
 func (o *options) parseBox(c *engine.Ctx, i int) bool {
-	w, ok := length(c, i, errWidth)
+	w, ok := parseLength(c, i, errWidth)
 	if !ok {
 		return false
 	}
-	h, ok := length(c, i+1, errHeight)
+	h, ok := parseLength(c, i+1, errHeight)
 	if !ok {
 		return false
 	}
@@ -130,7 +130,7 @@ func (o *options) parseBox(c *engine.Ctx, i int) bool {
 	return ok
 }
 
-func length(c *engine.Ctx, i int, errReply reply.Error) (float64, bool) {
+func parseLength(c *engine.Ctx, i int, errReply reply.Error) (float64, bool) {
 	f, ok := num.ParseFloat(c.Args[i])
 	if !ok {
 		c.Out.Error(errReply)
@@ -174,8 +174,8 @@ func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (
 	return 1, true
 }
 
-// parseArea parses an option that sets the center or shape of a GEOSEARCH. A center or shape may be repeated only with
-// the same option.
+// parseArea parses an option that sets the center or shape of a GEOSEARCH. An option may be repeated, but FROMMEMBER
+// cannot be combined with FROMLONLAT, nor BYRADIUS with BYBOX.
 func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, remaining int) (consumed int, ok bool) {
 	byMember, box := o.byMember, o.shape.Box
 	switch {

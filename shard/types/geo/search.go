@@ -55,8 +55,8 @@ func search(c *engine.Ctx, o options) {
 	r.write(c, &o)
 }
 
-// collect finds all members inside the shape. With ANY, it stops once it has enough. It returns false if the search is
-// too slow for an event loop.
+// collect finds all members inside the shape. With ANY, it stops after COUNT matches. It returns false if the search is
+// too slow to run on an event loop.
 func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 	visited := 0
 	ok = true
@@ -85,7 +85,7 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 }
 
 const (
-	// costCheckInterval is the number of members after which collect checks whether the search is taking too long.
+	// costCheckInterval is how many members collect visits between checks of its time budget.
 	costCheckInterval = 1024
 	// candidateCost is the cost of testing one member, measured in element reads.
 	candidateCost = 16

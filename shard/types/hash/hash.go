@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Hash is a command's view of a hash key. It is valid until the key is modified by other means. A missing key appears
-// as an empty Hash, and setting the first field creates the key.
+// Hash is a command's view of a hash key. It is valid until the key is modified other than through this view. A missing
+// key appears as an empty Hash, and setting the first field creates the key.
 type Hash struct {
 	ks   *keyspace.Keyspace
 	key  *keyspace.Key
@@ -20,8 +20,7 @@ type Hash struct {
 // Value is a field name or a value. It is either bytes or an integer from a listpack.
 type Value = listpack.Value
 
-// At returns the hash stored in record r. If r is 0, it returns an empty hash that creates key when it is first written
-// to.
+// At returns the hash stored in record r. If r is 0, it returns an empty hash, and the first write creates the key.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Hash {
 	h := Hash{ks: ks, key: key, ref: r}
 	if r == 0 {

@@ -67,23 +67,23 @@ func hkeys(c *engine.Ctx) { writeFields(c, true, false) }
 func hvals(c *engine.Ctx) { writeFields(c, false, true) }
 
 // writeFields replies with the fields, their values, or both.
-func writeFields(c *engine.Ctx, fields, values bool) {
+func writeFields(c *engine.Ctx, withFields, withValues bool) {
 	h, ok := find(c)
 	if !ok || c.ExceedsBudget(h.Len()) {
 		return
 	}
 	if c.Slice.IsFirst() {
-		if fields && values {
+		if withFields && withValues {
 			c.Out.Map(h.Len())
 		} else {
 			c.Out.Array(h.Len())
 		}
 	}
 	writePair := func(field, value Value) bool {
-		if fields {
+		if withFields {
 			write(c, field)
 		}
-		if values {
+		if withValues {
 			write(c, value)
 		}
 		return true

@@ -54,12 +54,12 @@ func hrandfieldCount(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	w := fieldWriter{c: c, values: len(c.Args) == 4 && c.ArgIs(3, "WITHVALUES")}
-	if len(c.Args) > 3 && !w.values || len(c.Args) > 4 {
+	w := fieldWriter{c: c, withValues: len(c.Args) == 4 && c.ArgIs(3, "WITHVALUES")}
+	if len(c.Args) > 3 && !w.withValues || len(c.Args) > 4 {
 		c.Out.Error(reply.ErrSyntax)
 		return
 	}
-	if w.values && n > math.MaxInt64/2 {
+	if w.withValues && n > math.MaxInt64/2 {
 		c.Out.Error(reply.ErrOutOfRange)
 		return
 	}
@@ -83,30 +83,30 @@ func hrandfieldCount(c *engine.Ctx) {
 
 // fieldWriter writes the fields of a reply, optionally with their values.
 type fieldWriter struct {
-	c      *engine.Ctx
-	values bool
+	c          *engine.Ctx
+	withValues bool
 }
 
 // header writes the array header for n fields. With values, the reply is n pairs in RESP3 and one flat array in RESP2.
 func (w *fieldWriter) header(n int) {
-	if w.values && !w.c.Out.Resp3() {
+	if w.withValues && !w.c.Out.Resp3() {
 		n *= 2
 	}
 	w.c.Out.Array(n)
 }
 
 func (w *fieldWriter) pair(field, value Value) {
-	if w.values && w.c.Out.Resp3() {
+	if w.withValues && w.c.Out.Resp3() {
 		w.c.Out.Array(2)
 	}
 	write(w.c, field)
-	if w.values {
+	if w.withValues {
 		write(w.c, value)
 	}
 }
 
-// random returns a uniformly chosen field and its value. intn and next are the methods of the engine's random number
-// generator.
+// random returns a uniformly chosen field and its value. intn and next are the Intn and Uint64 methods of the engine's
+// random number generator.
 func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Value) {
 	if h.dict != nil {
 		return h.record(h.dict.Table().Random(next))

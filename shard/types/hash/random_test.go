@@ -145,18 +145,19 @@ func TestScanTable(t *testing.T) {
 }
 
 // TestScanHonorsCount verifies that, as in Redis, HSCAN on a hash table does not return many more fields than COUNT.
-// Applications paginate with COUNT. BullMQ, for example, does so for the children of a job.
+// Applications rely on this for pagination. For example, BullMQ pages through a job's children with COUNT.
 func TestScanHonorsCount(t *testing.T) {
 	for _, c := range []struct{ fields, count int }{{72, 50}, {65, 50}, {72, 1}, {3000, 10}, {3000, 50}, {3000, 1100}} {
 		h := newHarness(t)
 		for i := range c.fields {
 			h.Do(fmt.Sprintf("HSET h f%d %s", i, strings.Repeat("v", 65)))
 		}
-		for cursor, left := "0", c.fields; left > 0; left -= c.count {
+		for cursor, remaining := "0", c.fields; remaining > 0; remaining -= c.count {
 			tokens := strings.Split(h.Do(fmt.Sprintf("HSCAN h %s COUNT %d", cursor, c.count)), " ")
 			cursor = tokens[2]
-			if want := fmt.Sprint("*", 2*min(left, c.count)); tokens[3] != want || left < c.count && cursor != "0" {
-				t.Fatalf("%+v, %d left: %s values and cursor %s, want %s", c, left, tokens[3], cursor, want)
+			if want := fmt.Sprint("*", 2*min(remaining, c.count)); tokens[3] != want ||
+				remaining < c.count && cursor != "0" {
+				t.Fatalf("%+v, %d left: %s values and cursor %s, want %s", c, remaining, tokens[3], cursor, want)
 			}
 		}
 	}

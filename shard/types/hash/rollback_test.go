@@ -23,7 +23,7 @@ func contents(h hash.Hash, encoding string) (ordered []string, pairs map[string]
 	return ordered, pairs
 }
 
-// state describes the entire keyspace of the harness.
+// state returns a description of the harness's entire keyspace, for comparison after a rollback.
 func state(h *enginetest.Harness) string {
 	s := h.Snapshot() + "\n"
 	for _, key := range []string{"h", "k"} {

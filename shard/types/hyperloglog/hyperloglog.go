@@ -17,7 +17,7 @@ var Commands = []engine.Command{
 	{Spec: &mergeStepSpec, Run: merge},
 }
 
-// Error replies for strings that are not sketches, or are corrupt ones.
+// Error replies for a string that is not a sketch, and for a corrupt sketch.
 const (
 	ErrNotSketch reply.Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
 	ErrCorrupted reply.Error = "INVALIDOBJ Corrupted HLL object detected"

@@ -38,7 +38,7 @@ func TestRollback(t *testing.T) {
 		run("before")
 		want := h.Snapshot()
 		h.Journal = new(keyspace.Journal)
-		run("undone")
+		run("under journal")
 		h.Engine.KS.Rollback(h.Journal)
 		if got := h.Snapshot(); got != want {
 			rt.Fatalf("after rollback\n%s\nbefore\n%s", got, want)

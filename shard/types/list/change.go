@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// maxPack is the size in bytes up to which a list is stored in its key's record. It leaves space for most keys in
-	// the arena's largest block, and bounds the bytes moved by a push at the head.
+	// maxPack is the maximum size, in bytes, of a list that is stored in its key's record. It leaves room for a typical
+	// key name in the arena's largest block, and bounds the bytes that a push at the head has to move.
 	maxPack = 3800
-	// overhead is an upper bound on the listpack overhead of one element.
-	overhead = 10
+	// maxEntryOverhead is an upper bound on the listpack overhead of one element.
+	maxEntryOverhead = 10
 )
 
 // fitsPack reports whether the list can stay in its record after adding n elements with the given total size.
@@ -24,7 +24,7 @@ func (l *List) fitsPack(cfg *engine.Config, n, bytes int) bool {
 // FitsPack reports whether the list encoded as p can remain a listpack after adding n elements with the given total
 // size.
 func FitsPack(cfg *engine.Config, p listpack.Pack, n, bytes int) bool {
-	return len(p)+bytes+n*overhead <= maxPack && !quicklist.ExceedsPlainThreshold(bytes) &&
+	return len(p)+bytes+n*maxEntryOverhead <= maxPack && !quicklist.ExceedsPlainThreshold(bytes) &&
 		(cfg.ListMaxSize < 0 || p.Len()+n <= cfg.ListMaxSize)
 }
 
@@ -121,7 +121,7 @@ func (l *List) Set(cfg *engine.Config, i int, val []byte) bool {
 		if off == listpack.None {
 			return false
 		}
-		if l.fitsPack(cfg, 0, len(val)+overhead) {
+		if l.fitsPack(cfg, 0, len(val)+maxEntryOverhead) {
 			l.edit()
 			e, old := listpack.Str(val), listpack.SizeAt(l.pack[off:])
 			l.pack = l.ks.GrowPacked(l.pack, e.Size()-old)

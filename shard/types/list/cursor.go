@@ -73,7 +73,7 @@ func (l *Long) cursorFrom(side end) quicklist.Cursor {
 	return l.items.Back()
 }
 
-// walk calls f with n elements, moving inward from the given end. n must not exceed Len.
+// walk calls f with each of the first n elements, counting inward from the given end. n must not exceed Len.
 func (l *List) walk(side end, n int, f func(listpack.Value)) {
 	for c := l.cursorFrom(side); n > 0; n-- {
 		f(c.Value())
@@ -81,7 +81,7 @@ func (l *List) walk(side end, n int, f func(listpack.Value)) {
 	}
 }
 
-// step moves c one element away from the end at which it started.
+// step moves c one element further from origin.
 func (c *cursor) step(origin end) {
 	if origin == left {
 		c.Next()
@@ -90,7 +90,7 @@ func (c *cursor) step(origin end) {
 	c.Prev()
 }
 
-// step moves c one element away from the end at which it started.
+// step moves c one element further from origin.
 func step(c *quicklist.Cursor, origin end) {
 	if origin == left {
 		c.Next()

@@ -2,7 +2,7 @@
 // Long, which wraps a quicklist. The List type gives commands one view of both encodings. Its methods make all changes
 // and record undo information, so handlers do not have to.
 //
-// An empty list does not exist. A handler that would remove the last elements deletes the key instead, with the
-// elements still in it, and the keyspace frees them later. Deleting a long list is therefore as cheap as deleting a
-// short one, and a transaction that rolls back finds the list intact.
+// A key never holds an empty list. Instead of removing the last elements, a handler deletes the key with the elements
+// still in it, and the keyspace frees them later. Deleting a long list is therefore as cheap as deleting a short one,
+// and a transaction that rolls back finds the list intact.
 package list

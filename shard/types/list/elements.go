@@ -8,7 +8,8 @@ import (
 )
 
 // WriteElements writes up to n elements starting at index start, and returns the number written. It stops early once it
-// has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
+// has written limit bytes. The n elements must exist. If reverse is set, start counts from the tail and the elements
+// are written from tail to head.
 func (l *List) WriteElements(w *reply.Writer, start, n int, reverse bool, limit int) (written int) {
 	origin, bufStart := left, len(w.Buf)
 	if reverse {
@@ -59,7 +60,8 @@ func store(c *engine.Ctx) {
 	}
 }
 
-// extend appends to a list that the same saga stored, and that no other client has seen yet.
+// extend appends to a list that StoreStep created earlier in the same transaction. No other client has seen the list
+// yet.
 func extend(c *engine.Ctx) {
 	if l, _, ok := find(c); ok {
 		l.Push(c.Cfg, right, argbuf.Packed(c.Args[2]).Args()...)

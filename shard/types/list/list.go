@@ -58,8 +58,8 @@ func (e end) popEvent() string {
 	return "rpop"
 }
 
-// List is a command's view of a list key. It is valid until the key is modified by other means. A missing key appears
-// as an empty List, and the first Push creates the key.
+// List is a command's view of a list key. It is valid until the key is modified other than through this view. A missing
+// key appears as an empty List, and the first Push creates the key.
 type List struct {
 	ks   *keyspace.Keyspace
 	key  *keyspace.Key
@@ -68,13 +68,12 @@ type List struct {
 	long *Long         // set once the list has outgrown the listpack
 }
 
-// empty is the listpack shared by all missing keys. It is never modified.
-var empty = listpack.New()
+// emptyPack is the listpack shared by all missing keys. It is never modified.
+var emptyPack = listpack.New()
 
-// At returns the list stored in record r. If r is 0, it returns an empty list that creates key when it is first written
-// to.
+// At returns the list stored in record r. If r is 0, it returns an empty list, and the first write creates the key.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) List {
-	l := List{ks: ks, key: key, ref: r, pack: empty}
+	l := List{ks: ks, key: key, ref: r, pack: emptyPack}
 	if r == 0 {
 		return l
 	}

@@ -120,8 +120,8 @@ func TestRollbackOfRemoval(t *testing.T) {
 	}
 }
 
-// TestServesWaiters verifies that each blocked client is served once, and that a waiter that was already claimed
-// elsewhere does not consume an element.
+// TestServesWaiters verifies that each blocked client is served once, and that no element is consumed for a waiter
+// whose Claim fails because it was served elsewhere.
 func TestServesWaiters(t *testing.T) {
 	h := enginetest.New(t, Commands)
 	var got []string
@@ -196,8 +196,8 @@ func TestFill(t *testing.T) {
 	h.Config.ListMaxSize = -2
 	args[1] = "few"
 	h.DoArgs(args...)
-	if many, few := mem("many"), mem("few"); many < 10*few {
-		t.Errorf("1000 nodes need %d bytes, one needs %d", many, few)
+	if manyNodes, oneNode := mem("many"), mem("few"); manyNodes < 10*oneNode {
+		t.Errorf("list uses %d bytes in 1000 nodes and %d in one node, want a 10x difference", manyNodes, oneNode)
 	}
 }
 

@@ -134,7 +134,7 @@ func (l *Long) Remove(ks *keyspace.Keyspace, val []byte, from end, limit int64) 
 	return removed
 }
 
-// delete removes the element at c and moves c away from the end at which it started.
+// delete removes the element at c and moves c to the next element further from origin.
 func (l *Long) delete(c *quicklist.Cursor, origin end) {
 	if origin == left {
 		l.items.Delete(c)

@@ -91,8 +91,7 @@ func posOptions(c *engine.Ctx) (q posQuery, ok bool) {
 }
 
 // parseRank parses the RANK argument, whose sign gives the direction. math.MinInt64 cannot be negated and stays
-// negative. As in Redis, every match is then returned and COUNT never stops the search, because the comparison with it
-// overflows.
+// negative. As in Redis, LPOS then returns every match and ignores COUNT, because the comparison with COUNT overflows.
 func (q *posQuery) parseRank(c *engine.Ctx, i int) bool {
 	rank, ok := c.Int(i)
 	if !ok {

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestRepliesMatchRedis verifies that random commands, including invalid ones, get the same replies as from
-// redis-server.
+// TestRepliesMatchRedis verifies that Troupe and redis-server give the same replies to random commands, including
+// invalid ones.
 func TestRepliesMatchRedis(t *testing.T) {
 	slowtest.Skip(t)
 	conn := redistest.Dial(t, redistest.Start(t))
@@ -27,7 +27,7 @@ func TestRepliesMatchRedis(t *testing.T) {
 			if args[0][0] == '~' {
 				continue
 			}
-			if rapid.IntRange(0, 20).Draw(t, "odd") == 0 {
+			if rapid.IntRange(0, 20).Draw(t, "corrupt") == 0 {
 				at := rapid.IntRange(2, len(args)).Draw(t, "at")
 				badArg := rapid.SampledFrom([]string{"", "1.5", "9223372036854775808", "COUNT", "RANK", "x y"}).Draw(t,
 					"word")

@@ -53,8 +53,8 @@ func lpop(c *engine.Ctx) { pop(c, left) }
 
 func rpop(c *engine.Ctx) { pop(c, right) }
 
-// pop removes one element and replies with a bulk string or, if a count is given, removes up to that many and replies
-// with an array.
+// pop implements LPOP and RPOP. Without a count, it removes one element and replies with a bulk string. With a count,
+// it removes up to that many elements and replies with an array.
 func pop(c *engine.Ctx, side end) {
 	if len(c.Args) > 3 {
 		c.Out.Error(reply.WrongArity(c.Name))

@@ -25,7 +25,7 @@ func drawCommand(t *rapid.T) []string {
 	}
 	index := func() string {
 		return fmt.Sprint(
-			rapid.SampledFrom([]int64{0, 1, 2, 3, 5, 9, 100, -1, -2, -3, -7, 1<<63 - 1, -1 << 63}).Draw(t, "place"))
+			rapid.SampledFrom([]int64{0, 1, 2, 3, 5, 9, 100, -1, -2, -3, -7, 1<<63 - 1, -1 << 63}).Draw(t, "index"))
 	}
 	end := func() string { return rapid.SampledFrom([]string{"LEFT", "RIGHT"}).Draw(t, "end") }
 	switch rapid.IntRange(0, 13).Draw(t, "command") {

@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// This file implements the steps behind the multi-key list commands. Their arguments are generated internally and are
-// always valid.
+// This file implements the steps (internal single-key commands) behind the multi-key list commands. Their arguments are
+// generated internally and are always valid.
 
 // ~lpopfirst key LEFT|RIGHT [count] replies with [key, element] or, with a count, with [key, [element, ...]]. It writes
 // nothing if the list does not exist. It is also used to serve blocked clients.

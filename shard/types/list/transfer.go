@@ -62,8 +62,8 @@ func (l *Long) ReplaceAt(ks *keyspace.Keyspace, i int, val []byte) {
 // Nodes returns the number of quicklist nodes.
 func (l *Long) Nodes() int { return l.items.Nodes() }
 
-// EachNode calls f with each quicklist node, starting at the node that begins with element i. A plain node is a single
-// element without any encoding.
+// EachNode calls f with each quicklist node, starting at the node whose first element has index i. A plain node is a
+// single unencoded element.
 func (l *Long) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
 	l.items.EachNode(i, f)
 }

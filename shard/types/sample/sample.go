@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// MaxDraws limits the magnitude of a negative count to about one second of a shard's time.
+	// MaxDraws limits the magnitude of a negative count. This many draws take about one second of a shard's time.
 	MaxDraws = 1 << 24
-	// If at most 1/drawFactor of the elements are wanted, drawing until enough are distinct is cheaper than a full
-	// pass.
+	// drawFactor is the threshold for PreferDraws. If at most 1/drawFactor of the elements are wanted, drawing until
+	// there are enough distinct ones is cheaper than a full pass.
 	drawFactor = 3
 )
 
@@ -20,8 +20,8 @@ const (
 const errCountRange reply.Error = "ERR value is out of range, value must between -9223372036854775807 and " +
 	"9223372036854775807"
 
-// Count parses argument i as a number of random elements. The elements must be distinct unless the argument is
-// negative. On failure it writes the error reply.
+// Count parses argument i as a number of random elements. A negative argument allows repeats, so Count returns its
+// absolute value and sets distinct to false. On failure it writes the error reply.
 func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 	n, ok = c.Int(i)
 	switch {
@@ -45,9 +45,11 @@ type Draws struct {
 // drawCost is the cost of one random draw from a listpack, measured in sequential element reads.
 const drawCost = 16
 
-// Start returns a Draws for n draws, or for the part of them that c.Slice selects. If ok is false, the command must
-// return, because either an error was written or the command is too slow for an event loop and will be rerun in chunks.
-// The caller writes the reply header only for the first chunk.
+// Start prepares n draws with repetition. If the command runs in chunks, the result covers only the chunk that c.Slice
+// selects, and the caller must write the reply header only for the first chunk.
+//
+// If ok is false, the command must return. Either an error reply was written, or the command is too slow for an event
+// loop and will be rerun in chunks.
 func Start(c *engine.Ctx, n int64) (d Draws, ok bool) {
 	if n > MaxDraws {
 		c.Out.Error(reply.ErrOutOfRange)

@@ -6,20 +6,20 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Names of the steps behind the multi-key set commands.
+// Names of the steps (internal single-key commands) behind the multi-key set commands.
 const (
-	// SmallMembersStep takes a key and a limit. It replies with the members if there are at most that many, and
-	// otherwise with their count.
+	// SmallMembersStep takes a key and a limit. It replies with the set's members, or with their count if that exceeds
+	// the limit.
 	SmallMembersStep = "~sfew"
-	// InterStep takes a key and Members, and replies with the members that are in the set.
+	// InterStep takes a key and a Members array, and replies with the given members that are in the set.
 	InterStep = "~sinter"
-	// DiffStep takes a key and Members, and replies with the members that are not in the set.
+	// DiffStep takes a key and a Members array, and replies with the given members that are not in the set.
 	DiffStep = "~sdiff"
-	// StoreStep takes a key, Members and an event name. It replaces the key's value with a set of those members and
-	// replies with its size.
+	// StoreStep takes a key, a Members array and an event name. It replaces the key's value with a set of those members
+	// and replies with the set's size.
 	StoreStep = "~sstore"
-	// ExtendStep takes a key and Members, and adds them to the set that StoreStep created in the same saga. It replies
-	// with the new size.
+	// ExtendStep takes a key and a Members array. It adds the members to the set that StoreStep created earlier in the
+	// same transaction, and replies with the new size.
 	ExtendStep = "~sextend"
 )
 
@@ -85,8 +85,8 @@ func inter(c *engine.Ctx) { filter(c, true) }
 
 func diff(c *engine.Ctx) { filter(c, false) }
 
-// filter replies with the given members that are in the set if keepPresent is true, and with those that are not
-// otherwise.
+// filter replies with a subset of the members in argument 2. If keepPresent is true, it keeps the members that are in
+// the key's set. Otherwise it keeps the members that are not.
 func filter(c *engine.Ctx, keepPresent bool) {
 	s, ok := find(c)
 	if !ok {

@@ -51,10 +51,11 @@ func TestStoreStep(t *testing.T) {
 	}
 }
 
-// TestBuilder covers final counts that have as many digits as the declared maximum, and counts that have fewer.
+// TestBuilder covers member counts that fill the header space reserved for the limit, and counts with fewer digits,
+// which make End shift the body.
 func TestBuilder(t *testing.T) {
-	for _, c := range []struct{ most, n int }{{0, 0}, {5, 5}, {10, 9}, {10, 10}, {100000, 3}, {1 << 40, 12}} {
-		b := set.NewBuilder([]byte("before"), c.most)
+	for _, c := range []struct{ limit, n int }{{0, 0}, {5, 5}, {10, 9}, {10, 10}, {100000, 3}, {1 << 40, 12}} {
+		b := set.NewBuilder([]byte("before"), c.limit)
 		want := fmt.Sprintf("before~%d\r\n", c.n)
 		for i := range c.n {
 			if i%2 == 0 {
@@ -65,7 +66,7 @@ func TestBuilder(t *testing.T) {
 			want += "$1\r\nx\r\n"
 		}
 		if got := b.End('~'); string(got) != want {
-			t.Errorf("maximum %d, %d members: got %q, want %q", c.most, c.n, got, want)
+			t.Errorf("maximum %d, %d members: got %q, want %q", c.limit, c.n, got, want)
 		}
 	}
 }

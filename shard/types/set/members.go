@@ -9,9 +9,9 @@ type Members []byte
 // maxHeaderBytes is the size of the longest array header: the type byte, the digits and CRLF.
 const maxHeaderBytes = 1 + 20 + 2
 
-// Parse returns a Reader for the members. Its Remaining field holds their number.
+// Parse returns a Reader for the members. The Reader's Remaining field holds the member count.
 func (m Members) Parse() Reader {
-	n, offset := length(m)
+	n, offset := parseHeader(m)
 	return Reader{Remaining: n, rest: m[offset:]}
 }
 
@@ -26,7 +26,7 @@ func (r *Reader) Rest() []byte { return r.rest }
 
 // Next returns the next member and its encoded form. It must be called only while Remaining is positive.
 func (r *Reader) Next() (member, encoded []byte) {
-	n, offset := length(r.rest)
+	n, offset := parseHeader(r.rest)
 	end := offset + n + 2
 	member, encoded = r.rest[offset:offset+n], r.rest[:end]
 	r.rest = r.rest[end:]
@@ -55,8 +55,9 @@ func (m Members) EachChunk(n, maxBytes int, f func(Members)) {
 	}
 }
 
-// length parses the number in the header line at the start of b, and returns it with the offset of the next line.
-func length(b []byte) (n, offset int) {
+// parseHeader parses the length in the RESP header line at the start of b. It returns the length and the offset of the
+// next line.
+func parseHeader(b []byte) (n, offset int) {
 	for offset = 1; b[offset] != '\r'; offset++ {
 		n = n*10 + int(b[offset]-'0')
 	}
@@ -74,7 +75,7 @@ type Builder struct {
 // NewBuilder returns a Builder that appends an array of at most limit members to dst.
 func NewBuilder(dst []byte, limit int) Builder {
 	b := Builder{start: len(dst)}
-	b.head = 1 + digits(limit) + 2
+	b.head = 1 + digitCount(limit) + 2
 	b.buf = append(dst, zeros[:b.head]...)
 	return b
 }
@@ -97,7 +98,8 @@ func (b *Builder) AddAll(n int, encoded []byte) {
 // End is called.
 func (b *Builder) Bytes() []byte { return b.buf[b.start:] }
 
-// End writes the header with the type byte kind, '*' or '~', and returns dst with the array appended.
+// End writes the header and returns the buffer that was passed to NewBuilder, with the array appended. kind is the RESP
+// type byte, '*' or '~'.
 func (b *Builder) End(kind byte) []byte {
 	body := b.buf[b.start+b.head:]
 	head := append(b.buf[:b.start], kind)
@@ -109,7 +111,7 @@ func (b *Builder) End(kind byte) []byte {
 	return append(head, body...) // the header is shorter than reserved, so the body shifts down
 }
 
-func digits(n int) int {
+func digitCount(n int) int {
 	d := 1
 	for ; n >= 10; n /= 10 {
 		d++

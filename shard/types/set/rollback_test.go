@@ -21,7 +21,7 @@ func members(s set.Set) (all []string) {
 	return all
 }
 
-// state describes the entire keyspace of the harness.
+// state returns a description of the harness's entire keyspace, for comparison after a rollback.
 func state(h *enginetest.Harness) string {
 	text := h.Snapshot() + "\n"
 	for _, key := range []string{"s", "k"} {

@@ -8,20 +8,19 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Set is a command's view of a set key. It is valid until the key is modified by other means. A missing key appears as
-// an empty Set, and adding the first member creates the key.
+// Set is a command's view of a set key. It is valid until the key is modified other than through this view. A missing
+// key appears as an empty Set, and adding the first member creates the key.
 type Set struct {
 	ks   *keyspace.Keyspace
 	key  *keyspace.Key
 	ref  data.Ref       // the key's record, or 0 if the key does not exist
 	ints intset.Set     // small encoding, stored in the record
-	dict *keyspace.Dict // set once the members no longer fit an intset
-	// edited is set while ints has changes that must be stored.
+	dict *keyspace.Dict // large encoding, used once the members no longer fit in an intset
+	// edited is true while ints has changes that must be stored.
 	edited bool
 }
 
-// At returns the set stored in record r. If r is 0, it returns an empty set that creates key when it is first written
-// to.
+// At returns the set stored in record r. If r is 0, it returns an empty set, and the first write creates the key.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Set {
 	s := Set{ks: ks, key: key, ref: r}
 	if r == 0 {

@@ -33,8 +33,8 @@ var spopSpec = command.Spec{
 // errNotPositive is the reply to a count that is negative or not a number.
 const errNotPositive reply.Error = "ERR value is out of range, must be positive"
 
-// rebuildFactor is the ratio of popped to remaining members at or above which it is cheaper to rebuild the set from the
-// remaining members than to remove the others one by one.
+// rebuildFactor decides how SPOP removes many members. If at least rebuildFactor times as many members are popped as
+// remain, rebuilding the set from the remaining members is cheaper than removing the popped ones individually.
 const rebuildFactor = 5
 
 func spop(c *engine.Ctx) {

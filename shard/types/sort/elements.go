@@ -35,7 +35,7 @@ const maxChunkBytes = 4 << 20
 // Commands lists the commands that this package implements.
 var Commands = []engine.Command{{Spec: &elementsSpec, Run: elements}}
 
-// ChunkHeader is the header of a reply of ElementsStep. It is followed by the elements as bulk strings.
+// ChunkHeader is the header of an ElementsStep reply. It is followed by the elements as bulk strings.
 type ChunkHeader struct {
 	Kind     keyspace.Kind
 	Elements int    // number of elements in this chunk
@@ -45,7 +45,7 @@ type ChunkHeader struct {
 
 const chunkHeaderBytes = 1 + 3*8
 
-// ParseChunk splits a reply of ElementsStep into its header and elements. The reply must not be empty or an error.
+// ParseChunk splits an ElementsStep reply into its header and elements. The reply must not be empty or an error.
 func ParseChunk(out []byte) (h ChunkHeader, elements []byte) {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(out[1+8*i:]) }
 	return ChunkHeader{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))},
@@ -62,8 +62,8 @@ func (h ChunkHeader) put(head []byte) {
 // sequence is a collection whose elements can be accessed by index.
 type sequence interface {
 	Len() int
-	// WriteElements writes up to n elements starting at index at, and returns the number written. It stops early once
-	// it has written limit bytes. With reverse, indexes count from the end.
+	// WriteElements writes up to n elements starting at the given index, and returns the number written. It stops early
+	// once it has written limit bytes. If reverse is set, the index counts from the end.
 	WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) int
 }
 
@@ -105,7 +105,7 @@ func begin(c *engine.Ctx, n int) {
 	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
 }
 
-// read writes the chunk of a sequence that arg selects. arg holds the step's arguments after the key.
+// read writes the chunk of seq that the step's arguments select. arg holds the arguments after the key.
 func (h *ChunkHeader) read(c *engine.Ctx, seq sequence, arg [5]int64) {
 	cursor, maxElements, skip, count, reverse := arg[0], arg[1], max(arg[2], 0), arg[3], arg[4] == 1
 	h.Len = seq.Len()

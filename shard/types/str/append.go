@@ -56,8 +56,8 @@ func fits(c *engine.Ctx, offset int64, n int) bool {
 	return true
 }
 
-// Edit returns the string in record r for modifying bytes [from, to), padding it with zeros if it is shorter than that.
-// An integer is first converted to text.
+// Edit prepares bytes [from, to) of the string in record r for modification, and returns the whole string. A shorter
+// string is padded with zeros, and an integer is first converted to text.
 func Edit(c *engine.Ctx, r data.Ref, from, to int) []byte {
 	if !c.KS.IsInt(r) {
 		return c.KS.EditString(&c.Key, r, from, to)

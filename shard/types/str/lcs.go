@@ -17,16 +17,16 @@ const (
 
 // LCS is one execution of the LCS command, after both strings have been read.
 type LCS struct {
-	a, b                    []byte
-	length, index, matchLen bool
-	minMatch                int64
+	a, b                                  []byte
+	wantLength, wantIndexes, withMatchLen bool
+	minMatch                              int64
 }
 
 // lcsMatch is a common substring of n bytes, at offsets a and b of the two strings.
 type lcsMatch struct{ a, b, n int }
 
-// NewLCS prepares the command for two strings and its options. It writes the error reply if the options are invalid, or
-// if the dynamic programming table would exceed maxBytes.
+// NewLCS parses the LCS options and prepares the comparison of a and b. It writes the error reply if the options are
+// invalid, or if the dynamic programming table would exceed maxBytes.
 func NewLCS(a, b []byte, options [][]byte, maxBytes int64, out *reply.Writer) (l *LCS, ok bool) {
 	l = &LCS{a: a, b: b}
 	if errReply := l.parse(options); errReply != "" {
@@ -55,9 +55,9 @@ func (l *LCS) Cost() int {
 func (l *LCS) Write(out *reply.Writer) {
 	length, dirs := lcsTable(l.a, l.b)
 	switch {
-	case l.index:
+	case l.wantIndexes:
 		l.writeMatches(out, lcsMatches(l.a, l.b, dirs), length)
-	case l.length:
+	case l.wantLength:
 		out.Int(int64(length))
 	default:
 		out.Bulk(lcsText(l.a, lcsMatches(l.a, l.b, dirs), length))
@@ -68,11 +68,11 @@ func (l *LCS) parse(options [][]byte) reply.Error {
 	for i := 0; i < len(options); i++ {
 		switch {
 		case engine.IsKeyword(options[i], "IDX"):
-			l.index = true
+			l.wantIndexes = true
 		case engine.IsKeyword(options[i], "LEN"):
-			l.length = true
+			l.wantLength = true
 		case engine.IsKeyword(options[i], "WITHMATCHLEN"):
-			l.matchLen = true
+			l.withMatchLen = true
 		case engine.IsKeyword(options[i], "MINMATCHLEN") && i+1 < len(options):
 			i++
 			var ok bool
@@ -83,14 +83,15 @@ func (l *LCS) parse(options [][]byte) reply.Error {
 			return reply.ErrSyntax
 		}
 	}
-	if l.length && l.index {
+	if l.wantLength && l.wantIndexes {
 		return errLCSBoth
 	}
 	return ""
 }
 
-// lcsDirections stores one bit per pair of prefixes. The bit is set if backtracking from that pair shortens the first
-// string, because doing so keeps a longer subsequence.
+// lcsDirections stores one bit per pair of prefixes (i, j), which tells backtracking where to go from that cell. The
+// bit is set if dropping a byte from the first string keeps a longer common subsequence than dropping one from the
+// second.
 type lcsDirections struct {
 	bits  []uint64
 	width int
@@ -173,7 +174,7 @@ func (l *LCS) writeMatches(out *reply.Writer, matches []lcsMatch, length int) {
 	out.BulkString("matches")
 	out.Array(len(kept))
 	for _, m := range kept {
-		if l.matchLen {
+		if l.withMatchLen {
 			out.Array(3)
 		} else {
 			out.Array(2)
@@ -183,7 +184,7 @@ func (l *LCS) writeMatches(out *reply.Writer, matches []lcsMatch, length int) {
 			out.Int(int64(start))
 			out.Int(int64(start + m.n - 1))
 		}
-		if l.matchLen {
+		if l.withMatchLen {
 			out.Int(int64(m.n))
 		}
 	}

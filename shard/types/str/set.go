@@ -77,11 +77,11 @@ func setWith(c *engine.Ctx, o *setOptions, expiry int64) {
 		c.Out.Error(reply.ErrWrongType)
 		return
 	}
-	written := !(o.nx && r != 0 || o.xx && r == 0)
+	shouldWrite := !(o.nx && r != 0 || o.xx && r == 0)
 	if o.get {
 		writeString(c, r)
 	}
-	if !written {
+	if !shouldWrite {
 		if !o.get {
 			c.Out.Null()
 		}

@@ -7,8 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// This file implements the steps behind MGET, MSET, MSETNX, LCS and BITOP. Each step finds its key in argument 1 and
-// ignores argument 0, so a program can pass a subslice of its own arguments instead of building a new list.
+// This file implements the steps (internal single-key commands) behind MGET, MSET, MSETNX, LCS and BITOP. Each step
+// takes its key from argument 1 and ignores argument 0. The calling command can therefore pass a subslice of its own
+// arguments instead of building a new list.
 
 var plainGetSpec = command.Spec{
 	Name: "~get", Number: 279, Group: command.GroupString, Arity: 2,
@@ -17,7 +18,8 @@ var plainGetSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
-// plainGet is like GET but replies with null for keys of other types.
+// plainGet replies with the key's string. Unlike GET, it replies with null instead of an error if the key holds another
+// type.
 func plainGet(c *engine.Ctx) {
 	r := c.Find()
 	if r != 0 && c.KS.Kind(r) != keyspace.String {
@@ -33,7 +35,7 @@ var plainSetSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
-// plainSet is SET without options and without a reply.
+// plainSet stores a string as SET does without options, but writes no reply.
 func plainSet(c *engine.Ctx) {
 	Put(c, c.Find(), c.Args[2], 0)
 	c.Changed(engine.NotifyString, "set")

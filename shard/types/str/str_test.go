@@ -160,7 +160,7 @@ func TestRollback(t *testing.T) {
 		}
 		before := h.Snapshot()
 		h.Journal = new(keyspace.Journal)
-		for range rapid.IntRange(1, 12).Draw(rt, "within") {
+		for range rapid.IntRange(1, 12).Draw(rt, "under journal") {
 			h.DoArgs(drawCommand(rt)...)
 		}
 		h.Engine.KS.Rollback(h.Journal)

@@ -54,7 +54,8 @@ func parseRangeStart(c *engine.Ctx, i int) (ID, bool) {
 	return parseRangeBound(c, i, 0, ID.Next, errStartID)
 }
 
-// parseRangeEnd is like parseRangeStart for the end of a range.
+// parseRangeEnd parses argument i as the end of a range, which is exclusive if prefixed with "(". On failure it writes
+// the error reply.
 func parseRangeEnd(c *engine.Ctx, i int) (ID, bool) {
 	return parseRangeBound(c, i, maxID.Seq, ID.prev, errEndID)
 }
@@ -100,7 +101,7 @@ func errNoGroup(key, group []byte) reply.Error {
 	return reply.Error("NOGROUP No such key '" + reply.Text(key) + "' or consumer group '" + reply.Text(group) + "'")
 }
 
-// errNoGroupForKey returns the error for a missing group of an existing key.
+// errNoGroupForKey returns the error for a key that exists but has no such group.
 func errNoGroupForKey(key, group []byte) reply.Error {
 	return reply.Error("NOGROUP No such consumer group '" + reply.Text(group) + "' for key name '" + reply.Text(key) +
 		"'")

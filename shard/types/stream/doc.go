@@ -1,9 +1,12 @@
-// Package stream implements streams and their commands.
+// Package stream implements Redis streams and their commands.
 //
-// A Stream consists of its entries and its consumer groups. The entries are stored in nodes, which are arena records.
-// There is no separate compact encoding. For snapshots and the change log, a stream is a sequence of named parts: its
-// state, and each entry, group, consumer and pending entry. Every change to a part goes through a method of Stream,
-// which reports it to the keyspace first.
+// A Stream consists of its entries and its consumer groups. The entries are stored in blocks, called nodes as in Redis,
+// each of which is one arena record. There is no separate compact encoding.
 //
-// XREAD and XREADGROUP are implemented in package programs, using steps that this package provides.
+// For snapshots and the replication log, a stream is a sequence of named parts: one for its metadata, and one for each
+// entry, group, consumer and pending entry. Every change to a part goes through a Stream method, which reports the
+// change to the keyspace before making it.
+//
+// XREAD and XREADGROUP are implemented in package programs, using steps (internal single-key commands) that this
+// package provides.
 package stream

@@ -1,11 +1,12 @@
 package stream
 
-// This file exposes the parts of a stream that package rdb needs.
+// This file exposes the stream internals that package rdb needs to dump and load a stream.
 
-// Nodes returns the number of nodes that hold the stream's entries.
+// Nodes returns the number of stream nodes, which are the blocks that hold the entries.
 func (s *Stream) Nodes() int { return len(s.entries.list) }
 
-// Node returns the base ID of node i, the field names of its original first entry, and its entries.
+// Node returns the base ID, the header's field names, and the entries of node i. The field names come from the first
+// entry that was added to the node.
 func (s *Stream) Node(i int) (base ID, names [][]byte, entries []Entry) {
 	n := &s.entries.list[i]
 	r := s.entries.read(n)
@@ -58,7 +59,7 @@ func (s *Stream) VisitGroups(visitor GroupVisitor) {
 		})
 		visitor.Consumers(len(g.consumers))
 		for _, c := range g.consumers {
-			visitor.Consumer(c.name, c.seen, c.pending.n)
+			visitor.Consumer(c.name, c.seenTime, c.pending.n)
 			c.pending.each(ID{}, func(id ID, _ *struct{}) bool {
 				visitor.ConsumerPending(id)
 				return true
@@ -67,39 +68,39 @@ func (s *Stream) VisitGroups(visitor GroupVisitor) {
 	}
 }
 
-// Builder encodes the parts of a stream that is being imported. The slices that its methods return are valid until the
-// next call.
+// Builder encodes the parts of a stream that is being imported: its metadata, entries, groups, consumers and pending
+// entries. Each method returns a part's name and value, which are valid until the next call.
 type Builder struct {
-	text  partEncoder
+	enc   partEncoder
 	group group
 }
 
-// State returns the part that holds the stream's metadata.
+// State returns the part for the stream's metadata.
 func (b *Builder) State(st *State) (name, val []byte) {
-	return stateName, b.text.stateValue(&state{st.Last, st.Deleted, st.Added})
+	return stateName, b.enc.stateValue(&state{st.Last, st.Deleted, st.Added})
 }
 
 // Entry returns the part for an entry. texts holds alternating field names and values, encoded with AppendText.
-func (b *Builder) Entry(id ID, texts []byte) (name, val []byte) { return b.text.entryName(id), texts }
+func (b *Builder) Entry(id ID, texts []byte) (name, val []byte) { return b.enc.entryName(id), texts }
 
 // AppendText appends a field name or value in the encoding that Builder.Entry expects.
 func AppendText(dst, text []byte) []byte { return appendText(dst, text) }
 
 // Group returns the part for a group. Subsequent consumers and pending entries belong to this group.
-func (b *Builder) Group(partName string, last ID, read int64) (name, val []byte) {
-	b.group = group{name: partName, lastDelivered: last, entriesRead: read}
-	return b.text.groupName([]byte(partName)), b.text.groupValue(&b.group)
+func (b *Builder) Group(groupName string, last ID, entriesRead int64) (name, val []byte) {
+	b.group = group{name: groupName, lastDelivered: last, entriesRead: entriesRead}
+	return b.enc.groupName([]byte(groupName)), b.enc.groupValue(&b.group)
 }
 
 // Consumer returns the part for a consumer.
-func (b *Builder) Consumer(partName string, seen int64) (name, val []byte) {
+func (b *Builder) Consumer(consumerName string, seenTime int64) (name, val []byte) {
 	g := &b.group
-	g.byNumber = []*consumer{{name: partName, seen: seen}}
-	return b.text.consumerName(g, []byte(partName)), b.text.consumerValue(g.byNumber[0])
+	g.byNumber = []*consumer{{name: consumerName, seenTime: seenTime}}
+	return b.enc.consumerName(g, []byte(consumerName)), b.enc.consumerValue(g.byNumber[0])
 }
 
 // Pending returns the part for a pending entry of the most recent consumer.
 func (b *Builder) Pending(id ID, time, count int64) (name, val []byte) {
 	g := &b.group
-	return b.text.pendingName(g, id), b.text.pendingValue(g, &delivery{time: time, count: count})
+	return b.enc.pendingName(g, id), b.enc.pendingValue(g, &delivery{time: time, count: count})
 }

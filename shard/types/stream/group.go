@@ -12,7 +12,7 @@ import (
 type group struct {
 	name          string
 	lastDelivered ID
-	entriesRead   int64 // may be unknown
+	entriesRead   int64 // the constant unknown if it cannot be determined
 	// pending holds the entries that were delivered but not yet acknowledged.
 	pending   index[delivery]
 	consumers []*consumer // sorted by name
@@ -45,10 +45,10 @@ type delivery struct {
 }
 
 type consumer struct {
-	name    string
-	number  int
-	seen    int64 // in Unix milliseconds
-	pending index[struct{}]
+	name     string
+	number   int
+	seenTime int64 // in Unix milliseconds
+	pending  index[struct{}]
 }
 
 // groups is a list of groups, sorted by name.

@@ -14,7 +14,7 @@ type ID struct{ Ms, Seq uint64 }
 // maxID is the greatest possible ID.
 var maxID = ID{math.MaxUint64, math.MaxUint64}
 
-// idBytes is the size of an encoded ID in a part name.
+// idBytes is the size of an ID in binary form.
 const idBytes = 16
 
 // Compare returns -1, 0 or +1 if a is less than, equal to or greater than b.
@@ -52,12 +52,12 @@ func (a ID) Append(dst []byte) []byte {
 	return strconv.AppendUint(append(strconv.AppendUint(dst, a.Ms, 10), '-'), a.Seq, 10)
 }
 
-// pack appends the ID in a binary form whose byte order matches the order of IDs.
+// pack appends the ID in big-endian binary form, so that encoded IDs sort in ID order.
 func (a ID) pack(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, a.Ms), a.Seq)
 }
 
-// byteAt returns byte i of the form that pack appends.
+// byteAt returns byte i of the ID's binary form; see pack.
 func (a ID) byteAt(i int) byte {
 	if i < 8 {
 		return byte(a.Ms >> (56 - 8*i))
@@ -87,7 +87,7 @@ func ParseID(text []byte, seq uint64) (id ID, ok bool) {
 	return id, ok
 }
 
-// parseBound is like ParseID but also accepts "-" and "+" for the smallest and the greatest ID.
+// parseBound parses a range bound, which is an ID, "-" for the smallest ID, or "+" for the greatest ID.
 func parseBound(text []byte, seq uint64) (id ID, ok bool) {
 	switch string(text) {
 	case "-":
@@ -103,7 +103,7 @@ func parseUint(text []byte) (n uint64, ok bool) {
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		text = text[:i]
 	}
-	signed := len(text) > 0 && text[0] == '-'
+	leadingMinus := len(text) > 0 && text[0] == '-'
 	text = bytes.TrimLeft(text, " \t\n\v\f\r")
 	negative := len(text) > 0 && text[0] == '-'
 	if negative || len(text) > 0 && text[0] == '+' {
@@ -117,8 +117,8 @@ func parseUint(text []byte) (n uint64, ok bool) {
 		return 0, false
 	}
 	if negative {
-		if signed && text[0] != '0' && n <= 1<<63 {
-			return 0, false // Redis first tries to parse it as a signed number
+		if leadingMinus && text[0] != '0' && n <= 1<<63 {
+			return 0, false // Redis parses the text as a signed number first, and rejects negative values
 		}
 		n = -n
 	}

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// index is an ordered map from IDs to T. It stores its items in blocks, so that an insert or delete moves few of them.
-// T contains no pointers, so the garbage collector does not scan the blocks.
+// index is an ordered map from IDs to T. It stores its items in blocks, so that an insert or delete moves few items. T
+// must not contain pointers, so that the garbage collector does not scan the blocks.
 type index[T any] struct {
 	blocks [][]item[T]
 	n      int

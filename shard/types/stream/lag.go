@@ -5,11 +5,11 @@ func (s *Stream) lag(g *group) (n int64, ok bool) {
 	if s.added == 0 {
 		return 0, true
 	}
-	read := g.entriesRead
-	if read == unknown || s.hasTombstonesFrom(g.lastDelivered) {
-		read = s.entriesAddedUpTo(g.lastDelivered)
+	entriesRead := g.entriesRead
+	if entriesRead == unknown || s.hasTombstonesFrom(g.lastDelivered) {
+		entriesRead = s.entriesAddedUpTo(g.lastDelivered)
 	}
-	return s.added - read, read != unknown
+	return s.added - entriesRead, entriesRead != unknown
 }
 
 // hasTombstonesFrom reports whether an entry at or after id may have been deleted.
@@ -18,7 +18,8 @@ func (s *Stream) hasTombstonesFrom(id ID) bool {
 		id.Compare(s.deleted) <= 0
 }
 
-// entriesAddedUpTo returns the number of entries that had been added when id was the last ID, or unknown.
+// entriesAddedUpTo returns how many entries had been added to the stream up to and including id. It returns the
+// constant unknown if that cannot be determined.
 func (s *Stream) entriesAddedUpTo(id ID) int64 {
 	switch order := id.Compare(s.last); {
 	case s.added == 0:

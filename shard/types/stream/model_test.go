@@ -62,13 +62,14 @@ func textOf(e *Entry) string {
 	return text
 }
 
-// TestNodesModel compares nodes with a sorted map under random insertions and removals.
+// TestNodesModel compares the nodes type, which stores a stream's entries, with a sorted map under random insertions
+// and removals.
 func TestNodesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ks := keyspace.New(0, 1, 1)
 		defer ks.Close()
 		s := nodes{ks: ks}
-		maxEntries := rapid.IntRange(1, 20).Draw(t, "most")
+		maxEntries := rapid.IntRange(1, 20).Draw(t, "maxEntries")
 		full := func(entries, _ int) bool { return entries >= maxEntries }
 		model := map[ID]string{}
 		for range rapid.IntRange(0, 120).Draw(t, "steps") {
@@ -86,7 +87,7 @@ func TestNodesModel(t *testing.T) {
 			}
 			model[id] = textOf(&e)
 		}
-		from, to, reverse := drawID(t), drawID(t), rapid.Bool().Draw(t, "down")
+		from, to, reverse := drawID(t), drawID(t), rapid.Bool().Draw(t, "reverse")
 		var got []ID
 		s.each(from, to, reverse, func(e *Entry) bool {
 			if got = append(got, e.ID); textOf(e) != model[e.ID] {

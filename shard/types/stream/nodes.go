@@ -20,14 +20,15 @@ import (
 //
 // Numbers are uvarints, and strings are length-prefixed.
 
-// node describes one node. It contains no pointers, so the garbage collector does not scan the list of nodes.
+// node describes one block of entries. It contains no pointers, so the garbage collector does not scan the list of
+// nodes.
 type node struct {
-	base      ID // all entries are at least base and less than the next node's base
+	base      ID // every entry's ID is at least base and less than the next node's base
 	last      ID // last entry ever added; XTRIM with ~ keeps the node until this ID can be trimmed
 	ref       data.Ref
 	count     uint32 // number of live entries
 	removed   uint32 // number of removed entries, which Redis counts when deciding whether a node is full
-	packBytes uint32 // size of the contents of the equivalent Redis listpack; see listpackSize
+	packBytes uint32 // size of the equivalent Redis listpack's contents; see listpackSize
 }
 
 // maxNode is the maximum size in bytes of a node with more than one entry. It fits in the arena's largest block.
@@ -106,7 +107,8 @@ type reader struct {
 	base  ID
 	names []byte
 	rest  []byte
-	// large means that the node is one large entry, whose end is therefore known without reading all of its fields.
+	// large is set if the node consists of one large entry. The entry then ends where the node ends, so next need not
+	// scan its fields.
 	large bool
 }
 
@@ -269,8 +271,8 @@ func (s *nodes) edgeID(last bool) (id ID) {
 	return id
 }
 
-// add appends an entry after all others. full reports whether a node with the given number of entries, including
-// removed ones, and the given listpack size is full.
+// add appends an entry after all others. It calls full to decide whether to start a new node, passing the last node's
+// entry count, including removed entries, and its listpack size.
 func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	size := 0
 	for _, text := range pairs {
@@ -328,7 +330,7 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 		s.putFirst(id, pairs, full)
 		return
 	}
-	// Move the later entries of the node to a new node, and append the entry to what remains.
+	// Move the node's later entries to a new node, and append the new entry to the ones that remain.
 	if rest := s.split(i, id); rest.count > 0 {
 		s.insert(i+1, rest)
 	}
@@ -381,7 +383,7 @@ func (r *reader) appendRest(dst, head []byte, base ID) (out []byte, pack uint32)
 	return dst, pack
 }
 
-// split moves the entries at or after id out of a node and returns them as a new node.
+// split moves the entries at or after id out of node i and returns them as a new node.
 func (s *nodes) split(i int, id ID) (rest node) {
 	r := s.read(&s.list[i])
 	kept, end := uint32(0), s.list[i].base
@@ -408,7 +410,8 @@ func (s *nodes) split(i int, id ID) (rest node) {
 	}
 }
 
-// rebuild creates a node with a new base from the entries of b, starting at offset from.
+// rebuild creates a node with the given base from the entries in b[from:]. b is the contents of an existing node whose
+// base is old.
 func (s *nodes) rebuild(base ID, b []byte, old ID, from int) (n node) {
 	head, _ := cutText(b)
 	r := reader{base: old, names: head, rest: b[from:]}
@@ -430,7 +433,7 @@ func (s *nodes) remove(id ID) {
 	s.cut(i, len(s.ks.Arena.Val(s.list[i].ref))-len(r.rest), e.size, 1)
 }
 
-// cut removes count entries from a node. They occupy the size bytes before offset end.
+// cut removes count consecutive entries from node i. The entries occupy the byte range [end-size, end).
 func (s *nodes) cut(i, end, size int, count uint32) {
 	n := &s.list[i]
 	s.n -= int(count)
@@ -450,8 +453,8 @@ func (s *nodes) free(n *node) {
 	s.ks.Arena.Free(n.ref)
 }
 
-// release frees approximately the given number of entries and reports whether none remain. After the first call, only
-// release may be called.
+// release frees approximately the given number of entries and reports whether all entries have now been freed. Once
+// release has been called, no other method may be used.
 func (s *nodes) release(entries int) bool {
 	for ; entries > 0 && len(s.list) > 0; s.list = s.list[:len(s.list)-1] {
 		n := &s.list[len(s.list)-1]

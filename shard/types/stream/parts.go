@@ -34,7 +34,8 @@ const (
 
 var stateName = []byte{partState}
 
-// appendName appends an escaped name and a terminator that sorts before any continuation of the name.
+// appendName appends an escaped name and a terminator. The terminator sorts before any other continuation, so that a
+// name sorts before every longer name that starts with it.
 func appendName(dst, text []byte) []byte {
 	for _, b := range text {
 		if dst = append(dst, b); b == 0 {
@@ -59,7 +60,8 @@ func cutName(b []byte) (text, rest []byte, ok bool) {
 	}
 }
 
-// partEncoder encodes the names and values of parts. Each result is valid until the next name or value is encoded.
+// partEncoder encodes the names and values of stream parts. A returned name is valid until the next name is encoded,
+// and likewise for values.
 type partEncoder struct{ name, val []byte }
 
 func (enc *partEncoder) entryName(id ID) []byte {
@@ -133,8 +135,8 @@ func (enc *partEncoder) stateValue(st *state) []byte {
 	return enc.val
 }
 
-// maxRetainedValue is the size in bytes of the largest buffer that a partEncoder keeps. Every stream has one, so it
-// must not retain a second copy of a large entry.
+// maxRetainedValue is the maximum size, in bytes, of the value buffer that a partEncoder keeps. Every stream has a
+// partEncoder, which must not retain a second copy of a large entry.
 const maxRetainedValue = 1 << 10
 
 func (enc *partEncoder) entryValue(e *Entry) []byte {
@@ -152,7 +154,7 @@ func (enc *partEncoder) groupValue(g *group) []byte {
 }
 
 func (enc *partEncoder) consumerValue(c *consumer) []byte {
-	enc.val = appendNumbers(enc.val[:0], uint64(c.seen))
+	enc.val = appendNumbers(enc.val[:0], uint64(c.seenTime))
 	return enc.val
 }
 
@@ -312,14 +314,14 @@ func (s *Stream) putEntry(id ID, v *valueReader) bool {
 	return true
 }
 
-// putGroup sets a group or one of its parts. If the part refers to a missing group or consumer, putGroup creates a
-// placeholder, which a later record fills in.
+// putGroup sets a group, a consumer or a pending entry. If the part refers to a missing group or consumer, putGroup
+// creates a placeholder, which a later Put fills in.
 func (s *Stream) putGroup(p *part, v *valueReader) bool {
 	switch p.subkind {
 	case groupState:
-		last, read := ID{v.number(), v.number()}, int64(v.number())-1
+		last, entriesRead := ID{v.number(), v.number()}, int64(v.number())-1
 		if v.complete() {
-			s.setGroup(p.group, last, read)
+			s.setGroup(p.group, last, entriesRead)
 		}
 	case groupConsumer:
 		if seen := int64(v.number()); v.complete() {

@@ -6,16 +6,16 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// This file rewrites stream commands for downstream Redis servers. Such a server has its own clock and node sizes, so
-// IDs, times and lengths are made explicit.
+// This file rewrites stream commands for downstream Redis servers, which replicate from Troupe. A downstream server has
+// its own clock and its own stream node sizes, so IDs, times and trim lengths must be made explicit.
 
 // ExactTrimArgs returns the XTRIM options that trim a stream to exactly the current length of s.
 func (s *Stream) ExactTrimArgs() [][]byte {
 	return [][]byte{[]byte("MAXLEN"), []byte("="), num.AppendInt(nil, int64(s.entries.n))}
 }
 
-// ExactAddArgs returns the arguments of an XADD that deterministically repeats the XADD with args that was just applied
-// to s. Both argument lists start after the key.
+// ExactAddArgs rewrites the arguments of an XADD that was just applied to s, so that replaying it gives the same
+// result. It substitutes the generated ID and an exact trim length. Both argument lists start after the key.
 func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 	for {
 		switch arg := args[0]; {
@@ -35,7 +35,7 @@ func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 }
 
 // PropagateDeliveries calls emit with the commands that reproduce a read or claim by one consumer. changed lists the
-// parts of s that it modified.
+// stream parts that the read or claim modified.
 func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, emit func(name string, args ...[]byte)) {
 	var implied [][][]byte // XGROUP arguments that are unnecessary if an XCLAIM is emitted
 	claimed := false

@@ -56,7 +56,7 @@ func TestRecordAndRollback(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Maker()}, func(diff string) { t.Fatal(diff) })
 		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = replica })
-		h.Config.StreamMaxEntries = rapid.IntRange(1, 9).Draw(t, "node")
+		h.Config.StreamMaxEntries = rapid.IntRange(1, 9).Draw(t, "entriesPerNode")
 		step := func() {
 			args := drawCommand(t)
 			if args[1] == "DESTROY" {
@@ -68,7 +68,7 @@ func TestRecordAndRollback(t *testing.T) {
 		for range rapid.IntRange(0, 25).Draw(t, "before") {
 			step()
 		}
-		old := contents(h)
+		before := contents(h)
 		var j keyspace.Journal
 		h.Journal = &j
 		for range rapid.IntRange(1, 25).Draw(t, "steps") {
@@ -77,8 +77,8 @@ func TestRecordAndRollback(t *testing.T) {
 		h.Journal = nil
 		h.Engine.KS.Rollback(&j)
 		replica.Compare()
-		if got := contents(h); got != old {
-			t.Fatalf("after rollback\n%.3000s\nbefore\n%.3000s", got, old)
+		if got := contents(h); got != before {
+			t.Fatalf("after rollback\n%.3000s\nbefore\n%.3000s", got, before)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// This file implements the steps behind XREAD and XREADGROUP.
+// This file implements the steps (internal single-key commands) behind XREAD and XREADGROUP.
 
 // ~xcheck key [group] replies with the stream's last ID, or with 0-0 if the key does not exist. It replies with an
 // error if the key holds another type or the group does not exist.
@@ -108,15 +108,15 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 	if count == 0 {
 		count = math.MaxInt64
 	}
-	last, read := g.lastDelivered, g.entriesRead
+	last, entriesRead := g.lastDelivered, g.entriesRead
 	from, _ := last.Next()
 	d := delivery{time: c.Now(), count: 1, consumerNum: cons.number}
 	n, start := int64(0), len(c.Out.Buf)
 	s.entries.each(from, maxID, false, func(e *Entry) bool {
-		if read != unknown && !s.hasTombstonesFrom(e.ID) {
-			read++
+		if entriesRead != unknown && !s.hasTombstonesFrom(e.ID) {
+			entriesRead++
 		} else if s.added != 0 {
-			read = s.entriesAddedUpTo(e.ID)
+			entriesRead = s.entriesAddedUpTo(e.ID)
 		}
 		last = e.ID
 		writeEntry(c.Out, e)
@@ -127,7 +127,7 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 		return n < count
 	})
 	c.Out.ArrayAt(start, int(n))
-	s.setGroup([]byte(g.name), last, read)
+	s.setGroup([]byte(g.name), last, entriesRead)
 }
 
 // readPending redelivers the consumer's pending entries after the given ID and writes them to the reply. For a deleted
@@ -216,19 +216,19 @@ func probe(c *engine.Ctx) {
 		s = c.KS.Object(r).(*Stream)
 	}
 	after, _ := ParseID(c.Args[2], 0)
-	ended := false
+	groupGone := false
 	if len(c.Args) > 4 {
-		if ended = s == nil || s.groups.find(c.Args[4]) == nil; !ended {
+		if groupGone = s == nil || s.groups.find(c.Args[4]) == nil; !groupGone {
 			after = s.groups.find(c.Args[4]).lastDelivered
 		}
 	}
-	if ended || s != nil && s.entries.n > 0 && s.entries.edgeID(true).Compare(after) > 0 {
+	if groupGone || s != nil && s.entries.n > 0 && s.entries.edgeID(true).Compare(after) > 0 {
 		c.Out.Int(1)
 	}
 }
 
-// WriteReadHeader writes the header of an XREAD reply for n streams. Each stream follows as WriteKey and an array of
-// entries.
+// WriteReadHeader writes the header of an XREAD reply for n streams. For each stream, the caller must then call
+// WriteKey and write an array of entries.
 func WriteReadHeader(w *reply.Writer, n int) {
 	if w.Resp3() {
 		w.Map(n)

@@ -15,13 +15,13 @@ type Stream struct {
 	ks      *keyspace.Keyspace
 	entries nodes
 	state
-	groups     groups
-	parts      int   // total number of groups, consumers and pending entries
-	groupBytes int64 // the sum of heapBytes over the groups
-	scratch    partEncoder
+	groups        groups
+	numGroupParts int   // total number of groups, consumers and pending entries
+	groupBytes    int64 // the sum of heapBytes over the groups
+	scratch       partEncoder
 }
 
-// state is the metadata that a stream keeps about its past entries.
+// state holds the stream's metadata, which outlives the entries that it describes.
 type state struct {
 	last    ID    // last ID added
 	deleted ID    // greatest ID deleted
@@ -42,8 +42,9 @@ func (*Stream) Kind() keyspace.Kind { return keyspace.Stream }
 // Encoding implements keyspace.Object.
 func (*Stream) Encoding() string { return "stream" }
 
-// Len implements keyspace.Object. It returns the number of parts.
-func (s *Stream) Len() int { return 1 + s.entries.n + s.parts }
+// Len implements keyspace.Object. It is not the XLEN length. It counts the parts that are logged separately: the
+// metadata, and each entry, group, consumer and pending entry.
+func (s *Stream) Len() int { return 1 + s.entries.n + s.numGroupParts }
 
 // MemBytes implements keyspace.Object.
 func (s *Stream) MemBytes() int64 { return s.heapBytes() + s.entries.bytes }
@@ -54,7 +55,7 @@ func (s *Stream) heapBytes() int64 {
 		int64(cap(s.scratch.name)+cap(s.scratch.val))
 }
 
-// charge reports the stream's memory usage to its keyspace. Every method that changes that usage calls it last.
+// charge reports the stream's memory usage to its keyspace. Every method that changes the usage calls charge last.
 func (s *Stream) charge() { s.ks.SetHeapBytes(&s.Link, s.heapBytes()) }
 
 // chargeGroup updates the memory accounting after g changes. oldBytes is the group's previous heapBytes.
@@ -76,7 +77,7 @@ func (l *limits) full(entries, bytes int) bool {
 	return l.StreamMaxEntries > 0 && entries >= l.StreamMaxEntries || l.StreamMaxBytes > 0 && bytes >= l.StreamMaxBytes
 }
 
-// defaultLimits are the node limits for entries that are imported or replicated.
+// defaultLimits are the stream node limits for entries that are imported or replicated.
 var defaultLimits = (*limits)(engine.DefaultConfig())
 
 // The methods below modify a stream. Each reports the change to the keyspace before making it.
@@ -121,10 +122,10 @@ func (s *Stream) removeFirst(count int) {
 }
 
 // setGroup creates or updates a group.
-func (s *Stream) setGroup(name []byte, last ID, read int64) *group {
+func (s *Stream) setGroup(name []byte, last ID, entriesRead int64) *group {
 	s.ks.WillSetPart(s, s.scratch.groupName(name))
 	g := s.findOrAddGroup(name)
-	g.lastDelivered, g.entriesRead = last, read
+	g.lastDelivered, g.entriesRead = last, entriesRead
 	return g
 }
 
@@ -132,7 +133,7 @@ func (s *Stream) findOrAddGroup(name []byte) *group {
 	i, found := s.groups.search(name)
 	if !found {
 		s.groups = slices.Insert(s.groups, i, &group{name: string(name), entriesRead: unknown})
-		s.parts++
+		s.numGroupParts++
 		s.chargeGroup(s.groups[i], 0)
 	}
 	return s.groups[i]
@@ -146,16 +147,16 @@ func (s *Stream) destroyGroup(g *group) {
 	s.ks.WillSetPart(s, s.scratch.groupName([]byte(g.name)))
 	i, _ := s.groups.search([]byte(g.name))
 	s.groups = slices.Delete(s.groups, i, i+1)
-	s.parts--
+	s.numGroupParts--
 	s.groupBytes -= g.heapBytes()
 	s.charge()
 }
 
-// touchConsumer creates a consumer if necessary and sets the time at which it was last seen.
+// touchConsumer creates a consumer if necessary and sets its last-seen time.
 func (s *Stream) touchConsumer(g *group, name []byte, now int64) *consumer {
 	s.ks.WillSetPart(s, s.scratch.consumerName(g, name))
 	c := s.findOrAddConsumer(g, name)
-	c.seen = now
+	c.seenTime = now
 	return c
 }
 
@@ -163,7 +164,7 @@ func (s *Stream) findOrAddConsumer(g *group, name []byte) *consumer {
 	oldCount, oldBytes := len(g.consumers), g.heapBytes()
 	c := g.addConsumer(name)
 	if len(g.consumers) > oldCount {
-		s.parts++
+		s.numGroupParts++
 		s.chargeGroup(g, oldBytes)
 	}
 	return c
@@ -176,7 +177,7 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 	s.ks.WillSetPart(s, s.scratch.consumerName(g, []byte(c.name)))
 	oldBytes := g.heapBytes()
 	g.dropConsumer(c)
-	s.parts--
+	s.numGroupParts--
 	s.chargeGroup(g, oldBytes)
 }
 
@@ -185,7 +186,7 @@ func (s *Stream) deliver(g *group, id ID, d delivery) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	oldCount, oldBytes := g.pending.n, g.heapBytes()
 	g.deliver(id, d)
-	s.parts += g.pending.n - oldCount
+	s.numGroupParts += g.pending.n - oldCount
 	s.chargeGroup(g, oldBytes)
 }
 
@@ -194,6 +195,6 @@ func (s *Stream) acknowledge(g *group, id ID) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	oldBytes := g.heapBytes()
 	g.drop(id)
-	s.parts--
+	s.numGroupParts--
 	s.chargeGroup(g, oldBytes)
 }

@@ -33,8 +33,8 @@ type trim struct {
 	hasLimit bool  // LIMIT was given
 }
 
-// Without LIMIT, an approximate trim removes at most limitNodes nodes' worth of entries, capped at limitMax.
-// limitDefault applies if nodes have no entry limit.
+// Without LIMIT, an approximate trim removes at most limitNodes times the configured entries per stream node, capped at
+// limitMax. If there is no such configured limit, it removes at most limitDefault entries.
 const (
 	limitNodes   = 100
 	limitDefault = 10_000

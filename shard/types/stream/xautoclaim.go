@@ -42,7 +42,7 @@ const (
 )
 
 const (
-	// autoAttemptsFactor is the number of pending entries that may be examined per entry to claim.
+	// autoAttemptsFactor limits the scan of XAUTOCLAIM, which examines at most COUNT times this many pending entries.
 	autoAttemptsFactor = 10
 	// defaultAutoCount is the COUNT to use if none is given, and maxAutoCount is the largest valid COUNT.
 	defaultAutoCount = 100

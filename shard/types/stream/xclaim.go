@@ -43,14 +43,14 @@ const (
 	errRetryCount reply.Error = "ERR Invalid RETRYCOUNT option argument for XCLAIM"
 )
 
-// claim transfers pending entries to a consumer.
+// claim is the state of one XCLAIM or XAUTOCLAIM, which transfer pending entries to a consumer.
 type claim struct {
 	s        *Stream
 	group    *group
 	consumer *consumer // nil until the first entry is claimed
 	minIdle  int64     // in milliseconds
 	time     int64     // delivery time to record, in Unix milliseconds
-	count    int64     // delivery count to record, or unknown to increment it
+	count    int64     // delivery count to record; if negative, the current count is incremented
 	force    bool      // also claim entries that are not pending
 	justID   bool      // reply with IDs only and do not increment the delivery count
 }
@@ -82,7 +82,7 @@ func xclaim(c *engine.Ctx) {
 	n, start := 0, len(c.Out.Buf)
 	for _, id := range ids {
 		if c.Out.Exceeded() {
-			return // happens only in a saga, which is rolled back
+			return // this only happens in a transaction, which is then rolled back
 		}
 		d := cl.group.pending.get(id)
 		if _, exists := cl.s.entries.get(id); !exists {
@@ -105,7 +105,7 @@ func hasDuplicates(ids []ID) bool {
 	return len(ids) > 1 && len(slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))) < len(ids)
 }
 
-// writeEntries writes the entries with the given IDs, which is the largest reply that XCLAIM could produce.
+// writeEntries writes the entries with the given IDs. XCLAIM uses it to measure its largest possible reply.
 func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 	for i := 0; i < len(ids) && !w.Exceeded(); i++ {
 		if e, exists := s.entries.get(ids[i]); exists {

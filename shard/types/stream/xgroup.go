@@ -195,8 +195,8 @@ func parseGroupOptions(c *engine.Ctx, create bool) (o groupOptions, ok bool) {
 	return o, true
 }
 
-// findGroup returns the stream and group named in the arguments, or writes the error. With allowMissing, a missing
-// group is not an error.
+// findGroup returns the stream and group named in the arguments. On failure it writes the error reply. If allowMissing
+// is set, a missing group is not an error, and g is nil.
 func findGroup(c *engine.Ctx, allowMissing bool) (s *Stream, g *group, ok bool) {
 	if s, ok = find(c); !ok {
 		return nil, nil, false

@@ -107,7 +107,7 @@ func xinfoConsumers(c *engine.Ctx) {
 		c.Out.BulkString("pending")
 		c.Out.Int(int64(cons.pending.n))
 		c.Out.BulkString("idle")
-		c.Out.Int(max(c.Now()-cons.seen, 0))
+		c.Out.Int(max(c.Now()-cons.seenTime, 0))
 	}
 }
 

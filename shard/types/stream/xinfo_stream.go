@@ -36,8 +36,8 @@ var xinfoStreamSpec = command.Spec{
 	},
 }
 
-// fullCount is the number of entries that XINFO STREAM FULL lists if COUNT is not given.
-const fullCount = 10
+// defaultFullCount is the number of entries that XINFO STREAM FULL lists if COUNT is not given.
+const defaultFullCount = 10
 
 func xinfoStream(c *engine.Ctx) {
 	s, ok := findExisting(c)
@@ -59,13 +59,13 @@ func xinfoStream(c *engine.Ctx) {
 		c.Out.Error(reply.SubcommandSyntax("XINFO", c.Args[1]))
 		return
 	}
-	count := int64(fullCount)
+	count := int64(defaultFullCount)
 	if n == 6 {
 		if count, ok = c.Int(5); !ok {
 			return
 		}
 		if count < 0 {
-			count = fullCount
+			count = defaultFullCount
 		}
 	}
 	s.writeInfo(c.Out, 9)
@@ -78,7 +78,8 @@ func xinfoStream(c *engine.Ctx) {
 	}
 }
 
-// writeInfo writes the header of a map with the given number of fields, followed by the first seven fields.
+// writeInfo starts the XINFO STREAM reply. It writes a map header for the given number of fields, followed by the seven
+// fields that are present with and without FULL.
 func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	w.Map(fields)
 	w.BulkString("length")
@@ -123,7 +124,7 @@ func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 		w.BulkString("name")
 		w.BulkString(cons.name)
 		w.BulkString("seen-time")
-		w.Int(cons.seen)
+		w.Int(cons.seenTime)
 		w.BulkString("pel-count")
 		w.Int(int64(cons.pending.n))
 		w.BulkString("pending")
@@ -152,15 +153,16 @@ func writeFirstN[T any](w *reply.Writer, items *index[T], count int64, write fun
 	})
 }
 
-// radixNodes returns the number of nodes in the radix tree that Redis would build over the base IDs. That tree has a
-// node at each branch point or leaf, and a node for each run of bytes without a branch.
+// radixNodes returns the radix-tree-nodes value of XINFO STREAM: the size of the radix tree that Redis would build over
+// the base IDs of the stream nodes. That tree has one vertex for each branch point or leaf, and one for each run of
+// bytes without a branch.
 func (s *nodes) radixNodes() int64 {
 	if len(s.list) == 0 {
 		return 1
 	}
 	count := int64(0)
-	var edges func(subtree []node, from int)
-	edges = func(subtree []node, from int) {
+	var visit func(subtree []node, from int)
+	visit = func(subtree []node, from int) {
 		first, last := subtree[0].base, subtree[len(subtree)-1].base
 		to := from
 		for to < idBytes && first.byteAt(to) == last.byteAt(to) {
@@ -181,11 +183,11 @@ func (s *nodes) radixNodes() int64 {
 			if end == 1 && to+1 < idBytes {
 				count += 2 // the suffix of a single key, and its leaf
 			} else {
-				edges(subtree[:end], to+1)
+				visit(subtree[:end], to+1)
 			}
 			subtree = subtree[end:]
 		}
 	}
-	edges(s.list, 0)
+	visit(s.list, 0)
 	return count
 }

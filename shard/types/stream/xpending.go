@@ -11,7 +11,7 @@ var xpendingSpec = command.Spec{
 	Number:     349,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Lists or summarizes the entries that a consumer group has delivered but not acknowledged",
+	Summary:    "Lists or summarizes the entries of a consumer group that were delivered but not acknowledged",
 	Complexity: "O(N), where N is the number of entries examined or, for the summary, the number of consumers",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.Nondeterministic,

@@ -31,8 +31,8 @@ var xrangeSpec = command.Spec{
 
 func xrange(c *engine.Ctx) { replyRange(c, 2, 3, false) }
 
-// replyRange implements XRANGE and, with reverse, XREVRANGE. from and to are the argument indexes of the lower and the
-// upper bound.
+// replyRange implements XRANGE, or XREVRANGE if reverse is set. from and to are the argument indexes of the lower and
+// upper bounds.
 func replyRange(c *engine.Ctx, from, to int, reverse bool) {
 	first, ok := parseRangeStart(c, from)
 	if !ok {

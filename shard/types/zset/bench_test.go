@@ -94,7 +94,8 @@ func BenchmarkZaddRescore(b *testing.B) {
 	}
 }
 
-// BenchmarkElement measures the cost of building arguments, which the benchmarks above include.
+// BenchmarkElement measures the cost of formatting a member name, which is included in the results of the benchmarks
+// above.
 func BenchmarkElement(b *testing.B) {
 	r := rand.New(rand.NewPCG(3, 3))
 	var dst []byte

@@ -38,7 +38,7 @@ func parseScoreBound(b []byte) (score float64, open, ok bool) {
 	return score, open, ok
 }
 
-// strtod parses a range bound as Redis does with C's strtod, which is more lenient than the parser for scores. It
+// strtod parses a range bound as Redis does, with C's strtod. This is more lenient than the parser for scores: it
 // allows leading white space, stops at NUL, treats the empty string as 0, and turns out-of-range values into infinity
 // or 0.
 func strtod(b []byte) (v float64, ok bool) {

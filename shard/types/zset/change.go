@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// The methods below modify a sorted set. Any number of them may be called, followed by Store. The undo journal records
-// the previous contents of a small set once, and each individual change to a large set.
+// The methods below modify a sorted set. Call Store after the last modification. For a small set, the undo journal
+// records the previous contents once. For a large set, it records each change.
 
-// Add adds a member that Find did not find. The set is converted to the large encoding if its size or the member's
-// length exceeds the limits of the small one.
+// Add adds a new member. pos must be the result of calling Find for that member. The set is converted to the large
+// encoding if its size or the member's length exceeds the limits of the small encoding.
 func (z *ZSet) Add(cfg *engine.Config, pos Position, member []byte, score float64) {
 	if z.large == nil && !z.fitsPack(cfg, member) {
 		z.convertToLarge()
@@ -123,7 +123,7 @@ func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
 		longest = max(longest, len(pairs[i]))
 		total += len(pairs[i]) + pairOverhead
 	}
-	if len(pairs)/2 > c.Cfg.ZSetMaxEntries || longest > c.Cfg.ZSetMaxValue || !empty.Fits(total) {
+	if len(pairs)/2 > c.Cfg.ZSetMaxEntries || longest > c.Cfg.ZSetMaxValue || !emptyPack.Fits(total) {
 		l := newLarge(c.KS)
 		for i := 0; i < len(pairs); i += 2 {
 			l.insert(l.ks.HashOf(pairs[i]), pairs[i], ScoreOf(pairs[i+1]))

@@ -2,8 +2,9 @@ package zset
 
 import "github.com/troupedb/troupe/shard/reply"
 
-// WriteElements writes up to n elements starting at index start, and returns the number written. It stops early once it
-// has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
+// WriteElements writes up to n members starting at rank start, and returns the number written. It stops early once it
+// has written limit bytes. The n members must exist. If reverse is set, start counts from the end and the members are
+// written in descending order.
 func (z *ZSet) WriteElements(w *reply.Writer, start, n int, reverse bool, limit int) (written int) {
 	window, bufStart := Window{First: start, N: n}, len(w.Buf)
 	if reverse {

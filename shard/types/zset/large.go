@@ -32,8 +32,8 @@ func newLarge(ks *keyspace.Keyspace) *large {
 	return l
 }
 
-// charge reports the memory usage of the set's header and rank tree to its keyspace. Every method that modifies the
-// tree calls it last.
+// charge reports the memory used by the set's header and rank tree to its keyspace. Every method that modifies the tree
+// calls charge last.
 func (l *large) charge() {
 	l.ks.SetHeapBytes(&l.Link, data.HeapSize(unsafe.Sizeof(*l))+int64(l.ranks.MemBytes()))
 }

@@ -139,7 +139,7 @@ func TestModel(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "rounds") {
 			var j keyspace.Journal
 			before, modelBefore := describe(z), slices.Clone(m)
-			rollback := rapid.Bool().Draw(t, "undone")
+			rollback := rapid.Bool().Draw(t, "rollback")
 			if rollback {
 				ks.SetJournal(&j)
 			}
@@ -180,16 +180,16 @@ func TestRanks(t *testing.T) {
 	for _, member := range []string{"a", "b", "c", "d"} {
 		z.Add(engine.DefaultConfig(), Position{}, []byte(member), 0)
 	}
-	const limit, minInt = 1<<63 - 1, -1 << 63
+	const maxInt, minInt = 1<<63 - 1, -1 << 63
 	for _, c := range []struct {
 		start, stop int64
 		reverse     bool
 		want        Window
 	}{
-		{0, -1, false, Window{0, 4}}, {minInt, limit, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
+		{0, -1, false, Window{0, 4}}, {minInt, maxInt, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
 		{0, 1, true, Window{2, 2}}, {-1, -1, true, Window{0, 1}}, {2, 1, false, Window{}}, {4, 9, false, Window{}},
 		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, minInt, true, Window{}},
-		{limit, limit, false, Window{}},
+		{maxInt, maxInt, false, Window{}},
 	} {
 		if got := z.rankWindow(c.start, c.stop, c.reverse); got != c.want {
 			t.Errorf("ranks %d to %d, reverse %t: %+v, want %+v", c.start, c.stop, c.reverse, got, c.want)

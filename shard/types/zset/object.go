@@ -7,25 +7,25 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// ZSet is a command's view of a sorted set key. It is valid until the key is modified by other means. A missing key
-// appears as an empty ZSet, and adding the first element creates the key.
+// ZSet is a command's view of a sorted set key. It is valid until the key is modified other than through this view. A
+// missing key appears as an empty ZSet, and adding the first element creates the key.
 type ZSet struct {
 	ks    *keyspace.Keyspace
 	key   *keyspace.Key
 	ref   data.Ref      // the key's record, or 0 if the key does not exist
 	pack  listpack.Pack // small encoding, stored in the record
-	large *large        // set once the sorted set has outgrown the listpack
-	// edited is set while pack has changes that must be stored.
+	large *large        // large encoding, used once the set has outgrown the listpack
+	// edited is true while pack has changes that must be stored.
 	edited bool
 }
 
-// empty is the listpack shared by all missing keys. It is never modified.
-var empty = listpack.New()
+// emptyPack is the listpack shared by all missing keys. It is never modified.
+var emptyPack = listpack.New()
 
-// At returns the sorted set stored in record r. If r is 0, it returns an empty set that creates key when it is first
-// written to.
+// At returns the sorted set stored in record r. If r is 0, it returns an empty set, and the first write creates the
+// key.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) ZSet {
-	z := ZSet{ks: ks, key: key, ref: r, pack: empty}
+	z := ZSet{ks: ks, key: key, ref: r, pack: emptyPack}
 	if r == 0 {
 		return z
 	}

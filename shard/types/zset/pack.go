@@ -20,7 +20,8 @@ func packScore(p listpack.Pack, off int) float64 {
 	return scoreOf(p.Get(off + listpack.SizeAt(p[off:])))
 }
 
-// packStep combines packScore and packNext for iteration. next is p.End() after the last element.
+// packStep returns the score of the element at off and the offset of the next element, which is p.End() after the last
+// one.
 func packStep(p listpack.Pack, off int) (score float64, next int) {
 	rest := p[off+listpack.SizeAt(p[off:]):]
 	if v := listpack.ValueAt(rest); v.IsInt() {

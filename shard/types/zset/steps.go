@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// This file implements the steps behind the multi-key sorted set commands. Steps exchange scores as bulk strings of 8
-// bytes in little-endian IEEE 754 format, which is lossless and needs no formatting.
+// This file implements the steps (internal single-key commands) behind the multi-key sorted set commands. Steps
+// exchange scores as 8-byte bulk strings in little-endian IEEE 754 format, which is lossless and needs no formatting.
 
 // AppendScore appends a score in the binary form used between steps.
 func AppendScore(dst []byte, score float64) []byte {
@@ -46,15 +46,15 @@ const (
 	// ParseChunk.
 	ChunkStep = "~zpart"
 	// SelectSmallStep takes a key, a limit and the range arguments of ZRANGESTORE. It replies with the selected members
-	// and scores in ascending order. If there are more than limit elements, it replies with the rank of the first one
-	// and their count instead.
+	// and scores in ascending order. If the range has more than limit elements, it replies with the range's first rank
+	// and length instead.
 	SelectSmallStep = "~zchosen"
-	// ExtendStep takes a key and member and score pairs, and adds them after the elements that the same saga has
-	// already stored.
+	// ExtendStep takes a key and member-score pairs. It adds them to the sorted set that an earlier step of the same
+	// transaction stored.
 	ExtendStep = "~zextend"
 )
 
-// maxChunkBytes is the approximate size limit of a reply of ChunkStep.
+// maxChunkBytes is the approximate size limit of a ChunkStep reply.
 const maxChunkBytes = 1 << 20
 
 func chunk(c *engine.Ctx) {
@@ -76,8 +76,8 @@ func chunk(c *engine.Ctx) {
 
 const chunkHeaderBytes = 8
 
-// ParseChunk splits a reply of ChunkStep into the number of elements and their members and scores, which are
-// alternating bulk strings.
+// ParseChunk splits a ChunkStep reply into the element count and the encoded elements, which are alternating member and
+// score bulk strings.
 func ParseChunk(resp []byte) (n int, entries []byte) {
 	return int(binary.LittleEndian.Uint64(resp)), resp[chunkHeaderBytes:]
 }
@@ -154,7 +154,7 @@ func selectSmall(c *engine.Ctx) {
 	writeSelection(c, int(limit))
 }
 
-// writeSelection writes the reply described at SelectSmallStep.
+// writeSelection writes the SelectSmallStep reply.
 func writeSelection(c *engine.Ctx, limit int) {
 	q := rangeQuery{store: true}
 	if !q.parse(c) {

@@ -95,9 +95,10 @@ func (z *ZSet) scoreWindow(r *scoreRange) Window {
 	return between(first, end)
 }
 
-// lexWindow returns the window of the members in r. It is meant for sets in which all scores are equal. For other small
-// sets it behaves like Redis: it starts at the first member that satisfies the near bound and stops at the first member
-// that violates the far bound. With reverse, the near bound is the upper one.
+// lexWindow returns the window of the members in r. It is meant for sets in which all scores are equal. For a small set
+// with different scores, it does what Redis does: it starts at the first member that satisfies the lower bound, and
+// stops at the first member that exceeds the upper bound. If reverse is set, it scans from the end and the bounds swap
+// roles.
 func (z *ZSet) lexWindow(r *lexRange, reverse bool) Window {
 	if r.empty() {
 		return Window{}
@@ -124,7 +125,7 @@ func (z *ZSet) lexWindow(r *lexRange, reverse bool) Window {
 	return between(first, end)
 }
 
-// lexWindowReverse is lexWindow for a small set, scanning backward from the last element.
+// lexWindowReverse implements lexWindow for a small set when reverse is set. cur must point to the last element.
 func (z *ZSet) lexWindowReverse(r *lexRange, cur *Cursor) Window {
 	end := z.Len()
 	for ; cur.Valid() && !r.belowMax(cur.Member()); cur.Prev() {

@@ -54,7 +54,7 @@ type addOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
 func zadd(c *engine.Ctx) { add(c, addOptions{}) }
 
-// add implements ZADD and ZINCRBY, which accepts the same options.
+// add implements ZADD and ZINCRBY. As in Redis, both go through the same option parser.
 func add(c *engine.Ctx, o addOptions) {
 	pairs := o.parse(c)
 	if errReply := o.check(len(pairs)); errReply != "" {

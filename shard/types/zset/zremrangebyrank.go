@@ -39,7 +39,7 @@ func zremrangebyrank(c *engine.Ctx) {
 // removalCost is the cost of removing one element, measured in element reads.
 const removalCost = 8
 
-// removeWindow removes the elements that selectWindow returns, and replies with their number.
+// removeWindow removes the elements that selectWindow returns, and replies with the number removed.
 func removeWindow(c *engine.Ctx, event string, selectWindow func(ZSet) Window) {
 	z, r, ok := find(c)
 	if !ok {

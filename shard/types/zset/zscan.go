@@ -71,7 +71,8 @@ func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 	}
 }
 
-// scanLarge replies with scores as plain text in either protocol, as Redis does.
+// scanLarge replies with one page of a large sorted set. As in Redis, the scores are bulk strings in both RESP2 and
+// RESP3.
 func scanLarge(c *engine.Ctx, o *scan.Options, l *large, cursor uint64) {
 	next, found := o.Table(c, &l.members, cursor)
 	scan.Header(c, next, 2*len(found))

@@ -10,7 +10,7 @@ var zscoreSpec = command.Spec{
 	Number:     263,
 	Group:      command.GroupSortedSet,
 	Since:      "1.2.0",
-	Summary:    "A member's score",
+	Summary:    "Returns a member's score",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Fast,

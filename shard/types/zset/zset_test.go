@@ -161,7 +161,7 @@ func TestWrongType(t *testing.T) {
 func TestMemory(t *testing.T) {
 	h := enginetest.New(t, zset.Commands)
 	h.Do("ZADD other 1 x")
-	empty := h.Engine.KS.Arena.Used()
+	baseline := h.Engine.KS.Arena.Used()
 	fill := func() {
 		for i := range 1000 {
 			h.Do(fmt.Sprintf("ZADD z %d member:%d", i%7, i))
@@ -175,16 +175,16 @@ func TestMemory(t *testing.T) {
 	for i := range 1000 {
 		h.Do(fmt.Sprintf("ZREM z member:%d", i))
 	}
-	if got := h.Engine.KS.Arena.Used(); got != empty {
-		t.Errorf("%d bytes leaked after removing all elements", got-empty)
+	if got := h.Engine.KS.Arena.Used(); got != baseline {
+		t.Errorf("%d bytes leaked after removing all elements", got-baseline)
 	}
 	fill()
 	h.Do("~zstore z event")
 	for h.Engine.KS.HasGarbage() {
 		h.Engine.KS.Collect(10)
 	}
-	if got := h.Engine.KS.Arena.Used(); got != empty {
-		t.Errorf("%d bytes leaked after deleting the set", got-empty)
+	if got := h.Engine.KS.Arena.Used(); got != baseline {
+		t.Errorf("%d bytes leaked after deleting the set", got-baseline)
 	}
 }
 
