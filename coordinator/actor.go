@@ -31,8 +31,8 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 // AttachShards makes the shards send their responses to these Coordinators. Call it after the shards are opened and
 // before they are used.
 func (cs *Coordinators) AttachShards() {
-	for i, h := range cs.env.Shards {
-		h.Call(func(e *engine.Engine) { e.SetCoordinators(i, cs) })
+	for _, h := range cs.env.Shards {
+		h.AttachCoordinators(cs)
 	}
 }
 

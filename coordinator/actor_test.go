@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -69,7 +68,7 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 	t.Cleanup(func() {
 		var keyspaces []*keyspace.Keyspace
 		for _, h := range node.Env.Shards {
-			h.Call(func(e *engine.Engine) { keyspaces = append(keyspaces, e.KS) })
+			h.TestingCall(func(e *engine.Engine) { keyspaces = append(keyspaces, e.KS) })
 		}
 		node.Stop()
 		for _, ks := range keyspaces {
@@ -174,7 +173,7 @@ func (r *fixture) single(argv ...string) string {
 	out := &reply.Writer{}
 	done := make(chan struct{})
 	keySlot := slot.Of(args[info.KeyPos])
-	r.node.Env.Shards[r.node.Env.Slots.Shard(keySlot)].Send(&engine.Request{
+	r.node.Env.Shards[r.node.Env.Slots.Shard(keySlot)].SendRequest(&engine.Request{
 		Cmd: info, DB: r.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() {
 			close(done)
 		},
@@ -186,7 +185,7 @@ func (r *fixture) single(argv ...string) string {
 // onShard runs f on a shard and waits for it to finish.
 func (r *fixture) onShard(shardIndex int, f func(e *engine.Engine)) {
 	done := make(chan struct{})
-	r.node.Env.Shards[shardIndex].Send(shard.Func(func(e *engine.Engine) { f(e); close(done) }))
+	r.node.Env.Shards[shardIndex].TestingSend(func(e *engine.Engine) { f(e); close(done) })
 	<-done
 }
 

@@ -3,8 +3,6 @@ package coordinator
 import (
 	"context"
 	"time"
-
-	"github.com/troupedb/troupe/shard/engine"
 )
 
 // enableLogPollInterval is how often EnableLog checks for unfinished sagas.
@@ -15,7 +13,7 @@ const enableLogPollInterval = 5 * time.Millisecond
 func (n *Node) EnableLog(ctx context.Context, c *Coordinators) error {
 	n.opts.Log.Enable()
 	for _, h := range n.Env.Shards {
-		h.Call((*engine.Engine).EnableLog)
+		h.EnableLog()
 	}
 	for c.participants.local.HasUnlogged() {
 		select {

@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // Peers sends messages to the other nodes of the cluster. Its methods are safe for concurrent use, never block and
@@ -141,13 +141,9 @@ func (cs *Coordinators) sendResponse(resp *engine.SagaResponse, from topology.In
 		return
 	}
 	if status := (participantHost{cs, 0}).Status(to); status >= participant.Partitioned {
-		kind := engine.TaskAbort // The client is gone or will block again.
-		if status == participant.Partitioned {
-			kind = engine.TaskWithdraw
-		}
-		if resp.Kind == engine.ResponseKeyOffered {
-			cs.runtime.RunOnShard(resp.Shard, func(e *engine.Engine) {
-				e.HandleTask(&engine.Task{Kind: kind, Saga: resp.Saga, Now: cs.runtime.Now()})
+		if resp.Kind == engine.ResponseKeyOffered { // The client is gone or will block again.
+			cs.runtime.Send(resp.Shard, shard.DeclineOffer{
+				Saga: resp.Saga, MayReturn: status == participant.Partitioned, Now: cs.runtime.Now(),
 			})
 		}
 		return
@@ -237,7 +233,7 @@ func (cs *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	delete(cs.waiters, w.Saga)
 	cs.mu.Unlock()
 	for _, name := range keys {
-		cs.onKeyShard(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
+		cs.onKeyShard(name, shard.RemoveWaiter{DB: db, Key: name, Waiter: w},
 			func(to topology.MemberNumber, shard int) { cs.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
 	}
 }
@@ -245,25 +241,19 @@ func (cs *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 // Unwatch releases the given watches on their shards.
 func (cs *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
-		cs.onKeyShard(w.Key, (*engine.Engine).Unwatch, w.DB,
+		cs.onKeyShard(w.Key, shard.Unwatch{DB: w.DB, Key: w.Key},
 			func(to topology.MemberNumber, shard int) { cs.peers.Unwatch(to, shard, w.DB, w.Key) })
 	}
 }
 
-// onKeyShard runs local on the key's shard if this node is its primary. Otherwise it calls remote, which sends a
+// onKeyShard sends local to the key's shard if this node is its primary. Otherwise it calls remote, which sends a
 // message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
-func (cs *Coordinators) onKeyShard(
-	name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(topology.MemberNumber, int),
-) {
+func (cs *Coordinators) onKeyShard(name []byte, local shard.Message, remote func(topology.MemberNumber, int)) {
 	topo := cs.env.Topology.Load()
 	index := cs.env.ShardOf(name)
 	if primary := topo.Assignments[index].Primary; primary != topo.Self {
 		remote(primary, index)
 		return
 	}
-	cs.runtime.RunOnShard(index, func(e *engine.Engine) {
-		var k keyspace.Key
-		e.KS.Key(&k, db, name)
-		local(e, &k)
-	})
+	cs.runtime.Send(index, local)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
@@ -84,18 +83,12 @@ func (r *RecoveredTxns) addPrepared(prepared *replay.Prepared) error {
 	return nil
 }
 
-// RestoreShard restores the locks and changes of the transactions that were prepared on a shard. It does nothing if r
-// is nil.
-func (r *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
+// PreparedOn returns the transactions that were prepared on a shard, or nil if r is nil.
+func (r *RecoveredTxns) PreparedOn(shard int) []engine.Prepared {
 	if r == nil {
 		return nil
 	}
-	for i := range r.branches[shard] {
-		if err := r.branches[shard][i].Restore(e, makers); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.branches[shard]
 }
 
 // ShardDone records that a shard has been opened or never will be. It does nothing if r is nil.
@@ -128,8 +121,6 @@ func (cs *Coordinators) Outcomes() (all []changelog.Saga) {
 	cs.participants.each(func(p *participant.Participants) { all = append(all, p.Outcomes()...) })
 	return all
 }
-
-var makers = shard.Makers()
 
 // RestoreParticipants restores the participants as soon as no shard is pending. For this node's previous incarnation,
 // call it before the Coordinators are used for anything else.

@@ -22,9 +22,8 @@ type Runtime interface {
 	Do(t *engine.Task)
 	// Prefetch warms the CPU cache for a prefix of the saga's work, and returns the length of that prefix.
 	Prefetch(saga engine.SagaID, work []engine.Work) int
-	// RunOnShard runs f asynchronously on a shard of this node. Functions run in the order in which they were
-	// submitted.
-	RunOnShard(shard int, f func(*engine.Engine))
+	// Send posts a message to a shard of this node. Messages are processed in the order in which they were sent.
+	Send(index int, m shard.Message)
 	// Spawn runs a saga that is not driven by an event loop.
 	Spawn(s Saga)
 	// Log returns the node's change log, or nil if there is none or it is disabled.
@@ -150,7 +149,7 @@ type actorRuntime struct {
 // Do implements Runtime.
 func (a *actorRuntime) Do(t *engine.Task) {
 	if s := a.env.Shards[t.Shard]; !s.TryTask(t) {
-		s.Send(t.CloneForSend())
+		s.SendTask(t.CloneForSend())
 		t.Result = engine.Waiting
 	}
 }
@@ -168,10 +167,8 @@ func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
 	return prefetcher.FetchWork(a.env.Shards, id, work)
 }
 
-// RunOnShard implements Runtime.
-func (a *actorRuntime) RunOnShard(index int, f func(*engine.Engine)) {
-	a.env.Shards[index].Send(shard.Func(f))
-}
+// Send implements Runtime.
+func (a *actorRuntime) Send(index int, m shard.Message) { a.env.Shards[index].Send(m) }
 
 // Spawn implements Runtime.
 func (a *actorRuntime) Spawn(s Saga) { a.sendToSupervisor(s) }

@@ -6,7 +6,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
@@ -54,7 +53,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 			}
 			switchedOver := !first && prev.IsLocal(i) && assigned.FromSwitchover() && topo.LocalMember() != nil &&
 				assigned.PromotedFrom == topo.LocalMember().IncarnationID
-			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, switchedOver, replicas) }))
+			h.Reassign(func(t shard.Transition) { n.closeShard(h, t, primary, switchedOver, replicas) })
 		}
 	}
 	// Switchovers must be accepted before failovers, because a failover consumes the replica. They must be accepted
@@ -74,7 +73,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 				state = n.promotedState(topo, assigned.PromotedFrom, replicas)
 			}
 			arrival := shardArrival{assigned, first, n.preloaded, state}
-			h.Send(shard.Func(func(e *engine.Engine) { n.openShard(h, e, arrival) }))
+			h.Reassign(func(t shard.Transition) { n.openShard(h, t, arrival) })
 		}
 	}
 	n.preloaded = false
@@ -107,24 +106,20 @@ type shardArrival struct {
 //
 // If the assignment's epoch has been superseded by the time this runs, the shard is left as it is, because the message
 // for the newer topology follows.
-func (n *Node) openShard(h *shard.Handle, e *engine.Engine, arrival shardArrival) {
+func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArrival) {
 	if n.Env.Topology.Load().Assignments[h.Index].Epoch != arrival.Epoch {
-		if arrival.SourceMoveID != 0 && e.Importing(arrival.SourceMoveID) {
-			e.AbortImport()
-		}
+		t.AbortImport(arrival.SourceMoveID)
 		if arrival.FromSwitchover() {
 			recovered := arrival.promoted.ClaimShard(h.Index)
 			recovered.discard()
 		}
 		return
 	}
-	if !e.Closed() && e.Epoch() == arrival.Epoch {
+	if t.Serves(arrival.Epoch) {
 		h.SetRemotePrimary(0)
 		return
 	}
-	if !e.Closed() {
-		e.Close() // The shard is still open from an earlier epoch and has missed the changes since.
-	}
+	t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
 	recovered, origin := n.claimRecovered(h.Index), changelog.Retained
 	if arrival.promoted != nil {
 		recovered.discard() // The data on disk is out of date.
@@ -140,30 +135,25 @@ func (n *Node) openShard(h *shard.Handle, e *engine.Engine, arrival shardArrival
 	switch {
 	case arrival.preloaded:
 	case recovered.Data != nil:
-		e.Adopt(recovered.Data, origin, time.Now().UnixMilli())
-		if err := recovered.Txns.RestoreShard(h.Index, e); err != nil {
+		prepared := recovered.Txns.PreparedOn(h.Index)
+		if err := t.Adopt(recovered.Data, origin, prepared, time.Now().UnixMilli()); err != nil {
 			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
 				"error", err)
 			return
 		}
-	case arrival.SourceMoveID != 0 && e.Importing(arrival.SourceMoveID) && e.ImportComplete():
-		e.EndExport(true)
-		if err := e.EndImport(time.Now().UnixMilli()); err != nil {
-			panic("coordinator: cannot finish a complete import: " + err.Error())
-		}
+	case t.HasImported(arrival.SourceMoveID):
+		t.FinishImport(time.Now().UnixMilli())
 	case arrival.FromStaleReplica():
 		n.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
 	case !resumes && (arrival.SourceMoveID == 0 || arrival.firstTopology):
-		e.AbortImport()
-		e.EndExport(false)
+		t.Clear()
 	default:
 		n.System.Logger().Error("data of assigned shard is missing; shard stays closed",
-			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", e.ImportProgress().Bytes)
+			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", t.ImportedBytes())
 		return
 	}
-	e.PublishKeyCount()
-	e.Open(arrival.Epoch)
+	t.Open(arrival.Epoch)
 	h.SetRemotePrimary(0)
 }
 
@@ -179,25 +169,18 @@ func (n *Node) claimRecovered(shard int) RecoveredShard {
 // keeps the data as the start of a replica. It sets the primary again, because openShard may have run since
 // ApplyTopology set it.
 func (n *Node) closeShard(
-	h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, switchedOver bool, replicas Replicas,
+	h *shard.Handle, t shard.Transition, primary topology.MemberNumber, switchedOver bool, replicas Replicas,
 ) {
 	h.SetRemotePrimary(primary)
 	// The shard moved away before the previous incarnation exited.
 	if recovered := n.claimRecovered(h.Index); recovered.Data != nil {
 		defer recovered.Txns.ShardDone(h.Index)
 		recovered.Data.Close()
-		if log := e.Changelog(); log != nil {
-			log.Close()
-		}
+		t.LogClosed()
 	}
-	if e.Closed() {
-		return
-	}
-	e.Close()
+	var retain func(uint64, *keyspace.Keyspace)
 	if switchedOver && replicas != nil {
-		if ks := e.DetachKeyspace(); ks != nil {
-			replicas.Retain(h.Index, e.Epoch(), ks)
-		}
+		retain = func(epoch uint64, ks *keyspace.Keyspace) { replicas.Retain(h.Index, epoch, ks) }
 	}
-	e.EndExport(false)
+	t.Release(retain)
 }

@@ -162,7 +162,7 @@ func checkAccounting(t *testing.T, s shape, size int) {
 		t.Errorf("the first write after deleting everything: %s", got)
 	}
 	n.do("GETDEL", "first")
-	n.shards[0].Call(func(e *engine.Engine) {
+	n.shards[0].TestingCall(func(e *engine.Engine) {
 		for e.Tick(n.now) {
 		}
 	})

@@ -9,10 +9,6 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Func is a message that the actor runs, for operations that are too rare to need their own message type. The function
-// may use the engine only until it returns.
-type Func func(*engine.Engine)
-
 // Spawn starts a shard actor named "shard-<index>", which takes ownership of e. The actor restarts after every panic
 // and keeps the engine and its data.
 func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, error) {
@@ -31,7 +27,7 @@ func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, err
 }
 
 // NewSimulatedHandle returns a handle whose messages go to invoker instead of an actor, so that the simulator decides
-// when they run. The handle has no queue: only one goroutine may use it, and Send is not supported.
+// when they run. The handle has no queue, so only one goroutine may use it, and only for methods that block.
 func NewSimulatedHandle(index int, e *engine.Engine, invoker actor.MessageInvoker) *Handle {
 	h := &Handle{Index: index, mailbox: mailbox.New(), engine: e}
 	h.mailbox.RegisterHandlers(invoker, nil)
@@ -53,8 +49,8 @@ func (s *shardActor) Receive(ctx actor.Context) {
 		}
 	case *engine.Task:
 		e.HandleTask(m)
-	case Func:
-		e.Run(m)
+	case Message:
+		Apply(e, m)
 	}
 	e.Flush()
 }

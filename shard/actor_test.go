@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -18,8 +17,8 @@ func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	n.do("SET", "k", "v")
 	for i := range 30 {
 		responded := make(chan struct{})
-		n.shards[0].Send(shard.Func(func(*engine.Engine) { panic("a defect") }))
-		n.shards[0].Send(shard.Func(func(*engine.Engine) { close(responded) }))
+		n.shards[0].TestingSend(func(*engine.Engine) { panic("a defect") })
+		n.shards[0].Ping(func() { close(responded) })
 		select {
 		case <-responded:
 		case <-time.After(20 * time.Second):

@@ -13,9 +13,13 @@ import (
 
 // Handle is how other components on this node reach a shard actor. It is safe for concurrent use.
 //
-// The invariant is that the shard's engine runs only on the goroutine that holds the shard's mailbox lock. Send, Call,
-// RunOrSend, TryRun and TryTask take care of the lock themselves. A caller on the hot path instead takes it with
-// TryLock or TryLockSpin, runs any number of commands with Execute, and releases it with Unlock.
+// The invariant is that the shard's engine runs only on the goroutine that holds the shard's mailbox lock. A caller on
+// the hot path takes the lock with TryLock or TryLockSpin, runs any number of commands with Execute, and releases it
+// with Unlock. All other methods take care of the lock themselves.
+//
+// Operations take effect in the order in which one goroutine requests them. A method does not wait for a busy shard
+// unless its comment says that it blocks, and event loops must not call those that do. A callback that is called "on
+// the shard" runs with the mailbox lock held, so it must not block or wait for the same shard.
 type Handle struct {
 	Index int // the shard's number
 
@@ -46,42 +50,40 @@ func (h *Handle) Panics() uint64 { return h.mailbox.Panics() }
 // QueueLen returns the number of messages that are waiting in the shard's mailbox.
 func (h *Handle) QueueLen() int { return h.mailbox.UserMessageCount() }
 
-// Send posts a *engine.Request, a *engine.Task or a Func to the shard, without waiting for it to be processed.
-func (h *Handle) Send(message any) { h.root.Send(h.pid, message) }
+// SendRequest posts a command to the shard. r.Done reports the outcome.
+func (h *Handle) SendRequest(r *engine.Request) { h.root.Send(h.pid, r) }
 
-// RunOrSend runs f on the calling goroutine if the shard is idle, and sends it as a message otherwise. Either way, f
+// SendTask posts a saga task to the shard, which takes ownership of it; see engine.Task.CloneForSend.
+func (h *Handle) SendTask(t *engine.Task) { h.root.Send(h.pid, t) }
+
+// Send posts m to the shard.
+func (h *Handle) Send(m Message) { h.root.Send(h.pid, m) }
+
+func (h *Handle) send(op operation) { h.Send(op) }
+
+// runOrSend runs op on the calling goroutine if the shard is idle, and sends it as a message otherwise. Either way, op
 // runs before any later message from the same caller.
-func (h *Handle) RunOrSend(f Func) {
+func (h *Handle) runOrSend(op operation) {
 	if !h.TryLockSpin() {
-		h.Send(f)
+		h.send(op)
 		return
 	}
-	h.mailbox.Invoke(f)
+	h.mailbox.Invoke(op)
 	h.Unlock()
 }
 
-// Call is like RunOrSend, but waits for f to return. It blocks, so event loops must not use it.
-func (h *Handle) Call(f Func) {
+// call is like runOrSend, but waits for op to return.
+func (h *Handle) call(op operation) {
 	done := make(chan struct{})
-	h.RunOrSend(func(e *engine.Engine) {
+	h.runOrSend(func(e *engine.Engine) {
 		defer close(done)
-		f(e)
+		op(e)
 	})
 	<-done
 }
 
-// TryRun runs f on the calling goroutine and reports whether it did. It does nothing if the shard is busy. A panic is
-// escalated to the shard's supervisor.
-func (h *Handle) TryRun(f Func) (ran bool) {
-	if !h.TryLock() {
-		return false
-	}
-	h.mailbox.Invoke(f)
-	h.Unlock()
-	return true
-}
-
-// TryTask is like TryRun for a saga task, except that it spins briefly if the mailbox is locked.
+// TryTask runs a saga task on the calling goroutine and reports whether it did. It does nothing if the shard is still
+// busy after a brief spin. A panic is escalated to the shard's supervisor.
 func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 	if !h.mailbox.TryLockSpin() {
 		return false

@@ -19,3 +19,5 @@ func Makers() *keyspace.Makers {
 		keyspace.Stream:    stream.Maker(),
 	}
 }
+
+var makers = Makers()

@@ -115,7 +115,7 @@ func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 	return false
 }
 
-var freeSome = Func(func(e *engine.Engine) { e.FreeDeleted() })
+var freeSome = operation(func(e *engine.Engine) { e.FreeDeleted() })
 
 // freeShards frees a bounded part of the deleted values in each shard that is not busy.
 func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
@@ -167,8 +167,8 @@ type evictor struct {
 	current        int           // index of the shard being visited
 	victim         *evict.Candidate
 	progressed     bool // the last visit freed memory or found a candidate
-	sampleFunc     Func
-	evictFunc      Func
+	sampleFunc     operation
+	evictFunc      operation
 	onLatency      *func(all, longest time.Duration) // see SetLatencyHook
 	longest        time.Duration                     // slowest single eviction of this round
 }
@@ -251,7 +251,7 @@ func (ev *evictor) pickShard() int {
 
 // visit runs f on a shard and reports whether it did. It gives up if the shard is on another node or is still busy
 // after the given number of tries.
-func (ev *evictor) visit(index int, f Func, tries int) (visited bool) {
+func (ev *evictor) visit(index int, f operation, tries int) (visited bool) {
 	ev.current, ev.progressed = index, false
 	h := ev.shards[index]
 	switch {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 var errBusy = errors.New("timed out waiting for a running script or transaction")
@@ -16,12 +17,12 @@ func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errBusy)
 	defer cancel()
 	for _, h := range shards {
-		h.Send(Func(engine.SealForHandoff.Seal))
+		h.send(engine.SealForHandoff.Seal)
 	}
 	for _, h := range shards {
 		for sealed := false; !sealed; {
 			result := make(chan bool, 1)
-			h.Send(Func(func(e *engine.Engine) { result <- e.Sealed() }))
+			h.send(func(e *engine.Engine) { result <- e.Sealed() })
 			select {
 			case sealed = <-result:
 			case <-ctx.Done():
@@ -35,9 +36,16 @@ func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
 	return nil
 }
 
+// ReadSealed calls read on the shard with the shard's data, and returns its result. read must not change or keep the
+// data. The shard must be sealed, because it does nothing else for as long as read takes. ReadSealed blocks.
+func (h *Handle) ReadSealed(read func(*keyspace.Keyspace) error) (err error) {
+	h.call(func(e *engine.Engine) { err = read(e.KS) })
+	return err
+}
+
 // Unseal resumes the commands that Seal held back.
 func Unseal(shards []*Handle) {
 	for _, h := range shards {
-		h.Send(Func(engine.SealForHandoff.Unseal))
+		h.send(engine.SealForHandoff.Unseal)
 	}
 }

@@ -18,7 +18,7 @@ type SnapshotOptions struct {
 	Write func(ops []byte) error
 	// OnConsistent is called once, on the shard, when the operations passed to Write followed by rest form a consistent
 	// snapshot, that is, one without uncommitted saga changes. It must return quickly and must not use the node's log.
-	OnConsistent func(e *engine.Engine, rest []byte, at SnapshotPoint)
+	OnConsistent func(rest []byte, at SnapshotPoint)
 	// CommandCount, if not nil, returns the number of commands that the node has run. The snapshot pauses between
 	// chunks while that number rises.
 	CommandCount func() uint64
@@ -37,6 +37,8 @@ type SnapshotPoint struct {
 	// LogNeededFrom is the position from which the log must be kept for the snapshot. It is before Position if a saga
 	// was prepared but still undecided.
 	LogNeededFrom uint64
+	// State is the state of the shard at Position.
+	State State
 }
 
 const (
@@ -61,7 +63,7 @@ func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 		run.Sleep = time.Sleep
 	}
 	err := ErrShardMoved
-	h.Call(func(e *engine.Engine) {
+	h.call(func(e *engine.Engine) {
 		if !e.Closed() {
 			run.scan, err = engine.NewSnapshotScan(e), nil
 		}
@@ -69,7 +71,7 @@ func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	if err != nil {
 		return err
 	}
-	defer h.Call(func(*engine.Engine) { run.scan.End() })
+	defer h.call(func(*engine.Engine) { run.scan.End() })
 	for !run.done {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -97,7 +99,7 @@ func (r *snapshotRun) next() error {
 	if r.busy {
 		chunk = busyChunkSize
 	}
-	r.h.Call(func(e *engine.Engine) {
+	r.h.call(func(e *engine.Engine) {
 		if invalidated = r.scan.Invalidated(); invalidated {
 			return
 		}
@@ -132,14 +134,14 @@ func (r *snapshotRun) next() error {
 // shard but not yet on this one.
 func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	if e.Changelog() == nil {
-		r.OnConsistent(e, finalOps, SnapshotPoint{})
+		r.OnConsistent(finalOps, SnapshotPoint{State: StateOf(e)})
 		return true
 	}
 	log := e.Changelog().Log()
 	needed := log.DecidedUpTo()
 	log.Barrier(func(position uint64) {
 		if done = r.scan.CanFinish(); done {
-			r.OnConsistent(e, finalOps, SnapshotPoint{position, needed})
+			r.OnConsistent(finalOps, SnapshotPoint{position, needed, StateOf(e)})
 		}
 	})
 	return done

@@ -29,7 +29,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(1, 2))
 	write := func(times int) {
-		s.Call(func(*engine.Engine) {
+		s.TestingCall(func(*engine.Engine) {
 			for range times {
 				h.Do(fmt.Sprintf("SET key%d %d", r.IntN(20000), r.IntN(100)))
 				h.Do(fmt.Sprintf("HSET hash%d field%d %d", r.IntN(3), r.IntN(5000), r.IntN(100)))
@@ -51,7 +51,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 		return imp.Apply(ops)
 	}
 	err = s.Snapshot(t.Context(),
-		shard.SnapshotOptions{Write: apply, OnConsistent: func(_ *engine.Engine, rest []byte, at shard.SnapshotPoint) {
+		shard.SnapshotOptions{Write: apply, OnConsistent: func(rest []byte, at shard.SnapshotPoint) {
 			if err := imp.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
 				t.Error(err, at)
 			}

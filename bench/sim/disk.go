@@ -219,7 +219,7 @@ func (s *simShard) openRecovered(assigned *topology.Assignment) bool {
 // restorePrepared restores the prepared sagas of the shard.
 func (s *simShard) restorePrepared(txns *coordinator.RecoveredTxns) {
 	before, early := s.overdue(), s.earlyExpiries()
-	if err := txns.RestoreShard(s.index, s.engine); err != nil {
+	if err := shard.RestorePrepared(s.engine, txns.PreparedOn(s.index)); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
 	if !s.p.superseded { // If a restored saga set or deleted a key, the key's fate depends on the saga's outcome.

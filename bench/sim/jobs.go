@@ -136,7 +136,7 @@ type shardInvoker struct {
 func (inv shardInvoker) InvokeUserMessage(message any) {
 	inv.j.wait(inv.j.p.w.delay())
 	inv.j.await(inv.s.idle)
-	inv.s.engine.Run(message.(shard.Func))
+	shard.Apply(inv.s.engine, message.(shard.Message))
 	if !inv.j.p.dead {
 		inv.s.settle()
 	}

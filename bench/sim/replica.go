@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/standby"
@@ -154,7 +155,7 @@ func (rs *replicaSender) onShardList(epochs map[int]uint64, arriving []int) {
 		case p.log.DecidedUpTo() >= rs.log.From():
 			p.w.Stats.FullSyncs++
 			rs.sync = &fullSync{s, engine.NewSnapshotScan(s.engine)}
-			rs.send(standby.SnapshotBeginFrame(i, s.engine))
+			rs.send(standby.SnapshotBeginFrame(i, shard.StateOf(s.engine)))
 			return
 		default:
 			return
@@ -188,7 +189,7 @@ func (rs *replicaSender) syncNextChunk() {
 	case sync.scan.Finish(func(b []byte) { ops = append(ops, b...) }):
 		if done = true; log.DecidedUpTo() >= rs.log.From() {
 			log.Barrier(func(position uint64) {
-				rs.send(standby.SnapshotEndFrame(sync.s.index, sync.s.engine, ops, position))
+				rs.send(standby.SnapshotEndFrame(sync.s.index, shard.StateOf(sync.s.engine), ops, position))
 			})
 		}
 	}
@@ -232,7 +233,10 @@ func (rs *replicaSender) compareDigests() {
 	if s := p.shards[p.w.rng.IntN(len(p.shards))]; s != nil && !s.engine.Closed() && !s.engine.AnyLocked() {
 		for _, key := range keysOf(s.engine, 0) {
 			p.w.Stats.Compared++
-			p.log.Barrier(func(uint64) { rs.send(standby.DigestFrame(s.index, s.engine, int(slotOf([]byte(key))))) })
+			slot := int(slotOf([]byte(key)))
+			p.log.Barrier(func(uint64) {
+				rs.send(standby.DigestFrame(s.index, s.engine.Epoch(), slot, s.engine.KS.Digest(slot)))
+			})
 		}
 	}
 }

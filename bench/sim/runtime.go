@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -31,13 +31,13 @@ func (rt simRuntime) Do(t *engine.Task) {
 	s.runTask(t)
 }
 
-// RunOnShard implements coordinator.Runtime.
-func (rt simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
+// Send implements coordinator.Runtime.
+func (rt simRuntime) Send(index int, m shard.Message) {
 	rt.p.after(rt.p.w.delay(), func() {
-		s := rt.p.shard(shard)
+		s := rt.p.shard(index)
 		s.enqueue(func() {
 			if !s.engine.Closed() {
-				f(s.engine)
+				shard.Apply(s.engine, m)
 			}
 		})
 	})
@@ -236,30 +236,22 @@ func (p *process) handleResponse(b []byte) {
 }
 
 // RemoveWaiter implements coordinator.Peers.
-func (l peerLinks) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
-	return l.sendKeyOp(to, shard, db, key, func(e *engine.Engine, k *keyspace.Key) { e.RemoveSagaWaiter(k, id) })
+func (l peerLinks) RemoveWaiter(to topology.MemberNumber, index, db int, key []byte, id engine.SagaID) bool {
+	return l.sendToShard(to, index, shard.RemoveSagaWaiter{DB: db, Key: key, Saga: id})
 }
 
 // Unwatch implements coordinator.Peers.
-func (l peerLinks) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
-	return l.sendKeyOp(to, shard, db, key, (*engine.Engine).Unwatch)
+func (l peerLinks) Unwatch(to topology.MemberNumber, index, db int, key []byte) bool {
+	return l.sendToShard(to, index, shard.Unwatch{DB: db, Key: key})
 }
 
-func (l peerLinks) sendKeyOp(
-	to topology.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key),
-) bool {
+func (l peerLinks) sendToShard(to topology.MemberNumber, index int, m shard.Message) bool {
 	conn := l.p.connTo(to)
 	if conn == nil {
 		return false
 	}
 	l.p.w.net.sendOnce(l.p.number, to, func() {
-		conn.to.run(func() {
-			simRuntime{conn.to}.RunOnShard(shard, func(e *engine.Engine) {
-				var k keyspace.Key
-				e.KS.Key(&k, db, key)
-				f(e, &k)
-			})
-		})
+		conn.to.run(func() { simRuntime{conn.to}.Send(index, m) })
 	})
 	return true
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/watchdog"
-	"github.com/troupedb/troupe/shard/engine"
 )
 
 // ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.
@@ -19,7 +18,9 @@ func (n *Node) tick(at time.Time, seq int) {
 	n.sagas.Tick(now)
 	if n.Server.Fenced() {
 		n.sagas.Fence()
-		n.Server.EachShard((*engine.Engine).RejectWaiters)
+		for _, h := range n.Coordinator.Env.Shards {
+			h.RejectWaiters()
+		}
 	}
 	n.Server.Tracker.Tick()
 	n.Server.Sample(now)

@@ -225,7 +225,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		node.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
 		for n, h := range node.Coordinator.Env.Shards {
-			h.Call(func(e *engine.Engine) {
+			h.TestingCall(func(e *engine.Engine) {
 				_, _, seed := e.KS.Params()
 				copies[n] = e.KS.NewReplacement(seed)
 			})
@@ -258,7 +258,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		}
 		for n, h := range node.Coordinator.Env.Shards {
 			done := make(chan string)
-			h.Send(shard.Func(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) }))
+			h.TestingSend(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) })
 			if diff := <-done; diff != "" {
 				t.Errorf("node %d, shard %d: %s", i+1, n, diff)
 			}
@@ -270,7 +270,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 func activeSagas(node *server.Node) (n int) {
 	for _, h := range node.Coordinator.Env.Shards {
 		counts := make(chan int)
-		h.Send(shard.Func(func(e *engine.Engine) { counts <- e.SagaCount() }))
+		h.TestingSend(func(e *engine.Engine) { counts <- e.SagaCount() })
 		n += <-counts
 	}
 	return n

@@ -11,7 +11,6 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -228,10 +227,10 @@ func (s *moveFixture) shuffle(pause time.Duration, stop chan struct{}) {
 func (s *moveFixture) blockedKeys(index int) (n int) {
 	node := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})
-	node.Coordinator.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
+	node.Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
 		n = e.Waiting()
 		close(done)
-	}))
+	})
 	<-done
 	return n
 }

@@ -179,7 +179,7 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	}
 	primary.ApplyTopology(&topo)
 	for _, h := range primary.Coordinator.Env.Shards {
-		h.Call(func(*engine.Engine) {})
+		h.TestingCall(func(*engine.Engine) {})
 	}
 	primary.Log().Flush()
 	time.Sleep(100 * time.Millisecond) // give the records time to arrive, if they were sent
@@ -219,7 +219,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 			if topo.Assignments[n].Primary != topo.Members[i].Number {
 				continue
 			}
-			h.Call(func(e *engine.Engine) {
+			h.TestingCall(func(e *engine.Engine) {
 				if diff := e.KS.Differences(promoted.Shards[n].KS, math.MaxInt); diff != "" || e.KS.Len(0) == 0 {
 					t.Errorf("node %d, shard %d: %s", i+1, n, diff)
 				}

@@ -349,7 +349,7 @@ func TestClusterWideDebug(t *testing.T) {
 		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", word)
 		for i, node := range nodes {
 			for _, h := range node.Coordinator.Env.Shards {
-				h.Call(func(e *engine.Engine) {
+				h.TestingCall(func(e *engine.Engine) {
 					if e.KS.ActiveExpiryOff != off {
 						t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)
 					}

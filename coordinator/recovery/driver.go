@@ -15,7 +15,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
@@ -111,7 +110,7 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 	var opened sync.WaitGroup
 	opened.Add(len(promoted))
 	for _, h := range promoted {
-		h.Send(shard.Func(func(*engine.Engine) { opened.Done() }))
+		h.Ping(opened.Done)
 	}
 	for opened.Wait(); dr.ctx.Err() == nil; {
 		err := dr.o.Storage.CheckpointPromoted(dr.ctx, promoted, dr.o.CommandCount)

@@ -29,7 +29,7 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 	const size = 1 << 20
 	value := strings.Repeat("v", size)
 	for range maxApplyQueue / size * 3 / 2 {
-		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+		p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
 		p.node.Log.Flush()
 	}
 	behind := func() int {

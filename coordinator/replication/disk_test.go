@@ -99,7 +99,7 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
-	p.node.Shards[0].Call((*engine.Engine).Close)
+	p.node.Shards[0].TestingCall((*engine.Engine).Close)
 	p.awaitCommit()
 	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {

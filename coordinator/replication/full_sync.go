@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
@@ -66,22 +65,20 @@ func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.H
 	topo := r.mgr.opts.Topology.Load()
 	for i, s := range r.mgr.opts.Shards {
 		a := &topo.Assignments[i]
-		s.Call(func(e *engine.Engine) {
-			switch {
-			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !inventory.importing[i]:
-				// The catalog assumes that in-sync replicas hold the shard once the move commits.
-				wait = true
-			case a.PreferredPrimary != r.id.Member &&
-				(a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
-				// The preferred primary still has its data from before the switchover.
-			case !e.Closed():
-				if inventory.epochs[i] != e.Epoch() {
-					list = append(list, s)
-				}
-			case topo.IsLocal(i):
-				wait = true
+		switch state := s.State(); {
+		case !r.switchbackOnly && state.Closed && state.Importing && !inventory.importing[i]:
+			// The catalog assumes that in-sync replicas hold the shard once the move commits.
+			wait = true
+		case a.PreferredPrimary != r.id.Member &&
+			(a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
+			// The preferred primary still has its data from before the switchover.
+		case !state.Closed:
+			if inventory.epochs[i] != state.Epoch {
+				list = append(list, s)
 			}
-		})
+		case topo.IsLocal(i):
+			wait = true
+		}
 	}
 	return list, wait
 }

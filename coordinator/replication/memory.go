@@ -92,10 +92,7 @@ func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards
 	}
 	need := int64(0)
 	for _, s := range shards {
-		s.Call(func(e *engine.Engine) {
-			used, _ := e.MemoryUsage()
-			need += used
-		})
+		need += s.UsedMemory()
 	}
 	if margin {
 		need += need / 8

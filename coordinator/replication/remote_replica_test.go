@@ -265,7 +265,7 @@ func TestUnresponsiveReplica(t *testing.T) {
 	p.awaitCommit()
 	p.mute.Store(true)
 	p.work(100)
-	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
+	p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
 	p.node.Log.Flush()
 	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
 		t.Fatal("records were committed without the replica")
@@ -304,7 +304,7 @@ func TestLargeValue(t *testing.T) {
 		if try == tries {
 			t.Fatalf("saw only %d partial acknowledgements", ticks)
 		}
-		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+		p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
 		p.node.Log.Flush()
 		ticks = 0
 		for seen := uint64(0); p.node.Log.Committed() < p.node.Log.Last(); runtime.Gosched() {

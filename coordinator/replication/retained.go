@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -46,8 +45,8 @@ const retainedShardTimeout = time.Second
 func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil &&
 		time.Now().Before(end); time.Sleep(time.Millisecond) {
-		stillOpen := false
-		mgr.opts.Shards[shard].Call(func(e *engine.Engine) { stillOpen = !e.Closed() && e.Epoch() == epoch })
+		state := mgr.opts.Shards[shard].State()
+		stillOpen := !state.Closed && state.Epoch == epoch
 		mgr.mu.Lock()
 		prev, ok := mgr.retained[shard]
 		if ok = ok && prev.epoch == epoch; ok {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -140,7 +139,7 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	}
 	r.command(1, 0, n.request(9, "RPUSH", key(2, 1), "a"))
 	await(t, "a message in the shard's mailbox", func() bool { return h.QueueLen() == 1 })
-	h.Send(shard.Func(func(e *engine.Engine) { e.Close(); e.Open(9) }))
+	h.TestingSend(func(e *engine.Engine) { e.Close(); e.Open(9) })
 	r.command(2, 0, n.request(9, "RPUSH", key(2, 1), "b"))
 	await(t, "messages in the shard's mailbox", func() bool { return h.QueueLen() == 3 })
 	h.Unlock()

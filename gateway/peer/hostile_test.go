@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -73,7 +72,7 @@ func TestHostileFrames(t *testing.T) {
 func (n *node) awaitShards() {
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
-		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
+		h.Ping(func() { close(done) })
 		<-done
 	}
 }

@@ -312,7 +312,8 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 		panic("peer: a request changed while it was copied") // the same bytes were parsed successfully before
 	}
 	out := &reply.Writer{Proto: req.Proto}
-	run := req.ToEngine(out, c.now)
+	message := &shard.GuardedRequest{Request: req.ToEngine(out, c.now)}
+	run := &message.Request
 	b := c.bursts.track(req.Burst, c.now)
 	if b != nil {
 		b.posted++
@@ -339,17 +340,10 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 			}
 		})
 	}
-	h.Send(shard.Func(func(e *engine.Engine) { c.runPosted(e, &run, generation, h.Index) }))
-}
-
-// runPosted runs a request that was sent by postToShard. It is called on the shard.
-func (c *inboundConn) runPosted(e *engine.Engine, run *engine.Request, generation uint64, index int) {
-	if c.barrier.blocks(index, generation) || c.net.Fenced() || run.Admit != nil && !run.Admit() {
-		run.Refused = true
-		run.Done()
-		return
+	message.Guard = func() bool {
+		return !c.barrier.blocks(h.Index, generation) && !c.net.Fenced() && (run.Admit == nil || run.Admit())
 	}
-	e.HandleMessage(run)
+	h.Send(message)
 }
 
 // handleSagaRequest executes a saga request. If the response is available immediately, it is sent back on this
@@ -380,7 +374,7 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 	if err != nil {
 		return err
 	}
-	c.net.env.Shards[removal.shard].Send(removal.apply(f.kind))
+	c.net.env.Shards[removal.shard].Send(removal.message(f.kind))
 	return nil
 }
 

@@ -39,19 +39,12 @@ func parseKeyRemoval(b []byte, slots *topology.Slots) (*keyRemoval, error) {
 	return &keyRemoval{int(index), db, engine.SagaID(saga), append([]byte(nil), b...)}, nil
 }
 
-func (r *keyRemoval) apply(k frameKind) shard.Func {
-	return func(e *engine.Engine) {
-		if e.Closed() {
-			return
-		}
-		var key keyspace.Key
-		e.KS.Key(&key, r.db, r.key)
-		if k == kindRemoveWaiter {
-			e.RemoveSagaWaiter(&key, r.saga)
-		} else {
-			e.Unwatch(&key)
-		}
+// message returns the message for the shard that a frame of kind k asks for.
+func (r *keyRemoval) message(k frameKind) shard.Message {
+	if k == kindRemoveWaiter {
+		return shard.RemoveSagaWaiter{DB: r.db, Key: r.key, Saga: r.saga}
 	}
+	return shard.Unwatch{DB: r.db, Key: r.key}
 }
 
 // SendRequest implements coordinator.Peers.

@@ -235,7 +235,7 @@ func (n *node) applyTopology(topo *topology.Topology, self topology.MemberNumber
 	n.node.ApplyTopology(&local, nil)
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
-		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
+		h.Ping(func() { close(done) })
 		<-done
 		await(n.t, "the shard to be idle", func() bool { return isIdle(h) }) // a busy shard would reply out of order
 	}
@@ -379,7 +379,7 @@ func (n *node) local(key string) string {
 	done := make(chan struct{})
 	run := r.ToEngine(out, time.Now().UnixMilli())
 	run.Done = func() { close(done) }
-	n.node.Env.Shards[n.node.Env.Slots.Shard(r.Slot)].Send(&run)
+	n.node.Env.Shards[n.node.Env.Slots.Shard(r.Slot)].SendRequest(&run)
 	<-done
 	if run.Refused {
 		return "refused"

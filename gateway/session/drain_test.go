@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -30,11 +29,11 @@ func TestDrainClientsWaitsForReplies(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	slow, quiet, busy := tc.dial(0), tc.dial(0), make(chan struct{})
 	quiet.expect("MULTI", "+OK")
-	tc.nodes[1].Coordinator.Env.Shards[1].Send(shard.Func(func(*engine.Engine) {
+	tc.nodes[1].Coordinator.Env.Shards[1].TestingSend(func(*engine.Engine) {
 		close(busy)
 		_, _ = quiet.value() // blocks until the connection is closed
 		time.Sleep(200 * time.Millisecond)
-	}))
+	})
 	<-busy
 	slow.expect("PING", "+PONG", "INCR "+keyAt(1, 0), "")
 	tc.nodes[0].Server.DrainClients()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/engine"
 )
 
 // handoffs tracks the blocked clients of this node to which a shard has handed a ready key, and whose commands are
@@ -84,7 +83,7 @@ func (h *handoffs) takeReady() (due []func()) {
 // afterQueued calls f once a shard has processed the messages sent to it so far, or immediately if the shard is idle.
 func afterQueued(h *shard.Handle, f func()) {
 	if !h.TryLock() {
-		h.Send(shard.Func(func(*engine.Engine) { f() }))
+		h.Ping(f)
 		return
 	}
 	h.Unlock()

@@ -44,7 +44,7 @@ func TestWokenClientsAreServedFirstAtBusyShards(t *testing.T) {
 	for _, h := range tc.nodes[0].Coordinator.Env.Shards[1:3] {
 		busy.Go(func() {
 			for t.Context().Err() == nil {
-				h.Call(func(*engine.Engine) { time.Sleep(time.Millisecond) })
+				h.TestingCall(func(*engine.Engine) { time.Sleep(time.Millisecond) })
 			}
 		})
 	}

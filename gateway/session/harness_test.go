@@ -12,8 +12,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -122,7 +120,7 @@ func (tc *testCluster) change(f func(topo *topology.Topology)) {
 // settle waits until a shard on node i has processed the messages sent to it so far.
 func (tc *testCluster) settle(i, index int) {
 	done := make(chan struct{})
-	tc.nodes[i].Coordinator.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
+	tc.nodes[i].Coordinator.Env.Shards[index].Ping(func() { close(done) })
 	<-done
 }
 

@@ -189,5 +189,5 @@ func (f *inflight) postOwned(h *shard.Handle, owned *engine.Request, ticket uint
 			done()
 		}
 	}
-	h.Send(owned)
+	h.SendRequest(owned)
 }

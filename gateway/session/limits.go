@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -284,14 +283,6 @@ func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
 	}
 }
 
-// EachShard runs f on every shard. It runs f immediately on an idle shard, and otherwise posts a message, which the
-// shard handles before any later command from the same caller.
-func (srv *Server) EachShard(f func(*engine.Engine)) {
-	for _, h := range srv.Env.Shards {
-		h.RunOrSend(f)
-	}
-}
-
 // WatchScripts detects scripts that have run for longer than busy-reply-threshold. Most commands are rejected until
 // those scripts end. It is called a few times per second. now is in Unix milliseconds.
 func (srv *Server) WatchScripts(now int64) {
@@ -303,6 +294,8 @@ func (srv *Server) WatchScripts(now int64) {
 		srv.broadcastBusy(busy)
 	}
 	if srv.Env.ScriptTracker.Busy() {
-		srv.EachShard((*engine.Engine).RejectWaiters) // fail the commands that are waiting for the script's keys
+		for _, h := range srv.Env.Shards {
+			h.RejectWaiters() // fail the commands that are waiting for the script's keys
+		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -31,9 +30,9 @@ func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 func (tc *testCluster) armPanic(i int, key string) {
 	tc.t.Helper()
 	index := tc.nodes[i].Coordinator.Env.ShardOf([]byte(key))
-	tc.nodes[i].Coordinator.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
+	tc.nodes[i].Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
 		e.KS.ActiveExpiryOff, e.KS.Events = true, panicOnExpiry{}
-	}))
+	})
 	tc.settle(i, index)
 	tc.dial(i).expect("SET "+key+" x PX 1", "+OK")
 	time.Sleep(5 * time.Millisecond)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/engine"
 )
 
 // admission holds the state that rejects or delays clients, commands and replies.
@@ -61,7 +60,9 @@ func (srv *Server) UnpauseClients() {
 
 // syncShardPause propagates the pause state to the shards, because keys do not expire during a pause.
 func (srv *Server) syncShardPause() {
-	srv.EachShard(func(e *engine.Engine) { e.KS.Paused = srv.admission.pause.Load() != nil })
+	for _, h := range srv.Env.Shards {
+		h.SyncPause(func() bool { return srv.admission.pause.Load() != nil })
+	}
 }
 
 func (srv *Server) resumePaused() {

@@ -21,8 +21,6 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // Saver loads the node's RDB file at startup and saves the cluster's keys to it: for SAVE and BGSAVE, at save
@@ -177,11 +175,7 @@ func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
 func shardsEmpty(shards []*shard.Handle) bool {
 	keys := 0
 	for _, h := range shards {
-		h.Call(func(e *engine.Engine) {
-			for db := range keyspace.Databases {
-				keys += e.KS.Len(db)
-			}
-		})
+		keys += h.State().Keys
 	}
 	return keys == 0
 }

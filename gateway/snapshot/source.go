@@ -10,9 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
-	"github.com/troupedb/troupe/shard/feed/propagate"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -39,24 +37,18 @@ type source struct {
 	idle   *time.Timer
 
 	mu     sync.Mutex // held while a request is handled
-	scans  []*shardScan
+	scans  []*shard.Scan
 	unsent []byte // the remainder of the last response
 	closed bool
-}
 
-// shardScan copies one shard. Its fields are guarded by the shard's mailbox lock.
-type shardScan struct {
-	shard    *shard.Handle
-	active   *engine.SnapshotScan // nil after the cut
-	finalOps []byte               // the last operations, as of the cut
-	// changes and functions are the shard's change counter and the node's function libraries at the cut.
-	changes   uint64
-	functions *script.Functions
+	functionsMu sync.Mutex
+	functions   *script.Functions // the newest function libraries that a shard saw at the cut
 }
 
 func (svc *Service) startSource(name string, streams bool) error {
 	ctx, cancel := context.WithCancel(svc.ctx)
 	s := &source{svc: svc, cancel: cancel, idle: time.AfterFunc(sourceIdleTimeout, cancel)}
+	s.functions = &script.Functions{}
 	if streams {
 		s.reader = sync.OnceValue(svc.feed.NewReader)
 	}
@@ -73,32 +65,30 @@ func (svc *Service) startSource(name string, streams bool) error {
 		cancel()
 		return errTooManySources
 	}
+	opts := shard.ScanOptions{SnapshotID: name, OnCut: s.onCut, Table: svc.srv.Table}
+	if streams {
+		opts.Feed = &svc.feed
+	}
 	for _, h := range svc.srv.Env.Shards {
-		h.Call(func(e *engine.Engine) {
-			if !e.Closed() {
-				scan := &shardScan{shard: h, active: engine.NewSnapshotScan(e)}
-				scan.active.SnapshotID, scan.active.OnSnapshotPoint = name, func() bool { return s.finishScan(scan, e) }
-				s.scans = append(s.scans, scan)
-			}
-		})
+		if scan := h.BeginScan(opts); scan != nil {
+			s.scans = append(s.scans, scan)
+		}
 	}
 	return nil
 }
 
-// finishScan ends a scan and starts the shard's feed. It runs on the shard while one saga holds locks on all keys of
-// the cluster.
-func (s *source) finishScan(scan *shardScan, e *engine.Engine) (exact bool) {
-	exact = !scan.active.Invalidated() &&
-		scan.active.Finish(func(ops []byte) { scan.finalOps = append(scan.finalOps, ops...) })
-	scan.active.End()
-	scan.changes, scan.functions = e.Changes, s.svc.srv.Env.Scripts.Functions()
-	if scan.active = nil; exact && s.reader != nil {
+// onCut notes the node's function libraries and starts reading the feed. It runs on each shard while one saga holds
+// locks on all keys of the cluster.
+func (s *source) onCut(exact bool) {
+	if exact && s.reader != nil {
 		s.reader()
-		e.BeginFeed(&s.svc.feed, scan.shard.Index, func(plain []engine.Handler) []engine.Handler {
-			return propagate.Handlers(s.svc.srv.Table, plain)
-		})
 	}
-	return exact
+	functions := s.svc.srv.Env.Scripts.Functions()
+	s.functionsMu.Lock()
+	defer s.functionsMu.Unlock()
+	if functions != nil && functions.Version > s.functions.Version {
+		s.functions = functions
+	}
 }
 
 // handleRequest executes a request and returns the next chunk of its response.
@@ -137,20 +127,14 @@ func (s *source) handleRequest(req request) []byte {
 func (s *source) nextOps() (response []byte, err error) {
 	response = []byte{1}
 	for _, scan := range s.scans {
-		var ops []byte
-		scan.shard.Call(func(*engine.Engine) {
-			switch {
-			case scan.active == nil:
-				ops, scan.finalOps = scan.finalOps, nil
-			case scan.active.Invalidated():
-				err = shard.ErrShardMoved
-			default:
-				if ops, _ = scan.active.Next(scanChunk, false); scan.active.Remaining() > 0 {
-					response[0] = 0
-				}
-			}
-		})
-		response = appendOps(response, scan.shard.Index, ops)
+		ops, hasMore, scanErr := scan.Next(scanChunk)
+		if scanErr != nil {
+			err = scanErr
+		}
+		if hasMore {
+			response[0] = 0
+		}
+		response = appendOps(response, scan.Index(), ops)
 	}
 	return response, err
 }
@@ -161,14 +145,13 @@ const cutStateHeaderSize = 16
 // appendCutState appends the response to reqCutState: the sum of the shards' change counters and the version of the
 // newest function libraries that a shard saw at the cut, each as 8 little-endian bytes, followed by those libraries.
 func (s *source) appendCutState(dst []byte) []byte {
-	changes, newest := uint64(0), &script.Functions{}
+	changes := uint64(0)
 	for _, scan := range s.scans {
-		scan.shard.Call(func(*engine.Engine) {
-			if changes += scan.changes; scan.functions != nil && scan.functions.Version > newest.Version {
-				newest = scan.functions
-			}
-		})
+		changes += scan.Changes()
 	}
+	s.functionsMu.Lock()
+	newest := s.functions
+	s.functionsMu.Unlock()
 	dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, changes), newest.Version)
 	return append(dst, rdb.LibrariesPayload(newest.Sources())...)
 }
@@ -207,19 +190,13 @@ func (s *source) close(name string) {
 	s.closed = true
 	s.idle.Stop()
 	for _, scan := range s.scans {
-		scan.shard.Call(func(*engine.Engine) {
-			if scan.active != nil {
-				scan.active.End()
-			}
-		})
+		scan.End()
 	}
 	if s.reader != nil {
 		s.reader().Close()
-		s.svc.srv.EachShard(func(e *engine.Engine) {
-			if !s.svc.feed.Active() {
-				e.EndFeed()
-			}
-		})
+		for _, h := range s.svc.srv.Env.Shards {
+			h.EndUnusedFeed(&s.svc.feed)
+		}
 	}
 	s.svc.mu.Lock()
 	defer s.svc.mu.Unlock()

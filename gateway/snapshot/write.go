@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -35,7 +34,7 @@ func (svc *Service) Sealed(shards []*shard.Handle) *Snapshot {
 		Time: time.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version, svc: svc, sealed: shards,
 	}
 	for _, h := range shards {
-		h.Call(func(e *engine.Engine) { s.Changes += e.Changes })
+		s.Changes += h.State().Changes
 	}
 	return s
 }
@@ -85,7 +84,7 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 		})
 	}
 	for i := 0; i < len(s.sealed) && err == nil; i++ {
-		s.sealed[i].Call(func(e *engine.Engine) { err = f(e.KS) })
+		err = s.sealed[i].ReadSealed(f)
 	}
 	return err
 }

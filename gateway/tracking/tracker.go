@@ -277,10 +277,9 @@ func (t *Tracker) updateTrackAll(done func()) {
 	}
 	var pendingShards countdown
 	pendingShards.start(len(t.server.Env.Shards), done)
-	t.server.EachShard(func(e *engine.Engine) {
-		e.UpdateBroadcastTracking()
-		pendingShards.done()
-	})
+	for _, h := range t.server.Env.Shards {
+		h.SyncBroadcastTracking(pendingShards.done)
+	}
 }
 
 // countdown calls a function after a given number of events.

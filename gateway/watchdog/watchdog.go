@@ -11,8 +11,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 )
 
 const (
@@ -89,7 +87,7 @@ func (w *Watchdog) probeAll() {
 			continue
 		}
 		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {
-			h.Send(shard.Func(func(*engine.Engine) { f() }))
+			h.Ping(f)
 			return true
 		})
 	}

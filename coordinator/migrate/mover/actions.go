@@ -2,17 +2,11 @@ package mover
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/migrate"
-	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 )
-
-// errShardPanic is the result of a move step that panicked on the shard.
-var errShardPanic = errors.New("internal error: a move step panicked on the shard")
 
 // execute performs the actions returned by the move's state machine.
 func (m *mover) execute(actions []migrate.Action) {
@@ -49,60 +43,30 @@ func (m *mover) send(f *migrate.Frame) {
 // applyToShard performs an action on the shard. The shard may already have applied a newer topology in which this move
 // has ended (see coordinator.Node.ApplyTopology); in that case the shard is left unchanged.
 func (m *mover) applyToShard(a migrate.Action) {
+	move, epoch := m.initial.MoveID, m.initial.Epoch
 	switch a := a.(type) {
 	case migrate.BeginExport:
-		m.onSource(func(e *engine.Engine) { e.BeginExport(a.Move) })
+		m.handle.BeginExport(epoch, a.Move)
 	case migrate.ExportChunk:
 		m.pacer.pending = &a // see exportChunk
 	case migrate.Seal:
 		m.pacer.sealing = true
-		m.onSource(func(e *engine.Engine) {
-			e.Seal()
-			m.sealedAt.Store(int64(time.Since(m.started)))
-		})
+		m.handle.SealForMove(epoch, func() { m.sealedAt.Store(int64(time.Since(m.started))) })
 	case migrate.Unseal:
 		m.pacer.sealing = false
-		m.onSource((*engine.Engine).Unseal)
+		m.handle.UnsealForMove(epoch)
 	case migrate.AbortExport:
-		m.onSource(func(e *engine.Engine) {
-			e.EndExport(true)
-			e.Unseal()
-		})
+		m.handle.AbortExport(epoch)
 	case migrate.BeginImport:
-		m.handle.RunOrSend(func(e *engine.Engine) {
-			if e.Closed() {
-				e.BeginImport(a.Move, shard.Makers())
-			}
-		})
+		m.handle.BeginImport(a.Move)
 	case migrate.ImportChunk:
-		m.runWithResult(shardResult{move: m.initial.MoveID, imported: true}, func(e *engine.Engine, r *shardResult) {
-			r.err = e.ImportChunk(a.Chunk)
-			r.complete = e.ImportComplete()
+		m.handle.ImportChunk(a.Chunk, func(complete bool, err error) {
+			m.in.addResult(shardResult{move: move, err: err, imported: true, complete: complete})
 		})
 	case migrate.Discard:
-		m.handle.RunOrSend((*engine.Engine).AbortImport)
+		m.handle.AbortImport()
 	case migrate.Drop, migrate.Open: // done when the node applies the new topology
 	}
-}
-
-// onSource runs f on the shard, unless the shard has closed or its epoch has changed since the move began.
-func (m *mover) onSource(f func(e *engine.Engine)) {
-	epoch := m.initial.Epoch
-	m.handle.RunOrSend(func(e *engine.Engine) {
-		if !e.Closed() && e.Epoch() == epoch {
-			f(e)
-		}
-	})
-}
-
-// runWithResult runs f on the shard and then delivers r to the mover's inbox. r.err is errShardPanic unless f
-// overwrites it, so that a panic is reported as a failure.
-func (m *mover) runWithResult(r shardResult, f func(e *engine.Engine, r *shardResult)) {
-	r.err = errShardPanic
-	m.handle.RunOrSend(func(e *engine.Engine) {
-		defer func() { m.in.addResult(r) }()
-		f(e, &r)
-	})
 }
 
 // proposal is an in-flight request to the catalog to commit or abort a move.

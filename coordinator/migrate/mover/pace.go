@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/migrate"
-	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard"
 )
 
 // pacer keeps a shard move from slowing down clients. The state machine requests a chunk as soon as its window allows,
@@ -59,10 +59,8 @@ func (m *mover) exportChunk() {
 		return
 	}
 	m.pacer.pending, m.pacer.requestedAt = nil, time.Now()
-	m.runWithResult(shardResult{move: request.Move}, func(e *engine.Engine, r *shardResult) {
-		r.chunk, r.done = e.ExportChunk(request.Move, request.Max)
-		r.err = nil
-		r.progress = e.ExportProgress()
+	m.handle.ExportChunk(request.Move, request.Max, func(c shard.ExportedChunk, err error) {
+		m.in.addResult(shardResult{move: request.Move, err: err, chunk: c.Data, done: c.Last, progress: c.Progress})
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -118,7 +117,9 @@ func resetLocalStats(srv *session.Server) {
 	srv.Metrics.Reset()
 	srv.Env.Scripts.ResetStats()
 	resets := srv.Env.KeyCounters.Reset()
-	srv.EachShard(func(e *engine.Engine) { e.ResetCounters(resets) })
+	for _, h := range srv.Env.Shards {
+		h.ResetCounters(resets)
+	}
 	srv.Memory.NodeHistory.Reset()
 	srv.Memory.ClusterHistory.Reset()
 }

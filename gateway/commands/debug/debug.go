@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/quicklist"
-	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -190,17 +190,21 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		return
 	}
 	for i, h := range srv.Env.Shards {
-		h.RunOrSend(func(e *engine.Engine) {
-			if err := dump.Reload(e, i, len(srv.Env.Shards), srv.Engine.Load()); err != nil {
+		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
+			reloaded, err := dump.RoundTrip(ks, i, len(srv.Env.Shards), srv.Engine.Load())
+			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)
 			}
+			return reloaded
 		})
 	}
 }
 
 func setActiveExpire(srv *session.Server, on bool) {
-	srv.EachShard(func(e *engine.Engine) { e.KS.ActiveExpiryOff = !on })
+	for _, h := range srv.Env.Shards {
+		h.SetActiveExpiry(on)
+	}
 }
 
 // leadingInt parses the leading digits of arg, like atoi in C.

@@ -84,7 +84,7 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	c.Expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
 	for _, h := range node.Coordinator.Env.Shards {
 		var off bool
-		h.Call(func(e *engine.Engine) { off = e.KS.ActiveExpiryOff })
+		h.TestingCall(func(e *engine.Engine) { off = e.KS.ActiveExpiryOff })
 		if !off {
 			t.Errorf("active expiry is still enabled on shard %d", h.Index)
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
@@ -100,7 +99,9 @@ func (a *applier) Apply(s *config.Snapshot) {
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
-	srv.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })
+	for _, h := range env.Shards {
+		h.SetConfig(s.Engine)
+	}
 	a.Upstream.Changed()
 	srv.EvictClients()
 	a.Memory.Broadcast(false)

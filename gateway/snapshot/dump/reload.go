@@ -5,25 +5,25 @@ import (
 	"context"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Reload encodes a shard's keys as RDB and loads them back. The caller must hold the shard's mailbox lock.
-func Reload(e *engine.Engine, index, shards int, cfg *engine.Config) error {
+// RoundTrip encodes the keys of shard index as RDB and loads them into a new keyspace, which the caller must close.
+func RoundTrip(ks *keyspace.Keyspace, index, shards int, cfg *engine.Config) (*keyspace.Keyspace, error) {
 	var file bytes.Buffer
 	w := NewWriter(&file, "", false)
-	if err := w.Add(context.Background(), e.KS); err != nil {
-		return err
+	if err := w.Add(context.Background(), ks); err != nil {
+		return nil, err
 	}
 	if err := w.Close(); err != nil {
-		return err
+		return nil, err
 	}
 	c, err := Read(&file, shards, cfg)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if e.Reload(c.Shards[index]) {
-		c.Shards[index] = nil
-	}
+	loaded := c.Shards[index]
+	c.Shards[index] = nil
 	c.Close()
-	return nil
+	return loaded, nil
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -152,10 +150,9 @@ func (w *checkpointFile) writeShard(
 	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions,
 ) (meta checkpointMeta, err error) {
 	meta.Shard = h.Index
-	h.Call(func(e *engine.Engine) {
-		meta.First, meta.Slots, meta.Seed = e.KS.Params()
-		meta.Epoch, meta.Time = e.Epoch(), e.KS.Now()
-	})
+	state := h.State()
+	meta.First, meta.Slots, meta.Seed = state.FirstSlot, state.Slots, state.Seed
+	meta.Epoch, meta.Time = state.Epoch, state.Time
 	if _, err = w.Write([]byte(checkpointMagic)); err != nil {
 		return meta, err
 	}
@@ -164,12 +161,9 @@ func (w *checkpointFile) writeShard(
 	}
 	var last []byte
 	opts.Write = w.write
-	opts.OnConsistent = func(e *engine.Engine, finalOps []byte, at shard.SnapshotPoint) {
-		last, meta.Epoch, meta.Time = finalOps, e.Epoch(), e.KS.Now()
+	opts.OnConsistent = func(finalOps []byte, at shard.SnapshotPoint) {
+		last, meta.Epoch, meta.Time, meta.Keys = finalOps, at.State.Epoch, at.State.Time, at.State.Keys
 		meta.Position, meta.LogNeededFrom = at.Position, at.LogNeededFrom
-		for db := range keyspace.Databases {
-			meta.Keys += e.KS.Len(db)
-		}
 	}
 	err = h.Snapshot(ctx, opts)
 	if err == nil && len(last) > 0 {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 )
 
 // checkpointState tracks checkpoint rounds. A round takes a checkpoint of every shard.
@@ -145,9 +144,8 @@ func (s *Store) checkpointAll(
 		return 0, 0, err
 	}
 	for _, h := range shards {
-		moving := false
-		h.Call(func(e *engine.Engine) { moving = e.Closed() == done[h.Index] || e.Importing(0) })
-		if moving { // the shard has moved or is arriving, so its data may be only in the log
+		if state := h.State(); state.Closed == done[h.Index] || state.Importing {
+			// The shard has moved or is arriving, so its data may be only in the log.
 			return bytes, keys, nil
 		}
 	}

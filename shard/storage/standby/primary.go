@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -32,8 +31,7 @@ func FullSync(
 ) error {
 	from := log.From()
 	for done := false; !done; {
-		var begin []byte
-		h.Call(func(e *engine.Engine) { begin = SnapshotBeginFrame(h.Index, e) })
+		begin := SnapshotBeginFrame(h.Index, h.State())
 		// The standby does not know about sagas that were prepared before it started receiving records, so wait until
 		// they are decided.
 		for log.DecidedUpTo() < from {
@@ -50,9 +48,9 @@ func FullSync(
 			Write: func(ops []byte) error {
 				buf = AppendSnapshotData(buf[:0], h.Index, ops)
 				return link.Send(buf)
-			}, OnConsistent: func(e *engine.Engine, finalOps []byte, point shard.SnapshotPoint) {
+			}, OnConsistent: func(finalOps []byte, point shard.SnapshotPoint) {
 				if done = point.LogNeededFrom >= from; done {
-					link.Enqueue(SnapshotEndFrame(h.Index, e, finalOps, point.Position))
+					link.Enqueue(SnapshotEndFrame(h.Index, point.State, finalOps, point.Position))
 				}
 			}})
 		if err != nil {
@@ -63,8 +61,9 @@ func FullSync(
 }
 
 // SnapshotBeginFrame returns the frame that starts a snapshot of shard n.
-func SnapshotBeginFrame(n int, e *engine.Engine) []byte {
-	return append(appendHeader(nil, frameSnapshotBegin, uint64(n)), encodeParams(e.KS.Params())...)
+func SnapshotBeginFrame(n int, state shard.State) []byte {
+	return append(appendHeader(nil, frameSnapshotBegin, uint64(n)),
+		encodeParams(state.FirstSlot, state.Slots, state.Seed)...)
 }
 
 // AppendSnapshotData appends a frame with operations of a snapshot of shard n.
@@ -74,14 +73,14 @@ func AppendSnapshotData(dst []byte, n int, ops []byte) []byte {
 
 // SnapshotEndFrame returns the frame with the last operations of a snapshot, which make it consistent at the given log
 // position.
-func SnapshotEndFrame(n int, e *engine.Engine, ops []byte, position uint64) []byte {
-	return append(appendHeader(make([]byte, 0, MaxHeaderSize+len(ops)), frameSnapshotEnd, uint64(n), e.Epoch(),
-		uint64(e.KS.Now()), position), ops...)
+func SnapshotEndFrame(n int, state shard.State, ops []byte, position uint64) []byte {
+	return append(appendHeader(make([]byte, 0, MaxHeaderSize+len(ops)), frameSnapshotEnd, uint64(n), state.Epoch,
+		uint64(state.Time), position), ops...)
 }
 
 // DigestFrame returns a frame with the current digest of one slot of shard n, which the standby compares with its own.
-func DigestFrame(n int, e *engine.Engine, slot int) []byte {
-	return appendHeader(nil, frameDigest, uint64(n), e.Epoch(), uint64(slot), e.KS.Digest(slot))
+func DigestFrame(n int, epoch uint64, slot int, digest uint64) []byte {
+	return appendHeader(nil, frameDigest, uint64(n), epoch, uint64(slot), digest)
 }
 
 // SendExpireOutcomes makes the standby drop the saga outcomes that were logged before position.
@@ -92,11 +91,8 @@ func SendExpireOutcomes(position uint64, link Link) {
 // SendDigest makes the standby compare a slot with the primary's; see Standby.Diverged. It does nothing if the shard is
 // closed or has any saga locks.
 func SendDigest(h *shard.Handle, slot int, log *changelog.Log, link Link) {
-	h.Call(func(e *engine.Engine) {
-		if e.Closed() || e.AnyLocked() {
-			return
-		}
-		frame := DigestFrame(h.Index, e, slot)
+	h.Digest(slot, func(epoch, digest uint64) {
+		frame := DigestFrame(h.Index, epoch, slot, digest)
 		log.Barrier(func(uint64) { link.Enqueue(frame) })
 	})
 }

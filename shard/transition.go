@@ -1,0 +1,102 @@
+package shard
+
+import (
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// Transition opens or closes a shard whose assignment has changed. To open a closed shard, choose its data with Adopt,
+// FinishImport or Clear, and then call Open.
+type Transition struct{ e *engine.Engine }
+
+// Reassign posts a message that calls decide on the shard. No command runs between the steps that decide takes. The
+// Transition is valid only during the call.
+func (h *Handle) Reassign(decide func(Transition)) {
+	h.send(func(e *engine.Engine) { decide(Transition{e}) })
+}
+
+// Serves reports whether the shard is open under the given epoch.
+func (t Transition) Serves(epoch uint64) bool { return !t.e.Closed() && t.e.Epoch() == epoch }
+
+// Adopt makes ks the shard's data, and restores the transactions that were prepared on it. The shard owns ks even if
+// that fails. now is in Unix milliseconds.
+func (t Transition) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, prepared []engine.Prepared, now int64) error {
+	t.e.Adopt(ks, origin, now)
+	return RestorePrepared(t.e, prepared)
+}
+
+// RestorePrepared restores the locks and changes of prepared transactions on an engine that the caller owns.
+func RestorePrepared(e *engine.Engine, prepared []engine.Prepared) error {
+	for i := range prepared {
+		if err := prepared[i].Restore(e, makers); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// HasImported reports whether the shard has received all data of the given move. Move 0 means no move.
+func (t Transition) HasImported(move uint64) bool { return t.importing(move) && t.e.ImportComplete() }
+
+// ImportedBytes returns how much data the current import has received.
+func (t Transition) ImportedBytes() int64 { return t.e.ImportProgress().Bytes }
+
+// FinishImport makes the imported data the shard's data. HasImported must be true. now is in Unix milliseconds.
+func (t Transition) FinishImport(now int64) {
+	t.e.EndExport(true)
+	if err := t.e.EndImport(now); err != nil {
+		panic("shard: cannot finish a complete import: " + err.Error())
+	}
+}
+
+// AbortImport drops the data that the shard has received for the given move, if any.
+func (t Transition) AbortImport(move uint64) {
+	if t.importing(move) {
+		t.e.AbortImport()
+	}
+}
+
+func (t Transition) importing(move uint64) bool { return move != 0 && t.e.Importing(move) }
+
+// Clear drops the data of a closed shard, including any that is being imported.
+func (t Transition) Clear() {
+	t.e.AbortImport()
+	t.e.EndExport(false)
+}
+
+// Open makes the shard serve its data under the given epoch.
+func (t Transition) Open(epoch uint64) {
+	t.e.PublishKeyCount()
+	t.e.Open(epoch)
+}
+
+// Close stops the shard from serving, if it is open. It keeps its data.
+func (t Transition) Close() {
+	if !t.e.Closed() {
+		t.e.Close()
+	}
+}
+
+// Release closes an open shard and gives up its data. If retain is not nil and the data is not in use, retain receives
+// it along with the shard's last epoch. Otherwise the data is freed incrementally. A closed shard is left as it is.
+func (t Transition) Release(retain func(epoch uint64, ks *keyspace.Keyspace)) {
+	if t.e.Closed() {
+		return
+	}
+	t.e.Close()
+	if retain != nil {
+		if ks := t.e.DetachKeyspace(); ks != nil {
+			retain(t.e.Epoch(), ks)
+		}
+	}
+	t.e.EndExport(false)
+}
+
+// LogClosed records in the node's log that the shard has left this node. It is needed for a shard that only a previous
+// incarnation had opened, because Close and Release log nothing for a closed shard.
+func (t Transition) LogClosed() {
+	if log := t.e.Changelog(); log != nil {
+		log.Close()
+	}
+}
