@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -194,8 +193,12 @@ func TestSequentialShutdown(t *testing.T) {
 	g.autoCommitMoves()
 	before, old := g.nodes[0].Topology(), g.nodes
 	for i, n := range old {
-		if err := n.Leave(testContext(t), false); (i == 2) != errors.Is(err, ErrShardsRetained) || err != nil && i < 2 {
-			t.Fatalf("%s: Leave returned %v", n.opts.Name, err)
+		want := Left
+		if i == 2 {
+			want = ShardsRetained
+		}
+		if got, err := n.Leave(testContext(t), false); got != want || err != nil {
+			t.Fatalf("%s: Leave returned %v, %v; want %v", n.opts.Name, got, err, want)
 		}
 		n.Stop()
 	}
@@ -237,8 +240,8 @@ func TestSimultaneousShutdown(t *testing.T) {
 		wg.Go(func() {
 			// Stagger the nodes, so that some moves have started when the last node stops.
 			time.Sleep(rand.N(300 * time.Millisecond))
-			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
-				t.Errorf("%s: %v", n.opts.Name, err)
+			if got, err := n.Leave(testContext(t), false); err != nil || got == NoSuccessor {
+				t.Errorf("%s: Leave returned %v, %v", n.opts.Name, got, err)
 			}
 			n.Stop()
 		})
@@ -446,8 +449,8 @@ func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 		r, complete := n.Report(testContext(t))
 		return complete && !slices.Contains(r.Keys, Unknown)
 	})
-	if err := n.Leave(testContext(t), false); !errors.Is(err, ErrShardsRetained) {
-		t.Errorf("Leave returned %v", err)
+	if got, err := n.Leave(testContext(t), false); got != ShardsRetained || err != nil {
+		t.Errorf("Leave returned %v, %v", got, err)
 	}
 	if n.ShardCount() == 0 || g.nodes[0].ShardCount() > 100/15 {
 		t.Errorf("the other node has %d shards, and the leaving node has %d", g.nodes[0].ShardCount(), n.ShardCount())

@@ -17,19 +17,28 @@ const leaveTimeout = 10 * time.Second
 // leaveTimeoutWithDisk replaces leaveTimeout for a node that persists its data, which loses nothing by giving up early.
 const leaveTimeoutWithDisk = 5 * time.Second
 
-// ErrShardsRetained means that the node could not hand off all of its shards. It remains a member, and their data stays
-// on its disk.
-var ErrShardsRetained = errors.New("the node's shards remain on its disk")
+// LeaveResult is what became of a node's shards in a Leave that did not fail.
+type LeaveResult int
+
+const (
+	// Left means that the shards have moved to other members, and the node is no longer a member.
+	Left LeaveResult = iota
+	// ShardsRetained means that the node could not hand off all of its shards. It remains a member, and their data stays
+	// on its disk.
+	ShardsRetained
+	// NoSuccessor means that no other member can accept the shards, and the node does not retain them on a disk. Their
+	// data is lost when the node stops, unless the caller saves it.
+	NoSuccessor
+)
 
 // Leave moves this node's shards to other members and then removes the node from the cluster. It gives up when the
-// context is done. If no member can accept the shards, it returns ErrShardsRetained, or catalog.NoEligibleMember if the
-// node has no disk. If all other members are leaving too, it returns that error without waiting.
+// context is done. It does not wait if all other members are leaving too. The result is valid only if the error is nil.
 //
 // savesData means that this node has no Disk but saves the data when the whole cluster shuts down. In that case it
 // waits for the other members to move their shards to it.
 //
 // Unless the leave is interrupted or fails, the node announces its departure through gossip.
-func (c *Cluster) Leave(parent context.Context, savesData bool) error {
+func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, error) {
 	c.joiner.leaving.Store(true)
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
@@ -41,15 +50,25 @@ func (c *Cluster) Leave(parent context.Context, savesData bool) error {
 	}
 	switch {
 	case err == nil:
+		return Left, c.announceDeparture()
 	case c.opts.Disk != nil && parent.Err() == nil:
-		err = ErrShardsRetained
-	case savesData || !errors.Is(err, catalog.NoEligibleMember):
-		return err
+		_ = c.announceDeparture() // If this fails, the other nodes detect the stop as they would a crash.
+		return ShardsRetained, nil
+	case errors.Is(err, catalog.NoEligibleMember):
+		if !savesData {
+			_ = c.announceDeparture() // As above.
+		}
+		return NoSuccessor, nil
 	}
+	return 0, err
+}
+
+// announceDeparture tells the other nodes through gossip that this node is stopping, if any of them is up.
+func (c *Cluster) announceDeparture() error {
 	if others, _ := c.net.aliveNodes(); len(others) < 2 {
-		return err // No other node is up to be notified.
+		return nil
 	}
-	return errors.Join(err, c.net.gossip.Leave())
+	return c.net.gossip.Leave()
 }
 
 // leaver holds the state of one call to Leave.

@@ -114,7 +114,7 @@ func TestRecoverLearner(t *testing.T) {
 	g.wait("quorum to be lost", func() bool {
 		return survivor.recoverer.checkQuorumLost() == nil && len(survivor.Missing().Nodes) == 1
 	})
-	if err := survivor.Leave(testContext(t), false); err == nil {
+	if got, err := survivor.Leave(testContext(t), false); got == Left && err == nil {
 		t.Error("Leave succeeded without a quorum")
 	}
 	survivor.joiner.leaving.Store(false)

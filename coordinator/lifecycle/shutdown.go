@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/coordinator/replication"
@@ -93,15 +92,15 @@ const (
 	retained
 )
 
-// leaveOutcome interprets the result of leaving the cluster.
-func leaveOutcome(err error) (outcome, error) {
-	switch {
-	case errors.Is(err, cluster.ErrShardsRetained):
-		return retained, nil
-	case errors.Is(err, catalog.NoEligibleMember):
-		return nothingHandedOff, nil
+// leaveOutcome returns the outcome that corresponds to the result of leaving the cluster.
+func leaveOutcome(result cluster.LeaveResult) outcome {
+	switch result {
+	case cluster.ShardsRetained:
+		return retained
+	case cluster.NoSuccessor:
+		return nothingHandedOff
 	}
-	return handedOff, err
+	return handedOff
 }
 
 // handoff is one attempt to move the node's shards to other nodes before it stops.
@@ -294,7 +293,7 @@ func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (re
 	if m != nil {
 		shards = m.ShardCount()
 		if result, err = s.prepareRestart(ctx, m); err != nil {
-			result, err = leaveOutcome(s.leave(ctx, m, save))
+			result, err = s.leave(ctx, m, save)
 		}
 	}
 	unplaced := err == nil && result == nothingHandedOff
@@ -392,16 +391,21 @@ func (s *Shutdown) cancelLeave(m *Member) {
 
 // leave moves the node's shards to other nodes and removes it from the cluster. It reports progress at most once per
 // second.
-func (s *Shutdown) leave(ctx context.Context, m *Member, willSave bool) error {
+func (s *Shutdown) leave(ctx context.Context, m *Member, willSave bool) (outcome, error) {
+	var result cluster.LeaveResult
 	done := make(chan error, 1)
-	go func() { done <- m.Leave(ctx, willSave) }()
+	go func() {
+		var err error
+		result, err = m.Leave(ctx, willSave)
+		done <- err
+	}()
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	last := 0
 	for {
 		select {
 		case err := <-done:
-			return err
+			return leaveOutcome(result), err
 		case <-ticker.C:
 			if left := m.ShardCount(); left != last {
 				s.reportRemaining(left, last == 0, m.Topology().LocalMember())

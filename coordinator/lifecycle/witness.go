@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster"
 )
 
 // A witness is a member that votes in the catalog but stores no keys. It lets a cluster of two data nodes survive the
@@ -15,14 +16,15 @@ import (
 func (s *Shutdown) leaveAsWitness(parent context.Context, m *Member) (outcome, error) {
 	ctx, cancel := context.WithTimeout(parent, switchoverTimeout)
 	defer cancel()
+	var result cluster.LeaveResult
 	var err error
 	if !m.Persistent {
-		err = m.Leave(ctx, false)
+		result, err = m.Leave(ctx, false)
 	} else if err = m.BeginGracefulRestart(ctx); parent.Err() == nil {
 		err = errors.Join(err, m.AnnounceShutdown())
 	}
 	if parent.Err() != nil {
-		return leaveOutcome(err) // the shutdown was aborted
+		return leaveOutcome(result), err // the shutdown was aborted
 	}
 	s.clients.Disconnect()
 	return nothingHandedOff, nil
