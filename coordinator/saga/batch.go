@@ -67,18 +67,18 @@ func isPlanBatch(call *Call) bool { return !call.Batch.interleave }
 // and RESP version.
 func (b *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
 	b.Calls, b.interleave = b.Calls[:0], false
-	return Call{Cmd: e.batchCmd, DB: db, Now: now, Out: out, Batch: b}
+	return Call{Cmd: e.registry.batchCmd, DB: db, Now: now, Out: out, Batch: b}
 }
 
 // SetInterleaved makes the batch interleave the programs of its calls. See CanInterleave.
 func (b *Batch) SetInterleaved() { b.interleave = true }
 
 // SetRepeated makes the call that Reset returned execute a batch of identical calls. See CanRepeat.
-func (b *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.repeatCmd }
+func (b *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.registry.repeatCmd }
 
 // CanRepeat reports whether the call can join a batch of identical calls.
-func (r *registry) CanRepeat(call *Call) bool {
-	return r.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && !call.Resumed && !call.hasClientState() &&
+func (e *Env) CanRepeat(call *Call) bool {
+	return e.registry.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && !call.Resumed && !call.hasClientState() &&
 		!bytes.Equal(call.Args[1], call.Args[2])
 }
 
@@ -88,15 +88,15 @@ func runRepeated(t *Tx) {
 	batch.Ends = batch.Ends[:0]
 	first := &batch.Calls[0]
 	t.Args, t.Cmd = first.Args, first.Cmd
-	t.env.commands[first.Cmd.ID].Repeat(t, len(batch.Calls), func() { batch.Ends = append(batch.Ends, len(t.Out.Buf)) })
+	t.env.registry.commands[first.Cmd.ID].Repeat(t, len(batch.Calls), func() { batch.Ends = append(batch.Ends, len(t.Out.Buf)) })
 }
 
 // sharesLocks reports whether the call's program is read-only. All calls in a batch are alike in this respect.
-func (r *registry) sharesLocks(call *Call) bool {
+func (e *Env) sharesLocks(call *Call) bool {
 	if batch := call.Batch; batch != nil {
 		call = &batch.Calls[0]
 	}
-	shares := r.commands[call.Cmd.ID].SharesLocks
+	shares := e.registry.commands[call.Cmd.ID].SharesLocks
 	return shares != nil && shares(call.Args)
 }
 
@@ -125,7 +125,7 @@ const stepBytes = 100
 
 // CanBatch reports whether the call can join a batch of plans, and whether it is read-only.
 func (e *Env) CanBatch(call *Call) (ok, reads bool) {
-	if call.Cmd == e.batchCmd || e.plan(call) == nil || call.hasClientState() {
+	if call.Cmd == e.registry.batchCmd || e.plan(call) == nil || call.hasClientState() {
 		return false, false
 	}
 	if len(call.Queue) == 0 {

@@ -19,15 +19,15 @@ var scriptsSpec = command.Spec{
 }
 
 // ScriptKeys returns the number of keys that a call declares if it can join a batch of scripts, and 0 otherwise.
-func (r *registry) ScriptKeys(call *Call) int {
-	if !r.commands[call.Cmd.ID].Workspace || call.hasClientState() {
+func (e *Env) ScriptKeys(call *Call) int {
+	if !e.registry.commands[call.Cmd.ID].Workspace || call.hasClientState() {
 		return 0
 	}
 	return len(declaredKeys(call))
 }
 
 // SetScripts makes the call that Reset returned execute a batch of scripts. See ScriptKeys.
-func (b *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
+func (b *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.registry.byName[scriptsName] }
 
 // runScripts is the program of a batch of scripts. If a script stops the batch, Batch.Ends holds only the replies of
 // the scripts before it.
@@ -39,7 +39,7 @@ func runScripts(t *Tx) {
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		t.Call, t.Cmd, t.Args = call, call.Cmd, call.Args
-		if t.env.programs[call.Cmd.ID](t); len(t.deferred) > 0 { // Deferred functions need the client's connection.
+		if t.env.registry.programs[call.Cmd.ID](t); len(t.deferred) > 0 { // Deferred functions need the client's connection.
 			panic(escalate{})
 		}
 		batch.Ends = append(batch.Ends, len(t.Out.Buf))

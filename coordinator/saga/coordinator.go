@@ -145,7 +145,7 @@ func (c *Coordinator) beginAttempt() {
 		c.run.resetForPlan(c.env, c.call, plan)
 		return
 	}
-	spec := &c.env.commands[c.call.Cmd.ID]
+	spec := &c.env.registry.commands[c.call.Cmd.ID]
 	c.run = c.env.newRun(c.call, c.escalator != nil,
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.sharedLocks = c.env.sharesLocks(c.call)

@@ -95,7 +95,7 @@ func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 			growStack(0)
 			r.loadDeclaredKeys()
 		}
-		e.programs[call.Cmd.ID](&r.tx)
+		e.registry.programs[call.Cmd.ID](&r.tx)
 		checkLimit(&r.out)
 		r.deferPendingWrites()
 	})

@@ -20,8 +20,9 @@ import (
 // Env holds the state that all sagas of a node share.
 type Env struct {
 	// The commands and their programs.
-	Table *command.Table
-	registry
+	Table    *command.Table
+	DBSize   *command.Info // nil if it is not in the table
+	registry registry
 
 	// Where the data is.
 	Slots    *topology.Slots
@@ -75,20 +76,6 @@ type Env struct {
 	lastSeed    atomic.Uint32    // the number of script seeds issued
 }
 
-// registry holds what this package knows about each command. Its slices are indexed by command.Info.ID.
-type registry struct {
-	programs      []Program
-	plans         []*Plan
-	singleKey     []*command.Info          // see Plan.SingleKey
-	fastPaths     []func(*Env, *Call) bool // see Command.FastPath
-	commands      []Command
-	workspaceSafe []bool // see isWorkspaceSafe
-	byName        map[string]*command.Info
-	batchCmd      *command.Info // nil if it is not in the table
-	repeatCmd     *command.Info // nil if it is not in the table
-	DBSize        *command.Info // nil if it is not in the table
-}
-
 // NewEnv returns an Env that binds the commands in the table to their programs.
 func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle, commands []Command) *Env {
 	e := &Env{
@@ -97,36 +84,10 @@ func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle,
 		Memory:   shard.NewMemory(),
 		Chunks:   DefaultChunkLimits,
 		Scripts:  script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
-		registry: registry{
-			programs:      make([]Program, table.Len()),
-			plans:         make([]*Plan, table.Len()),
-			singleKey:     make([]*command.Info, table.Len()),
-			fastPaths:     make([]func(*Env, *Call) bool, table.Len()),
-			commands:      make([]Command, table.Len()),
-			workspaceSafe: make([]bool, table.Len()),
-			byName:        map[string]*command.Info{},
-		},
+		registry:   newRegistry(table, commands),
 		workspaces: make(chan *workspace, maxIdleWorkspaces),
 	}
-	bySpec := map[*command.Spec]Command{}
-	for _, c := range commands {
-		bySpec[c.Spec] = c
-	}
-	for _, info := range table.All() {
-		e.byName[info.FullName] = info
-		c := bySpec[info.Spec]
-		e.fastPaths[info.ID] = c.FastPath
-		if e.programs[info.ID], e.plans[info.ID] = c.Run, c.Plan; c.Run == nil && c.Plan != nil {
-			e.programs[info.ID] = c.Plan.run
-		}
-		e.commands[info.ID], e.workspaceSafe[info.ID] = c, isWorkspaceSafe(info)
-	}
-	for id, plan := range e.plans {
-		if plan != nil && plan.SingleKey != "" {
-			e.singleKey[id] = e.byName[plan.SingleKey]
-		}
-	}
-	e.batchCmd, e.repeatCmd, e.DBSize = e.byName[batchName], e.byName[repeatName], e.byName["dbsize"]
+	e.DBSize = e.registry.byName["dbsize"]
 	e.Open(slots, shards)
 	return e
 }
@@ -190,7 +151,7 @@ func IncarnationOf(id engine.SagaID) topology.IncarnationID {
 // Find returns the command with the given full name. It panics if there is none, because names come from the code and
 // not from clients.
 func (e *Env) Find(name string) *command.Info {
-	info := e.byName[name]
+	info := e.registry.byName[name]
 	if info == nil {
 		panic("saga: command " + name + " is not in the table")
 	}

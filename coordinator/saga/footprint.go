@@ -39,7 +39,7 @@ func (f *footprint) collect(call *Call) {
 	switch batch := call.Batch; {
 	case batch == nil:
 		f.add(call)
-	case call.Cmd == f.env.repeatCmd:
+	case call.Cmd == f.env.registry.repeatCmd:
 		f.add(&batch.Calls[0])
 	default:
 		for i := range batch.Calls {
@@ -73,8 +73,8 @@ func (f *footprint) add(call *Call) {
 
 // StartSlot returns the first slot of a call that visits shards one at a time, as SCAN does. It returns false if the
 // call is not of that kind or is scoped to this node.
-func (r *registry) StartSlot(call *Call) (start uint16, ok bool) {
-	startSlot := r.commands[call.Cmd.ID].StartSlot
+func (e *Env) StartSlot(call *Call) (start uint16, ok bool) {
+	startSlot := e.registry.commands[call.Cmd.ID].StartSlot
 	if startSlot == nil || call.NodeScope != nil {
 		return 0, false
 	}
@@ -84,7 +84,7 @@ func (r *registry) StartSlot(call *Call) (start uint16, ok bool) {
 // mayUseAnyShard reports whether the call may discover keys on any shard.
 func (f *footprint) mayUseAnyShard(call *Call) bool {
 	usesAnyShard := func(cmd *command.Info, args [][]byte) bool {
-		anyShard := f.env.commands[cmd.ID].AnyShard
+		anyShard := f.env.registry.commands[cmd.ID].AnyShard
 		return anyShard != nil && anyShard(args)
 	}
 	return usesAnyShard(call.Cmd, call.Args) ||
@@ -104,7 +104,7 @@ func selectedDB(args [][]byte, db int) int {
 }
 
 func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db int) {
-	if cmd == call.Cmd && f.env.commands[cmd.ID].StartSlot != nil {
+	if cmd == call.Cmd && f.env.registry.commands[cmd.ID].StartSlot != nil {
 		if start, ok := f.env.StartSlot(call); ok {
 			f.shards.Add(f.env.Slots.Shard(start))
 		}

@@ -45,7 +45,7 @@ func (r *Runner) RolledBack() bool { return !r.committed }
 // coordinator. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed = false
-	if fastPath := r.env.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
+	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
 		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.logEnd())
 		return true
 	}
@@ -78,7 +78,7 @@ func mayWrite(call *Call) bool {
 
 // LoopSafe reports whether the call's program escalates before it would block an event loop for long.
 func (e *Env) LoopSafe(call *Call) bool {
-	return !e.IsDynamic(call) || e.commands[call.Cmd.ID].LoopSafe
+	return !e.IsDynamic(call) || e.registry.commands[call.Cmd.ID].LoopSafe
 }
 
 // IsDynamic reports whether the call's program may take long or use keys that are not known before it runs.
@@ -87,8 +87,8 @@ func (e *Env) IsDynamic(call *Call) bool {
 		slices.ContainsFunc(call.Queue, func(q Queued) bool { return e.isDynamic(q.Cmd, q.Args) })
 }
 
-func (r *registry) isDynamic(cmd *command.Info, args [][]byte) bool {
-	c := &r.commands[cmd.ID]
+func (e *Env) isDynamic(cmd *command.Info, args [][]byte) bool {
+	c := &e.registry.commands[cmd.ID]
 	return c.Dynamic && (c.DeclaresKeys == nil || !c.DeclaresKeys(args))
 }
 
@@ -119,7 +119,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 		}
 	}()
 	call.Out.Limit(t.ReplyLimit())
-	r.env.programs[call.Cmd.ID](t)
+	r.env.registry.programs[call.Cmd.ID](t)
 	checkLimit(call.Out)
 	call.Out.EndLimit()
 	r.committed = true

@@ -23,10 +23,10 @@ type interleavedCall struct {
 const maxDuplicateSearch = 4
 
 // CanInterleave reports whether the call can join an interleaved batch, and whether it is read-only.
-func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
-	c := &r.commands[call.Cmd.ID]
+func (e *Env) CanInterleave(call *Call) (ok, reads bool) {
+	c := &e.registry.commands[call.Cmd.ID]
 	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil ||
-		r.isDynamic(call.Cmd, call.Args) ||
+		e.isDynamic(call.Cmd, call.Args) ||
 		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil ||
 		call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
 		return false, false

@@ -37,8 +37,8 @@ func (p *Plan) run(t *Tx) {
 
 // SingleKeyCommand returns the command to execute for a call of cmd with argc arguments. That is the equivalent engine
 // command if the call has a single key and there is one, and cmd otherwise.
-func (r *registry) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
-	if single := r.singleKey[cmd.ID]; single != nil && argc == 2 {
+func (e *Env) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
+	if single := e.registry.singleKey[cmd.ID]; single != nil && argc == 2 {
 		return single
 	}
 	return cmd
@@ -46,7 +46,7 @@ func (r *registry) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
 
 // plan returns the plan that fits the call, or nil if there is none.
 func (e *Env) plan(call *Call) *Plan {
-	p := e.plans[call.Cmd.ID]
+	p := e.registry.plans[call.Cmd.ID]
 	if p != nil && (p.Fits == nil || p.Fits(call)) {
 		return p
 	}
@@ -54,4 +54,4 @@ func (e *Env) plan(call *Call) *Plan {
 }
 
 // HasPlan reports whether a plan may execute calls of cmd.
-func (r *registry) HasPlan(cmd *command.Info) bool { return r.plans[cmd.ID] != nil }
+func (e *Env) HasPlan(cmd *command.Info) bool { return e.registry.plans[cmd.ID] != nil }

@@ -14,7 +14,7 @@ var makers = shard.Makers()
 // modify a replica, so the command runs in a workspace that holds the key's value. Large values are left to the
 // primary. So are keys that expire soon, because the primary's clock decides when they do.
 func (e *Env) ReadFromReplica(replica *keyspace.Keyspace, r *engine.Request) bool {
-	if r.Cmd.Flags&command.ReadOnly == 0 || !e.workspaceSafe[r.Cmd.ID] {
+	if r.Cmd.Flags&command.ReadOnly == 0 || !e.registry.workspaceSafe[r.Cmd.ID] {
 		return false
 	}
 	var k keyspace.Key

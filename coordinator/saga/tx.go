@@ -339,7 +339,7 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 	outerArgs, outerCmd, outerNested, outerSteps, scratch := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
 	t.Args, t.Cmd, t.Nested, t.steps, t.replyUnused = args, cmd, true, nil, false
-	t.env.programs[cmd.ID](t)
+	t.env.registry.programs[cmd.ID](t)
 	t.Args, t.Cmd, t.Nested, t.steps = outerArgs, outerCmd, outerNested, outerSteps
 	t.scratch.Buf = t.scratch.Buf[:scratch]
 }

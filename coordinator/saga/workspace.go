@@ -169,7 +169,7 @@ func (s *Step) isSingleKey(t *Tx) bool {
 
 // fitsWorkspace reports whether a step can run in a workspace that holds its key.
 func (s *Step) fitsWorkspace(t *Tx) bool {
-	return s.isSingleKey(t) && t.env.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s) &&
+	return s.isSingleKey(t) && t.env.registry.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s) &&
 		// Otherwise the key could expire between the workspace's time and the shard's.
 		!command.HasAbsoluteTime(s.Cmd.Args, s.Args)
 }

@@ -1,0 +1,50 @@
+package saga
+
+import "github.com/troupedb/troupe/shard/command"
+
+// registry holds what this package knows about each command. It does not change after it has been built. Its slices are
+// indexed by command.Info.ID.
+type registry struct {
+	programs      []Program
+	plans         []*Plan
+	singleKey     []*command.Info          // see Plan.SingleKey
+	fastPaths     []func(*Env, *Call) bool // see Command.FastPath
+	commands      []Command
+	workspaceSafe []bool // see isWorkspaceSafe
+	byName        map[string]*command.Info
+	batchCmd      *command.Info // nil if it is not in the table
+	repeatCmd     *command.Info // nil if it is not in the table
+}
+
+// newRegistry binds the commands in the table to their programs.
+func newRegistry(table *command.Table, commands []Command) registry {
+	r := registry{
+		programs:      make([]Program, table.Len()),
+		plans:         make([]*Plan, table.Len()),
+		singleKey:     make([]*command.Info, table.Len()),
+		fastPaths:     make([]func(*Env, *Call) bool, table.Len()),
+		commands:      make([]Command, table.Len()),
+		workspaceSafe: make([]bool, table.Len()),
+		byName:        map[string]*command.Info{},
+	}
+	bySpec := map[*command.Spec]Command{}
+	for _, c := range commands {
+		bySpec[c.Spec] = c
+	}
+	for _, info := range table.All() {
+		r.byName[info.FullName] = info
+		c := bySpec[info.Spec]
+		r.fastPaths[info.ID] = c.FastPath
+		if r.programs[info.ID], r.plans[info.ID] = c.Run, c.Plan; c.Run == nil && c.Plan != nil {
+			r.programs[info.ID] = c.Plan.run
+		}
+		r.commands[info.ID], r.workspaceSafe[info.ID] = c, isWorkspaceSafe(info)
+	}
+	for id, plan := range r.plans {
+		if plan != nil && plan.SingleKey != "" {
+			r.singleKey[id] = r.byName[plan.SingleKey]
+		}
+	}
+	r.batchCmd, r.repeatCmd = r.byName[batchName], r.byName[repeatName]
+	return r
+}
