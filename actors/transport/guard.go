@@ -65,7 +65,7 @@ func (g *connGuard) ClientHandshake(
 type authenticated struct{}
 
 // AuthType implements credentials.AuthInfo.
-func (authenticated) AuthType() string { return "gate" }
+func (authenticated) AuthType() string { return "cluster-secret" }
 
 // ServerHandshake implements credentials.TransportCredentials. gRPC has already set a deadline on raw.
 func (g *connGuard) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -159,7 +159,7 @@ type admittedConn struct {
 }
 
 // AuthType implements credentials.AuthInfo.
-func (c *admittedConn) AuthType() string { return "gate" }
+func (c *admittedConn) AuthType() string { return "cluster-secret" }
 
 func (c *admittedConn) Read(b []byte) (int, error) {
 	if c.unread.Len() > 0 {

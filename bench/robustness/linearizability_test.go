@@ -55,7 +55,7 @@ func TestLinearizable(t *testing.T) {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
 			s := startNode(t, "--shards", strconv.Itoa(shards))
 			checkHistories(t, s.Addr, shards, first, *histories)
-			if infoField(t, s.Addr, "troupe_sagas_by_messages") == "0" {
+			if infoField(t, s.Addr, "troupe_sagas_coordinated") == "0" {
 				t.Error("no saga took the message-based path")
 			}
 		})

@@ -37,7 +37,7 @@ func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...
 }
 
 // noEnvAnnotation marks a flag that has no environment variable.
-const noEnvAnnotation = "no-variable"
+const noEnvAnnotation = "troupe_no_env"
 
 // addUserFlags adds the ACL and authentication flags.
 func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {

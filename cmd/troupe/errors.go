@@ -145,7 +145,7 @@ func envName(flag string) string {
 }
 
 // fromEnvAnnotation marks a flag whose value came from the environment.
-const fromEnvAnnotation = "troupe_from_variable"
+const fromEnvAnnotation = "troupe_from_env"
 
 // servicePort matches the value that Kubernetes and Docker put in X_PORT for a service named X. For a service named
 // troupe or troupe-gossip, that variable collides with a flag's variable.

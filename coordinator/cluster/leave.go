@@ -23,8 +23,8 @@ type LeaveResult int
 const (
 	// Left means that the shards have moved to other members, and the node is no longer a member.
 	Left LeaveResult = iota
-	// ShardsRetained means that the node could not hand off all of its shards. It remains a member, and their data stays
-	// on its disk.
+	// ShardsRetained means that the node could not hand off all of its shards. It remains a member, and their data
+	// stays on its disk.
 	ShardsRetained
 	// NoSuccessor means that no other member can accept the shards, and the node does not retain them on a disk. Their
 	// data is lost when the node stops, unless the caller saves it.

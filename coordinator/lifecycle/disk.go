@@ -17,7 +17,7 @@ import (
 )
 
 // cleanShutdownFile is a file in --dir that records the last incarnation that synced its entire log before it exited.
-const cleanShutdownFile = "closed"
+const cleanShutdownFile = "clean-shutdown"
 
 // ID implements cluster.Disk.
 func (s *Storage) ID() uint64 {

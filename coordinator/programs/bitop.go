@@ -107,7 +107,7 @@ func bitop(t *saga.Tx) {
 			result[i] = ^result[i]
 		}
 	}
-	t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~settext"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
+	t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~setrawstring"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
 	t.Out.Int(int64(longest))
 }
 
@@ -117,7 +117,7 @@ const bytesPerElementCost = 1 << 10
 // readSources returns the string value of each key and the length of the longest. If a key holds another type, it
 // writes the error for the first such key.
 func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok bool) {
-	text := t.Find("~text")
+	text := t.Find("~getstring")
 	steps := t.Steps(len(keys))
 	for i := range steps {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1

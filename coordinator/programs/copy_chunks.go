@@ -12,7 +12,8 @@ import (
 // returns only the number of elements.
 func imageStep(t *saga.Tx, key []byte) saga.Step {
 	return saga.Step{
-		Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Chunks.MaxInline))}, Key: 1,
+		Cmd: t.Find("~smallimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Chunks.MaxInline))},
+		Key: 1,
 	}
 }
 
@@ -36,7 +37,7 @@ func copyInChunks(t *saga.Tx, src []byte, db int, dst []byte, event string) {
 	selected := t.DB
 	defer func() { t.DB = selected }()
 	for cursor, targetDB := []byte{}, num.AppendInt(nil, int64(db)); ; {
-		_, rest := reply.Parse(runTransient(t, "~part", nil, src, cursor, targetDB, dst))
+		_, rest := reply.Parse(runTransient(t, "~exportchunk", nil, src, cursor, targetDB, dst))
 		ops, rest := reply.Parse(rest)
 		next, _ := reply.Parse(rest)
 		cursor = append([]byte(nil), next.Bulk...)
@@ -45,7 +46,7 @@ func copyInChunks(t *saga.Tx, src []byte, db int, dst []byte, event string) {
 			args = append(args, []byte(event))
 		}
 		t.DB = db
-		runTransient(t, "~fill", args...)
+		runTransient(t, "~importchunk", args...)
 		if t.DB = selected; len(cursor) == 0 {
 			return
 		}

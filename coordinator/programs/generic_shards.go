@@ -87,7 +87,7 @@ func countKeysIn(shards []shard.View, db int) (n int) {
 // shardKeyCounts returns the number of keys in the current database on each shard, indexed by shard, together with
 // their sum and a random number in [0, 2^63).
 func shardKeyCounts(t *saga.Tx) (keys []int64, total, random int64) {
-	steps := runOnAllShards(t, "~census")
+	steps := runOnAllShards(t, "~keycount")
 	keys = make([]int64, t.Shards())
 	for i := range steps {
 		_, rest := reply.Parse(steps[i].Reply)

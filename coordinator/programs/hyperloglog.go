@@ -90,7 +90,7 @@ func pfmerge(t *saga.Tx) {
 // unionRegisters returns the registers of the union of the sketches at keys. It writes the error for the first key that
 // does not hold a valid sketch.
 func unionRegisters(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
-	text, keys := t.Find("~text"), distinctKeys(keys)
+	text, keys := t.Find("~getstring"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
 	for i := range steps {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1

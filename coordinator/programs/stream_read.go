@@ -335,7 +335,7 @@ func (r *streamRead) block(t *saga.Tx) {
 	}
 	blockOnKeys(t, r.keys, &saga.Blocked{
 		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: t.Find("~xserve"),
-			Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
+			Probe: t.Find("~xprobe"), Args: func(key []byte) [][]byte {
 				return saved.args(key, afterID[string(key)], saved.count)
 			}},
 		Timeout: r.timeout, Args: again,

@@ -158,7 +158,7 @@ const errLCSType reply.Error = "ERR The specified keys must contain string value
 
 // lcs compares the two strings in the coordinator, so that no shard is kept busy.
 func lcs(t *saga.Tx) {
-	steps, text := t.Steps(2), t.Find("~text")
+	steps, text := t.Steps(2), t.Find("~getstring")
 	for i := range steps {
 		steps[i] = saga.Step{Cmd: text, Args: t.Args[i : i+2], Key: 1}
 	}

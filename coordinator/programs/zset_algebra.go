@@ -294,10 +294,10 @@ func (in *zsetInput) eachScore(b []byte, first int, f matchFunc) {
 
 // Step names, preallocated for use as the first argument of a step.
 var (
-	zentriesName   = []byte("~zentries")
-	zscoresName    = []byte("~zscores")
-	zfewName       = []byte("~zfew")
-	zstoreName     = []byte("~zstore")
-	smembersName   = []byte("SMEMBERS")
-	smismemberName = []byte("SMISMEMBER")
+	zentriesName      = []byte("~zentries")
+	zscoresName       = []byte("~zscores")
+	zsmallEntriesName = []byte("~zsmallentries")
+	zstoreName        = []byte("~zstore")
+	smembersName      = []byte("SMEMBERS")
+	smismemberName    = []byte("SMISMEMBER")
 )

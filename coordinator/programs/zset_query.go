@@ -175,7 +175,7 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 	eager := t.Mode().Coordinated()
 	cmd, name := t.Find("zcard"), zcardName
 	if eager {
-		cmd, name = t.Find("~zfew"), zfewName
+		cmd, name = t.Find("~zsmallentries"), zsmallEntriesName
 	}
 	steps := make([]saga.Step, 0, len(q.inputs)) // measureSets reuses the buffer behind t.Steps
 	args := make([][]byte, 0, 3*len(q.inputs))

@@ -32,7 +32,7 @@ type batchPart struct {
 }
 
 const (
-	batchName  = "~group"
+	batchName  = "~batch"
 	repeatName = "~repeat"
 )
 
@@ -78,8 +78,8 @@ func (b *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.registry.repeatCm
 
 // CanRepeat reports whether the call can join a batch of identical calls.
 func (e *Env) CanRepeat(call *Call) bool {
-	return e.registry.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && !call.Resumed && !call.hasClientState() &&
-		!bytes.Equal(call.Args[1], call.Args[2])
+	return e.registry.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && !call.Resumed &&
+		!call.hasClientState() && !bytes.Equal(call.Args[1], call.Args[2])
 }
 
 // runRepeated is the program of a batch of identical calls.
@@ -88,7 +88,8 @@ func runRepeated(t *Tx) {
 	batch.Ends = batch.Ends[:0]
 	first := &batch.Calls[0]
 	t.Args, t.Cmd = first.Args, first.Cmd
-	t.env.registry.commands[first.Cmd.ID].Repeat(t, len(batch.Calls), func() { batch.Ends = append(batch.Ends, len(t.Out.Buf)) })
+	repeat := t.env.registry.commands[first.Cmd.ID].Repeat
+	repeat(t, len(batch.Calls), func() { batch.Ends = append(batch.Ends, len(t.Out.Buf)) })
 }
 
 // sharesLocks reports whether the call's program is read-only. All calls in a batch are alike in this respect.

@@ -39,7 +39,8 @@ func runScripts(t *Tx) {
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		t.Call, t.Cmd, t.Args = call, call.Cmd, call.Args
-		if t.env.registry.programs[call.Cmd.ID](t); len(t.deferred) > 0 { // Deferred functions need the client's connection.
+		t.env.registry.programs[call.Cmd.ID](t)
+		if len(t.deferred) > 0 { // Deferred functions need the client's connection.
 			panic(escalate{})
 		}
 		batch.Ends = append(batch.Ends, len(t.Out.Buf))

@@ -164,7 +164,7 @@ func (m *vm) openStrings() {
 }
 
 // visibleMetaField names a field in a proxy's real metatable. The field holds the metatable that scripts see.
-const visibleMetaField = "shown"
+const visibleMetaField = "visible_metatable"
 
 // protect returns a read-only proxy for t.
 func (m *vm) protect(t *lua.LTable) *lua.LTable {

@@ -36,8 +36,8 @@ func takeCut(t *saga.Tx) {
 		t.Do(steps)
 		return steps
 	}
-	runOnAllShards("~census", t.Args[:1]) // acquire all locks first, because no scan may end before all are held
-	for i, s := range runOnAllShards("~moment", t.Args) {
+	runOnAllShards("~keycount", t.Args[:1]) // acquire all locks first, because no scan may end before all are held
+	for i, s := range runOnAllShards("~snapshotpoint", t.Args) {
 		if v, _ := reply.Parse(s.Reply); v.Int != 1 {
 			t.Out.Error(reply.Error(fmt.Sprintf("shard %d moved during the snapshot", i)))
 			return

@@ -133,10 +133,10 @@ func (m *mover) finish(current topology.Assignment) {
 		st := s.Status()
 		log = log.With("keys", st.Keys, "bytes", st.Bytes)
 		if at := m.sealedAt.Load(); at != 0 {
-			log = log.With("sealed", time.Since(m.started)-time.Duration(at))
+			log = log.With("sealed_for", time.Since(m.started)-time.Duration(at))
 		}
 		if m.proposedAt != 0 {
-			log = log.With("deciding", time.Since(m.started)-m.proposedAt)
+			log = log.With("deciding_for", time.Since(m.started)-m.proposedAt)
 		}
 		if st.AbortReason != "" {
 			log = log.With("reason", st.AbortReason)

@@ -198,7 +198,7 @@ func (c *collector) collectCluster(s sink) {
 	}
 	s.emit(gauge, "troupe_catalog_leader", "1 if this node is the catalog leader", isLeader)
 	s.emit(gauge, "troupe_catalog_epoch", "The latest catalog epoch that this node has seen", float64(topo.Epoch))
-	s.emit(gauge, "troupe_unacknowledged_data_losses", "Data losses that no operator has acknowledged",
+	s.emit(gauge, "troupe_open_data_loss_incidents", "Incidents of data loss that an operator has yet to acknowledge",
 		float64(len(topo.Losses)))
 	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen",
 		float64(c.failovers.observe(topo)))

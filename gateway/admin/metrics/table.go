@@ -103,6 +103,6 @@ var troupeMetrics = []metric{
 	{"troupe_replicas_in_sync", "replicas_in_sync", gauge,
 		"Minimum number of in-sync nodes holding any key, including the primary"},
 	{"troupe_commands_inline", "commands_inline_total", counter, "Multi-shard commands that ran inline"},
-	{"troupe_sagas_by_messages", "sagas_total", counter, "Multi-shard commands that ran through a coordinator"},
+	{"troupe_sagas_coordinated", "sagas_total", counter, "Multi-shard commands that ran through a coordinator"},
 	{"troupe_gc_pause_max_us", "gc_pause_max_microseconds", gauge, "Longest garbage collection pause"},
 }

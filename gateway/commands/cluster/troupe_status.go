@@ -38,9 +38,10 @@ func writeStatus(w *reply.Writer, st *control.ClusterStatus) {
 	w.Bulk(text)
 }
 
-const isolatedStatusName = "~troupealone"
+const isolatedStatusName = "~isolatedstatus"
 
-// The internal command ~troupealone implements TROUPE STATUS on a node started with --isolated, which holds all shards.
+// The internal command ~isolatedstatus implements TROUPE STATUS on a node started with --isolated, which holds all
+// shards.
 var isolatedStatusSpec = command.Spec{
 	Name: isolatedStatusName, Number: 308, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal, Route: command.RouteBroadcast,

@@ -38,12 +38,12 @@ var infoSpec = command.Spec{
 const (
 	infoAllName     = "~info"
 	infoNodeName    = "~infonode"
-	infoPartialName = "~infosome"
+	infoPartialName = "~infopartial"
 )
 
 // The internal command ~info <totals> [<section> ...] implements INFO by reading all shards at one point in time.
-// ~infosome is used when some shards are unavailable, and reads the remaining ones individually. ~infonode reads only
-// this node's shards, and is used on the cluster-mode port.
+// ~infopartial is used when some shards are unavailable, and reads the remaining ones individually. ~infonode reads
+// only this node's shards, and is used on the cluster-mode port.
 var (
 	infoAllSpec = command.Spec{
 		Name: infoAllName, Number: 284, Group: command.GroupServer, Arity: -2,

@@ -108,7 +108,7 @@ func statsSection(w *infoReport) {
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
 		"troupe_commands_inline", st.InlineCommands.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
-		"troupe_sagas_by_messages", st.MessageSagas.Load(),
+		"troupe_sagas_coordinated", st.MessageSagas.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)
 }

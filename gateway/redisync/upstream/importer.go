@@ -140,7 +140,7 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 		return err
 	}
 	notApplied := func(n topology.MemberNumber) bool {
-		_, err := im.callNode(ctx, n, peerRequest{What: opConfirmSetting, Name: name, Value: value})
+		_, err := im.callNode(ctx, n, peerRequest{Op: opConfirmSetting, Name: name, Value: value})
 		return err != nil
 	}
 	return waitUntil(ctx, func() bool {

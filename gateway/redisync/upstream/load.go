@@ -24,16 +24,16 @@ const (
 )
 
 // Programs lists the commands of this package that run as sagas.
-var Programs = []saga.Command{{Spec: &bringSpec, Run: runBring, Dynamic: true}}
+var Programs = []saga.Command{{Spec: &loadShardSpec, Run: runLoadShard, Dynamic: true}}
 
-// bringSpec describes ~bring <shard> <operations>, which loads keys from a snapshot into a shard. Because it is a saga,
-// it reaches the shard on any node, and the keys are logged and replicated like any other change.
-var bringSpec = command.Spec{
-	Name: "~bring", Number: 596, Group: command.GroupServer, Arity: 3,
+// loadShardSpec describes ~loadshard <shard> <operations>, which loads keys from a snapshot into a shard. Because it is
+// a saga, it reaches the shard on any node, and the keys are logged and replicated like any other change.
+var loadShardSpec = command.Spec{
+	Name: "~loadshard", Number: 596, Group: command.GroupServer, Arity: 3,
 	Flags: command.Write | command.Internal, Route: command.RouteSaga,
 }
 
-func runBring(t *saga.Tx) {
+func runLoadShard(t *saga.Tx) {
 	index, _ := num.ParseInt(t.Args[1])
 	t.DoAndReply([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
 }
@@ -122,7 +122,7 @@ func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) e
 	if errReply := srv.CheckForwarded(command.Write); errReply != "" {
 		return classifyError(errReply)
 	}
-	if err := session.RunProgram(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)),
+	if err := session.RunProgram(j.Importer.ctx, srv, loadShardSpec.Name, num.AppendInt(nil, int64(index)),
 		ops); err != nil {
 		return classifyError(err)
 	}

@@ -17,14 +17,14 @@ const topic peer.Topic = 'Y'
 // Operations in a peerRequest. All but opConfirmSetting go to the node that runs the job, and are also subcommands of
 // TROUPE IMPORT.
 const (
-	opConfirmSetting = "obeys" // confirms that a setting has the given value
+	opConfirmSetting = "confirm-setting" // confirms that a setting has the given value
 	opStatus         = "status"
 	opCheck          = "check"
 	opSwitch         = "switch"
 	opStop           = "stop"
 )
 
-type peerRequest struct{ What, Name, Value string }
+type peerRequest struct{ Op, Name, Value string }
 
 type peerResponse struct {
 	Status Status
@@ -41,16 +41,16 @@ func (im *Importer) callJobNode(op string) (Status, error) {
 	case m == nil:
 		return Status{}, errNoImport
 	case m.Node == im.Server.Env.Topology.Load().Self:
-		return im.handleRequest(peerRequest{What: op})
+		return im.handleRequest(peerRequest{Op: op})
 	default:
-		return im.callNode(im.ctx, m.Node, peerRequest{What: op})
+		return im.callNode(im.ctx, m.Node, peerRequest{Op: op})
 	}
 }
 
 func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, req peerRequest) (Status, error) {
 	text, _ := json.Marshal(req) // cannot fail, because all fields are strings
 	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, text)
-	if err != nil && req.What == opSwitch {
+	if err != nil && req.Op == opSwitch {
 		return Status{},
 			fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
 	}
@@ -84,7 +84,7 @@ func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, s
 }
 
 func (im *Importer) handleRequest(req peerRequest) (Status, error) {
-	if req.What == opConfirmSetting {
+	if req.Op == opConfirmSetting {
 		if req.Name != config.Upstream && req.Name != config.UpstreamState ||
 			im.Server.Config.Value(req.Name) != req.Value {
 			return Status{}, errors.New("setting not applied yet")
@@ -95,7 +95,7 @@ func (im *Importer) handleRequest(req peerRequest) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	switch req.What {
+	switch req.Op {
 	case opCheck:
 		err = j.beginCheck()
 	case opSwitch:

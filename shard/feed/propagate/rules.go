@@ -34,26 +34,26 @@ var rules = map[string]rule{
 	"~xreadgroup":  {emit: delivered, detailed: true},
 	"~xserve":      {emit: delivered, detailed: true},
 
-	"~set":       {emit: renamedTo("MSET", 2, feed.Mergeable)},
-	"~settext":   {emit: renamedTo("SET", 2, feed.Plain)},
-	"~del":       {emit: renamedTo("DEL", 1, feed.Mergeable)},
-	"~rename":    {emit: renamedTo("RENAME", 2, feed.Plain)},
-	"~move":      {emit: renamedTo("MOVE", 2, feed.Plain)},
-	"~pfcount":   {emit: renamedTo("PFCOUNT", 1, feed.Plain)},
-	"~flushdb":   {emit: renamedTo("FLUSHDB", 0, feed.AllShards), always: true},
-	"~flushall":  {emit: renamedTo("FLUSHALL", 0, feed.AllShards), always: true},
-	"~swapdb":    {emit: renamedTo("SWAPDB", 2, feed.AllShards), always: true},
-	"~lpopfirst": {emit: pop("RIGHT", "RPOP", "LPOP")},
-	"~zpop":      {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
-	"~zmpop":     {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
-	"~lrotate":   {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
+	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
+	"~setrawstring": {emit: renamedTo("SET", 2, feed.Plain)},
+	"~del":          {emit: renamedTo("DEL", 1, feed.Mergeable)},
+	"~rename":       {emit: renamedTo("RENAME", 2, feed.Plain)},
+	"~move":         {emit: renamedTo("MOVE", 2, feed.Plain)},
+	"~pfcount":      {emit: renamedTo("PFCOUNT", 1, feed.Plain)},
+	"~flushdb":      {emit: renamedTo("FLUSHDB", 0, feed.AllShards), always: true},
+	"~flushall":     {emit: renamedTo("FLUSHALL", 0, feed.AllShards), always: true},
+	"~swapdb":       {emit: renamedTo("SWAPDB", 2, feed.AllShards), always: true},
+	"~lpopfirst":    {emit: pop("RIGHT", "RPOP", "LPOP")},
+	"~zpop":         {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~zmpop":        {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~lrotate":      {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
 
 	// These steps build a large value incrementally. Sending the whole value after each one would take quadratic time.
-	"~lextend": {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
-	"~sextend": {emit: extendSet},
-	"~zextend": {emit: extendSortedSet},
-	"~fill":    {emit: afterFill, always: true},
-	"~load":    {emit: afterLoad, always: true},
+	"~lextend":     {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
+	"~sextend":     {emit: extendSet},
+	"~zextend":     {emit: extendSortedSet},
+	"~importchunk": {emit: afterImportChunk, always: true},
+	"~load":        {emit: afterLoad, always: true},
 }
 
 // renamedTo returns a rule that propagates a command under another name, with its first n arguments.
@@ -142,8 +142,8 @@ func extendSortedSet(c *call) {
 	}
 }
 
-// afterFill sends the key after the last ~fill step, which is the one with an event argument.
-func afterFill(c *call) {
+// afterImportChunk sends the key after the last ~importchunk step, which is the one with an event argument.
+func afterImportChunk(c *call) {
 	if len(c.args) > 3 {
 		wholeKey(c)
 	}

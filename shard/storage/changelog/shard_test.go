@@ -77,7 +77,7 @@ func TestReplyDependencies(t *testing.T) {
 	expect(set, f.log.Last())
 	expect(f.replyPosition("GET", "a"), set)
 	expect(f.replyPosition("GET", "x"), 0)
-	expect(f.replyPosition("~census"), set)
+	expect(f.replyPosition("~keycount"), set)
 	expect(f.replyPosition("SET", "a", "2", "NX"), set)
 	other := f.replyPosition("RPUSH", "x", "1")
 	expect(f.replyPosition("GET", "a"), set)

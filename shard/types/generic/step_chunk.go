@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// ~fewimage <key> <limit> is like ~image, but replies with the element count if the key holds a collection of more than
-// limit elements.
-var stepSmallImageSpec = keyStep(464, "~fewimage", 3, command.ReadOnly, command.RO|command.Access)
+// ~smallimage <key> <limit> is like ~image, but replies with the element count if the key holds a collection of more
+// than limit elements.
+var stepSmallImageSpec = keyStep(464, "~smallimage", 3, command.ReadOnly, command.RO|command.Access)
 
 func stepSmallImage(c *engine.Ctx) {
 	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
@@ -23,10 +23,10 @@ func stepSmallImage(c *engine.Ctx) {
 	stepImage(c)
 }
 
-// ~part <key> <cursor> <db> <dst> exports one chunk of the key's collection. It replies with the operations that ~fill
-// applies to the key <dst>, and with the cursor of the next chunk. The cursor is empty for the first chunk and after
-// the last.
-var stepExportChunkSpec = keyStep(465, "~part", 5, command.ReadOnly, command.RO|command.Access)
+// ~exportchunk <key> <cursor> <db> <dst> exports one chunk of the key's collection. It replies with the operations that
+// ~importchunk applies to the key <dst>, and with the cursor of the next chunk. The cursor is empty for the first chunk
+// and after the last.
+var stepExportChunkSpec = keyStep(465, "~exportchunk", 5, command.ReadOnly, command.RO|command.Access)
 
 func stepExportChunk(c *engine.Ctx) {
 	db, _ := num.ParseInt(c.Args[3]) // generated internally, so always valid
@@ -36,9 +36,9 @@ func stepExportChunk(c *engine.Ctx) {
 	c.Out.Bulk(next)
 }
 
-// ~fill <key> <operations> [<event>] applies operations produced by ~part. The event is passed with the last chunk. It
-// writes no reply.
-var stepImportChunkSpec = keyStep(466, "~fill", -3, command.Write|command.DenyOOM, command.OW|command.Update)
+// ~importchunk <key> <operations> [<event>] applies operations produced by ~exportchunk. The event is passed with the
+// last chunk. It writes no reply.
+var stepImportChunkSpec = keyStep(466, "~importchunk", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {
 	c.KS.Peek(&c.Key) // expires the key first if it is due

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// ~census replies with the number of keys in the database and a random number.
-var stepKeyCountSpec = shardStep(266, "~census", 1, command.ReadOnly|command.Fast)
+// ~keycount replies with the number of keys in the database and a random number.
+var stepKeyCountSpec = shardStep(266, "~keycount", 1, command.ReadOnly|command.Fast)
 
 func stepKeyCount(c *engine.Ctx) {
 	c.Out.Array(2)
@@ -114,9 +114,9 @@ func stepRandomKey(c *engine.Ctx) {
 	c.Out.Bulk(c.KS.Arena.Key(r))
 }
 
-// ~moment <name> finishes the scan for a snapshot; see engine.ReachSnapshotPoint. It replies with 1 if the snapshot is
-// exact at this point, and with 0 otherwise.
-var stepSnapshotPointSpec = shardStep(590, "~moment", 2, command.ReadOnly|command.Nondeterministic)
+// ~snapshotpoint <name> finishes the scan for a snapshot; see engine.ReachSnapshotPoint. It replies with 1 if the
+// snapshot is exact at this point, and with 0 otherwise.
+var stepSnapshotPointSpec = shardStep(590, "~snapshotpoint", 2, command.ReadOnly|command.Nondeterministic)
 
 func stepSnapshotPoint(c *engine.Ctx) {
 	c.Out.Int(boolToInt(c.Engine().ReachSnapshotPoint(string(c.Args[1]))))

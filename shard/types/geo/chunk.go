@@ -13,11 +13,11 @@ import (
 
 // ChunkStep is the name of the step that runs one chunk of a search whose results are stored:
 //
-//	~geoslice <key> <limit> <cursor> <step> <argument> …
+//	~geochunk <key> <limit> <cursor> <step> <argument> …
 //
 // <step> and its arguments are the unchunked search, without the key. One call examines up to limit members, starting
 // at cursor. The first cursor is empty.
-const ChunkStep = "~geoslice"
+const ChunkStep = "~geochunk"
 
 var chunkSpec = command.Spec{
 	Name: ChunkStep, Number: 467, Group: command.GroupGeo, Arity: -5, Flags: command.ReadOnly | command.Internal,

@@ -10,7 +10,7 @@ import (
 const (
 	// SmallMembersStep takes a key and a limit. It replies with the set's members, or with their count if that exceeds
 	// the limit.
-	SmallMembersStep = "~sfew"
+	SmallMembersStep = "~ssmallmembers"
 	// InterStep takes a key and a Members array, and replies with the given members that are in the set.
 	InterStep = "~sinter"
 	// DiffStep takes a key and a Members array, and replies with the given members that are not in the set.

@@ -41,15 +41,15 @@ func plainSet(c *engine.Ctx) {
 	c.Changed(engine.NotifyString, "set")
 }
 
-// ~text replies with the string, with null if the key does not exist, or with WRONGTYPE if it holds another type.
-var textSpec = command.Spec{
-	Name: "~text", Number: 306, Group: command.GroupString, Arity: 2,
+// ~getstring replies with the string, with null if the key does not exist, or with WRONGTYPE if it holds another type.
+var getStringSpec = command.Spec{
+	Name: "~getstring", Number: 306, Group: command.GroupString, Arity: 2,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,
 }
 
-func text(c *engine.Ctx) {
+func getString(c *engine.Ctx) {
 	r, ok := c.FindString()
 	if ok && r != 0 && c.Out.Borrowed != nil {
 		if val := c.KS.Arena.Val(r); len(val) >= data.MinExtentSize {
@@ -62,15 +62,15 @@ func text(c *engine.Ctx) {
 	}
 }
 
-// ~settext is like ~set but never uses the integer encoding. BITOP stores its result with it.
-var setTextSpec = command.Spec{
-	Name: "~settext", Number: 300, Group: command.GroupString, Arity: 3,
+// ~setrawstring is like ~set but never uses the integer encoding. BITOP stores its result with it.
+var setRawStringSpec = command.Spec{
+	Name: "~setrawstring", Number: 300, Group: command.GroupString, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.OW | command.Update),
 	Route: command.RouteSingle,
 }
 
-func setText(c *engine.Ctx) {
+func setRawString(c *engine.Ctx) {
 	if r := c.Find(); !c.KS.AdoptString(&c.Key, r, c.Args[2], 0) {
 		copy(c.KS.PutString(&c.Key, r, keyspace.Edited, len(c.Args[2]), 0), c.Args[2])
 	}

@@ -32,8 +32,8 @@ var Commands = []engine.Command{
 
 	{Spec: &plainGetSpec, Run: plainGet},
 	{Spec: &plainSetSpec, Run: plainSet},
-	{Spec: &setTextSpec, Run: setText},
-	{Spec: &textSpec, Run: text},
+	{Spec: &setRawStringSpec, Run: setRawString},
+	{Spec: &getStringSpec, Run: getString},
 }
 
 // maxIntText is the length of the longest canonical integer.

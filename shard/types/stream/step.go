@@ -202,9 +202,9 @@ func serve(c *engine.Ctx) {
 	}
 }
 
-// ~xnews takes the arguments of ~xserve and writes a reply only if ~xserve would.
+// ~xprobe takes the arguments of ~xserve and writes a reply only if ~xserve would.
 var probeSpec = command.Spec{
-	Name: "~xnews", Number: 380, Group: command.GroupStream, Arity: -4,
+	Name: "~xprobe", Number: 380, Group: command.GroupStream, Arity: -4,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,

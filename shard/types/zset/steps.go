@@ -30,7 +30,7 @@ func internalSpec(number uint16, name string, arity int, flags command.Flag, acc
 
 var (
 	entriesSpec      = internalSpec(313, "~zentries", 2, command.ReadOnly, command.RO|command.Access)
-	smallEntriesSpec = internalSpec(413, "~zfew", 3, command.ReadOnly, command.RO|command.Access)
+	smallEntriesSpec = internalSpec(413, "~zsmallentries", 3, command.ReadOnly, command.RO|command.Access)
 	scoresSpec       = internalSpec(316, "~zscores", -2, command.ReadOnly, command.RO|command.Access)
 	storeSpec        = internalSpec(318, "~zstore", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 	chunkSpec        = internalSpec(461, ChunkStep, 4, command.ReadOnly, command.RO|command.Access)
@@ -44,11 +44,11 @@ var (
 const (
 	// ChunkStep takes a key, a rank and a count, and replies with up to that many elements starting at that rank. See
 	// ParseChunk.
-	ChunkStep = "~zpart"
+	ChunkStep = "~zchunk"
 	// SelectSmallStep takes a key, a limit and the range arguments of ZRANGESTORE. It replies with the selected members
 	// and scores in ascending order. If the range has more than limit elements, it replies with the range's first rank
 	// and length instead.
-	SelectSmallStep = "~zchosen"
+	SelectSmallStep = "~zselectsmall"
 	// ExtendStep takes a key and member-score pairs. It adds them to the sorted set that an earlier step of the same
 	// transaction stored.
 	ExtendStep = "~zextend"
@@ -95,8 +95,8 @@ func entries(c *engine.Ctx) {
 	writeEntries(c, &z, Window{0, z.Len()})
 }
 
-// smallEntries (~zfew key limit) is like entries if the set has at most limit elements, and otherwise replies with
-// their count.
+// smallEntries (~zsmallentries key limit) is like entries if the set has at most limit elements, and otherwise replies
+// with their count.
 func smallEntries(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok {
