@@ -133,7 +133,7 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 	t := c.t
 	reported := func(count string) bool {
 		_, metrics := c.get(i, "/metrics")
-		return strings.Contains(metrics, "\ntroupe_unacknowledged_data_losses "+count)
+		return strings.Contains(metrics, "\ntroupe_open_data_loss_incidents "+count)
 	}
 	eventually(t, "the loss in metrics and the log", func() bool {
 		return reported("1") && c.logs[i].contains("kind="+kind) &&
