@@ -140,7 +140,6 @@ func (m *mover) checkTargetEqualsSource() {
 func TestMoveOfHotLargeValue(t *testing.T) {
 	slowtest.Skip(t)
 	long := strings.Repeat("l", 400_000)
-	toggle := strings.NewReplacer("lll", "mmm", "mmm", "lll")
 	for name, c := range map[string]struct{ fill, change []string }{
 		"string":       {[]string{"SET", "big", long}, []string{"APPEND", "big", "x"}},
 		"replaced":     {[]string{"SET", "big", long}, []string{"SET", "big", strings.Repeat("x", 300_000)}},
@@ -152,6 +151,11 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 			[]string{"HINCRBY", "flat", "n", "1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			// Successive changes alternate between two versions of the long argument, so that each one has an effect.
+			var alternate []string
+			for _, arg := range c.change {
+				alternate = append(alternate, strings.ReplaceAll(arg, "lll", "mmm"))
+			}
 			for _, rounds := range []int{3, 5, 7, 9, 11, 13, 15, 17, 200} {
 				m := newMover(t, 1)
 				m.setEncodingLimits(1000, 64<<10)
@@ -160,9 +164,7 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 				m.begin()
 				for range rounds {
 					m.boundedChunk(1000)
-					for j, word := range c.change {
-						c.change[j] = toggle.Replace(word)
-					}
+					c.change, alternate = alternate, c.change
 					m.do(c.change)
 				}
 				for m.boundedChunk(1000) {
