@@ -26,7 +26,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// object holds the fields of a Kubernetes object that are needed to run its pods.
+// object holds the fields of a Kubernetes object that the test needs in order to run its pods.
 type object struct {
 	Kind     string
 	Metadata struct{ Name string }
@@ -65,8 +65,8 @@ type podSpec struct {
 
 var validPortName = regexp.MustCompile(`^[a-z0-9-]{1,15}$`)
 
-// kubernetes runs the chart's pods as processes. As in a real cluster, each new pod gets a new address, here on the
-// loopback interface.
+// kubernetes is a fake cluster that runs the chart's pods as local processes. As in a real cluster, each new pod gets a
+// new IP address; here the addresses are on the loopback interface.
 type kubernetes struct {
 	t                    *testing.T
 	values, port, claims string
@@ -112,7 +112,7 @@ func (k *kubernetes) upgrade(replicas int) {
 	k.create(added...)
 }
 
-// create starts the pods concurrently and waits until they are ready.
+// create starts the pods with the given ordinals and waits until all are ready.
 func (k *kubernetes) create(pods ...int) {
 	k.mu.Lock()
 	for _, i := range pods {
@@ -141,7 +141,8 @@ func (k *kubernetes) create(pods ...int) {
 	}
 }
 
-// run starts a pod's command with its environment. Directories stand in for volumes, and addresses for service names.
+// run starts a pod's command with the pod's environment. Local directories replace volumes, and IP addresses replace
+// service names.
 func (k *kubernetes) run(spec *podSpec, name, ip string) *process {
 	c, cmd := &spec.Containers[0], exec.Command(built.binary)
 	if c.Image != "troupe:"+built.version {
@@ -195,7 +196,7 @@ func (k *kubernetes) client() *redis.Client {
 	return c
 }
 
-// awaitBalanced waits until the cluster's nodes are exactly the pods and the shards are balanced.
+// awaitBalanced waits until the cluster has one node per pod and the shards are evenly spread.
 func (k *kubernetes) awaitBalanced(client *redis.Client) {
 	k.t.Helper()
 	await(k.t, func() error {
@@ -211,8 +212,8 @@ func (k *kubernetes) awaitBalanced(client *redis.Client) {
 	})
 }
 
-// Pods form a cluster and survive a rolling restart and scaling in both directions, without losing an acknowledged
-// write.
+// TestChart checks that the pods form a cluster, and that no acknowledged write is lost during a rolling restart, a
+// scale-up or a scale-down.
 func TestChart(t *testing.T) {
 	requireTools(t, "helm")
 	output(t, "helm", "lint", "--strict", "chart",

@@ -20,7 +20,8 @@ const nonroot = 65532
 
 var imageEnv = []string{"PATH=/bin", "TROUPE_BIND=0.0.0.0", "TROUPE_DIR=/data"}
 
-// image builds a container image from scratch, as a file for docker load or podman load.
+// image builds a container image with no base layer, writes it to a file for docker load or podman load, and returns
+// the file's path.
 func (r *release) image() (string, error) {
 	files, err := r.imageFiles()
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 // root is the repository root, relative to this directory.
 const root = "../.."
 
-// release is a built binary to be packaged.
+// release describes the binary to be packaged.
 type release struct {
 	binary, version, arch string
 	out                   string // output directory
@@ -74,8 +74,8 @@ func (r *release) buildPackages(names []string) (err error) {
 	return nil
 }
 
-// build builds a statically linked binary. It reads the version from the source, because the binary may be for another
-// platform.
+// build compiles a statically linked binary. It reads the version from the source, because a cross-compiled binary
+// cannot be run to report its version.
 func (r *release) build() error {
 	source, err := os.ReadFile(filepath.Join(root, "gateway/version/version.go"))
 	found := regexp.MustCompile(`const Number = "(.+)"`).FindSubmatch(source)

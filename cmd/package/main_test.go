@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// built is the binary that all tests package.
+// built describes the binary that TestMain builds and all tests package.
 var built = release{arch: runtime.GOARCH, caBundle: defaultCABundle}
 
-// waitTimeout is a timeout that is generous even on a busy machine.
+// waitTimeout is generous enough for a busy machine.
 const waitTimeout = 2 * time.Minute
 
 func TestMain(m *testing.M) {
@@ -51,7 +51,7 @@ func requireTools(t *testing.T, tools ...string) {
 	}
 }
 
-// output runs a program that must succeed, and returns its standard output.
+// output runs a program and returns its standard output. It fails the test if the program fails.
 func output(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	var stderr bytes.Buffer
@@ -64,7 +64,7 @@ func output(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// await polls until the function returns nil.
+// await polls condition until it returns nil, and fails the test after waitTimeout.
 func await(t *testing.T, condition func() error) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
@@ -100,7 +100,7 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	check(t, cmd.Start())
 	p := &process{cmd, make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // wait checks the exit status
+		_ = cmd.Wait() // process.wait checks the exit status
 		close(p.done)
 	}()
 	t.Cleanup(func() {

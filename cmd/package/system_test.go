@@ -41,7 +41,7 @@ func TestRPM(t *testing.T) {
 	}
 }
 
-// TestDeb unpacks the deb and, in place of systemd, runs the unit's command with the unit's limits.
+// TestDeb unpacks the deb and stands in for systemd: it runs the unit's command with the unit's limits.
 func TestDeb(t *testing.T) {
 	requireTools(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
 	file, err := built.systemPackage("deb")
@@ -64,8 +64,8 @@ cluster-mode-port 0
 gossip-port 0
 actor-port 0
 peer-port 0`, ports[0], ports[1]))
-	// The package's postinst script generates the secret. Adapt it so that it skips systemd and keeps the current user
-	// as the file's owner.
+	// The package's postinst script generates the cluster secret. Adapt the script to skip systemd and to leave the
+	// current user as the secret's owner.
 	script := strings.NewReplacer("=/etc", "="+dir+"/etc", "/run/systemd", dir+"/run/systemd",
 		"troupe:troupe", fmt.Sprint(os.Geteuid()))
 	output(t, "sh", "-c", script.Replace(output(t, "dpkg-deb", "--info", file, "postinst")))
@@ -89,7 +89,7 @@ peer-port 0`, ports[0], ports[1]))
 		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + ports[0], MaxRetries: -1,
 			ReadTimeout: waitTimeout})
 		if n, err := client.Incr(t.Context(), "starts").Result(); n != run+1 {
-			t.Fatalf("start %d: %d, %v", run+1, n, err)
+			t.Fatalf("start %d: INCR returned %d, %v", run+1, n, err)
 		}
 		for _, command := range [][]any{{"SAVE"}, {"BGREWRITEAOF"}, {"CONFIG", "REWRITE"}, {"INFO", "everything"}} {
 			check(t, client.Do(t.Context(), command...).Err())
@@ -169,7 +169,7 @@ func TestImage(t *testing.T) {
 		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: waitTimeout})
 		await(t, func() error { return client.DBSize(t.Context()).Err() })
 		if n, err := client.Incr(t.Context(), "starts").Result(); n != run+1 {
-			t.Fatalf("start %d: %d, %v", run+1, n, err)
+			t.Fatalf("start %d: INCR returned %d, %v", run+1, n, err)
 		}
 		check(t, client.Close())
 		node.stop(t)

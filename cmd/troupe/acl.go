@@ -28,7 +28,8 @@ func (s settingFlag) Set(text string) error {
 	return nil
 }
 
-// addSettings adds flags for settings under a help heading. pairs alternates between names and help texts.
+// addSettings adds a flag for each setting under the given help heading. pairs holds each setting's name followed by
+// its help text.
 func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		f.Var(settingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])

@@ -63,8 +63,8 @@ type backupRun struct {
 	keep     int
 }
 
-// run takes one backup, or periodic ones with --every. Only a failure of the first backup is fatal, because that
-// usually indicates a wrong flag.
+// run takes one backup, or periodic backups with --every. A failure of the first backup is fatal, because it usually
+// indicates a wrong flag. Later failures are retried.
 func (b *backupRun) run() error {
 	if err := b.backUpOnce(); err != nil || b.interval == 0 {
 		return err
@@ -83,7 +83,7 @@ func (b *backupRun) run() error {
 	}
 }
 
-// backUpOnce takes one backup, and prunes old ones if --keep is set.
+// backUpOnce takes one backup, and prunes old backups if --keep is set.
 func (b *backupRun) backUpOnce() error {
 	defer b.node.close()
 	defer b.clearProgress()

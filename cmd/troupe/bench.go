@@ -100,8 +100,8 @@ func resolveBenchTarget(cfg *load.Config, addrs []string, addr string) error {
 	return nil
 }
 
-// configureLaunch sets how nodes are started: from this executable for --target-cluster, and from another binary for
-// --peer troupe=PATH.
+// configureLaunch sets the program and arguments with which the benchmark starts Troupe nodes. The program is this
+// executable; --peer troupe=PATH substitutes another binary.
 func configureLaunch(cfg *load.Config) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -117,7 +117,7 @@ func configureLaunch(cfg *load.Config) error {
 }
 
 // parsePeerArgs handles `--peer cluster` and `--peer redis,cluster`. The value of --peer is optional, so the flag
-// parser treats the word after it as a positional argument.
+// parser treats the next word as a positional argument.
 func parsePeerArgs(f *pflag.FlagSet, cfg *load.Config, args []string) error {
 	if len(args) == 1 && f.Changed("peer") && slices.Equal(cfg.Peers, []string{load.PeerRedis}) {
 		cfg.Peers = strings.Split(args[0], ",")

@@ -54,11 +54,11 @@ func TestPeerFlagSyntax(t *testing.T) {
 func TestResolveBenchTarget(t *testing.T) {
 	cfg := load.DefaultConfig()
 	if err := resolveBenchTarget(&cfg, nil, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"h:1"}) {
-		t.Errorf("%q %v", cfg.Addrs, err)
+		t.Errorf("unexpected addresses %q (error %v)", cfg.Addrs, err)
 	}
 	if err := resolveBenchTarget(&cfg, []string{"a:1", "b:2"}, "h:1"); err != nil ||
 		!slices.Equal(cfg.Addrs, []string{"a:1", "b:2"}) {
-		t.Errorf("%q %v", cfg.Addrs, err)
+		t.Errorf("unexpected addresses %q (error %v)", cfg.Addrs, err)
 	}
 	cfg.TargetNodes = 3
 	if err := resolveBenchTarget(&cfg, []string{"a:1"}, "h:1"); err == nil {

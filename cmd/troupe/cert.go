@@ -86,14 +86,14 @@ func checkNames(out string, hosts, clients []string) error {
 
 func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	_, err := os.Stat(filepath.Join(out, authorityDir))
-	first := errors.Is(err, fs.ErrNotExist)
-	if first && len(clients) == 0 {
+	firstRun := errors.Is(err, fs.ErrNotExist)
+	if firstRun && len(clients) == 0 {
 		clients = []string{defaultClientName}
 	}
 	if err := checkNames(out, hosts, clients); err != nil {
 		return err
 	}
-	a, err := openAuthority(out, first)
+	a, err := openAuthority(out, firstRun)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 			return err
 		}
 	}
-	printCertInstructions(w, out, hostDirs, clients, first)
+	printCertInstructions(w, out, hostDirs, clients, firstRun)
 	return nil
 }
 
@@ -121,7 +121,8 @@ type authority struct {
 	secret         []byte
 }
 
-// openAuthority loads the authority from out, or creates it if create is set.
+// openAuthority loads the authority from the output directory out. If create is set, it generates and saves a new
+// authority instead.
 func openAuthority(out string, create bool) (a authority, err error) {
 	dir := filepath.Join(out, authorityDir)
 	files := map[string]*[]byte{
@@ -151,7 +152,8 @@ func openAuthority(out string, create bool) (a authority, err error) {
 	return a, err
 }
 
-// issue writes a certificate for names, its key, and the additional files into a directory named after the first name.
+// issue creates a certificate for names. It writes the certificate, its key and the given files to the subdirectory
+// names[0] of out.
 func issue(out string, signer transport.KeyPair, names []string, files map[string][]byte) error {
 	pair, err := transport.NewCertificate(signer, names...)
 	files[certFile], files[keyFile] = pair.Cert, pair.Key
@@ -171,13 +173,13 @@ func writeSecret(dir, name string, text []byte) error {
 }
 
 // printCertInstructions explains how to use the generated directories.
-func printCertInstructions(w io.Writer, out string, hosts, clients []string, first bool) {
+func printCertInstructions(w io.Writer, out string, hosts, clients []string, firstRun bool) {
 	show := func(format string, args ...any) {
 		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Bold(fmt.Sprintf(format, args...)))
 	}
 	quotedPath := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
 	join, node := "", "HOST"
-	if first && len(hosts) > 1 {
+	if firstRun && len(hosts) > 1 {
 		join = fmt.Sprintf(" --join %s --bootstrap-expect %d", strings.Join(hosts, ","), len(hosts))
 	}
 	if len(hosts) > 0 {
@@ -187,7 +189,7 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	for _, host := range hosts {
 		show("%s --tls-dir %s --bind %s%s", terminal.Program(), quotedPath(host), host, join)
 	}
-	if len(hosts) > 0 && !first {
+	if len(hosts) > 0 && !firstRun {
 		fmt.Fprintln(w, "A new node also needs --join. A running node reloads its files without a restart.")
 	}
 	for _, name := range clients {
@@ -198,7 +200,7 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 		show("%s", target.RedisCLI())
 		show("%s", withProgramName(target.Troupe("cluster status")))
 	}
-	if first {
+	if firstRun {
 		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew "+
 			"certificates.\n", quotedPath(authorityDir))
 	}

@@ -18,14 +18,14 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// Timeouts for connecting to a node and for its reply. A reply may have to wait for the election of a catalog leader.
+// Timeouts for connecting to a node and for receiving its reply. replyTimeout is long because a reply may have to wait
+// for a catalog leader election.
 const (
 	dialTimeout  = 3 * time.Second
 	replyTimeout = 20 * time.Second
 )
 
-// nodeClient is the command line's connection to a node. It connects on first use, and reconnects after the connection
-// is lost.
+// nodeClient is the CLI's connection to a node. It connects on first use, and reconnects if the connection is lost.
 type nodeClient struct {
 	host       string
 	port       int
@@ -81,11 +81,11 @@ func (n *nodeClient) dial() (c net.Conn, err error) {
 	default:
 		c, err = d.Dial("tcp", n.addr())
 	}
-	var untrusted *tls.CertificateVerificationError
+	var verifyErr *tls.CertificateVerificationError
 	switch {
-	case errors.As(err, &untrusted):
+	case errors.As(err, &verifyErr):
 		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, "+
-			"and --host", n.addr(), untrusted.Err)
+			"and --host", n.addr(), verifyErr.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fmt.Errorf("no node is listening at %s; start one with `troupe`, or select another with --host "+
 			"and --port", n.addr())

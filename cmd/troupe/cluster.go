@@ -46,7 +46,7 @@ func statusCommand(node *nodeClient) *cobra.Command {
 			defer node.close()
 			out := c.OutOrStdout()
 			view := statusView{
-				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards,
+				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), listShards: shards,
 			}
 			show := view.show
 			if asJSON {
@@ -62,7 +62,7 @@ func statusCommand(node *nodeClient) *cobra.Command {
 			if err := show(out, st, time.Now()); err != nil {
 				return err
 			}
-			if !allServed(st) {
+			if !allShardsAvailable(st) {
 				return exitUnavailable
 			}
 			return nil
@@ -81,7 +81,7 @@ func showJSON(w io.Writer, st *control.ClusterStatus, _ time.Time) error {
 }
 
 func rebalanceCommand(node *nodeClient) *cobra.Command {
-	var dry bool
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread the shards evenly across the nodes",
@@ -90,7 +90,7 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
-			if dry {
+			if dryRun {
 				return previewRebalance(node, c.OutOrStdout())
 			}
 			moves, err := node.call("TROUPE", "REBALANCE")
@@ -107,7 +107,7 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would move and why, without moving anything")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would move and why, without moving anything")
 	return cmd
 }
 
@@ -291,8 +291,8 @@ func drainLine(st *control.ClusterStatus, n *control.NodeStatus) string {
 	return line
 }
 
-// findNode resolves a node the way the server does: by name, ID, ID prefix or address. It returns nil if there is no
-// unique match.
+// findNode looks up a node by name, ID, ID prefix or address, as the server does. It returns nil if there is no unique
+// match.
 func findNode(st *control.ClusterStatus, query string) *control.NodeStatus {
 	var found *control.NodeStatus
 	for i := range st.Nodes {
@@ -345,7 +345,7 @@ func (p *progressLine) finish(err error, messages ...string) error {
 func watchStatus(
 	ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *control.ClusterStatus, time.Time) error,
 ) error {
-	live := terminal.IsTerminal(out)
+	isTerminal := terminal.IsTerminal(out)
 	for {
 		var page strings.Builder
 		st, err := node.status()
@@ -356,7 +356,7 @@ func watchStatus(
 			page.Reset()
 			fmt.Fprintln(&page, err)
 		}
-		if live {
+		if isTerminal {
 			fmt.Fprint(out, "\x1b[H\x1b[2J")
 		}
 		if _, err := fmt.Fprintln(out, page.String()); err != nil {
@@ -364,7 +364,7 @@ func watchStatus(
 		}
 		select {
 		case <-ctx.Done():
-			if live {
+			if isTerminal {
 				fmt.Fprintln(out) // move past the ^C that the terminal echoed
 			}
 			return nil

@@ -19,12 +19,12 @@ func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 // exitUnavailable is the exit code of `status` when some keys are unavailable.
 const exitUnavailable exitCode = 2
 
-// allServed reports whether all keys are available.
-func allServed(st *control.ClusterStatus) bool {
-	return st.Quorum && servedShards(st) == len(st.Shards)
+// allShardsAvailable reports whether the node has quorum and every shard is up.
+func allShardsAvailable(st *control.ClusterStatus) bool {
+	return st.Quorum && availableShards(st) == len(st.Shards)
 }
 
-// statsWindowSeconds is how many seconds of stats are requested.
+// statsWindowSeconds is the number of seconds of history that fetchStats requests.
 const statsWindowSeconds = 4
 
 // fetchStats returns the recent stats of all nodes. extraArgs are appended to TROUPE STATS.
@@ -40,7 +40,7 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []s
 	return nodes, nil
 }
 
-// printHealth writes the health findings, which are the same ones that the console and alerts show.
+// printHealth writes the health findings. The console and the alerts use the same findings.
 func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes []stats.Node, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{
 		Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: v.target,

@@ -13,7 +13,8 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// recoverTimeout is how long the surviving nodes have to resume service. They normally find each other within seconds.
+// recoverTimeout is how long `troupe cluster recover` waits for the surviving nodes to resume service. They normally
+// find each other within seconds.
 const recoverTimeout = 30 * time.Second
 
 func recoverCommand(node *nodeClient) *cobra.Command {
@@ -56,19 +57,19 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	if _, err := node.call("TROUPE", "RECOVER", "YES"); err != nil {
 		return err
 	}
-	return waitUntilServed(c.Context(), node, c.OutOrStdout())
+	return waitUntilAvailable(c.Context(), node, c.OutOrStdout())
 }
 
-// waitUntilServed shows the number of available shards until all are available.
-func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error {
+// waitUntilAvailable waits until all shards are available, and shows the count in the meantime.
+func waitUntilAvailable(ctx context.Context, node *nodeClient, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for end := time.Now().Add(recoverTimeout); ; {
 		st, err := node.status()
 		if err != nil {
 			return p.finish(err)
 		}
-		summary := fmt.Sprintf("%d of %d shards are available", servedShards(st), len(st.Shards))
-		if allServed(st) {
+		summary := fmt.Sprintf("%d of %d shards are available", availableShards(st), len(st.Shards))
+		if allShardsAvailable(st) {
 			return p.finish(nil, fmt.Sprintf("Recovery complete: %s, %s, all available.",
 				plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
 		}
@@ -85,7 +86,7 @@ func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error
 	}
 }
 
-func servedShards(st *control.ClusterStatus) (n int) {
+func availableShards(st *control.ClusterStatus) (n int) {
 	for i := range st.Shards {
 		if st.Shards[i].Up {
 			n++

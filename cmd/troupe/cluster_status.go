@@ -21,11 +21,11 @@ import (
 
 // statusView renders the cluster status for humans.
 type statusView struct {
-	node   *nodeClient // queried for stats, unless nil
-	out    io.Writer   // the final destination, which determines the line width
-	style  terminal.Style
-	target suggest.Target // the node that suggested commands connect to
-	shards bool           // also show each shard and the catalog
+	node       *nodeClient // the source of stats; nil skips them
+	out        io.Writer   // where the output is eventually written; determines the line width
+	style      terminal.Style
+	target     suggest.Target // the node that suggested commands connect to
+	listShards bool           // also show each shard and the catalog
 }
 
 // show writes the health summary, followed by the nodes, moves and recent failovers.
@@ -43,7 +43,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	v.printNodes(t, st, now)
 	showMoves(t, st)
 	showFailovers(t, st, now)
-	if v.shards {
+	if v.listShards {
 		showCatalog(t, st)
 		showShards(t, st, now)
 	}
@@ -69,20 +69,20 @@ func showCatalog(w io.Writer, st *control.ClusterStatus) {
 // printNodes writes the table of nodes. The state is the last column, because its color codes would distort the column
 // widths.
 func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, now time.Time) {
-	zones := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Zone != "" })
-	zone := func(text string) string {
-		if !zones {
+	hasZones := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Zone != "" })
+	zoneColumn := func(text string) string {
+		if !hasZones {
 			return ""
 		}
 		return "\t" + orDash(text)
 	}
-	replicas := func(text string) string {
+	replicasColumn := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
 		}
 		return "\t" + orDash(text)
 	}
-	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("REPLICAS"))
+	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
 	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(n, now)
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
@@ -100,8 +100,8 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, now time
 		if n.Number == st.Self && len(st.Nodes) > 1 {
 			state += ", this node"
 		}
-		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards,
-			formatCount(n.Keys), replicas(replicaList(st, n)), state)
+		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
+			formatCount(n.Keys), replicasColumn(replicaList(st, n)), state)
 	}
 }
 
@@ -158,7 +158,7 @@ func sortedNodes(nodes []control.NodeStatus) (sorted []*control.NodeStatus) {
 	return sorted
 }
 
-// nodeState returns a node's state, with its duration unless the node is up.
+// nodeState formats a node's state. For a node that is not up, it adds how long the node has been in that state.
 func nodeState(n *control.NodeStatus, now time.Time) string {
 	if n.State == topology.Up.String() || n.Since == 0 {
 		return n.State
@@ -212,13 +212,13 @@ func moveBar(m *control.MoveStatus) string {
 const maxUngroupedShards = 32
 
 func showShards(w io.Writer, st *control.ClusterStatus, now time.Time) {
-	replicas := func(text string) string {
+	replicasColumn := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
 		}
 		return "\t" + orDash(text)
 	}
-	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicas("REPLICAS"))
+	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicasColumn("REPLICAS"))
 	for i := 0; i < len(st.Shards); {
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
@@ -236,7 +236,7 @@ func showShards(w io.Writer, st *control.ClusterStatus, now time.Time) {
 		}
 		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n",
 			shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
-			replicas(shardReplicas(st, first)), epoch, formatCount(keys), shardState(st, first, now))
+			replicasColumn(shardReplicas(st, first)), epoch, formatCount(keys), shardState(st, first, now))
 	}
 }
 
@@ -245,7 +245,7 @@ func sameShardState(a, b *control.ShardStatus) bool {
 		b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
-// shardReplicas names the replicas of a shard. For a shard that is under-replicated after a failover, all are shown as
+// shardReplicas lists a shard's replicas. If the shard is under-replicated after a failover, every replica is shown as
 // syncing.
 func shardReplicas(st *control.ClusterStatus, s *control.ShardStatus) string {
 	n := st.Node(s.Primary)
@@ -302,7 +302,7 @@ func nodeAddress(n *control.NodeStatus) string {
 	return net.JoinHostPort(n.Host, strconv.Itoa(n.ClientPort))
 }
 
-// shortID returns a prefix of an ID that is long enough to identify it.
+// shortID abbreviates an ID for display.
 func shortID(id string) string { return id[:min(len(id), 8)] }
 
 func orDash(s string) string {
@@ -312,7 +312,7 @@ func orDash(s string) string {
 	return s
 }
 
-// formatCount formats a number with spaces between thousands. An unknown (negative) number becomes a dash.
+// formatCount formats a number with thousands separators. An unknown (negative) number becomes a dash.
 func formatCount(n int64) string {
 	if n < 0 {
 		return "-"

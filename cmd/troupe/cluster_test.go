@@ -24,8 +24,8 @@ const testTime = 1_700_000_000_000 // Unix milliseconds
 
 func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
-// threeNodes returns the status of a cluster with one node down and one shard moving.
-func threeNodes() *control.ClusterStatus {
+// threeNodeStatus returns the status of a three-node cluster with one node down and one shard moving.
+func threeNodeStatus() *control.ClusterStatus {
 	topo := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
 		Voters: []topology.MemberNumber{1, 2, 3},
@@ -52,14 +52,14 @@ func threeNodes() *control.ClusterStatus {
 	return st
 }
 
-const statusOfThree = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no " +
+const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no " +
 	"replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\n" +
 	"NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this " +
 	"node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\n" +
 	"node-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\n" +
 	"MOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
 
-const shardsOfThree = `
+const wantShards = `
 Cluster shop (99999999), epoch 40, catalog leader node-2; voters: node-1, node-2, node-3
 
 SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
@@ -70,10 +70,10 @@ SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
 `
 
 func TestStatusTable(t *testing.T) {
-	for shards, want := range map[bool]string{false: statusOfThree, true: statusOfThree + shardsOfThree} {
+	for shards, want := range map[bool]string{false: wantStatus, true: wantStatus + wantShards} {
 		var out strings.Builder
-		view := statusView{shards: shards}
-		st := threeNodes()
+		view := statusView{listShards: shards}
+		st := threeNodeStatus()
 		slices.Reverse(st.Nodes) // nodes are sorted by name, regardless of input order
 		if err := view.show(&out, st, time.UnixMilli(testTime)); err != nil {
 			t.Fatal(err)
@@ -86,7 +86,7 @@ func TestStatusTable(t *testing.T) {
 
 // The status shows that a down node's data is on its disk and can be recovered.
 func TestStatusShowsDataOnDisk(t *testing.T) {
-	st := threeNodes()
+	st := threeNodeStatus()
 	st.Nodes[2].OnDisk = true
 	var out strings.Builder
 	if err := (&statusView{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
@@ -101,7 +101,7 @@ func TestStatusShowsDataOnDisk(t *testing.T) {
 
 // The status shows replicas, recent failovers and under-replicated shards.
 func TestStatusShowsReplicas(t *testing.T) {
-	st := threeNodes()
+	st := threeNodeStatus()
 	st.ReplicationFactor = 2
 	st.Nodes[0].InSync, st.Nodes[1].Syncing = []topology.MemberNumber{2}, []topology.MemberNumber{1}
 	st.Shards[1].UnderReplicated = true
@@ -110,7 +110,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 		{From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
 	var out strings.Builder
-	if err := (&statusView{shards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
+	if err := (&statusView{listShards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
@@ -147,24 +147,25 @@ func TestHealthSummary(t *testing.T) {
 			st.ApplyLocalView(true, func(n topology.MemberNumber) bool { return n == 2 })
 		},
 	} {
-		st := threeNodes()
+		st := threeNodeStatus()
 		change(st)
 		var out strings.Builder
 		new(statusView).printHealth(&out, st, nil, time.UnixMilli(testTime))
-		if got := out.String(); !strings.HasPrefix(got, want) || allServed(st) != strings.Contains(want, "healthy") {
+		if got := out.String(); !strings.HasPrefix(got, want) ||
+			allShardsAvailable(st) != strings.Contains(want, "healthy") {
 			t.Errorf("%+v, want %s", got, want)
 		}
 	}
 }
 
-func TestManyShardsShareLines(t *testing.T) {
+func TestStatusGroupsAdjacentShards(t *testing.T) {
 	st := control.StatusOf(topology.SingleNode(topology.EvenSlots(1024)))
 	for i := range st.Shards {
 		st.Shards[i].Keys, st.Shards[i].Epoch = 1, uint64(i)
 	}
 	st.Shards[7].LostAt = testTime - 1000
 	var out strings.Builder
-	view := statusView{shards: true}
+	view := statusView{listShards: true}
 	if err := view.show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
@@ -178,22 +179,23 @@ func TestManyShardsShareLines(t *testing.T) {
 	}
 }
 
-// fakeCluster is a cluster in which a drain advances by one shard per status request, and then transfers the vote.
+// fakeCluster is a session.Cluster that records the calls made to it. During a drain, each status request moves one
+// shard off the node; once the node is empty, the next request transfers its vote.
 type fakeCluster struct {
 	mu    sync.Mutex
 	st    *control.ClusterStatus
 	calls []string
-	fail  error
+	err   error
 }
 
 func (f *fakeCluster) record(format string, args ...any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls = append(f.calls, fmt.Sprintf(format, args...))
-	return f.fail
+	return f.err
 }
 
-// takeCalls returns the calls recorded since it was last called.
+// takeCalls returns the recorded calls and clears the list.
 func (f *fakeCluster) takeCalls() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -219,7 +221,7 @@ func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
 	return f.record("drain %d", n)
 }
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
-	return f.record("forget %d", n)
+	return f.record("remove %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error {
 	f.mu.Lock()
@@ -235,8 +237,8 @@ func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumbe
 }
 func (f *fakeCluster) Links() []control.PeerLink { return nil }
 
-// clusterNode starts an in-process node and returns its port.
-func clusterNode(t *testing.T, c control.Cluster, change ...func(*server.Config)) string {
+// startTestNode starts an in-process node and returns its port. If c is not nil, the node uses it as its cluster.
+func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Config)) string {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 1
@@ -251,7 +253,7 @@ func clusterNode(t *testing.T, c control.Cluster, change ...func(*server.Config)
 	t.Cleanup(node.Stop)
 	if c != nil {
 		node.Server.Cluster = c
-		node.Server.ClientCount() // acquires the lock under which sessions open, which publishes the write above
+		node.Server.ClientCount() // acquires the lock that new sessions also take, so that they see the write above
 		topo := *node.Server.Env.Topology.Load()
 		topo.Epoch, topo.Members = 2, nil
 		for i := 1; i <= 3; i++ {
@@ -266,26 +268,26 @@ func clusterNode(t *testing.T, c control.Cluster, change ...func(*server.Config)
 
 func TestClusterCommands(t *testing.T) {
 	slowtest.Skip(t)
-	f := &fakeCluster{st: threeNodes()}
-	port := clusterNode(t, f)
-	for _, c := range []struct{ words, want, asked string }{
+	f := &fakeCluster{st: threeNodeStatus()}
+	port := startTestNode(t, f)
+	for _, c := range []struct{ args, want, wantCalls string }{
 		{"rebalance --dry-run", "Shard 1 would move from node-1 to node-2: evening out command load", ""},
 		{"rebalance", "Shards to move: 3. Track progress", "rebalance"},
 		{"move 2 node-2", "Moving shard 2 to node-2.", "move 2 to 2"},
-		{"remove node-3 --yes", "Node node-3 was removed. Shards restarting empty on other nodes: 1.", "forget 3"},
+		{"remove node-3 --yes", "Node node-3 was removed. Shards restarting empty on other nodes: 1.", "remove 3"},
 		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\n" +
 			"Node node-1 is empty and can be stopped", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
-		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", port)...)
-		if c.words == "status" && errors.Is(err, exitUnavailable) {
+		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.args), "--port", port)...)
+		if c.args == "status" && errors.Is(err, exitUnavailable) {
 			err = nil // a node is down
 		}
 		if err != nil || !strings.Contains(out, c.want) {
-			t.Errorf("%s: %v\n%s\nwant %s", c.words, err, out, c.want)
+			t.Errorf("%s: %v\n%s\nwant %s", c.args, err, out, c.want)
 		}
-		if got := f.takeCalls(); got != c.asked {
-			t.Errorf("%s made unexpected cluster calls: %q", c.words, got)
+		if got := f.takeCalls(); got != c.wantCalls {
+			t.Errorf("%s made unexpected cluster calls: %q", c.args, got)
 		}
 	}
 	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
@@ -297,21 +299,21 @@ func TestClusterCommands(t *testing.T) {
 }
 
 func TestClusterErrors(t *testing.T) {
-	f := &fakeCluster{st: threeNodes(), fail: errors.New("the catalog has no leader now")}
-	port, isolated := clusterNode(t, f), clusterNode(t, nil)
-	locked := clusterNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
+	f := &fakeCluster{st: threeNodeStatus(), err: errors.New("the catalog has no leader now")}
+	port, isolatedPort := startTestNode(t, f), startTestNode(t, nil)
+	passwordPort := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	unusedPort := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 	l.Close()
-	for _, c := range []struct{ words, port, want string }{
+	for _, c := range []struct{ args, port, want string }{
 		{"status", unusedPort, "no node is listening at 127.0.0.1:" + unusedPort +
 			"; start one with `troupe`, or select another with --host and --port"},
-		{"status", locked, "the node at 127.0.0.1:" + locked + " requires a password; set --pass"},
-		{"status --pass wrong", locked, "rejected the password"},
-		{"status --pass x", isolated, "rejected the password"},
+		{"status", passwordPort, "the node at 127.0.0.1:" + passwordPort + " requires a password; set --pass"},
+		{"status --pass wrong", passwordPort, "rejected the password"},
+		{"status --pass x", isolatedPort, "rejected the password"},
 		{"rebalance", port, "the catalog has no leader now"},
 		{"drain node-9", port, "unknown or ambiguous node 'node-9'"},
 		{"drain node-3", port, "node node-3 is down and cannot be drained"},
@@ -320,25 +322,26 @@ func TestClusterErrors(t *testing.T) {
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
-		{"rebalance", isolated, "this node is isolated"},
+		{"rebalance", isolatedPort, "this node is isolated"},
 		{"move 1", port, "move: expected SHARD NODE"},
 	} {
-		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", c.port)...)
+		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.args), "--port", c.port)...)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %s\n%s", c.words, err, c.want, out)
+			t.Errorf("%s: %v, want %s\n%s", c.args, err, c.want, out)
 		}
 	}
 	if out, err := runCommand(context.Background(), "cluster", "status", "--pass", "secret", "--port",
-		locked); err != nil ||
+		passwordPort); err != nil ||
 		!strings.Contains(out, "start a second node to enable replication") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// recover shows what will be lost, requires confirmation, and waits until the remaining shards are available.
+// TestRecoverCommand checks that `troupe cluster recover` shows what will be lost, requires confirmation, and waits
+// until all shards are available.
 func TestRecoverCommand(t *testing.T) {
-	f := &fakeCluster{st: threeNodes()}
-	port := clusterNode(t, f)
+	f := &fakeCluster{st: threeNodeStatus()}
+	port := startTestNode(t, f)
 	if out, err := runCommand(context.Background(), "cluster", "recover", "--port", port); err == nil ||
 		!strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("%v\n%s", err, out)
@@ -361,11 +364,11 @@ func TestRecoverCommand(t *testing.T) {
 
 func TestClusterWatch(t *testing.T) {
 	slowtest.Skip(t)
-	port := clusterNode(t, &fakeCluster{st: threeNodes()})
+	port := startTestNode(t, &fakeCluster{st: threeNodeStatus()})
 	ctx, stop := context.WithCancel(context.Background())
-	var out buffer
-	ended := make(chan error, 1)
-	go func() { ended <- runCommandTo(ctx, &out, "cluster", "status", "--watch", "--port", port) }()
+	var out syncBuffer
+	done := make(chan error, 1)
+	go func() { done <- runCommandTo(ctx, &out, "cluster", "status", "--watch", "--port", port) }()
 	out.await(t, "1 of 4 shards")
 	for end := time.Now().Add(testTimeout); strings.Count(out.String(),
 		"1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
@@ -374,16 +377,15 @@ func TestClusterWatch(t *testing.T) {
 		}
 	}
 	stop()
-	if err := <-ended; err != nil {
+	if err := <-done; err != nil {
 		t.Error(err)
 	}
 }
 
-// drain fails if the node goes down before it is empty.
 func TestDrainFailsIfNodeGoesDown(t *testing.T) {
-	f := &fakeCluster{st: threeNodes()}
+	f := &fakeCluster{st: threeNodeStatus()}
 	f.st.Nodes[1].State = "down" // the catalog already knows this, but the queried node's topology does not
-	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", clusterNode(t, f))
+	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", startTestNode(t, f))
 	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shards still on it") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -392,7 +394,7 @@ func TestDrainFailsIfNodeGoesDown(t *testing.T) {
 func TestNumberFormatting(t *testing.T) {
 	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
 		if got := formatCount(n); got != want {
-			t.Errorf("count(%d) = %s", n, got)
+			t.Errorf("formatCount(%d) = %s", n, got)
 		}
 	}
 	for d, want := range map[time.Duration]string{
@@ -400,7 +402,7 @@ func TestNumberFormatting(t *testing.T) {
 		47 * time.Hour: "47 h", 240 * time.Hour: "10 days",
 	} {
 		if got := formatDuration(d); got != want {
-			t.Errorf("length(%v) = %s", d, got)
+			t.Errorf("formatDuration(%v) = %s", d, got)
 		}
 	}
 	for m, want := range map[*control.MoveStatus]string{

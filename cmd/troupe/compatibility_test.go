@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// Every command in the compatibility page's table of supported features exists.
+// TestCompatibilityPageCommandsExist checks that every command in the supported features table of docs/compatibility.md
+// exists.
 func TestCompatibilityPageCommandsExist(t *testing.T) {
 	text, err := os.ReadFile("../../docs/compatibility.md")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestComposeFileFlags checks that a node accepts the flags in the Compose file. No test runs Docker.
+// TestComposeFileFlags checks that a node accepts the flags in the Compose file. It does not run Docker.
 func TestComposeFileFlags(t *testing.T) {
 	text, err := os.ReadFile("../package/compose.yaml")
 	if err != nil {

@@ -19,13 +19,13 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// Every setting is a flag, and every flag is a directive of the configuration file, so all values reach the node by one
-// path. The command line overrides the environment, which overrides the file.
+// Every setting has a flag, and every flag is also a configuration file directive, so all values reach the node through
+// the flag set. The command line overrides the environment, which overrides the file.
 
 // fromFileAnnotation marks a flag whose value came from the configuration file. It holds the file name and line number.
 const fromFileAnnotation = "troupe_from_file"
 
-// unsafeToIgnore maps the directives that prevent startup to advice on what to do instead.
+// unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
 	"loadmodule": "Troupe does not support Redis modules; remove this line if no client needs the module",
 	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
@@ -34,7 +34,7 @@ var unsafeToIgnore = map[string]string{
 		"configuration file instead",
 }
 
-// multiArgDirectives lists the directives that take several arguments, apart from list-valued flags.
+// multiArgDirectives lists the directives that take several arguments although their flags are not list-valued.
 var multiArgDirectives = []string{
 	"bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "replicaof",
 	"save",
@@ -44,7 +44,8 @@ var multiArgDirectives = []string{
 // secretFlags lists the flags whose value can be read from a file with --NAME-file.
 var secretFlags = []string{"requirepass", "masterauth", "alert-webhook"}
 
-// addOtherSettings adds a hidden flag for each setting that has no flag yet, and the --NAME-file flags for secrets.
+// addOtherSettings adds a hidden flag for each setting that has no flag yet. It also registers directive aliases, the
+// foreign directives, and the --NAME-file flags for secrets.
 func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 	names := maps.Clone(directiveAliases)
 	for _, s := range config.All() {
@@ -78,8 +79,8 @@ func optionalConfigFile(cmd *cobra.Command, args []string) error {
 	return cobra.NoArgs(cmd, args)
 }
 
-// readConfig sets the flags that are still unset from a configuration file. It returns a message for each unsupported
-// value that it substituted.
+// readConfig applies a configuration file to the flags that are still unset. It replaces an unsupported value with the
+// closest supported value, and returns a note for each replacement.
 func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []string, err error) {
 	directives, err := conf.Read(path)
 	if err != nil {
@@ -87,10 +88,10 @@ func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []
 	}
 	for _, d := range directives {
 		if closest := closestArgs(d.Name, d.Args); !slices.Equal(closest, d.Args) {
-			given := d.Value()
+			original := d.Value()
 			d.Args = closest
 			notes = append(notes,
-				fmt.Sprintf("%s: %s %s is not supported; using %q", d.Location(), d.Name, given, d.Value()))
+				fmt.Sprintf("%s: %s %s is not supported; using %q", d.Location(), d.Name, original, d.Value()))
 		}
 		if err := setDirective(flags, &d); err != nil {
 			// Omit the value, which may be a secret.
@@ -112,12 +113,12 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 		}
 		return errors.New("unknown directive")
 	}
-	switch _, list := f.Value.(pflag.SliceValue); {
+	switch _, isList := f.Value.(pflag.SliceValue); {
 	case len(d.Args) == 0 && d.Name != "save":
 		return errors.New("missing value")
-	case len(d.Args) > 1 && !list && !slices.Contains(multiArgDirectives, f.Name):
+	case len(d.Args) > 1 && !isList && !slices.Contains(multiArgDirectives, f.Name):
 		return errors.New("expected one value; quote a value that contains spaces, and put comments on their own line")
-	case f.Changed && !inFile(f):
+	case f.Changed && !setInConfigFile(f):
 		return nil
 	case f.Value.Type() == "stringSlice":
 		value = strings.Join(d.Args, ",")
@@ -134,11 +135,11 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	return flags.SetAnnotation(f.Name, fromFileAnnotation, []string{d.Location()})
 }
 
-func inFile(f *pflag.Flag) bool { return len(f.Annotations[fromFileAnnotation]) > 0 }
+func setInConfigFile(f *pflag.Flag) bool { return len(f.Annotations[fromFileAnnotation]) > 0 }
 
-// flagOrigin names a flag the way it was set: by file and line, or as a command-line flag.
+// flagOrigin describes where a flag was set, as "FILE:LINE: name" for a configuration file and as "--name" otherwise.
 func flagOrigin(f *pflag.Flag) string {
-	if inFile(f) {
+	if setInConfigFile(f) {
 		return f.Annotations[fromFileAnnotation][0] + ": " + f.Name
 	}
 	return "--" + f.Name
@@ -152,9 +153,9 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 			continue
 		}
 		switch {
-		case f.Changed && inFile(f) == inFile(file):
+		case f.Changed && setInConfigFile(f) == setInConfigFile(file):
 			return fmt.Errorf("--%s and --%s cannot be combined", f.Name, file.Name)
-		case f.Changed && inFile(file):
+		case f.Changed && setInConfigFile(file):
 			continue
 		}
 		text, err := os.ReadFile(file.Value.String())
@@ -183,7 +184,7 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 	return append(notes, ineffectiveFlags(flags)...)
 }
 
-// overriddenSettings returns a message for each specified setting for which the cluster has a different value.
+// overriddenSettings returns a message for each specified setting that is overridden by the cluster's existing value.
 func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string) {
 	for _, c := range node.Server.Config.Changes() {
 		// The node reports a replication factor mismatch itself.

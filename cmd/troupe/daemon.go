@@ -20,12 +20,12 @@ const (
 	daemonFlag = "daemon-child"
 	// readySignal is the line that the child writes once it serves clients.
 	readySignal = "\x00\n"
-	// daemonStartTimeout is how long the parent waits for readySignal. The wait is limited because a node may be
-	// waiting for others that are started after it.
+	// daemonStartTimeout is how long the parent waits for readySignal. The wait is bounded because the node may be
+	// waiting for other nodes, which a script starts only after this command returns.
 	daemonStartTimeout = 10 * time.Second
 )
 
-// foregroundReason returns the reason why the process must not daemonize, or "" if it may.
+// foregroundReason explains why the process must not daemonize, or returns "" if daemonizing is allowed.
 func foregroundReason() string {
 	switch {
 	case os.Getenv("NOTIFY_SOCKET") != "":
@@ -36,8 +36,8 @@ func foregroundReason() string {
 	return ""
 }
 
-// daemonize starts the same command in the background and relays its output until it serves clients. Unlike in Redis, a
-// failed startup is visible and makes this process fail too.
+// daemonize reruns this command in a background process and relays the child's output until the child serves clients.
+// Unlike in Redis, a failed startup is visible and makes the parent fail too.
 func daemonize(out io.Writer) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -72,13 +72,13 @@ func daemonize(out io.Writer) error {
 
 // pidFile is the file that holds the node's process ID.
 type pidFile struct {
-	cfg     *server.Config
-	once    sync.Once
-	written string
+	cfg         *server.Config
+	once        sync.Once
+	writtenPath string
 }
 
-// write writes the file once. Call it only after the node has bound its ports, so that a second process with the same
-// settings cannot overwrite the first one's file. As in Redis, a failure is not fatal.
+// write creates the pidfile; later calls do nothing. Call it only after the node has bound its ports, so that a second
+// process with the same settings cannot overwrite the file. As in Redis, a failure is not fatal.
 func (p *pidFile) write() {
 	p.once.Do(func() {
 		path := p.cfg.Settings["pidfile"]
@@ -89,12 +89,12 @@ func (p *pidFile) write() {
 			p.cfg.Logger.Warn("cannot write pidfile", "error", err)
 			return
 		}
-		p.written = path
+		p.writtenPath = path
 	})
 }
 
 func (p *pidFile) remove() {
-	if p.written != "" {
-		_ = os.Remove(p.written) // the process is exiting anyway
+	if p.writtenPath != "" {
+		_ = os.Remove(p.writtenPath) // the process is exiting anyway
 	}
 }

@@ -12,4 +12,4 @@ import (
 
 func detach(*exec.Cmd) {}
 
-func openSyslog(*gateway.Config) (slog.Handler, error) { return nil, errors.ErrUnsupported }
+func openSyslog(*server.Config) (slog.Handler, error) { return nil, errors.ErrUnsupported }

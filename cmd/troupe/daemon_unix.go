@@ -29,13 +29,13 @@ func openSyslog(cfg *server.Config) (slog.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slog.NewTextHandler(systemLog{w}, &slog.HandlerOptions{Level: cfg.Level}), nil
+	return slog.NewTextHandler(syslogWriter{w}, &slog.HandlerOptions{Level: cfg.Level}), nil
 }
 
-// systemLog forwards the lines of a slog.TextHandler to syslog, with the severity of each line's level.
-type systemLog struct{ w *syslog.Writer }
+// syslogWriter forwards the output of a slog.TextHandler to syslog, and maps each line's level to a syslog severity.
+type syslogWriter struct{ w *syslog.Writer }
 
-func (l systemLog) Write(b []byte) (int, error) {
+func (l syslogWriter) Write(b []byte) (int, error) {
 	_, line, _ := strings.Cut(string(b), "level=") // syslog adds its own timestamp
 	switch level, text, _ := strings.Cut(line, " "); level {
 	case "ERROR":

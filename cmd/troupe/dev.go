@@ -82,8 +82,8 @@ const (
 	childFlag    = "dev-child"
 )
 
-// blocksDevAccess reports whether a node flag could keep `troupe dev` from monitoring its nodes, which it does as the
-// default user and without TLS.
+// blocksDevAccess reports whether a node flag could keep `troupe dev` from monitoring its nodes. The monitor connects
+// as the default user and without TLS.
 func blocksDevAccess(f *pflag.Flag) bool {
 	return slices.Contains([]string{"user", "aclfile", "tls-dir", "tls-port", "unixsocket"}, f.Name)
 }
@@ -97,9 +97,9 @@ func isDevFlag(name string) bool {
 	return false
 }
 
-// newDevCluster prepares the child processes. node holds the flags of `troupe node`.
+// newDevCluster prepares the child processes without starting them. nodeFlags holds the flags of `troupe node`.
 func newDevCluster(
-	c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterModePort int, dir string,
+	c *cobra.Command, nodeFlags *pflag.FlagSet, nodes, port, clusterModePort int, dir string,
 ) (*devCluster, error) {
 	if err := checkPorts("port", port, nodes); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func newDevCluster(
 		return nil, fmt.Errorf("cannot locate this executable: %w", err)
 	}
 	var sharedArgs, secretEnv []string // flags and environment variables for every node
-	node.VisitAll(func(f *pflag.Flag) {
+	nodeFlags.VisitAll(func(f *pflag.Flag) {
 		switch {
 		case !f.Changed || isDevFlag(f.Name):
 		case isSecretFlag(f.Name): // arguments are visible to all users of the machine
@@ -139,7 +139,7 @@ func newDevCluster(
 		join = append(join, "127.0.0.1:"+internalPorts[3*i])
 	}
 	d := &devCluster{out: c.OutOrStdout()}
-	if f := node.Lookup(passwordFlag); f != nil {
+	if f := nodeFlags.Lookup(passwordFlag); f != nil {
 		d.pass = f.Value.String()
 	}
 	for i := range nodes {
@@ -150,12 +150,12 @@ func newDevCluster(
 			strings.Join(join, ","), strconv.Itoa(nodes),
 			filepath.Join(dir, name), name, strconv.Itoa(clusterModePortOf(i)),
 		} {
-			if node.Lookup(devFlags[j]) != nil {
+			if nodeFlags.Lookup(devFlags[j]) != nil {
 				args = append(args, "--"+devFlags[j]+"="+value)
 			}
 		}
 		cmd := exec.Command(program, append(args, sharedArgs...)...)
-		cmd.Args[0] = os.Args[0] // so that the child's suggested commands name the program as the user did
+		cmd.Args[0] = os.Args[0] // so that the child's suggested commands use the program name that the user typed
 		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
 		setProcessGroup(cmd)
 		d.children = append(d.children,
@@ -187,7 +187,7 @@ func freePorts(count int) (ports []string, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
-		defer l.Close() // keep all open until the end, so that no port is returned twice
+		defer l.Close() // keep every listener open until the function returns, so that the ports are distinct
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		ports = append(ports, port)
 	}

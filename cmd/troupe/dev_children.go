@@ -23,8 +23,8 @@ const (
 	joinTimeout       = 10 * time.Second // for the nodes to form one cluster
 	readyPollInterval = 100 * time.Millisecond
 	stopTimeout       = 15 * time.Second // for the nodes to exit
-	// forceStopDelay is the period after the first Ctrl-C during which a second one is ignored, because some shells and
-	// tools deliver a signal twice.
+	// forceStopDelay is how long further interrupts are ignored after the first Ctrl-C, because some shells and tools
+	// deliver a signal twice.
 	forceStopDelay = time.Second
 )
 
@@ -83,7 +83,7 @@ func (d *devCluster) start(c *child) error {
 var errDevExited = errors.New("troupe dev has exited")
 
 // withParentLifetime returns a context that is cancelled when `troupe dev` exits for any reason. The parent holds the
-// other end of the node's standard input.
+// write end of the node's standard input, so EOF means that the parent has exited or is stopping the cluster.
 func withParentLifetime(ctx context.Context, in io.Reader) context.Context {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
@@ -119,9 +119,9 @@ func (d *devCluster) awaitReady(ctx context.Context) error {
 
 var errWaitTimeout = errors.New("timed out waiting for a reply")
 
-// await polls ready until it returns true, the limit passes, or a child exits.
-func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func() bool) error {
-	deadline := time.After(limit)
+// await polls ready until it returns true. It fails if the timeout passes, a child exits or ctx is cancelled.
+func (d *devCluster) await(ctx context.Context, timeout time.Duration, ready func() bool) error {
+	deadline := time.After(timeout)
 	for !ready() {
 		select {
 		case <-ctx.Done():
@@ -174,8 +174,8 @@ func (d *devCluster) target() suggest.Target {
 	return suggest.Target{Host: "127.0.0.1", Port: d.children[0].port, Password: d.pass != ""}
 }
 
-// supervise runs until the user stops the cluster or all nodes have exited. The exit of a single node is only reported,
-// because the user may have killed it to observe a failover.
+// supervise runs until the user stops the cluster or all nodes have exited. If a single node exits, supervise reports
+// that and continues, because the user may have killed the node to observe a failover.
 func (d *devCluster) supervise(ctx context.Context) error {
 	for left := len(d.children); left > 0; {
 		select {
@@ -201,7 +201,7 @@ func (c *child) restartCommand() string {
 	return strings.Join(args, " ")
 }
 
-// exitReason returns the reason why the process exited.
+// exitReason describes why the process exited. It never returns nil.
 func (c *child) exitReason() error {
 	if c.err == nil {
 		return errors.New("clean shutdown")
@@ -260,8 +260,8 @@ func (d *devCluster) kill() {
 // maxLine limits how much of an unterminated line is buffered.
 const maxLine = 16 << 10
 
-// prefixWriter prefixes each line of a child's output with the child's name. The child's Cmd.Wait returns only after
-// the last Write.
+// prefixWriter prefixes each line of a child's output with the child's name. It needs no lock, because flush is called
+// after Cmd.Wait, which returns only after the last Write.
 type prefixWriter struct {
 	d       *devCluster
 	prefix  string

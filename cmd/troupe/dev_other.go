@@ -5,4 +5,4 @@ package main
 import "os/exec"
 
 // setProcessGroup does nothing, because this platform has no process groups.
-func apart(*exec.Cmd) {}
+func setProcessGroup(*exec.Cmd) {}

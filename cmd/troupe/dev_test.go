@@ -39,14 +39,14 @@ func consecutivePorts(t *testing.T, count int) int {
 
 func TestDev(t *testing.T) {
 	slowtest.Skip(t)
-	t.Setenv(asProgram, "1")
+	t.Setenv(runAsTroupeEnv, "1")
 	port := consecutivePorts(t, 2)
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	var out buffer
-	ended := make(chan error, 1)
+	var out syncBuffer
+	done := make(chan error, 1)
 	go func() {
-		ended <- runCommandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3")
+		done <- runCommandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3")
 	}()
 	out.await(t, "node-1 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
 	out.await(t, "node-2 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
@@ -86,8 +86,8 @@ func TestDev(t *testing.T) {
 	}
 	out.await(t, "node-2 exited: signal: killed. The other nodes are still running. To restart it:")
 	stop()
-	if err := <-ended; err != nil {
-		t.Errorf("stopped by the user: %v", err)
+	if err := <-done; err != nil {
+		t.Errorf("troupe dev returned an error after Ctrl-C: %v", err)
 	}
 	out.await(t, "node-1 | Stopped.")
 	if strings.Contains(out.String(), "node-1 | Hand") {
@@ -98,12 +98,12 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// Nodes exit with `troupe dev`, even if it is killed and cannot notify them.
+// TestNodesExitWithDev checks that the nodes exit even if `troupe dev` is killed and cannot notify them.
 func TestNodesExitWithDev(t *testing.T) {
 	port := strconv.Itoa(consecutivePorts(t, 1))
-	var out buffer
+	var out syncBuffer
 	dev := exec.Command(os.Args[0], "dev", "--nodes", "1", "--port", port, "--dir", t.TempDir())
-	dev.Env = append(os.Environ(), asProgram+"=1")
+	dev.Env = append(os.Environ(), runAsTroupeEnv+"=1")
 	dev.Stdout = &out
 	if err := dev.Start(); err != nil {
 		t.Fatal(err)
@@ -127,7 +127,8 @@ func TestNodesExitWithDev(t *testing.T) {
 		t.Errorf("the node is still running: %v %v", v, err)
 	}
 	_ = dev.Wait()
-	// The node writes to its directory until it exits. It is an orphan, so it may remain a zombie.
+	// Wait for the node to exit, because it writes to the temporary directory until then. As an orphan, it may remain a
+	// zombie.
 	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid)); err != nil ||
 			strings.Contains(string(stat), ") Z ") {
@@ -139,7 +140,7 @@ func TestNodesExitWithDev(t *testing.T) {
 }
 
 func TestDevExitsIfNodeFailsToStart(t *testing.T) {
-	t.Setenv(asProgram, "1")
+	t.Setenv(runAsTroupeEnv, "1")
 	port := consecutivePorts(t, 1)
 	out, err := runCommand(context.Background(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--shards",
 		"9999")
@@ -157,18 +158,18 @@ func TestDevRejectsInvalidFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	taken := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	for _, c := range []struct{ words, want string }{
+	busyPort := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+	for _, c := range []struct{ args, want string }{
 		{"dev --nodes 0", "--nodes 0: must be between 1 and 32"},
 		{"dev --nodes 33", "--nodes 33: must be between 1 and 32"},
 		{"dev --port 65535", "--port 65535: needs 3 consecutive ports between 1 and 65535"},
-		{"dev --port " + taken,
-			"port " + taken + " is in use; select the first of 3 consecutive free ports with --port"},
+		{"dev --port " + busyPort,
+			"port " + busyPort + " is in use; select the first of 3 consecutive free ports with --port"},
 		{"dev --nodes x", "--nodes x: expected a whole number"},
 	} {
-		if _, err := runCommand(context.Background(), strings.Fields(c.words)...); err == nil ||
+		if _, err := runCommand(context.Background(), strings.Fields(c.args)...); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %s", c.words, err, c.want)
+			t.Errorf("%s: %v, want %s", c.args, err, c.want)
 		}
 	}
 }

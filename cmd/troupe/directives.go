@@ -9,8 +9,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// This file lets a node start from the configuration file of Redis versions other than 7.0, and of Valkey. Every
-// directive of Redis 2.8 to 8.8 and of Valkey 8 and 9 is either applied, reported as having no effect, or rejected
+// This file lets a node start from a configuration file written for Valkey or for a Redis version other than 7.0. The
+// directives and values that are specific to those servers are called foreign.
+//
+// Every directive of Redis 2.8 to 8.8 and of Valkey 8 and 9 is applied, reported as having no effect, or rejected
 // because ignoring it would be unsafe. The names were taken from CONFIG GET on those servers.
 
 // directiveAliases maps alternative names of a directive to the name of its flag.
@@ -27,8 +29,8 @@ var directiveAliases = map[string]string{
 	"bgsave-cpulist":                    "bgsave_cpulist",
 }
 
-// foreignDirectives lists the directives of other versions that Troupe does not implement, grouped by the reason that
-// is reported to the operator.
+// foreignDirectives lists the foreign directives that Troupe does not implement, grouped by the reason that is reported
+// to the operator.
 var foreignDirectives = []struct {
 	reason string
 	names  []string
@@ -93,7 +95,7 @@ var foreignDirectives = []struct {
 	}},
 }
 
-// foreignValues maps values that only newer servers accept for a directive to the closest value that Troupe accepts.
+// foreignValues maps, for each directive, the values that only newer servers accept to Troupe's closest equivalent.
 var foreignValues = map[string]map[string]string{
 	"log-level":          {"nothing": "warning"},
 	"log-format":         {"legacy": "text", "logfmt": "text"},
@@ -104,10 +106,10 @@ var foreignValues = map[string]map[string]string{
 	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},
 }
 
-// foreignEventClasses are the letters of notify-keyspace-events that Redis added after 7.0.
+// foreignEventClasses holds the notify-keyspace-events letters that were added after Redis 7.0.
 const foreignEventClasses = "ocaSTIV"
 
-// closestArgs returns the arguments of a directive with foreign values replaced by the closest supported ones.
+// closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value.
 func closestArgs(name string, args []string) []string {
 	closest := make([]string, len(args))
 	for i, arg := range args {
@@ -120,7 +122,7 @@ func closestArgs(name string, args []string) []string {
 	return closest
 }
 
-// foreignFlag is the value of a flag in foreignDirectives.
+// foreignFlag is the pflag.Value for a directive in foreignDirectives. It validates its argument and discards it.
 type foreignFlag struct {
 	reason, safeValue string
 }
@@ -135,7 +137,7 @@ func (f foreignFlag) Set(value string) error {
 	return errors.New("only " + f.safeValue + " is supported: " + f.reason)
 }
 
-// addForeignFlags adds a hidden flag for each of foreignDirectives.
+// addForeignFlags adds a hidden flag for each directive in foreignDirectives.
 func addForeignFlags(f *pflag.FlagSet) {
 	for _, group := range foreignDirectives {
 		for _, name := range group.names {
@@ -153,7 +155,7 @@ func usesChangeLog(value func(name string) string) bool {
 var conditionalFlags = []struct {
 	names  []string
 	reason string
-	// applies reports whether the flags have an effect. It is given a function that returns the value of a flag.
+	// applies reports whether the flags have an effect. value returns the value of a flag.
 	applies func(value func(name string) string) bool
 }{
 	{

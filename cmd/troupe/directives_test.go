@@ -36,7 +36,8 @@ func TestIneffectiveOptionsAreReported(t *testing.T) {
 	out.await(t, "list-compress-depth")
 }
 
-// TestBootstrapOptions checks the options that only the first node of a cluster can apply.
+// TestBootstrapOptions checks that options that apply only when a cluster is bootstrapped are reported as ineffective
+// on a node that joins later.
 func TestBootstrapOptions(t *testing.T) {
 	slowtest.Skip(t)
 	ports := findPorts(t, 4)

@@ -32,13 +32,13 @@ func formatError(err error) string {
 	return text
 }
 
-// withProgramName replaces the leading troupe of a command line with the way this program was invoked.
+// withProgramName replaces the leading "troupe" in a command line with the name by which this program was invoked.
 func withProgramName(line string) string {
 	return terminal.Program() + strings.TrimPrefix(line, "troupe")
 }
 
-// installUsageErrors makes cmd and its subcommands explain invalid arguments and flags, and name the environment
-// variable or file that an invalid value came from.
+// installUsageErrors makes cmd and its subcommands explain invalid arguments and flags. If an invalid value came from
+// an environment variable or a file, the error names that source.
 func installUsageErrors(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(flagError)
 	if check := cmd.Args; check != nil {
@@ -94,27 +94,27 @@ func suggestCommand(cmd *cobra.Command, word string) string {
 
 // flagError explains a flag parsing error.
 func flagError(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	var value *pflag.InvalidValueError
-	var missing *pflag.ValueRequiredError
+	var unknownErr *pflag.NotExistError
+	var valueErr *pflag.InvalidValueError
+	var missingErr *pflag.ValueRequiredError
 	switch {
-	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() != "":
-		return &usageError{cmd, "unknown flag -" + unknown.GetSpecifiedShortnames()}
-	case errors.As(err, &unknown):
-		name := unknown.GetSpecifiedName()
+	case errors.As(err, &unknownErr) && unknownErr.GetSpecifiedShortnames() != "":
+		return &usageError{cmd, "unknown flag -" + unknownErr.GetSpecifiedShortnames()}
+	case errors.As(err, &unknownErr):
+		name := unknownErr.GetSpecifiedName()
 		text := "unknown flag --" + name
 		if found := terminal.Closest(name, flagNames(cmd.Flags())); found != "" {
 			text += ": did you mean --" + found + "?"
 		}
 		return &usageError{cmd, text}
-	case errors.As(err, &value):
+	case errors.As(err, &valueErr):
 		return &usageError{
-			cmd, fmt.Sprintf("--%s %s: %s", value.GetFlag().Name, terminal.Quote(value.GetValue()),
-				expectedValue(value.GetFlag(), value.Unwrap())),
+			cmd, fmt.Sprintf("--%s %s: %s", valueErr.GetFlag().Name, terminal.Quote(valueErr.GetValue()),
+				expectedValue(valueErr.GetFlag(), valueErr.Unwrap())),
 		}
-	case errors.As(err, &missing):
-		placeholder, _ := pflag.UnquoteUsage(missing.GetFlag())
-		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missing.GetFlag().Name, placeholder)}
+	case errors.As(err, &missingErr):
+		placeholder, _ := pflag.UnquoteUsage(missingErr.GetFlag())
+		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missingErr.GetFlag().Name, placeholder)}
 	}
 	return &usageError{cmd, err.Error()}
 }
@@ -124,7 +124,8 @@ func flagNames(flags *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// expectedValue describes the values that a flag accepts, after a parse error.
+// expectedValue describes the values that f accepts, for use in a parse error. For a custom flag type it returns the
+// text of err.
 func expectedValue(f *pflag.Flag, err error) string {
 	switch f.Value.Type() {
 	case "int", "uint64", "intSlice":
@@ -147,8 +148,8 @@ func envName(flag string) string {
 // fromEnvAnnotation marks a flag whose value came from the environment.
 const fromEnvAnnotation = "troupe_from_env"
 
-// servicePort matches the value that Kubernetes and Docker put in X_PORT for a service named X. For a service named
-// troupe or troupe-gossip, that variable collides with a flag's variable.
+// servicePort matches the value that Kubernetes and Docker put in X_PORT for a service named X. A service named troupe
+// or troupe-gossip therefore sets TROUPE_PORT or TROUPE_GOSSIP_PORT, and such a value must not be applied to the flag.
 var servicePort = regexp.MustCompile(`^(tcp|udp|sctp)://.+:\d+$`)
 
 // fromEnvironment sets each unset flag from its TROUPE_ variable. An empty variable counts as unset, because
@@ -157,11 +158,11 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	var firstErr error
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(envName(f.Name))
-		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
+		isServiceAddr := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
 		if _, noEnv := f.Annotations[noEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil ||
-			service ||
+			isServiceAddr ||
 			f.Name == "help" || f.Name == "version" {
-			return // container images may set TROUPE_VERSION
+			return // "version" is skipped because container images may set TROUPE_VERSION
 		}
 		if err := flags.Set(f.Name, value); err != nil {
 			var invalid *pflag.InvalidValueError
@@ -176,7 +177,8 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	return firstErr
 }
 
-// withOrigins appends to an error the environment variables and file lines that set the flags that it mentions.
+// withOrigins finds the flags that err mentions. If any were set by an environment variable or a configuration file
+// line, it appends those sources to the error.
 func withOrigins(flags *pflag.FlagSet, err error) error {
 	if err == nil {
 		return nil
@@ -186,7 +188,7 @@ func withOrigins(flags *pflag.FlagSet, err error) error {
 		if !f.Changed || !regexp.MustCompile(`--`+f.Name+`\b[^-]`).MatchString(err.Error()+" ") {
 			return
 		}
-		if _, environment := f.Annotations[fromEnvAnnotation]; environment {
+		if _, fromEnv := f.Annotations[fromEnvAnnotation]; fromEnv {
 			variables = append(variables, envName(f.Name))
 		}
 		lines = append(lines, f.Annotations[fromFileAnnotation]...)

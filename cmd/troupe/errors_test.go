@@ -13,9 +13,10 @@ import (
 	"github.com/troupedb/troupe/gateway/version"
 )
 
-// A usage error says what is wrong or was probably meant, shows the usage, and points to the help.
+// TestUsageErrors checks that a usage error explains the mistake or suggests a correction, shows the usage line, and
+// points to --help.
 func TestUsageErrors(t *testing.T) {
-	for _, c := range []struct{ words, want string }{
+	for _, c := range []struct{ args, want string }{
 		{"--prot 6400", "unknown flag --prot: did you mean --port?"},
 		{"--maxmemory-samples 0", "--maxmemory-samples 0: argument must be between 1 and"},
 		{"--zebra", "unknown flag --zebra"},
@@ -32,14 +33,14 @@ func TestUsageErrors(t *testing.T) {
 		{"--isolated=perhaps", "--isolated perhaps: expected true or false"},
 		{"bench --duration 5", "--duration 5: expected a duration such as"},
 	} {
-		_, err := runCommand(t.Context(), strings.Fields(c.words)...)
+		_, err := runCommand(t.Context(), strings.Fields(c.args)...)
 		if err == nil {
-			t.Errorf("troupe %s: no error", c.words)
+			t.Errorf("troupe %s: no error", c.args)
 			continue
 		}
 		if text := formatError(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") ||
 			!strings.Contains(text, " --help\n") {
-			t.Errorf("troupe %s: %s", c.words, text)
+			t.Errorf("troupe %s: %s", c.args, text)
 		}
 	}
 }
@@ -69,7 +70,7 @@ func TestEnvironmentVariables(t *testing.T) {
 		t.Run(c.name+"="+c.value, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
 			args, want := []string{"node"}, c.want
-			if want == "" { // the variable is valid, so stop the node with an invalid flag
+			if want == "" { // the variable should be accepted, so add an invalid flag to keep the node from starting
 				args, want = append(args, "--shards", "0"), "--shards 0: must be between 1 and 1024"
 			}
 			if _, err := runCommand(t.Context(), args...); err == nil || !strings.Contains(err.Error(), want) {
@@ -81,11 +82,11 @@ func TestEnvironmentVariables(t *testing.T) {
 
 // --log-level and CONFIG SET loglevel control the same level, and accept both Go's and Redis's names.
 func TestLogLevel(t *testing.T) {
-	var out buffer
+	var out syncBuffer
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	port := strconv.Itoa(consecutivePorts(t, 1))
-	go func() { ended <- runCommandTo(ctx, &out, "--isolated", "--log-level", "warn", "--port", port) }()
+	go func() { done <- runCommandTo(ctx, &out, "--isolated", "--log-level", "warn", "--port", port) }()
 	out.await(t, "Connect:")
 	c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 	if err != nil {
@@ -112,7 +113,7 @@ func TestLogLevel(t *testing.T) {
 		}
 	}
 	stop()
-	if err := <-ended; err != nil {
+	if err := <-done; err != nil {
 		t.Error(err)
 	}
 	if _, err := runCommand(t.Context(), "--log-level", "loud"); err == nil ||

@@ -16,17 +16,17 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// With a low open-file limit, a node raises the limit if it may, and otherwise lowers maxclients and logs that. Every
-// client gets a reply.
+// TestLowOpenFileLimit checks that a node with a low open-file limit either raises the limit or lowers maxclients and
+// logs the change. Every client must get a reply, even if that reply is a rejection.
 func TestLowOpenFileLimit(t *testing.T) {
 	ports, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	port, clients := strconv.Itoa(ports[0]), 260
-	var out buffer
+	var out syncBuffer
 	node := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0], "--isolated", "--port", port)
-	node.Env = append(os.Environ(), asProgram+"=1")
+	node.Env = append(os.Environ(), runAsTroupeEnv+"=1")
 	node.Stdout, node.Stderr = &out, &out
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
@@ -72,10 +72,10 @@ func TestConsoleFloodDoesNotExhaustFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	port, console := strconv.Itoa(ports[0]), strconv.Itoa(ports[1])
-	var out buffer
+	var out syncBuffer
 	node := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0],
 		"--isolated", "--port", port, "--console-port", console, "--maxclients", "20")
-	node.Env, node.Dir = append(os.Environ(), asProgram+"=1"), t.TempDir()
+	node.Env, node.Dir = append(os.Environ(), runAsTroupeEnv+"=1"), t.TempDir()
 	node.Stdout, node.Stderr = &out, &out
 	if err := node.Start(); err != nil {
 		t.Fatal(err)

@@ -70,7 +70,7 @@ func importCommand() *cobra.Command {
 	return cmd
 }
 
-// importRun holds the state of `troupe import`.
+// importRun holds the state of `troupe import`. The backup and restore commands also use it.
 type importRun struct {
 	ctx             context.Context
 	node            *nodeClient
@@ -98,8 +98,8 @@ func (r *importRun) printf(format string, args ...any) {
 	fmt.Fprintln(r.out, wrapForTerminal(fmt.Sprintf(format, args...), r.out))
 }
 
-// progress shows a progress line. On a terminal each line replaces the previous one; otherwise it prints one every few
-// seconds.
+// progress shows a progress line. On a terminal, each line replaces the previous line. Other outputs receive at most
+// one line every few seconds.
 func (r *importRun) progress(line string) {
 	const interval = 5 * time.Second
 	if r.clearProgress(); terminal.IsTerminal(r.out) {
@@ -118,7 +118,8 @@ func (r *importRun) clearProgress() {
 	}
 }
 
-// await polls the status and shows the line that describe returns for it, until that line is empty.
+// await polls the import status and shows describe's result as the progress line. It returns when describe returns ""
+// or the import fails or stops.
 func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Status, error) {
 	defer r.clearProgress()
 	for {
@@ -151,7 +152,7 @@ func (r *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) er
 		return err
 	case strings.Contains(text, ":keys="):
 		return confirmer.confirm(c, "The cluster is not empty. The import will delete all of its keys.")
-	case strings.Contains(text, "cluster_enabled:1"): // the node counts only its own keys
+	case strings.Contains(text, "cluster_enabled:1"): // in cluster mode, INFO counts only this node's keys
 		return confirmer.confirm(c, "The import will delete any keys on the other nodes of the cluster.")
 	}
 	return nil
@@ -300,10 +301,11 @@ func (r *importRun) check() error {
 }
 
 func (r *importRun) switchOver() error {
-	const tries = 20
+	const maxAttempts = 20
 	defer r.clearProgress()
 	st, err := r.call("SWITCH")
-	for try := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && try < tries && r.ctx.Err() == nil; try++ {
+	for attempt := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && attempt < maxAttempts &&
+		r.ctx.Err() == nil; attempt++ {
 		r.progress("Catching up with the source.")
 		st, err = r.call("SWITCH")
 	}

@@ -22,7 +22,8 @@ import (
 // uploadChunk is the number of file bytes sent to the node per command.
 const uploadChunk = 256 << 10
 
-// fromFiles replaces the cluster's keys with those in the files. It calls confirm once the files have been opened.
+// fromFiles replaces the cluster's keys with the contents of the files. It calls confirm after opening the files and
+// before uploading them.
 func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 	files, err := listFiles(paths)
 	if err != nil {
@@ -37,7 +38,8 @@ func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 		}
 		defer f.Close()
 		files[i].Size = n
-		contents, size = append(contents, io.LimitReader(f, n)), size+n // The AOF of a running server keeps growing.
+		// Limit the read, because a running server keeps appending to its AOF.
+		contents, size = append(contents, io.LimitReader(f, n)), size+n
 	}
 	list, err := json.Marshal(files)
 	if err != nil {
@@ -60,7 +62,8 @@ func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 	return nil
 }
 
-// upload sends size bytes of files to the node, and returns when the cluster has loaded them.
+// upload streams the files to the node, and returns when the cluster has loaded them. size is their total length, for
+// the progress line.
 func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
 	defer r.clearProgress()
 	if st, err = r.call("FILES"); err != nil {
@@ -107,7 +110,7 @@ func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	return f, info.Size(), nil
 }
 
-// listFiles expands an AOF directory or manifest to its files, in order. Any other paths are returned as they are.
+// listFiles expands an AOF directory or manifest into its files, in load order. Any other paths are returned unchanged.
 func listFiles(paths []string) (files []upstream.File, err error) {
 	manifest := paths[0]
 	if entries, err := os.ReadDir(manifest); err == nil {
@@ -134,7 +137,8 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 	return files, nil
 }
 
-// parseManifest returns the base file and the incremental files that the manifest of an AOF in dir lists.
+// parseManifest parses an AOF manifest and returns the base file followed by the incremental files. File names are
+// resolved against dir.
 func parseManifest(text, dir string) ([]upstream.File, error) {
 	var base, increments []upstream.File
 	var lastSeq int
@@ -154,7 +158,7 @@ func parseManifest(text, dir string) ([]upstream.File, error) {
 		switch {
 		case !ok || len(tokens)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
 			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)
-		case kind == "h": // A rewrite has replaced this file.
+		case kind == "h": // A history file, which an AOF rewrite has superseded.
 			continue
 		case seen[name]:
 			return nil, fmt.Errorf("it lists %s twice", name)

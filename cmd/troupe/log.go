@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// openLog sets up the node's logger. Messages for the user are also written to the log file. With the JSON format and
-// no log file, they are logged instead of printed.
+// openLog sets up the node's logger. If there is a log file, messages printed for the user are copied to it. With the
+// JSON format and no log file, those messages are logged instead of printed.
 func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 	out, file := cmd.ErrOrStderr(), logFile(cfg.Settings["logfile"])
 	if file != "" {

@@ -16,7 +16,7 @@ import (
 
 func main() {
 	hideSecretArgs()
-	// A closed output pipe, such as tee after Ctrl-C, must not kill a node that is handing off its data.
+	// A node that is handing off its data must survive a closed output pipe, as when Ctrl-C also kills tee.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), shutdownSignals()...)
 	defer stop()
@@ -36,7 +36,8 @@ func main() {
 	}
 }
 
-// shutdownSignals returns the signals that start a shutdown. They include SIGHUP unless it is ignored, as under nohup.
+// shutdownSignals returns the signals that start a shutdown. SIGHUP is included unless the process ignores it, as under
+// nohup.
 func shutdownSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, os.Interrupt}
 	if !signal.Ignored(syscall.SIGHUP) {

@@ -14,16 +14,17 @@ import (
 // testTimeout is how long a test waits for something that must happen.
 const testTimeout = 60 * time.Second
 
-// asProgram is the environment variable that makes the test binary act as troupe, for tests that start child processes.
-const asProgram = "TROUPE_TEST_AS_PROGRAM"
+// runAsTroupeEnv is the environment variable that makes the test binary act as troupe, for tests that start child
+// processes.
+const runAsTroupeEnv = "TROUPE_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
+	if os.Getenv(runAsTroupeEnv) != "" {
 		main()
 		return
 	}
 	os.Setenv(envName("save"), noSave) // applies to all nodes in these tests, including child processes
-	// Ports derived from a random client port could belong to another test.
+	// Use free ports, because a port derived from a random client port could be in use by another test.
 	os.Setenv(envName("cluster-mode-port"), "0")
 	os.Setenv(envName("console-port"), "0")
 	home, err := useTemporaryHome()
@@ -49,26 +50,26 @@ func useTemporaryHome() (string, error) {
 	return home, os.Setenv("HOME", home)
 }
 
-// buffer collects output that is read concurrently.
-type buffer struct {
+// syncBuffer is an output buffer that is safe for concurrent use.
+type syncBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (b *buffer) Write(p []byte) (int, error) {
+func (b *syncBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.Write(p)
 }
 
-func (b *buffer) String() string {
+func (b *syncBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.String()
 }
 
 // await waits until the output contains text.
-func (b *buffer) await(t *testing.T, text string) {
+func (b *syncBuffer) await(t *testing.T, text string) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !strings.Contains(b.String(), text); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -79,12 +80,12 @@ func (b *buffer) await(t *testing.T, text string) {
 
 // runCommand runs a command line in this process and returns its output.
 func runCommand(ctx context.Context, args ...string) (string, error) {
-	var out buffer
+	var out syncBuffer
 	err := runCommandTo(ctx, &out, args...)
 	return out.String(), err
 }
 
-func runCommandTo(ctx context.Context, out *buffer, args ...string) error {
+func runCommandTo(ctx context.Context, out *syncBuffer, args ...string) error {
 	cmd := rootCommand()
 	cmd.SetArgs(args)
 	cmd.SetOut(out)

@@ -138,7 +138,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if c.Isolated { // An isolated node keeps the zero Secret, with which no other process can authenticate.
 		return nil
 	}
-	// A node with both --gossip-port and --join does not take part in local discovery.
+	// Setting both --gossip-port and --join turns off discovery by other nodes on this machine.
 	c.Discoverable = len(c.Join) == 0 || !cmd.Flags().Changed("gossip-port")
 	c.Secret, err = m.loadSecret(cmd.Flags())
 	return err

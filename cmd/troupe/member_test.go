@@ -12,15 +12,16 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// Startup progress is quiet at first, then shows what the node is waiting for, and repeats that periodically.
+// TestStartupProgress checks that a starting node prints nothing at first, then reports what it is waiting for, and
+// repeats the message periodically.
 func TestStartupProgress(t *testing.T) {
-	var out buffer
+	var out syncBuffer
 	now := time.Unix(1000, 0)
 	report := startupReporter(&out, func() time.Time { return now })
 	for _, c := range []struct {
-		after time.Duration
-		what  string
-		want  string
+		after   time.Duration
+		message string
+		want    string
 	}{
 		{0, "a", ""},
 		{900 * time.Millisecond, "a", ""},
@@ -35,9 +36,9 @@ func TestStartupProgress(t *testing.T) {
 	} {
 		now = now.Add(c.after)
 		before := out.String()
-		report(c.what)
+		report(c.message)
 		if got := strings.TrimPrefix(out.String(), before); got != c.want {
-			t.Errorf("after %v, %s: %q, want %q", c.after, c.what, got, c.want)
+			t.Errorf("after %v, %s: %q, want %q", c.after, c.message, got, c.want)
 		}
 	}
 }
@@ -74,7 +75,7 @@ func TestNodeFlags(t *testing.T) {
 	}
 }
 
-// usedPort returns a port that is in use.
+// usedPort returns a port that stays bound until the test ends.
 func usedPort(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -120,17 +121,17 @@ func TestJoinCanBeStopped(t *testing.T) {
 	slowtest.Skip(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	var out buffer
-	ended := make(chan error, 1)
+	var out syncBuffer
+	done := make(chan error, 1)
 	cfg := server.DefaultConfig()
 	go func() {
-		ended <- runCommandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", usedPort(t)),
+		done <- runCommandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", usedPort(t)),
 			"--cluster", t.Name())
 	}()
 	out.await(t, "Starting: ")
 	cancel()
 	select {
-	case err := <-ended:
+	case err := <-done:
 		if err != nil {
 			t.Error(err)
 		}

@@ -130,8 +130,8 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory",
 			"error", err)
 	}
-	// An event loop keeps its P (Go scheduler slot) while it waits, so GOMAXPROCS is raised below by one per loop. This
-	// leaves the usual number for the rest of the program, including the garbage collector.
+	// An event loop holds on to its P (Go scheduler slot) while it waits for I/O, so add one P per loop. The rest of
+	// the program, including the garbage collector, then still has the usual number of Ps.
 	cfg.Loops, cfg.DedicatedProcs = server.DefaultLoops(), true
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
@@ -170,8 +170,8 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 // stalledStopTimeout is how long a stalled node may take to stop.
 const stalledStopTimeout = 30 * time.Second
 
-// stopNode stops a node. It gives up on one that is stalled, because Stop waits for the event loops, and a process that
-// neither serves nor exits is not restarted by its supervisor.
+// stopNode stops a node. Stop waits for the event loops and can hang if the node is stalled, so in that case stopNode
+// gives up after stalledStopTimeout. The process can then exit and be restarted by its supervisor.
 func stopNode(node *server.Node) error {
 	stall := node.Server.Stall()
 	if stall.Description == "" {
@@ -226,12 +226,12 @@ func listenAddresses(l gateway.ListenInfo) (addrs []string) {
 	return addrs
 }
 
-// forceShutdownDelay is the period after the first Ctrl-C during which a second one is ignored, because some shells and
-// tools deliver a signal twice.
+// forceShutdownDelay is how long further interrupts are ignored after the first Ctrl-C, because some shells and tools
+// deliver a signal twice.
 const forceShutdownDelay = time.Second
 
-// waitForShutdown returns when the node is ready to stop. A signal or SHUTDOWN first makes the node hand off its
-// shards. A second Ctrl-C, but no other signal, cuts the handoff short.
+// waitForShutdown returns when the node is ready to stop. After a signal or a SHUTDOWN command, the node first hands
+// off its shards. A second Ctrl-C cuts the handoff short; other signals do not.
 func waitForShutdown(ctx context.Context, node *server.Node) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, shutdownSignals()...)
@@ -274,7 +274,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 	}
 	bold := terminal.StyleOf(w).Bold
 	target, l := node.Target(), node.ListenInfo()
-	byCertificate := l.Port == 0 && node.Server.Config.Value("tls-auth-clients") == "yes"
+	requiresClientCert := l.Port == 0 && node.Server.Config.Value("tls-auth-clients") == "yes"
 	fmt.Fprintf(w, "  Connect:  %s\n", bold(target.RedisCLI()))
 	if clusterModePort := node.ClusterModeAddr().Port; clusterModePort != addr.Port {
 		fmt.Fprintf(w, "            %s\n", clusterModeHint(clusterModePort))
@@ -298,7 +298,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 		}
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
-	if !target.Password && l.Remote && !byCertificate {
+	if !target.Password && l.Remote && !requiresClientCert {
 		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG "+
 			"SET requirepass.")
 	}

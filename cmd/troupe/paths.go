@@ -10,8 +10,8 @@ import (
 // remoteLocation matches a URL such as s3://bucket/prefix and an scp target such as user@host:/backups.
 var remoteLocation = regexp.MustCompile(`^[\w+.@-]+:/`)
 
-// requireLocalPath returns an error if path looks like a remote location or like standard output. Both are valid
-// relative paths, so without this check the data would silently end up in a local directory with an odd name.
+// requireLocalPath returns an error if path looks like a remote location or is "-" (standard input or output). Both are
+// valid relative paths, so without this check the data would silently end up in a local directory with an odd name.
 func requireLocalPath(path string) error {
 	switch {
 	case remoteLocation.MatchString(path):

@@ -79,9 +79,9 @@ func settingReference(t *testing.T, flags *pflag.FlagSet) string {
 			label += ", " + codeSpan(alias)
 		}
 		value, scope, mutable := codeSpan(s.Default), "cluster", "yes"
-		// A flag with a variable of its own overrides the setting's default at startup.
+		// A flag that is not a settingFlag has its own default, which overrides the setting's default at startup.
 		f := flags.Lookup(name)
-		if _, plain := f.Value.(settingFlag); !plain {
+		if _, isSettingFlag := f.Value.(settingFlag); !isSettingFlag {
 			value = "see " + codeSpan("--"+f.Name)
 		}
 		if s.PerNode {
@@ -109,7 +109,7 @@ func codeSpan(text string) string {
 	return "`" + text + "`"
 }
 
-// tableRow returns a row of a Markdown table, in which the characters that would be taken for markup are escaped.
+// tableRow returns a Markdown table row, with markup characters escaped.
 func tableRow(cells ...string) string {
 	escape := strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`, "~", `\~`)
 	row := "|"

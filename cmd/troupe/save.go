@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 )
 
-// noSave is how an environment variable expresses --save "", because an empty variable counts as unset. redis.conf uses
-// the same spelling.
+// noSave is the environment variable value that stands for --save "", because an empty variable counts as unset.
+// redis.conf uses the same spelling.
 const noSave = `""`
 
 // dumpName is Redis's default name for the snapshot file.
 const dumpName = "dump.rdb"
 
-// configureSnapshots configures where and when the node saves snapshots. dir is --dir, and given reports whether --save
-// was set.
-func configureSnapshots(cfg *server.Config, dir, save string, given bool) error {
+// configureSnapshots configures where and when the node saves snapshots. dir and save are the values of --dir and
+// --save, and saveExplicit is true if the user set --save.
+func configureSnapshots(cfg *server.Config, dir, save string, saveExplicit bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
@@ -31,7 +31,7 @@ func configureSnapshots(cfg *server.Config, dir, save string, given bool) error 
 	cfg.Dump.Load = save != ""
 	if cfg.Cluster != nil && cfg.Cluster.Dir != "" {
 		cfg.Dump.Dir = cfg.Cluster.Dir
-		if given || cfg.Dump.NoLog {
+		if saveExplicit || cfg.Dump.NoLog {
 			cfg.Dump.Save = save
 		}
 		return nil

@@ -17,9 +17,9 @@ func TestKeysSurviveRestart(t *testing.T) {
 	run := func(args ...string) (output string) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		var out buffer
-		ended := make(chan error, 1)
-		go func() { ended <- runCommandTo(ctx, &out, append(args, "--isolated", "--port", port)...) }()
+		var out syncBuffer
+		done := make(chan error, 1)
+		go func() { done <- runCommandTo(ctx, &out, append(args, "--isolated", "--port", port)...) }()
 		out.await(t, "Stop: ")
 		c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 		if err != nil {
@@ -30,7 +30,7 @@ func TestKeysSurviveRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 		return out.String()

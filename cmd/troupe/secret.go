@@ -15,14 +15,15 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
-// loadSecret returns the cluster secret: the one that was given, the one in --tls-dir, or the user's default.
+// loadSecret returns the cluster secret. In order of precedence, it comes from --cluster-secret or
+// --cluster-secret-file, from --tls-dir, or from the user's default secret file.
 func (m *memberFlags) loadSecret(flags *pflag.FlagSet) (secret nodeauth.Secret, err error) {
 	value, file := flags.Lookup("cluster-secret"), flags.Lookup("cluster-secret-file")
 	flag := value
 	switch {
-	case value.Changed && file.Changed && inFile(value) == inFile(file):
+	case value.Changed && file.Changed && setInConfigFile(value) == setInConfigFile(file):
 		return secret, errors.New("--cluster-secret and --cluster-secret-file cannot be combined")
-	case value.Changed && (!file.Changed || inFile(file)):
+	case value.Changed && (!file.Changed || setInConfigFile(file)):
 		secret, err = nodeauth.Parse(m.secret)
 	case file.Changed:
 		flag = file
@@ -40,7 +41,7 @@ func (m *memberFlags) loadSecret(flags *pflag.FlagSet) (secret nodeauth.Secret, 
 	return secret, nil
 }
 
-// isSecretFlag reports whether other users of the machine must not see the value of a flag.
+// isSecretFlag reports whether a flag's value must be hidden from other users of the machine.
 func isSecretFlag(name string) bool {
 	name = cmp.Or(directiveAliases[name], name)
 	return slices.Contains(secretFlags, name) ||
@@ -50,12 +51,12 @@ func isSecretFlag(name string) bool {
 var (
 	// urlCredentials matches the user name and password of a URL.
 	urlCredentials = regexp.MustCompile(`(?s)://(.*)@`)
-	// userRules matches the ACL rules after the user name in the value of a node's --user.
+	// userRules matches the value of a node's --user flag and captures the ACL rules that follow the user name.
 	userRules = regexp.MustCompile(`(?s)^\s*\S+\s(.*)`)
 )
 
-// secretSpan returns the range of bytes in arg that is secret, which is empty if there is none. previous is the
-// argument before it, which may be the flag that arg is the value of.
+// secretSpan returns the byte range of the secret in arg, or an empty range if there is none. previous is the preceding
+// argument, which is needed to recognize the form `--flag value`.
 func secretSpan(previous, arg string) (start, end int) {
 	flag, isValue := strings.CutPrefix(previous, "--")
 	if !isValue || !isSecretFlag(flag) && flag != "user" {
@@ -77,14 +78,16 @@ func secretSpan(previous, arg string) (start, end int) {
 	return 0, 0
 }
 
-// hideSecretArgs overwrites the secrets on the command line, which ps shows to every user. The strings in os.Args
-// point into the memory that the kernel shows, so they are first replaced by copies. A secret is still visible for
-// the few milliseconds before this runs, and so is its length; a file or an environment variable avoids both.
+// hideSecretArgs overwrites the secrets on the command line, because ps shows it to every user. The strings in os.Args
+// point into the memory that ps reads, so each is replaced with a copy before the original is overwritten.
+//
+// A secret is still visible for the few milliseconds before this function runs, and its length stays visible
+// afterwards. Passing the secret in a file or an environment variable avoids both leaks.
 func hideSecretArgs() {
 	for i := 1; i < len(os.Args); i++ {
-		visible := os.Args[i]
-		start, end := secretSpan(os.Args[i-1], visible)
-		os.Args[i] = strings.Clone(visible)
-		copy(unsafe.Slice(unsafe.StringData(visible), len(visible))[start:end], strings.Repeat("*", end-start))
+		original := os.Args[i]
+		start, end := secretSpan(os.Args[i-1], original)
+		os.Args[i] = strings.Clone(original)
+		copy(unsafe.Slice(unsafe.StringData(original), len(original))[start:end], strings.Repeat("*", end-start))
 	}
 }

@@ -14,11 +14,11 @@ import (
 )
 
 // startProcess runs the program with the given home directory and an otherwise empty environment.
-func startProcess(t *testing.T, home string, format string, args ...any) (*exec.Cmd, *buffer) {
+func startProcess(t *testing.T, home string, format string, args ...any) (*exec.Cmd, *syncBuffer) {
 	t.Helper()
-	out := &buffer{}
+	out := &syncBuffer{}
 	cmd := exec.Command(os.Args[0], strings.Fields(fmt.Sprintf(format, args...))...)
-	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = []string{asProgram + "=1", "HOME=" + home}, t.TempDir(), out, out
+	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = []string{runAsTroupeEnv + "=1", "HOME=" + home}, t.TempDir(), out, out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -29,15 +29,17 @@ func startProcess(t *testing.T, home string, format string, args ...any) (*exec.
 	return cmd, out
 }
 
-// Another user's node cannot join, either by local discovery or with --join, until it has a copy of the secret file
-// that the error names. The process list does not show the password.
+// TestNodeOfAnotherUserDoesNotJoin checks that another user's node cannot join, either by local discovery or with
+// --join, until it has a copy of the cluster secret. The error must name the secret file. The test also checks that the
+// process list does not show the password.
 func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	ports, owner, other := findPorts(t, 2), t.TempDir(), t.TempDir()
-	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ",
+	ports, ownerHome, otherHome := findPorts(t, 2), t.TempDir(), t.TempDir()
+	nodeFlags := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ",
 		ports[0])
-	member, out := startProcess(t, owner, node+"--port %d --gossip-port %d --requirepass hunter2", ports[0], ports[1])
+	member, out := startProcess(t, ownerHome, nodeFlags+"--port %d --gossip-port %d --requirepass hunter2", ports[0],
+		ports[1])
 	out.await(t, ", 1 node;")
 	if cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", member.Process.Pid)); err == nil {
 		if !strings.Contains(string(cmdline), "--requirepass\x00*******\x00") {
@@ -46,22 +48,22 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	}
 	expectReply(t, nodeClient{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
 
-	otherFile := filepath.Join(other, ".troupe", "cluster.secret")
-	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
+	otherFile := filepath.Join(otherHome, ".troupe", "cluster.secret")
+	_, out = startProcess(t, otherHome, nodeFlags+"--port 0 --join 127.0.0.1:%d", ports[1])
 	out.await(t, "secrets differ")
 	out.await(t, otherFile)
-	otherNode, out := startProcess(t, other, "%s--port 0 --dir d", node)
+	otherNode, out := startProcess(t, otherHome, "%s--port 0 --dir d", nodeFlags)
 	out.await(t, ", 1 node;")
 	_ = otherNode.Process.Kill()
 
-	secret, err := os.ReadFile(filepath.Join(owner, ".troupe", "cluster.secret"))
+	secret, err := os.ReadFile(filepath.Join(ownerHome, ".troupe", "cluster.secret"))
 	if err == nil {
 		err = os.WriteFile(otherFile, secret, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
+	_, out = startProcess(t, otherHome, nodeFlags+"--port 0 --join 127.0.0.1:%d", ports[1])
 	out.await(t, "2 nodes")
 }
 
@@ -114,16 +116,16 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 		`"cluster_mode_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"peer_port":%d`,
 		port+1200, port+2742, port+1567, port+2230, port+2350))
 
-	taken := clientPortWithFreeDefaults(t)
-	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", taken+1200))
+	conflictingPort := clientPortWithFreeDefaults(t)
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", conflictingPort+1200))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_, out = startProcess(t, home, "--isolated --port %d", taken)
+	_, out = startProcess(t, home, "--isolated --port %d", conflictingPort)
 	out.await(t,
 		fmt.Sprintf("the default --cluster-mode-port is %d (client port %d + 1200), which is already in use",
-			taken+1200, taken))
+			conflictingPort+1200, conflictingPort))
 	_, out = startProcess(t, home, "--isolated --port 65123")
 	out.await(t, "which is out of range")
 }

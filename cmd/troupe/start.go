@@ -21,7 +21,7 @@ type nodeOptions struct {
 	member      memberFlags
 	level, save string
 	appendOnly  yesNo
-	// child and daemon are set if `troupe dev` or daemonize, respectively, started this process.
+	// child is true if `troupe dev` started this process, and daemon is true if daemonize did.
 	child, daemon bool
 }
 
@@ -91,10 +91,10 @@ func (n *nodeOptions) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) 
 	return err
 }
 
-// portFlags are the flags whose defaults are derived from the client port.
+// portFlags lists the flags whose defaults are derived from the client port.
 var portFlags = []string{"cluster-mode-port", "gossip-port", "actor-port", "peer-port", "console-port"}
 
-// configure completes the node's configuration.
+// configure opens the log and fills in the parts of n.cfg that are derived from the flags.
 func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
 	level, ok := config.LogLevel(strings.ToLower(n.level))
@@ -123,7 +123,8 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 		return err
 	}
 	err := configureSnapshots(cfg, n.member.Dir, n.save, flags.Changed("save"))
-	cfg.Dump.Load = cfg.Dump.Load || inFile(flags.Lookup("save")) // Redis loads its snapshot even without save points
+	// Redis loads its snapshot even without save points.
+	cfg.Dump.Load = cfg.Dump.Load || setInConfigFile(flags.Lookup("save"))
 	return err
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// completeSuggestions wraps every subcommand that connects to a node. Any command line that the subcommand suggests in
-// its output or errors then includes the connection flags that it was run with.
+// completeSuggestions wraps every subcommand that connects to a node, so that the commands suggested in its output and
+// errors include the user's connection flags.
 func completeSuggestions(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(c *cobra.Command, args []string) error {
@@ -34,7 +34,7 @@ func completeSuggestions(cmd *cobra.Command) {
 	}
 }
 
-// targetOf returns the node that the flags of nodeClient.addFlags select.
+// targetOf builds a suggest.Target from the connection flags defined by nodeClient.addFlags.
 func targetOf(flags *pflag.FlagSet) suggest.Target {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	port, _ := flags.GetInt("port") // The flag exists and is an integer.
@@ -49,25 +49,25 @@ func targetOf(flags *pflag.FlagSet) suggest.Target {
 	return t
 }
 
-// filesIn returns the files in a client's directory, as `troupe cert` creates it.
+// filesIn returns the paths of the TLS files in a client directory created by `troupe cert`.
 func filesIn(dir string) suggest.Files {
 	path := func(name string) string { return filepath.Join(dir, name) }
 	return suggest.Files{Dir: dir, CACert: path(caFile), Cert: path(certFile), Key: path(keyFile)}
 }
 
-// clientFiles returns the files with which a client on this machine connects to a node's TLS port. The paths are
-// absolute, because the reader of a log does not share the node's working directory.
+// clientFiles returns the files that a local client needs to connect to the node's TLS port. The paths are absolute,
+// because the client may run in a different working directory.
 func clientFiles(cfg *server.Config, tlsDir string) suggest.Files {
 	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
 	needsCert := auth == "" || auth == "yes"
-	switch tlsDir = absolute(tlsDir); {
+	switch tlsDir = absPath(tlsDir); {
 	case tlsDir == "" && needsCert: // As in Redis, one CA usually signs the certificates of both nodes and clients.
 		return suggest.Files{
-			CACert: absolute(cfg.Settings["tls-ca-cert-file"]),
-			Cert:   absolute(cfg.Settings["tls-cert-file"]), Key: absolute(cfg.Settings["tls-key-file"]),
+			CACert: absPath(cfg.Settings["tls-ca-cert-file"]),
+			Cert:   absPath(cfg.Settings["tls-cert-file"]), Key: absPath(cfg.Settings["tls-key-file"]),
 		}
 	case tlsDir == "":
-		return suggest.Files{CACert: absolute(cfg.Settings["tls-ca-cert-file"])}
+		return suggest.Files{CACert: absPath(cfg.Settings["tls-ca-cert-file"])}
 	case !needsCert:
 		return suggest.Files{CACert: filepath.Join(tlsDir, caFile)}
 	}
@@ -78,7 +78,7 @@ func clientFiles(cfg *server.Config, tlsDir string) suggest.Files {
 	return filesIn(client)
 }
 
-func absolute(path string) string {
+func absPath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil && path != "" {
 		return abs
 	}
@@ -90,7 +90,7 @@ func absolute(path string) string {
 func (m *memberFlags) joinOptions(sameMachine bool) (options []string) {
 	add := func(flag, path, placeholder string) {
 		if sameMachine && path != "" {
-			placeholder = absolute(path)
+			placeholder = absPath(path)
 		}
 		options = append(options, flag, placeholder)
 	}
@@ -137,7 +137,7 @@ func addAskPass(f *pflag.FlagSet) {
 	f.Bool("askpass", false, "prompt for the password, unless --pass or TROUPE_PASS provides it")
 }
 
-// askPass sets --pass from standard input if --askpass requests that.
+// askPass reads the password from standard input if --askpass is set and --pass is empty.
 func askPass(c *cobra.Command) error {
 	if ask, _ := c.Flags().GetBool("askpass"); !ask || c.Flags().Lookup("pass").Value.String() != "" {
 		return nil

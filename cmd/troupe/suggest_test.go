@@ -30,9 +30,9 @@ import (
 
 const suggestPassword = "never-printed"
 
-// paste runs a command line as a user would, and enters the password when prompted. It stops commands that run until
-// Ctrl-C after their first output.
-func paste(t *testing.T, line string) (string, error) {
+// runAsUser runs a command line as a user would, and enters the password when prompted. A command that would run until
+// Ctrl-C is stopped after its first output.
+func runAsUser(t *testing.T, line string) (string, error) {
 	t.Helper()
 	stdin := strings.NewReader(suggestPassword + "\n")
 	if strings.HasPrefix(line, "redis-cli") || strings.HasPrefix(line, "kill ") {
@@ -43,7 +43,7 @@ func paste(t *testing.T, line string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	var out buffer
+	var out syncBuffer
 	if regexp.MustCompile(`--watch|--every| top`).MatchString(line) {
 		go func() {
 			for out.String() == "" && ctx.Err() == nil {
@@ -64,7 +64,7 @@ func paste(t *testing.T, line string) (string, error) {
 	return out.String(), err
 }
 
-// shellWords splits a command line, up to a redirection.
+// shellWords splits a command line into words, ignoring any output redirection.
 func shellWords(line string) (args []string) {
 	line, _, _ = strings.Cut(line, " > ")
 	for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1) {
@@ -73,14 +73,15 @@ func shellWords(line string) (args []string) {
 	return args
 }
 
-// pasteFrom reruns a command until its output suggests a command that starts with prefix, and then runs the suggestion.
-func pasteFrom(t *testing.T, line, prefix, want string) {
+// followSuggestion reruns line until its output suggests a command that starts with prefix. It then runs that command
+// and checks that the output contains want.
+func followSuggestion(t *testing.T, line, prefix, want string) {
 	t.Helper()
 	pattern := regexp.MustCompile("`(" + prefix + "[^`]*)`")
 	for end := time.Now().Add(testTimeout); ; time.Sleep(100 * time.Millisecond) {
-		out, err := paste(t, line)
+		out, err := runAsUser(t, line)
 		if match := pattern.FindStringSubmatch(fmt.Sprint(out, err)); match != nil {
-			if out, err = paste(t, match[1]); err != nil || !strings.Contains(out, want) {
+			if out, err = runAsUser(t, match[1]); err != nil || !strings.Contains(out, want) {
 				t.Fatalf("%s: got %s%v, want %q", match[1], out, err, want)
 			}
 			return
@@ -91,9 +92,9 @@ func pasteFrom(t *testing.T, line, prefix, want string) {
 	}
 }
 
-// TestSuggestedCommands runs suggested commands against a cluster that no command reaches by default: it has unusual
-// ports, a password and mutual TLS. The test first follows the advice in several situations, and then runs every
-// command that appears in a message anywhere in the source.
+// TestSuggestedCommands runs suggested commands against a cluster that default options cannot reach: it has nonstandard
+// ports, a password and mutual TLS. The test first follows the advice given in several situations, and then runs every
+// command that any message in the source suggests.
 func TestSuggestedCommands(t *testing.T) {
 	slowtest.Skip(t)
 	redistest.Program(t, "redis-cli")
@@ -101,7 +102,7 @@ func TestSuggestedCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/client", "cert")
 	ports := findPorts(t, 8)
-	var outs [3]*buffer
+	var outs [3]*syncBuffer
 	var stops [3]func()
 	for i := range outs {
 		outs[i], stops[i] = startNodeInBackground(t,
@@ -116,42 +117,42 @@ func TestSuggestedCommands(t *testing.T) {
 	banner := strings.ReplaceAll(outs[0].String(), terminal.Program(), "troupe")
 	connect := regexp.MustCompile(`redis-cli .*`).FindString(banner)
 	status := regexp.MustCompile(`troupe cluster status .*`).FindString(banner)
-	if out, err := paste(t, connect+" PING"); !strings.Contains(out, "PONG") {
+	if out, err := runAsUser(t, connect+" PING"); !strings.Contains(out, "PONG") {
 		t.Fatalf("%s: %s%v", connect, out, err)
 	}
-	pasteFrom(t, connect+" SENTINEL MONITOR name 127.0.0.1 1 1", "troupe cluster status", "n3")
+	followSuggestion(t, connect+" SENTINEL MONITOR name 127.0.0.1 1 1", "troupe cluster status", "n3")
 	target := suggest.Target{
 		Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: filesIn("troupe-tls/client"),
 	}
 
 	source := redistest.Start(t, "--repl-diskless-sync-delay", "0")
 	awaitOutput(t, status, "Any one node can fail")
-	pasteFrom(t, target.Troupe("import redis://"+source), "troupe import check", "equal")
-	pasteFrom(t, status, "troupe import switch", "Switched")
+	followSuggestion(t, target.Troupe("import redis://"+source), "troupe import check", "equal")
+	followSuggestion(t, status, "troupe import switch", "Switched")
 
 	stops[2]()
 	awaitOutput(t, status, "n3 is down")
-	pasteFrom(t, status, "troupe cluster remove", "was removed")
+	followSuggestion(t, status, "troupe cluster remove", "was removed")
 
-	if out, err := paste(t, connect+" --rdb dump.rdb"); err != nil {
+	if out, err := runAsUser(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
-	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s",
+	placeholders := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s",
 		"drain n2", "SHARD", "0",
 		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
 		"HOST:PORT", source, "old:6379", source,
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
 	for _, action := range actions {
-		runSuggestion(t, target.Shell(fill.Replace(action)))
+		runSuggestion(t, target.Shell(placeholders.Replace(action)))
 	}
 	for _, line := range commands {
-		line = fill.Replace(line)
+		line = placeholders.Replace(line)
 		if parseSuggestion(t, line) {
 			runSuggestion(t, strings.Trim(target.Complete("`"+line+"`"), "`"))
 		}
 	}
 
-	out, _ := paste(t, status+" --json")
+	out, _ := runAsUser(t, status+" --json")
 	var st control.ClusterStatus
 	if err := json.Unmarshal([]byte(out), &st); err != nil {
 		t.Fatal(err)
@@ -164,7 +165,7 @@ func TestSuggestedCommands(t *testing.T) {
 func awaitOutput(t *testing.T, line, want string) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); ; time.Sleep(100 * time.Millisecond) {
-		out, err := paste(t, line)
+		out, err := runAsUser(t, line)
 		if strings.Contains(out, want) {
 			return
 		}
@@ -174,14 +175,14 @@ func awaitOutput(t *testing.T, line, want string) {
 	}
 }
 
-// notApplicable matches the errors with which the cluster declines a valid command because of its current state.
+// notApplicable matches the errors that reject a valid command because of the cluster's current state.
 var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|no import is in progress|cannot " +
 	"accept shards|fewer in-sync replicas|already moving|cluster is not empty|No import is in progress|no data loss " +
 	"has this ID")
 
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
-	out, err := paste(t, line)
+	out, err := runAsUser(t, line)
 	if err != nil && !errors.Is(err, exitUnavailable) && !notApplicable.MatchString(err.Error()) ||
 		strings.HasPrefix(line, "redis-cli") && regexp.MustCompile(`ERR|NOAUTH`).MatchString(out) {
 		t.Errorf("%s: %s%v", line, out, err)
@@ -189,7 +190,8 @@ func runSuggestion(t *testing.T, line string) {
 }
 
 // parseSuggestion checks that a command exists and accepts its flags and arguments. It reports whether the command
-// connects to a node. The other commands start nodes or long benchmarks, and have their own tests.
+// connects to a node. Commands that do not connect are not run here, because they may start nodes or long benchmarks
+// and have their own tests.
 func parseSuggestion(t *testing.T, line string) (connects bool) {
 	t.Helper()
 	args := shellWords(line)[1:]

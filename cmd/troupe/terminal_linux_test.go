@@ -24,7 +24,7 @@ func TestWrapForTerminal(t *testing.T) {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}
 	}
-	if got := wrapForTerminal(text, &buffer{}); got != text {
-		t.Errorf("for a file: %q", got)
+	if got := wrapForTerminal(text, &syncBuffer{}); got != text {
+		t.Errorf("text written to a file was changed: %q", got)
 	}
 }

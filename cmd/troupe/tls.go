@@ -61,16 +61,16 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	return err
 }
 
-// clientTLS holds the flags for connecting to a node with TLS. They are those of redis-cli, plus --tls-dir.
+// clientTLS holds the flags for connecting to a node with TLS: redis-cli's TLS flags, plus --tls-dir.
 type clientTLS struct {
-	on                 bool
+	enabled            bool
 	dir, ca, cert, key string
 }
 
 func (c *clientTLS) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.dir, "tls-dir", "",
 		"client `directory` created by 'troupe cert', instead of --tls, --cacert, --cert and --key")
-	f.BoolVar(&c.on, "tls", false, "connect with TLS")
+	f.BoolVar(&c.enabled, "tls", false, "connect with TLS")
 	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the CA of the node's certificate (default: the system's CAs)")
 	f.StringVar(&c.cert, "cert", "", "PEM `file` with the client certificate")
 	f.StringVar(&c.key, "key", "", "PEM `file` with the client certificate's private key")

@@ -31,12 +31,13 @@ func findPorts(t *testing.T, n int) []int {
 }
 
 // startNodeInBackground runs a node with the given flags until stop is called or the test ends.
-func startNodeInBackground(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
+func startNodeInBackground(t *testing.T, format string, args ...any) (out *syncBuffer, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	if !strings.Contains(format, "--isolated") { // Ports derived from a random one could belong to another test.
+	// Use free ports, because a port derived from a random client port could be in use by another test.
+	if !strings.Contains(format, "--isolated") {
 		format = "--gossip-port=0 --actor-port=0 --peer-port=0 " + format
 	}
-	out = &buffer{}
+	out = &syncBuffer{}
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := runCommandTo(ctx, out, strings.Fields("node --save= "+fmt.Sprintf(format, args...))...); err != nil {
@@ -75,7 +76,7 @@ func TestEncryptedCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/127.0.0.1", "cert")
 	ports := findPorts(t, 8)
-	var outs []*buffer
+	var outs []*syncBuffer
 	for i := range 2 {
 		out, _ := startNodeInBackground(t,
 			"--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d "+
@@ -140,21 +141,21 @@ func TestTLSDirectives(t *testing.T) {
 
 	plain := nodeClient{host: "127.0.0.1", port: ports[0]}
 	clientWith := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
-	old, anonymous := clientWith(clientTLS{dir: "a/client"}), clientWith(clientTLS{ca: "a/client/ca.pem"})
+	oldClient, anonymous := clientWith(clientTLS{dir: "a/client"}), clientWith(clientTLS{ca: "a/client/ca.pem"})
 	untrusted := clientWith(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
 	const refused = "the node at" // the client may see either the TLS alert or a closed connection
-	expectReply(t, old, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
+	expectReply(t, oldClient, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
 	expectReply(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
 	expectReply(t, anonymous, "PING", refused)
 	expectReply(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
 	expectReply(t, anonymous, "PING", "PONG")
 	expectReply(t, untrusted, "PING", refused)
-	for _, wrong := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1",
+	for _, invalidSetting := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1",
 		"tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
-		expectReply(t, plain, "CONFIG SET "+wrong, "Unable to update TLS configuration")
+		expectReply(t, plain, "CONFIG SET "+invalidSetting, "Unable to update TLS configuration")
 	}
 	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
-	existingConn, err := old.dial()
+	existingConn, err := oldClient.dial()
 	if err != nil ||
 		existingConn.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
 		t.Fatalf("the configured cipher was not used: %v", err)
@@ -162,14 +163,14 @@ func TestTLSDirectives(t *testing.T) {
 	defer existingConn.Close()
 
 	for _, file := range []string{certFile, clientCAFile, keyFile} {
-		expectReply(t, old, "PING", "PONG") // the old files stay in use until the new ones are consistent
+		expectReply(t, oldClient, "PING", "PONG") // the old files stay in use until the new ones are consistent
 		if err := os.Rename("b/127.0.0.1/"+file, "a/127.0.0.1/"+file); err != nil {
 			t.Fatal(err)
 		}
-		// The old and new files may have the same timestamp.
+		// Advance the modification time, because the old and new files may have the same timestamp.
 		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour))
 	}
-	expectReply(t, old, "PING", "is not trusted")
+	expectReply(t, oldClient, "PING", "is not trusted")
 	expectReply(t, clientWith(clientTLS{dir: "b/client"}), "PING", "PONG")
 	fmt.Fprint(existingConn, "QUIT\r\n")
 	if got, err := io.ReadAll(existingConn); string(got) != "+OK\r\n" || err != nil {
@@ -184,8 +185,8 @@ func TestTLSDirectives(t *testing.T) {
 	})
 }
 
-// A node and a redis-server that both require client certificates exchange keys with MIGRATE and by replication in both
-// directions.
+// TestTLSWithRedis connects a node and a redis-server that both require client certificates. They exchange keys with
+// MIGRATE, and then by replication in each direction.
 func TestTLSWithRedis(t *testing.T) {
 	dir, ports := t.TempDir(), findPorts(t, 2)
 	expectOutput(t, "Keep", "cert --out %s", dir)

@@ -44,7 +44,8 @@ func topCommand() *cobra.Command {
 	return cmd
 }
 
-// top renders stats. It keeps the previous command counters, because they are cumulative.
+// top renders the output of `troupe top`. Command counters are cumulative, so it keeps their previous values to compute
+// rates.
 type top struct {
 	statusView
 	previous   map[string]stats.Command

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// top shows a node's load, the commands being called, and the hot key.
+// TestTop checks that `troupe top` shows the node's load, the commands being called, and the hot key.
 func TestTop(t *testing.T) {
 	slowtest.Skip(t)
 	cfg := server.DefaultConfig()
@@ -31,7 +31,8 @@ func TestTop(t *testing.T) {
 			_, err = c.Do(time.Second, "GET", "busy")
 		}
 	}()
-	out := &triggerWriter{text: "GET ", found: cancel} // appears at the second refresh, because counters are cumulative
+	// Commands appear only at the second refresh, because a rate needs two samples.
+	out := &triggerWriter{text: "GET ", onMatch: cancel}
 	cmd := rootCommand()
 	cmd.SetOut(out)
 	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(node.Addr().Port)})
@@ -45,17 +46,17 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// triggerWriter calls found once text has been written to it.
+// triggerWriter calls onMatch once its output contains text.
 type triggerWriter struct {
 	strings.Builder
-	text  string
-	found func()
+	text    string
+	onMatch func()
 }
 
 func (w *triggerWriter) Write(p []byte) (int, error) {
 	n, err := w.Builder.Write(p)
 	if strings.Contains(w.String(), w.text) {
-		w.found()
+		w.onMatch()
 	}
 	return n, err
 }

@@ -38,8 +38,8 @@ func TestTutorials(t *testing.T) {
 	}
 }
 
-// startTutorialCluster starts three nodes on free ports and waits until their data is replicated. The result replaces
-// the ports in the documentation with theirs.
+// startTutorialCluster starts three nodes on free ports and waits until their data is replicated. It returns a replacer
+// that maps the ports in the documentation to the nodes' actual ports.
 func startTutorialCluster(t *testing.T) *strings.Replacer {
 	const nodes, firstDocumentedPort = 3, 6379
 	ports := findPorts(t, 2*nodes)
@@ -49,9 +49,9 @@ func startTutorialCluster(t *testing.T) *strings.Replacer {
 		args := fmt.Sprintf("--port %d --gossip-port %d --actor-port 0 --peer-port 0 --cluster tutorial "+
 			"--join 127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 3",
 			client[i], gossip[i], gossip[0], gossip[1], gossip[2])
-		var out buffer
+		var out syncBuffer
 		node := exec.CommandContext(t.Context(), os.Args[0], strings.Fields(args)...)
-		node.Env = append(os.Environ(), asProgram+"=1")
+		node.Env = append(os.Environ(), runAsTroupeEnv+"=1")
 		node.Stdout, node.Stderr = &out, &out
 		if err := node.Start(); err != nil {
 			t.Fatal(err)
@@ -70,12 +70,13 @@ func startTutorialCluster(t *testing.T) *strings.Replacer {
 	return strings.NewReplacer(replacements...)
 }
 
-// tutorialStep is a command and the output that a page shows for it. In the output, "..." stands for any text.
+// tutorialStep is a command from a documentation page and its expected output. In the output, "..." matches any text.
 type tutorialStep struct {
 	command, output string
 }
 
-// tutorialSteps returns the lines that start with "$ " in a page's console blocks, each with the lines that follow it.
+// tutorialSteps extracts the steps from a page's console blocks. Each line that starts with "$ " is a command, and the
+// lines after it are its output.
 func tutorialSteps(page string) (steps []tutorialStep) {
 	for _, block := range regexp.MustCompile("(?s)```console(\n.*?)```").FindAllStringSubmatch(page, -1) {
 		for _, step := range strings.Split(block[1], "\n$ ")[1:] {
@@ -86,12 +87,12 @@ func tutorialSteps(page string) (steps []tutorialStep) {
 	return steps
 }
 
-// notExecuted matches the errors after which the documentation tells clients to retry. An overloaded machine can cause
-// them at any time.
-var notExecuted = regexp.MustCompile(`^\(error\) (CLUSTERDOWN|LOADING) `)
+// retryableError matches the errors that the documentation tells clients to retry. An overloaded machine can cause them
+// at any time.
+var retryableError = regexp.MustCompile(`^\(error\) (CLUSTERDOWN|LOADING) `)
 
-// run executes the step and checks its output. It repeats a status command until the cluster has reached the state that
-// the page shows, as a reader would. Any other command must give the right output the first time that it is executed.
+// run executes the step and checks its output. It repeats a status command until the cluster reaches the documented
+// state, as a reader would. Any other command is repeated only after a retryable error.
 func (s tutorialStep) run(t *testing.T) {
 	t.Helper()
 	// Line breaks are ignored, because they depend on the width of the terminal.
@@ -101,11 +102,11 @@ func (s tutorialStep) run(t *testing.T) {
 	// With --no-raw, redis-cli formats replies as it does on a terminal.
 	line := strings.ReplaceAll(s.command, "redis-cli ", "redis-cli --no-raw ")
 	for end := time.Now().Add(testTimeout); ; time.Sleep(100 * time.Millisecond) {
-		out, err := paste(t, line)
+		out, err := runAsUser(t, line)
 		if err == nil && want.MatchString(normalize(out)) {
 			return
 		}
-		retry := strings.HasPrefix(line, "troupe cluster status") || notExecuted.MatchString(out)
+		retry := strings.HasPrefix(line, "troupe cluster status") || retryableError.MatchString(out)
 		if !retry || time.Now().After(end) {
 			t.Fatalf("$ %s\ngot (error: %v):\n%s\nwant:\n%s", s.command, err, out, s.output)
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// sectionAnnotation holds the help section of a flag. Sections are shown in the order of the sections variable.
+// sectionAnnotation is the flag annotation that names a flag's help section. Sections are shown in the order given by
+// the sections slice.
 const sectionAnnotation = "troupe_section"
 
 var sections = []string{
@@ -120,8 +121,8 @@ type flagGroup struct {
 	flags []*pflag.Flag
 }
 
-// flagGroups groups a command's flags by help section, in the order of sections. Flags without a section come last.
-// --help itself is omitted.
+// flagGroups groups a command's flags by help section, in display order. Flags without a section come last, and --help
+// is omitted.
 func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
 	bySection, names := map[string][]*pflag.Flag{}, slices.Clone(sections)
 	add := func(f *pflag.Flag) {
@@ -163,9 +164,9 @@ func flagLines(f *pflag.Flag, width int) string {
 	}
 	text := strings.Split(reflow(strings.Replace(usage, "\n", "; ", 1)+defaultSuffix(f), width-flagColumn), "\n")
 	if len(head) > flagColumn-2 {
-		return head + "\n" + indented(text)
+		return head + "\n" + indentLines(text)
 	}
-	return head + indented(text)[len(head):]
+	return head + indentLines(text)[len(head):]
 }
 
 // typeLabels maps pflag's type names to the placeholders shown in help.
@@ -174,7 +175,7 @@ var typeLabels = map[string]string{
 	"stringArray": "text", "duration": "time",
 }
 
-func indented(lines []string) string {
+func indentLines(lines []string) string {
 	var b strings.Builder
 	for _, l := range lines {
 		fmt.Fprintf(&b, "%*s%s\n", flagColumn, "", l)
@@ -201,7 +202,7 @@ func sectionOf(f *pflag.Flag) string {
 // exampleLine matches the start of an indented example command.
 var exampleLine = regexp.MustCompile(`(?m)^( +)troupe\b`)
 
-// expandExamples replaces troupe in example lines with the way this program was invoked.
+// expandExamples replaces "troupe" in example lines with the name by which this program was invoked.
 func expandExamples(text string) string {
 	return exampleLine.ReplaceAllStringFunc(text, func(s string) string {
 		return strings.TrimSuffix(s, "troupe") + terminal.Program()
@@ -227,7 +228,7 @@ func wrapForTerminal(text string, out io.Writer) string {
 // reflow wraps the paragraphs of text to at most width columns. Indented lines are examples and are not wrapped.
 func reflow(text string, width int) string {
 	var b, paragraph strings.Builder
-	end := func() {
+	flushParagraph := func() {
 		if paragraph.Len() > 0 {
 			b.WriteString(terminal.Wrap(paragraph.String(), width, "") + "\n")
 			paragraph.Reset()
@@ -235,12 +236,12 @@ func reflow(text string, width int) string {
 	}
 	for line := range strings.Lines(text) {
 		if strings.TrimSpace(line) == "" || line[0] == ' ' {
-			end()
+			flushParagraph()
 			b.WriteString(expandExamples(strings.TrimSuffix(line, "\n")) + "\n")
 			continue
 		}
 		paragraph.WriteString(line)
 	}
-	end()
+	flushParagraph()
 	return strings.TrimRight(b.String(), "\n")
 }

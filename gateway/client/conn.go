@@ -117,13 +117,13 @@ func (c *Conn) read(depth int) (Value, error) {
 	return v, nil
 }
 
-// Snapshot reads the reply to SYNC and returns the RDB file and its size. It calls alive for each keepalive that
-// precedes the file. timeout applies to each read.
-func (c *Conn) Snapshot(timeout time.Duration, alive func()) (file io.Reader, size int64, err error) {
+// Snapshot reads the reply to SYNC and returns the RDB file and its size. It calls onKeepAlive for each keepalive
+// newline that precedes the file. timeout applies to each read.
+func (c *Conn) Snapshot(timeout time.Duration, onKeepAlive func()) (file io.Reader, size int64, err error) {
 	in := bufio.NewReader(timeoutReader{c, timeout})
 	line, err := in.ReadSlice('\n')
 	for ; err == nil && len(line) == 1; line, err = in.ReadSlice('\n') {
-		alive()
+		onKeepAlive()
 	}
 	if err != nil {
 		return nil, 0, err

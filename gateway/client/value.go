@@ -28,9 +28,9 @@ const (
 
 // Value is one reply as it appeared on the wire.
 //
-// Text holds a scalar's bytes, without framing. Elems holds an aggregate's children. A Map with n entries has 2n of
-// them (key, value, key, value), and an Attribute has those 2n followed by the reply that it describes. Nil marks "$-1"
-// and "*-1".
+// Text holds a scalar's bytes, without framing. Elems holds an aggregate's children. A Map with n entries has 2n
+// children (key, value, key, value). An Attribute has the same layout, followed by the reply that it describes. Nil is
+// true for "$-1" and "*-1".
 type Value struct {
 	Kind  byte
 	Text  []byte
@@ -47,8 +47,8 @@ func (v Value) IsAggregate() bool {
 	return false
 }
 
-// maxShownBytes is the longest string that is shown in full. Longer ones are shown by length and digest, so that a
-// one-megabyte reply stays on one line.
+// maxShownBytes is the length of the longest string that is shown in full. A longer string is abbreviated to a prefix,
+// its length and a digest, so that even a one-megabyte reply fits on one line.
 const maxShownBytes = 300
 
 // Format renders v as lines joined by "\n", without a final newline. Children are indented by two spaces per level.
@@ -83,7 +83,7 @@ func (v Value) format(b *strings.Builder, indent string) {
 	}
 }
 
-// maxLineBytes is the maximum width of an aggregate of scalars that is rendered on one line.
+// maxLineBytes is the maximum width at which an aggregate of scalars is still rendered on one line.
 const maxLineBytes = 100
 
 // oneLine renders the children as " [a b c]" if they are all scalars and fit on one line.
@@ -116,8 +116,8 @@ func (v Value) scalar() string {
 	}
 }
 
-// Quote returns b in double quotes with redis-cli's escapes. A long string is abbreviated to its start, length and
-// SHA-1.
+// Quote returns b in double quotes with redis-cli's escapes. A long string is abbreviated to a prefix, its length and
+// its SHA-1.
 func Quote(b []byte) string {
 	return shorten(b, `"`+escape(b)+`"`)
 }

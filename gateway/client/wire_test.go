@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// serve returns a connection whose peer has sent input and then closed.
-func serve(t *testing.T, input string) *Conn {
+// connWithInput returns a connection whose server has sent input and then hung up.
+func connWithInput(t *testing.T, input string) *Conn {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -58,7 +58,7 @@ func TestReadAndFormat(t *testing.T) {
 		"$400\r\n" + strings.Repeat("x", 400) +
 			"\r\n": `"xxxxxxxxxxxxxxxxxxxxxxxx"… (400 bytes, sha1 ad8eb8432087114c)`,
 	} {
-		v, err := serve(t, input).Read(time.Second)
+		v, err := connWithInput(t, input).Read(time.Second)
 		if err != nil {
 			t.Errorf("%.40q: %v", input, err)
 			continue
@@ -74,12 +74,12 @@ func TestReadRejectsMalformedReplies(t *testing.T) {
 		"?\r\n", "\r\n", "+OK\n", "$-2\r\n", "$x\r\n", "$99999999999\r\n", "*-2\r\n", "$2\r\nabcd",
 		"*1\r\n?\r\n", strings.Repeat("*1\r\n", maxDepth+2),
 	} {
-		if v, err := serve(t, input).Read(time.Second); err == nil {
+		if v, err := connWithInput(t, input).Read(time.Second); err == nil {
 			t.Errorf("%.40q: got %s", input, v.Format())
 		}
 	}
 	for input, want := range map[string]error{"": io.EOF, "$5\r\nab": io.ErrUnexpectedEOF} {
-		if _, err := serve(t, input).Read(time.Second); !errors.Is(err, want) {
+		if _, err := connWithInput(t, input).Read(time.Second); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", input, err, want)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// executablePages tracks the memory mappings of the executable. Startup reads most of them once, and those pages stay
-// in the process's RSS until they are released. A released page that is needed again comes back from the page cache in
-// microseconds.
+// executablePages releases the resident pages of the executable. Startup touches most of those pages once, and they
+// then count toward the process's RSS until they are released. If a released page is needed again, it is restored from
+// the page cache in microseconds.
 type executablePages struct {
 	loaded   bool
 	mappings []addressRange
@@ -24,15 +24,16 @@ func (p *executablePages) release() {
 		p.loaded = true
 		p.mappings = findExecutableMappings()
 	}
-	for _, part := range p.mappings {
+	for _, mapping := range p.mappings {
 		// A failure is harmless.
-		_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, part.start, part.end-part.start, syscall.MADV_DONTNEED)
+		_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, mapping.start, mapping.end-mapping.start, syscall.MADV_DONTNEED)
 	}
 }
 
-// findExecutableMappings returns the executable's read-only mappings that were never modified, for example by a dynamic
-// linker. It returns nil if /proc is unavailable.
-func findExecutableMappings() (parts []addressRange) {
+// findExecutableMappings returns the executable's read-only mappings. It skips any mapping with modified pages, such as
+// those relocated by a dynamic linker, because releasing them would discard the changes. It returns nil if /proc is
+// unavailable.
+func findExecutableMappings() (mappings []addressRange) {
 	exe, err := os.Executable()
 	if err != nil {
 		return nil
@@ -47,7 +48,7 @@ func findExecutableMappings() (parts []addressRange) {
 		line := lines.Text()
 		if strings.HasPrefix(line, "Anonymous:") {
 			if fields := strings.Fields(line); current.end != 0 && fields[1] == "0" {
-				parts = append(parts, current)
+				mappings = append(mappings, current)
 			}
 			continue
 		}
@@ -60,5 +61,5 @@ func findExecutableMappings() (parts []addressRange) {
 			}
 		}
 	}
-	return parts
+	return mappings
 }

@@ -11,23 +11,23 @@ const (
 	// maxPercent caps the GC percentage that is computed from garbageBytes and garbagePercent. It is Go's default.
 	maxPercent = 100
 	// smallHeap is the size to which a small heap may grow before it is collected, provided that the GC percentage
-	// stays within maxSmallHeapPercent. Scripts produce garbage quickly, and collecting every few megabytes would cost
-	// a tenth of their run time.
+	// stays within maxSmallHeapPercent. Lua scripts produce garbage quickly, and collecting every few megabytes would
+	// cost a tenth of their run time.
 	smallHeap           = 24 << 20
 	maxSmallHeapPercent = 400
-	// percentStep is the smallest change of the GC percentage that is worth stopping the world for.
+	// percentStep is the smallest change in the GC percentage that is applied, because each change stops the world.
 	percentStep = 5
-	// minForcedInterval is the minimum time between the last collection and a forced one. The interval doubles, up to
-	// maxForcedInterval, whenever a forced collection frees less than 1/minYieldDivisor of the heap.
+	// minForcedInterval is the minimum time from any collection to the next forced collection. The interval doubles, up
+	// to maxForcedInterval, whenever a forced collection frees less than 1/minYieldDivisor of the heap.
 	minForcedInterval = 10 * time.Second
 	maxForcedInterval = 30 * time.Second
 	minYieldDivisor   = 16
-	// intervalAfterSpike replaces minForcedInterval for the next collectionsAfterSpike collections after the live heap
-	// has doubled. The spike may come from one large command, whose memory should be returned soon.
+	// When the live heap doubles, intervalAfterSpike replaces minForcedInterval for the next collectionsAfterSpike
+	// collections. The spike may come from one large command, whose memory should be reclaimed soon.
 	intervalAfterSpike    = time.Second
 	collectionsAfterSpike = 2
-	// costFactor is the minimum interval before a forced collection, as a multiple of the duration of the last one. It
-	// limits forced collections to 5% of the time.
+	// costFactor limits forced collections to 5% of wall-clock time. After a forced collection, the next must wait at
+	// least costFactor times that collection's duration.
 	costFactor = 20
 	// minForcedHeap is the heap size below which forcing a collection is not worthwhile.
 	minForcedHeap = 16 << 20
@@ -35,57 +35,58 @@ const (
 	// operating system if it holds at least minReleaseBytes more than it needs.
 	idleAfter       = time.Second
 	minReleaseBytes = 4 << 20
-	// minimalPercent is the GC percentage of a process that minimizes its heap.
+	// minimalPercent is the GC percentage used when Start is asked to minimize the heap.
 	minimalPercent = 50
 )
 
 // sample is a reading of the heap, and the input to policy.
 type sample struct {
-	now      time.Time
-	cycles   uint64 // collections so far
-	live     uint64 // live bytes after the last collection
-	heap     uint64 // current heap bytes, including garbage
-	retained uint64 // heap bytes obtained from the operating system and not released
-	activity uint64 // commands served so far
+	now          time.Time
+	cycles       uint64 // collections so far
+	live         uint64 // live bytes after the last collection
+	heap         uint64 // current heap bytes, including garbage
+	retained     uint64 // heap bytes obtained from the operating system and not released
+	commandCount uint64 // commands served so far
 }
 
 // policy decides the GC percentage and when to force a collection. The zero value is ready to use.
 type policy struct {
-	percent          int // 0 until first set
-	cycles           uint64
-	lastGC           time.Time // when the last collection was observed
-	activity         uint64    // commands served as of lastGC
-	cost             time.Duration
-	interval         time.Duration // current wait before a forced collection
-	spikeCollections int           // remaining collections that use intervalAfterSpike
-	live             uint64        // live bytes after the last collection
-	heapAtForcedGC   uint64        // heap size before the forced collection being evaluated; 0 if none
-	idle             idleDetector
-	small            bool // always use minimalPercent
+	percent            int // 0 until first set
+	cycles             uint64
+	lastGC             time.Time // when the last collection was observed
+	commandCount       uint64    // commands served as of lastGC
+	lastForcedDuration time.Duration
+	interval           time.Duration // current wait before a forced collection
+	spikeCollections   int           // remaining collections that use intervalAfterSpike
+	live               uint64        // live bytes after the last collection
+	heapAtForcedGC     uint64        // heap size before the forced collection being evaluated; 0 if none
+	idle               idleDetector
+	minimizeHeap       bool // always use minimalPercent
 }
 
 // shouldRelease reports whether the node has just become idle and holds more memory than it needs.
 func (p *policy) shouldRelease(s *sample) bool {
-	return p.idle.observe(s, s.now.Sub(p.lastGC) >= costFactor*p.cost)
+	return p.idle.observe(s, s.now.Sub(p.lastGC) >= costFactor*p.lastForcedDuration)
 }
 
 // idleDetector detects when a node becomes idle after activity.
 type idleDetector struct {
-	activity uint64    // the last observed command count
-	since    time.Time // when that count was first observed
-	released bool
-	// floor is the memory retained after the last release, which is live data plus fragmentation. It is 0 at first, so
-	// the first idle period after startup always releases memory.
+	commandCount uint64    // the last observed command count
+	since        time.Time // when that count was first observed
+	released     bool
+	// floor is the memory that was still retained after the last release: live data plus fragmentation. It starts at 0,
+	// so the first idle period after startup always releases memory.
 	floor uint64
 }
 
-func (d *idleDetector) observe(s *sample, due bool) bool {
+func (d *idleDetector) observe(s *sample, mayCollect bool) bool {
 	switch {
-	case s.activity != d.activity || d.since.IsZero():
-		d.activity, d.since, d.released = s.activity, s.now, false
+	case s.commandCount != d.commandCount || d.since.IsZero():
+		d.commandCount, d.since, d.released = s.commandCount, s.now, false
 	case d.released:
 		d.floor = s.retained
-	case due && s.now.Sub(d.since) >= idleAfter && (d.floor == 0 || s.retained >= max(d.floor, s.live)+minReleaseBytes):
+	case mayCollect && s.now.Sub(d.since) >= idleAfter &&
+		(d.floor == 0 || s.retained >= max(d.floor, s.live)+minReleaseBytes):
 		d.released = true
 		return true
 	}
@@ -105,25 +106,26 @@ func percentFor(live uint64) int {
 // now.
 func (p *policy) step(s *sample) (percent int, collect bool) {
 	if s.cycles != p.cycles || p.lastGC.IsZero() {
-		p.cycles, p.lastGC, p.activity = s.cycles, s.now, s.activity
+		p.cycles, p.lastGC, p.commandCount = s.cycles, s.now, s.commandCount
 		p.adjustInterval(s.live)
 	}
 	want := percentFor(s.live)
-	if p.small {
+	if p.minimizeHeap {
 		want = minimalPercent
 	}
 	if max(want-p.percent, p.percent-want) >= percentStep {
 		p.percent, percent = want, want
 	}
-	due := max(p.interval, costFactor*p.cost)
-	collect = s.activity != p.activity && s.heap >= minForcedHeap && s.now.Sub(p.lastGC) >= due
+	minWait := max(p.interval, costFactor*p.lastForcedDuration)
+	collect = s.commandCount != p.commandCount && s.heap >= minForcedHeap && s.now.Sub(p.lastGC) >= minWait
 	if collect {
 		p.heapAtForcedGC = s.heap
 	}
 	return percent, collect
 }
 
-// adjustInterval sets the wait before the next forced collection from the result of the last collection.
+// adjustInterval sets the wait before the next forced collection, based on the live heap size after the last
+// collection.
 func (p *policy) adjustInterval(live uint64) {
 	switch {
 	case p.live > 0 && live >= 2*p.live+minReleaseBytes:

@@ -15,18 +15,19 @@ const sampleInterval = 100 * time.Millisecond
 
 // Tuner adjusts the garbage collector of this process until it is stopped.
 type Tuner struct {
-	policy     policy
-	executable executablePages
-	activity   func() uint64
-	stop       chan struct{}
-	done       chan struct{}
+	policy       policy
+	executable   executablePages
+	commandCount func() uint64
+	stop         chan struct{}
+	done         chan struct{}
 }
 
-// Start starts a Tuner. activity returns the number of commands served so far; periodic collections are forced only if
-// it has changed. small minimizes the heap, for a mostly idle process. If GOGC is set in the environment, the Tuner
-// does nothing.
-func Start(activity func() uint64, small bool) *Tuner {
-	t := &Tuner{policy: policy{small: small}, activity: activity, stop: make(chan struct{}), done: make(chan struct{})}
+// Start starts a Tuner. commandCount returns the number of commands served so far; periodic collections are forced only
+// if that number has changed. minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is
+// set in the environment, the Tuner does nothing.
+func Start(commandCount func() uint64, minimizeHeap bool) *Tuner {
+	t := &Tuner{policy: policy{minimizeHeap: minimizeHeap}, commandCount: commandCount, stop: make(chan struct{}),
+		done: make(chan struct{})}
 	if _, ok := os.LookupEnv("GOGC"); ok {
 		close(t.done)
 		return t
@@ -58,7 +59,7 @@ func (t *Tuner) run() {
 		}
 		metrics.Read(readings[:])
 		s := sample{
-			now: time.Now(), activity: t.activity(),
+			now: time.Now(), commandCount: t.commandCount(),
 			cycles: readings[0].Value.Uint64(), live: readings[1].Value.Uint64(), heap: readings[2].Value.Uint64(),
 		}
 		s.retained = s.heap + readings[3].Value.Uint64() + readings[4].Value.Uint64()
@@ -80,7 +81,7 @@ func (t *Tuner) apply(s *sample) {
 	default:
 		return
 	}
-	t.policy.cost = time.Since(s.now)
+	t.policy.lastForcedDuration = time.Since(s.now)
 }
 
 // LongestPause returns the longest stop-the-world GC pause so far, rounded up to the resolution of the runtime's
@@ -88,10 +89,10 @@ func (t *Tuner) apply(s *sample) {
 func LongestPause() time.Duration {
 	readings := []metrics.Sample{{Name: "/sched/pauses/total/gc:seconds"}}
 	metrics.Read(readings)
-	return longest(readings[0].Value.Float64Histogram())
+	return longestInHistogram(readings[0].Value.Float64Histogram())
 }
 
-func longest(h *metrics.Float64Histogram) time.Duration {
+func longestInHistogram(h *metrics.Float64Histogram) time.Duration {
 	for i := len(h.Counts) - 1; i >= 0; i-- {
 		if h.Counts[i] == 0 {
 			continue

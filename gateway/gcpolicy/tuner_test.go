@@ -9,7 +9,7 @@ import (
 
 const mb = 1 << 20
 
-func TestPercentFollowsTheHeap(t *testing.T) {
+func TestPercentForLiveHeap(t *testing.T) {
 	for live, want := range map[uint64]int{
 		0: 400, mb: 400, 8 * mb: 200, 16 * mb: 75, 32 * mb: 50, 160 * mb: 30, 1 << 40: 25,
 	} {
@@ -19,7 +19,7 @@ func TestPercentFollowsTheHeap(t *testing.T) {
 	}
 }
 
-func TestPercentIsSetWhenItDiffersEnough(t *testing.T) {
+func TestSmallPercentChangesAreSkipped(t *testing.T) {
 	p := policy{}
 	for _, c := range []struct{ live, want int }{
 		{mb, 400}, {2 * mb, 0}, {32 * mb, 50}, {33 * mb, 0}, {160 * mb, 30}, {200 * mb, 0}, {mb, 400},
@@ -32,41 +32,45 @@ func TestPercentIsSetWhenItDiffersEnough(t *testing.T) {
 
 func TestForcesCollectionWhenDue(t *testing.T) {
 	start := time.Unix(1000, 0)
-	first := sample{now: start, cycles: 3, live: 90 * mb, heap: 100 * mb, activity: 7}
+	first := sample{now: start, cycles: 3, live: 90 * mb, heap: 100 * mb, commandCount: 7}
 	for _, c := range []struct {
-		name  string
-		price time.Duration
-		then  sample
-		want  bool
+		name string
+		cost time.Duration
+		next sample
+		want bool
 	}{
-		{"due", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, activity: 8}, true},
-		{"too early", 0, sample{now: start.Add(minForcedInterval - 1), cycles: 3, heap: 100 * mb, activity: 8}, false},
-		{"idle", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, activity: 7}, false},
-		{"small", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: minForcedHeap - 1, activity: 8}, false},
+		{"due", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, commandCount: 8}, true},
+		{"too early", 0, sample{now: start.Add(minForcedInterval - 1), cycles: 3, heap: 100 * mb, commandCount: 8},
+			false},
+		{"idle", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, commandCount: 7}, false},
+		{"small heap", 0,
+			sample{now: start.Add(minForcedInterval), cycles: 3, heap: minForcedHeap - 1, commandCount: 8}, false},
 		{"collected in the meantime", 0,
-			sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, activity: 8}, false},
-		{"dear", time.Second, sample{now: start.Add(19 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, false},
+			sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, commandCount: 8}, false},
+		{"expensive and too early", time.Second,
+			sample{now: start.Add(19 * time.Second), cycles: 3, heap: 100 * mb, commandCount: 8}, false},
 		{"expensive but due", time.Second,
-			sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, true},
+			sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, commandCount: 8}, true},
 	} {
-		p := policy{cost: c.price}
+		p := policy{lastForcedDuration: c.cost}
 		if _, collect := p.step(&first); collect {
 			t.Fatalf("%s: collected immediately", c.name)
 		}
-		if _, collect := p.step(&c.then); collect != c.want {
+		if _, collect := p.step(&c.next); collect != c.want {
 			t.Errorf("%s: collect %v, want %v", c.name, collect, c.want)
 		}
 	}
 }
 
-// A node that only serves reads must not be collected over and over.
+// TestBacksOffWhenLittleIsFreed checks that forced collections become less frequent if they free little, as on a node
+// that only serves reads.
 func TestBacksOffWhenLittleIsFreed(t *testing.T) {
 	p := policy{}
 	s := sample{now: time.Unix(1000, 0), heap: 100 * mb, live: 100 * mb}
 	p.step(&s)
 	for i, freed := range []uint64{1, 1, 50, 1, 1, 1, 1, 1, 1, 1} {
 		want := []time.Duration{10, 20, 30, 10, 20, 30, 30, 30, 30, 30}[i] * time.Second
-		s.activity++
+		s.commandCount++
 		s.now = s.now.Add(want - 1)
 		if _, collect := p.step(&s); collect {
 			t.Fatalf("%d: collected before %v", i, want)
@@ -87,13 +91,13 @@ func TestCollectsSoonAfterSpike(t *testing.T) {
 	p.step(&s)
 	s.cycles, s.live = 1, 14*mb
 	p.step(&s)
-	s.activity, s.now = 1, s.now.Add(intervalAfterSpike)
+	s.commandCount, s.now = 1, s.now.Add(intervalAfterSpike)
 	if _, collect := p.step(&s); !collect {
 		t.Error("no prompt collection after a spike in the live heap")
 	}
 }
 
-func TestLongestPauseIsTheLastBucketInUse(t *testing.T) {
+func TestLongestInHistogram(t *testing.T) {
 	inf := math.Inf(1)
 	for _, c := range []struct {
 		counts []uint64
@@ -101,14 +105,14 @@ func TestLongestPauseIsTheLastBucketInUse(t *testing.T) {
 	}{{[]uint64{0, 0, 0}, 0}, {[]uint64{5, 1, 0}, 2 * time.Millisecond}, {[]uint64{0, 0, 1}, 2 * time.Millisecond},
 		{[]uint64{1, 0, 0}, time.Millisecond}} {
 		h := &metrics.Float64Histogram{Counts: c.counts, Buckets: []float64{0, 0.001, 0.002, inf}}
-		if got := longest(h); got != c.want {
+		if got := longestInHistogram(h); got != c.want {
 			t.Errorf("%v: %v, want %v", c.counts, got, c.want)
 		}
 	}
 }
 
-// Memory left by a burst is released once, a second after the burst. Memory that could not be released does not trigger
-// another attempt.
+// TestReleasesMemoryAfterBurst checks that spare memory is released once, idleAfter after a burst. Memory that could
+// not be released must not trigger another attempt.
 func TestReleasesMemoryAfterBurst(t *testing.T) {
 	start := time.Unix(1000, 0)
 	var p policy
@@ -122,10 +126,11 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 		{0, 0, 9 * mb, false}, {idleAfter, 0, 9 * mb, true}, {2 * idleAfter, 0, 7 * mb, false},
 		{10 * idleAfter, 5, 30 * mb, false}, {11*idleAfter - 1, 5, 30 * mb, false}, {11 * idleAfter, 5, 30 * mb, true},
 		{12 * idleAfter, 5, 20 * mb, false}, {20 * idleAfter, 5, 20 * mb, false},
-		{30 * idleAfter, 6, 23 * mb, false}, {31 * idleAfter, 6, 23 * mb, false}, // 20 MB are in use
+		// Less than minReleaseBytes above the 20 MB floor.
+		{30 * idleAfter, 6, 23 * mb, false}, {31 * idleAfter, 6, 23 * mb, false},
 		{40 * idleAfter, 7, 24 * mb, false}, {41 * idleAfter, 7, 24 * mb, true},
 	} {
-		s := sample{now: start.Add(c.after), activity: c.activity, live: 5 * mb, retained: c.held}
+		s := sample{now: start.Add(c.after), commandCount: c.activity, live: 5 * mb, retained: c.held}
 		if got := p.shouldRelease(&s); got != c.want {
 			t.Errorf("%d: shouldRelease = %v, want %v", i, got, c.want)
 		}
@@ -136,9 +141,9 @@ func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
 	tuner := Start(func() uint64 { return 0 }, false)
 	tuner.apply(&sample{now: time.Unix(1, 0), live: mb})
-	tuner.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, activity: 1})
+	tuner.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, commandCount: 1})
 	tuner.Stop()
-	if tuner.policy.cost == 0 || LongestPause() == 0 {
-		t.Errorf("cost %v, longest pause %v", tuner.policy.cost, LongestPause())
+	if tuner.policy.lastForcedDuration == 0 || LongestPause() == 0 {
+		t.Errorf("cost %v, longest pause %v", tuner.policy.lastForcedDuration, LongestPause())
 	}
 }

@@ -25,8 +25,8 @@ type commandCounter struct {
 	histogram                      atomic.Pointer[atomicHistogram] // nil until a call has been timed
 }
 
-// recordLatency records a number of calls that each took the given time. It updates the histogram only if tracking is
-// true.
+// recordLatency records the given number of calls, each with duration took. It updates the histogram only if tracking
+// (the latency-tracking setting) is true.
 func (c *commandCounter) recordLatency(took time.Duration, calls uint64, tracking bool) {
 	c.nanos.Add(uint64(took) * calls)
 	if !tracking {
@@ -120,7 +120,7 @@ func (m *CommandMetrics) List() (list []CommandStats) {
 	return list
 }
 
-// LatencyCounts returns the number of calls in each bucket of a Histogram.
+// LatencyCounts returns the call counts of all commands combined, grouped into the buckets of a Histogram.
 func (m *CommandMetrics) LatencyCounts() (n [NumBuckets]uint64) {
 	for id := range m.byID {
 		if h := m.byID[id].histogram.Load(); h != nil {
@@ -165,8 +165,8 @@ func (m *CommandMetrics) Reset() {
 	}
 }
 
-// CountScriptCalls counts the commands called by a script. They are not timed; each is assumed to have taken the
-// average time for that command. It returns the number of errors, which belong in Counters.Errors.
+// CountScriptCalls counts the commands called by a script. The calls are not timed; each is assumed to have taken its
+// command's average time. It returns the number of errors, which the caller must add to Counters.Errors.
 func (m *CommandMetrics) CountScriptCalls(calls []saga.ScriptCall, tracking bool) (errors uint64) {
 	batched := uint64(0) // consecutive calls of the same command are counted together
 	for i := range calls {

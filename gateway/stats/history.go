@@ -5,14 +5,15 @@ import (
 	"sync"
 )
 
-// Resolutions lists the resolutions at which history is kept: the seconds per sample, and the number of samples.
-var Resolutions = [...]struct{ Step, Moments int64 }{
+// Resolutions lists the resolutions at which history is kept. Step is the number of seconds per sample, and MaxSamples
+// is the number of samples retained.
+var Resolutions = [...]struct{ Step, MaxSamples int64 }{
 	{1, 600},       // 10 minutes
 	{10, 2160},     // 6 hours
 	{60, 7 * 1440}, // 7 days
 }
 
-// History holds a node's samples at each resolution, which takes 2.5 MB after a week. It is safe for concurrent use.
+// History holds a node's samples at each resolution. It grows to 2.5 MB over a week. It is safe for concurrent use.
 type History struct {
 	mu             sync.Mutex
 	windows        [len(Resolutions)]window
@@ -24,7 +25,7 @@ type History struct {
 type window struct {
 	first   int64 // time of the first sample, in steps since the Unix epoch
 	samples []Sample
-	sum     Sample // accumulates the seconds of the next sample
+	sum     Sample // sum of the one-second samples that will form the next sample
 	seconds float32
 }
 
@@ -32,7 +33,7 @@ type window struct {
 func (h *History) Add(second int64, sample *Sample) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.windows[0].put(second, sample, Resolutions[0].Moments)
+	h.windows[0].put(second, sample, Resolutions[0].MaxSamples)
 	for i := 1; i < len(Resolutions); i++ {
 		w, step := &h.windows[i], Resolutions[i].Step
 		w.sum.Add(sample)
@@ -42,7 +43,7 @@ func (h *History) Add(second int64, sample *Sample) {
 		for v := range w.sum.Values {
 			w.sum.Values[v] /= w.seconds
 		}
-		w.put(second/step, &w.sum, Resolutions[i].Moments)
+		w.put(second/step, &w.sum, Resolutions[i].MaxSamples)
 		w.sum, w.seconds = Sample{}, 0
 	}
 }
@@ -70,13 +71,13 @@ type Series struct {
 	Samples []Sample
 }
 
-// Since returns the samples from the Unix time from onward. resolution is an index into Resolutions, which also limits
-// the number of samples.
+// Since returns the samples taken at or after the Unix time from. resolution is an index into Resolutions; the result
+// has at most that resolution's MaxSamples.
 func (h *History) Since(resolution int, from int64) Series {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	w, res := &h.windows[resolution], Resolutions[resolution]
-	skip := max(from/res.Step-w.first, int64(len(w.samples))-res.Moments, 0)
+	skip := max(from/res.Step-w.first, int64(len(w.samples))-res.MaxSamples, 0)
 	skip = min(skip, int64(len(w.samples)))
 	return Series{Step: res.Step, From: (w.first + skip) * res.Step, Samples: slices.Clone(w.samples[skip:])}
 }

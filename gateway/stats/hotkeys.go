@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// This file finds the keys that consume the most time. Fast commands are sampled at random, regardless of their
-// position in a pipeline, and are weighted by the command's average latency. Other commands are timed anyway, so their
-// samples use the measured time.
+// This file finds the keys that consume the most time. Fast commands (see isFast) are sampled at random, regardless of
+// their position in a pipeline, and each sample is weighted by the command's average latency. Other commands are timed
+// on every call, so their samples use the measured time.
 
 // hotKeySampler holds the samples that an event loop has collected since it last reported to the node.
 type hotKeySampler struct {
@@ -33,11 +33,12 @@ const (
 	// FastSampleRatio is the average number of fast commands per sample. Looking up a sampled key among the tracked
 	// keys takes about 50 ns.
 	FastSampleRatio = 64
-	// timedSampleRatio is the corresponding ratio for commands that are timed individually.
+	// timedSampleRatio is the average number of individually timed commands per sample.
 	timedSampleRatio = 8
 	// hotKeyReportInterval is how often an event loop reports its samples to the node.
 	hotKeyReportInterval = 100 * time.Millisecond
-	// largeArgBytes is the size from which a shard may have taken ownership of an argument.
+	// Keys of largeArgBytes or more are not sampled, because a shard may have taken ownership of such a large
+	// argument's memory.
 	largeArgBytes = 1 << 10
 )
 
@@ -62,7 +63,7 @@ func (l *Loop) SampleTimedKey(info *command.Info, args [][]byte, took time.Durat
 
 func (h *hotKeySampler) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
 	keyPos := info.KeyPos
-	if keyPos <= 0 && len(args) <= maxFastArgs { // a random key represents a multi-key command
+	if keyPos <= 0 && len(args) <= maxFastArgs { // for a multi-key command, sample one key at random
 		if keys, err := command.Keys(info, args, h.keys[:0]); err == nil && len(keys) > 0 {
 			h.keys, keyPos = keys, keys[rand.IntN(len(keys))].Pos
 		}
@@ -112,8 +113,8 @@ type hotSecond struct {
 	top Top
 }
 
-// Between returns the hot keys between two Unix times, hottest first. busy is the time spent on all keys, in seconds
-// per second.
+// Between returns the hot keys between two Unix times, hottest first. busy is the command time spent on all keys, in
+// seconds per elapsed second.
 func (h *HotKeys) Between(from, to int64) (keys []HotKey, busy float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -137,8 +138,8 @@ func (h *HotKeys) closeSecond(at int64) {
 	h.top.Clear()
 }
 
-// HotTracking is a tracking period from HOTKEYS START to HOTKEYS STOP. It only accumulates samples that are collected
-// anyway.
+// HotTracking is a tracking period from HOTKEYS START to HOTKEYS STOP. It reuses the regular hot key samples, so it
+// adds no sampling cost.
 type HotTracking struct {
 	Began, Until time.Time
 	Count        int // number of keys to report
@@ -151,8 +152,8 @@ func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before
 // Keys returns the hot keys, with their times in seconds, and the total seconds spent on all keys.
 func (t *HotTracking) Keys() ([]HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
 
-// UpdateTracking replaces the tracking state with the result of f. The state is nil if there is none, and must not be
-// accessed outside f.
+// UpdateTracking calls f with the current tracking state, or nil if there is none, and stores the result as the new
+// state. The state must not be accessed outside f.
 func (h *HotKeys) UpdateTracking(f func(*HotTracking) *HotTracking) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -40,12 +40,12 @@ func bucketEstimate(bucket int) time.Duration {
 	return LatencyBucketBound(bucket) - LatencyBucketBound(bucket)/16
 }
 
-// Classes returns the counts regrouped into the coarser buckets of a Histogram.
-func (h *LatencyHistogram) Classes() (classes Histogram) {
+// Coarse returns the counts regrouped into the coarser buckets of a Histogram.
+func (h *LatencyHistogram) Coarse() (coarse Histogram) {
 	for bucket, n := range h {
-		classes[BucketOf(bucketEstimate(bucket))] += uint32(n)
+		coarse[BucketOf(bucketEstimate(bucket))] += uint32(n)
 	}
-	return classes
+	return coarse
 }
 
 // Count returns the total number of calls.

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// LatencyEvent is a kind of operation whose latency spikes LATENCY reports.
+// LatencyEvent is a kind of operation that the LATENCY command monitors for spikes.
 type LatencyEvent uint8
 
-// These are the supported events. Redis has additional ones for forks and file I/O.
+// The supported events. Redis has additional events for forks and file I/O.
 const (
 	CommandEvent       LatencyEvent = iota // a client command, timed as for SLOWLOG
 	EvictionCycleEvent                     // evicting keys until enough memory is free or the time limit is reached

@@ -11,10 +11,11 @@ import (
 // maxLines is the number of log lines that a node retains.
 const maxLines = 1000
 
-// maxLineText is the number of bytes retained of a line's message, and separately of its attributes.
+// maxLineText is the maximum retained size in bytes of a line's message. The same limit applies separately to its
+// attributes.
 const maxLineText = 4 << 10
 
-// truncate shortens a text to maxLineText. The result does not share memory with a longer text.
+// truncate shortens text to maxLineText bytes. A shortened result is a copy, so it does not keep the original alive.
 func truncate(text string) string {
 	if len(text) <= maxLineText {
 		return text
@@ -30,7 +31,7 @@ type LogLine struct {
 	Attrs   string `json:"attrs"` // space-separated name=value pairs
 }
 
-// LogBuffer is a slog.Handler that retains the most recent lines and passes every record on.
+// LogBuffer is a slog.Handler that retains the most recent lines and forwards every record to another handler.
 type LogBuffer struct {
 	slog.Handler
 	store *lineStore

@@ -7,9 +7,10 @@ import (
 )
 
 // Loop collects the statistics of one event loop, and must be used only on that loop. It counts in non-atomic variables
-// and adds them to the node's totals once per iteration. For fast commands, only the first call in each iteration is
-// timed, and its duration is used for the rest, because reading the clock twice per command would reduce pipelined
-// throughput by about 10%.
+// and adds them to the node's totals once per iteration.
+//
+// Reading the clock twice per command would reduce pipelined throughput by about 10%. For each fast command (see
+// isFast), Loop therefore times only the first call in an iteration, and assumes the same duration for the other calls.
 type Loop struct {
 	// InlineCommands, NetIn and NetOut are added to the Counters of the same names by Flush.
 	InlineCommands, NetIn, NetOut uint64
@@ -73,8 +74,8 @@ func (l *Loop) Flush(limits *SlowLimits) {
 	}
 }
 
-// loopCounter counts the calls of one command in the current iteration. It is kept small because, with the portable
-// driver, each connection has one for every command.
+// loopCounter counts the calls of one command in the current iteration. It must stay small, because the portable event
+// loop driver gives every connection its own Loop, with one loopCounter per command.
 type loopCounter struct {
 	calls, rejected, failed uint32
 	timedIndividually       uint32 // number of calls whose latency was recorded individually

@@ -13,13 +13,13 @@ type Node struct {
 	BlockedClients int64    `json:"blocked_clients"` // clients waiting in a blocking command
 	Shards         []Shard  `json:"shards"`          // the shards that the node serves
 	History        Series   `json:"history"`
-	HotKeys        []HotKey `json:"hot_keys"` // the keys that account for much of its clients' command time
+	HotKeys        []HotKey `json:"hot_keys"` // the keys with the largest share of command time
 	Vitals         Vitals   `json:"vitals"`
 	Jobs           []Job    `json:"jobs"`
 	Details
 }
 
-// Vitals holds the inputs to a node's health checks, apart from its load.
+// Vitals holds the inputs to a node's health checks, other than the load in Node.History.
 type Vitals struct {
 	Trend
 	Connectivity
@@ -33,15 +33,16 @@ type Vitals struct {
 	SyncMillis      int64   `json:"fsync_ms"`          // duration of the last fsync of the change log
 	SaveFailed      bool    `json:"save_failed"`
 	Panics          uint64  `json:"panics"`        // recovered panics
-	LargestKey      KeySize `json:"largest_key"`   // from a survey in the last few minutes
+	LargestKey      KeySize `json:"largest_key"`   // from a key survey in the last few minutes
 	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
-	// KeyTime is the time spent in commands on keys, in seconds per second. It is the total to which Node.HotKeys is
-	// relative.
+	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in Node.HotKeys are
+	// relative to it.
 	KeyTime float64 `json:"key_time"`
 
 	Memory MemoryVitals `json:"memory"`
 
-	// Unloaded is a snapshot file on the node with data that the cluster has not loaded, or nil.
+	// Unloaded is a snapshot file on the node whose data the cluster has not loaded. It is nil if there is no such
+	// file.
 	Unloaded *SnapshotFile `json:"unloaded_snapshot,omitempty"`
 }
 
@@ -57,8 +58,8 @@ type MemoryVitals struct {
 	Policy    string `json:"policy"`    // maxmemory-policy
 	Container int64  `json:"container"` // the cgroup limit
 	Resident  int64  `json:"resident"`  // the process's RSS
-	// FullestShard is the shard that has used the largest fraction of data.Capacity, and ShardUtilization is that
-	// fraction.
+	// FullestShard is the shard that is closest to data.Capacity, and ShardUtilization is the fraction of that capacity
+	// that it uses.
 	FullestShard     int     `json:"fullest_shard"`
 	ShardUtilization float64 `json:"shard_utilization"`
 }
@@ -66,8 +67,8 @@ type MemoryVitals struct {
 // Connectivity describes a node's ability to reach the other nodes.
 type Connectivity struct {
 	CertExpiry int64 `json:"cert_expiry"` // Unix milliseconds; 0 if there is no node-to-node certificate
-	// Unreachable maps the number of each node that is unreachable, but not down, to how long it has been unreachable
-	// in milliseconds.
+	// Unreachable lists the nodes that this node cannot reach although they are not marked down. It maps each node
+	// number to the length of the outage in milliseconds.
 	Unreachable map[int]int64 `json:"unreachable,omitempty"`
 }
 
@@ -80,7 +81,8 @@ type Job struct {
 	Left   int64  `json:"left"`
 }
 
-// RemainingKeys is a special value of Job.Left that stands for the total number of keys in the cluster minus Done.
+// RemainingKeys is a sentinel value for Job.Left. It means that the remaining work is the cluster's total key count
+// minus Done.
 const RemainingKeys = -1
 
 // Details holds the parts of a report that are included only on request.
@@ -95,7 +97,7 @@ type Command struct {
 	Name    string   `json:"name"` // such as "config get"
 	Calls   uint64   `json:"calls"`
 	Nanos   uint64   `json:"nanos"`
-	Latency []uint32 `json:"latency"` // pairs of bucket and count, as from Histogram.Pairs
+	Latency []uint32 `json:"latency"` // (bucket, count) pairs from Histogram.Pairs
 }
 
 // Shard holds the statistics of one shard.

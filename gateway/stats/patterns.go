@@ -11,14 +11,14 @@ const (
 	maxPatterns         = 2000 // further patterns are counted under OtherPatterns
 	maxSegments         = 4
 	maxLargestKeys      = 8
-	maxName             = 1 << 10 // bytes retained of a large key's name
+	maxKeyNameBytes     = 1 << 10 // bytes retained of a large key's name
 	maxReportedPatterns = 200     // patterns included in a node's report
 )
 
 // OtherPatterns is the pattern that collects all keys beyond the pattern limits.
 const OtherPatterns = "(others)"
 
-// Pattern holds the totals for the keys whose names have one form, such as user:*:cart.
+// Pattern holds the totals for the keys that match one name pattern, such as user:*:cart.
 type Pattern struct {
 	Name     string `json:"name"`
 	Keys     int64  `json:"keys"`
@@ -56,11 +56,11 @@ func (l *LargestKeys) Add(name []byte, size int64) {
 		return
 	}
 	index, _ := slices.BinarySearchFunc(*l, size, func(k KeySize, size int64) int { return cmp.Compare(size, k.Bytes) })
-	*l = slices.Insert(*l, index, KeySize{string(name[:min(len(name), maxName)]), size})
+	*l = slices.Insert(*l, index, KeySize{string(name[:min(len(name), maxKeyNameBytes)]), size})
 	*l = (*l)[:min(len(*l), maxLargestKeys)]
 }
 
-// Patterns aggregates keys by the form of their names.
+// Patterns aggregates keys by name pattern.
 type Patterns struct {
 	byName  map[string]*Pattern
 	scratch []byte
@@ -100,8 +100,8 @@ func (p *Patterns) Merge(list []Pattern) {
 	}
 }
 
-// List returns the patterns in descending order of memory usage. Those beyond maxReportedPatterns are combined into one
-// entry.
+// List returns the patterns in descending order of memory usage. Patterns beyond the first maxReportedPatterns are
+// combined into one OtherPatterns entry.
 func (p *Patterns) List() []Pattern {
 	list := make([]Pattern, 0, len(p.byName))
 	for _, k := range p.byName {
@@ -120,8 +120,8 @@ func (p *Patterns) List() []Pattern {
 	return list
 }
 
-// appendPattern appends the pattern of a key name: its colon-separated segments, with * for those that look like
-// identifiers.
+// appendPattern appends a key name's pattern to dst. The pattern is the name with * in place of each colon-separated
+// segment that looks like an ID.
 func appendPattern(dst, name []byte) []byte {
 	for i := 0; ; i++ {
 		part, rest, hasMore := bytes.Cut(name, []byte(":"))

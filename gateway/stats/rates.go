@@ -12,8 +12,8 @@ type Rates struct {
 	rates  []float64
 }
 
-// Update records the current counts, taken the given number of seconds after the previous ones. It retains the slice.
-// Call it about once per second.
+// Update records the current counts. seconds is the time since the previous call, which should be about one second.
+// Update retains the slice.
 func (r *Rates) Update(counts []uint64, seconds float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -85,7 +85,7 @@ func (h *Histogram) Percentile(quantile float64) time.Duration {
 	return BucketUpperBound(NumBuckets - 1)
 }
 
-// Pairs returns the index of each non-empty bucket, followed by its count.
+// Pairs returns the non-empty buckets as a flat list of (bucket index, count) pairs.
 func (h *Histogram) Pairs() []uint32 {
 	pairs := []uint32{}
 	for bucket, n := range h {

@@ -12,7 +12,7 @@ import (
 // covers the last 1.5 seconds.
 const sampleCount = 16
 
-// Sampler holds the measurements that a node takes of itself a few times per second.
+// Sampler samples a node's counters and memory usage a few times per second, and holds the resulting rates and history.
 type Sampler struct {
 	totals  *Counters
 	metrics *CommandMetrics
@@ -60,7 +60,7 @@ func (s *Sampler) Sample(now, usedMemory int64, clients int) {
 	}
 }
 
-// counterSnapshot holds the values of the counters whose rates History records, at a time in Unix milliseconds.
+// counterSnapshot holds the counter values from which History's rates are computed. at is in Unix milliseconds.
 type counterSnapshot struct {
 	at      int64
 	counts  [NumMetrics]float64 // set only for the metrics that are cumulative counters
@@ -120,7 +120,8 @@ func (s *Sampler) Throughput() Throughput {
 	return Throughput{rate(first.commands, last.commands), rate(first.in, last.in), rate(first.out, last.out)}
 }
 
-// Buffers returns the largest unread input and unsent output of any client, in bytes, as of the last recount.
+// Buffers returns the largest unread input and the largest unsent output among all clients, in bytes, as last set by
+// SetBuffers.
 func (s *Sampler) Buffers() (unread, unsent int64) { return s.unread.Load(), s.unsent.Load() }
 
 // SetBuffers sets the values that Buffers returns.

@@ -14,9 +14,11 @@ import (
 )
 
 // This file implements SLOWLOG. A command's duration runs from its start until its reply is available, including round
-// trips to other nodes and lock waits. As in Redis, it excludes waiting that the client asked for, as with BLPOP or
-// WAIT. Reading the clock twice per command would reduce pipelined throughput by about 10%, so fast commands are only
-// sampled for INFO, once per iteration.
+// trips to other nodes and lock waits. As in Redis, it excludes time spent blocked at the client's request, as in BLPOP
+// or WAIT.
+//
+// Reading the clock twice per command would reduce pipelined throughput by about 10%. Fast commands (see isFast) are
+// therefore normally timed only once per event loop iteration, as a sample for INFO.
 
 // SlowLimits holds the settings for SLOWLOG and LATENCY.
 type SlowLimits struct {
@@ -27,7 +29,7 @@ type SlowLimits struct {
 }
 
 const (
-	// fineGrainedMicros is the slow log threshold below which fast commands are also timed individually, despite the
+	// If slowlog-log-slower-than is below fineGrainedMicros, every call of a fast command is timed too, despite the
 	// cost.
 	fineGrainedMicros = 1000
 	// maxFastArgs is the number of arguments above which a fast command is timed individually.
@@ -62,11 +64,11 @@ type SlowLog struct {
 func (l *SlowLog) add(c SlowCommand, limit int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var memory argbuf.Packed
+	var reused argbuf.Packed
 	if n := int64(len(l.list)); n > 0 && n >= limit {
-		memory = l.list[0].Args[:0]
+		reused = l.list[0].Args[:0]
 	}
-	c.Args = append(memory, c.Args...)
+	c.Args = append(reused, c.Args...)
 	l.list = append(l.list, c)
 	if excess := int64(len(l.list)) - limit; excess > 0 {
 		clear(l.list[:excess])
@@ -155,8 +157,8 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 	return shown
 }
 
-// AppendLoggedQueue appends the slow log arguments for a transaction. A single command is logged as itself. Otherwise
-// the entry is EXEC, followed by one argument per command.
+// AppendLoggedQueue appends the slow log arguments for a transaction's queued commands. A transaction with one command
+// is logged as that command. Otherwise the entry is EXEC, followed by one argument per command.
 func AppendLoggedQueue(dst argbuf.Packed, queue []saga.Queued) argbuf.Packed {
 	if len(queue) == 1 {
 		return AppendLoggedArgs(dst, queue[0].Cmd, queue[0].Args)

@@ -35,11 +35,11 @@ func TestPercentile(t *testing.T) {
 		t.Errorf("p50 = %v, want about 100µs", p)
 	}
 	if p := h.Percentile(0.99); p < 35*time.Millisecond || p > 70*time.Millisecond {
-		t.Errorf("99%% took at most %v, want about 50ms", p)
+		t.Errorf("p99 = %v, want about 50ms", p)
 	}
 }
 
-// History keeps each second's sample at the right time, regardless of gaps.
+// TestHistory checks that each sample is stored at the right time, even after gaps.
 func TestHistory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h History
@@ -47,7 +47,7 @@ func TestHistory(t *testing.T) {
 		model := map[int64]float32{}
 		for range rapid.IntRange(1, 1500).Draw(t, "seconds") {
 			if second++; rapid.IntRange(0, 200).Draw(t, "gap") == 0 {
-				second += int64(rapid.IntRange(1, 900).Draw(t, "of"))
+				second += int64(rapid.IntRange(1, 900).Draw(t, "gap length"))
 			}
 			m := Sample{Values: Values{Commands: float32(second % 100)}}
 			model[second] = m.Values[Commands]
@@ -55,7 +55,7 @@ func TestHistory(t *testing.T) {
 		}
 		s := h.Since(0, 0)
 		if last := s.From + int64(len(s.Samples)) - 1; last != second ||
-			int64(len(s.Samples)) > Resolutions[0].Moments {
+			int64(len(s.Samples)) > Resolutions[0].MaxSamples {
 			t.Fatalf("%d samples end at %d, want %d", len(s.Samples), last, second)
 		}
 		for i := range s.Samples {
@@ -69,7 +69,7 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// Series.Add sums the samples for the same time, wherever each series starts.
+// TestSeriesAdd checks that samples are matched by time when the two series start at different times.
 func TestSeriesAdd(t *testing.T) {
 	series := func(from int64, values ...float32) Series {
 		s := Series{Step: 10, From: from}
@@ -92,7 +92,7 @@ func TestSeriesAdd(t *testing.T) {
 	}
 }
 
-// Top finds a key with a fifth of the load among a million others, and estimates its share.
+// TestTop checks that Top finds a key with a fifth of the load among a million other keys, and estimates its share.
 func TestTop(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var node Top
@@ -169,7 +169,8 @@ func TestSeriesJSON(t *testing.T) {
 	}
 }
 
-// A baseline exists after some minutes, and uses the same time of day once there is a day of history.
+// TestTrend checks that a baseline appears after a few minutes, and that it switches to the same time of day once a day
+// of history exists.
 func TestTrend(t *testing.T) {
 	var h History
 	now := int64(0)

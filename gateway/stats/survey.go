@@ -25,8 +25,8 @@ type Surveyor struct {
 	running bool
 }
 
-// Survey returns the latest survey, or the progress of the first one. It starts a new survey if the latest is too old,
-// and does not block.
+// Survey returns the latest completed survey or, if there is none, the progress so far. If the result is older than
+// surveyMaxAge, Survey also starts a new scan in the background.
 func (s *Surveyor) Survey(env *saga.Env) Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,8 +50,8 @@ func (s *Surveyor) Largest() (k KeySize) {
 
 // surveyResult accumulates the findings of a scan.
 type surveyResult struct {
-	names   Patterns
-	largest LargestKeys
+	patterns Patterns
+	largest  LargestKeys
 }
 
 // scan visits every key once. If a shard moves away during the scan, only the keys visited so far are counted.
@@ -80,7 +80,7 @@ func (s *Surveyor) scan(env *saga.Env) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last.At, s.last.Patterns, s.last.Largest, s.running =
-		time.Now().UnixMilli(), found.names.List(), found.largest, false
+		time.Now().UnixMilli(), found.patterns.List(), found.largest, false
 }
 
 // surveyBatch visits a batch of keys starting at pos and returns the next position. It returns pos unchanged if the
@@ -97,7 +97,7 @@ func surveyBatch(h *shard.Handle, db int, pos uint64, found *surveyResult) (next
 	}
 	next = view.Scan(db, pos, surveyBatchKeys, func(k shard.KeyInfo) {
 		seen++
-		found.names.Add(k.Name, k.Bytes, k.HasExpiry)
+		found.patterns.Add(k.Name, k.Bytes, k.HasExpiry)
 		found.largest.Add(k.Name, k.Bytes)
 	})
 	if next == pos { // reached the end of the shard's slots

@@ -34,7 +34,7 @@ func (l *Loop) TimesEveryCall(limits *SlowLimits, info *command.Info, args int) 
 		(!l.fast[info.ID] || args > maxFastArgs || limits.Micros >= 0 && limits.Micros < fineGrainedMicros)
 }
 
-// Sampled reports whether a call of the command has been timed on behalf of all its calls in this iteration.
+// Sampled reports whether the command already has its timing sample for this iteration.
 func (l *Loop) Sampled(info *command.Info) bool { return l.byID[info.ID].nanos > 0 }
 
 // StartTimer reads the clock at the start of a timed command.
@@ -64,8 +64,9 @@ func (l *Loop) recycle(t *Timing) {
 	}
 }
 
-// RecordSample records the duration of a call that represents all calls of the command in this iteration that are not
-// timed individually. If pending is not nil, the reply has not arrived, and FinishTiming supplies the duration.
+// RecordSample records a command's timing sample for this iteration. The sample stands in for all of the command's
+// calls that are not timed individually. If pending is not nil, the reply has not arrived yet, and FinishTiming
+// supplies the duration later.
 func (l *Loop) RecordSample(info *command.Info, took time.Duration, pending *Timing) {
 	if l.byID[info.ID].nanos = int64(took); pending != nil {
 		pending.info = info
@@ -73,7 +74,8 @@ func (l *Loop) RecordSample(info *command.Info, took time.Duration, pending *Tim
 	}
 }
 
-// RecordCall is like RecordSample for a call that represents only itself.
+// RecordCall records the duration of an individually timed call. If pending is not nil, the reply has not arrived yet,
+// and FinishTiming supplies the duration later.
 func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Duration, pending *Timing) {
 	if pending != nil {
 		pending.info, pending.calls = info, 1
@@ -99,7 +101,8 @@ func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 	l.recycle(t)
 }
 
-// CheckLatency passes a command's duration to the latency monitor, and reports whether it belongs in the slow log.
+// CheckLatency passes a command's duration to the latency monitor, and reports whether the command belongs in the slow
+// log.
 func (m *CommandMetrics) CheckLatency(limits *SlowLimits, took time.Duration) (slow bool) {
 	m.Latency.Record(CommandEvent, took, limits.SpikeMillis)
 	return limits.Micros >= 0 && took.Microseconds() >= limits.Micros

@@ -16,9 +16,10 @@ const (
 	hotKeyThreshold = 0.02
 )
 
-// Top finds the most time-consuming keys in constant space, with the Space-Saving algorithm: an untracked key replaces
-// the smallest entry and takes on its count (Metwally, Agrawal and Abbadi, "Efficient Computation of Frequent and Top-k
-// Elements in Data Streams", 2005). A key with more than 1/32 of the total is never missed.
+// Top finds the most time-consuming keys in constant space. It uses the Space-Saving algorithm, in which an untracked
+// key replaces the smallest entry and inherits its count (Metwally, Agrawal and Abbadi, "Efficient Computation of
+// Frequent and Top-k Elements in Data Streams", 2005). A key that accounts for more than 1/topKeys of the total time is
+// never missed.
 type Top struct {
 	keys  []topEntry
 	total float64
@@ -28,12 +29,12 @@ type topEntry struct {
 	hash         uint64
 	name         []byte
 	busy, calls  float64
-	overestimate float64 // the part of busy that came from the replaced keys
+	overestimate float64 // the portion of busy that was inherited from replaced keys
 }
 
 var topSeed = maphash.MakeSeed()
 
-// Add records calls on a key and the nanoseconds that they took. It copies the name.
+// Add records that the given number of calls on a key took busy nanoseconds in total. It copies name.
 func (t *Top) Add(name []byte, busy, calls float64) {
 	if t.total += busy; len(name) > maxTopKeyLength {
 		return
@@ -87,7 +88,7 @@ func (t *Top) Significant() Top {
 // Nanos returns the total time of all calls, in nanoseconds.
 func (t *Top) Nanos() float64 { return t.total }
 
-// HotKey is a key that accounts for much command time.
+// HotKey is a key that accounts for a large share of command time.
 type HotKey struct {
 	Name     string  `json:"name"`
 	Busy     float64 `json:"busy"`     // seconds of command time per second
@@ -95,7 +96,7 @@ type HotKey struct {
 	Fraction float64 `json:"fraction"` // of the total command time, from 0 to 1
 }
 
-// List returns the keys in descending order of time. seconds is the length of the period in which they were counted.
+// List returns the keys, most time-consuming first. seconds is the length of the measurement period.
 func (t *Top) List(seconds float64) []HotKey {
 	list := []HotKey{}
 	for _, k := range t.keys {
@@ -106,8 +107,8 @@ func (t *Top) List(seconds float64) []HotKey {
 	return list
 }
 
-// SumKeys sums the keys of several nodes by name, and returns them in descending order of time. busy is the total for
-// all keys.
+// SumKeys merges the hot keys of several nodes by name, and returns them with the most time-consuming first. busy is
+// the total time for all keys.
 func SumKeys(keys []HotKey, busy float64) []HotKey {
 	list, indexOf := []HotKey{}, map[string]int{}
 	for _, k := range keys {

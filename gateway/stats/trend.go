@@ -10,8 +10,8 @@ const (
 	minutesPerDay         = 24 * 60
 	baselineRadiusMinutes = 30 // minutes before and after the same time of day
 	minBaselineMinutes    = 10 // minimum history for a baseline
-	growthMinutes         = 5  // memory must have grown in each of two periods of this length
-	slowSteps             = 3  // number of ten-second samples that must all be slow
+	growthMinutes         = 5  // memory growth is sustained if it occurs in two consecutive periods of this length
+	slowSteps             = 3  // consecutive ten-second samples that must be slow for latency to count as high
 	minCommands           = 100
 )
 
@@ -39,8 +39,9 @@ func (b *Baseline) Add(other *Baseline) {
 // Trend compares a node's current behavior with its history.
 type Trend struct {
 	Baseline *Baseline `json:"baseline"` // nil until there is enough history
-	P99      float64   `json:"p99"`      // the lowest p99 latency of the last 30 seconds, in milliseconds
-	Growth   float64   `json:"growth"`   // sustained memory growth over the last 10 minutes, in bytes per second
+	// The lowest of the p99 latencies of the last slowSteps ten-second samples, in milliseconds.
+	P99    float64 `json:"p99"`
+	Growth float64 `json:"growth"` // sustained memory growth over the last 10 minutes, in bytes per second
 }
 
 // Trend returns the trend at a Unix time.
@@ -78,22 +79,22 @@ func p99(s *Sample) float64 {
 
 // baseline computes the baseline from the per-minute window. now is in minutes since the Unix epoch.
 func (w *window) baseline(now int64) *Baseline {
-	var comparable []Sample
-	for then := now - minutesPerDay; then+baselineRadiusMinutes > w.first &&
-		now-then <= Resolutions[2].Moments; then -= minutesPerDay {
-		comparable = append(comparable, w.between(then-baselineRadiusMinutes, then+baselineRadiusMinutes)...)
+	var samples []Sample
+	for minute := now - minutesPerDay; minute+baselineRadiusMinutes > w.first &&
+		now-minute <= Resolutions[2].MaxSamples; minute -= minutesPerDay {
+		samples = append(samples, w.between(minute-baselineRadiusMinutes, minute+baselineRadiusMinutes)...)
 	}
-	daily := len(comparable) >= baselineRadiusMinutes
+	daily := len(samples) >= baselineRadiusMinutes
 	if !daily {
-		comparable = w.between(now-2*baselineRadiusMinutes, now)
+		samples = w.between(now-2*baselineRadiusMinutes, now)
 	}
-	if len(comparable) < minBaselineMinutes {
+	if len(samples) < minBaselineMinutes {
 		return nil
 	}
 	rangeOf := func(value func(*Sample) float64) Range {
-		values := make([]float64, len(comparable))
-		for i := range comparable {
-			values[i] = value(&comparable[i])
+		values := make([]float64, len(samples))
+		for i := range samples {
+			values[i] = value(&samples[i])
 		}
 		slices.Sort(values)
 		return Range{values[len(values)/10], values[len(values)-1-len(values)/10]}

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// LogHandler returns a handler that completes the suggested commands in messages and attributes, and passes the
-// records on to next. It calls target only for records that mention a command.
+// LogHandler returns a handler that adds connection options to the suggested commands in each record, and then forwards
+// the record to next. It calls target only for records that mention a command.
 func LogHandler(next slog.Handler, target func() Target) slog.Handler {
 	return &logHandler{next, target}
 }

@@ -14,8 +14,8 @@ type Target struct {
 	Port   int
 	Socket string // The path of a Unix socket, which replaces Host and Port.
 	User   string
-	// Password reports whether the node requires a password. Commands prompt for it, because output must never contain
-	// it.
+	// Password is true if the node requires a password. Suggested commands then use --askpass, because output must
+	// never contain the password.
 	Password bool
 	TLS      bool
 	Files
@@ -24,12 +24,13 @@ type Target struct {
 // Files holds the paths that a client needs for TLS. Any of them may be empty.
 type Files struct {
 	CACert, Cert, Key string
-	// Dir is a directory that holds all three. Troupe's own commands accept it in their place.
+	// Dir is a directory that holds all three files. Troupe's own commands accept it as --tls-dir instead of the
+	// individual paths.
 	Dir string
 }
 
-// Troupe returns the command line that runs a subcommand of troupe against the target. The subcommand is inserted as
-// it is, so the caller quotes its arguments.
+// Troupe returns the command line that runs a troupe subcommand against the target. The subcommand is inserted
+// verbatim, so the caller must quote its arguments.
 func (t Target) Troupe(subcommand string) string {
 	options := t.options("--host", "--port", "--socket")
 	if t.Dir != "" {
@@ -45,7 +46,8 @@ func (t Target) RedisCLI(args ...string) string {
 	return appendQuoted("redis-cli", slices.Concat(t.options("-h", "-p", "-s"), t.tlsOptions(), args))
 }
 
-// options returns the address and login options. Only the names of the address options differ between the programs.
+// options returns the address and login options. The parameters are the names of the address flags, which differ
+// between troupe and redis-cli.
 func (t Target) options(host, port, socket string) (options []string) {
 	switch {
 	case t.Socket != "":
@@ -75,7 +77,7 @@ func (t Target) tlsOptions() []string {
 	return options
 }
 
-// subcommands maps the subcommands of the Redis command TROUPE to their equivalents on the command line.
+// subcommands maps each subcommand of the TROUPE server command to its CLI equivalent.
 var subcommands = map[string]string{
 	"DRAIN": "cluster drain", "REMOVE": "cluster remove", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
 	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import",
@@ -95,11 +97,12 @@ func (t Target) Shell(command string) string {
 	return t.Troupe(appendQuoted(subcommands[args[1]], args[2:]))
 }
 
-// remoteCommand matches a suggested command that connects to a node. It does not match the bare name of a command
-// that requires arguments, which only refers to that command.
+// remoteCommand matches a suggested command that connects to a node. It does not match a bare name such as `troupe
+// backup`, which merely refers to the command and cannot be run without arguments.
 var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restore) [^`]+|top)`")
 
-// addressOption matches the first connection option of a command. Troupe places all the others after it.
+// addressOption matches a command's first connection option. Target.Troupe always puts the address before the other
+// connection options.
 var addressOption = regexp.MustCompile(` --(?:host|port|socket) `)
 
 // Mentions reports whether text may contain a suggested command. It is a cheap test that avoids building a Target.
@@ -115,8 +118,8 @@ func (t Target) Complete(text string) string {
 	})
 }
 
-// Strip removes the connection options that Complete has added. A client applies it to a node's messages and then adds
-// its own options, because the node does not know which address and credentials the client uses.
+// Strip removes the connection options that Complete added. A client strips a node's messages and then adds its own
+// options, because the node does not know which address and credentials the client uses.
 func Strip(text string) string {
 	return rewrite(text, func(subcommand string) string { return "troupe " + addressOption.Split(subcommand, 2)[0] })
 }
@@ -130,7 +133,7 @@ func rewrite(text string, replace func(subcommand string) string) string {
 	})
 }
 
-// CompleteError is Complete for the text of an error. The result wraps err.
+// CompleteError applies Complete to the text of err. The result wraps err.
 func (t Target) CompleteError(err error) error {
 	if err == nil || !Mentions(err.Error()) {
 		return err
@@ -147,7 +150,7 @@ func (e *completedError) Error() string { return e.text }
 func (e *completedError) Unwrap() error { return e.cause }
 
 // Join returns the command line that starts a node and joins it to a cluster through the member at host and gossipPort.
-// options holds any other flags that the new node needs to be admitted.
+// options holds any other flags that the new node needs in order to join.
 func Join(cluster, host string, gossipPort int, options []string) string {
 	seed := net.JoinHostPort(host, strconv.Itoa(gossipPort))
 	return appendQuoted("troupe", append([]string{"--cluster", cluster, "--join", seed}, options...))
@@ -160,12 +163,12 @@ func appendQuoted(line string, args []string) string {
 	return line
 }
 
-// literal matches an argument that a shell leaves as it is.
-var literal = regexp.MustCompile(`^[\w@%+=:,./~-]+$`)
+// shellSafe matches an argument that needs no quoting.
+var shellSafe = regexp.MustCompile(`^[\w@%+=:,./~-]+$`)
 
 // Quote quotes an argument, if necessary, so that a shell reads it as one word.
 func Quote(arg string) string {
-	if literal.MatchString(arg) {
+	if shellSafe.MatchString(arg) {
 		return arg
 	}
 	return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"

@@ -13,7 +13,7 @@ const Number = "0.1.0"
 // shortCommitLength is the number of hex digits shown of a commit hash.
 const shortCommitLength = 12
 
-// Line returns the version, with the commit and its date if the build recorded them.
+// Line returns a one-line version string, which includes the commit and its date if the build recorded them.
 func Line() string {
 	build, _ := debug.ReadBuildInfo() // nil if there is no build information
 	return fmt.Sprintf("troupe %s (%s), %s %s/%s",

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
-// An alert is a health finding that persists. The catalog leader checks for alerts even when no console is open, and
-// reports them to the log and to alert-webhook: once when an alert fires, and once when it resolves.
+// An alert is a health finding that persists. The catalog leader checks for alerts even when no console is open. It
+// reports each alert to the log and to alert-webhook twice: when the alert fires and when it resolves.
 
 const (
 	// alertIntervalSeconds is the time between alert checks. The nodes are polled one second before each check.

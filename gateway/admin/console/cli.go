@@ -8,35 +8,36 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// maxRunText is the size at which the text of a reply is cut off. Indentation can make it far larger than the reply.
-const maxRunText = 8 << 20
+// maxReplyText is the size at which a formatted reply is truncated. Indentation can make the text far larger than the
+// reply itself.
+const maxReplyText = 8 << 20
 
 const truncatedNote = "\n(the rest is too large for the console; use redis-cli)"
 
 // formatCLI formats a reply the way redis-cli displays it.
 func formatCLI(v client.Value) string {
 	var b strings.Builder
-	if writeCLI(&b, &v, ""); b.Len() > maxRunText {
-		return b.String()[:maxRunText] + truncatedNote
+	if writeCLI(&b, &v, ""); b.Len() > maxReplyText {
+		return b.String()[:maxReplyText] + truncatedNote
 	}
 	return b.String()
 }
 
-// writeCLI appends v to b, and stops once b is longer than maxRunText.
+// writeCLI appends v to b, and stops once b is longer than maxReplyText.
 func writeCLI(b *strings.Builder, v *client.Value, indent string) {
 	if v.Nil || len(v.Elems) == 0 {
 		b.WriteString(scalarText(v))
 		return
 	}
 	width := len(strconv.Itoa(len(v.Elems)))
-	deeper := indent + strings.Repeat(" ", width+2)
-	for i := 0; i < len(v.Elems) && b.Len() <= maxRunText; i++ {
+	childIndent := indent + strings.Repeat(" ", width+2)
+	for i := 0; i < len(v.Elems) && b.Len() <= maxReplyText; i++ {
 		if i > 0 {
 			b.WriteByte('\n')
 			b.WriteString(indent)
 		}
 		fmt.Fprintf(b, "%*d) ", width, i+1)
-		writeCLI(b, &v.Elems[i], deeper)
+		writeCLI(b, &v.Elems[i], childIndent)
 	}
 }
 

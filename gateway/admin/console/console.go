@@ -32,13 +32,14 @@ const DefaultPort = 9121
 
 // Limits of the console's HTTP server.
 const (
-	headerTimeout = 5 * time.Second
-	maxRequest    = 1 << 20          // bytes in a request body
-	maxLogin      = 64 << 10         // bytes in a login body, which is unauthenticated
-	maxRuns       = 8                // concurrent commands
-	readTimeout   = 10 * time.Second // for a whole request
-	writeTimeout  = 10 * time.Second // for a response, or for each streamed view
-	// evictionGrace lets a new connection send its request before a flood of others can evict it.
+	headerTimeout   = 5 * time.Second
+	maxRequestBytes = 1 << 20          // for a request body
+	maxLoginBytes   = 64 << 10         // for a login body; smaller because the client is not yet authenticated
+	maxRuns         = 8                // concurrent commands
+	readTimeout     = 10 * time.Second // for a whole request
+	writeTimeout    = 10 * time.Second // for a response, or for each update in an event stream
+	// evictionGrace is how long a new connection is protected from eviction, so that it can send its request during a
+	// connection flood.
 	evictionGrace = 20 * time.Millisecond
 	idleTimeout   = time.Minute
 	maxHeaderSize = 16 << 10
@@ -55,7 +56,7 @@ type Config struct {
 	Certs      *auth.TLSSource                          // enables HTTPS unless nil
 	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
 	Log        *slog.Logger
-	Dir        string                        // directory of the node's change log, or "" if it has none
+	Dir        string                        // directory of the node's change log, or "" if the node has no log
 	CertExpiry func() time.Time              // nil if the node has no certificate
 	Publish    func(channel, message string) // publishes to this node's subscribers
 }
@@ -88,7 +89,7 @@ func Start(cfg Config) (*Console, error) {
 	cfg.Server.Ports.Console.Store(int32(c.addr.Port))
 	l = connlimit.New(cfg.MaxConns, evictionGrace).Listener(l)
 	if c.guard = (guard{cfg.Server, cfg.Certs, cfg.Secret}); cfg.Certs != nil {
-		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.handshake})
+		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.tlsConfigForClient})
 	}
 	c.http = http.Server{
 		Handler: c.routes(), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderSize,
@@ -130,9 +131,9 @@ func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.handleReady)
-	scrape := buffered(metrics.Handler(c.cfg.Server, c.watcher.alerts.active))
+	scrape := bufferResponse(metrics.Handler(c.cfg.Server, c.watcher.alerts.active))
 	mux.Handle("GET /metrics", scrape)
-	mux.Handle("GET /scrape", scrape) // the target parameter is ignored; it is always this node
+	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)
 	mux.Handle("GET /live", c.guard.requireViewer(c.handleLive))
 	mux.Handle("GET /view", c.guard.requireViewer(c.handleView))
@@ -167,7 +168,8 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 	views, unsubscribe := c.watcher.subscribe()
 	defer unsubscribe()
-	if c.watcher.viewerCount() > c.cfg.MaxConns/4 { // leave connections for the open consoles' other requests
+	// Leave connections free for the other requests that the open tabs make.
+	if c.watcher.viewerCount() > c.cfg.MaxConns/4 {
 		http.Error(w, "too many console tabs are open on this node", http.StatusServiceUnavailable)
 		return
 	}
@@ -263,8 +265,8 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 		readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
 }
 
-// handleKeyPatterns sends the cluster-wide memory usage by key pattern. The result is partial while a node's key survey
-// is still running.
+// handleKeyPatterns sends the cluster-wide memory usage by key pattern. The result is partial while any node is still
+// scanning its keys.
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var patterns stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true
@@ -288,7 +290,7 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, sum)
 }
 
-// logDays is the number of days of log that the console shows.
+// logDays is how many days of logs the console shows.
 const logDays = 7
 
 // logEntry is a line of a node's log, or a cluster event.

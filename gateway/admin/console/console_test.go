@@ -18,10 +18,10 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// Size limits for the console: the total compressed download, and the length of one module.
+// Size limits for the console's assets: the total compressed size in bytes, and the number of lines per file.
 const (
-	maxPage   = 100 << 10
-	maxModule = 500 // lines
+	maxAssetBytes  = 100 << 10
+	maxModuleLines = 500
 )
 
 func TestAssetsAreSmall(t *testing.T) {
@@ -34,8 +34,8 @@ func TestAssetsAreSmall(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		total += cmp.Or(len(compressed()[strings.TrimPrefix(path, "page")]), len(text))
-		if n := bytes.Count(text, []byte("\n")); n > maxModule && !strings.Contains(path, "/lib/") {
+		total += cmp.Or(len(gzippedAssets()[strings.TrimPrefix(path, "page")]), len(text))
+		if n := bytes.Count(text, []byte("\n")); n > maxModuleLines && !strings.Contains(path, "/lib/") {
 			t.Errorf("%s has %d lines", path, n)
 		}
 		return nil
@@ -43,8 +43,8 @@ func TestAssetsAreSmall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if t.Logf("the console's assets total %d bytes", total); total > maxPage {
-		t.Errorf("the limit is %d bytes", maxPage)
+	if t.Logf("the console's assets total %d bytes", total); total > maxAssetBytes {
+		t.Errorf("the limit is %d bytes", maxAssetBytes)
 	}
 }
 
@@ -64,13 +64,13 @@ func TestTokens(t *testing.T) {
 	issuer, forger := guard{secret: secret}, guard{}
 	token := issuer.newToken(users, users.Default, now+3600)
 	for name, c := range map[string]struct{ token, password string }{
-		"good":                              {token, "secret"},
-		"late":                              {issuer.newToken(users, users.Default, now-1), "secret"},
+		"valid":                             {token, "secret"},
+		"expired":                           {issuer.newToken(users, users.Default, now-1), "secret"},
 		"expiry in ten years":               {issuer.newToken(users, users.Default, now+10*365*24*3600), "secret"},
 		"signed without the cluster secret": {forger.newToken(users, users.Default, now+3600), "secret"},
 		"password changed":                  {token, "changed"},
-		"longer":                            {"9" + token, "secret"},
-		"none":                              {"", "secret"},
+		"tampered expiry":                   {"9" + token, "secret"},
+		"no token":                          {"", "secret"},
 		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
 		g, r := guard{srv: &session.Server{}, secret: secret}, httptest.NewRequest("GET", "/view", nil)
@@ -78,14 +78,14 @@ func TestTokens(t *testing.T) {
 		limits.Users = usersWithPassword(c.password)
 		g.srv.Limits.Store(&limits)
 		r.Header.Set("Authorization", "Bearer "+c.token)
-		if loggedIn := g.authenticate(r) != nil; loggedIn != (name == "good") {
+		if loggedIn := g.authenticate(r) != nil; loggedIn != (name == "valid") {
 			t.Errorf("%s: logged in: %v", name, loggedIn)
 		}
 	}
 }
 
-// A warning fires once after it has persisted, a critical finding fires immediately, and both are reported when they
-// resolve.
+// TestAlerts checks that a warning fires only after alertDelay, that a critical finding fires immediately, and that
+// both are reported when they resolve.
 func TestAlerts(t *testing.T) {
 	got := make(chan alert, 10)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

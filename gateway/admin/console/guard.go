@@ -23,33 +23,36 @@ type guard struct {
 	secret nodeauth.Secret
 }
 
-// handshake returns the node's TLS configuration with client certificates made optional, because monitoring systems
-// have none. See lacksCertificate.
-func (g *guard) handshake(*tls.ClientHelloInfo) (*tls.Config, error) {
+// tlsConfigForClient returns the node's TLS configuration with client certificates made optional, because monitoring
+// systems do not present them. checkOrigin enforces the certificate requirement for all non-public paths.
+func (g *guard) tlsConfigForClient(*tls.ClientHelloInfo) (*tls.Config, error) {
 	c := g.certs.Config().Clone()
 	c.ClientAuth, c.SessionTicketsDisabled = min(c.ClientAuth, tls.VerifyClientCertIfGiven), true
 	return c, nil
 }
 
-// lacksCertificate reports whether a request has no client certificate although every TCP client of the node needs one.
+// lacksCertificate reports whether a request is missing a required client certificate. A certificate is required if the
+// node has no plaintext port and tls-auth-clients is yes.
 func (g *guard) lacksCertificate(r *http.Request) bool {
-	return r.TLS != nil && !verified(r) && g.srv.Config.Value("port") == "0" &&
+	return r.TLS != nil && !hasVerifiedCert(r) && g.srv.Config.Value("port") == "0" &&
 		g.srv.Config.Value("tls-auth-clients") == "yes"
 }
 
-func verified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
+func hasVerifiedCert(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
 // publicPaths lists the paths that are served to any address without a login.
 var publicPaths = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
 
 func (g *guard) users() *acl.Users { return g.srv.Limits.Load().Users }
 
-// trusted reports whether a request has a verified client certificate or comes from a browser on this machine. The Host
-// header must be local too, to prevent DNS rebinding.
-func trusted(r *http.Request) bool { return verified(r) || isLocal(r.RemoteAddr) && isLocal(r.Host) }
+// isTrusted reports whether a request has a verified client certificate or comes from a browser on this machine. A
+// local request must also have a local Host header, to prevent DNS rebinding.
+func isTrusted(r *http.Request) bool {
+	return hasVerifiedCert(r) || isLocal(r.RemoteAddr) && isLocal(r.Host)
+}
 
 // checkOrigin is the outermost handler. It enforces the certificate, local-access and cross-origin rules.
-func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) http.Handler {
+func (g *guard) checkOrigin(isKnownOrigin func(origin string) bool, next http.Handler) http.Handler {
 	protected := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if publicPaths[r.URL.Path] {
@@ -62,13 +65,14 @@ func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) h
 				"cert`:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
 			return
 		}
-		if g.users().NoAuthRequired() && !trusted(r) {
+		if g.users().NoAuthRequired() && !isTrusted(r) {
 			http.Error(w, "This cluster has no password, so the console is available only on the node's own machine, "+
 				"at 127.0.0.1. Set a password with CONFIG SET requirepass.", http.StatusForbidden)
 			return
 		}
-		// Allow requests from a console page that was loaded from another node, because that node may now be down.
-		if origin := r.Header.Get("Origin"); origin != "" && known(origin) {
+		// Allow cross-origin requests from another node's console page, so that the page keeps working if that node
+		// goes down.
+		if origin := r.Header.Get("Origin"); origin != "" && isKnownOrigin(origin) {
 			h := w.Header()
 			h.Set("Access-Control-Allow-Origin", origin)
 			h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type")
@@ -94,7 +98,7 @@ func isLocal(address string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// isConsoleOrigin reports whether an origin is the console of a node of this cluster, even if that node is down.
+// isConsoleOrigin reports whether origin is the console address of any cluster member, including members that are down.
 func (w *watcher) isConsoleOrigin(origin string) bool {
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {

@@ -11,22 +11,22 @@ import (
 	"github.com/troupedb/troupe/gateway/connlimit"
 )
 
-// connKey is the context key for a request's connection, which belongs to a connlimit.Pool. A connection is protected
-// from eviction only while it serves a logged-in user. New connections are therefore always admitted, and /health and
-// /ready stay reachable however many connections other clients hold open.
+// connKey is the context key for a request's *connlimit.Conn. A connection is protected from eviction only while it
+// serves a logged-in user. New connections are therefore always admitted, and /health and /ready stay reachable no
+// matter how many connections other clients hold open.
 
 type connKey struct{}
 
 // withConn implements http.Server.ConnContext.
 func withConn(ctx context.Context, c net.Conn) context.Context {
-	if secure, ok := c.(*tls.Conn); ok {
-		c = secure.NetConn()
+	if tlsConn, ok := c.(*tls.Conn); ok {
+		c = tlsConn.NetConn()
 	}
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// serveProtected serves a logged-in user's request and protects its connection from eviction meanwhile. It rejects the
-// request if too many connections are already protected.
+// serveProtected serves a logged-in user's request, and protects the connection from eviction until the request
+// completes. It rejects the request if too many connections are already protected.
 func serveProtected(next http.HandlerFunc, w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connKey{}).(*connlimit.Conn)
 	if !conn.Protect() {
@@ -37,9 +37,9 @@ func serveProtected(next http.HandlerFunc, w http.ResponseWriter, r *http.Reques
 	next(w, r)
 }
 
-// buffered lets next finish before its response is sent, so that a slow reader cannot occupy one of the few scrapes
-// that may run at the same time.
-func buffered(next http.Handler) http.Handler {
+// bufferResponse runs next to completion before sending its response. Only a few scrapes may run concurrently, and
+// buffering keeps a slow reader from tying one of them up.
+func bufferResponse(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b := &bufferedResponse{ResponseWriter: w}
 		next.ServeHTTP(b, r)
@@ -54,8 +54,8 @@ type bufferedResponse struct {
 
 func (b *bufferedResponse) Write(p []byte) (int, error) { return b.body.Write(p) }
 
-// maxRunReply is the maximum size in bytes of a reply that the console reads. Formatting it takes many times that much
-// memory.
+// maxRunReply is the size in bytes of the largest reply that the console reads. It is limited because formatting a
+// reply takes many times the reply's size in memory.
 const maxRunReply = 8 << 20
 
 var errLargeReply = errors.New("the reply is too large for the console; use redis-cli")

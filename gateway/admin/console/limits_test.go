@@ -22,8 +22,8 @@ func TestReplyTextIsLimited(t *testing.T) {
 	for range 62 {
 		v = array(v)
 	}
-	if got := formatCLI(v); len(got) != maxRunText+len(truncatedNote) || !strings.HasSuffix(got, truncatedNote) {
-		t.Errorf("got %d bytes, want text truncated at %d", len(got), maxRunText)
+	if got := formatCLI(v); len(got) != maxReplyText+len(truncatedNote) || !strings.HasSuffix(got, truncatedNote) {
+		t.Errorf("got %d bytes, want text truncated at %d", len(got), maxReplyText)
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 // handleLogin exchanges a user name and password for a token that every node of the cluster accepts.
 func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	var credentials struct{ User, Password string }
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&credentials); err != nil {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLoginBytes)).Decode(&credentials); err != nil {
 		http.Error(w, "malformed login request", http.StatusBadRequest)
 		return
 	}
@@ -49,20 +49,22 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// newToken returns a token that consists of its expiry in Unix seconds, the user name, and a signature, so nodes need
-// not store it. A token becomes invalid early if the user is disabled or deleted, or its passwords change.
+// newToken returns a login token made of the expiry time in Unix seconds, the user name and a signature. Tokens are
+// self-contained, so nodes do not store them. A token is revoked when its user is disabled or deleted, or when the
+// user's passwords change.
 func (g *guard) newToken(users *acl.Users, u *acl.User, expiry int64) string {
 	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(nodeauth.ConsoleTokens), u))
 	fmt.Fprint(mac, expiry)
 	return fmt.Sprintf("%d.%x.%s", expiry, u.Name, hex.EncodeToString(mac.Sum(nil)))
 }
 
-// validExpiry reports whether an expiry time, in Unix seconds, is in the future and could have come from a login.
+// validExpiry reports whether a token's expiry time, in Unix seconds, is in the future but no later than that of a
+// newly issued token, allowing for clock skew.
 func validExpiry(expiry int64, now time.Time) bool {
 	return now.Unix() < expiry && expiry <= now.Add(tokenLifetime+maxClockSkew).Unix()
 }
 
-// authenticate returns the user that a request belongs to, or nil if the client must log in.
+// authenticate returns the request's user, or nil if the client must log in.
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	expiry, name := int64(0), ""
@@ -71,7 +73,7 @@ func (g *guard) authenticate(r *http.Request) *acl.User {
 			return u
 		}
 	}
-	if users.NoAuthRequired() && trusted(r) {
+	if users.NoAuthRequired() && isTrusted(r) {
 		return users.Default
 	}
 	return nil
@@ -82,7 +84,8 @@ type userKey struct{}
 // userOf returns the user of a request that the guard has authorized.
 func userOf(r *http.Request) *acl.User { return r.Context().Value(userKey{}).(*acl.User) }
 
-// authorize passes a request to next if its user is allowed. Other authenticated users get the given status and text.
+// authorize passes a request to next if allowed returns true for its user. It responds with 401 if the client has not
+// logged in, and with the given status and text if the user is not allowed.
 func (g *guard) authorize(next http.HandlerFunc, allowed func(*acl.User) bool, status int, text string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch u := g.authenticate(r); {
@@ -108,7 +111,7 @@ func (g *guard) requireViewer(next http.HandlerFunc) http.Handler {
 		"may not run INFO, which the console requires. Log in as another user.")
 }
 
-// requireFullAccess admits only the users for whom nothing has to be redacted.
+// requireFullAccess admits only users who may read all keys and run TROUPE STATS, so next need not redact anything.
 func (g *guard) requireFullAccess(next http.HandlerFunc) http.Handler {
 	return g.authorize(next, func(u *acl.User) bool {
 		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|stats")), nil)

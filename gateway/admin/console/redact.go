@@ -16,7 +16,7 @@ import (
 // The console shows a user only the keys that the user may read. This is stricter than Redis, where SCAN and SLOWLOG
 // reveal all key names to any user who may run them.
 
-// filterReadable removes from a list the elements whose key the user may not read.
+// filterReadable removes the elements of list whose key the user may not read.
 func filterReadable[S ~[]T, T any](u *acl.User, list S, key func(T) string) S {
 	return slices.DeleteFunc(list, func(v T) bool { return !u.MayRead([]byte(key(v))) })
 }
@@ -45,11 +45,13 @@ func redactView(u *acl.User, text []byte) []byte {
 	return text
 }
 
-// keylessForRestricted lists the commands without key arguments that the console runs for a user who may not read all
-// keys. An entry is the full name of a command, or the name of a container, which stands for all its subcommands. Their
-// replies contain no key names, or redactReply filters them. Every other keyless command is refused, so that a new
-// command cannot leak names by default.
-var keylessForRestricted = map[string]bool{
+// allowedKeylessCommands lists the commands without key arguments that a restricted user, one who may not read all
+// keys, can run from the console. An entry is either a full command name or a container command, which covers all of
+// its subcommands.
+//
+// The replies to these commands either contain no key names or are filtered by redactReply. Every other keyless command
+// is refused, so that a newly added command cannot leak key names by default.
+var allowedKeylessCommands = map[string]bool{
 	"keys": true, "scan": true, "randomkey": true, "slowlog": true, "cluster": true,
 	"ping": true, "echo": true, "time": true, "info": true, "dbsize": true, "select": true, "lolwut": true,
 	"role":    true,
@@ -63,25 +65,26 @@ var keylessForRestricted = map[string]bool{
 	"troupe|recover": true,
 }
 
-// scripts lists the scripting commands, which can call KEYS, SCAN or RANDOMKEY and return the result in any form.
-var scripts = map[string]bool{
+// scriptCommands lists the scripting commands. A script can call KEYS, SCAN or RANDOMKEY and return the result in any
+// form, so its reply cannot be filtered.
+var scriptCommands = map[string]bool{
 	"eval": true, "evalsha": true, "eval_ro": true, "evalsha_ro": true, "fcall": true, "fcall_ro": true,
 }
 
-// mayReveal reports whether a command could show the user keys that it may not read. Commands with key arguments
-// cannot, because the node checks those against the user's rules.
-func mayReveal(u *acl.User, info *command.Info) bool {
+// mayRevealKeys reports whether a command could reveal keys that the user may not read. A command with key arguments is
+// safe unless it runs a script, because the node checks those arguments against the user's ACL rules.
+func mayRevealKeys(u *acl.User, info *command.Info) bool {
 	container, sub, _ := strings.Cut(info.FullName, "|")
 	switch {
 	case u.MayReadAll() || sub == "help":
 		return false
-	case scripts[info.FullName]:
+	case scriptCommands[info.FullName]:
 		return true
 	}
-	return len(info.Keys) == 0 && !keylessForRestricted[info.FullName] && !keylessForRestricted[container]
+	return len(info.Keys) == 0 && !allowedKeylessCommands[info.FullName] && !allowedKeylessCommands[container]
 }
 
-// redactReply removes the keys that the user may not read from the reply to a command.
+// redactReply filters a command's reply in place, removing the keys that the user may not read.
 func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Value) {
 	info, _ := table.Resolve(args)
 	if info == nil || u.MayReadAll() {
@@ -107,19 +110,20 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 	}
 }
 
-// mayReadAllArgs reports whether the command in a SLOWLOG entry has keys and the user may read all of those shown.
+// mayReadAllArgs reports whether a SLOWLOG entry may be shown to the user. The entry's command must have at least one
+// key, and the user must be allowed to read every key that appears in the entry.
 func mayReadAllArgs(u *acl.User, table *command.Table, elems []client.Value) bool {
 	args := make([][]byte, len(elems))
 	for i := range elems {
 		args[i] = elems[i].Text
 	}
 	info, err := table.Resolve(args)
-	if err != "" || scripts[info.FullName] || info.Name == "sort" || info.Name == "sort_ro" {
-		return false // scripts and the patterns of SORT can name keys that the key specs do not find
+	if err != "" || scriptCommands[info.FullName] || info.Name == "sort" || info.Name == "sort_ro" {
+		return false // scripts and SORT patterns can refer to keys that the key specs do not cover
 	}
 	truncated := bytes.HasSuffix(args[len(args)-1], []byte(" more arguments)"))
 	if truncated && info.Flags&command.MovableKeys != 0 {
-		return false // the positions of its keys depend on arguments that are missing
+		return false // the key positions depend on arguments that SLOWLOG truncated
 	}
 	keys, keysErr := command.Keys(info, args, nil)
 	return keysErr == nil && len(keys) > 0 && !slices.ContainsFunc(keys, func(k command.KeyPos) bool {

@@ -32,7 +32,7 @@ type runRequest struct {
 
 	user      *acl.User
 	remote    string // the browser's address
-	auditText string // the command as it is logged; empty if it modifies nothing
+	auditText string // the text for the audit log; empty if the command modifies nothing
 }
 
 // runResult is the response to a runRequest.
@@ -46,19 +46,19 @@ type runResult struct {
 // handleRun runs one command. Unless the console is unlocked, it runs only commands that modify nothing.
 func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	req := runRequest{user: userOf(r), remote: r.RemoteAddr}
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&req); err != nil {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&req); err != nil {
 		http.Error(w, "malformed command request", http.StatusBadRequest)
 		return
 	}
 	release, err := c.runs.acquire(r.Context(), req.user.Name)
 	if err != nil {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(failed("Not executed: " + err.Error())) // the client may have disconnected
+		_ = json.NewEncoder(w).Encode(failedResult("Not executed: " + err.Error())) // the client may have disconnected
 		return
 	}
 	defer release()
 	result := c.execute(&req)
-	// The command may have outlasted the original deadline.
+	// Renew the write deadline, which may have passed while the command was running.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if req.auditText != "" && !result.Failed {
 		c.cfg.Log.Warn("write command executed from the console", "command", req.auditText, "from", r.RemoteAddr,
@@ -69,7 +69,7 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(result) // the client may have disconnected
 }
 
-func failed(text string) runResult { return runResult{Text: text, Failed: true} }
+func failedResult(text string) runResult { return runResult{Text: text, Failed: true} }
 
 func (c *Console) execute(req *runRequest) runResult {
 	args := make([][]byte, len(req.Args))
@@ -82,7 +82,7 @@ func (c *Console) execute(req *runRequest) runResult {
 		var err *resp.ProtocolError
 		// The leading space forces inline parsing.
 		if args, _, err = parser.Next([]byte(" "+req.Line+"\n"), &limits); err != nil {
-			return failed("Unbalanced quotes.")
+			return failedResult("Unbalanced quotes.")
 		}
 	}
 	if len(args) == 0 {
@@ -92,17 +92,18 @@ func (c *Console) execute(req *runRequest) runResult {
 	req.auditText = auditText(info, args)
 	switch {
 	case info == nil:
-		return failed(string(resolveErr))
+		return failedResult(string(resolveErr))
 	case !req.Unlocked && mayModify(info):
 		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.",
 			Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
 		return c.confirmFlush(req, info, args)
 	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
-		return failed("The console cannot run blocking or streaming commands. Use redis-cli for " +
+		return failedResult("The console cannot run blocking or streaming commands. Use redis-cli for " +
 			strings.ToUpper(info.FullName))
-	case mayReveal(req.user, info):
-		return failed("The console runs " + strings.ToUpper(info.FullName) + " only for users who may read all keys, " +
+	case mayRevealKeys(req.user, info):
+		return failedResult("The console runs " + strings.ToUpper(info.FullName) +
+			" only for users who may read all keys, " +
 			"because its reply can contain any key.")
 	}
 	return c.send(req, args)
@@ -155,13 +156,13 @@ func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byt
 func (c *Console) send(req *runRequest, args [][]byte) runResult {
 	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(req.user, req.remote))
 	if err != nil {
-		return failed("Cannot connect to this node: " + err.Error())
+		return failedResult("Cannot connect to this node: " + err.Error())
 	}
 	conn := client.NewConn(&limitedConn{sock, maxRunReply})
 	defer conn.Close()
 	for _, setup := range setupCommands(req.DB) {
 		if v, err := conn.Do(setupTimeout, setup...); err != nil || v.Kind == client.Error {
-			return failed("This node rejected the console's connection: " + string(v.Text))
+			return failedResult("This node rejected the console's connection: " + string(v.Text))
 		}
 	}
 	strs := make([]string, len(args))
@@ -170,7 +171,7 @@ func (c *Console) send(req *runRequest, args [][]byte) runResult {
 	}
 	v, err := conn.Do(runTimeout, strs...)
 	if err != nil {
-		return failed("No reply: " + err.Error())
+		return failedResult("No reply: " + err.Error())
 	}
 	redactReply(req.user, c.cfg.Server.Table, args, &v)
 	return runResult{

@@ -9,16 +9,16 @@ import (
 const (
 	// maxUserRuns is how many of the maxRuns slots one user may occupy.
 	maxUserRuns = 2
-	// maxUserRequests is how many commands of one user may run or wait. It is limited because a waiting request holds
-	// one of the console's protected connections.
+	// maxUserRequests limits a user's running and waiting commands combined, because each waiting request holds one of
+	// the console's protected connections.
 	maxUserRequests = 16
 )
 
 var errUserBusy = errors.New("this user has too many commands in progress in the console")
 
-// runSlots limits the commands that run at the same time, in total and for each user.
+// runSlots limits the number of concurrent commands, both in total and per user.
 type runSlots struct {
-	running chan struct{} // has an element for each running command
+	running chan struct{} // semaphore with maxRuns slots
 
 	mu    sync.Mutex
 	users map[string]*userSlots // only users with a running or waiting command
@@ -33,7 +33,8 @@ func newRunSlots() *runSlots {
 	return &runSlots{running: make(chan struct{}, maxRuns), users: map[string]*userSlots{}}
 }
 
-// acquire waits until the user may run a command. Unless it fails, the caller must call release afterwards.
+// acquire waits until the user may run a command. On success, the caller must call release when the command has
+// finished.
 func (s *runSlots) acquire(ctx context.Context, user string) (release func(), err error) {
 	u := s.enter(user)
 	if u == nil {
@@ -57,7 +58,7 @@ func (s *runSlots) acquire(ctx context.Context, user string) (release func(), er
 	return nil, ctx.Err()
 }
 
-// enter counts a request of the user. It returns nil if the user has too many.
+// enter registers a request and returns the user's slots, or nil if the user already has maxUserRequests.
 func (s *runSlots) enter(user string) *userSlots {
 	s.mu.Lock()
 	defer s.mu.Unlock()

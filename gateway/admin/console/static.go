@@ -19,8 +19,8 @@ import (
 //go:embed page
 var files embed.FS
 
-// staticHandler serves the static assets. Its content security policy lets them load only each other, while allowing
-// requests to the consoles of other nodes.
+// staticHandler serves the static assets. The content security policy restricts scripts, styles and images to this
+// origin, but allows API requests to the consoles of other nodes.
 func staticHandler() http.Handler {
 	dir, err := fs.Sub(files, "page")
 	if err != nil {
@@ -41,7 +41,7 @@ func staticHandler() http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-cache") // the node may restart with a different version
 		h.Add("Vary", "Accept-Encoding")
-		if gzipped, ok := compressed()[r.URL.Path]; ok && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		if gzipped, ok := gzippedAssets()[r.URL.Path]; ok && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			h.Set("Content-Encoding", "gzip")
 			h.Set("Content-Type", mime.TypeByExtension(path.Ext(r.URL.Path)))
 			_, _ = w.Write(gzipped) // the client may have disconnected
@@ -51,18 +51,18 @@ func staticHandler() http.Handler {
 	})
 }
 
-// compressed returns the gzipped scripts and stylesheets by path. They are compressed on first use.
-var compressed = sync.OnceValue(func() map[string][]byte {
+// gzippedAssets returns the gzipped scripts and stylesheets, keyed by URL path. They are compressed on first use.
+var gzippedAssets = sync.OnceValue(func() map[string][]byte {
 	all, z := map[string][]byte{}, gzip.NewWriter(nil)
 	// The files are in memory, so nothing can fail.
 	_ = fs.WalkDir(files, "page", func(name string, _ fs.DirEntry, _ error) error {
 		if ext := path.Ext(name); ext == ".js" || ext == ".css" {
-			var small bytes.Buffer
+			var buf bytes.Buffer
 			text, _ := files.ReadFile(name)
-			z.Reset(&small)
+			z.Reset(&buf)
 			_, _ = z.Write(text)
 			_ = z.Close()
-			all[strings.TrimPrefix(name, "page")] = small.Bytes()
+			all[strings.TrimPrefix(name, "page")] = buf.Bytes()
 		}
 		return nil
 	})

@@ -15,11 +15,12 @@ import (
 const (
 	// stallAfter is how long a task may make no progress before it is reported as stalled.
 	stallAfter = time.Minute
-	// taskExpiry is the gap between updates after which a task with the same name counts as a new task.
+	// taskExpiry is how long the tracker's state stays valid without an update. After a longer gap, every job is
+	// treated as new.
 	taskExpiry = 3 * alertIntervalSeconds * time.Second
 )
 
-// jobsOf returns the long-running jobs of the cluster.
+// jobsOf returns the cluster's long-running jobs: shard moves, and the jobs that the nodes report.
 func jobsOf(st *control.ClusterStatus, nodes []stats.Node) []stats.Job {
 	jobs, keys := movesOf(st), int64(0)
 	for i := range nodes {
@@ -39,8 +40,8 @@ func jobsOf(st *control.ClusterStatus, nodes []stats.Node) []stats.Job {
 	return jobs
 }
 
-// movesOf returns one job for each draining node, and one for each other reason for moving shards. It includes planned
-// moves that have not started.
+// movesOf summarizes shard moves as jobs. Each draining node gets its own job, and the remaining moves are grouped by
+// reason. Planned moves that have not started yet are included.
 func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	add := func(reasonCode string, from topology.MemberNumber, done, left int64) {
 		reason := health.MoveReason(reasonCode)
@@ -87,15 +88,16 @@ type taskProgress struct {
 	total             int64
 }
 
-// update returns the progress of the jobs, and the name of a stalled one, if any.
+// update records the current state of the jobs and returns a task, the displayed form, for each. stalled names a job
+// that has made no progress for stallAfter, if there is one.
 func (t *taskTracker) update(jobs []stats.Job, now time.Time) (tasks []task, stalled string) {
-	before := t.jobs
+	previous := t.jobs
 	if now.Sub(t.updated) > taskExpiry {
-		before = nil
+		previous = nil
 	}
 	t.jobs, t.updated, tasks = map[string]*taskProgress{}, now, []task{}
 	for _, j := range jobs {
-		progress := before[j.Name+j.Reason]
+		progress := previous[j.Name+j.Reason]
 		if progress == nil {
 			progress = &taskProgress{began: now, changed: now, initialLeft: j.Left, left: j.Left}
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// A drain is one task although its shards move one at a time, and its estimate covers all of them.
+// TestDrainIsOneTask checks that a drain appears as a single task, with an estimate that covers all of its shards, even
+// though the shards move one at a time.
 func TestDrainIsOneTask(t *testing.T) {
 	var tracker taskTracker
 	began := time.Now()

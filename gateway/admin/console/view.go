@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// view is the cluster state that the console displays. A new one is sent every second.
+// view is the cluster state that the console displays. The node sends a new view every second.
 type view struct {
 	At         int64            `json:"at"`          // Unix milliseconds on the serving node
 	Self       string           `json:"self"`        // name of the serving node
@@ -27,7 +27,7 @@ type view struct {
 	Tasks      []task           `json:"tasks"`
 	Events     []health.Event   `json:"events"`   // newest first
 	Hot        []stats.HotKey   `json:"hot_keys"` // the most time-consuming keys
-	// The moves that a rebalance would make, with readable reasons.
+	// Planned holds the moves that a rebalance would make, with human-readable reasons.
 	Planned           []control.PlannedMove `json:"planned"`
 	Baseline          *stats.Baseline       `json:"baseline"` // nil until every node has a baseline
 	ReplicationFactor int                   `json:"replication_factor"`
@@ -35,7 +35,8 @@ type view struct {
 	Commands          shellCommands         `json:"commands"`
 }
 
-// shellCommands holds the command lines that the console suggests. An empty one does not apply to this node.
+// shellCommands holds the command lines that the console suggests. A field is empty if its command does not apply to
+// this node.
 type shellCommands struct {
 	Connect string `json:"connect"`
 	Join    string `json:"join"`
@@ -69,7 +70,7 @@ type nodeView struct {
 	nodeReport
 }
 
-// nodeReport is the part of a nodeView that the node itself reported.
+// nodeReport holds the nodeView fields that come from the node's own stats.
 type nodeReport struct {
 	Age        int64       `json:"age"` // milliseconds since the report; -1 if there is none yet
 	Version    string      `json:"version"`
@@ -79,7 +80,8 @@ type nodeReport struct {
 	Second     secondStats `json:"last_second"`
 }
 
-// shardView describes one shard. Its replicas are those of its primary.
+// shardView describes one shard. Replicas are tracked per node, so a shard's replicas are listed in its primary's
+// nodeView.
 type shardView struct {
 	Primary topology.MemberNumber `json:"primary"`
 	Up      bool                  `json:"up"`
@@ -102,7 +104,7 @@ type secondStats struct {
 	P50      float64  `json:"p50"`
 	P99      float64  `json:"p99"`
 	Max      float64  `json:"max"`
-	Latency  []uint32 `json:"latency"` // pairs of bucket and count, as from stats.Histogram.Pairs
+	Latency  []uint32 `json:"latency"` // (bucket, count) pairs from stats.Histogram.Pairs
 }
 
 // task describes a long-running operation in progress.

@@ -21,9 +21,10 @@ import (
 const (
 	// maxStatsAge is how old a node's stats may be before they are stale.
 	maxStatsAge = 2500 * time.Millisecond
-	// statusTimeout is how long to wait for the catalog leader, which knows the progress of moves.
+	// statusTimeout is how long to wait for the status from the catalog leader, which alone knows the progress of shard
+	// moves.
 	statusTimeout = 300 * time.Millisecond
-	// lookbackSeconds is how many seconds of stats each poll requests, because a response may be late.
+	// lookbackSeconds is how many seconds of stats each poll requests. Polls overlap because a response may be late.
 	lookbackSeconds = 4
 	// ticksPerSecond is how often the watcher checks this node's local state.
 	ticksPerSecond = 5
@@ -67,27 +68,27 @@ func (w *watcher) run(ctx context.Context) {
 	t := time.NewTicker(time.Second / ticksPerSecond)
 	defer t.Stop()
 	before, disconnected := w.srv.Env.Topology.Load(), 0
-	for n := 1; ; n++ {
+	for tick := 1; ; tick++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		topo, watched, wasDisconnected := w.srv.Env.Topology.Load(), w.viewerCount() > 0, disconnected
+		topo, hasViewers, wasDisconnected := w.srv.Env.Topology.Load(), w.viewerCount() > 0, disconnected
 		w.publishEvents(before, topo)
 		changed := before.Epoch != topo.Epoch
 		before = topo
-		if n%ticksPerSecond == 0 && watched {
+		if tick%ticksPerSecond == 0 && hasViewers {
 			w.pollNodes(time.Now())
 		}
-		if watched {
-			if disconnected = len(w.disconnectedNodes()); n%ticksPerSecond == 1 || changed ||
+		if hasViewers {
+			if disconnected = len(w.disconnectedNodes()); tick%ticksPerSecond == 1 || changed ||
 				disconnected != wasDisconnected {
 				w.broadcast(w.currentView(ctx))
 			}
 		}
 		if w.srv.Loading() == "" {
-			w.checkAlerts(ctx, topo, n%(alertIntervalSeconds*ticksPerSecond))
+			w.checkAlerts(ctx, topo, tick%(alertIntervalSeconds*ticksPerSecond))
 		}
 	}
 }
@@ -107,11 +108,12 @@ func (w *watcher) publishEvents(before, after *topology.Topology) {
 	}
 }
 
-// checkAlerts does the alert work for one tick. Alerts are raised by the catalog leader, and by a node that has lost
-// quorum. The node that raised an alert also reports its resolution.
+// checkAlerts does the alert work for one tick of the alert interval: it polls the nodes at tick 0 and evaluates the
+// alerts one second later. Only the catalog leader, a standalone node or a node that has lost quorum raises alerts. The
+// node that raised an alert also reports its resolution.
 func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick int) {
 	if tick == 0 {
-		w.probe()
+		w.sampleDiskAndCert()
 	}
 	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Fenced(); {
 	case !mayRaise && w.alerts.idle():
@@ -123,8 +125,8 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 	}
 }
 
-// probe samples the values that come from the file system: disk usage and certificate expiry.
-func (w *watcher) probe() {
+// sampleDiskAndCert samples the disk usage and the certificate's expiry time.
+func (w *watcher) sampleDiskAndCert() {
 	if w.cfg.Dir != "" {
 		w.srv.Samples.DiskUsage.Store(int64(1000 * stats.DiskUsed(w.cfg.Dir)))
 	}
@@ -133,8 +135,8 @@ func (w *watcher) probe() {
 	}
 }
 
-// disconnectedNodes returns the nodes that have reported stats since their last restart but are now disconnected. This
-// detects a killed process immediately, seconds before gossip does.
+// disconnectedNodes returns the nodes that have reported stats since their last restart but are now disconnected. A
+// closed connection reveals a killed process immediately, seconds before gossip does.
 func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -256,7 +258,8 @@ func (w *watcher) viewerCount() int {
 	return len(w.viewers)
 }
 
-// broadcast sends a view to all subscribers. It replaces any earlier view that a subscriber has not read yet.
+// broadcast sends a view to all subscribers. If a subscriber has not read the previous view yet, the new view replaces
+// it.
 func (w *watcher) broadcast(v *view) {
 	text, err := json.Marshal(v)
 	if err != nil {

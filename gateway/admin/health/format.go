@@ -24,7 +24,7 @@ func countIs(n int, noun string) string {
 	return fmt.Sprintf("%d %ss are", n, noun)
 }
 
-// Plural returns a formatted number followed by a noun in the singular or plural.
+// Plural joins n, an already formatted number, with the singular or plural form of noun.
 func Plural(n, noun string) string {
 	if n == "1" {
 		return "1 " + noun
@@ -69,7 +69,7 @@ func upDataNodes(st *control.ClusterStatus) (nodes []*control.NodeStatus) {
 	return nodes
 }
 
-// promotionCandidates names the in-sync replicas of n that are reachable.
+// promotionCandidates returns the comma-separated names of n's reachable in-sync replicas.
 func promotionCandidates(st *control.ClusterStatus, n *control.NodeStatus) string {
 	var candidates []*control.NodeStatus
 	for _, number := range n.InSync {

@@ -37,21 +37,22 @@ type Finding struct {
 	ActionLabel string `json:"action_label,omitempty"` // the button label for Action
 	// Command is Action as a shell command, with the options to connect to the cluster. Evaluate sets it.
 	Command string `json:"command,omitempty"`
-	Key     string `json:"key,omitempty"` // the key named in Detail or Action, so that it can be redacted
+	// The key that Detail or Action mentions, recorded so that the console can redact it.
+	Key string `json:"key,omitempty"`
 }
 
 // Cluster is the input to the health checks.
 type Cluster struct {
 	Status  *control.ClusterStatus
 	Nodes   []stats.Node // the nodes that have reported recently
-	Stalled string       // a task that has made no progress for a minute, if any
+	Stalled string       // the name of a task that has made no progress for a minute, if any
 	Now     int64        // Unix milliseconds
 	// Target is the node that suggested commands connect to.
 	Target suggest.Target
 }
 
-// Evaluate runs all checks and returns the findings, most severe first. There is always at least one, and the first
-// summarizes the state of the cluster.
+// Evaluate runs all checks and returns the findings, most severe first. The result is never empty, and its first
+// finding serves as the summary of the cluster's state.
 func Evaluate(c *Cluster) []Finding {
 	var findings []Finding
 	for _, check := range checks {
@@ -82,8 +83,8 @@ func Evaluate(c *Cluster) []Finding {
 	return findings
 }
 
-// merge adds to f what the same check has found on another node, and returns the result. Either may be nil. A check
-// yields one finding at most, because alerts and silences are identified by the finding's name.
+// merge combines two findings that the same check produced for different nodes, and returns the result. Either may be
+// nil. A check must yield at most one finding, because alerts and silences are identified by the finding's name.
 func (f *Finding) merge(other *Finding) *Finding {
 	if f == nil || other == nil {
 		return cmp.Or(f, other)
@@ -91,7 +92,7 @@ func (f *Finding) merge(other *Finding) *Finding {
 	if !strings.Contains(f.Summary, other.Summary) {
 		f.Summary += " " + other.Summary
 	}
-	// A finding names at most one key, because the console must hide that key from users who may not read it.
+	// Drop a detail that names another key. The console redacts by Finding.Key, which can hold only one key.
 	if other.Key == "" && !strings.Contains(f.Detail, other.Detail) {
 		f.Detail += " " + other.Detail
 	}
@@ -101,8 +102,8 @@ func (f *Finding) merge(other *Finding) *Finding {
 	return f
 }
 
-// suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down
-// cannot be removed. The first suggestion becomes the finding's action, and later ones are returned as a sentence.
+// suggestRemoval suggests removing n if it is down; a node that is merely unreachable cannot be removed. The first
+// suggestion becomes the finding's action. Each later suggestion is returned as a sentence to append to the detail.
 func (f *Finding) suggestRemoval(label string, n *control.NodeStatus) (sentence string) {
 	switch {
 	case n.State != topology.Down.String():
@@ -130,9 +131,9 @@ func (c *Cluster) silenced(name string) bool {
 		return false
 	}
 	return slices.ContainsFunc(strings.Fields(c.Nodes[0].Vitals.AlertSilence), func(entry string) bool {
-		expiryText, named := strings.CutPrefix(entry, name+":")
+		expiryText, matches := strings.CutPrefix(entry, name+":")
 		until, err := strconv.ParseInt(expiryText, 10, 64)
-		return named && err == nil && c.Now/1000 < until
+		return matches && err == nil && c.Now/1000 < until
 	})
 }
 
@@ -229,7 +230,8 @@ func checkDownNodes(c *Cluster) *Finding {
 	return f
 }
 
-// checkRestartingNodes reports nodes that shut down gracefully and whose shards other nodes serve until they return.
+// checkRestartingNodes reports nodes that shut down gracefully and are expected back. Other nodes serve their shards in
+// the meantime.
 func checkRestartingNodes(c *Cluster) *Finding {
 	st := c.Status
 	var f *Finding
@@ -246,7 +248,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	if checkUnavailableShards(c) == nil {
 		f.Summary += " All data is available."
 	}
-	if count := underReplicated(st, func(*control.NodeStatus) bool { return true }); count > 0 &&
+	if count := countUnderReplicated(st, func(*control.NodeStatus) bool { return true }); count > 0 &&
 		st.ReplicationFactor > 1 {
 		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.",
 			countIs(count, "shard"))
@@ -254,7 +256,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	return f
 }
 
-// restartingNode returns a node that is in a graceful restart, or nil if there is none.
+// restartingNode returns a node that is restarting gracefully, or nil if there is none.
 func restartingNode(st *control.ClusterStatus) *control.NodeStatus {
 	if i := slices.IndexFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Restarting }); i >= 0 {
 		return &st.Nodes[i]
@@ -262,9 +264,9 @@ func restartingNode(st *control.ClusterStatus) *control.NodeStatus {
 	return nil
 }
 
-// underReplicated counts the available shards that have no in-sync replica. It considers a shard only if include
+// countUnderReplicated counts the available shards that have no in-sync replica. It considers a shard only if include
 // returns true for the shard's primary.
-func underReplicated(st *control.ClusterStatus, include func(primary *control.NodeStatus) bool) (shards int) {
+func countUnderReplicated(st *control.ClusterStatus, include func(primary *control.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
 		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up &&
 			(len(n.InSync) == 0 || st.Shards[i].UnderReplicated) {
@@ -281,7 +283,7 @@ func checkUnderReplicated(c *Cluster) *Finding {
 		return nil
 	}
 	restartPending := restartingNode(st) != nil
-	count := underReplicated(st, func(primary *control.NodeStatus) bool {
+	count := countUnderReplicated(st, func(primary *control.NodeStatus) bool {
 		return !restartPending || len(primary.Syncing) > 0
 	})
 	if count == 0 {
@@ -315,7 +317,7 @@ func checkShardCount(c *Cluster) *Finding {
 	}
 }
 
-// healthyFinding returns the finding for a cluster without problems, which describes its redundancy.
+// healthyFinding returns the finding for a cluster without problems. The detail describes the cluster's redundancy.
 func healthyFinding(c *Cluster) Finding {
 	st := c.Status
 	shards, nodes := countIs(len(st.Shards), "shard"), dataNodeCount(st)
@@ -386,7 +388,7 @@ func quorumCriticalNode(st *control.ClusterStatus) *control.NodeStatus {
 	return voters[0]
 }
 
-// StopAdvice returns a summary of whether it is safe to stop a node now, and the reason.
+// StopAdvice says whether it is safe to stop a node now, and why.
 func StopAdvice(c *Cluster) (summary, reason string) {
 	st := c.Status
 	alive, unreplicated := upDataNodes(st), 0

@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// threeNodes returns a cluster of three nodes with four shards each, at the given replication factor.
-func threeNodes(replicationFactor int) *control.ClusterStatus {
+// threeNodeStatus returns the status of a cluster of three nodes with four shards each, at the given replication
+// factor.
+func threeNodeStatus(replicationFactor int) *control.ClusterStatus {
 	st := &control.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3},
 		ReplicationStatus: control.ReplicationStatus{ReplicationFactor: replicationFactor}}
 	for i := range 12 {
@@ -39,11 +40,11 @@ func failSecondNode(st *control.ClusterStatus) {
 
 func TestEvaluate(t *testing.T) {
 	for name, c := range map[string]struct {
-		copies int
-		change func(*control.ClusterStatus)
-		level  Level
-		want   []string // substrings of the first finding's summary and detail
-		cure   string
+		replicationFactor int
+		change            func(*control.ClusterStatus)
+		level             Level
+		want              []string // substrings of the first finding's summary and detail
+		action            string
 	}{
 		"healthy": {2, func(*control.ClusterStatus) {}, OK,
 			[]string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
@@ -79,7 +80,7 @@ func TestEvaluate(t *testing.T) {
 			failSecondNode(st)
 			st.Nodes[2].State = control.Unreachable
 		}, Critical, []string{"replicas are not responding"}, ""},
-		"gone": {2, func(st *control.ClusterStatus) {
+		"down after failover": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].Shards = 0
 			for i := range st.Shards {
@@ -100,9 +101,9 @@ func TestEvaluate(t *testing.T) {
 		}, Critical, []string{"lost quorum", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			st := threeNodes(c.copies)
+			st := threeNodeStatus(c.replicationFactor)
 			c.change(st)
-			if strings.HasPrefix(c.cure, "TROUPE REMOVE") { // Only a node that is down can be removed.
+			if strings.HasPrefix(c.action, "TROUPE REMOVE") { // Only a node that is down can be removed.
 				st.Nodes[1].State = topology.Down.String()
 			}
 			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
@@ -111,14 +112,15 @@ func TestEvaluate(t *testing.T) {
 					t.Errorf("%q, %q does not contain %q", f.Summary, f.Detail, want)
 				}
 			}
-			if f.Level != c.level || f.Action != c.cure {
-				t.Errorf("got %s with action %q, want %s with %q", f.Level, f.Action, c.level, c.cure)
+			if f.Level != c.level || f.Action != c.action {
+				t.Errorf("got %s with action %q, want %s with %q", f.Level, f.Action, c.level, c.action)
 			}
 		})
 	}
 }
 
-// During a graceful restart no re-replication starts, and neither the status nor the findings claim that it does.
+// TestGracefulRestart checks that neither the status nor the findings report re-replication during a graceful restart,
+// because none is started.
 func TestGracefulRestart(t *testing.T) {
 	for _, state := range []topology.State{topology.Leaving, topology.Down} {
 		topo := &topology.Topology{
@@ -195,7 +197,7 @@ func TestVitals(t *testing.T) {
 				Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 91, stats.Clients: 9000, stats.CPU: 0.3}}}},
 		}
 		change(&n)
-		if f := Evaluate(&Cluster{Status: threeNodes(2), Nodes: []node{n, {Number: 1}, {Number: 3}},
+		if f := Evaluate(&Cluster{Status: threeNodeStatus(2), Nodes: []node{n, {Number: 1}, {Number: 3}},
 			Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
 			t.Errorf("got %+v, want %s", f, want)
 		}
@@ -259,7 +261,7 @@ func TestStopAdvice(t *testing.T) {
 		"Do not stop any node.":            func(st *control.ClusterStatus) { st.Nodes[2].InSync = nil },
 		"Do not power off a.":              func(st *control.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
 	} {
-		st := threeNodes(2)
+		st := threeNodeStatus(2)
 		change(st)
 		if summary, reason := StopAdvice(&Cluster{Status: st}); summary != want {
 			t.Errorf("got %s (%s), want %s", summary, reason, want)
@@ -269,7 +271,7 @@ func TestStopAdvice(t *testing.T) {
 
 // A problem on one node does not hide the same or a different problem on another node.
 func TestFindingsCoverAllNodes(t *testing.T) {
-	st := threeNodes(2)
+	st := threeNodeStatus(2)
 	for i, name := range []string{"d", "e"} {
 		st.Nodes = append(st.Nodes, control.NodeStatus{Number: topology.MemberNumber(4 + i), Name: name, State: "down"})
 	}

@@ -2,20 +2,20 @@ package health
 
 import "github.com/troupedb/troupe/gateway/stats"
 
-// importOf returns the import in progress, preferring the report of the node that runs it. It returns nil if there is
-// none.
-func importOf(c *Cluster) (known *stats.Import) {
+// currentImport returns the import in progress, or nil if there is none. It prefers the report from the node that is
+// running the import.
+func currentImport(c *Cluster) (current *stats.Import) {
 	for i := range c.Nodes {
-		if imp := c.Nodes[i].Vitals.Import; imp != nil && (known == nil || imp.Local) {
-			known = imp
+		if imp := c.Nodes[i].Vitals.Import; imp != nil && (current == nil || imp.Local) {
+			current = imp
 		}
 	}
-	return known
+	return current
 }
 
-// checkImport reports that clients cannot write during an import, and offers the import's next step.
+// checkImport reports an import in progress, during which clients cannot write, and suggests the next step.
 func checkImport(c *Cluster) *Finding {
-	imp := importOf(c)
+	imp := currentImport(c)
 	if imp == nil {
 		return nil
 	}

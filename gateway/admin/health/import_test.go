@@ -6,13 +6,13 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// The report of the node that runs the import takes precedence, and the switch is offered only after a check found no
-// differences.
+// TestImportOffersItsNextStep checks that the importing node's report takes precedence, and that the switch is
+// suggested only after a check has found no differences.
 func TestImportOffersItsNextStep(t *testing.T) {
 	for _, c := range []struct {
-		known stats.Import
-		level Level
-		cure  string
+		report stats.Import
+		level  Level
+		action string
 	}{
 		{stats.Import{}, OK, ""},
 		{stats.Import{Following: true}, OK, "TROUPE IMPORT CHECK"},
@@ -20,11 +20,11 @@ func TestImportOffersItsNextStep(t *testing.T) {
 		{stats.Import{Following: true, Equal: true}, OK, "TROUPE IMPORT SWITCH"},
 		{stats.Import{Following: true, Problem: "keys differ"}, Warn, "TROUPE IMPORT STOP"},
 	} {
-		c.known.Local = true
+		c.report.Local = true
 		other := stats.Node{Vitals: stats.Vitals{Import: &stats.Import{Following: true}}}
-		f := checkImport(&Cluster{Nodes: []stats.Node{other, {Vitals: stats.Vitals{Import: &c.known}}, other}})
-		if f.Level != c.level || f.Action != c.cure {
-			t.Errorf("%+v: %+v", c.known, f)
+		f := checkImport(&Cluster{Nodes: []stats.Node{other, {Vitals: stats.Vitals{Import: &c.report}}, other}})
+		if f.Level != c.level || f.Action != c.action {
+			t.Errorf("%+v: %+v", c.report, f)
 		}
 	}
 }

@@ -18,8 +18,8 @@ type Event struct {
 	move    shardMove
 }
 
-// IsLoadBalancing reports whether the event is an automatic move to even out data size or load, as opposed to one
-// caused by a membership change or an operator.
+// IsLoadBalancing reports whether the event is an automatic shard move to even out data size or load, rather than a
+// move caused by a membership change or an operator.
 func (e *Event) IsLoadBalancing() bool {
 	return e.move.reason == "data_size" || e.move.reason == "command_load"
 }
@@ -46,7 +46,7 @@ type shardMove struct {
 	from, to topology.MemberNumber
 	reason   string
 	shards   int
-	shard    int // one of the shards
+	shard    int // the first shard in the group, shown if it is the only one
 }
 
 // Observe records and returns the events since the previous call. now is in Unix milliseconds.
@@ -105,22 +105,22 @@ func describeChange(before, after *topology.Member) string {
 	return "is back up"
 }
 
-// restarted reports whether a member has a new incarnation. It excludes members that are down, because a failover also
-// changes their incarnation.
+// restarted reports whether a member has a new incarnation. It returns false for a member that is down, because a
+// failover also changes the failed member's incarnation.
 func restarted(before, after *topology.Member) bool {
 	return before.Incarnation != after.Incarnation && after.State != topology.Down
 }
 
 func describeFailover(after, before *topology.Topology, failover *topology.Failover) string {
 	summary := fmt.Sprintf("%s took over %d shards from %s",
-		nameIn(after, before, failover.To), failover.Shards, nameIn(after, before, failover.From))
+		memberName(after, before, failover.To), failover.Shards, memberName(after, before, failover.From))
 	if failover.UnresponsiveMillis > 0 {
 		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(failover.UnresponsiveMillis)/1000)
 	}
 	return summary
 }
 
-func nameIn(after, before *topology.Topology, n topology.MemberNumber) string {
+func memberName(after, before *topology.Topology, n topology.MemberNumber) string {
 	if m := cmp.Or(after.Member(n), before.Member(n)); m != nil && m.Name != "" {
 		return m.Name
 	}
@@ -162,8 +162,8 @@ func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 			subject = fmt.Sprintf("Shard %d", m.shard)
 		}
 		j.add(Event{
-			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", subject, nameIn(after, before, m.from),
-				nameIn(after, before, m.to), MoveReason(m.reason)), move: m,
+			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", subject, memberName(after, before, m.from),
+				memberName(after, before, m.to), MoveReason(m.reason)), move: m,
 		})
 	}
 }

@@ -16,7 +16,7 @@ const (
 	hotShardFactor = 2
 )
 
-// HotKeys sums the hot keys of all nodes, most time-consuming first.
+// HotKeys merges the hot keys of all nodes and returns them with the most time-consuming first.
 func HotKeys(nodes []stats.Node) []stats.HotKey {
 	var keys []stats.HotKey
 	busy := 0.0
@@ -27,7 +27,8 @@ func HotKeys(nodes []stats.Node) []stats.HotKey {
 }
 
 func checkHotKey(c *Cluster) *Finding {
-	// A key's time includes forwarding, so it is checked against the CPU usage of the busiest node.
+	// A key's measured time includes time spent waiting for forwarded commands, so it can overstate CPU usage. Cap it
+	// by the key's share of the busiest node's CPU.
 	hot, cpu := HotKeys(c.Nodes), 0.0
 	for i := range c.Nodes {
 		if last := c.Nodes[i].History.Last(); last != nil {

@@ -12,11 +12,12 @@ import (
 // checkMemory warns about a node that is running out of memory, and says what will happen when it does.
 func checkMemory(n *nodeStats) *Finding {
 	m := &n.Vitals.Memory
-	used, limit, detail := float64(n.last[stats.Memory]), float64(n.MemoryLimit), atMaxMemory(m.Policy)
-	// maxmemory only protects the node if it is reached before the limit that the operating system enforces.
+	used, limit, detail := float64(n.last[stats.Memory]), float64(n.MemoryLimit), maxMemoryDetail(m.Policy)
+	// maxmemory protects the node only if it is below the physical limit: the container's limit or the machine's
+	// memory.
 	switch physical := cmp.Or(m.Container, n.MachineMemory); {
 	case n.MemoryLimit == 0 || physical > 0 && n.MemoryLimit >= physical:
-		used, limit, detail = max(used, float64(m.Resident)), float64(physical), withoutMaxMemory(m)
+		used, limit, detail = max(used, float64(m.Resident)), float64(physical), noMaxMemoryDetail(m)
 	case n.Vitals.Evicts: // Being full is the normal state of a cache.
 		return nil
 	}
@@ -31,7 +32,7 @@ func checkMemory(n *nodeStats) *Finding {
 	return nil
 }
 
-func atMaxMemory(policy string) string {
+func maxMemoryDetail(policy string) string {
 	const advice = " Raise maxmemory, or add a node to take over some of its keys."
 	if strings.HasPrefix(policy, "volatile") {
 		return "At maxmemory it evicts keys that have a TTL, and refuses writes when none are left." + advice
@@ -39,7 +40,7 @@ func atMaxMemory(policy string) string {
 	return "At maxmemory it refuses writes with an OOM error." + advice
 }
 
-func withoutMaxMemory(m *stats.MemoryVitals) string {
+func noMaxMemoryDetail(m *stats.MemoryVitals) string {
 	place, cause := "machine", "maxmemory is 0"
 	if m.Container > 0 {
 		place = "container"
@@ -52,10 +53,10 @@ func withoutMaxMemory(m *stats.MemoryVitals) string {
 		place + " runs out of memory. Set maxmemory to about 70% of that memory, or add a node."
 }
 
-// shardWarnUtilization is the fraction of a shard's capacity at which a warning starts.
+// shardWarnUtilization is the fraction of a shard's capacity at which checkShardCapacity starts to warn.
 const shardWarnUtilization = 0.75
 
-// checkShardCapacity reports a shard that is near its maximum size, which is independent of free memory.
+// checkShardCapacity reports a shard that is near its maximum size. That limit applies however much memory is free.
 func checkShardCapacity(n *nodeStats) *Finding {
 	m := &n.Vitals.Memory
 	detail := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an "+

@@ -11,9 +11,9 @@ import (
 func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 	type vitals = stats.MemoryVitals
 	for _, tc := range []struct {
-		limit    int64
-		memory   vitals
-		say, why string
+		limit                   int64
+		memory                  vitals
+		wantSummary, wantDetail string
 	}{
 		{100, vitals{MaxMemory: 100, Policy: "noeviction", Container: 200}, "90%", "it refuses writes"},
 		{100, vitals{MaxMemory: 100, Policy: "volatile-lru"}, "90%", "evicts keys that have a TTL"},
@@ -29,10 +29,10 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 		n.History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 90}}}}
 		n.Vitals.Memory, n.Vitals.Evicts = tc.memory, tc.memory.MaxMemory > 0 && tc.memory.Policy == "allkeys-lru"
 		f := Evaluate(&Cluster{
-			Status: threeNodes(2), Nodes: []stats.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000,
+			Status: threeNodeStatus(2), Nodes: []stats.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000,
 		})[0]
-		if !strings.Contains(f.Summary, tc.say) || !strings.Contains(f.Detail, tc.why) {
-			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Summary, f.Detail, tc.say, tc.why)
+		if !strings.Contains(f.Summary, tc.wantSummary) || !strings.Contains(f.Detail, tc.wantDetail) {
+			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Summary, f.Detail, tc.wantSummary, tc.wantDetail)
 		}
 	}
 }

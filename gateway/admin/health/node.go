@@ -130,8 +130,8 @@ func checkLastSave(n *nodeStats) *Finding {
 			"a save succeeds.").withAction("Retry the save", "BGSAVE")
 }
 
-// checkUnloadedSnapshot reports a snapshot file with data that the cluster does not have. Typically the cluster was
-// bootstrapped on a different node from the one that saved last.
+// checkUnloadedSnapshot reports a snapshot file that holds data missing from the cluster. This typically happens when
+// one node saved the last snapshot and a different node then bootstrapped the cluster.
 func checkUnloadedSnapshot(n *nodeStats) *Finding {
 	file := n.Vitals.Unloaded
 	if file == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// partitionMillis is how long a node must be unreachable to indicate a partition. A failed node would have been marked
-// down by then.
+// partitionMillis is how long a node must be unreachable, while still considered up, before that counts as a partition.
+// A failed node would have been marked down by then.
 const partitionMillis = 5000
 
 // partition is a loss of connectivity from one node to another while both are up.
@@ -19,8 +19,8 @@ type partition struct {
 	millis   int64
 }
 
-// partitions returns the partitions that the nodes report. It returns none without quorum, because it is then unknown
-// which nodes are up.
+// partitions returns the partitions that the nodes report. Without quorum it returns nil, because the status cannot
+// tell which nodes are up.
 func (c *Cluster) partitions() (found []partition) {
 	st := c.Status
 	for i := range c.Nodes {

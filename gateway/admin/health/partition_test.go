@@ -14,9 +14,9 @@ func TestPartitions(t *testing.T) {
 	type unreachable = map[int]map[int]int64
 	noChange := func(*control.ClusterStatus) {}
 	for name, c := range map[string]struct {
-		lost        unreachable
-		change      func(*control.ClusterStatus)
-		first, says string
+		lost                unreachable
+		change              func(*control.ClusterStatus)
+		wantFirst, wantText string
 	}{
 		"both report it": {unreachable{1: {2: 9000}, 2: {1: 8000}}, noChange, "network_partition",
 			"a and b have been unable to reach each other for 9 s, although both are up."},
@@ -37,7 +37,7 @@ func TestPartitions(t *testing.T) {
 		}, "shards_unavailable", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := &Cluster{Status: threeNodes(2), Now: 100_000}
+			cluster := &Cluster{Status: threeNodeStatus(2), Now: 100_000}
 			cluster.Status.Self = 1
 			c.change(cluster.Status)
 			for n := 1; n <= 3; n++ {
@@ -47,8 +47,8 @@ func TestPartitions(t *testing.T) {
 			}
 			findings := Evaluate(cluster)
 			text := fmt.Sprint(findings)
-			if findings[0].Name != c.first || !strings.Contains(text, c.says) ||
-				strings.Contains(text, "network_partition") != (c.first == "network_partition") {
+			if findings[0].Name != c.wantFirst || !strings.Contains(text, c.wantText) ||
+				strings.Contains(text, "network_partition") != (c.wantFirst == "network_partition") {
 				t.Error(text)
 			}
 		})

@@ -26,7 +26,7 @@ var overview = []panel{
 	{"Shard moves in progress", "none", "from {{instance}}", `troupe_moves_running{}`},
 }
 
-// panel returns the chart for a metric, given the prefix of its name.
+// panel returns the metric's chart. prefix is "redis_" or "troupe_".
 func (m *metric) panel(prefix string) panel {
 	p := panel{m.help, "short", "{{instance}}", prefix + m.name + "{}"}
 	if strings.Contains(m.name, "_bytes") {
@@ -38,59 +38,59 @@ func (m *metric) panel(prefix string) panel {
 	return p
 }
 
-type object = map[string]any
+type jsonObject = map[string]any
 
 // A Grafana dashboard is 24 columns wide.
 const panelsPerRow, panelWidth, panelHeight = 3, 8, 8
 
-var dataSource = object{"type": "prometheus", "uid": "${source}"}
+var dataSource = jsonObject{"type": "prometheus", "uid": "${source}"}
 
-// render returns the panel in Grafana's format, at a position in the grid.
-func (p *panel) render(position int) object {
+// render returns the panel in Grafana's JSON model. position is the panel's index in the grid, counted row by row.
+func (p *panel) render(position int) jsonObject {
 	query := strings.NewReplacer("{}", `{job="$job",instance=~"$instance"}`, "[]",
 		"[$__rate_interval]").Replace(p.query)
-	return object{
+	return jsonObject{
 		"id": position + 1, "type": "timeseries", "title": p.title, "datasource": dataSource,
-		"gridPos": object{"x": position % panelsPerRow * panelWidth, "y": position / panelsPerRow * panelHeight,
+		"gridPos": jsonObject{"x": position % panelsPerRow * panelWidth, "y": position / panelsPerRow * panelHeight,
 			"w": panelWidth, "h": panelHeight},
-		"fieldConfig": object{"defaults": object{"unit": p.unit}},
-		"targets":     []object{{"refId": "A", "expr": query, "legendFormat": p.legend}},
+		"fieldConfig": jsonObject{"defaults": jsonObject{"unit": p.unit}},
+		"targets":     []jsonObject{{"refId": "A", "expr": query, "legendFormat": p.legend}},
 	}
 }
 
 // Dashboard writes a Grafana dashboard as JSON.
 func Dashboard(w io.Writer) error {
-	var panels, folded []object
+	var panels, collapsed []jsonObject
 	for i := range overview {
 		panels = append(panels, overview[i].render(i))
 	}
-	fold := func(prefix string, table []metric) {
+	addCollapsed := func(prefix string, table []metric) {
 		for i := range table {
 			p := table[i].panel(prefix)
-			o := p.render(len(overview) + panelsPerRow + len(folded))
+			o := p.render(len(overview) + panelsPerRow + len(collapsed))
 			o["title"], o["description"] = prefix+table[i].name, p.title
-			folded = append(folded, o)
+			collapsed = append(collapsed, o)
 		}
 	}
-	fold("troupe_", troupeMetrics)
-	fold("redis_", redisMetrics)
-	panels = append(panels, object{
-		"id": len(overview) + 1, "type": "row", "title": "All INFO metrics", "collapsed": true, "panels": folded,
-		"gridPos": object{
+	addCollapsed("troupe_", troupeMetrics)
+	addCollapsed("redis_", redisMetrics)
+	panels = append(panels, jsonObject{
+		"id": len(overview) + 1, "type": "row", "title": "All INFO metrics", "collapsed": true, "panels": collapsed,
+		"gridPos": jsonObject{
 			"x": 0, "y": len(overview) / panelsPerRow * panelHeight, "w": panelsPerRow * panelWidth, "h": 1,
 		},
 	})
-	variable := func(label, selector string, multi bool) object {
-		return object{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": multi,
+	variable := func(label, selector string, multi bool) jsonObject {
+		return jsonObject{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": multi,
 			"includeAll": multi,
 			"query":      fmt.Sprintf("label_values(troupe_build_info%s, %s)", selector, label)}
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
-	return e.Encode(object{
+	return e.Encode(jsonObject{
 		"title": "Troupe", "uid": "troupe", "schemaVersion": 39, "refresh": "30s",
-		"time": object{"from": "now-1h", "to": "now"}, "panels": panels,
-		"templating": object{"list": []object{
+		"time": jsonObject{"from": "now-1h", "to": "now"}, "panels": panels,
+		"templating": jsonObject{"list": []jsonObject{
 			{"name": "source", "type": "datasource", "query": "prometheus"}, variable("job", "", false),
 			variable("instance", `{job="$job"}`, true),
 		}},

@@ -7,16 +7,16 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// failoverCounter counts failovers. The topology lists only the most recent ones, so the length of that list cannot be
-// used. It is safe for concurrent use.
+// failoverCounter counts failovers. The topology keeps only the most recent failovers, so the length of its list is not
+// a running total. A failoverCounter is safe for concurrent use.
 type failoverCounter struct {
 	mu    sync.Mutex
-	epoch uint64 // epoch of the topology that seen was taken from
+	epoch uint64 // epoch of the last topology observed
 	seen  []topology.Failover
 	total int
 }
 
-// observe returns the number of distinct failovers in topo and in the topologies of all earlier calls.
+// observe counts the failovers in topo that it has not seen before, and returns the running total.
 func (c *failoverCounter) observe(topo *topology.Topology) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

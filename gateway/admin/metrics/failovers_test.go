@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-func TestFailoversAreCountedBeyondTheRecentOnes(t *testing.T) {
+func TestFailoverCountOutlastsTopologyHistory(t *testing.T) {
 	var counter failoverCounter
 	var failovers []topology.Failover
 	for i := 1; i <= 20; i++ {

@@ -25,7 +25,7 @@ func (c *collector) collectLatencies(s sink) {
 		count, buckets = 0, map[float64]uint64{}
 		for i, n := range call.Latency {
 			count += n
-			// Powers of two, as in LATENCY HISTOGRAM.
+			// Export only the buckets whose bounds are powers of two, as LATENCY HISTOGRAM does.
 			if upper := uint64(stats.LatencyBucketBound(i)); upper&(upper-1) == 0 {
 				buckets[float64(upper/1000)] = count
 			}

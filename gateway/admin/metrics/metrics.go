@@ -31,8 +31,8 @@ type collector struct {
 	failovers failoverCounter
 }
 
-// Describe implements prometheus.Collector. It describes nothing, because the set of metrics depends on what clients
-// do.
+// Describe implements prometheus.Collector. It sends no descriptors, which makes the collector unchecked, because the
+// set of metrics depends on the commands that clients run.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 // sink receives the metrics of one scrape.
@@ -126,11 +126,11 @@ func numberOrZero(text string) float64 {
 	return v
 }
 
-// errorCodePattern matches the error codes that are exported. Metrics need no login, and the first word of a script's
-// error can be application data.
+// errorCodePattern matches the error codes that are safe to export. The filter is needed because /metrics requires no
+// login, and the first word of a script's error may be application data.
 var errorCodePattern = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
 
-// collectLabelled exports the INFO fields that exist per database, command and error code.
+// collectLabelled exports an INFO field as labelled metrics if it describes a single database, command or error code.
 func collectLabelled(s sink, name, value string) {
 	values := map[string]float64{}
 	for part := range strings.SplitSeq(value, ",") {

@@ -10,9 +10,9 @@ import (
 // severities maps finding levels to the severity labels that Alertmanager routes conventionally use.
 var severities = map[health.Level]string{health.Warn: "warning", health.Critical: "critical"}
 
-// rules lists the alerting rules. Few are needed, because the cluster evaluates its own health and the first rule
-// forwards all its alerts. The others cover the cases in which it cannot.
-var rules = []struct{ name, query, lasting, severity, summary, cure string }{
+// rules lists the Prometheus alerting rules. The cluster evaluates its own health, so the first rule simply forwards
+// its alerts. The other rules cover failures that may keep the cluster from raising an alert itself.
+var rules = []struct{ name, query, duration, severity, summary, action string }{
 	{"TroupeAlert", `max by (job, name, severity) (troupe_alert) == 1`, "0s", "{{ $labels.severity }}",
 		"Troupe has raised the alert {{ $labels.name }}.", "Run `troupe cluster status --host HOST --port PORT` or " +
 			"open the console of any node to see the impact and the suggested action."},
@@ -32,7 +32,7 @@ func Rules(w io.Writer) error {
 	for _, r := range rules {
 		text += fmt.Sprintf("  - alert: %s\n    expr: %q\n    for: %s\n    labels:\n      severity: %q\n"+
 			"    annotations:\n      summary: %q\n      description: %q\n",
-			r.name, r.query, r.lasting, r.severity, r.summary, r.cure)
+			r.name, r.query, r.duration, r.severity, r.summary, r.action)
 	}
 	_, err := io.WriteString(w, text)
 	return err

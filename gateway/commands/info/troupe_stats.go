@@ -192,7 +192,7 @@ func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (jobs []stat
 
 func commandStats(srv *session.Server) (list []stats.Command) {
 	for _, c := range srv.Metrics.List() {
-		classes := c.Latency.Classes()
+		classes := c.Latency.Coarse()
 		list = append(list, stats.Command{
 			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos,
 			Latency: classes.Pairs(),

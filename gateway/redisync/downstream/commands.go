@@ -72,10 +72,11 @@ const (
 
 func exporterOf(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
 
-// psync implements PSYNC and SYNC. The connection receives no further replies.
+// psync implements PSYNC and SYNC. On success, the connection carries the replication stream and receives no further
+// command replies.
 func psync(s *session.Session, call *session.LocalCall) {
-	id, next, ok, acks := noReplicationID, int64(0), true, len(call.Args) > 1
-	if acks {
+	id, next, ok, isPSync := noReplicationID, int64(0), true, len(call.Args) > 1
+	if isPSync {
 		id = string(call.Args[1])
 		next, ok = num.ParseInt(call.Args[2])
 	}
@@ -88,18 +89,18 @@ func psync(s *session.Session, call *session.LocalCall) {
 	case master != nil && master.EffectiveState(s.Server.Env.Topology.Load()) != redisync.UpstreamUp:
 		call.Out.Error(errNoMaster)
 	default:
-		f, resumes := exporterOf(s).register(s, acks, id, next-1)
+		f, resumed := exporterOf(s).register(s, isPSync, id, next-1)
 		switch {
-		case resumes:
+		case resumed:
 			call.Out.Simple("CONTINUE")
-		case acks && f.stream == nil:
+		case isPSync && f.stream == nil:
 			call.Out.Simple("FULLRESYNC " + newID() + " 0")
-		case acks:
+		case isPSync:
 			call.Out.Simple("FULLRESYNC " + f.stream.id + " 0")
 		}
 		s.Replies.ProtectOutput()
 		s.Replies.Mode = session.ReplyOff
-		exporterOf(s).spawn(func() { f.serve(resumes, next-1) })
+		exporterOf(s).spawn(func() { f.serve(resumed, next-1) })
 	}
 }
 
@@ -117,7 +118,7 @@ func replconf(s *session.Session, call *session.LocalCall) {
 		case engine.IsKeyword(pair[0], "GETACK"): // GETACK has no reply
 			return
 		}
-		if errReply := configure(&link, pair[0], pair[1]); errReply != "" {
+		if errReply := applyReplconfOption(&link, pair[0], pair[1]); errReply != "" {
 			call.Out.Error(errReply)
 			return
 		}
@@ -126,15 +127,15 @@ func replconf(s *session.Session, call *session.LocalCall) {
 	call.Out.OK()
 }
 
-// maxHost is the maximum length in bytes of the address that a downstream server announces.
-const maxHost = 255
+// maxHostLen is the maximum length in bytes of the address that a downstream server announces.
+const maxHostLen = 255
 
-// configure applies one REPLCONF option. It returns an error reply if the option is invalid.
-func configure(link *redisync.Link, option, value []byte) reply.Error {
+// applyReplconfOption applies one REPLCONF option. It returns an error reply if the option is invalid.
+func applyReplconfOption(link *redisync.Link, option, value []byte) reply.Error {
 	switch name := strings.ToLower(string(option)); name {
 	case "capa":
 	case "ip-address":
-		if len(value) > maxHost {
+		if len(value) > maxHostLen {
 			return reply.Error(
 				fmt.Sprintf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
 		}

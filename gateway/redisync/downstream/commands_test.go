@@ -14,7 +14,7 @@ func TestReplconfOptions(t *testing.T) {
 		"capa": "anything", "IP-Address": "replica.test", "listening-port": "6380", "rdb-only": "1",
 		"rdb-filter-only": "functions",
 	} {
-		if err := configure(&link, []byte(option), []byte(value)); err != "" {
+		if err := applyReplconfOption(&link, []byte(option), []byte(value)); err != "" {
 			t.Errorf("%s: %s", option, err)
 		}
 	}
@@ -22,13 +22,14 @@ func TestReplconfOptions(t *testing.T) {
 		t.Errorf("got %+v", link)
 	}
 	for _, tc := range []struct{ option, value, want string }{
-		{"ip-address", strings.Repeat("a", maxHost+1), "too long: 256 bytes"},
+		{"ip-address", strings.Repeat("a", maxHostLen+1), "too long: 256 bytes"},
 		{"listening-port", "x", "not an integer"},
 		{"rdb-only", "2", "out of range"},
 		{"rdb-filter-only", "functions keys", "Unsupported rdb-filter-only option: keys"},
 		{"colour", "red", "Unrecognized REPLCONF option: colour"},
 	} {
-		if err := configure(&link, []byte(tc.option), []byte(tc.value)); !strings.Contains(string(err), tc.want) {
+		if err := applyReplconfOption(&link, []byte(tc.option), []byte(tc.value)); !strings.Contains(string(err),
+			tc.want) {
 			t.Errorf("%s: got %q, want %q", tc.option, err, tc.want)
 		}
 	}

@@ -1,7 +1,9 @@
 // Package downstream lets a redis-server replicate the whole cluster. It implements SYNC, PSYNC and REPLCONF.
 //
-// The node that a downstream server connects to takes a snapshot of all shards (package snapshot). From the snapshot's
-// cut onward, it merges the change feeds of all nodes into one replication stream. Each connected server is a follower
-// with its own snapshot and stream. If a stream cannot continue, because a shard has moved or a node is unresponsive,
-// the connection is closed and the next PSYNC gets a full resync.
+// A connected Redis server is called a follower, and each follower has its own snapshot and replication stream. The
+// node that the follower connects to takes a point-in-time snapshot of all shards (package snapshot). It then builds
+// the stream by merging every node's change feed from that point onward.
+//
+// A stream cannot continue if a shard moves or a node is unresponsive. In that case the connection is closed, and the
+// follower's next PSYNC gets a full resync.
 package downstream

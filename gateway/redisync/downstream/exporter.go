@@ -97,7 +97,7 @@ func (x *Exporter) BufferedBytes() (n int64) {
 func (x *Exporter) Acknowledged() (count func() int) {
 	var checks []func() bool
 	for _, f := range x.streamingFollowers() {
-		if f.acks {
+		if f.sendsAcks {
 			checks = append(checks, f.stream.requestAck())
 		}
 	}

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// sendChunk is the number of bytes written to a connection at a time. A write first waits until at most sendChunk
-	// bytes are unsent, so the output buffer holds at most twice this amount. That is below eventloop.SoftOutputLimit,
-	// so the node keeps reading the follower's acknowledgements.
+	// sendChunk is the number of bytes written to a connection at a time. Each write first waits until at most
+	// sendChunk bytes are unsent, so the output buffer never exceeds 2*sendChunk. That is below
+	// eventloop.SoftOutputLimit, above which the node would stop reading the follower's acknowledgements.
 	sendChunk = 256 << 10
 	// drainPollInterval is how often a connection with too much unsent output is checked.
 	drainPollInterval = time.Millisecond
@@ -42,34 +42,34 @@ var errTimeout = errors.New("downstream server was unresponsive for longer than 
 
 // follower is the connection of a downstream server that has sent SYNC or PSYNC.
 type follower struct {
-	exporter *Exporter
-	session  *session.Session
-	link     redisync.Link
-	stream   *stream // nil if it only wants the snapshot
-	acks     bool    // it used PSYNC, so it acknowledges offsets and may resume
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	state    atomic.Value // holds a string
-	lastAck  atomic.Int64 // time of the last acknowledgement or state change, in Unix milliseconds
+	exporter  *Exporter
+	session   *session.Session
+	link      redisync.Link
+	stream    *stream // nil if the follower wants only the snapshot
+	sendsAcks bool    // the follower sent PSYNC rather than SYNC, so it acknowledges offsets and may resume
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	state     atomic.Value // holds a string
+	lastAck   atomic.Int64 // time of the last acknowledgement or state change, in Unix milliseconds
 }
 
 // register turns a session into a follower. If possible, it resumes the stream with the given ID at the given offset.
-func (x *Exporter) register(s *session.Session, acks bool, id string, offset int64) (f *follower, resumes bool) {
-	f = &follower{exporter: x, session: s, link: s.LinkCopy(), acks: acks}
+func (x *Exporter) register(s *session.Session, sendsAcks bool, id string, offset int64) (f *follower, resumed bool) {
+	f = &follower{exporter: x, session: s, link: s.LinkCopy(), sendsAcks: sendsAcks}
 	f.setState(stateWaiting)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if st := x.streams[id]; st != nil && !f.link.RDBOnly {
-		_, _, resumes = st.readFrom(offset)
+		_, _, resumed = st.readFrom(offset)
 	}
 	switch {
-	case resumes:
+	case resumed:
 		f.stream = x.streams[id]
 	case !f.link.RDBOnly:
 		f.stream = &stream{id: newID(), grown: make(chan struct{})}
 		f.stream.ctx, f.stream.cancel = context.WithCancelCause(x.ctx)
 	}
-	x.counts.Add(resumes, id != noReplicationID)
+	x.counts.Add(resumed, id != noReplicationID)
 	if f.stream == nil {
 		f.ctx, f.cancel = context.WithCancelCause(x.ctx)
 	} else {
@@ -79,7 +79,7 @@ func (x *Exporter) register(s *session.Session, acks bool, id string, offset int
 	x.followers[s.ID] = f
 	f.link.Role, f.link.Closed = redisync.RoleDownstream, func() { f.cancel(errDisconnected) }
 	s.Link = &f.link
-	return f, resumes
+	return f, resumed
 }
 
 func (f *follower) setState(state string) {
@@ -87,17 +87,17 @@ func (f *follower) setState(state string) {
 	f.lastAck.Store(time.Now().UnixMilli())
 }
 
-// serve sends the follower a snapshot, unless it is resuming, and then its stream. It closes the connection before it
-// returns.
-func (f *follower) serve(resumes bool, offset int64) {
+// serve sends the snapshot and then the replication stream. A follower that is resuming skips the snapshot. serve
+// closes the connection before it returns.
+func (f *follower) serve(resumed bool, offset int64) {
 	var err error
-	if !resumes {
+	if !resumed {
 		offset, err = 0, f.sendSnapshot()
 	}
 	if st := f.stream; st != nil {
-		mayResume := err == nil && f.acks
+		mayResume := err == nil && f.sendsAcks
 		if err == nil {
-			f.exporter.log.Info("downstream server online", "downstream", f.session.Conn.Remote, "resumed", resumes)
+			f.exporter.log.Info("downstream server online", "downstream", f.session.Conn.Remote, "resumed", resumed)
 			err = f.follow(offset)
 		}
 		if st.detach(f); !mayResume {
@@ -116,7 +116,8 @@ func (f *follower) serve(resumes bool, offset int64) {
 	delete(f.exporter.followers, f.session.ID)
 }
 
-// sendSnapshot sends an RDB file. The protocol sends the length first, so the file is written to disk beforehand.
+// sendSnapshot sends an RDB file. The protocol requires the length up front, so the snapshot is first written to a
+// temporary file.
 func (f *follower) sendSnapshot() error {
 	var file *os.File
 	done := make(chan error)
@@ -159,8 +160,8 @@ func (f *follower) waitWithKeepAlive(result <-chan error) error {
 	}
 }
 
-// writeSnapshot takes a snapshot and writes it to file. If the follower also wants the later changes, it starts the
-// stream.
+// writeSnapshot takes a snapshot and writes it to file. If the follower also wants subsequent changes, writeSnapshot
+// starts its stream.
 func (f *follower) writeSnapshot(file io.Writer) (err error) {
 	var snap *snapshot.Snapshot
 	var sources *snapshot.Sources
@@ -183,7 +184,8 @@ func (f *follower) writeSnapshot(file io.Writer) (err error) {
 	return err
 }
 
-// runStream fills a stream until it ends, and makes it available to PSYNC during that time.
+// runStream feeds a stream until the stream ends. Meanwhile the stream is registered under its replication ID, so that
+// PSYNC can resume it.
 func (x *Exporter) runStream(s *stream, sources *snapshot.Sources, functionsVersion uint64) {
 	x.mu.Lock()
 	x.streams[s.id] = s
@@ -206,21 +208,21 @@ func (f *follower) follow(offset int64) error {
 		if _, err := f.Write(b); err != nil {
 			return err
 		}
-		if offset += int64(len(b)); !f.acks {
+		if offset += int64(len(b)); !f.sendsAcks {
 			f.stream.acknowledge(offset, false)
 		} else if f.timedOut() {
 			return errTimeout
 		}
 		select {
-		case <-grown: // The next PING wakes this up at the latest.
+		case <-grown: // The stream's periodic PING bounds this wait.
 		case <-f.ctx.Done():
 			return context.Cause(f.ctx)
 		}
 	}
 }
 
-// timedOut reports whether nothing has been received from the follower for repl-timeout. A follower sends newlines
-// while it loads its snapshot.
+// timedOut reports whether the follower has sent nothing for repl-timeout. A follower that is still loading its
+// snapshot avoids the timeout by sending newlines.
 func (f *follower) timedOut() bool {
 	last := max(f.session.Info().LastActive, f.lastAck.Load())
 	return time.Since(time.UnixMilli(last)) > f.exporter.srv.Limits.Load().Timeout

@@ -16,29 +16,30 @@ import (
 )
 
 const (
-	// minPollInterval and maxPollInterval bound the pause between two rounds of reading the feeds.
+	// minPollInterval and maxPollInterval bound the pause between polling rounds. A round reads every node's change
+	// feed once.
 	minPollInterval = 2 * time.Millisecond
 	maxPollInterval = 16 * time.Millisecond
 	// maxBacklog limits a stream's memory in bytes if client-output-buffer-limit sets no hard limit for the replica
 	// class.
 	maxBacklog = 4 << 30
-	// maxLinger is the longest that a stream is kept for a disconnected follower. It is short because writes cost more
-	// while a stream exists.
+	// maxLinger is the maximum time a stream is kept for a disconnected follower. It is short because every write is
+	// more expensive while a stream exists.
 	maxLinger = time.Minute
 )
 
 var (
-	errBacklog      = errors.New("downstream server is further behind than client-output-buffer-limit allows")
+	errBacklogFull  = errors.New("downstream server is further behind than client-output-buffer-limit allows")
 	errDisconnected = errors.New("downstream server disconnected")
 )
 
-// stream is the replication stream of one follower. It retains everything that has not been acknowledged, so that the
-// follower can resume after a disconnect. Offsets count bytes from the snapshot.
+// stream is the replication stream of one follower. It retains all unacknowledged data, so that the follower can resume
+// after a disconnect. Offsets are in bytes, and the snapshot corresponds to offset 0.
 type stream struct {
 	id     string
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	rounds atomic.Uint64 // rounds started
+	rounds atomic.Uint64 // number of polling rounds started
 
 	mu             sync.Mutex
 	backlog        []byte
@@ -56,7 +57,8 @@ type roundEnd struct {
 	offset int64
 }
 
-// pump fills the stream until it ends. functionsVersion is the version of the function libraries in the snapshot.
+// pump polls the change feeds and appends their commands to the stream until the stream ends. functionsVersion is the
+// version of the function libraries in the snapshot.
 func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsVersion uint64) error {
 	merger := feed.NewMerger(sources.Nodes(), len(srv.Env.Shards))
 	for pause, lastPing := minPollInterval, time.Now(); ; time.Sleep(pause) {
@@ -80,18 +82,20 @@ func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsV
 				rdb.LibrariesPayload(current.Sources()),
 				[]byte("FLUSH"))
 		}
-		l := srv.Limits.Load()
-		if time.Since(lastPing) >= l.PingPeriod {
+		limits := srv.Limits.Load()
+		if time.Since(lastPing) >= limits.PingPeriod {
 			commands, lastPing = feed.AppendCommand(commands, "PING"), time.Now()
 		}
-		if err := s.add(commands, merger.CompletedRounds(), l); err != nil {
+		if err := s.add(commands, merger.CompletedRounds(), limits); err != nil {
 			return err
 		}
 	}
 }
 
-// add appends to the stream, which then contains all commits up to the given round.
-func (s *stream) add(commands []byte, round uint64, l *session.Limits) error {
+// add appends commands to the stream, which then contains all commits up to the given round. It adds a GETACK if an
+// acknowledgement was requested, and fails if the backlog is too large or the follower has been disconnected for too
+// long.
+func (s *stream) add(commands []byte, round uint64, limits *session.Limits) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.ackedRound
@@ -103,9 +107,9 @@ func (s *stream) add(commands []byte, round uint64, l *session.Limits) error {
 		commands = feed.AppendCommand(commands, "REPLCONF", []byte("GETACK"), []byte("*"))
 	}
 	switch {
-	case int64(len(s.backlog)+len(commands)) > cmp.Or(l.Output[session.ClassReplica].Hard, maxBacklog):
-		return errBacklog
-	case s.reader == nil && time.Since(s.detachedAt) > min(cmp.Or(l.BacklogTTL, maxLinger), maxLinger):
+	case int64(len(s.backlog)+len(commands)) > cmp.Or(limits.Output[session.ClassReplica].Hard, maxBacklog):
+		return errBacklogFull
+	case s.reader == nil && time.Since(s.detachedAt) > min(cmp.Or(limits.BacklogTTL, maxLinger), maxLinger):
 		return errDisconnected
 	case len(commands) > 0:
 		s.backlog = append(s.backlog, commands...)
@@ -126,7 +130,8 @@ func (s *stream) readFrom(offset int64) (b []byte, grown <-chan struct{}, ok boo
 	return s.backlog[offset-s.acked:], s.grown, true
 }
 
-// acknowledge discards the stream up to offset. confirmed is set if the follower itself acknowledged that offset.
+// acknowledge discards the stream up to offset. confirmed is true if the follower sent an ACK for that offset, and
+// false if the data was merely written to a SYNC follower, which never acknowledges.
 func (s *stream) acknowledge(offset int64, confirmed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +147,7 @@ func (s *stream) acknowledge(offset int64, confirmed bool) {
 }
 
 // requestAck asks the follower to acknowledge everything that is currently in the nodes' feeds. The returned function
-// reports whether it has done so.
+// reports whether that acknowledgement has arrived.
 func (s *stream) requestAck() (acked func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -50,10 +50,10 @@ func TestResumeOnlyWithinBacklog(t *testing.T) {
 	}
 	for _, offset := range []int64{-1, 1, 7} {
 		if _, _, ok := s.readFrom(offset); ok {
-			t.Errorf("offset %d is available", offset)
+			t.Errorf("readFrom(%d) succeeded outside the backlog", offset)
 		}
 	}
-	s.cancel(errBacklog)
+	s.cancel(errBacklogFull)
 	if _, _, ok := s.readFrom(2); ok {
 		t.Error("a stream that has ended can be resumed")
 	}
@@ -67,8 +67,8 @@ func TestBacklogLimit(t *testing.T) {
 	if err := s.add([]byte("e"), 2, limits); err != nil {
 		t.Errorf("acknowledged bytes count against the limit: %v", err)
 	}
-	if err := s.add([]byte("f"), 3, limits); !errors.Is(err, errBacklog) {
-		t.Errorf("got %v, want %v", err, errBacklog)
+	if err := s.add([]byte("f"), 3, limits); !errors.Is(err, errBacklogFull) {
+		t.Errorf("got %v, want %v", err, errBacklogFull)
 	}
 }
 

@@ -27,13 +27,13 @@ type applier struct {
 	conn          net.Conn
 	replies       *bufio.Reader
 	stopAutoClose func() bool
-	// missingDB is the number of the database that the source has selected, if that number is beyond Troupe's last
-	// database. Otherwise it is 0.
+	// missingDB is the source's selected database if Troupe has no database with that number, and 0 otherwise.
 	missingDB int64
 }
 
-// newApplier opens a session, which CLIENT LIST shows with the given address. Commands already sent run to completion
-// when the job stops, so that none is applied after a client's write.
+// newApplier opens a local session, which appears in CLIENT LIST with the given address. Stopping the job does not
+// close the session. Commands that were already sent can therefore finish before clients are allowed to write, so an
+// imported command never overwrites a client's write.
 func newApplier(j *job, addr string) (*applier, error) {
 	c, err := j.Connect(j.Server.UpstreamOpener(addr))
 	if err != nil {
@@ -63,9 +63,9 @@ func (a *applier) selectDB(db int64) error {
 	return a.do("SELECT", num.AppendInt(nil, db))
 }
 
-// apply executes part of a batch. If the part contains any transactions, the whole part runs as a single transaction. A
-// session runs one transaction at a time, and each needs round trips between nodes, so running them separately would be
-// too slow to keep up with the master.
+// apply executes the commands of b between two boundaries. If that range contains any transactions, the whole range
+// runs as a single transaction. A session runs one transaction at a time, and each transaction needs round trips
+// between nodes, so running them separately would be too slow to keep up with the master.
 func (a *applier) apply(b *batch, from, to boundary) error {
 	n := to.commands - from.commands
 	if n == 0 {
@@ -93,7 +93,7 @@ func isGenericError(errReply reply.Error) bool {
 
 const execAbortPrefix = "EXECABORT Transaction discarded because of: "
 
-// advice returns what the user can do about a command that Troupe cannot execute.
+// advice tells the user what to do about a command that Troupe cannot execute.
 func (a *applier) advice() string {
 	if a.job.upload != nil {
 		return "run BGREWRITEAOF on the source and import the rewritten AOF, or import its RDB file instead"
@@ -107,9 +107,10 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	if transaction {
 		text = net.Buffers{feed.AppendCommand(nil, "MULTI"), commands, feed.AppendCommand(nil, "EXEC")}
 	}
-	var writing sync.WaitGroup // write concurrently, because a session stops reading while its replies are unread
-	writing.Go(func() { _, _ = text.WriteTo(a.conn) })
-	defer writing.Wait()
+	// Write concurrently, because a session stops reading requests until its replies have been read.
+	var writer sync.WaitGroup
+	writer.Go(func() { _, _ = text.WriteTo(a.conn) })
+	defer writer.Wait()
 	describeEach := func(i int) string { return describeCommand(commands, i) }
 	if !transaction {
 		return a.readReplies(n, describeEach)
@@ -123,7 +124,8 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	return a.readReplies(n, describeEach)
 }
 
-// readReplies reads n replies and returns the first error. describe returns the command that reply i belongs to.
+// readReplies reads n replies and returns the first error. describe(i) names the command behind reply i, for the error
+// message.
 func (a *applier) readReplies(n int, describe func(i int) string) (firstErr error) {
 	for i := range n {
 		switch err := reply.Skip(a.replies); {
@@ -151,11 +153,11 @@ func describeCommand(commands []byte, i int) string {
 	}
 }
 
-// transientErrors lists the error codes that reflect the current state of the cluster and not a problem with the
+// transientErrors lists the error codes that indicate a temporary cluster condition rather than a problem with the
 // command.
 var transientErrors = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "TRYAGAIN", "UNKNOWN"}
 
-// classifyError marks an error as fatal if it wraps an error reply from this cluster that is not transient.
+// classifyError wraps err in a fatalError if it holds a non-transient error reply from this cluster.
 func classifyError(err error) error {
 	var errReply reply.Error
 	if !errors.As(err, &errReply) {

@@ -15,8 +15,8 @@ import (
 // lagPollInterval is how often the masters are polled for their replication offsets.
 const lagPollInterval = 250 * time.Millisecond
 
-// attempt is one full sync and the replication streams that follow it. If any one master needs a new full sync, all of
-// them do.
+// attempt is one full sync and the replication that follows it. If any master needs a new full sync, the attempt ends
+// and the next attempt resyncs all masters.
 type attempt struct {
 	job    *job
 	dialer *dialer
@@ -24,10 +24,10 @@ type attempt struct {
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
 	links      []*masterLink
-	lossMarker int64 // the result of lossMarker when the attempt started
+	lossMarker int64 // the value of lossMarker() when the attempt started
 
-	mu     sync.Mutex // held while a state is published
-	loaded bool       // all links have been up at some point
+	mu     sync.Mutex // serializes setLinkState
+	loaded bool       // all links have been up at the same time at least once
 }
 
 // runAttempt runs one attempt and returns the reason why it ended.
@@ -96,11 +96,12 @@ func (a *attempt) install() {
 	}
 }
 
-// setLinkState records that a link is up or, if down is not nil, that it is down.
-func (a *attempt) setLinkState(l *masterLink, down error) error {
+// setLinkState marks a link as up if downErr is nil, and as down otherwise. It publishes any resulting change in the
+// import's state.
+func (a *attempt) setLinkState(l *masterLink, downErr error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	l.up = down == nil
+	l.up = downErr == nil
 	switch {
 	case !slices.ContainsFunc(a.links, func(l *masterLink) bool { return !l.up }):
 		if err := a.job.publish(a.ctx, redisync.UpstreamUp); err != nil {
@@ -108,8 +109,8 @@ func (a *attempt) setLinkState(l *masterLink, down error) error {
 		}
 		a.loaded = true
 		a.job.updateStatus(func(s *Status) { s.Phase, s.Problem = Following, "" })
-	case down != nil && a.loaded:
-		a.job.recordInterruption(down)
+	case downErr != nil && a.loaded:
+		a.job.recordInterruption(downErr)
 		return a.job.publish(a.ctx, redisync.UpstreamDown)
 	}
 	return nil
@@ -183,7 +184,8 @@ var (
 		"its writers, wait until WAIT on the source counts this replica, and then run `troupe import stop`")
 )
 
-// reserve returns the current attempt for a check or a switch. On success, the caller must unlock j.busy.
+// reserve locks j.busy for a check or a switch and returns the current attempt. On success, the caller must unlock
+// j.busy.
 func (j *job) reserve() (*attempt, error) {
 	switch a, phase := j.attempt.Load(), j.currentStatus().Phase; {
 	case a == nil || phase != Following:

@@ -18,14 +18,14 @@ const (
 	readBytes = 64 << 10
 	// maxRetainedBytes is the largest command buffer that is kept for reuse.
 	maxRetainedBytes = 4 << 20
-	// maxBatch is the maximum size of a transaction in bytes.
-	maxBatch = resp.DefaultMaxQuery
+	// maxTxnBytes is the maximum size of a transaction.
+	maxTxnBytes = resp.DefaultMaxQuery
 )
 
 // batch is a sequence of commands to execute.
 type batch struct {
 	text []byte     // the encoded commands, without MULTI and EXEC
-	ends []boundary // one after each command outside a transaction, and one after each EXEC
+	ends []boundary // the points where the batch may be split: after each EXEC and each command outside a transaction
 }
 
 // boundary is a position in a batch. Its counts are cumulative.
@@ -41,11 +41,11 @@ type boundary struct {
 // stream leaves no transaction open.
 type batchReader struct {
 	in io.Reader
-	// filter reports, from a command's name, whether the command belongs in the batch.
+	// filter reports whether the command with the given name belongs in the batch.
 	filter func(name []byte) (bool, error)
 	// observe, if not nil, is called with each command.
 	observe func(args [][]byte)
-	// missingDB points to applier.missingDB, which is updated at each boundary.
+	// missingDB points to applier.missingDB. next updates it at each boundary.
 	missingDB *int64
 	parser    resp.Parser
 	buffer    []byte
@@ -66,9 +66,9 @@ func (r *batchReader) next() (*batch, error) {
 		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // # starts an annotation in an AOF
 			return b, fatalError{fmt.Errorf("expected a command, found %.40q", rest)}
 		}
-		args, n, malformed := r.parser.Next(rest, &limits)
-		if malformed != nil {
-			return b, fatalError{malformed}
+		args, n, parseErr := r.parser.Next(rest, &limits)
+		if parseErr != nil {
+			return b, fatalError{parseErr}
 		}
 		if r.parsed, pos.offset = r.parsed+n, pos.offset+int64(n); len(args) == 0 {
 			if !inTxn && len(b.ends) > 0 {
@@ -105,7 +105,7 @@ func (r *batchReader) next() (*batch, error) {
 				pos.text, pos.commands = len(b.text), pos.commands+1
 			}
 		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"):
-			// The database is empty, or the import would already have failed.
+			// Skip the FLUSHDB. That database is empty, because any write to it would have failed the import.
 		case missingDB != 0 && !ignoresSelectedDB(args[0]):
 			return b, fatalError{fmt.Errorf("the source wrote to database %d with %.40q: %s",
 				missingDB, args[0], databaseAdvice)}
@@ -123,7 +123,7 @@ func (r *batchReader) next() (*batch, error) {
 	}
 }
 
-// databaseAdvice explains why a write to a database beyond the last one ends an import.
+// databaseAdvice is the advice in the error for a write to a database that Troupe does not have.
 var databaseAdvice = fmt.Sprintf("Troupe has only databases 0 to %d, so move those keys and import again",
 	keyspace.Databases-1)
 
@@ -135,8 +135,8 @@ func ignoresSelectedDB(name []byte) bool {
 
 // fill reads more input. inTxn is set if a transaction is in progress.
 func (r *batchReader) fill(inTxn bool) error {
-	if len(r.batch.text) > maxBatch {
-		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxBatch)}
+	if len(r.batch.text) > maxTxnBytes {
+		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxTxnBytes)}
 	}
 	if rest := r.buffer[r.parsed:]; r.parsed > maxRetainedBytes {
 		r.buffer = bytes.Clone(rest)

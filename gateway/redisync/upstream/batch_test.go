@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// encode returns the RESP encoding of commands that are separated by semicolons.
-func encode(commands string) string {
+// encodeCommands returns the RESP encoding of a semicolon-separated list of commands.
+func encodeCommands(commands string) string {
 	var b []byte
 	for command := range bytes.SplitSeq([]byte(commands), []byte(";")) {
 		if args := bytes.Fields(command); len(args) > 0 {
@@ -24,7 +24,8 @@ func encode(commands string) string {
 	return string(b)
 }
 
-// readBatches returns the commands to apply, the offset that they cover, and the error that ended the input.
+// readBatches reads all of in. It returns the commands to apply, the stream offset reached, and the error that ended
+// the input.
 func readBatches(in io.Reader) (text string, offset int64, err error) {
 	r := batchReader{in: in, missingDB: new(int64)}
 	r.filter = func(name []byte) (bool, error) { return string(name) != "PING", nil }
@@ -47,10 +48,10 @@ func TestBatchReader(t *testing.T) {
 		{"translation", "HSETEX h KEEPTTL FIELDS 1 f 1.5", "HSET h f 1.5"},
 		{"unused database", "SELECT 9999; FLUSHDB; PUBLISH c m; SELECT 1; DEL a", "PUBLISH c m; SELECT 1; DEL a"},
 	} {
-		in := encode(tc.in)
+		in := encodeCommands(tc.in)
 		for _, r := range []io.Reader{strings.NewReader(in), iotest.OneByteReader(strings.NewReader(in))} {
 			text, offset, err := readBatches(r)
-			if text != encode(tc.want) || offset != int64(len(in)) || !errors.Is(err, io.EOF) {
+			if text != encodeCommands(tc.want) || offset != int64(len(in)) || !errors.Is(err, io.EOF) {
 				t.Errorf("%s: got %q up to offset %d of %d (error %v)", tc.name, text, offset, len(in), err)
 			}
 		}
@@ -59,7 +60,7 @@ func TestBatchReader(t *testing.T) {
 
 // TestBrokenStream verifies that no part of an incomplete command or transaction is applied or acknowledged.
 func TestBrokenStream(t *testing.T) {
-	complete, transaction := encode("SET a 1"), encode("MULTI; SET b 2; EXEC")
+	complete, transaction := encodeCommands("SET a 1"), encodeCommands("MULTI; SET b 2; EXEC")
 	for n := 1; n < len(transaction); n++ {
 		text, offset, err := readBatches(strings.NewReader(complete + transaction[:n]))
 		if text != complete || offset != int64(len(complete)) || !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -69,7 +70,7 @@ func TestBrokenStream(t *testing.T) {
 }
 
 func TestInvalidStreamIsFatal(t *testing.T) {
-	for _, in := range []string{"SET a 1\r\n", "*1\r\n:1\r\n", encode("SELECT 9999; SET a 1")} {
+	for _, in := range []string{"SET a 1\r\n", "*1\r\n:1\r\n", encodeCommands("SELECT 9999; SET a 1")} {
 		if text, _, err := readBatches(strings.NewReader(in)); text != "" || !isFatal(err) {
 			t.Errorf("%q: got %q and error %v, want only a fatal error", in, text, err)
 		}

@@ -17,25 +17,25 @@ import (
 )
 
 // A check reads every key from the source and from the cluster with ordinary client commands, so it shares no decoder
-// with the import that it verifies. It reads large values in pages, which keeps the source responsive.
+// with the import that it verifies. It reads large values in pages, which keeps the source responsive. A single read
+// that is run on both sides is called a probe.
 //
-// The source keeps accepting writes, so two reads can differ merely because they were made at different times. Such a
-// read is repeated at a fixed offset: the source executes it in a transaction that also reports the replication offset,
-// and the link is held at that offset while the cluster executes it.
+// The source keeps accepting writes, so a probe's two results can differ merely because they were read at different
+// times. In that case the check performs an exact read. The source executes the probe in a transaction that also
+// returns the replication offset. Replication is then paused at that offset while the cluster executes the probe.
 
 const (
-	// maxExamples is the number of differing keys that a check names, and maxDifferences is the number at which it
-	// stops.
+	// A check lists up to maxExamples differing keys, and stops after finding maxDifferences.
 	maxExamples    = 10
 	maxDifferences = 1000
-	// checkBatch is the number of probes per round trip.
-	checkBatch = 500
-	// exactAttempts is the number of exact reads that must all differ. One is not enough, because the read itself can
-	// make the source delete an expired key.
+	// probesPerBatch is the number of probes per round trip.
+	probesPerBatch = 500
+	// exactAttempts is how many exact reads must differ before a key is reported. One is not enough, because the read
+	// itself can make the source delete an expired key.
 	exactAttempts = 3
 	// checkTimeout is how long a check waits for a reply, or for a link to reach an offset.
 	checkTimeout = time.Minute
-	// holdLink is the limit that holds a link at its current offset.
+	// holdLink is the value of masterLink.limit that pauses a link at its current offset.
 	holdLink = -1
 )
 
@@ -118,7 +118,8 @@ func (c *checker) connect(ctx context.Context) error {
 	return nil
 }
 
-// slotSources returns, for each slot, the index of its master in a layout.
+// slotSources parses a Redis Cluster slot layout, which has one line per master, and returns each slot's master as a
+// line index.
 func slotSources(layout string) []int {
 	masters := make([]int, slot.Count)
 	for i, line := range strings.Split(layout, "\n") {
@@ -141,20 +142,20 @@ func (c *checker) compareLibraries() error {
 
 func (c *checker) compareDatabase() error {
 	c.differing = map[string]bool{}
-	selectDB, exists := request{"SELECT", strconv.Itoa(c.db)}, true
+	selectDB, sourceHasDB := request{"SELECT", strconv.Itoa(c.db)}, true
 	if _, err := c.local.doOne(selectDB); err != nil {
 		return err
 	}
-	for i := 0; i < len(c.sources) && c.db > 0 && exists; i++ {
+	for i := 0; i < len(c.sources) && c.db > 0 && sourceHasDB; i++ {
 		replies, err := c.sources[i].do(selectDB)
 		if err != nil {
 			return err
 		}
-		if exists = replies[0].Kind != client.Error; !exists && !hasErrorPrefix(replies[0], "ERR") {
+		if sourceHasDB = replies[0].Kind != client.Error; !sourceHasDB && !hasErrorPrefix(replies[0], "ERR") {
 			return c.sources[i].failure(selectDB, replies[0])
 		}
 	}
-	for i := 0; i < len(c.sources) && exists; i++ {
+	for i := 0; i < len(c.sources) && sourceHasDB; i++ {
 		err := c.sources[i].scan(func(keys []probe) error {
 			c.result.Keys += int64(len(keys))
 			c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys} })
@@ -164,15 +165,15 @@ func (c *checker) compareDatabase() error {
 			return err
 		}
 	}
-	return c.local.scan(func(keys []probe) error { return c.findExtraKeys(keys, exists) })
+	return c.local.scan(func(keys []probe) error { return c.findExtraKeys(keys, sourceHasDB) })
 }
 
-// findExtraKeys reports the cluster's keys that the source lacks. exists is false if the source lacks the whole
-// database.
-func (c *checker) findExtraKeys(keys []probe, exists bool) error {
+// findExtraKeys reports those of the cluster's keys that are missing from the source. sourceHasDB is false if the
+// source does not have the current database at all.
+func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
 	bySource := make([][]probe, len(c.sources))
 	for _, p := range keys {
-		if exists {
+		if sourceHasDB {
 			source := c.slotSources[slot.Of([]byte(p.key))]
 			bySource[source] = append(bySource[source], p)
 		} else if err := c.report(p, diffExtra); err != nil {
@@ -187,10 +188,11 @@ func (c *checker) findExtraKeys(keys []probe, exists bool) error {
 	return nil
 }
 
-// compare runs probes against one source and the cluster. If deep is set, it also runs their follow-up probes.
+// compare runs probes against one source and the cluster. If deep is set, each matching probe also queues its follow-up
+// probes, which read the key's value.
 func (c *checker) compare(source int, queue []probe, deep bool) error {
 	for len(queue) > 0 {
-		batch := queue[:min(len(queue), checkBatch)]
+		batch := queue[:min(len(queue), probesPerBatch)]
 		queue = queue[len(batch):]
 		sourceReply, localReply, err := c.read(source, batch)
 		if err != nil {
@@ -217,7 +219,8 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 	return nil
 }
 
-// read returns the source's replies to the probes, and the cluster's replies once it has caught up with the source.
+// read runs the probes on the source, waits for the cluster to catch up, and then runs them on the cluster. It returns
+// both sets of replies.
 func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]client.Value, err error) {
 	requests := make([][]request, len(batch), len(batch)+1)
 	for i, p := range batch {
@@ -242,7 +245,7 @@ func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]c
 
 var infoReplication = request{"INFO", "replication"}
 
-// readExactly returns the replies of both sides as of the same offset of the source's replication stream.
+// readExactly runs a probe on the source and on the cluster at the same replication offset.
 func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []client.Value, err error) {
 	l, conn, requests := c.links[source], c.sources[source], p.sourceRequests(c.relativeTTL)
 	l.limit.Store(holdLink)
@@ -271,12 +274,12 @@ func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []cl
 	return sourceReply, groups[0], nil
 }
 
-// offsetIn returns the offset in a reply to INFO replication. It fails if the reply describes a different stream from
-// the one that the link follows.
+// offsetIn extracts the replication offset from an INFO replication reply. It fails if the reply's replication ID does
+// not match the link's.
 func (l *masterLink) offsetIn(info client.Value) (int64, error) {
 	fields := parseInfo(string(info.Text))
 	if fields["master_replid"] != l.id.Load() {
-		return 0, errOtherStream
+		return 0, errStreamChanged
 	}
 	return strconv.ParseInt(fields["master_repl_offset"], 10, 64)
 }
@@ -326,10 +329,10 @@ func (c *checkConn) do(requests ...request) (replies []client.Value, err error) 
 			text = fmt.Appendf(text, "$%d\r\n%s\r\n", len(arg), arg)
 		}
 	}
-	// Write concurrently, because a server may stop reading while its replies are unread.
-	var writing sync.WaitGroup
-	writing.Go(func() { _ = c.conn.SendRaw(text) }) // if this fails, so does a read
-	defer writing.Wait()
+	// Write concurrently, because a server may stop reading requests until its replies have been read.
+	var writer sync.WaitGroup
+	writer.Go(func() { _ = c.conn.SendRaw(text) }) // if this fails, so does a read
+	defer writer.Wait()
 	replies = make([]client.Value, len(requests))
 	for i := range replies {
 		if replies[i], err = c.conn.Read(checkTimeout); err != nil {
@@ -340,7 +343,8 @@ func (c *checkConn) do(requests ...request) (replies []client.Value, err error) 
 	return replies, nil
 }
 
-// doGroups is like do, but groups the replies like the requests, and fails on an unexpected error reply.
+// doGroups sends groups of requests in one pipeline and returns the replies in the same grouping. It fails on an
+// unexpected error reply.
 func (c *checkConn) doGroups(groups [][]request) ([][]client.Value, error) {
 	requests := slices.Concat(groups...)
 	replies, err := c.do(requests...)
@@ -365,9 +369,9 @@ func (c *checkConn) doOne(r request) (client.Value, error) {
 // checkErrors returns the first error reply that is unrelated to the data, such as a missing permission.
 func (c *checkConn) checkErrors(requests []request, replies []client.Value) error {
 	for i, v := range replies {
-		aboutData := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
+		isDataError := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
 			hasErrorPrefix(v, "ERR no such key") || requests[i][0] == "FUNCTION" && isUnknownCommand(v)
-		if v.Kind == client.Error && !aboutData {
+		if v.Kind == client.Error && !isDataError {
 			return c.failure(requests[i], v)
 		}
 	}
@@ -381,7 +385,7 @@ func (c *checkConn) failure(r request, reply client.Value) error {
 // scan calls f with a probe for each key of the selected database, a page at a time.
 func (c *checkConn) scan(f func([]probe) error) error {
 	for cursor := "0"; ; {
-		page, err := c.doOne(request{"SCAN", cursor, "COUNT", strconv.Itoa(checkBatch)})
+		page, err := c.doOne(request{"SCAN", cursor, "COUNT", strconv.Itoa(probesPerBatch)})
 		if err != nil {
 			return err
 		}

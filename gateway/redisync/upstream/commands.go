@@ -25,8 +25,8 @@ var Commands = []session.Command{
 	{Spec: &ImportSpec, Run: troupeImport},
 }
 
-// replyOK is the part of REPLICAOF that runs on other nodes. They have nothing to do, because they learn of the change
-// from the catalog.
+// replyOK is the REPLICAOF handler for the other nodes. It does nothing, because those nodes learn of the change from
+// the catalog.
 func replyOK(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
 
 var replicaofSpec = command.Spec{
@@ -82,21 +82,23 @@ const (
 
 func importerOf(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
 
-// sentinelName matches the name that Sentinel gives the connection on which it reconfigures a server.
+// sentinelName matches the client name of Sentinel's command connection, which Sentinel uses to reconfigure a server.
 var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
 
-// requester describes a client for the log and for cluster events.
-func requester(s *session.Session) string { return "user " + s.User.Name + " at " + s.Conn.Remote }
+// describeRequester describes a client for the log and for cluster events.
+func describeRequester(s *session.Session) string {
+	return "user " + s.User.Name + " at " + s.Conn.Remote
+}
 
 func replicaof(s *session.Session, r *session.LocalCall) {
-	im, requestedBy := importerOf(s), requester(s)
+	im, requestedBy := importerOf(s), describeRequester(s)
 	port, ok := num.ParseInt(r.Args[2])
 	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
 	switch m := im.master(); {
 	case s.Port.ClusterMode:
 		r.Out.Error(errClusterPort)
 	case sentinelName.MatchString(s.Name):
-		// Sentinel may remember this address from a Redis server that used it before.
+		// Sentinel may still associate this address with a Redis server that previously listened on it.
 		im.Log.Warn("refused REPLICAOF from Sentinel; run SENTINEL RESET or SENTINEL REMOVE on that Sentinel", "client",
 			requestedBy)
 		r.Out.Error(errSentinel)
@@ -112,14 +114,15 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// runAsync runs work on its own goroutine. It then replies with the error, or calls write if there is none.
-func runAsync(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
+// runAsync runs work on its own goroutine. If work fails, runAsync replies with the error; otherwise it calls
+// writeReply.
+func runAsync(s *session.Session, r *session.LocalCall, work func() error, writeReply func(*reply.Writer)) {
 	r.Async(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
 			text := strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")
 			r.Out.Error(s.Server.Suggest(reply.Error("ERR " + text)))
 		} else {
-			write(r.Out)
+			writeReply(r.Out)
 		}
 	})
 }
@@ -127,7 +130,7 @@ func runAsync(s *session.Session, r *session.LocalCall, work func() error, write
 // troupeImport implements TROUPE IMPORT, which replies with a Status as JSON.
 func troupeImport(s *session.Session, r *session.LocalCall) {
 	im, action, args := importerOf(s), strings.ToLower(string(r.Args[2])), argbuf.Clone(r.Args[3:])
-	requestedBy := requester(s)
+	requestedBy := describeRequester(s)
 	var text []byte
 	runAsync(s, r, func() error {
 		st, err := im.runAction(action, args, requestedBy)

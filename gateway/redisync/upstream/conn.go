@@ -47,10 +47,10 @@ type dialer struct {
 }
 
 func newDialer(srv *session.Server, u *url.URL) *dialer {
-	l := srv.Limits.Load()
-	user, password := l.MasterUser, l.MasterAuth
-	if given, ok := u.User.Password(); ok {
-		user, password = u.User.Username(), given
+	limits := srv.Limits.Load()
+	user, password := limits.MasterUser, limits.MasterAuth
+	if urlPassword, ok := u.User.Password(); ok {
+		user, password = u.User.Username(), urlPassword
 	} else if u.User != nil { // userinfo without a colon is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
@@ -153,7 +153,7 @@ func (s *sourceConn) do(args ...string) (text string, err error) {
 
 func isErrorReply(err error) bool { return errors.As(err, new(reply.Error)) }
 
-// maxReplyText is the maximum size in bytes of a reply string that is retained.
+// maxReplyText is the maximum size in bytes of a string in a reply.
 const maxReplyText = 16 << 20
 
 // skipKeepalives waits for the next reply, and discards the empty lines that a busy master sends before it.
@@ -169,8 +169,9 @@ func (s *sourceConn) skipKeepalives() error {
 	}
 }
 
-// receive reads a reply. It returns the last string in it, and the first error in it as a reply.Error.
-func (s *sourceConn) receive() (last string, first error) {
+// receive reads one reply, which may be nested. It returns the reply's last string, and its first error element as a
+// reply.Error.
+func (s *sourceConn) receive() (lastString string, firstErr error) {
 	if err := s.skipKeepalives(); err != nil {
 		return "", err
 	}
@@ -179,12 +180,12 @@ func (s *sourceConn) receive() (last string, first error) {
 		case err != nil:
 			return "", err
 		case v.IsError():
-			first = cmp.Or[error](first, reply.Error(v.Bulk))
+			firstErr = cmp.Or[error](firstErr, reply.Error(v.Bulk))
 		case v.Bulk != nil:
-			last = string(v.Bulk)
+			lastString = string(v.Bulk)
 		case v.Len > 0:
 			pending += v.Len
 		}
 	}
-	return last, first
+	return lastString, firstErr
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync"
 )
 
-// maxEvents is the number of events that may be queued. Older ones are dropped.
+// maxEvents is the capacity of an eventQueue. When the queue is full, the oldest event is dropped.
 const maxEvents = 64
 
-// eventQueue holds the cluster events that the journal has not collected yet.
+// eventQueue holds the cluster events that the console's journal has not collected yet.
 type eventQueue struct {
 	mu      sync.Mutex
 	pending []string
@@ -30,8 +30,8 @@ func (im *Importer) TakeEvents() (events []string) {
 	return events
 }
 
-// announce logs a change of the cluster's source and records it as a cluster event. Every node does this, and no data
-// is deleted until all nodes that are up have seen the loading state.
+// announce logs a change in the import's source or state and records it as a cluster event. Every live node announces
+// the loading state before any data is deleted, because the job waits for all of them to apply that state.
 func (im *Importer) announce(before, after *redisync.Upstream) {
 	if before != nil && (after == nil || after.ID != before.ID) {
 		if before.State == redisync.UpstreamLoading && before.URL != "" {

@@ -15,26 +15,27 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// A master that has been replaced by a failover may not know it yet, so its own role proves nothing. A switch therefore
-// also consults the source's Sentinels and replicas. It blocks writes on each replica before the final check of that
-// replica's role, so that a replica promoted later cannot accept writes that the cluster would never receive.
+// A master that has been replaced by a failover may not know it yet, so the role that it reports proves nothing. A
+// switch therefore also consults the source's Sentinels and replicas. It blocks writes on each replica before checking
+// that replica's role for the last time. Otherwise a replica could be promoted after the check and accept writes that
+// the cluster would never receive.
 
 const (
-	// maxKnownPeers is the number of replicas, and of Sentinels, that an import remembers.
-	maxKnownPeers = 1024
+	// maxKnownServers limits how many replicas an import remembers, and separately how many Sentinels.
+	maxKnownServers = 1024
 	// maxHelloBytes is the length of the longest Sentinel announcement that is parsed.
 	maxHelloBytes = 1024
-	// helloChannel is where each Sentinel announces the master every two seconds. The messages are replicated.
+	// helloChannel is the pub/sub channel on which each Sentinel announces the current master every two seconds. The
+	// announcements reach the import through the replication stream.
 	helloChannel = "__sentinel__:hello"
-	// helloTimeout is how long a switch waits for these announcements.
+	// helloTimeout is how long a switch waits for the Sentinels' announcements.
 	helloTimeout = 5 * time.Second
 	// replicaTimeout is how long a source's replica has to respond while the source's writes are paused.
 	replicaTimeout = 3 * time.Second
 )
 
-// failoverInfo holds what an import has learned about the replicas and Sentinels of a source that is not a Redis
-// Cluster. Replicas are never dropped from it, because a master stops listing a replica once that replica has been
-// promoted.
+// failoverInfo tracks the replicas and Sentinels of a source that is not a Redis Cluster. A replica is never forgotten:
+// the master stops listing a replica that has been promoted, and that is exactly the replica that a switch must find.
 type failoverInfo struct {
 	mu       sync.Mutex
 	replicas []string
@@ -47,12 +48,12 @@ type hello struct {
 	received time.Time
 }
 
-// addReplicas records replicas and returns all known ones.
+// addReplicas records the given replica addresses and returns all addresses recorded so far.
 func (fi *failoverInfo) addReplicas(addrs []string) []string {
 	fi.mu.Lock()
 	defer fi.mu.Unlock()
 	for _, addr := range addrs {
-		if len(fi.replicas) < maxKnownPeers && !slices.Contains(fi.replicas, addr) {
+		if len(fi.replicas) < maxKnownServers && !slices.Contains(fi.replicas, addr) {
 			fi.replicas = append(fi.replicas, addr)
 		}
 	}
@@ -76,12 +77,13 @@ func (fi *failoverInfo) observe(args [][]byte) {
 	if fi.hellos == nil {
 		fi.hellos = map[string]hello{}
 	}
-	if _, known := fi.hellos[sentinel]; known || len(fi.hellos) < maxKnownPeers {
+	if _, known := fi.hellos[sentinel]; known || len(fi.hellos) < maxKnownServers {
 		fi.hellos[sentinel] = hello{net.JoinHostPort(fields[masterHost], fields[masterPort]), time.Now()}
 	}
 }
 
-// announcements returns the latest announcement of each Sentinel that has sent one after the given time.
+// announcements returns each Sentinel's latest announcement, omitting those that were not received after the given
+// time.
 func (fi *failoverInfo) announcements(after time.Time) map[string]hello {
 	fi.mu.Lock()
 	defer fi.mu.Unlock()
@@ -90,7 +92,8 @@ func (fi *failoverInfo) announcements(after time.Time) map[string]hello {
 	return found
 }
 
-// listedReplicas returns the addresses of the replicas in a reply to INFO. It omits imports, which have port 0.
+// listedReplicas returns the replica addresses in an INFO reply. It omits replicas with port 0, which is how a Troupe
+// import appears.
 func listedReplicas(info map[string]string) (addrs []string) {
 	for i := 0; info[fmt.Sprint("slave", i)] != ""; i++ {
 		fields := parsePairs(info[fmt.Sprint("slave", i)], ",")
@@ -127,12 +130,12 @@ func (s *sourceConn) clusterReplicas() (addrs []string, err error) {
 	return addrs, err
 }
 
-// checkSentinels returns an error unless the Sentinels that monitor the master, if any, still name it as the master.
+// checkSentinels returns an error unless the source's Sentinels, if it has any, confirm that m is still the master.
 func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 	if m.link.layout != "" {
 		return nil
 	}
-	known, began := &m.link.job.failover, time.Now()
+	failover, began := &m.link.job.failover, time.Now()
 	masterAddrs := []string{m.addr, m.socket.RemoteAddr().String()}
 	clients, err := m.do("CLIENT", "LIST", "TYPE", "pubsub")
 	if err != nil && !isErrorReply(err) {
@@ -147,20 +150,21 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		}
 	}
 	expected := connected
-	if err != nil { // The user may not list clients, so assume that every Sentinel seen before is connected.
-		expected = len(known.announcements(time.Time{}))
+	if err != nil { // CLIENT LIST was refused, so assume that every Sentinel seen so far is still connected.
+		expected = len(failover.announcements(time.Time{}))
 	}
-	wait, cancel := context.WithTimeout(ctx, helloTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	timedOut := waitUntil(wait, func() bool { return len(known.announcements(began)) >= expected }) != nil
-	if timedOut && connected > 0 && len(known.announcements(began)) == 0 {
+	timedOut := waitUntil(waitCtx, func() bool { return len(failover.announcements(began)) >= expected }) != nil
+	if timedOut && connected > 0 && len(failover.announcements(began)) == 0 {
 		return fmt.Errorf("no Sentinel has confirmed that %s is still the master; try again, or stop the Sentinels",
 			m.addr)
 	}
-	replicas := known.addReplicas(nil)
-	for sentinel, h := range known.announcements(time.Time{}) {
+	replicas := failover.addReplicas(nil)
+	for sentinel, h := range failover.announcements(time.Time{}) {
 		m.monitored = true
-		// A Sentinel that has disconnected may have known this master under an address that is not in masterAddrs.
+		// Trust an old announcement only if it names a known replica. A Sentinel that has since disconnected may have
+		// known this same master under an address that is not in masterAddrs.
 		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, masterAddrs) {
 			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from "+
 				"that server (if both addresses are the same server, stop the Sentinels and switch again)",
@@ -185,7 +189,7 @@ type sourceReplica struct {
 	addr        string
 	attached    bool        // the master lists it as connected
 	conn        *sourceConn // nil unless the server at addr is known to replicate the master
-	savedConfig []string    // its original values of writeBlockConfig, once the switch starts to change them
+	savedConfig []string    // the original writeBlockConfig values; nil until the switch starts to change them
 	blocked     bool
 }
 
@@ -213,7 +217,7 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	return m.eachReplica(func(r *sourceReplica) error {
 		s, err := m.link.dialer.dial(ctx, r.addr)
 		if err != nil {
-			return nil // The switch's final note warns about this replica.
+			return nil // Skip an unreachable replica. shutdownAdvice warns about it.
 		}
 		follows, err := m.checkReplica(r, s)
 		if follows {
@@ -223,10 +227,9 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	})
 }
 
-// checkReplica reports whether s replicates the master, and returns an error if s shows that there was a failover. It
-// returns false and no error if s does not respond, or if this node reaches an unrelated server at the replica's
-// address.
-func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failover error) {
+// checkReplica reports whether the server behind s replicates the master. It returns an error if that server shows
+// evidence of a failover. It returns false and no error if the server does not respond or is unrelated to the source.
+func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failoverErr error) {
 	info, err := s.info("replication")
 	if err != nil {
 		return false, nil
@@ -246,7 +249,8 @@ func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bo
 	return false, nil
 }
 
-// blockReplicas makes the replicas refuse writes if they are ever promoted, and checks that none has been so far.
+// blockReplicas configures the replicas to refuse writes if they are ever promoted, and then verifies that none has
+// been promoted already.
 func (m *sourceMaster) blockReplicas() error {
 	return m.eachReplica(func(r *sourceReplica) error {
 		if r.conn == nil {
@@ -256,9 +260,9 @@ func (m *sourceMaster) blockReplicas() error {
 		if r.savedConfig = r.conn.readWriteBlockConfig(); r.savedConfig != nil {
 			err = r.conn.setWriteBlockConfig(nil)
 		}
-		follows, failover := m.checkReplica(r, r.conn)
+		follows, failoverErr := m.checkReplica(r, r.conn)
 		r.blocked = r.savedConfig != nil && err == nil && follows
-		return failover
+		return failoverErr
 	})
 }
 

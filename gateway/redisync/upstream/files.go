@@ -20,7 +20,7 @@ import (
 // uploadIdleTimeout is the longest allowed pause in an upload.
 const uploadIdleTimeout = time.Minute
 
-// loadPollInterval is how long a client that has finished uploading waits for the job before it gets a progress report.
+// loadPollInterval is how long receive waits for the job to finish before it returns a progress report.
 const loadPollInterval = 250 * time.Millisecond
 
 var errUploadTimeout = errors.New("the client stopped sending files")
@@ -32,19 +32,19 @@ const maxFileList = 1 << 20
 type File struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	// MayBeEmpty is set for a part of a multi-part AOF, which has no commands if nothing was written while it was
-	// current.
+	// MayBeEmpty is set for a file of a multi-part AOF. Such a file is empty if no writes occurred before the next file
+	// replaced it.
 	MayBeEmpty bool `json:"may_be_empty,omitempty"`
 }
 
 // upload is the stream that a client sends: one line with a JSON array of File, followed by the contents of those
 // files.
 type upload struct {
-	ctx     context.Context
-	chunks  chan []byte // an empty chunk marks the end
-	rest    []byte
-	ended   bool
-	sentAll atomic.Bool // the client has sent the end marker
+	ctx         context.Context
+	chunks      chan []byte // an empty chunk marks the end
+	rest        []byte
+	ended       bool
+	endReceived atomic.Bool // the client has sent the end marker
 }
 
 // Read implements io.Reader.
@@ -74,10 +74,10 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 	if err != nil {
 		j = im.job.Load() // the job may have failed since the last chunk
 	}
-	if j == nil || j.upload == nil || len(chunk) > 0 && j.upload.sentAll.Load() {
+	if j == nil || j.upload == nil || len(chunk) > 0 && j.upload.endReceived.Load() {
 		return Status{}, errors.New("no file import is in progress on this node")
 	}
-	if len(chunk) > 0 || !j.upload.sentAll.Swap(true) {
+	if len(chunk) > 0 || !j.upload.endReceived.Swap(true) {
 		select {
 		case j.upload.chunks <- chunk:
 		case <-j.done:
@@ -96,7 +96,7 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 	return st, nil
 }
 
-// readFiles replaces the cluster's keys with those in the upload, and then makes the cluster writable again.
+// readFiles replaces the cluster's keys with the uploaded data, and then makes the cluster writable again.
 func (j *job) readFiles() error {
 	err := j.replaceFromUpload()
 	nodeCtx := j.Importer.ctx // the job's own context is cancelled when the setting is cleared
@@ -147,7 +147,7 @@ func IsRDB(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
 }
 
-// readUpload passes each RDB file of an upload to readRDB, and then each batch of commands to apply.
+// readUpload parses an upload. It passes each RDB file to readRDB, and each batch of AOF commands to apply.
 func readUpload(
 	a *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
 ) error {
@@ -182,7 +182,8 @@ func readUpload(
 	return nil
 }
 
-// uploadReader reads each file of an upload separately, so that one file cannot complete a command from another.
+// uploadReader reads each file of an upload separately, so that a truncated command in one file is never completed by
+// bytes from the next.
 type uploadReader struct {
 	applier *applier
 	readRDB func(io.Reader) (*rdb.Summary, error)
@@ -192,7 +193,7 @@ type uploadReader struct {
 }
 
 // readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
-func (r *uploadReader) readFile(file io.Reader, last bool) error {
+func (r *uploadReader) readFile(file io.Reader, isLast bool) error {
 	if err := r.applier.selectDB(0); err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 			return nil
 		case err != io.ErrUnexpectedEOF:
 			return err
-		case !last:
+		case !isLast:
 			return errors.New("the file ends within a command or a transaction, and it is not the last file")
 		case r.applier.job.Server.Config.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")

@@ -28,7 +28,7 @@ const (
 	// catalogTimeout is how long the catalog and the nodes have to apply a setting. It is longer than a leader
 	// election.
 	catalogTimeout = 15 * time.Second
-	// rollbackTimeout is how long a stop request waits for the node that runs the import to restore the previous data.
+	// rollbackTimeout is how long a stop request waits while the importing node restores the previous data.
 	rollbackTimeout = 10 * time.Minute
 	// pollInterval is how often waitUntil checks its condition.
 	pollInterval = time.Millisecond
@@ -39,12 +39,13 @@ type Node struct {
 	Server    *session.Server
 	Snapshots *snapshot.Service
 	Log       *slog.Logger
-	// Connect returns an in-process connection whose server end is opened with open.
+	// Connect returns the client end of an in-process connection to this node. open creates the session for the server
+	// end.
 	Connect func(open eventloop.Opener) (net.Conn, error)
 }
 
-// Importer runs the job that the cluster's settings assign to this node, if any, and forwards requests to jobs on other
-// nodes.
+// Importer runs the import job if the cluster's settings assign it to this node. Otherwise it forwards import requests
+// to the node that runs the job.
 type Importer struct {
 	Node
 	ctx        context.Context // cancelled when the node stops
@@ -56,7 +57,8 @@ type Importer struct {
 	events     eventQueue
 }
 
-// New returns the Importer of a node whose peer connections are not open yet. The caller must call Stop.
+// New returns a node's Importer. It must be called before the node opens its peer connections. The caller must call
+// Stop.
 func New(n Node) *Importer {
 	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
@@ -127,7 +129,7 @@ func (im *Importer) reconcile() {
 	}
 }
 
-// setClusterSetting changes a cluster setting, and returns when all nodes that are up have applied it.
+// setClusterSetting changes a cluster setting, and returns when every live node has applied it.
 func (im *Importer) setClusterSetting(ctx context.Context, name, value string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout,
 		errors.New("some nodes are not responding; see `troupe cluster status`"))
@@ -174,8 +176,9 @@ func (im *Importer) setMaster(master string) error {
 	if im.master() == nil && master == "" {
 		return nil
 	}
-	// An unresponsive node stops its job when it learns of the new setting or when its lease expires. However, a job
-	// that is stopped while loading first restores the previous data, which can outlast the timeout of a peer request.
+	// Ask the job's node to stop the job. A failed request is normally harmless, because that node also stops the job
+	// when it learns of the new setting or its lease expires. However, a job that is stopped while loading first
+	// restores the previous data, which can take longer than one peer request allows. In that case, keep retrying.
 	ctx, cancel := context.WithTimeout(im.ctx, rollbackTimeout)
 	defer cancel()
 	_ = waitUntil(ctx, func() bool {

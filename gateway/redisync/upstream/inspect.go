@@ -17,7 +17,8 @@ import (
 type sourceInfo struct {
 	Source
 	layout string // the slot layout of a Redis Cluster, or ""; see sourceConn.layout
-	// isTroupe is set if the source is a Troupe cluster, where each stream has its own offsets.
+	// isTroupe is set if the source is a Troupe cluster. Each of its replication streams has independent offsets, so
+	// they cannot be used to measure lag.
 	isTroupe bool
 	// replicas lists the replicas of a source that is not a Redis Cluster.
 	replicas []string
@@ -25,14 +26,14 @@ type sourceInfo struct {
 
 var errResharding = errors.New("the source is migrating slots between masters")
 
-// inspect queries a source about itself. others lists further servers of the source to try if its own address does not
-// respond.
-func (d *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, error) {
+// inspect queries a source's version, size and topology. fallbacks lists other servers of the source to try if the
+// configured address does not respond.
+func (d *dialer) inspect(ctx context.Context, fallbacks []string) (*sourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 	s, err := d.dial(ctx, d.url.Host)
-	for i := 0; s == nil && len(others) > 1 && i < len(others); i++ {
-		s, _ = d.dial(ctx, others[i])
+	for i := 0; s == nil && len(fallbacks) > 1 && i < len(fallbacks); i++ {
+		s, _ = d.dial(ctx, fallbacks[i])
 	}
 	if s == nil {
 		return nil, err
@@ -73,8 +74,8 @@ func (d *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, err
 	return source, nil
 }
 
-// sentinelError returns the error for a source that is a Sentinel. It names the masters in the Sentinel's reply to
-// INFO.
+// sentinelError returns the error for a source that turns out to be a Sentinel. The error lists the masters from the
+// Sentinel's INFO reply.
 func sentinelError(addr string, info map[string]string) error {
 	var masters []string
 	for i := 0; info["master"+strconv.Itoa(i)] != ""; i++ {
@@ -89,7 +90,7 @@ func sentinelError(addr string, info map[string]string) error {
 		addr, cmp.Or(strings.Join(masters, ", "), "no master"))}
 }
 
-// add adds the totals from one master's INFO.
+// add accumulates the key count, memory usage and unsupported commands from one master's INFO reply.
 func (si *sourceInfo) add(info map[string]string, table *command.Table) {
 	for name, value := range info {
 		var n int64
@@ -130,7 +131,7 @@ type position struct {
 }
 
 // position returns the server's current replication position, and whether it is a master.
-func (s *sourceConn) position() (pos position, master bool, err error) {
+func (s *sourceConn) position() (pos position, isMaster bool, err error) {
 	info, err := s.info("replication")
 	if err != nil {
 		return pos, false, err
@@ -139,15 +140,17 @@ func (s *sourceConn) position() (pos position, master bool, err error) {
 }
 
 // parsePosition extracts the replication position and the role from a reply to INFO.
-func parsePosition(info map[string]string) (pos position, master bool, err error) {
+func parsePosition(info map[string]string) (pos position, isMaster bool, err error) {
 	pos.id = info["master_replid"]
 	pos.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
 	return pos, info["role"] == "master", err
 }
 
-// layout returns the assignment of slots to the masters of a Redis Cluster, and the masters' addresses. It returns
-// errResharding while this server is migrating a slot. The streams of two masters are not ordered relative to each
-// other, so a migrating key could be deleted here after it has arrived.
+// layout returns the slot layout of a Redis Cluster and the addresses of its masters. The layout has one line per
+// master, with the node ID followed by its slot ranges.
+//
+// layout returns errResharding while this server is migrating a slot. The masters' streams are not ordered relative to
+// each other, so the old master's deletion of a migrated key could be applied after the new master's copy of that key.
 func (s *sourceConn) layout() (layout string, masters []string, err error) {
 	const id, address, firstSlots = 0, 1, 8 // columns of CLUSTER NODES
 	text, err := s.do("CLUSTER", "NODES")
@@ -159,7 +162,7 @@ func (s *sourceConn) layout() (layout string, masters []string, err error) {
 		if len(columns) <= firstSlots {
 			continue
 		}
-		// A node that has never met another does not know its own address.
+		// A Redis node that has never met another node does not know its own address.
 		addr := cmp.Or(nodeAddress(columns[address]), s.addr)
 		layout, masters = layout+columns[id]+" "+strings.Join(columns[firstSlots:], " ")+"\n", append(masters, addr)
 	}
@@ -169,7 +172,8 @@ func (s *sourceConn) layout() (layout string, masters []string, err error) {
 	return layout, masters, nil
 }
 
-// nodeAddress returns the client address in a column of CLUSTER NODES, or "" if the column has no host.
+// nodeAddress extracts the client address from the address column of CLUSTER NODES. It returns "" if the column has no
+// host.
 func nodeAddress(column string) string {
 	addr, _, _ := strings.Cut(column, "@")
 	if colon := strings.LastIndexByte(addr, ':'); colon > 0 {
@@ -178,8 +182,9 @@ func nodeAddress(column string) string {
 	return ""
 }
 
-// checkMigration returns errResharding while a Redis 8 node takes part in an atomic slot migration, which CLUSTER NODES
-// does not show although two masters then have the same keys. Valkey marks such a migration in its snapshots instead.
+// checkMigration returns errResharding while a Redis 8 node takes part in an atomic slot migration. Two masters then
+// hold the same keys, but CLUSTER NODES does not show the migration. Valkey marks such a migration in its snapshots
+// instead.
 func (s *sourceConn) checkMigration() error {
 	text, err := s.do("CLUSTER", "INFO")
 	if err != nil && !isErrorReply(err) {

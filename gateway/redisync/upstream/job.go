@@ -19,7 +19,7 @@ const (
 
 var errStopped = errors.New("the import was stopped")
 
-// fatalError is an error that would recur, so the job does not retry.
+// fatalError wraps an error that would recur on a retry, so it ends the job.
 type fatalError struct{ error }
 
 // job is one import.
@@ -85,13 +85,13 @@ func (j *job) run() {
 	j.updateStatus(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
 }
 
-// followSource makes attempts until the job is stopped or fails fatally.
+// followSource runs attempts until the job is stopped or an attempt fails with a fatalError.
 func (j *job) followSource() error {
 	u, err := ParseURL(j.master.URL)
 	if err != nil {
 		return err
 	}
-	j.publishLinkDown() // a previous incarnation may have left the link marked as up
+	j.publishLinkDown() // the link may still be marked as up from before this node restarted
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
 		err = j.runAttempt(newDialer(j.Server, u))
 		if j.ctx.Err() != nil {
@@ -124,9 +124,12 @@ func (j *job) recordInterruption(err error) {
 	})
 }
 
-// publish announces the state of the link to all nodes. It fails if the job is no longer the cluster's current one. The
-// published value is unique each time, so once this node sees it, it has also seen all earlier catalog changes. A node
-// that started with stale settings therefore learns that its job has ended before it changes any data.
+// publish announces the link's state to all nodes through the catalog. It fails if the cluster has stopped or replaced
+// the job.
+//
+// Each published value contains a nonce. When this node sees the value, it must therefore have applied all earlier
+// catalog changes too. A node that started with stale settings thus learns that its job has ended before it changes any
+// data.
 func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
 	if err := j.checkActive(ctx); err != nil {
 		return err

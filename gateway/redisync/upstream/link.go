@@ -31,14 +31,15 @@ type masterLink struct {
 	addr    string
 	applier *applier
 	staged  *stagedData // the master's snapshot
-	// server is the connection that delivered the snapshot, and stream is the data that follows the snapshot on it.
+	// server is the connection that delivered the snapshot. stream reads the commands that follow the snapshot on that
+	// connection.
 	server        *sourceConn
 	stream        io.Reader
 	stopKeepAlive context.CancelFunc
 
 	id     atomic.Value // holds a string: the replication ID of the stream
 	offset atomic.Int64 // the offset up to which the stream has been applied
-	limit  atomic.Int64 // the offset at which a check holds the link
+	limit  atomic.Int64 // the link applies nothing beyond this offset; noLimit unless a check is pausing it
 	lag    atomic.Int64 // in bytes
 	up     bool         // guarded by attempt.mu
 }
@@ -56,14 +57,14 @@ func (l *masterLink) receive() (err error) {
 	l.id.Store(pos.id)
 	l.offset.Store(pos.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) { return l.staged.verify(l.staged.record(in)) })
-	var malformed fatalError
-	if errors.As(err, &malformed) && errors.Is(malformed.error, rdb.ErrSlotMigration) {
+	var fatalErr fatalError
+	if errors.As(err, &fatalErr) && errors.Is(fatalErr.error, rdb.ErrSlotMigration) {
 		return errResharding
 	}
-	var lost connError
-	if errors.As(err, &lost) {
+	var connErr connError
+	if errors.As(err, &connErr) {
 		return fmt.Errorf("%w before its snapshot was complete; see the source's log for the reason, which is often "+
-			"a failed background save or its client-output-buffer-limit for replicas", lost)
+			"a failed background save or its client-output-buffer-limit for replicas", connErr)
 	}
 	if err != nil {
 		return err
@@ -103,7 +104,8 @@ func (l *masterLink) close() {
 	}
 }
 
-// run follows the master's stream. It returns when the link cannot resume from its offset.
+// run follows the master's stream, reconnecting as needed. It returns when the link can no longer resume from its
+// offset.
 func (l *masterLink) run() (err error) {
 	l.staged.close()
 	l.stopKeepAlive()
@@ -149,7 +151,7 @@ func (l *masterLink) resume(cause error) (*sourceConn, error) {
 	}
 }
 
-// follow applies the master's stream.
+// follow applies the master's stream and acknowledges its offset until an error occurs.
 func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 	ack := func() error { return s.send("REPLCONF", "ACK", strconv.FormatInt(l.offset.Load(), 10)) }
 	go func() {
@@ -197,9 +199,9 @@ func (l *masterLink) shouldApply(name []byte) (bool, error) {
 	return l.applier.checkAllowed(name)
 }
 
-// apply executes a batch. It waits whenever continuing would exceed the link's limit.
+// apply executes a batch. If a check has set l.limit, apply pauses at that offset until the limit is raised.
 func (l *masterLink) apply(b *batch) error {
-	from, done := l.offset.Load(), boundary{}
+	from, applied := l.offset.Load(), boundary{}
 	for rest := b.ends; len(rest) > 0; {
 		n := 0
 		err := waitUntil(l.ctx, func() bool {
@@ -211,11 +213,11 @@ func (l *masterLink) apply(b *batch) error {
 		if err := cmp.Or(err, l.job.checkActive(l.ctx)); err != nil {
 			return err
 		}
-		if err := l.applier.apply(b, done, rest[n-1]); err != nil {
+		if err := l.applier.apply(b, applied, rest[n-1]); err != nil {
 			return err
 		}
-		done, rest = rest[n-1], rest[n:]
-		l.offset.Store(from + done.offset)
+		applied, rest = rest[n-1], rest[n:]
+		l.offset.Store(from + applied.offset)
 	}
 	return nil
 }

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// loaders is the number of shards that are loaded concurrently, and loaderQueue is the number of batches that may
-	// be queued for each loader.
-	loaders     = 8
-	loaderQueue = 4
+	// numLoaders is the number of goroutines that load shards concurrently, and loaderQueueLen is the number of batches
+	// that may be queued for each.
+	numLoaders     = 8
+	loaderQueueLen = 4
 )
 
 // Programs lists the commands of this package that run as sagas.
@@ -66,28 +66,28 @@ func (a *applier) addLibraries(codes []string) error {
 	return a.do("FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(codes), []byte("REPLACE"))
 }
 
-// loadKeys adds the keys of an RDB file to the cluster. If incoming is set, the keys come from the source: they count
-// as progress and must fit within maxmemory.
-func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Summary, error) {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var queues [loaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
+// loadKeys adds the keys of an RDB file to the cluster. fromSource is true for imported keys, which count toward the
+// progress and must fit within maxmemory. It is false for a rollback.
+func loadKeys(ctx context.Context, j *job, in io.Reader, fromSource bool) (*rdb.Summary, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var queues [numLoaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
 	var wg sync.WaitGroup
 	for i := range queues {
-		queues[i] = make(chan func() error, loaderQueue)
+		queues[i] = make(chan func() error, loaderQueueLen)
 		wg.Go(func() {
 			for send := range queues[i] {
 				if err := send(); err != nil {
-					fail(err)
+					cancel(err)
 				}
 			}
 		})
 	}
 	opts := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
-		queues[index%loaders] <- func() error { return sendOps(ctx, j, index, ops, incoming) }
+		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, index, ops, fromSource) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
-	if incoming {
+	if fromSource {
 		opts.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
 	}
 	sum, err := rdb.Read(in, opts)
@@ -130,7 +130,7 @@ func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) e
 	if log == nil {
 		return nil
 	}
-	last := log.Last() // like a client's reply, the next batch waits for the disk and the replicas
+	last := log.Last() // as with a client's write, wait for the disk and the replicas before continuing
 	log.Flush()
 	return waitUntil(ctx, func() bool { return log.Committed() >= last })
 }

@@ -14,8 +14,8 @@ import (
 // topic is the peer topic for import requests. Requests and responses are JSON.
 const topic peer.Topic = 'Y'
 
-// Operations in a peerRequest. All but opConfirmSetting go to the node that runs the job, and are also subcommands of
-// TROUPE IMPORT.
+// Operations in a peerRequest. All except opConfirmSetting are sent to the node that runs the job, and are also
+// subcommands of TROUPE IMPORT.
 const (
 	opConfirmSetting = "confirm-setting" // confirms that a setting has the given value
 	opStatus         = "status"
@@ -106,7 +106,7 @@ func (im *Importer) handleRequest(req peerRequest) (Status, error) {
 	return j.currentStatus(), err
 }
 
-// currentJob returns this node's job, and waits for it if it is just starting.
+// currentJob returns this node's job. If the job has been assigned but not yet created, currentJob waits for it.
 func (im *Importer) currentJob() (j *job, err error) {
 	isLocal := false
 	err = waitUntil(im.ctx, func() bool {

@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// pageElements and pageBytes are how much of a collection and of a string one probe reads. A HyperLogLog fits in
-	// one page.
+	// One probe reads up to pageElements elements of a collection, or pageBytes bytes of a string. A HyperLogLog fits
+	// in one page.
 	pageElements = 256
 	pageBytes    = 64 << 10
-	// expiryTolerance is the allowed difference in milliseconds between two TTLs, if the source lacks PEXPIRETIME.
+	// expiryTolerance is the allowed difference between two TTLs, in milliseconds. It applies only if the source lacks
+	// PEXPIRETIME.
 	expiryTolerance = 5000
 )
 
@@ -48,33 +49,33 @@ const (
 	probeLibraries
 )
 
-// probeKinds maps each reply of TYPE to the first probe of the value. Any other type counts as a difference.
+// probeKinds maps a key's type, as TYPE reports it, to the first probe that reads its value. Any other type counts as a
+// difference.
 var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
 	"stream": probeStream,
 }
 
-// probe is one bounded read of a key, whose results must agree between the source and the cluster.
+// probe is one bounded read of a key. The source and the cluster must return the same result for it.
 type probe struct {
 	kind  probeKind
 	key   string
 	group string // the consumer group, for probePending
-	// cursor is where the page starts in a hash, set or stream. lastID is the stream's last ID at the time of its first
-	// probe.
+	// cursor is the start of the page in a hash, set or stream. lastID is the stream's last ID as of its first probe.
 	cursor, lastID string
-	// offset is where the page starts in a string, list or sorted set, and length is the value's length at the time of
-	// its first probe. Paging stops at length and lastID, so that the check of a growing value terminates.
+	// offset is the start of the page in a string, list or sorted set. length is the value's length as of its first
+	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing.
 	offset, length int64
 }
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// sourceRequests returns the commands to send to the source. relative is set if the source lacks PEXPIRETIME.
-func (p probe) sourceRequests(relative bool) []request {
+// sourceRequests returns the commands to send to the source. relativeTTL is set if the source lacks PEXPIRETIME.
+func (p probe) sourceRequests(relativeTTL bool) []request {
 	k, from, to, count := p.key, itoa(p.offset), itoa(p.offset+pageElements-1), itoa(pageElements)
 	switch p.kind {
 	case probeKey:
-		if relative {
+		if relativeTTL {
 			return []request{{"TYPE", k}, {"PTTL", k}}
 		}
 		return []request{{"TYPE", k}, {"PEXPIRETIME", k}}
@@ -99,10 +100,10 @@ func (p probe) sourceRequests(relative bool) []request {
 	}
 }
 
-// localRequests returns the commands to send to the cluster, given the source's replies. The order of a hash or a set
-// differs between servers, so it looks up the elements that the source returned.
-func (p probe) localRequests(sourceReply []client.Value, relative bool) []request {
-	requests := p.sourceRequests(relative)
+// localRequests returns the commands to send to the cluster, given the source's replies. Hashes and sets have a
+// different scan order on each server, so for these types the cluster looks up the elements that the source returned.
+func (p probe) localRequests(sourceReply []client.Value, relativeTTL bool) []request {
+	requests := p.sourceRequests(relativeTTL)
 	if p.kind != probeSet && p.kind != probeHash {
 		return requests
 	}
@@ -110,7 +111,7 @@ func (p probe) localRequests(sourceReply []client.Value, relative bool) []reques
 	if p.kind == probeHash {
 		lookup[0], step = "HMGET", 2
 	}
-	page := element(sourceReply[1], 1).Elems
+	page := replyElem(sourceReply[1], 1).Elems
 	if len(page) == 0 {
 		return requests[:1]
 	}
@@ -121,10 +122,10 @@ func (p probe) localRequests(sourceReply []client.Value, relative bool) []reques
 }
 
 // difference describes how the replies of the source and the cluster differ, or returns "" if they agree.
-func (p probe) difference(sourceReply, localReply []client.Value, relative bool) string {
+func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bool) string {
 	switch {
 	case p.kind == probeKey:
-		return keyDifference(sourceReply, localReply, relative)
+		return keyDifference(sourceReply, localReply, relativeTTL)
 	case p.kind == probeLibraries:
 		if !slices.Equal(libraryCodes(sourceReply[0]), libraryCodes(localReply[0])) {
 			return diffLibraries
@@ -140,11 +141,11 @@ func (p probe) difference(sourceReply, localReply []client.Value, relative bool)
 	return ""
 }
 
-func keyDifference(sourceReply, localReply []client.Value, relative bool) string {
+func keyDifference(sourceReply, localReply []client.Value, relativeTTL bool) string {
 	sourceType, localType := string(sourceReply[0].Text), string(localReply[0].Text)
-	sourceExpiry, localExpiry := integer(sourceReply[1]), integer(localReply[1])
+	sourceExpiry, localExpiry := replyInt(sourceReply[1]), replyInt(localReply[1])
 	now, tolerance := time.Now().UnixMilli(), int64(0)
-	if relative {
+	if relativeTTL {
 		now, tolerance = 0, expiryTolerance
 	}
 	_, known := probeKinds[sourceType]
@@ -173,7 +174,7 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 	case probeSortedSet:
 		return sameReply(sourceReply[0], localReply[0]) && sameScores(sourceReply[1].Elems, localReply[1].Elems)
 	case probeSet, probeHash:
-		page := element(sourceReply[1], 1).Elems
+		page := replyElem(sourceReply[1], 1).Elems
 		return sameReply(sourceReply[0], localReply[0]) && (len(page) == 0 || p.hasAll(page, localReply[1].Elems))
 	case probeStream:
 		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id",
@@ -183,18 +184,19 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 			})
 	case probePending: // Redis replicates neither the time nor the count of a repeated delivery
 		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, func(a, b client.Value) bool {
-			return sameReply(element(a, 0), element(b, 0)) && sameReply(element(a, 1), element(b, 1))
+			return sameReply(replyElem(a, 0), replyElem(b, 0)) && sameReply(replyElem(a, 1), replyElem(b, 1))
 		})
 	default:
 		return slices.EqualFunc(sourceReply, localReply, sameReply)
 	}
 }
 
-// hasAll reports whether the reply to SMISMEMBER or HMGET confirms every element of a page of SSCAN or HSCAN.
+// hasAll reports whether the cluster has every element of an SSCAN or HSCAN page. found is the cluster's SMISMEMBER or
+// HMGET reply.
 func (p probe) hasAll(page, found []client.Value) bool {
 	if p.kind == probeSet {
 		return len(found) == len(page) &&
-			!slices.ContainsFunc(found, func(v client.Value) bool { return integer(v) != 1 })
+			!slices.ContainsFunc(found, func(v client.Value) bool { return replyInt(v) != 1 })
 	}
 	for i, v := range found {
 		if 2*i+1 >= len(page) || !sameReply(page[2*i+1], v) {
@@ -215,16 +217,16 @@ func (p probe) next(sourceReply []client.Value) []probe {
 		if p.kind == probeString {
 			step = pageBytes
 		}
-		p.offset, p.length = p.offset+step, cmp.Or(p.length, integer(sourceReply[0]))
+		p.offset, p.length = p.offset+step, cmp.Or(p.length, replyInt(sourceReply[0]))
 		hasNext = p.offset < p.length
 	case probeSet, probeHash:
-		p.cursor = string(element(sourceReply[1], 0).Text)
+		p.cursor = string(replyElem(sourceReply[1], 0).Text)
 		hasNext = p.cursor != "0" && p.cursor != ""
 	case probeStream:
 		return p.streamProbes(sourceReply)
 	case probeEntries, probePending:
 		if page := sourceReply[0].Elems; len(page) == pageElements {
-			p.cursor, hasNext = nextID(string(element(page[len(page)-1], 0).Text))
+			p.cursor, hasNext = nextID(string(replyElem(page[len(page)-1], 0).Text))
 		}
 	}
 	if !hasNext {
@@ -234,13 +236,13 @@ func (p probe) next(sourceReply []client.Value) []probe {
 }
 
 func (p probe) streamProbes(sourceReply []client.Value) []probe {
-	last, exists := fields(sourceReply[0])["last-generated-id"]
+	last, exists := replyFields(sourceReply[0])["last-generated-id"]
 	if !exists {
 		return nil
 	}
 	probes := []probe{{kind: probeEntries, key: p.key, cursor: "-", lastID: string(last.Text)}}
 	for _, g := range sourceReply[1].Elems {
-		if info := fields(g); integer(info["pending"]) > 0 {
+		if info := replyFields(g); replyInt(info["pending"]) > 0 {
 			probes = append(probes,
 				probe{kind: probePending, key: p.key, group: string(info["name"].Text), cursor: "-", lastID: "+"})
 		}
@@ -248,7 +250,8 @@ func (p probe) streamProbes(sourceReply []client.Value) []probe {
 	return probes
 }
 
-// nextID returns the stream ID that follows id, if there is one. Servers before Redis 6.2 have no exclusive ranges.
+// nextID returns the stream ID that follows id, if there is one. Paging needs it because servers before Redis 6.2 do
+// not support exclusive ranges.
 func nextID(id string) (string, bool) {
 	var ms, seq uint64
 	if _, err := fmt.Sscanf(id, "%d-%d", &ms, &seq); err != nil || ms == math.MaxUint64 && seq == math.MaxUint64 {
@@ -280,17 +283,18 @@ func sameScores(a, b []client.Value) bool {
 	return true
 }
 
-// sameFields compares the named fields of two replies. It skips those that the source is too old to have.
+// sameFields compares the named fields of two replies. It skips any field that the source's reply lacks, because older
+// servers report fewer fields.
 func sameFields(sourceReply, localReply client.Value, names ...string) bool {
-	a, b := fields(sourceReply), fields(localReply)
+	a, b := replyFields(sourceReply), replyFields(localReply)
 	maps.DeleteFunc(a, func(name string, v client.Value) bool {
 		return !slices.Contains(names, name) || sameReply(v, b[name])
 	})
 	return len(a) == 0
 }
 
-// fields returns the values of a reply that alternates between names and values.
-func fields(v client.Value) map[string]client.Value {
+// replyFields converts a flat reply of alternating names and values to a map.
+func replyFields(v client.Value) map[string]client.Value {
 	byName := map[string]client.Value{}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		byName[string(v.Elems[i].Text)] = v.Elems[i+1]
@@ -300,22 +304,22 @@ func fields(v client.Value) map[string]client.Value {
 
 func libraryCodes(list client.Value) (codes []string) {
 	for _, library := range list.Elems {
-		codes = append(codes, string(fields(library)["library_code"].Text))
+		codes = append(codes, string(replyFields(library)["library_code"].Text))
 	}
 	slices.Sort(codes)
 	return codes
 }
 
-// element returns an element of an array, or the zero Value if there is none.
-func element(v client.Value, i int) client.Value {
+// replyElem returns element i of an array reply, or the zero Value if there is none.
+func replyElem(v client.Value, i int) client.Value {
 	if i >= len(v.Elems) {
 		return client.Value{}
 	}
 	return v.Elems[i]
 }
 
-// integer returns the number in a reply, or 0.
-func integer(v client.Value) int64 {
+// replyInt returns the integer in a reply, or 0 if the reply is not an integer.
+func replyInt(v client.Value) int64 {
 	n, _ := strconv.ParseInt(string(v.Text), 10, 64)
 	return n
 }
@@ -323,13 +327,13 @@ func integer(v client.Value) int64 {
 // sameHyperLogLog reports whether two strings are HyperLogLogs with equal registers. Their bytes can still differ,
 // because the encoding depends on hll-sparse-max-bytes and the header caches the last count.
 func sameHyperLogLog(sourceReply, localReply []client.Value) bool {
-	a, b := registers(string(sourceReply[1].Text)), registers(string(localReply[1].Text))
+	a, b := decodeHLLRegisters(string(sourceReply[1].Text)), decodeHLLRegisters(string(localReply[1].Text))
 	return a != nil && bytes.Equal(a, b)
 }
 
-// registers decodes a HyperLogLog, or returns nil if text is not one. It deliberately does not use the data type's
-// code.
-func registers(text string) []byte {
+// decodeHLLRegisters returns the registers of a HyperLogLog, or nil if text is not a HyperLogLog. It deliberately
+// avoids package hyperloglog, so that the check is independent of the code that it verifies.
+func decodeHLLRegisters(text string) []byte {
 	const header, count, bits = 16, 1 << 14, 6
 	if len(text) < header || !strings.HasPrefix(text, "HYLL") {
 		return nil

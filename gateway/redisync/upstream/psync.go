@@ -15,16 +15,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// valkeyVersion is the newest Valkey version whose snapshots can be read. Unless it is announced, Valkey writes an old
-// format, and closes the connection without explanation when a key cannot be expressed in that format.
+// valkeyVersion is the newest Valkey version whose snapshots Troupe can read. Unless the replica announces a version,
+// Valkey writes an old RDB format, and closes the connection without explanation if that format cannot represent a key.
 const valkeyVersion = "9.1.0"
 
 // noPosition is the position that requests a full sync.
 var noPosition = position{"?", -2}
 
-// noReplication matches the errors of a server that does not support PSYNC or forbids it. Other errors, such as
+// psyncRefused matches the error from a server that does not support PSYNC or forbids it. Other errors, such as
 // LOADING, NOMASTERLINK or a failed background save, are temporary.
-var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not ` +
+var psyncRefused = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not ` +
 	`(supported|allowed)|disabled)`)
 
 // psync connects to a master and requests its stream from a position. If the master cannot resume from there, full is
@@ -35,15 +35,15 @@ func (d *dialer) psync(
 	if s, err = d.dial(ctx, addr); err != nil {
 		return nil, pos, false, err
 	}
-	// Errors are ignored, because old servers reject unknown options and a broken link surfaces at PSYNC.
+	// Ignore errors, because old servers reject unknown options and a broken connection surfaces at PSYNC.
 	//
-	// No listening-port is announced. Sentinel learns of replicas from the master's INFO, and would otherwise connect
-	// to the cluster and make it a replica again after the switch, which would discard every write since then.
+	// Do not announce a listening-port. Sentinel discovers replicas from the master's INFO. Given a port, it would
+	// connect to the cluster and turn it back into a replica after the switch, discarding every write since then.
 	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
 	_, _ = s.do("REPLCONF", "version", valkeyVersion)
 	s.timeout = d.srv.Limits.Load().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
-	if errReply := reply.Error(""); errors.As(err, &errReply) && noReplication.MatchString(string(errReply)) {
+	if errReply := reply.Error(""); errors.As(err, &errReply) && psyncRefused.MatchString(string(errReply)) {
 		s.close()
 		return nil, pos, false, fatalError{
 			fmt.Errorf("%w; a live import needs PSYNC and REPLCONF, so allow them on the source or import its RDB file",
@@ -60,8 +60,8 @@ func (d *dialer) psync(
 	return s, pos, true, nil
 }
 
-// keepAlive sends empty lines until ctx is done, because a master drops a replica that sends nothing for repl-timeout.
-// An acknowledgement would be wrong before the snapshot has been loaded.
+// keepAlive sends empty lines until ctx is done, because a master drops a replica that is silent for repl-timeout. It
+// cannot send REPLCONF ACK instead, because the snapshot has not been loaded yet.
 func (s *sourceConn) keepAlive(ctx context.Context) {
 	for sleep(ctx, ackInterval) == nil {
 		if _, err := s.socket.Write([]byte{'\n'}); err != nil {
@@ -75,7 +75,8 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 	if err := s.skipKeepalives(); err != nil {
 		return nil, err
 	}
-	line, err := s.in.ReadSlice('\n') // not RESP, because the length may be an end marker and no CRLF follows the file
+	// Parsed by hand: unlike a RESP bulk string, the header may hold an end marker, and the file has no trailing CRLF.
+	line, err := s.in.ReadSlice('\n')
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 	}
 	rest = io.MultiReader(bytes.NewReader(sum.Rest), s.in)
 	end := "$" + strconv.FormatInt(sum.Bytes, 10)
-	// The master did not know the length in advance.
+	// The master did not know the length in advance, so it repeats the header's marker after the file.
 	if marker, hasMarker := strings.CutPrefix(head, "$EOF:"); hasMarker {
 		trailer := make([]byte, len(marker))
 		if _, err := io.ReadFull(rest, trailer); err != nil {

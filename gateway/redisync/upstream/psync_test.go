@@ -15,24 +15,25 @@ import (
 // exchange is a command that a scripted master expects, and its reply.
 type exchange struct{ command, reply string }
 
-// scriptedMaster serves one connection, and returns its address and a dialer that uses the given URL credentials.
+// scriptedMaster starts a fake master that serves one connection according to script. It returns a dialer with the
+// given URL credentials, and the master's address.
 func scriptedMaster(t *testing.T, credentials string, script ...exchange) (*dialer, string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var serving sync.WaitGroup
-	t.Cleanup(func() { l.Close(); serving.Wait() })
-	serving.Go(func() {
+	var server sync.WaitGroup
+	t.Cleanup(func() { l.Close(); server.Wait() })
+	server.Go(func() {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
 		defer c.Close()
 		for _, e := range script {
-			got := make([]byte, len(encode(e.command)))
-			if _, err := io.ReadFull(c, got); err != nil || string(got) != encode(e.command) {
+			got := make([]byte, len(encodeCommands(e.command)))
+			if _, err := io.ReadFull(c, got); err != nil || string(got) != encodeCommands(e.command) {
 				t.Errorf("the master received %q (error %v), want %s", got, err, e.command)
 				return
 			}
@@ -53,7 +54,8 @@ type emptyConfig struct{ session.Config }
 
 func (emptyConfig) Value(string) string { return "" }
 
-// handshake returns the script of a master that is too old to know REPLCONF version.
+// handshake returns a script for the replication handshake, ending with the psync exchange. The master is too old to
+// support REPLCONF version.
 func handshake(psync exchange) []exchange {
 	return []exchange{
 		{"PING", "+PONG\r\n"},

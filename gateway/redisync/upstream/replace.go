@@ -21,9 +21,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// The cluster's data is replaced in three steps. First, the new data is received into temporary files and fully
-// decoded, which changes nothing. Second, a snapshot of the existing data is taken. Only then is the cluster emptied
-// and loaded. If that fails, for example because a command in an AOF fails, the snapshot is restored.
+// The cluster's data is replaced in three steps. First, the job receives the new data into temporary files and decodes
+// all of it, without changing the cluster. Second, it takes a snapshot of the existing data. Third, it empties the
+// cluster and loads the new data. If loading fails, for example because of a bad command in an AOF, the job restores
+// the snapshot.
 
 // stagedData is replacement data in a temporary file.
 type stagedData struct {
@@ -31,7 +32,7 @@ type stagedData struct {
 	file    *os.File
 	keys    int
 	memory  int64    // a low estimate of the bytes that this node's shards will need
-	modules []string // modules whose data outside of keys is skipped
+	modules []string // Redis modules whose auxiliary (non-key) data is skipped
 	// valkeyOnly names the function libraries that seem to use Valkey's global "server".
 	valkeyOnly []string
 }
@@ -49,10 +50,10 @@ func newStagedData(j *job) (*stagedData, error) {
 
 func (s *stagedData) close() { s.file.Close() }
 
-// record returns a reader that copies everything it reads from in to the file.
+// record returns a reader that reads from in and copies the data to the temporary file.
 func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.file) }
 
-// replay returns a reader of what was recorded.
+// replay returns a reader of the recorded data.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
 // verify decodes a whole RDB file and discards the keys.
@@ -80,8 +81,8 @@ func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	return sum, nil
 }
 
-// replaceData replaces all keys and function libraries with what loadData loads from the verified parts. If it fails,
-// the cluster keeps its previous data, unless the error says otherwise.
+// replaceData deletes all keys and function libraries and then calls loadData to load the verified parts. On failure,
+// the cluster keeps its previous data unless the error says otherwise.
 func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData func() error) error {
 	if err := j.checkStaged(parts); err != nil {
 		return err
@@ -157,8 +158,9 @@ func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 	return j.confirmKeyCount()
 }
 
-// confirmKeyCount fails unless the cluster has as many keys as were loaded. It has fewer if a key appears twice in a
-// file, or in two files or masters, because one value has then overwritten the other.
+// confirmKeyCount fails unless the cluster holds as many keys as were loaded. The cluster holds fewer if the source
+// contains duplicate keys, whether in one file, in different files or on different masters, because one value then
+// overwrites the other.
 func (j *job) confirmKeyCount() error {
 	loaded := j.currentStatus()
 	if loaded.Applied > 0 { // AOF commands may have added and removed keys
@@ -179,7 +181,7 @@ func (j *job) confirmKeyCount() error {
 	}
 	var keys int64
 	for _, r := range replies {
-		keys += integer(r[1])
+		keys += replyInt(r[1])
 	}
 	if keys != loaded.Keys {
 		return fatalError{fmt.Errorf("the source has %d keys, of which %d are distinct", loaded.Keys, keys)}
@@ -187,7 +189,7 @@ func (j *job) confirmKeyCount() error {
 	return nil
 }
 
-// flushAll deletes all keys and replaces the function libraries with the given ones.
+// flushAll deletes all keys and function libraries, and then loads the given libraries.
 func (j *job) flushAll(libraries []string) error {
 	a, err := newApplier(j, "import:0")
 	if err != nil {
@@ -217,7 +219,7 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 		_, err := previous.WriteRDB(ctx, out, snapshot.WriteOptions{})
 		out.CloseWithError(err)
 	}()
-	// The keys are not checked against maxmemory, because a full cache slightly exceeds it.
+	// Skip the maxmemory check, because the data of a full cache slightly exceeds maxmemory.
 	_, err := loadKeys(ctx, j, in, false)
 	in.Close()
 	if <-written; err != nil {
@@ -226,8 +228,7 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	return j.publish(ctx, redisync.UpstreamDown)
 }
 
-// fatalIfMalformed marks an error as fatal if the input itself is at fault, as opposed to the connection that carried
-// it.
+// fatalIfMalformed marks an error as fatal if it was caused by malformed input rather than by a connection failure.
 func fatalIfMalformed(err error) error {
 	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &connError{}) {
 		return fatalError{err}

@@ -30,13 +30,13 @@ type Status struct {
 	Syncs    int    `json:"syncs"`             // number of full syncs
 	Resumes  int    `json:"resumes"`           // number of partial resyncs
 	Check    *Check `json:"check,omitempty"`   // the most recent check
-	// Verified is the number of keys received and decoded while the cluster still has its previous data.
+	// Verified is the number of keys received and decoded so far, before the cluster's existing data is replaced.
 	Verified int64 `json:"verified,omitempty"`
-	// Unchanged is set while the cluster has the data that it had before the import.
+	// Unchanged is true as long as the cluster still holds its pre-import data.
 	Unchanged bool `json:"unchanged,omitempty"`
-	// Skipped names data of the source that is not imported.
+	// Skipped describes any source data that is not imported.
 	Skipped string `json:"skipped,omitempty"`
-	// Warning names imported function libraries that may not work here.
+	// Warning names any imported function libraries that may not work in Troupe.
 	Warning string `json:"warning,omitempty"`
 	// PauseMillis is how long neither side accepted writes during the switch.
 	PauseMillis float64 `json:"pause_ms,omitempty"`
@@ -52,7 +52,7 @@ type Source struct {
 	Masters []string `json:"masters"`
 	Keys    int64    `json:"keys"`
 	Memory  int64    `json:"memory"` // bytes
-	// Used by the source's clients but not supported by Troupe.
+	// UnsupportedCommands lists the commands that the source's clients have used and Troupe does not support.
 	UnsupportedCommands []string `json:"unsupported_commands"`
 }
 

@@ -14,9 +14,9 @@ import (
 const (
 	// catchUpTimeout is how long the links have to catch up, both before and after the source is paused.
 	catchUpTimeout = 1500 * time.Millisecond
-	// maxCatchUpTime is the target duration of a catch-up. A switch repeats the catch-up until one is this fast, for a
-	// limited time, before it pauses the source.
-	maxCatchUpTime = 20 * time.Millisecond
+	// targetCatchUpTime is how quickly a catch-up should finish before the source is paused. A switch repeats the
+	// catch-up until it meets this target or half of catchUpTimeout has passed.
+	targetCatchUpTime = 20 * time.Millisecond
 	// shortPause is the initial write pause on the source, in milliseconds. It is short so that writes resume if this
 	// node dies. longPause is used for a source that cannot be configured to refuse writes.
 	shortPause = "5000"
@@ -27,24 +27,26 @@ const (
 // retried.
 var ErrBehind = errors.New("the cluster is too far behind the source for a switch")
 
-var errOtherStream = errors.New("the source was just restarted or replaced")
+var errStreamChanged = errors.New("the source was just restarted or replaced")
 
-// writeBlockConfig holds the settings that make a redis-server refuse all writes while keeping its keys.
+// writeBlockConfig holds the settings that make a redis-server refuse all writes while keeping its keys. They require
+// more replicas than the server can ever have.
 var writeBlockConfig = [][2]string{{"min-replicas-max-lag", "10"}, {"min-replicas-to-write", "1000000"}}
 
 // sourceMaster is one of the source's masters, during a switch.
 type sourceMaster struct {
 	*sourceConn
 	link        *masterLink
-	savedConfig []string // its original values of writeBlockConfig; nil if they cannot be set
+	savedConfig []string // the original writeBlockConfig values; nil if the server does not allow setting them
 	paused      bool
 
 	replicas  []sourceReplica
-	monitored bool // by Sentinel
+	monitored bool // at least one Sentinel monitors this master
 }
 
-// switchOver makes the cluster replace the source. The source stops accepting writes, the links apply the remaining
-// commands, and the cluster becomes writable. The source keeps refusing writes, because they would be lost.
+// switchOver moves writes from the source to the cluster. The source stops accepting writes, the links apply the
+// remaining commands, and the cluster becomes writable. The source continues to refuse writes afterwards, because they
+// would never reach the cluster.
 func (j *job) switchOver() error {
 	a, err := j.reserve()
 	if err != nil {
@@ -115,8 +117,8 @@ func concurrently[T any](items []T, f func(*T) error) error {
 	return cmp.Or(errs...)
 }
 
-// stopWrites returns once the masters refuse writes and the cluster has applied all that they accepted. Writes are
-// paused first, so that clients see no errors until the switch is almost certain to succeed.
+// stopWrites makes the masters refuse writes, and returns once the cluster has applied every write that they accepted.
+// It pauses writes before blocking them, so that clients see no errors until the switch is almost certain to succeed.
 func (masters sourceMasters) stopWrites() error {
 	for _, step := range []func(*sourceMaster) error{
 		(*sourceMaster).pause, (*sourceMaster).catchUp, (*sourceMaster).blockWrites, (*sourceMaster).catchUp,
@@ -144,16 +146,17 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	if err := m.checkSentinels(ctx); err != nil {
 		return err
 	}
-	for first := time.Now(); ; {
+	for loopStart := time.Now(); ; {
 		began := time.Now()
-		if err := m.catchUp(); err != nil || time.Since(began) < maxCatchUpTime ||
-			time.Since(first) > catchUpTimeout/2 {
+		if err := m.catchUp(); err != nil || time.Since(began) < targetCatchUpTime ||
+			time.Since(loopStart) > catchUpTimeout/2 {
 			return err
 		}
 	}
 }
 
-// readWriteBlockConfig returns the server's values of writeBlockConfig, or nil if they cannot be set.
+// readWriteBlockConfig returns the server's current values for the settings in writeBlockConfig. It writes each value
+// back as a test, and returns nil if the settings cannot be changed.
 func (s *sourceConn) readWriteBlockConfig() (values []string) {
 	for _, setting := range writeBlockConfig {
 		value, err := s.do("CONFIG", "GET", setting[0])
@@ -185,14 +188,14 @@ func (s *sourceConn) setWriteBlockConfig(values []string) error {
 // catchUp waits until the link has applied everything that the master has executed so far.
 func (m *sourceMaster) catchUp() error {
 	l := m.link
-	switch pos, master, err := m.position(); {
+	switch pos, isMaster, err := m.position(); {
 	case err != nil:
 		return err
-	case !master:
+	case !isMaster:
 		return fmt.Errorf("%s is a replica, so writes cannot be stopped on it; import again from its master, or stop "+
 			"writes on the master and run `troupe import stop`", m.addr)
 	case pos.id != l.id.Load():
-		return errOtherStream
+		return errStreamChanged
 	default:
 		ctx, cancel := context.WithTimeoutCause(l.ctx, catchUpTimeout, ErrBehind)
 		defer cancel()
@@ -201,8 +204,8 @@ func (m *sourceMaster) catchUp() error {
 	}
 }
 
-// pause pauses the master's writes. Servers before Redis 6.2 cannot pause only writes, so on those the switch relies on
-// blockWrites alone.
+// pause pauses the master's writes. Servers before Redis 6.2 do not support CLIENT PAUSE WRITE, so for them the switch
+// relies on blockWrites alone.
 func (m *sourceMaster) pause() error {
 	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
 	if m.paused = err == nil; !isErrorReply(err) {

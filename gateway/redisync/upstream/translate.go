@@ -8,8 +8,8 @@ import (
 // translate returns the Redis 7.0 equivalent of a command that a newer server propagates, or nil if the command needs
 // no translation.
 //
-// Redis 8 propagates HINCRBYFLOAT as HSETEX key KEEPTTL FIELDS 1 field value. No field of the hash has an expiry,
-// because the import would have stopped at one, so this is equivalent to HSET.
+// Redis 8 propagates HINCRBYFLOAT as HSETEX key KEEPTTL FIELDS 1 field value. This is equivalent to HSET if no field
+// has a TTL, which is always the case here because a field TTL would have failed the import.
 func translate(args [][]byte) [][]byte {
 	if len(args) < 6 || !engine.IsKeyword(args[0], "HSETEX") {
 		return nil
