@@ -54,7 +54,8 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 	t.Helper()
 	node, err := Start(Options{
 		Log: log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectSpec}, Programs: programs,
-		Effects: noEffects{}, Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
+		Observers: Observers{Effects: noEffects{}},
+		Config:    engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)

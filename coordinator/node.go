@@ -40,20 +40,19 @@ type Options struct {
 	Seed   uint64 // for the shards' hash functions and random numbers
 	// System, if not nil, is the actor system to use.
 	System *actor.ActorSystem
-	// Locals are the specs of the commands that the gateway executes itself.
+	// Locals are the specs of the commands whose handlers or programs the gateway provides.
 	Locals []*command.Spec
 	// Programs are multi-shard commands in addition to the built-in ones.
 	Programs []saga.Command
-	Effects  engine.Effects
-	Config   *engine.Config
-	Logger   *slog.Logger
+	// Observers is passed to Open if Shards is not 0.
+	Observers Observers
+	Config    *engine.Config
+	Logger    *slog.Logger
 	// ColdKeys is the number of keys on the node above which lookups are prefetched (see shard.Prefetcher). Zero means
 	// shard.PrefetchMinKeys, and -1 means always.
 	ColdKeys int
 	// Log receives the shards' changes. It may be nil. If it starts out disabled, EnableLog enables it.
-	Log *changelog.Log
-	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
-	Tracking     *engine.Tracking
+	Log          *changelog.Log
 	RecoverShard func(shard int) RecoveredShard // see RecoveredShard; nil if the node has no disk
 }
 
@@ -76,14 +75,13 @@ func Start(opts Options) (*Node, error) {
 	n.Env.Log, n.Env.KeyCounters.ID = opts.Log, opts.Seed
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
 	n.Env.Config.Store(opts.Config)
-	n.Env.Tracking = opts.Tracking
 	n.Env.NewWorkspace = func() *engine.Engine {
 		return engine.New(engine.Options{
 			Slots: slot.Count, Seed: opts.Seed, Handlers: n.handlers, Effects: noopEffects{},
 		})
 	}
 	if opts.Shards > 0 {
-		return n, n.Open(opts.Shards, nil)
+		return n, n.Open(opts.Shards, nil, opts.Observers)
 	}
 	return n, nil
 }

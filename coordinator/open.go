@@ -12,10 +12,17 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
+// Observers receive the side effects of the commands that shards execute.
+type Observers struct {
+	Effects engine.Effects
+	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
+	Tracking *engine.Tracking
+}
+
 // Open starts the shards of a node that was started without any. If data is not nil, it holds the initial keyspace of
 // each shard, and a clustered node must then be the primary of all shards. The node's Env must not be used
 // concurrently.
-func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
+func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err error) {
 	if n.preloaded = data != nil; !n.preloaded {
 		data = make([]*keyspace.Keyspace, count)
 	}
@@ -24,12 +31,12 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
-			Effects: n.opts.Effects,
+			Effects: o.Effects,
 			Config:  n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.opts.Log.Shard(i),
 			Closed:   n.opts.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,
-			Tracking: n.opts.Tracking,
+			Tracking: o.Tracking,
 		})
 		counter.Register(i, e)
 		if ks := data[i]; ks != nil {
@@ -45,7 +52,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 			return err
 		}
 	}
-	n.Env.LiveKeyCounter = counter
+	n.Env.LiveKeyCounter, n.Env.Tracking = counter, o.Tracking
 	n.Env.Open(topology.EvenSlots(count), shards)
 	n.Env.Cold.Store(n.coldKeys < 0)
 	return nil

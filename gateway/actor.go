@@ -99,7 +99,7 @@ const fencedDisconnectTicks = int(2500 * time.Millisecond / TickInterval)
 // disconnectIfFenced is called on every tick. While the node is fenced, it periodically disconnects the loop's clients
 // whose replies are waiting for a commit.
 func (a *gatewayActor) disconnectIfFenced() {
-	if !a.server.Fenced() {
+	if !a.server.Lease.Fenced() {
 		a.fencedTicks = 0
 		return
 	}

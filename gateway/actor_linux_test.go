@@ -44,7 +44,7 @@ func dial(t *testing.T, node *server.Node) *conn {
 	t.Cleanup(func() { raw.Close() })
 	c := &conn{Conn: raw, t: t}
 	id, _ := strconv.ParseUint(c.do("CLIENT", "ID"), 10, 64)
-	c.session = node.Server.ClientByID(id)
+	c.session = node.Server.Clients.Find(id)
 	return c
 }
 

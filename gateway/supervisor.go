@@ -40,7 +40,7 @@ type Supervisor struct {
 // Start creates the event loops and spawns a gateway actor for each of them.
 func Start(o Options) (*Supervisor, error) {
 	o.Loops.Supervised = true
-	driver, err := eventloop.New(o.Loops, o.Server, func() int { return o.Server.Limits.Load().KeepAlive })
+	driver, err := eventloop.New(o.Loops, o.Server, func() int { return o.Server.Admission.Limits().KeepAlive })
 	if err != nil {
 		return nil, err
 	}

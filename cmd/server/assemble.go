@@ -14,60 +14,56 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/commands/connection"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/gateway/watchdog"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // assemble creates the components that do not depend on the cluster, each after its dependencies.
 func (n *Node) assemble(cfg *Config) (err error) {
-	if n.storage, err = lifecycle.NewStorage(storageOptions(cfg, n.log)); err != nil {
+	if n.storage, err = lifecycle.NewStorage(n.storageOptions(cfg)); err != nil {
 		return err
 	}
-	locals := slices.Concat(
-		session.Commands, commands.Commands, pubsub.Commands, tracking.Commands, downstream.Commands, upstream.Commands)
-	tracker := tracking.New()
-	n.hub = pubsub.New()
-	if err := n.startCoordinators(cfg, locals, tracker); err != nil {
+	if err := n.loadSettings(cfg); err != nil {
+		return err
+	}
+	lease := admission.NewLease()
+	if err := n.startCoordinators(cfg, lease); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
-	n.Server = n.newSessionServer(cfg, locals)
-	n.peers = n.newPeerNetwork(cfg, tracking.Piggybacker{Tracker: tracker})
-	n.memory = memory.NewReporter(n.Server, n.peers)
-	n.snapshots = snapshot.New(n.Server, version.Redis)
-	n.saver = snapshot.NewSaver(n.Server, snapshot.SaverOptions{
-		Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
-		Snapshots: n.snapshots, Peers: n.peers, Storage: n.storage,
-		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
+	n.assembleSessions(cfg, lease)
+	n.assembleServices(cfg)
+	commands.Register(n.Server, commands.Deps{
+		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
+		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream,
 	})
-	log := cmp.Or(n.log, slog.Default())
-	n.downstream = downstream.New(n.Server, log, n.snapshots)
-	n.upstream = upstream.New(upstream.Node{Server: n.Server, Snapshots: n.snapshots, Log: log, Connect: n.connect})
-	n.shutdown = lifecycle.NewShutdown(n.Server.Env, n.storage, n.saver, clientControl{n}, cfg.Notify)
-
-	// Commands reach these components through the session server.
-	n.hub.Attach(n.Server)
-	tracker.Attach(n.Server)
-	n.Server.Shutdown, n.Server.Saver, n.Server.Env.OnFlushAll = n.shutdown, n.saver, n.saver.OnFlushAll
-
+	n.Server.Register(cfg.Test.Commands)
 	if err := n.applySettings(cfg); err != nil {
 		return err
 	}
 	return n.startGateways(cfg)
 }
 
-func storageOptions(cfg *Config, log *slog.Logger) lifecycle.StorageOptions {
-	opts := lifecycle.StorageOptions{NoLog: cfg.Dump.NoLog, CommitDelay: cfg.Test.CommitDelay, Logger: log}
+func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
+	opts := lifecycle.StorageOptions{
+		NoLog: cfg.Dump.NoLog, AwaitRecoveryPoint: n.awaitRecoveryPoint, CommitDelay: cfg.Test.CommitDelay,
+		Logger: n.log,
+	}
 	if c := cfg.Cluster; c != nil {
 		opts.Clustered, opts.Dir, opts.Witness = true, c.Dir, c.Witness
 		opts.RepairCommand = "troupe repair --dir " + suggest.Quote(c.Dir)
@@ -75,16 +71,12 @@ func storageOptions(cfg *Config, log *slog.Logger) lifecycle.StorageOptions {
 	return opts
 }
 
-// startCoordinators starts the actor system and the transaction coordinators. locals are the commands that sessions
-// execute themselves.
-func (n *Node) startCoordinators(cfg *Config, locals []session.Command, tracker *tracking.Tracker) (err error) {
+// startCoordinators starts the actor system and the transaction coordinators.
+func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error) {
 	opts := coordinator.Options{
-		Seed: rand.Uint64(), Programs: slices.Concat(commands.Programs, snapshot.Programs, upstream.Programs),
-		Effects: n.hub, Config: engine.DefaultConfig(), Logger: n.log,
-		ColdKeys: cfg.ColdKeys, Log: n.storage.Log(), Tracking: &tracker.Tracking,
-	}
-	for i := range locals {
-		opts.Locals = append(opts.Locals, locals[i].Spec)
+		Seed: rand.Uint64(), Programs: slices.Concat(snapshot.Programs, upstream.Programs, cfg.Test.Programs),
+		Locals: slices.Concat(session.Specs(session.Commands), commands.Specs(), session.Specs(cfg.Test.Commands)),
+		Config: engine.DefaultConfig(), Logger: n.log, ColdKeys: cfg.ColdKeys, Log: n.storage.Log(),
 	}
 	if n.storage.Durable() {
 		opts.RecoverShard = n.storage.TakeShard
@@ -94,6 +86,7 @@ func (n *Node) startCoordinators(cfg *Config, locals []session.Command, tracker 
 	}
 	env := n.Coordinator.Env
 	env.Liveness.Wall = func() int64 { return time.Now().UnixMilli() }
+	env.Liveness.Fenced = lease.Fenced
 	if size := cfg.Test.SliceSize; size != 0 {
 		env.Chunks = saga.ChunkLimits{MaxInline: 1, PerStep: size}
 	}
@@ -101,17 +94,49 @@ func (n *Node) startCoordinators(cfg *Config, locals []session.Command, tracker 
 	return err
 }
 
-func (n *Node) newSessionServer(cfg *Config, locals []session.Command) *session.Server {
-	l, srv := n.listeners, session.NewServer(n.Coordinator.Env, n.sagas, locals)
-	srv.SetPorts(l.Addr.Port, l.ClusterModeAddr.Port, cfg.ClusterEnabled)
-	srv.Ports.Secure.TLS, srv.Ports.ClusterMode.TLS = l.TLSPort != 0, l.ClusterModeTLS
-	srv.Ports.Target = clientTarget(&l.ListenInfo, cfg)
-	srv.NonLoopback = l.Remote
-	srv.ACL.Describe = connection.DescribeClient
-	srv.Memory.ContainerLimit = cfg.ContainerMemory
-	srv.Samples.RecentLog = n.logLines
-	srv.Env.Liveness.Fenced = srv.Fenced
-	return srv
+// assembleSessions creates the session server and the components that sessions use.
+func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
+	env, l := n.Coordinator.Env, n.listeners
+	controller, clients, counters := admission.NewController(env), &session.Clients{}, &stats.Counters{}
+	n.peers = n.newPeerNetwork(cfg, controller, lease, counters)
+	n.hub = pubsub.New(env, n.peers, controller)
+	n.tracker = tracking.New(env, n.peers, clients)
+	n.Server = session.NewServer(session.Options{
+		Env: env, Sagas: n.sagas, PeerNet: n.peers, Admission: controller, Lease: lease, Loading: &admission.Loading{},
+		Membership: &n.membership, Clients: clients, Stats: counters, Hub: n.hub, Tracker: n.tracker,
+		DescribeClient: connection.DescribeClient,
+		Ports: session.PortOptions{
+			Plain: l.Addr.Port, ClusterMode: l.ClusterModeAddr.Port, ClusterEnabled: cfg.ClusterEnabled,
+			SecureTLS: l.TLSPort != 0, ClusterModeTLS: l.ClusterModeTLS, NonLoopback: l.Remote,
+			Target: clientTarget(&l.ListenInfo, cfg),
+		},
+	})
+}
+
+// assembleServices creates the components that commands, the console and the background work use.
+func (n *Node) assembleServices(cfg *Config) {
+	env, log := n.Coordinator.Env, cmp.Or(n.log, slog.Default())
+	n.snapshots = snapshot.New(n.Server, n.Settings, version.Redis)
+	n.saver = snapshot.NewSaver(n.Server, snapshot.SaverOptions{
+		Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
+		Settings: n.Settings, Snapshots: n.snapshots, Peers: n.peers, Storage: n.storage,
+		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
+	})
+	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
+	n.upstream = upstream.New(upstream.Node{
+		Server: n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
+	})
+	n.Memory = memory.NewMeter(n.Server, n.downstream, cfg.ContainerMemory)
+	n.memoryReporter = memory.NewReporter(env, n.peers, n.Server.Admission)
+	n.Info = &info.Reporter{
+		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,
+		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines,
+	}
+	n.Watchdog = watchdog.New(env, n.Settings, n.log)
+	n.shutdown = lifecycle.NewShutdown(lifecycle.Node{
+		Env: env, Storage: n.storage, Saver: n.saver, Clients: clientControl{n}, Member: n.handoffMember,
+		Notices: cfg.Notify,
+	})
 }
 
 // startGateways starts the gateway actors, whose event loops serve clients and peers.
@@ -126,7 +151,10 @@ func (n *Node) startGateways(cfg *Config) (err error) {
 		return err
 	}
 	n.driver = n.gateways.Driver()
-	n.peers.Attach(n.driver)
+	n.peers.Start(n.driver, peer.Hooks{
+		HasScript: n.Server.HasScriptFor, EncodeScriptCalls: n.Server.EncodeScriptCalls,
+		Piggybacker: tracking.Piggybacker{Tracker: n.tracker},
+	})
 	return nil
 }
 
@@ -143,7 +171,8 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	c := console.Config{
 		Bind: cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
 		Certs: n.certs, CertExpiry: n.certExpiry(cfg.Cluster), MaxConns: n.files.Console,
-		Server: n.Server, Log: n.log, Connect: n.connect, Dir: n.storage.Dir(),
+		Server: n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
+		Log: n.log, Connect: n.connect, Dir: n.storage.Dir(),
 		Publish: func(channel, message string) { n.hub.Announce(channel, message) },
 	}
 	if n.listeners.Addr.Port == 0 && !c.PortGiven { // A TCP console would bypass the Unix socket's permissions.

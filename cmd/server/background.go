@@ -16,38 +16,38 @@ func (n *Node) tick(at time.Time, seq int) {
 	now := at.UnixMilli()
 	n.Coordinator.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry
 	n.sagas.Tick(now)
-	if n.Server.Fenced() {
+	if n.Server.Lease.Fenced() {
 		n.sagas.Fence()
 		for _, h := range n.Coordinator.Env.Shards {
 			h.RejectWaiters()
 		}
 	}
-	n.Server.Tracker.Tick()
-	n.Server.Sample(now)
+	n.tracker.Tick()
+	n.Memory.Sample(now)
 	n.Coordinator.Env.Memory.EnforceLimit(&n.Coordinator.Env.Config.Load().Eviction, gateway.TickInterval/2)
 	n.Server.WatchScripts(now)
-	if n.member != nil {
-		replicas := n.member.replication
-		if !n.Server.Fenced() {
+	if m := n.member(); m != nil {
+		replicas := m.replication
+		if !n.Server.Lease.Fenced() {
 			replicas.Expire()
 		}
 		replicas.Collect(gateway.TickInterval / 4)
-		n.Server.Memory.Backlog.Store(replicas.Tick())
-		n.memory.Observe(at)
+		n.Memory.SetBacklog(replicas.Tick())
+		n.memoryReporter.Observe(at)
 	}
 	if seq%ticksPerSecond == 0 {
 		n.storage.Maintain(n.Coordinator.Env, n.CommandCount)
 		n.Server.ReapIdle(now)
 		n.saver.Tick(at)
 	}
-	n.memory.Broadcast(seq%ticksPerSecond == 0)
+	n.memoryReporter.Broadcast(seq%ticksPerSecond == 0)
 }
 
 func (n *Node) startWatchdog() {
 	var replicationLoops watchdog.Loops
-	if n.member != nil {
-		replicationLoops = n.member.loop.Loops
+	if m := n.member(); m != nil {
+		replicationLoops = m.loop.Loops
 	}
 	clientLoops := func() []eventloop.PostFunc { return eventloop.Loops(n.driver) }
-	n.watchdog = watchdog.Start(n.Server, clientLoops, replicationLoops, n.log)
+	n.Watchdog.Start(clientLoops, replicationLoops)
 }

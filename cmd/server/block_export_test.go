@@ -4,7 +4,7 @@ import "github.com/troupedb/troupe/gateway/eventloop"
 
 // BlockReplication blocks the replication event loop until resume is called.
 func (n *Node) BlockReplication() (resume func()) {
-	return block(n.member.loop.Loops()[0])
+	return block(n.member().loop.Loops()[0])
 }
 
 // BlockLastLoop blocks one of the client event loops until resume is called.

@@ -11,7 +11,9 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/users"
 )
@@ -61,6 +63,10 @@ type TestHooks struct {
 	// MoveCommitter stands in for the catalog when shard moves end. It is for nodes without a Cluster, whose topology
 	// comes from calls to Node.ApplyTopology.
 	MoveCommitter mover.Committer
+	// Commands are added to the commands that sessions execute themselves.
+	Commands []session.Command
+	// Programs are added to the multi-shard commands.
+	Programs []saga.Command
 }
 
 // ConsoleConfig configures the HTTP port that serves the web console and the monitoring endpoints. The zero value

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
@@ -11,8 +12,11 @@ func (n *Node) Log() *changelog.Log { return n.storage.Log() }
 
 // PromoteReplica stops the node's replica of another incarnation and returns its state.
 func (n *Node) PromoteReplica(primary topology.IncarnationID) (*replay.State, error) {
-	return n.member.replication.Promote(primary)
+	return n.member().replication.Promote(primary)
 }
+
+// Hub returns the node's pub/sub hub.
+func (n *Node) Hub() *pubsub.Hub { return n.hub }
 
 // RememberedOutcomes returns the number of finished transactions that a node remembers.
 func RememberedOutcomes(n *Node) int { return len(n.sagas.Outcomes()) }

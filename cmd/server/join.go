@@ -15,7 +15,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/member"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/users"
 )
 
@@ -31,7 +30,7 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 	defer cancel()
 	report := cfg.Progress
 	cfg.Progress = func(status string) {
-		n.Server.SetLoading(n.Target().Complete(status))
+		n.Server.Loading.SetReason(n.Target().Complete(status))
 		if report != nil {
 			report(status)
 		}
@@ -77,8 +76,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	}
 	storage := cluster.Storage{Dir: c.Dir}
 	if n.storage.Durable() {
-		diskFull := func(full bool) { session.SetDiskFull(&n.Server.Limits, full) }
-		if err := n.storage.Restore(cfg.Progress, n.sagas.Outcomes, diskFull); err != nil {
+		if err := n.storage.Restore(cfg.Progress, n.sagas.Outcomes, n.Server.Admission.SetDiskFull); err != nil {
 			l.Close()
 			return err
 		}
@@ -88,7 +86,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints: topology.Endpoints{
 			ClusterModePort: n.listeners.ClusterModeAddr.Port, ConsolePort: int(n.Server.Ports.Console.Load()),
-			Announced: config.AnnouncedAddress(n.Server.Config),
+			Announced: config.AnnouncedAddress(n.Settings),
 		},
 		ClientPort: n.listeners.Addr.Port, PeerPort: l.Addr().(*net.TCPAddr).Port,
 		GossipPort: c.GossipPort, ActorPort: c.ActorPort,
@@ -138,8 +136,8 @@ func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, strin
 	return func(pending cluster.PendingNode, status string) {
 		if !known && pending.Topology() != nil {
 			known = true
-			_ = n.Server.Config.Adopt(pending.Settings()) // rejected settings are logged once the node has joined
-			n.Server.SetRecoverer(member.Waiting{PendingNode: pending})
+			_ = n.Settings.Adopt(pending.Settings()) // rejected settings are logged once the node has joined
+			n.membership.SetWaiting(member.Waiting{PendingNode: pending})
 		}
 		report(status)
 	}
@@ -148,7 +146,7 @@ func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, strin
 // requiredSettings returns the startup settings that must match across the cluster, because access control must not
 // depend on which node a client connects to.
 func (n *Node) requiredSettings() (pairs []string) {
-	if pass := n.Server.Config.Value("requirepass"); pass != "" {
+	if pass := n.Settings.Value("requirepass"); pass != "" {
 		pairs = append(pairs, "requirepass", pass)
 	}
 	return pairs

@@ -20,7 +20,7 @@ import (
 func configureAll(t *testing.T, nodes []*server.Node, name, value string) {
 	t.Helper()
 	for _, node := range nodes {
-		if err := node.Server.Config.Set([][]byte{[]byte(name), []byte(value)}); err != "" {
+		if err := node.Settings.Set([][]byte{[]byte(name), []byte(value)}); err != "" {
 			t.Fatal(err)
 		}
 	}
@@ -266,7 +266,7 @@ func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 		defer conn.Close()
 		strangers = append(strangers, conn)
 	}
-	eventually(t, "the unauthenticated clients to connect", func() bool { return node.Server.ClientCount() == 4 })
+	eventually(t, "the unauthenticated clients to connect", func() bool { return node.Server.Clients.Count() == 4 })
 	c := redis.NewClient(&redis.Options{Addr: node.Addr().String(), Password: "secret", MaxRetries: -1, PoolSize: 1})
 	defer c.Close()
 	eventually(t, "an authenticated client to be admitted", func() bool { return c.Ping(t.Context()).Err() == nil })

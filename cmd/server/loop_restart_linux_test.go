@@ -37,7 +37,7 @@ func TestLoopRestartInCluster(t *testing.T) {
 	}
 	for _, node := range nodes {
 		readBoth()
-		for _, s := range node.Server.Clients() {
+		for _, s := range node.Server.Clients.List() {
 			s.Conn.Post(func() { panic("injected") })
 		}
 		eventually(t, "the loop to fail", func() bool { return node.Server.Stats.RecoveredPanics.Load() > 0 })

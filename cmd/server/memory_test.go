@@ -11,7 +11,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -186,7 +185,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 		}
 		for i, node := range nodes {
 			owned := 0
-			fmt.Sscan(info.LocalFields(node.Server)["keyspace_hits"], &owned)
+			fmt.Sscan(node.Info.LocalFields()["keyspace_hits"], &owned)
 			if owned < lastOwn[i] {
 				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", phase, i+1, lastOwn[i], owned)
 			}

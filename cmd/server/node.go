@@ -15,6 +15,9 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/filebudget"
 	"github.com/troupedb/troupe/gateway/memory"
@@ -26,42 +29,48 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/gateway/watchdog"
 )
 
 // Node is a running node. It owns the components and connects them to each other.
 type Node struct {
 	Coordinator *coordinator.Node // the shards, and the environment of the transactions that span them
-	Server      *session.Server   // the state that client sessions share
+	Server      *session.Server   // what client sessions share
+	Settings    *config.Store
+	Watchdog    *watchdog.Watchdog
+	Memory      *memory.Meter
+	Info        *info.Reporter
 
 	log       *slog.Logger
 	logLines  *stats.LogBuffer // recent log lines, for the console
 	listeners *gateway.Listeners
 	failure   atomic.Pointer[error] // see Err
+	// membership is the only way in which the components that assemble creates can reach the cluster; see member.
+	membership control.Membership
 
 	// These components are created by assemble, before the node knows its cluster.
-	storage    *lifecycle.Storage
-	hub        *pubsub.Hub
-	sagas      *coordinator.Coordinators
-	peers      *peer.Network
-	memory     *memory.Reporter
-	snapshots  *snapshot.Service
-	saver      *snapshot.Saver
-	downstream *downstream.Exporter
-	upstream   *upstream.Importer
-	shutdown   *lifecycle.Shutdown
-	files      filebudget.Budget
-	certs      *auth.TLSSource // nil if no client port uses TLS
-	gateways   *gateway.Supervisor
-	driver     eventloop.Driver // the event loops of the gateways
+	storage        *lifecycle.Storage
+	files          filebudget.Budget
+	sagas          *coordinator.Coordinators
+	peers          *peer.Network
+	hub            *pubsub.Hub
+	tracker        *tracking.Tracker
+	snapshots      *snapshot.Service
+	saver          *snapshot.Saver
+	downstream     *downstream.Exporter
+	upstream       *upstream.Importer
+	memoryReporter *memory.Reporter
+	shutdown       *lifecycle.Shutdown
+	certs          *auth.TLSSource // nil if no client port uses TLS
+	gateways       *gateway.Supervisor
+	driver         eventloop.Driver // the event loops of the gateways
 
 	// These components are created by the later steps of start.
 	console     *console.Console // nil if the console is disabled
 	cluster     *cluster.Cluster // nil if the node is not in a cluster
-	member      *memberParts     // nil if the node is not in a cluster
 	movers      *mover.Manager
 	maintenance *gateway.Maintenance
-	watchdog    *watchdog.Watchdog
 }
 
 // Start starts a node. The node is serving clients when Start returns.
@@ -103,7 +112,7 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 	}
 
 	// 2. Start the console, so that it is available while the node waits for its peers.
-	n.Server.SetLoading("looking for the cluster")
+	n.Server.Loading.SetReason("looking for the cluster")
 	if err := n.startConsole(cfg); err != nil {
 		return err
 	}
@@ -123,7 +132,7 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 	if err := n.saver.PublishFunctions(ctx, libraries); err != nil {
 		return err
 	}
-	n.saver.Start(ctx, n.cluster)
+	n.saver.BeginRun(ctx, n.cluster)
 
 	// 5. Open the shards, resume recovered transactions, and start replicating and following the catalog.
 	if err := n.Server.FinishLoading(func() error { return n.openShards(cfg, libraries) }); err != nil {
@@ -154,8 +163,8 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 // startup failed before it reached them.
 func (n *Node) Stop() {
 	// 1. Stop the background work, because it uses the components that are stopped below.
-	if n.watchdog != nil {
-		n.watchdog.Stop()
+	if n.Watchdog != nil {
+		n.Watchdog.Stop()
 	}
 	if n.maintenance != nil {
 		if err := n.maintenance.Stop(); err != nil {
@@ -178,9 +187,9 @@ func (n *Node) Stop() {
 
 	// 4. Stop replicating and leave the catalog. This is safe only now that no more output can leave the node.
 	var incarnation uint64
-	if n.member != nil {
-		n.member.replication.Stop()
-		incarnation = n.member.incarnation
+	if m := n.member(); m != nil {
+		m.replication.Stop()
+		incarnation = m.incarnation
 	}
 	if n.cluster != nil {
 		n.cluster.Stop()
@@ -199,8 +208,8 @@ func (n *Node) Stop() {
 func (n *Node) interruptWork() {
 	n.upstream.Stop()
 	n.downstream.Stop()
-	if n.member != nil {
-		n.member.recovery.Stop()
+	if m := n.member(); m != nil {
+		m.recovery.Stop()
 	}
 	n.storage.Stop()
 	n.saver.Cancel()

@@ -5,28 +5,24 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
-	"github.com/troupedb/troupe/shard/reply"
 )
 
 // newPeerNetwork creates the peer network. Connections are dialed once the topology lists other members.
-func (n *Node) newPeerNetwork(cfg *Config, piggybacker peer.Piggybacker) *peer.Network {
+func (n *Node) newPeerNetwork(
+	cfg *Config, controller *admission.Controller, lease *admission.Lease, counters *stats.Counters,
+) *peer.Network {
 	opts := peer.Options{
 		Env: n.Coordinator.Env, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
-		CheckCommand: func(flags command.Flag) reply.Error { return n.Server.CheckForwarded(flags) },
-		User:         func(name string) *acl.User { return n.Server.Limits.Load().Users.Find(name) },
-		HasScript:    n.Server.HasScriptFor, Piggybacker: piggybacker,
-		EncodeScriptCalls: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
-			return n.Server.EncodeScriptCalls(dst, calls)
-		},
-		OnPanic: n.Server.Stats.RecordPanic, Fenced: n.Server.Fenced,
+		CheckCommand: controller.CheckForwarded, Fenced: lease.Fenced, OnPanic: counters.RecordPanic,
+		User: func(name string) *acl.User { return controller.Limits().Users.Find(name) },
 		AcceptReplication: func(from *topology.Member, c net.Conn) {
-			if n.member != nil {
-				n.member.replication.Accept(from, c)
+			if m := n.member(); m != nil {
+				m.replication.Accept(from, c)
 			} else {
 				c.Close()
 			}
@@ -39,7 +35,6 @@ func (n *Node) newPeerNetwork(cfg *Config, piggybacker peer.Piggybacker) *peer.N
 		opts.ClientTLS, opts.ServerTLS = t.Client, t.Server
 	}
 	peers := peer.New(opts)
-	n.Server.AttachPeerNet(peers)
 	n.sagas.SetPeers(peers)
 	return peers
 }

@@ -134,7 +134,7 @@ func (c *pubsubCluster) until(desc string, ok func() bool) {
 	}
 }
 
-func (c *pubsubCluster) hub(node int) *pubsub.Hub { return c.nodes[node].Server.Hub.(*pubsub.Hub) }
+func (c *pubsubCluster) hub(node int) *pubsub.Hub { return c.nodes[node].Hub() }
 
 // awaitSubscriptionSync waits until no node forwards messages that have no subscribers.
 func (c *pubsubCluster) awaitSubscriptionSync() {

@@ -21,7 +21,7 @@ import (
 // setReplicationFactor sets the cluster's replication factor and waits until all replicas are in sync.
 func setReplicationFactor(t testing.TB, nodes []*server.Node, n int) {
 	t.Helper()
-	catalog := nodes[0].Server.Cluster.(interface {
+	catalog := nodes[0].Server.Membership.Cluster().(interface {
 		SetSettings(ctx context.Context, pairs ...string) error
 	})
 	if err := catalog.SetSettings(t.Context(), "replication-factor", fmt.Sprint(n)); err != nil {

@@ -33,8 +33,7 @@ func useSharedCatalog(t *testing.T, nodes []*server.Node) *sharedCatalog {
 	t.Helper()
 	c := &sharedCatalog{nodes: nodes, scripts: map[string]string{}}
 	for _, node := range nodes {
-		node.Server.Cluster = c
-		node.Server.ClientCount() // takes the lock under which sessions open, so that they see the assignment
+		node.Server.Membership.SetJoined(c)
 	}
 	return c
 }
@@ -48,7 +47,7 @@ func (c *sharedCatalog) SetSettings(_ context.Context, pairs ...string) error {
 	c.settings = append(c.settings, pairs...)
 	all := slices.Clone(c.settings)
 	for i, node := range c.nodes {
-		time.AfterFunc(time.Duration(i)*catalogLag, func() { node.Server.Config.Adopt(all) })
+		time.AfterFunc(time.Duration(i)*catalogLag, func() { node.Settings.Adopt(all) })
 	}
 	return nil
 }
@@ -90,7 +89,7 @@ func TestClusterWideSettings(t *testing.T) {
 	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		c := useSharedCatalog(t, nodes)
-		get := func(nodeIndex int, name string) string { return nodes[nodeIndex].Server.Config.Value(name) }
+		get := func(nodeIndex int, name string) string { return nodes[nodeIndex].Settings.Value(name) }
 		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1,
 			"client-output-buffer-limit", "pubsub 1mb 1k 5")
 		for i := range nodes { // the settings are in effect everywhere once the reply arrives
@@ -207,7 +206,7 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 				t.Errorf("%v: got %s, want %s", args[i], got, want[i])
 			}
 		}
-		if got := nodes[1].Server.Config.Value("timeout"); got != "9" {
+		if got := nodes[1].Settings.Value("timeout"); got != "9" {
 			t.Errorf("timeout is %s, want 9", got)
 		}
 		// An aborted transaction has no effect.

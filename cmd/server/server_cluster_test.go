@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -335,9 +335,9 @@ func TestClusterWideInfo(t *testing.T) {
 func TestClusterWideDebug(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	for _, node := range nodes {
-		limits := *node.Server.Limits.Load()
-		limits.Debug = session.DebugAll
-		node.Server.Limits.Store(&limits)
+		limits := *node.Server.Admission.Limits()
+		limits.Debug = admission.DebugAll
+		node.Server.Admission.SetLimits(&limits)
 	}
 	for i := range 10 {
 		expect(t, clients[0], "OK", "SET", fmt.Sprint("key", i), i)

@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// applySettings builds the node's runtime settings from cfg and puts them into effect.
-func (n *Node) applySettings(cfg *Config) error {
+// loadSettings builds the node's runtime settings from cfg.
+func (n *Node) loadSettings(cfg *Config) error {
 	n.files = filebudget.Plan(filebudget.Needs{
 		Loops: cfg.Loops, Disk: n.storage.Durable(), Peers: cfg.Cluster != nil,
 		Console: cfg.Console.Port != 0, TLS: n.listeners.UsesTLS(),
@@ -28,20 +28,25 @@ func (n *Node) applySettings(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	store, source, err := apply.NewStore(n.initialSettings(cfg, maxClients), apply.Targets{
-		Server: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memory, Files: n.files,
+	n.Settings, err = config.New(n.initialSettings(cfg, maxClients), n.files.ClientCapacity)
+	return err
+}
+
+// applySettings puts the node's settings, and all later changes to them, into effect on its components.
+func (n *Node) applySettings(cfg *Config) (err error) {
+	n.certs, err = apply.Follow(n.Settings, apply.Targets{
+		Server: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memoryReporter,
 		TLS: n.listeners.UsesTLS(), Level: cfg.Level, Logger: n.log,
 	})
 	if err != nil {
 		return err
 	}
-	n.Server.Config, n.certs = store, source
-	if store.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
+	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
 		n.Server.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) {
-			return auth.ClientTLSConfig(store.Value)
+			return auth.ClientTLSConfig(n.Settings.Value)
 		})
 	}
-	return cfg.Users.Apply(n.Server)
+	return cfg.Users.Apply(n.Server, n.Settings)
 }
 
 // defaultDumpName is Redis's default name for the RDB file.
@@ -83,7 +88,7 @@ func (n *Node) initialSettings(cfg *Config, maxClients int64) map[string]string 
 // no value for a catalog-only setting, the defaults apply instead of this node's startup values.
 func (n *Node) adoptClusterSettings(pairs []string) {
 	pairs = slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), pairs)
-	if err := n.Server.Config.Adopt(pairs); err != nil {
+	if err := n.Settings.Adopt(pairs); err != nil {
 		n.log.Warn("cannot apply some cluster settings on this node", "error", err)
 	}
 }

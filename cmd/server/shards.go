@@ -23,21 +23,47 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// memberParts holds the components that only a cluster member has.
+// memberParts holds the components that only a cluster member has. It is the control.Cluster in Node.membership.
 type memberParts struct {
+	*member.Member
 	recovery    *recovery.Driver
 	loop        *peer.ReplicationLoop // reads the replication links
 	replication *replication.Manager
 	promoter    *lifecycle.Promoter
-	view        *member.Member // the cluster as sessions see it
+	handoff     *lifecycle.Member
 	incarnation uint64
 	isolated    bool
+}
+
+// member returns the components of a cluster member, or nil if the node has not joined a cluster. It may be called from
+// any goroutine.
+func (n *Node) member() *memberParts {
+	m, _ := n.membership.Cluster().(*memberParts)
+	return m
+}
+
+// handoffMember implements lifecycle.Node.Member.
+func (n *Node) handoffMember() *lifecycle.Member {
+	if m := n.member(); m != nil {
+		return m.handoff
+	}
+	return nil
+}
+
+// awaitRecoveryPoint implements lifecycle.StorageOptions.AwaitRecoveryPoint. A node that has not joined yet has taken
+// part in no recovery point since it started, so it has nothing to wait for.
+func (n *Node) awaitRecoveryPoint(ctx context.Context) error {
+	if m := n.member(); m != nil {
+		return m.recovery.Node().AwaitNewPoint(ctx)
+	}
+	return nil
 }
 
 // openShards opens the node's shards and resumes recovered transactions. A cluster member then starts following the
 // catalog. libraries is nil if the node is not in a cluster.
 func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
-	if err := n.Coordinator.Open(cfg.Shards, n.saver.TakeKeyspaces()); err != nil {
+	observers := coordinator.Observers{Effects: n.hub, Tracking: &n.tracker.Tracking}
+	if err := n.Coordinator.Open(cfg.Shards, n.saver.TakeKeyspaces(), observers); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
 	n.sagas.AttachShards()
@@ -46,24 +72,22 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 		n.movers = n.newMovers(cfg.Test.MoveCommitter, nil)
 		return nil
 	}
-	n.assembleMember(cfg, libraries)
-	n.followCatalog(libraries)
+	m := n.assembleMember(cfg, libraries)
+	n.membership.SetJoined(m)
+	n.followCatalog(m, libraries)
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
-	n.storage.RetainHandedOff(n.Coordinator.Env.Topology.Load(), n.member.replication)
-	n.shutdown.Joined(&lifecycle.Member{
-		Cluster: n.cluster, Replication: n.member.replication, Persistent: cfg.Cluster.Dir != "",
-	})
-	return cfg.Users.Reconcile(n.Server, len(n.cluster.Topology().Members), n.log)
+	n.storage.RetainHandedOff(n.Coordinator.Env.Topology.Load(), m.replication)
+	return cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log)
 }
 
 // assembleMember creates the components that need both the cluster and the shards.
-func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) {
+func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberParts {
 	c, env, topo := cfg.Cluster, n.Coordinator.Env, n.cluster.Topology()
 	m := &memberParts{isolated: c.Isolated}
 	if me := topo.LocalMember(); me != nil {
 		m.incarnation = me.Incarnation
 	}
-	m.recovery = n.storage.RecoveryNode().Drive(recovery.DriverOptions{
+	m.recovery = recovery.NewDriver(recovery.DriverOptions{
 		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Env: env,
 		CommandCount: n.CommandCount, Logger: n.log,
 		// Recovery points and replicas depend on each other. No sync is requested before followCatalog.
@@ -82,7 +106,8 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) {
 		},
 		EnableLog: func(ctx context.Context) error { return n.Coordinator.EnableLog(ctx, n.sagas) },
 		Memory: replication.Memory{
-			HasHeadroom: n.Server.HasMemory, Headroom: n.memory.ReplicaHeadroom, Node: &env.Memory.Memory,
+			HasHeadroom: n.Server.Admission.HasMemory, Headroom: n.memoryReporter.ReplicaHeadroom,
+			Node: &env.Memory.Memory,
 		},
 	})
 	env.Memory.SetReplicaCollector(m.replication.FreeDeleted)
@@ -93,11 +118,12 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) {
 		gossipPort, _ := n.cluster.Ports()
 		joinCommand = suggest.Join(topo.ClusterName, c.Host, gossipPort, c.JoinOptions)
 	}
-	m.view = member.New(n.cluster, n.Server, member.Options{
+	m.Member = member.New(n.cluster, n.Server, member.Options{
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
-		JoinCommand: joinCommand,
+		Watchdog: n.Watchdog, JoinCommand: joinCommand,
 	})
-	n.member, n.Server.Cluster = m, m.view
+	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}
+	return m
 }
 
 // replicationDriver starts the event loop that reads the replication links.
@@ -127,15 +153,15 @@ func (n *Node) unreachable() bool {
 }
 
 // followCatalog starts passing the cluster's events to the components that handle them.
-func (n *Node) followCatalog(libraries *functions.Store) {
+func (n *Node) followCatalog(m *memberParts, libraries *functions.Store) {
 	n.cluster.Run(cluster.Hooks{
 		TopologyChanged: n.ApplyTopology,
 		Suspect:         n.peers.Suspect,
 		LeaseChanged:    n.Server.RenewLease,
-		Loads:           n.member.view.ShardLoads,
-		Moves:           n.member.view.MoveProgress,
-		RecoveryPoint:   n.storage.RecoveryNode().Handle,
-		Stall:           n.Server.Stall,
+		Loads:           m.ShardLoads,
+		Moves:           m.MoveProgress,
+		RecoveryPoint:   m.recovery.Node().Handle,
+		Stall:           n.Watchdog.Stall,
 		Settings:        n.adoptClusterSettings,
 		Functions:       libraries.Install,
 		ScriptsFlushed:  n.Coordinator.Env.Scripts.Flush,
@@ -147,7 +173,7 @@ func (n *Node) followCatalog(libraries *functions.Store) {
 // warnIgnoredReplicationFactor logs a warning if the node was started with a replication factor that the cluster does
 // not have.
 func (n *Node) warnIgnoredReplicationFactor(requested int) {
-	if actual := n.Server.Config.Value("replication-factor"); requested != 0 && strconv.Itoa(requested) != actual {
+	if actual := n.Settings.Value("replication-factor"); requested != 0 && strconv.Itoa(requested) != actual {
 		n.log.Warn("--replication-factor only applies when bootstrapping a cluster; "+
 			"use CONFIG SET replication-factor to change it", "replication_factor", actual)
 	}
@@ -155,7 +181,7 @@ func (n *Node) warnIgnoredReplicationFactor(requested int) {
 
 // ApplyTopology applies a newer topology to all components of the node. Calls must not overlap.
 func (n *Node) ApplyTopology(topo *topology.Topology) {
-	m, before := n.member, n.Coordinator.Env.Topology.Load()
+	m, before := n.member(), n.Coordinator.Env.Topology.Load()
 	var replicas coordinator.Replicas
 	if m != nil {
 		replicas = m.promoter
@@ -171,9 +197,10 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 		m.recovery.ApplyTopology(before, topo)
 	}
 	n.hub.ApplyTopology(topo)
-	n.Server.Tracker.ApplyTopology(topo)
+	n.tracker.ApplyTopology(topo)
 	n.peers.Update(topo)
 	n.movers.ApplyTopology(topo)
+	n.Server.Admission.ApplyTopology(topo)
 	n.Server.TopologyChanged(before, topo)
 	n.sagas.Resend()
 	if m != nil {
@@ -183,16 +210,18 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 
 // Membership returns a one-line description of the node's cluster, or "" if the node is standalone.
 func (n *Node) Membership() string {
-	if n.member == nil || n.member.isolated {
+	m := n.member()
+	if m == nil || m.isolated {
 		return ""
 	}
-	return n.member.view.Describe()
+	return m.Describe()
 }
 
 // QuorumWarning returns a warning if the loss of one node can cost the cluster its quorum, and "" otherwise.
 func (n *Node) QuorumWarning() string {
-	if n.member == nil {
+	m := n.member()
+	if m == nil {
 		return ""
 	}
-	return n.member.view.QuorumWarning()
+	return m.QuorumWarning()
 }

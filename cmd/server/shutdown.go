@@ -21,7 +21,7 @@ func (n *Node) Shutdown(now bool) {
 // shutdown-on-sigterm.
 func (n *Node) ShutdownOnSignal(setting string) {
 	hasOption := func(option string) bool {
-		return slices.Contains(strings.Fields(n.Server.Config.Value(setting)), option)
+		return slices.Contains(strings.Fields(n.Settings.Value(setting)), option)
 	}
 	n.shutdown.Begin(lifecycle.ShutdownOptions{
 		Now: hasOption("now"), Save: hasOption("save"), NoSave: hasOption("nosave"), Force: true,

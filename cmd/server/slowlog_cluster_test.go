@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/admission"
 )
 
 // TestClusterWideSlowlog verifies that any node shows the slow commands and latency events of all nodes, newest first,
@@ -25,9 +25,9 @@ func TestClusterWideSlowlog(t *testing.T) {
 	}
 	seconds := []string{"1", "1.0", "1.00"}
 	for i, c := range clients {
-		limits := *nodes[i].Server.Limits.Load()
-		limits.Debug = session.DebugAll
-		nodes[i].Server.Limits.Store(&limits)
+		limits := *nodes[i].Server.Admission.Limits()
+		limits.Debug = admission.DebugAll
+		nodes[i].Server.Admission.SetLimits(&limits)
 		if err := c.Do(ctx, "DEBUG", "SLEEP", seconds[i]).Err(); err != nil {
 			t.Fatal(err)
 		}

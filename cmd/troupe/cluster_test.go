@@ -252,8 +252,7 @@ func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Confi
 	}
 	t.Cleanup(node.Stop)
 	if c != nil {
-		node.Server.Cluster = c
-		node.Server.ClientCount() // acquires the lock that new sessions also take, so that they see the write above
+		node.Server.Membership.SetJoined(c)
 		topo := *node.Server.Env.Topology.Load()
 		topo.Epoch, topo.Members = 2, nil
 		for i := 1; i <= 3; i++ {

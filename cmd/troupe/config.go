@@ -186,7 +186,7 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 
 // overriddenSettings returns a message for each specified setting that is overridden by the cluster's existing value.
 func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string) {
-	for _, c := range node.Server.Config.Changes() {
+	for _, c := range node.Settings.Changes() {
 		// The node reports a replication factor mismatch itself.
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" {
 			notes = append(notes,

@@ -173,7 +173,7 @@ const stalledStopTimeout = 30 * time.Second
 // stopNode stops a node. Stop waits for the event loops and can hang if the node is stalled, so in that case stopNode
 // gives up after stalledStopTimeout. The process can then exit and be restarted by its supervisor.
 func stopNode(node *server.Node) error {
-	stall := node.Server.Stall()
+	stall := node.Watchdog.Stall()
 	if stall.Description == "" {
 		node.Stop()
 		return nil
@@ -274,7 +274,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 	}
 	bold := terminal.StyleOf(w).Bold
 	target, l := node.Target(), node.ListenInfo()
-	requiresClientCert := l.Port == 0 && node.Server.Config.Value("tls-auth-clients") == "yes"
+	requiresClientCert := l.Port == 0 && node.Settings.Value("tls-auth-clients") == "yes"
 	fmt.Fprintf(w, "  Connect:  %s\n", bold(target.RedisCLI()))
 	if clusterModePort := node.ClusterModeAddr().Port; clusterModePort != addr.Port {
 		fmt.Fprintf(w, "            %s\n", clusterModeHint(clusterModePort))
@@ -303,7 +303,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 			"SET requirepass.")
 	}
 	stop := "Ctrl-C"
-	if node.Server.Config.Value("daemonize") == "yes" {
+	if node.Settings.Value("daemonize") == "yes" {
 		stop = fmt.Sprint("kill ", os.Getpid())
 	}
 	fmt.Fprintf(w, "  Stop:     %s\n", stop)

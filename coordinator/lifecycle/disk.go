@@ -71,7 +71,7 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	defer s.mu.Unlock()
 	return catalog.RestartInfo{
 		ReplicaLogs: replication.StoredReplicas(filepath.Join(s.dir, replicasDir)),
-		BootID:      s.points.Boot, CleanShutdown: closed, TruncatedAt: s.truncatedAt,
+		BootID:      recovery.BootID(), CleanShutdown: closed, TruncatedAt: s.truncatedAt,
 	}
 }
 
@@ -130,7 +130,7 @@ func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
 	}
 	return replication.DiskOptions{
 		Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy,
-		ShardsDurable: driver.ShardsDurable, AwaitRecoveryPoint: s.points.AwaitNewPoint,
+		ShardsDurable: driver.ShardsDurable, AwaitRecoveryPoint: driver.Node().AwaitNewPoint,
 		MinRewriteSize: func() int64 { return s.settings.Load().MinBytes },
 	}
 }

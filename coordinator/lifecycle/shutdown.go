@@ -24,11 +24,11 @@ type Shutdown struct {
 	storage *Storage
 	saver   Saver
 	clients Clients
+	member  func() *Member
 	notices notice.Printer
 	done    chan struct{} // closed when the node must stop
 
 	mu           sync.Mutex
-	member       *Member   // nil unless the node has joined a cluster
 	current      *handoff  // nil if no handoff is in progress
 	saveFailedAt time.Time // when the final save failed; ignored once older than forceWindow
 	stopped      bool      // done is closed
@@ -72,10 +72,23 @@ type Member struct {
 	Persistent bool
 }
 
-// NewShutdown returns the Shutdown of a node that has not joined a cluster yet; see Joined.
-func NewShutdown(env *saga.Env, storage *Storage, saver Saver, clients Clients, notices notice.Printer) *Shutdown {
-	done := make(chan struct{})
-	return &Shutdown{env: env, storage: storage, saver: saver, clients: clients, notices: notices, done: done}
+// Node holds the parts of a node that a Shutdown acts on.
+type Node struct {
+	Env     *saga.Env
+	Storage *Storage
+	Saver   Saver
+	Clients Clients
+	// Member returns nil unless the node has joined a cluster. A node can be shut down while it is still joining.
+	Member  func() *Member
+	Notices notice.Printer
+}
+
+// NewShutdown returns the Shutdown of a node.
+func NewShutdown(n Node) *Shutdown {
+	return &Shutdown{
+		env: n.Env, storage: n.Storage, saver: n.Saver, clients: n.Clients, member: n.Member, notices: n.Notices,
+		done: make(chan struct{}),
+	}
 }
 
 // outcome is what became of the node's shards in a handoff that succeeded.
@@ -171,28 +184,21 @@ func (s *Shutdown) Elapsed() time.Duration {
 	return 0
 }
 
-// Joined records that the node has joined a cluster, so that a shutdown hands its shards off from now on.
-func (s *Shutdown) Joined(m *Member) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.member = m
-}
-
 // Begin starts a shutdown, or adds its options to the one in progress, and returns immediately. If the shutdown is
 // cancelled, it calls onCancel, which may be nil, on another goroutine.
 func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch h := s.current; {
+	switch h, m := s.current, s.member(); {
 	case s.stopped:
 		return
-	case o.Now && !o.Save && (o.NoSave || s.member != nil && len(s.member.Topology().Members) > 1):
+	case o.Now && !o.Save && (o.NoSave || m != nil && len(m.Topology().Members) > 1):
 		s.stopLocked()
 		return
 	case h == nil:
 		ctx, cancel := context.WithCancelCause(context.Background())
 		s.current = &handoff{cancel: cancel, began: time.Now(), done: make(chan struct{})}
-		go s.run(ctx, s.current, s.member)
+		go s.run(ctx, s.current, m)
 	case h.cancelled:
 		go func() {
 			<-h.done

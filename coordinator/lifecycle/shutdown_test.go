@@ -45,7 +45,9 @@ func newShutdown(t *testing.T, saver Saver) (*Shutdown, *fakeClients) {
 		t.Fatal(err)
 	}
 	clients := &fakeClients{}
-	return NewShutdown(&saga.Env{}, storage, saver, clients, nil), clients
+	notJoined := func() *Member { return nil }
+	node := Node{Env: &saga.Env{}, Storage: storage, Saver: saver, Clients: clients, Member: notJoined}
+	return NewShutdown(node), clients
 }
 
 // shutDown requests a shutdown and waits for its outcome. It returns the client's error, or "" if the node stops.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -31,8 +30,8 @@ type Storage struct {
 	repairCommand string
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
-	points        recovery.Node
-	stopDelay     func() // stops the reader for StorageOptions.CommitDelay; may be nil
+	awaitPoint    func(context.Context) error // see StorageOptions.AwaitRecoveryPoint
+	stopDelay     func()                      // stops the reader for StorageOptions.CommitDelay; may be nil
 
 	ctx    context.Context // cancelled by Stop
 	cancel context.CancelFunc
@@ -60,6 +59,8 @@ type StorageOptions struct {
 	Witness   bool
 	// RepairCommand is the command to suggest if the data in Dir is corrupt.
 	RepairCommand string
+	// AwaitRecoveryPoint is called before a checkpoint deletes log segments; see recovery.Node.AwaitNewPoint.
+	AwaitRecoveryPoint func(context.Context) error
 	// CommitDelay, if not nil, delays the commit of every change. Tests use it to simulate a disk or a replica.
 	CommitDelay *time.Duration
 	Logger      *slog.Logger
@@ -83,7 +84,7 @@ const (
 
 // NewStorage creates a node's change log. It does not open the data directory; see Restore.
 func NewStorage(o StorageOptions) (*Storage, error) {
-	s := &Storage{logger: o.Logger, repairCommand: o.RepairCommand}
+	s := &Storage{logger: o.Logger, repairCommand: o.RepairCommand, awaitPoint: o.AwaitRecoveryPoint}
 	if !o.NoLog {
 		s.dir = o.Dir
 	} else if o.Dir != "" {
@@ -103,9 +104,6 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 	case o.Clustered:
 		s.log = changelog.NewDisabled() // The log stays disabled until replication needs it.
 	}
-	if s.dir != "" {
-		s.points.Log, s.points.Boot = s.log, recovery.BootID()
-	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -124,10 +122,6 @@ func (s *Storage) Policy() persist.Policy { return s.settings.Load().Policy }
 
 // Full reports whether the disk is out of space.
 func (s *Storage) Full() bool { return s.store != nil && s.store.Full() }
-
-// RecoveryNode returns the node's side of the recovery point protocol. The storage creates it because a checkpoint must
-// wait for a recovery point before it deletes log segments.
-func (s *Storage) RecoveryNode() *recovery.Node { return &s.points }
 
 // RestoreParticipants resumes the transactions that were found in the on-disk log.
 func (s *Storage) RestoreParticipants(sagas *coordinator.Coordinators) {
@@ -169,7 +163,7 @@ func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Sag
 	s.fs = fs
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: onDiskFull,
-		AwaitRecoveryPoint: s.points.AwaitNewPoint, KeepHandedOff: true,
+		AwaitRecoveryPoint: s.awaitPoint, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load()

@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
@@ -22,6 +23,8 @@ import (
 type Storage interface {
 	// Durable reports whether the node has an on-disk log.
 	Durable() bool
+	// Log returns the node's change log.
+	Log() *changelog.Log
 	// Policy returns the current fsync policy.
 	Policy() persist.Policy
 	// Sync makes everything in the log durable.
@@ -46,6 +49,7 @@ type DriverOptions struct {
 // recovery point, and checkpoints newly promoted shards. It implements Disk.
 type Driver struct {
 	o       DriverOptions
+	node    *Node
 	flusher Flusher
 
 	ctx    context.Context // cancelled by Stop
@@ -66,14 +70,20 @@ func BootID() uint64 {
 	return binary.LittleEndian.Uint64(sum[:]) | 1
 }
 
-// Drive makes n take part in the recovery points of a cluster that the node has joined.
-func (n *Node) Drive(o DriverOptions) *Driver {
+// NewDriver returns the Driver of a node that has joined a cluster.
+func NewDriver(o DriverOptions) *Driver {
 	dr := &Driver{o: o}
 	dr.flusher.Flush = dr.flush
 	dr.ctx, dr.cancel = context.WithCancel(context.Background())
-	n.Disk, n.Catalog = dr, o.Cluster
+	dr.node = &Node{Disk: dr, Catalog: o.Cluster}
+	if o.Storage.Durable() {
+		dr.node.Log, dr.node.Boot = o.Storage.Log(), BootID()
+	}
 	return dr
 }
+
+// Node returns the member's side of the recovery point protocol.
+func (dr *Driver) Node() *Node { return dr.node }
 
 // Stop cancels the driver's checkpoints and waits for them. It must be called before the shards are stopped.
 func (dr *Driver) Stop() {

@@ -92,6 +92,9 @@ func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle,
 	return e
 }
 
+// Register binds commands whose specs are in the table to their programs. It must be called before any saga runs.
+func (e *Env) Register(commands []Command) { e.registry.bind(e.Table, commands) }
+
 // Open sets the node's shards. While it runs, other goroutines may use only e.Topology.
 func (e *Env) Open(slots *topology.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards

@@ -27,24 +27,31 @@ func newRegistry(table *command.Table, commands []Command) registry {
 		workspaceSafe: make([]bool, table.Len()),
 		byName:        map[string]*command.Info{},
 	}
+	for _, info := range table.All() {
+		r.byName[info.FullName], r.workspaceSafe[info.ID] = info, isWorkspaceSafe(info)
+	}
+	r.batchCmd, r.repeatCmd = r.byName[batchName], r.byName[repeatName]
+	r.bind(table, commands)
+	return r
+}
+
+// bind records the programs of commands whose specs are in the table.
+func (r *registry) bind(table *command.Table, commands []Command) {
 	bySpec := map[*command.Spec]Command{}
 	for _, c := range commands {
 		bySpec[c.Spec] = c
 	}
 	for _, info := range table.All() {
-		r.byName[info.FullName] = info
-		c := bySpec[info.Spec]
-		r.fastPaths[info.ID] = c.FastPath
+		c, ok := bySpec[info.Spec]
+		if !ok {
+			continue
+		}
+		r.commands[info.ID], r.fastPaths[info.ID] = c, c.FastPath
 		if r.programs[info.ID], r.plans[info.ID] = c.Run, c.Plan; c.Run == nil && c.Plan != nil {
 			r.programs[info.ID] = c.Plan.run
 		}
-		r.commands[info.ID], r.workspaceSafe[info.ID] = c, isWorkspaceSafe(info)
-	}
-	for id, plan := range r.plans {
-		if plan != nil && plan.SingleKey != "" {
-			r.singleKey[id] = r.byName[plan.SingleKey]
+		if c.Plan != nil && c.Plan.SingleKey != "" {
+			r.singleKey[info.ID] = r.byName[c.Plan.SingleKey]
 		}
 	}
-	r.batchCmd, r.repeatCmd = r.byName[batchName], r.byName[repeatName]
-	return r
 }

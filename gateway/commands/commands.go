@@ -3,6 +3,8 @@ package commands
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/commands/cluster"
 	"github.com/troupedb/troupe/gateway/commands/configcmd"
@@ -11,20 +13,67 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/commands/persistence"
 	"github.com/troupedb/troupe/gateway/commands/scripting"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/pubsub"
+	"github.com/troupedb/troupe/gateway/redisync/downstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/feed"
 )
 
-// Commands lists the commands of all subpackages.
-var Commands = slices.Concat(
-	aclcmd.Commands,
-	cluster.Commands,
-	configcmd.Commands,
-	connection.Commands,
-	debug.Commands,
-	info.Commands,
-	persistence.Commands,
-	scripting.Commands,
-	nextVersionCommands,
-)
+// Deps holds the components that commands act on. What sessions need themselves, handlers find in session.Server.
+type Deps struct {
+	Settings *config.Store
+	Info     *info.Reporter
+	Saver    *snapshot.Saver
+	Shutdown *lifecycle.Shutdown
+	Hub      *pubsub.Hub
+	Tracker  *tracking.Tracker
+	Feed     *feed.Feed // carries commands other than key changes to downstream servers
+	Exporter *downstream.Exporter
+	Importer *upstream.Importer
+}
 
-// Programs lists the saga programs of all subpackages. The Local field of their call must be a *session.Session.
-var Programs = slices.Concat(cluster.Programs, debug.Programs, info.Programs, scripting.Programs, nextVersionPrograms)
+// Register makes srv run the commands of Specs, with handlers that act on d.
+func Register(srv *session.Server, d Deps) {
+	srv.Register(d.commands())
+	srv.Env.Register(d.programs())
+}
+
+// Specs returns the specs of all commands that Register provides. They are separate from the handlers because the
+// command table must exist before any of the components in Deps can.
+func Specs() []*command.Spec {
+	var unbound Deps
+	specs := session.Specs(unbound.commands())
+	for _, p := range unbound.programs() {
+		specs = append(specs, p.Spec)
+	}
+	return specs
+}
+
+func (d *Deps) commands() []session.Command {
+	return slices.Concat(
+		aclcmd.Commands(d.Settings),
+		cluster.Commands(d.Settings, d.Importer, d.Exporter),
+		configcmd.Commands(d.Settings, d.Info),
+		connection.Commands,
+		debug.Commands,
+		info.Commands(d.Info),
+		persistence.Commands(d.Saver, d.Shutdown),
+		scripting.Commands,
+		pubsub.Commands(d.Hub, d.Feed),
+		tracking.Commands(d.Tracker),
+		downstream.Commands(d.Exporter),
+		upstream.Commands(d.Importer),
+		nextVersionCommands,
+	)
+}
+
+// programs returns the saga programs of all subpackages. The Local field of their call must be a *session.Session.
+func (d *Deps) programs() []saga.Command {
+	return slices.Concat(
+		cluster.Programs(d.Settings), debug.Programs, info.Programs(d.Info), scripting.Programs, nextVersionPrograms)
+}

@@ -5,11 +5,10 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/session"
 )
 
 // AnnouncedAddress returns the address that a node with these settings advertises to clients.
-func AnnouncedAddress(c session.Config) topology.Announced {
+func AnnouncedAddress(c *Store) topology.Announced {
 	port := func(name string) uint16 {
 		n, _ := strconv.ParseUint(c.Value(name), 10, 16) // validated when it was set
 		return uint16(n)

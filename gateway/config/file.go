@@ -44,7 +44,7 @@ type fileState struct {
 	values map[*parameter]value // the values at startup or at the last rewrite
 }
 
-// Rewrite implements session.Config.
+// Rewrite calls write with the result of Changes. Concurrent calls are serialized.
 func (s *Store) Rewrite(write func(changes []conf.Change) error) error {
 	s.file.mu.Lock()
 	defer s.file.mu.Unlock()
@@ -56,7 +56,7 @@ func (s *Store) Rewrite(write func(changes []conf.Change) error) error {
 	return nil
 }
 
-// Changes implements session.Config.
+// Changes returns the settings that have changed since startup or since the last successful Rewrite.
 func (s *Store) Changes() []conf.Change {
 	s.file.mu.Lock()
 	defer s.file.mu.Unlock()

@@ -5,14 +5,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/admission"
 )
 
-// outputClasses holds the name of each client class, indexed like session.Limits.Output.
+// outputClasses holds the name of each client class, indexed like admission.Limits.Output.
 var outputClasses = [...]string{
-	session.ClassNormal:  "normal",
-	session.ClassReplica: "slave",
-	session.ClassPubSub:  "pubsub",
+	admission.ClassNormal:  "normal",
+	admission.ClassReplica: "slave",
+	admission.ClassPubSub:  "pubsub",
 }
 
 // outputLimits is the kind for client-output-buffer-limit. The input is "<class> <hard> <soft> <seconds>" for any
@@ -36,7 +36,7 @@ func (outputLimits) parse(current value, text string) (value, string) {
 		if !okHard || !okSoft || err != nil || seconds < 0 {
 			return value{}, "Error in hard, soft or soft_seconds setting in buffer limit configuration."
 		}
-		limits[class] = session.OutputLimit{Hard: hard, Soft: soft, SoftSeconds: seconds}
+		limits[class] = admission.OutputLimit{Hard: hard, Soft: soft, SoftSeconds: seconds}
 	}
 	return value{text: formatOutputLimits(limits)}, ""
 }
@@ -54,7 +54,7 @@ func outputClass(name string) int {
 	return -1
 }
 
-func formatOutputLimits(limits [3]session.OutputLimit) string {
+func formatOutputLimits(limits [3]admission.OutputLimit) string {
 	parts := make([]string, len(limits))
 	for class, l := range limits {
 		parts[class] = fmt.Sprintf("%s %d %d %d", outputClasses[class], l.Hard, l.Soft, l.SoftSeconds)
@@ -63,7 +63,7 @@ func formatOutputLimits(limits [3]session.OutputLimit) string {
 }
 
 // parseOutputLimits parses the output of formatOutputLimits. An empty string means no limits.
-func parseOutputLimits(text string) (limits [3]session.OutputLimit) {
+func parseOutputLimits(text string) (limits [3]admission.OutputLimit) {
 	args := strings.Fields(text)
 	for class := range limits {
 		if len(args) < 4*(class+1) {
@@ -72,7 +72,7 @@ func parseOutputLimits(text string) (limits [3]session.OutputLimit) {
 		hard, _ := ParseMemory(args[4*class+1])
 		soft, _ := ParseMemory(args[4*class+2])
 		seconds, _ := strconv.Atoi(args[4*class+3])
-		limits[class] = session.OutputLimit{Hard: hard, Soft: soft, SoftSeconds: seconds}
+		limits[class] = admission.OutputLimit{Hard: hard, Soft: soft, SoftSeconds: seconds}
 	}
 	return limits
 }

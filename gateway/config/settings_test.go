@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -29,10 +29,11 @@ func (node *fakeNode) ClientCapacity(n int64) int64 { return min(n, clientCapaci
 func newStore(t *testing.T, initial map[string]string) (*Store, *fakeNode) {
 	t.Helper()
 	node := &fakeNode{}
-	s, err := New(initial, node)
+	s, err := New(initial, node.ClientCapacity)
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.Subscribe(node.Apply)
 	return s, node
 }
 
@@ -270,21 +271,21 @@ func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
 	if got := s.Value("client-output-buffer-limit"); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if got := node.last.Limits.Output[session.ClassPubSub]; got !=
-		(session.OutputLimit{Hard: 1 << 20, Soft: 1000, SoftSeconds: 5}) {
+	if got := node.last.Limits.Output[admission.ClassPubSub]; got !=
+		(admission.OutputLimit{Hard: 1 << 20, Soft: 1000, SoftSeconds: 5}) {
 		t.Errorf("pubsub: %+v", got)
 	}
 }
 
 func TestStartValues(t *testing.T) {
 	s, node := newStore(t, map[string]string{"requirepass": "secret", "enable-debug-command": "local"})
-	if node.last.Users.RequirePass != "secret" || node.last.Limits.Debug != session.DebugLocal {
+	if node.last.Users.RequirePass != "secret" || node.last.Limits.Debug != admission.DebugLocal {
 		t.Errorf("limits %+v", node.last.Limits)
 	}
 	if got := s.Value("enable-debug-command"); got != "local" {
 		t.Error(got)
 	}
-	if _, err := New(map[string]string{"maxclients": "0"}, node); err == nil {
+	if _, err := New(map[string]string{"maxclients": "0"}, node.ClientCapacity); err == nil {
 		t.Error("New accepted maxclients 0")
 	}
 }

@@ -3,8 +3,8 @@ package config
 import (
 	"log/slog"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/auth"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -13,12 +13,12 @@ import (
 
 // Snapshot is an immutable copy of the settings, in the form that each component uses.
 type Snapshot struct {
-	Limits      *session.Limits
+	Limits      *admission.Limits
 	Engine      *engine.Config
 	Level       slog.Level // from loglevel
 	Persistence *Persistence
 	TLS         auth.TLSOptions
-	Users       acl.Stored // the Node derives Limits.Users from this
+	Users       acl.Stored // the subscriber derives Limits.Users from this
 	// Ineffective lists the settings that have just changed but have no effect. CONFIG SET accepts them for
 	// compatibility with existing tools. Its reply cannot carry a warning, so the node logs one.
 	Ineffective []Description
@@ -31,13 +31,13 @@ func (s *Store) snapshot() *Snapshot {
 	}
 }
 
-func (s *Store) limits() *session.Limits {
-	return &session.Limits{
-		Access: session.Access{
+func (s *Store) limits() *admission.Limits {
+	return &admission.Limits{
+		Access: admission.Access{
 			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"),
 			MaxFailures: int(s.number("auth-max-failures")),
 		},
-		MaxClients:    int(s.node.ClientCapacity(s.number("maxclients"))),
+		MaxClients:    int(s.clientCapacity(s.number("maxclients"))),
 		MaxBulk:       s.number("proto-max-bulk-len"),
 		MaxQuery:      s.number("client-query-buffer-limit"),
 		MaxMemory:     s.number("maxmemory"),
@@ -48,7 +48,7 @@ func (s *Store) limits() *session.Limits {
 		ProtectedMode: s.enabled("protected-mode"),
 		CannotSave:    s.persistence().RejectsWrites(),
 		Replication:   s.replication(),
-		Debug:         session.DebugAccess(s.number("enable-debug-command")),
+		Debug:         admission.DebugAccess(s.number("enable-debug-command")),
 		Output:        parseOutputLimits(s.text("client-output-buffer-limit")),
 		Slow: stats.SlowLimits{
 			Micros: s.number("slowlog-log-slower-than"), Entries: s.number("slowlog-max-len"),

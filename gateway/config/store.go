@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -20,23 +19,16 @@ type Store struct {
 	params map[string]*parameter // by name and by alias
 	values map[*parameter]value
 	names  []string // sorted names that wildcard patterns can match
-	node   Node
-	file   fileState
+	// clientCapacity returns how many of n requested client connections the machine can support.
+	clientCapacity func(n int64) int64
+	subscribers    []func(*Snapshot)
+	file           fileState
 }
 
-// Node is the node that a Store configures. Its machine may impose additional limits.
-type Node interface {
-	// Apply puts a complete set of settings into effect. It is called once initially and after every change, never
-	// concurrently.
-	Apply(*Snapshot)
-	// ClientCapacity returns how many of n requested client connections the machine can support.
-	ClientCapacity(n int64) int64
-}
-
-// New returns a Store with the default settings, overridden by initial, which may name any parameter. It applies the
-// settings to node, or returns a *StartError if a value is invalid.
-func New(initial map[string]string, node Node) (*Store, error) {
-	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: node}
+// New returns a Store with the default settings, overridden by initial, which may name any parameter. It returns a
+// *StartError if a value is invalid. clientCapacity returns how many of n client connections the machine can support.
+func New(initial map[string]string, clientCapacity func(n int64) int64) (*Store, error) {
+	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, clientCapacity: clientCapacity}
 	for i := range parameters {
 		p := &parameters[i]
 		s.params[p.name] = p
@@ -57,9 +49,20 @@ func New(initial map[string]string, node Node) (*Store, error) {
 	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool {
 		return s.params[name].internal || s.params[name].hidden
 	})
-	node.Apply(s.snapshot())
 	return s, nil
 }
+
+// Subscribe calls apply with the current settings, and again after every change. The calls do not overlap, and apply
+// must not use the Store.
+func (s *Store) Subscribe(apply func(*Snapshot)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.subscribers = append(s.subscribers, apply)
+	apply(s.snapshot())
+}
+
+// Pair is the name and value of one setting.
+type Pair struct{ Name, Value string }
 
 // Metadata describes a setting for display to users.
 type Metadata struct {
@@ -110,16 +113,17 @@ func (s *Store) Value(name string) string {
 	return s.values[p].text
 }
 
-// Get implements session.Config. A name without wildcards is returned as the client spelled it.
-func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
+// Get returns the settings whose names match one of the patterns. A name without wildcards is returned as the client
+// spelled it.
+func (s *Store) Get(patterns [][]byte) []Pair {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var found []session.ConfigPair
+	var found []Pair
 	seen := map[string]bool{}
 	add := func(displayName, name string) {
 		if p := s.params[name]; p != nil && !p.internal && !seen[displayName] {
 			seen[displayName] = true
-			found = append(found, session.ConfigPair{Name: displayName, Value: s.displayValue(p)})
+			found = append(found, Pair{Name: displayName, Value: s.displayValue(p)})
 		}
 	}
 	for _, pattern := range patterns {
@@ -136,7 +140,7 @@ func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 	return found
 }
 
-// Set implements session.Config. It applies either all pairs or none.
+// Set atomically applies pairs of name and value. It returns the error reply for the client, or "" on success.
 func (s *Store) Set(pairs [][]byte) reply.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +152,7 @@ func (s *Store) Set(pairs [][]byte) reply.Error {
 	return ""
 }
 
-// apply replaces the current values and passes them to the node.
+// apply replaces the current values and passes them to the subscribers.
 func (s *Store) apply(values map[*parameter]value) {
 	previous := s.values
 	s.values = values
@@ -159,10 +163,13 @@ func (s *Store) apply(values map[*parameter]value) {
 				Description{Name: p.name, NoEffectReason: p.noEffectReason})
 		}
 	}
-	s.node.Apply(snapshot)
+	for _, apply := range s.subscribers {
+		apply(snapshot)
+	}
 }
 
-// Split implements session.Config.
+// Split validates pairs like Set, and separates the cluster-wide settings from the node-local ones. The cluster-wide
+// values are normalized to the form that CONFIG GET returns.
 func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err reply.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +187,10 @@ func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err
 	return clusterWide, local, ""
 }
 
-// Adopt implements session.Config. Cluster-wide values take precedence over the node's startup values. Adopt does not
+// Adopt applies cluster-wide settings, given as pairs of name and value. The error lists the settings that this node
+// could not apply. All others are applied regardless.
+//
+// Cluster-wide values take precedence over the node's startup values. Adopt does not
 // check for conflicts between values: the node that set them has already checked, and all nodes must reach the same
 // result after concurrent changes.
 func (s *Store) Adopt(pairs []string) error {
@@ -208,9 +218,9 @@ func (s *Store) adopt(pairs []string) error {
 		}
 		values[p] = v
 	}
-	if n := values[s.params["maxclients"]].n; s.node.ClientCapacity(n) < n {
+	if n := values[s.params["maxclients"]].n; s.clientCapacity(n) < n {
 		errs = append(errs,
-			fmt.Errorf("maxclients: this node is limited to %d clients by `ulimit -n`", s.node.ClientCapacity(n)))
+			fmt.Errorf("maxclients: this node is limited to %d clients by `ulimit -n`", s.clientCapacity(n)))
 	}
 	if !maps.Equal(values, s.values) {
 		s.apply(values)
@@ -278,9 +288,9 @@ func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 // empty if there is none.
 func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string) {
 	clients := s.params["maxclients"]
-	if n := values[clients].n; values[clients] != s.values[clients] && s.node.ClientCapacity(n) < n {
+	if n := values[clients].n; values[clients] != s.values[clients] && s.clientCapacity(n) < n {
 		return "maxclients", fmt.Sprintf("The operating system is not able to handle the specified number of "+
-			"clients, try with %d", s.node.ClientCapacity(n))
+			"clients, try with %d", s.clientCapacity(n))
 	}
 	return "", ""
 }

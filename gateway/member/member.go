@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/watchdog"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -26,6 +27,7 @@ type Options struct {
 	Recovery    *recovery.Driver
 	Moves       *mover.Manager
 	Functions   *functions.Store
+	Watchdog    *watchdog.Watchdog
 	// JoinCommand is the command that adds a node to the cluster, or "" if the node is isolated.
 	JoinCommand string
 }

@@ -20,9 +20,9 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	st := control.StatusOf(m.Topology())
 	addReport(st, &r, time.Now().UnixMilli())
 	if self := st.Node(st.Self); self != nil {
-		self.Stall = m.srv.Stall().Description
+		self.Stall = m.o.Watchdog.Stall().Description
 	}
-	st.ApplyLocalView(!m.srv.Fenced(), m.o.Peers.Suspected)
+	st.ApplyLocalView(!m.srv.Lease.Fenced(), m.o.Peers.Suspected)
 	if !st.Quorum {
 		addMissing(st, m.Missing())
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -31,21 +31,21 @@ func (r *Reporter) handleReport(from topology.MemberNumber, content []byte, _ fu
 	if len(content)%2 != 1 || content[0] > 1 {
 		return errMemoryMessage
 	}
-	r.srv.ReportFull(from, content[0] == 1)
+	r.admission.ReportFull(from, content[0] == 1)
 	var shards []int
 	for b := range slices.Chunk(content[1:], 2) {
 		shards = append(shards, int(binary.LittleEndian.Uint16(b)))
 	}
-	r.srv.ReportFullShards(from, shards)
+	r.admission.ReportFullShards(from, shards)
 	return nil
 }
 
 // Reporter exchanges memory status with the node's peers.
 type Reporter struct {
-	srv   *session.Server
-	env   *saga.Env
-	peers *peer.Network
-	age   topologyAge
+	admission *admission.Controller
+	env       *saga.Env
+	peers     *peer.Network
+	age       topologyAge
 
 	mu         sync.Mutex
 	full       bool // the last status sent, together with fullShards
@@ -53,8 +53,8 @@ type Reporter struct {
 }
 
 // NewReporter returns a Reporter. It must be called before peer connections are opened.
-func NewReporter(srv *session.Server, peers *peer.Network) *Reporter {
-	r := &Reporter{srv: srv, env: srv.Env, peers: peers}
+func NewReporter(env *saga.Env, peers *peer.Network, controller *admission.Controller) *Reporter {
+	r := &Reporter{admission: controller, env: env, peers: peers}
 	peers.Listen(topicMemory, r.handleReport)
 	return r
 }
@@ -72,7 +72,7 @@ func (r *Reporter) Broadcast(periodic bool) {
 	full, shards := m.OverLimit() && !m.Freeing() && !r.canEvict(), r.findFullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || periodic { // The periodic call also expires the reports of failed nodes.
-		r.srv.ReportFullShards(topo.Self, shards)
+		r.admission.ReportFullShards(topo.Self, shards)
 	}
 	repeated := periodic && (full || shards != nil)
 	if !changed && !repeated {

@@ -48,7 +48,7 @@ func (c *inboundConn) handleCall(f *frame) error {
 	body = len(w.Buf)
 	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
 		w.Error(reason)
-	} else if c.fenced || !c.net.HasScript(r.Cmd, r.Args) || !c.runInline(r, body) {
+	} else if c.fenced || !c.net.hooks.HasScript(r.Cmd, r.Args) || !c.runInline(r, body) {
 		w.Buf = w.Buf[:start]
 		c.writeFrame(kindRefused, f.id, f.content)
 		return nil
@@ -73,8 +73,8 @@ func (c *inboundConn) runInline(r *wire.Request, body int) (done bool) {
 			done = true
 		}
 	}()
-	if sc := &c.scriptCalls; sc.record == nil && c.net.EncodeScriptCalls != nil {
-		sc.record = func(calls []saga.ScriptCall) { sc.topic, sc.list = c.net.EncodeScriptCalls(sc.list, calls) }
+	if sc := &c.scriptCalls; sc.record == nil && c.net.hooks.EncodeScriptCalls != nil {
+		sc.record = func(calls []saga.ScriptCall) { sc.topic, sc.list = c.net.hooks.EncodeScriptCalls(sc.list, calls) }
 	}
 	policy := saga.Policy{Admit: c.net.CheckCommand, OnScriptCalls: c.scriptCalls.record}
 	if r.User != nil {

@@ -69,7 +69,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 		return len(in)
 	}
 	c.now, c.fenced = time.Now().UnixMilli(), c.net.Fenced()
-	c.piggyback.begin(c.net.Piggybacker, c.from)
+	c.piggyback.begin(c.net.hooks.Piggybacker, c.from)
 	defer c.finishInput()
 	defer func() {
 		if p := recover(); p != nil {
@@ -384,6 +384,6 @@ func (c *inboundConn) Closed() {
 	c.large.Release()
 	c.helloTimer.Stop()
 	if c.piggyback.used {
-		c.net.Piggybacker.OutboundLost(c.from)
+		c.net.hooks.Piggybacker.OutboundLost(c.from)
 	}
 }

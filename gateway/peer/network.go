@@ -42,14 +42,6 @@ type Options struct {
 	CheckCommand func(command.Flag) reply.Error
 	// User returns the ACL user with the given name, or nil if there is none.
 	User func(name string) *acl.User
-	// HasScript reports whether this node has the script that a call needs. If not, it fetches the script for later
-	// calls.
-	HasScript func(cmd *command.Info, args [][]byte) bool
-	// EncodeScriptCalls appends to dst a message that reports the commands called by a script to the client's node. If
-	// it is nil, they are not reported.
-	EncodeScriptCalls func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
-	// Piggybacker may be nil.
-	Piggybacker Piggybacker
 	// Fenced reports whether the node has lost its lease and must not serve its shards.
 	Fenced func() bool
 	// OnPanic is called with the value of a panic that was recovered while serving a connection.
@@ -65,9 +57,22 @@ type Options struct {
 	AcceptReplication func(from *topology.Member, c net.Conn)
 }
 
+// Hooks holds the callbacks into components that use the Network themselves, and that are therefore created after it.
+type Hooks struct {
+	// HasScript reports whether this node has the script that a call needs. If not, it fetches the script for later
+	// calls.
+	HasScript func(cmd *command.Info, args [][]byte) bool
+	// EncodeScriptCalls appends to dst a message that reports the commands called by a script to the client's node. If
+	// it is nil, they are not reported.
+	EncodeScriptCalls func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
+	// Piggybacker may be nil.
+	Piggybacker Piggybacker
+}
+
 // Network manages a node's connections to all its peers.
 type Network struct {
 	Options
+	hooks    Hooks
 	env      *saga.Env
 	sagas    Sagas
 	steps    []bool // by command ID: whether the command may be a saga step
@@ -104,9 +109,9 @@ func New(o Options) *Network {
 	return n
 }
 
-// Attach sets the driver whose loops serve the connections. It must be called before Update.
-func (n *Network) Attach(d eventloop.Driver) {
-	n.driver = d
+// Start lets the loops of d serve connections. It must be called before Update and Serve.
+func (n *Network) Start(d eventloop.Driver, hooks Hooks) {
+	n.driver, n.hooks = d, hooks
 	n.shared = len(d.Workers()) == 0
 }
 

@@ -326,8 +326,8 @@ func (c *outboundConn) Closed() {
 		delete(c.loop.conns, c.to)
 	}
 	c.net.removeConn(c)
-	if c.net.Piggybacker != nil && !c.draining {
-		c.net.Piggybacker.InboundLost(c.to)
+	if c.net.hooks.Piggybacker != nil && !c.draining {
+		c.net.hooks.Piggybacker.InboundLost(c.to)
 	}
 	list := c.pending.drain()
 	requests := c.retryableRequests(list)

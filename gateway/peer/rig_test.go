@@ -148,7 +148,7 @@ func start(t testing.TB, o options) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	var err error
 	n.node, err = coordinator.Start(coordinator.Options{
-		Shards: shards, Seed: 1, Effects: noEffects{}, Config: engine.DefaultConfig(),
+		Shards: shards, Seed: 1, Observers: coordinator.Observers{Effects: noEffects{}}, Config: engine.DefaultConfig(),
 		Logger:   slog.New(slog.DiscardHandler),
 		ColdKeys: -1, // enables prefetching even with few keys
 	})
@@ -179,7 +179,7 @@ func start(t testing.TB, o options) *node {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	n.net.Attach(n.driver)
+	n.net.Start(n.driver, Hooks{})
 	n.listen()
 	n.stop = sync.OnceFunc(func() {
 		n.net.Stop()

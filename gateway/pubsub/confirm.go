@@ -47,7 +47,7 @@ func (h *Hub) peersInSync() bool {
 func (h *Hub) minAckedVersion() uint64 {
 	floor := h.version
 	for _, p := range h.peers {
-		if !p.outbound.late && !h.server.PeerNet.Suspected(p.number) {
+		if !p.outbound.late && !h.net.Suspected(p.number) {
 			floor = min(floor, p.outbound.acked)
 		}
 	}

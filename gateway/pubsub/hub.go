@@ -7,6 +7,9 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
 )
@@ -39,7 +42,9 @@ func (t *topic) indexOf(node topology.MemberNumber) int {
 
 // Hub holds a node's pub/sub state. It implements session.Hub and engine.Effects, and is safe for concurrent use.
 type Hub struct {
-	server *session.Server
+	env       *saga.Env
+	net       *peer.Network
+	admission *admission.Controller
 	// listeners is the number of topics plus the number of unfiltered peers. Keyspace events are not queued while it is
 	// zero.
 	listeners atomic.Int64
@@ -65,34 +70,24 @@ type Hub struct {
 	serials [topology.MaxMembers + 1]uint64
 }
 
-// New returns a hub without subscribers.
-func New() *Hub {
-	h := &Hub{sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{},
+// New returns a hub without subscribers. It must be called before peer connections are opened.
+func New(env *saga.Env, net *peer.Network, limits *admission.Controller) *Hub {
+	h := &Hub{env: env, net: net, admission: limits,
+		sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{},
 		peers: map[topology.MemberNumber]*peerNode{}}
 	for k := range h.topics {
 		h.topics[k] = map[string]*topic{}
 	}
+	net.Listen(topicInterest, h.receiveInterest)
+	net.Listen(topicMessage, h.peerListener(false))
+	net.Listen(topicEvent, h.peerListener(true))
+	net.OnOpen(h.onPeerConnected)
 	return h
 }
 
-// Attach connects the hub to its node. Call it once, before any client connects.
-func (h *Hub) Attach(srv *session.Server) {
-	h.server = srv
-	srv.Hub, srv.ACL.SubscriptionsAllowed = h, subscriptionsAllowed
-	if srv.PeerNet != nil {
-		srv.PeerNet.Listen(topicInterest, h.receiveInterest)
-		srv.PeerNet.Listen(topicMessage, h.peerListener(false))
-		srv.PeerNet.Listen(topicEvent, h.peerListener(true))
-		srv.PeerNet.OnOpen(h.onPeerConnected)
-	}
-}
-
-// hubOf returns the hub of a session's node.
-func hubOf(s *session.Session) *Hub { return s.Server.Hub.(*Hub) }
-
-// subscriptionsAllowed implements session.AccessControl.SubscriptionsAllowed.
-func subscriptionsAllowed(s *session.Session) bool {
-	sub := hubOf(s).subscriber(s)
+// SubscriptionsAllowed implements session.Hub.
+func (h *Hub) SubscriptionsAllowed(s *session.Session) bool {
+	sub := h.subscriber(s)
 	for k := channelKind; sub != nil && k <= shardChannelKind; k++ {
 		for name := range sub.topics[k] { // no lock needed: only the session's event loop modifies these maps
 			if !s.User.MayUseChannel([]byte(name), k == patternKind) {
@@ -103,7 +98,8 @@ func subscriptionsAllowed(s *session.Session) bool {
 	return true
 }
 
-// Counts implements session.Hub.
+// Counts returns the number of subscribed clients on this node, and the numbers of channels, patterns and shard
+// channels that they subscribe to.
 func (h *Hub) Counts() (clients, channels, patterns, shardChannels int) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -145,7 +141,7 @@ func (h *Hub) addTopic(k kind, name string) *topic {
 		t.glob, t.sequence = &compiled, h.patternSequence
 		h.patterns = append(h.patterns, t)
 	case monitorKind:
-		h.server.Env.Monitored.Store(true)
+		h.env.Monitored.Store(true)
 	}
 	return t
 }
@@ -165,7 +161,7 @@ func (h *Hub) releaseTopic(t *topic) {
 			h.patterns = slices.DeleteFunc(h.patterns, func(t *topic) bool { return t.glob == nil })
 		}
 	case monitorKind:
-		h.server.Env.Monitored.Store(false)
+		h.env.Monitored.Store(false)
 	}
 }
 

@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // hubPair is two hubs between which a test delivers interest updates by hand.
@@ -18,10 +20,15 @@ type hubPair struct {
 	sender, receiver *Hub
 }
 
+// newUnconnectedHub returns a hub whose peer network has no connections.
+func newUnconnectedHub() *Hub {
+	env := &saga.Env{Table: &command.Table{}}
+	return New(env, peer.New(peer.Options{Env: env}), admission.NewController(env))
+}
+
 func newHubPair(t *testing.T) *hubPair {
-	p := &hubPair{t, New(), New()}
+	p := &hubPair{t, newUnconnectedHub(), newUnconnectedHub()}
 	p.sender.incarnation, p.receiver.incarnation = 11, 22
-	p.receiver.server = &session.Server{Env: &saga.Env{}}
 	p.sender.peers[2] = &peerNode{number: 2, incarnation: 22, outbound: outboundState{needsFull: true}}
 	p.resetReceiver()
 	return p
@@ -252,7 +259,7 @@ func TestMalformedMessages(t *testing.T) {
 			t.Errorf("malformed message %x was accepted", bad)
 		}
 	}
-	h := New()
+	h := newUnconnectedHub()
 	if h.receiveInterest(1, encoded, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
 		t.Error("accepted an update that expects no response, or a message that expects one")
 	}

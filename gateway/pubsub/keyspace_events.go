@@ -62,17 +62,17 @@ func (h *Hub) flushEvents() {
 		if len(list) == 0 {
 			return
 		}
-		flags := h.server.Engine.Load().Notify
+		flags := h.env.Config.Load().Notify
 		var name []byte
 		for i := range list {
 			ev := &list[i]
 			if flags&engine.NotifyKeyspace != 0 {
 				name = ev.appendChannel(name[:0], "__keyspace@", ev.key)
-				h.send(topicEvent, channelKind, name, []byte(ev.event), nil, h.server.PeerNet)
+				h.send(topicEvent, channelKind, name, []byte(ev.event), nil, h.net)
 			}
 			if flags&engine.NotifyKeyevent != 0 {
 				name = ev.appendChannel(name[:0], "__keyevent@", ev.event)
-				h.send(topicEvent, channelKind, name, []byte(ev.key), nil, h.server.PeerNet)
+				h.send(topicEvent, channelKind, name, []byte(ev.key), nil, h.net)
 			}
 		}
 	}

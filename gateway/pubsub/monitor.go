@@ -35,8 +35,8 @@ const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKI
 // monitorLinePrefix is the first byte of every line that MONITOR sends.
 const monitorLinePrefix = '+'
 
-func monitor(s *session.Session, r *session.LocalCall) {
-	h, start, topo := hubOf(s), len(r.Out.Buf), s.Server.Env.Topology.Load()
+func (h *Hub) monitor(s *session.Session, r *session.LocalCall) {
+	start, topo := len(r.Out.Buf), s.Server.Env.Topology.Load()
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
@@ -54,7 +54,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 
 // FeedMonitors implements session.Hub.
 func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
-	now, source, peers := time.Now(), "lua", sender(h.server.PeerNet)
+	now, source, peers := time.Now(), "lua", sender(h.net)
 	if client != nil {
 		source, peers = client.Conn.Remote, h.senderOf(client)
 	}

@@ -194,7 +194,7 @@ func (h *Hub) syncPeer(p *peerNode) {
 	update, version := h.nextUpdate(p)
 	p.outbound.inFlight = true
 	h.mu.Unlock()
-	h.server.PeerNet.Query(p.number, topicInterest, update.append(nil), func(response []byte, ok bool) {
+	h.net.Query(p.number, topicInterest, update.append(nil), func(response []byte, ok bool) {
 		serial, n := binary.Uvarint(response)
 		h.onUpdateResponse(p, version, ok && n > 0 && serial == update.serial)
 	})
@@ -222,7 +222,7 @@ func (h *Hub) nextUpdate(p *peerNode) (update interestUpdate, version uint64) {
 		if topic := h.topics[key.kind][key.name]; topic != nil {
 			count = topic.advertisedCount()
 		}
-		if key.kind != monitorKind || !h.server.Env.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
+		if key.kind != monitorKind || !h.env.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
 			update.entries = appendEntry(update.entries, key, uint32(count))
 		}
 		if delete(out.dirty, key); len(update.entries) >= maxUpdateBytes {
@@ -260,7 +260,7 @@ func (h *Hub) onUpdateResponse(p *peerNode, version uint64, ok bool) {
 	switch {
 	case ok:
 		h.syncPeer(p)
-	case h.server.PeerNet.Reachable(p.number): // otherwise onPeerConnected resends it
+	case h.net.Reachable(p.number): // otherwise onPeerConnected resends it
 		time.AfterFunc(retryInterval, func() { h.syncPeer(p) })
 	}
 }

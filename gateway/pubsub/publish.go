@@ -46,11 +46,11 @@ var spublishSpec = command.Spec{
 	},
 }
 
-// publish returns the handler for PUBLISH or SPUBLISH. In a transaction or script, the receivers are counted
+// publishHandler returns the handler for PUBLISH or SPUBLISH. In a transaction or script, the receivers are counted
 // immediately, but the message is sent only after the commit.
-func publish(k kind) session.LocalHandler {
+func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		h, name, message := hubOf(s), r.Args[1], r.Args[2]
+		name, message := r.Args[1], r.Args[2]
 		if reason := h.checkPublish(k, name, message); reason != "" && s.Link.Is(redisync.RoleUpstream) {
 			r.Out.Int(0) // an error would end the import from the upstream server that relayed the message
 			return
@@ -58,8 +58,8 @@ func publish(k kind) session.LocalHandler {
 			r.Out.Error(reason)
 			return
 		}
-		if f := s.Server.Feed; f != nil && f.Active() {
-			propagateDownstream(f, r)
+		if downstream.Active() {
+			propagateDownstream(downstream, r)
 		}
 		if r.Tx == nil {
 			n, steps := h.publish(k, name, message, s, h.senderOf(s))

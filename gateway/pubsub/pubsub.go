@@ -115,7 +115,7 @@ var pubsubShardnumsubSpec = command.Spec{
 	},
 }
 
-func channels(k kind) session.LocalHandler {
+func (h *Hub) channels(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		var filter []byte
 		switch len(r.Args) {
@@ -134,7 +134,7 @@ func channels(k kind) session.LocalHandler {
 		if rejectIfViewStale(s, r) {
 			return
 		}
-		names := hubOf(s).activeTopics(k, filter, s.Port.NodeScoped(r.Cmd))
+		names := h.activeTopics(k, filter, s.Port.NodeScoped(r.Cmd))
 		r.Out.Array(len(names))
 		for _, name := range names {
 			r.Out.BulkString(name)
@@ -142,7 +142,7 @@ func channels(k kind) session.LocalHandler {
 	}
 }
 
-func numsub(k kind) session.LocalHandler {
+func (h *Hub) numsub(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		if rejectIfViewStale(s, r) {
 			return
@@ -151,16 +151,16 @@ func numsub(k kind) session.LocalHandler {
 		r.Out.Array(2 * len(names))
 		for _, name := range names {
 			r.Out.Bulk(name)
-			r.Out.Int(int64(hubOf(s).subscriberCount(k, name, s.Port.NodeScoped(r.Cmd))))
+			r.Out.Int(int64(h.subscriberCount(k, name, s.Port.NodeScoped(r.Cmd))))
 		}
 	}
 }
 
-func numpat(s *session.Session, r *session.LocalCall) {
+func (h *Hub) numpat(s *session.Session, r *session.LocalCall) {
 	if rejectIfViewStale(s, r) {
 		return
 	}
-	r.Out.Int(int64(hubOf(s).patternCount(s.Port.NodeScoped(r.Cmd))))
+	r.Out.Int(int64(h.patternCount(s.Port.NodeScoped(r.Cmd))))
 }
 
 // rejectIfViewStale writes an error and returns true if this node's view of the cluster's subscriptions may be out of

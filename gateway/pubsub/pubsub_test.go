@@ -370,7 +370,7 @@ func TestNoSubscriptionOrGoroutineLeaks(t *testing.T) {
 			c.Close()
 		}
 		for end := time.Now().Add(testTimeout); ; {
-			clients, channels, patterns, shards := node.Server.Hub.Counts()
+			clients, channels, patterns, shards := node.Info.Hub.Counts()
 			if clients+channels+patterns+shards == 0 {
 				break
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
@@ -21,7 +22,7 @@ type sender interface {
 // closed.
 func (h *Hub) senderOf(s *session.Session) sender {
 	if s.Conn.Closing() {
-		return h.server.PeerNet
+		return h.net
 	}
 	return session.LoopOf(s.Conn.Worker())
 }
@@ -77,7 +78,7 @@ func (h *Hub) deliverLocal(
 	k kind, name, message []byte, self *session.Session, remoteEvent bool,
 ) (receivers, steps int) {
 	d := delivery{
-		self: self, remoteEvent: remoteEvent, limit: &h.server.Limits.Load().Output[session.ClassPubSub],
+		self: self, remoteEvent: remoteEvent, limit: &h.admission.Limits().Output[admission.ClassPubSub],
 		budget: h.maxFanOut(),
 	}
 	if t := h.topics[k][string(name)]; t != nil && len(t.subs) > 0 {
@@ -108,13 +109,13 @@ func (h *Hub) deliverLocal(
 
 // maxFanOut returns the number of bytes that the copies of one message may occupy on this node, excluding the first
 // copy. Each subscriber's connection gets its own copy, so this applies the reply limit to messages.
-func (h *Hub) maxFanOut() int { return h.server.Env.Config.Load().ReplyLimit(engine.Normal) }
+func (h *Hub) maxFanOut() int { return h.env.Config.Load().ReplyLimit(engine.Normal) }
 
 // delivery holds the state for delivering one message to the subscribers on this node.
 type delivery struct {
 	self        *session.Session
 	remoteEvent bool
-	limit       *session.OutputLimit
+	limit       *admission.OutputLimit
 	budget      int // bytes left for further copies
 }
 
@@ -220,7 +221,7 @@ func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 	}
 	targets, _ := h.appendTargets(buf[:0], k, name)
 	for _, t := range targets {
-		if h.server.PeerNet.Reachable(t.node) {
+		if h.net.Reachable(t.node) {
 			n += t.count
 		}
 	}

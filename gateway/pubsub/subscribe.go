@@ -2,27 +2,30 @@ package pubsub
 
 import (
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands lists the pub/sub commands and MONITOR.
-var Commands = []session.Command{
-	{Spec: &subscribeSpec, Run: subscribe(channelKind)},
-	{Spec: &psubscribeSpec, Run: subscribe(patternKind)},
-	{Spec: &ssubscribeSpec, Run: subscribe(shardChannelKind)},
-	{Spec: &unsubscribeSpec, Run: unsubscribe(channelKind)},
-	{Spec: &punsubscribeSpec, Run: unsubscribe(patternKind)},
-	{Spec: &sunsubscribeSpec, Run: unsubscribe(shardChannelKind)},
-	{Spec: &monitorSpec, Run: monitor},
-	{Spec: &publishSpec, Run: publish(channelKind)},
-	{Spec: &spublishSpec, Run: publish(shardChannelKind)},
-	{Spec: &pubsubSpec},
-	{Spec: &pubsubChannelsSpec, Run: channels(channelKind)},
-	{Spec: &pubsubShardchannelsSpec, Run: channels(shardChannelKind)},
-	{Spec: &pubsubNumsubSpec, Run: numsub(channelKind)},
-	{Spec: &pubsubShardnumsubSpec, Run: numsub(shardChannelKind)},
-	{Spec: &pubsubNumpatSpec, Run: numpat},
-	{Spec: &pubsubHelpSpec, Run: help},
+// Commands returns the pub/sub commands and MONITOR. downstream carries published messages to downstream servers.
+func Commands(h *Hub, downstream *feed.Feed) []session.Command {
+	return []session.Command{
+		{Spec: &subscribeSpec, Run: h.subscribeHandler(channelKind)},
+		{Spec: &psubscribeSpec, Run: h.subscribeHandler(patternKind)},
+		{Spec: &ssubscribeSpec, Run: h.subscribeHandler(shardChannelKind)},
+		{Spec: &unsubscribeSpec, Run: h.unsubscribeHandler(channelKind)},
+		{Spec: &punsubscribeSpec, Run: h.unsubscribeHandler(patternKind)},
+		{Spec: &sunsubscribeSpec, Run: h.unsubscribeHandler(shardChannelKind)},
+		{Spec: &monitorSpec, Run: h.monitor},
+		{Spec: &publishSpec, Run: h.publishHandler(channelKind, downstream)},
+		{Spec: &spublishSpec, Run: h.publishHandler(shardChannelKind, downstream)},
+		{Spec: &pubsubSpec},
+		{Spec: &pubsubChannelsSpec, Run: h.channels(channelKind)},
+		{Spec: &pubsubShardchannelsSpec, Run: h.channels(shardChannelKind)},
+		{Spec: &pubsubNumsubSpec, Run: h.numsub(channelKind)},
+		{Spec: &pubsubShardnumsubSpec, Run: h.numsub(shardChannelKind)},
+		{Spec: &pubsubNumpatSpec, Run: h.numpat},
+		{Spec: &pubsubHelpSpec, Run: help},
+	}
 }
 
 // These are the first elements of the replies to subscribe and unsubscribe commands.
@@ -35,18 +38,18 @@ var (
 	}
 )
 
-// subscribe returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, which writes one reply per name. In a
+// subscribeHandler returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, which writes one reply per name. In a
 // transaction the subscription takes effect immediately, because it has no partial state that other clients could
 // observe.
-func subscribe(k kind) session.LocalHandler {
+func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		if k == patternKind {
-			if reason := hubOf(s).checkPatterns(s, r.Args[1:]); reason != "" {
+			if reason := h.checkPatterns(s, r.Args[1:]); reason != "" {
 				r.Out.Error(reason)
 				return
 			}
 		}
-		h, start := hubOf(s), len(r.Out.Buf)
+		start := len(r.Out.Buf)
 		h.flushEvents()
 		for _, name := range r.Args[1:] {
 			h.subscribe(s, k, name)
@@ -59,11 +62,11 @@ func subscribe(k kind) session.LocalHandler {
 	}
 }
 
-// unsubscribe returns the handler for UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE. Without arguments, the handler removes
-// all subscriptions of its kind.
-func unsubscribe(k kind) session.LocalHandler {
+// unsubscribeHandler returns the handler for UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE. Without arguments, the handler
+// removes all subscriptions of its kind.
+func (h *Hub) unsubscribeHandler(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		h, start := hubOf(s), len(r.Out.Buf)
+		start := len(r.Out.Buf)
 		h.flushEvents()
 		sub := h.subscriber(s)
 		names := h.subscriptions(s, k)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -86,7 +87,7 @@ func (sub *subscriber) names(k kind) []string {
 
 // post queues a message, or disconnects a subscriber that is too far behind. It may be called
 // from any goroutine and never blocks. It reports whether the message was queued.
-func (sub *subscriber) post(msg []byte, limit *session.OutputLimit) bool {
+func (sub *subscriber) post(msg []byte, limit *admission.OutputLimit) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	if sub.closed {
@@ -131,7 +132,7 @@ func (sub *subscriber) backlog() int64 { return sub.bytes + sub.s.Conn.Unsent() 
 
 // startSoftLimitTimer arranges to disconnect the subscriber if it is still over the soft limit after limit.SoftSeconds.
 // The timer restarts each time the subscriber crosses the limit.
-func (sub *subscriber) startSoftLimitTimer(limit *session.OutputLimit) {
+func (sub *subscriber) startSoftLimitTimer(limit *admission.OutputLimit) {
 	delay := time.Duration(limit.SoftSeconds) * time.Second
 	if sub.softLimitTimer != nil {
 		sub.softLimitTimer.Reset(delay)
@@ -140,7 +141,7 @@ func (sub *subscriber) startSoftLimitTimer(limit *session.OutputLimit) {
 	sub.softLimitTimer = time.AfterFunc(delay, func() {
 		sub.mu.Lock()
 		defer sub.mu.Unlock()
-		softLimit := sub.s.Server.Limits.Load().Output[session.ClassPubSub].Soft
+		softLimit := sub.s.Server.Admission.Limits().Output[admission.ClassPubSub].Soft
 		if !sub.closed && softLimit > 0 && sub.backlog() >= softLimit {
 			sub.disconnectLocked()
 		}

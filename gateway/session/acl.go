@@ -11,24 +11,6 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Access holds the access control settings.
-type Access struct {
-	Users       *acl.Users
-	AllChannels bool  // acl-pubsub-default
-	LogEntries  int64 // acllog-max-len
-	MaxFailures int   // auth-max-failures
-}
-
-// AccessControl holds the node-local state of access control.
-type AccessControl struct {
-	Log    auth.DenialLog
-	logins auth.LoginLimiter
-	// Describe returns a client's CLIENT LIST line.
-	Describe func(s *Session) string
-	// SubscriptionsAllowed reports whether a client's user is permitted all of its current subscriptions.
-	SubscriptionsAllowed func(s *Session) bool
-}
-
 // These are the authentication errors.
 const (
 	ErrWrongPass       reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
@@ -39,15 +21,15 @@ const (
 // Authenticate returns the user with this name and password, for a client at remote ("ip:port"). It fails with
 // ErrWrongPass, ErrTooManyFailures or a LOADING error. It may be called from any goroutine.
 func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply.Error) {
-	l := srv.Limits.Load()
+	l := srv.Admission.Limits()
 	var u *acl.User
-	if srv.ACL.logins.Check(remote, name, password, l.MaxFailures, time.Now(), func() bool {
+	if srv.logins.Check(remote, name, password, l.MaxFailures, time.Now(), func() bool {
 		u = l.Users.Authenticate(name, password)
 		return u != nil
 	}) {
 		return nil, ErrTooManyFailures
 	}
-	loading := srv.Loading()
+	loading := srv.Loading.Err()
 	// The cluster may have users and passwords that the node does not know yet.
 	if loading != "" && (u == nil && name != acl.DefaultName || u == l.Users.Default && u.NoPass()) {
 		return nil, loading
@@ -81,10 +63,10 @@ func (p *Port) OpenerAs(user *acl.User, remote string) eventloop.Opener {
 
 // UsersChanged applies changed ACL users to all sessions, including idle ones. It may be called from any goroutine.
 func (srv *Server) UsersChanged() {
-	if srv.Loading() != "" { // FinishLoading revalidates all sessions
+	if srv.Loading.Active() { // FinishLoading revalidates all sessions
 		return
 	}
-	for _, s := range srv.Clients() {
+	for _, s := range srv.Clients.List() {
 		s.poster.postIfOpen(s.Refresh)
 	}
 }
@@ -97,7 +79,7 @@ func (s *Session) refreshUser(users *acl.Users) {
 	switch deleted := s.User == acl.Nobody; {
 	case deleted && s.last != nil && (s.last.Spec == &execSpec || isACL(s.last)):
 		s.closeDeletedUser()
-	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.ACL.SubscriptionsAllowed(s):
+	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.hub.SubscriptionsAllowed(s):
 		s.Conn.CloseAfterReply() // stops further messages from being delivered
 		s.Kill()
 	}
@@ -189,9 +171,8 @@ func (s *Session) logDenial(d acl.Denial, context, user string) {
 	if !s.poster.closed.Load() { // after the connection has closed, this may run off the event loop
 		s.UpdateInfo(0)
 	}
-	access := &s.Server.ACL
-	access.Log.Add(auth.LogEntry{
+	s.Server.Denials.Add(auth.LogEntry{
 		Denial: auth.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
-		Count:  1, At: time.Now().UnixMilli(), Client: access.Describe(s),
-	}, s.Server.Limits.Load().LogEntries)
+		Count:  1, At: time.Now().UnixMilli(), Client: s.Server.describeClient(s),
+	}, s.Server.Admission.Limits().LogEntries)
 }

@@ -51,14 +51,14 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 			// A list move may wake another client when the destination shard commits.
 			if b.rerunDone(); block.Resume && othersBlocked {
 				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() {
-					s.Server.admission.handoffs.end(handoff)
+					s.Server.handoffs.end(handoff)
 				})
 			} else {
-				s.Server.admission.handoffs.end(handoff)
+				s.Server.handoffs.end(handoff)
 			}
 		})
 		w.Handoff = func(db int, key []byte, position uint64) {
-			handoff = s.Server.admission.handoffs.begin()
+			handoff = s.Server.handoffs.begin()
 			b.call.Now = time.Now().UnixMilli()
 			begin(db, key, position)
 		}

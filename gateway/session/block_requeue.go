@@ -60,13 +60,12 @@ func rerunBlocked(waits []*blockedCommand) {
 	})
 }
 
-// TopologyChanged updates the server after the topology has changed from before to topo, and requeues the affected
-// blocked clients. Call it once topo has been published. It is cheap unless clients are blocked and a shard has moved
+// TopologyChanged requeues the blocked clients that are affected by the change of the topology from before to topo.
+// Call it once topo has been published. It is cheap unless clients are blocked and a shard has moved
 // or a node has gone down.
 func (srv *Server) TopologyChanged(before, topo *topology.Topology) {
-	srv.admission.minInSync.Store(int32(topo.FaultTolerance()))
 	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, topo) {
-		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return b.movedQueue(topo) })
+		requeueBlocked(srv.Clients.blocked(), func(b *blockedCommand) *waitQueue { return b.movedQueue(topo) })
 	}
 }
 
@@ -88,23 +87,6 @@ func requeueBlocked(clients []*blockedCommand, lost func(*blockedCommand) *waitQ
 	}
 }
 
-// blockedCommands returns the blocked commands in the order in which they blocked.
-func (srv *Server) blockedCommands() (waits []*blockedCommand) {
-	srv.mu.Lock()
-	for _, s := range srv.clients {
-		s.shared.mu.Lock()
-		if s.shared.blocked != nil {
-			waits = append(waits, s.shared.blocked)
-		}
-		s.shared.mu.Unlock()
-	}
-	srv.mu.Unlock()
-	slices.SortFunc(waits, func(a, b *blockedCommand) int {
-		return cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga)
-	})
-	return waits
-}
-
 // placementChanged reports whether, between the two topologies, a shard has been reassigned, a member has gone down, or
 // the in-sync set of a member that is down has changed.
 func placementChanged(before, after *topology.Topology) bool {
@@ -120,4 +102,19 @@ func placementChanged(before, after *topology.Topology) bool {
 		prev := before.Member(m.Number)
 		return m.State == topology.Down && (prev == nil || prev.State != topology.Down || prev.InSync != m.InSync)
 	})
+}
+
+// blocked returns the blocked commands in the order in which they blocked.
+func (c *Clients) blocked() (waits []*blockedCommand) {
+	c.each(func(s *Session) {
+		s.shared.mu.Lock()
+		defer s.shared.mu.Unlock()
+		if s.shared.blocked != nil {
+			waits = append(waits, s.shared.blocked)
+		}
+	})
+	slices.SortFunc(waits, func(a, b *blockedCommand) int {
+		return cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga)
+	})
+	return waits
 }

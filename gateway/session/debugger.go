@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -52,8 +53,8 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 	var template saga.Call
 	s.router.prepareCall(&template, nil)
 	return func(call *saga.Call, done func()) {
-		if s.Server.Fenced() {
-			call.Out.Error(errFenced)
+		if s.Server.Lease.Fenced() {
+			call.Out.Error(admission.ErrFenced)
 			done()
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -61,7 +62,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 	}
 	out := s.Replies.out()
 	if s.w.fenced {
-		out.Error(errFenced)
+		out.Error(admission.ErrFenced)
 		return
 	}
 	req := &s.w.req
@@ -76,7 +77,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 		s.inflight.postToShard(h, req)
 		return
 	}
-	start, handoffsBefore := len(out.Buf), s.Server.admission.handoffs.started.Load()
+	start, handoffsBefore := len(out.Buf), s.Server.handoffs.started.Load()
 	switch ok := h.Execute(req); {
 	case !ok:
 		r.replaceWithError(out, start, reply.ErrInternal)
@@ -93,7 +94,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 		s.inflight.postToShard(h, req)
 	default:
 		s.w.stats.InlineCommands++
-		if info.Flags&command.Write != 0 && s.Server.admission.handoffs.started.Load() != handoffsBefore {
+		if info.Flags&command.Write != 0 && s.Server.handoffs.started.Load() != handoffsBefore {
 			r.deferReplyForHandoffs(info, start)
 		}
 	}
@@ -131,7 +132,7 @@ func (r *router) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
 	}
 	if s.w.fenced {
-		call.Out.Error(errFenced)
+		call.Out.Error(admission.ErrFenced)
 		r.finish(call.Out, onReply)
 		return
 	}
@@ -174,7 +175,7 @@ func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 	if s.Port.ClusterMode {
 		call.NodeScope = s.Server.Env.Topology.Load()
 	}
-	if s.input.settings.hasRestrictions() {
+	if s.input.settings.HasRestrictions() {
 		call.Admit = s.scriptCheck()
 	}
 }
@@ -227,7 +228,7 @@ func (r *router) runInline(call *saga.Call) (done bool) {
 	runner := w.runner
 	if runner == nil {
 		runner = w.srv.Env.NewRunner()
-		if w.srv.Loading() == "" { // a runner created while loading has no shards and must not be cached
+		if !w.srv.Loading.Active() { // a runner created while loading has no shards and must not be cached
 			w.runner = runner
 		}
 	}

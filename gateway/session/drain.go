@@ -18,10 +18,10 @@ const (
 // finish it. A blocked client is closed unless it is already being served, so no element is popped that the client
 // would not receive.
 func (srv *Server) DrainClients() {
-	srv.admission.draining.Store(true)
+	srv.Admission.SetDraining(true)
 	for began := time.Now(); time.Since(began) < drainTimeout; time.Sleep(time.Millisecond) {
 		remaining, waited := 0, time.Since(began)
-		for _, c := range srv.Clients() {
+		for _, c := range srv.Clients.List() {
 			info := c.Info()
 			// SHUTDOWN gets no reply; its connection closes when the node stops.
 			if info.Command == "shutdown" && waited > 3*drainIdleTime {
@@ -62,4 +62,4 @@ func (s *Session) closeIfDone() {
 func (t *transaction) inProgress() bool { return t.queue != nil || len(t.watches) > 0 }
 
 // ResumeAccepting reverses DrainClients after a shutdown has been cancelled.
-func (srv *Server) ResumeAccepting() { srv.admission.draining.Store(false) }
+func (srv *Server) ResumeAccepting() { srv.Admission.SetDraining(false) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -14,7 +15,6 @@ import (
 )
 
 const (
-	errFenced            reply.Error = "CLUSTERDOWN This node has lost quorum"
 	errNodeDown          reply.Error = "CLUSTERDOWN The primary for this key is down"
 	errNodeDownPersisted reply.Error = "CLUSTERDOWN The primary for this key is down; the key is on its disk and " +
 		"will be available when that node restarts"
@@ -264,7 +264,7 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	case remote:
 		return "", f.send(assigned, &r.keyCommand, r.ticket)
 	case w.fenced:
-		return errFenced, false
+		return admission.ErrFenced, false
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}

@@ -100,7 +100,7 @@ func (r *router) deferReplyForHandoffs(info *command.Info, start int) {
 	r.unlockShard()
 	ticket := s.inflight.begin(info)
 	s.Replies.pauseUntilDrained()
-	s.Server.admission.handoffs.after(func() {
+	s.Server.handoffs.after(func() {
 		s.poster.postIfOpen(func() {
 			s.Conn.W.WaitForPosition = max(s.Conn.W.WaitForPosition, position)
 			s.inflight.complete(ticket, reply)

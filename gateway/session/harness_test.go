@@ -30,14 +30,16 @@ type testCluster struct {
 const testShards = 12
 
 // newTestCluster starts n nodes. Shard i is assigned to node i mod n.
-func newTestCluster(t testing.TB, n int, portable bool) *testCluster {
+func newTestCluster(t testing.TB, n int, portable bool, change ...func(*server.Config)) *testCluster {
 	t.Helper()
-	return newTestClusterBehind(t, n, portable, func(_, port int) int { return port })
+	return newTestClusterBehind(t, n, portable, func(_, port int) int { return port }, change...)
 }
 
 // newTestClusterBehind is like newTestCluster, but each node advertises the peer port that advertise returns instead of
 // the one that it listens on.
-func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *testCluster {
+func newTestClusterBehind(
+	t testing.TB, n int, portable bool, advertise func(node, port int) int, change ...func(*server.Config),
+) *testCluster {
 	t.Helper()
 	tc := &testCluster{t: t, stopped: make([]bool, n), topo: &topology.Topology{
 		Slots: topology.EvenSlots(testShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4),
@@ -56,6 +58,9 @@ func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(nod
 		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable =
 			0, testShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // enables prefetching even with few keys
+		for _, f := range change {
+			f(&cfg)
+		}
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
 		node, err := server.Start(cfg)
 		if err != nil {

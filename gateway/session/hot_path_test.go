@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -36,13 +37,10 @@ func newClient(t testing.TB) *client { return newClientWithColdKeys(t, 0) }
 // newClientWithColdKeys is like newClient, for a node that prefetches once it holds coldKeys keys.
 func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	t.Helper()
-	specs := make([]*command.Spec, len(session.Commands))
-	for i := range session.Commands {
-		specs[i] = session.Commands[i].Spec
-	}
 	node, err := coordinator.Start(coordinator.Options{
-		Shards: 16, Seed: 1, Locals: specs, Effects: noEffects{},
-		Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
+		Shards: 16, Seed: 1, Locals: session.Specs(session.Commands),
+		Observers: coordinator.Observers{Effects: noEffects{}},
+		Config:    engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 		ColdKeys: coldKeys,
 	})
 	if err != nil {
@@ -55,8 +53,12 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		}
 		shard.Unlock()
 	}
-	server := session.NewServer(node.Env, nil, session.Commands)
-	server.Limits.Store(&session.Limits{
+	server := session.NewServer(session.Options{
+		Env: node.Env, Admission: admission.NewController(node.Env), Lease: admission.NewLease(),
+		Loading: &admission.Loading{}, Membership: &control.Membership{}, Clients: &session.Clients{},
+		Stats: &stats.Counters{},
+	})
+	server.Admission.SetLimits(&admission.Limits{
 		Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000},
 	})
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
@@ -164,9 +166,9 @@ func BenchmarkHot(b *testing.B) {
 }
 
 // openAccess returns access settings that contain only the default user.
-func openAccess() session.Access {
+func openAccess() admission.Access {
 	users, _ := acl.Read(nil, acl.Stored{})
-	return session.Access{Users: users}
+	return admission.Access{Users: users}
 }
 
 // BenchmarkUsers measures the cost of ACL rules on a pipeline of 16 GETs.
@@ -195,11 +197,11 @@ func TestRulesDoNotAllocate(t *testing.T) {
 
 // restrict applies rules to the default user.
 func restrict(t testing.TB, c *client, rules string) {
-	l := *c.server.Limits.Load()
+	l := *c.server.Admission.Limits()
 	d := l.Users.Draft(acl.RuleContext{Table: c.server.Table})
 	if err := d.Set(acl.DefaultName, strings.Fields(rules)); err != nil {
 		t.Fatal(err)
 	}
 	l.Users, _ = acl.Read(c.server.Table, d.Store("secret"))
-	c.server.Limits.Store(&l)
+	c.server.Admission.SetLimits(&l)
 }

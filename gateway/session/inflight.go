@@ -179,7 +179,7 @@ func (f *inflight) postOwned(h *shard.Handle, owned *engine.Request, ticket uint
 			}
 		})
 	}
-	handoffs := &f.s.Server.admission.handoffs
+	handoffs := &f.s.Server.handoffs
 	before := handoffs.started.Load()
 	owned.Done = func() {
 		// As in router.deferReplyForHandoffs.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/data"
@@ -11,7 +12,7 @@ import (
 type input struct {
 	parser        resp.Parser
 	limits        resp.Limits
-	settings      *Limits             // the settings from which limits was derived
+	settings      *admission.Limits   // the settings from which limits was derived
 	largeArg      eventloop.LargeRead // the large argument that is being read
 	extents       []*data.Extent      // the large arguments of the current command
 	largeArgBytes int                 // their total size
@@ -22,7 +23,7 @@ type input struct {
 }
 
 // refresh applies settings that have changed.
-func (in *input) refresh(l *Limits, authed bool) {
+func (in *input) refresh(l *admission.Limits, authed bool) {
 	if l == in.settings && in.limits.Unauthenticated == !authed {
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -25,12 +24,6 @@ type Tracking struct {
 type Tracker interface {
 	// RemoveSession turns off tracking for a session.
 	RemoveSession(s *Session)
-	// Counts returns the number of tracking clients on this node and the number of prefixes that they track.
-	Counts() (clients, prefixes int)
-	// ApplyTopology updates the tracker's set of peers. Calls must not be concurrent.
-	ApplyTopology(d *topology.Topology)
-	// Tick runs periodic work. It must be called a few times per second.
-	Tick()
 	// Active reports whether any client of this node has tracking enabled.
 	Active() bool
 	// Batch collects the invalidations for the given keys so that they are delivered together, in the order of keys.
@@ -42,7 +35,7 @@ type Tracker interface {
 // batchInvalidations starts an invalidation batch for the keys of a call that may write. It returns nil if no batch was
 // started.
 func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
-	if tracker := w.srv.Tracker; tracker == nil || !tracker.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
+	if tracker := w.srv.tracker; tracker == nil || !tracker.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
 		return nil
 	}
 	var keys []string
@@ -51,16 +44,16 @@ func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
 			keys = append(keys, string(q.Args[k.Pos]))
 		}
 	}
-	return w.srv.Tracker.Batch(keys)
+	return w.srv.tracker.Batch(keys)
 }
 
 // detach ends the session's subscriptions, tracking and debugging.
 func (s *Session) detach() {
-	if s.Server.Hub != nil {
-		s.Server.Hub.RemoveSession(s)
+	if s.Server.hub != nil {
+		s.Server.hub.RemoveSession(s)
 	}
 	if s.Tracking != nil {
-		s.Server.Tracker.RemoveSession(s)
+		s.Server.tracker.RemoveSession(s)
 	}
 	if s.Debugger != nil {
 		s.Debugger.Close()
@@ -76,13 +69,6 @@ func (s *Session) engineClient() engine.Client {
 		client.NoLoop = t.NoLoop
 	}
 	return client
-}
-
-// ClientByID returns the open session with this ID, or nil if there is none on this node.
-func (srv *Server) ClientByID(id uint64) *Session {
-	srv.mu.Lock()
-	defer srv.mu.Unlock()
-	return srv.clients[id]
 }
 
 // Invalidation tells a client which of its cached keys are stale.

@@ -32,7 +32,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 	s.feedMonitors(s.DB, redacted)
 }
 
-func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.Hub.FeedMonitors(s, db, args) }
+func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.hub.FeedMonitors(s, db, args) }
 
 // monitorQueue sends the commands of a transaction to MONITOR clients, each with the database that it runs in.
 func (s *Session) monitorQueue(queue []saga.Queued, db int) {

@@ -180,7 +180,7 @@ func (q *multiQueue) flags(env *saga.Env) (flags command.Flag) {
 // checkQueueRestrictions returns an error if the transaction must not run now, and "" otherwise.
 func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 	l := s.input.settings
-	if !l.hasRestrictions() {
+	if !l.HasRestrictions() {
 		return ""
 	}
 	for i := range q.commands {
@@ -191,7 +191,7 @@ func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 				return reason
 			}
 		}
-		if reason := cmp.Or(s.checkImport(c.Cmd, c.Args), s.Server.checkWritable(l, flags)); reason != "" {
+		if reason := cmp.Or(s.checkImport(c.Cmd, c.Args), s.Server.Admission.CheckWritable(l, flags)); reason != "" {
 			return reason
 		}
 	}

@@ -35,7 +35,7 @@ func (t *transaction) postpone(queue []saga.Queued) (postponedCmds []postponed) 
 		return q.Cmd.Route == command.RouteLocal &&
 			(q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Async)
 	}
-	if s.Server.Cluster == nil && len(s.Server.Peers()) == 0 && !slices.ContainsFunc(queue, mustPostpone) {
+	if s.Server.Membership.Cluster() == nil && len(s.Server.Peers()) == 0 && !slices.ContainsFunc(queue, mustPostpone) {
 		return nil
 	}
 	for i := range queue {

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -59,16 +59,14 @@ func TestPanicOfPostedCommand(t *testing.T) {
 	})
 }
 
-// registerPanickingSaga registers a multi-key command, STUMBLE, whose program panics.
-func registerPanickingSaga(t *testing.T) {
+// addPanickingSaga gives a node a multi-key command, STUMBLE, whose program panics.
+func addPanickingSaga(cfg *server.Config) {
 	spec := command.Spec{
 		Name: "stumble", Group: command.GroupGeneric, Arity: -2, Keys: []command.KeySpec{
 			{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 		}, Route: command.RouteSaga,
 	}
-	before := commands.Programs
-	t.Cleanup(func() { commands.Programs = before })
-	commands.Programs = append(slices.Clone(before), saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
+	cfg.Test.Programs = append(cfg.Test.Programs, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.Out.Array(7)
 		panic("stumbled")
 	}})
@@ -76,9 +74,8 @@ func registerPanickingSaga(t *testing.T) {
 
 // If a command panics while earlier replies are pending, every command still gets its own reply, in order.
 func TestPanicWithRepliesPending(t *testing.T) {
-	registerPanickingSaga(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tc := newTestCluster(t, 2, portable)
+		tc := newTestCluster(t, 2, portable, addPanickingSaga)
 		c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
 			c.send(slices.Concat(
@@ -112,7 +109,7 @@ func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 		tc := newTestCluster(t, 2, portable)
 		srv := tc.nodes[0].Server
 		srv.Sagas = panickingSagas{srv.Sagas}
-		srv.Clients() // acquires the server's mutex, which publishes the change to new sessions
+		srv.Clients.List() // acquires the server's mutex, which publishes the change to new sessions
 		for _, busy := range []bool{true, false} {
 			c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
 			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)),

@@ -10,17 +10,10 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// admission holds the state that rejects or delays clients, commands and replies.
-type admission struct {
-	draining      atomic.Bool // see DrainClients
-	reapingPaused atomic.Bool // disables ReapIdle; set by DEBUG PAUSE-CRON
-	pause         atomic.Pointer[pause]
-	mu            sync.Mutex   // held while a pause is being extended
-	minInSync     atomic.Int32 // fewest in-sync replicas of any shard, from the topology
-	full          fullNodes
-	fullShards    fullShards
-	handoffs      handoffs
-	eviction      clientEviction
+// pauseState holds the node's CLIENT PAUSE.
+type pauseState struct {
+	current atomic.Pointer[pause] // nil if clients are not paused
+	mu      sync.Mutex            // held while a pause is being extended
 }
 
 // pause is an active CLIENT PAUSE. Paused commands remain unconsumed in their session's input.
@@ -32,20 +25,19 @@ type pause struct {
 // PauseClients pauses the commands of this node's clients for d. If writesOnly is true, it pauses only commands that
 // may write. As in Redis, overlapping pauses combine to the later end time and the stricter mode.
 func (srv *Server) PauseClients(d time.Duration, writesOnly bool) {
-	a := &srv.admission
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	srv.pause.mu.Lock()
+	defer srv.pause.mu.Unlock()
 	p := &pause{time.Now().Add(d), writesOnly}
-	if old := a.pause.Load(); old != nil {
+	if old := srv.pause.current.Load(); old != nil {
 		p.writesOnly = writesOnly && old.writesOnly
 		if old.until.After(p.until) {
 			p.until = old.until
 		}
 	}
-	a.pause.Store(p)
+	srv.pause.current.Store(p)
 	srv.syncShardPause()
 	time.AfterFunc(time.Until(p.until), func() {
-		if a.pause.CompareAndSwap(p, nil) {
+		if srv.pause.current.CompareAndSwap(p, nil) {
 			srv.resumePaused()
 		}
 	})
@@ -53,7 +45,7 @@ func (srv *Server) PauseClients(d time.Duration, writesOnly bool) {
 
 // UnpauseClients ends the current pause, if there is one.
 func (srv *Server) UnpauseClients() {
-	if srv.admission.pause.Swap(nil) != nil {
+	if srv.pause.current.Swap(nil) != nil {
 		srv.resumePaused()
 	}
 }
@@ -61,13 +53,13 @@ func (srv *Server) UnpauseClients() {
 // syncShardPause propagates the pause state to the shards, because keys do not expire during a pause.
 func (srv *Server) syncShardPause() {
 	for _, h := range srv.Env.Shards {
-		h.SyncPause(func() bool { return srv.admission.pause.Load() != nil })
+		h.SyncPause(func() bool { return srv.pause.current.Load() != nil })
 	}
 }
 
 func (srv *Server) resumePaused() {
 	srv.syncShardPause()
-	for _, s := range srv.Clients() {
+	for _, s := range srv.Clients.List() {
 		s.poster.postIfOpen(func() {
 			held := s.input.held
 			s.input.clearHeld(s)
@@ -84,7 +76,7 @@ func (srv *Server) resumePaused() {
 // holdIfPaused reports whether a command must wait for the current pause to end. If so, it pauses the connection, and
 // the command is parsed again later.
 func (s *Session) holdIfPaused(args [][]byte) bool {
-	p := s.Server.admission.pause.Load()
+	p := s.Server.pause.current.Load()
 	if p == nil || !p.blocks(s, args) {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // Port is a port on which a node serves clients. On the plain port, the node acts as a standalone Redis server that
@@ -29,8 +30,9 @@ type Ports struct {
 	Plain, ClusterMode Port
 	Secure             Port         // tls-port; behaves like Plain, and is enabled if its TLS field is set
 	Console            atomic.Int32 // the web console's port, or 0 if it is disabled
-	// Target is the address that suggested commands use. See Server.Target.
-	Target suggest.Target
+
+	nonLoopback bool
+	target      suggest.Target
 }
 
 // ConsoleScheme returns the scheme prefix of the console's URL. The console uses TLS if any client port does.
@@ -41,11 +43,25 @@ func (p *Ports) ConsoleScheme() string {
 	return "http://"
 }
 
-// SetPorts sets the client ports. Call it before any client connects.
-func (srv *Server) SetPorts(plain, clusterMode int, clusterEnabled bool) {
-	srv.Ports.Plain, srv.Ports.ClusterMode = Port{server: srv, Number: plain, ClusterMode: clusterEnabled},
-		Port{server: srv, Number: clusterMode, ClusterMode: true}
-	srv.Ports.Secure = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}
+// PortOptions describes where a node accepts clients.
+type PortOptions struct {
+	Plain, ClusterMode int // port numbers
+	// ClusterEnabled puts all ports in cluster mode.
+	ClusterEnabled bool
+	// SecureTLS is true if tls-port is set, and ClusterModeTLS is true if the cluster-mode port uses TLS.
+	SecureTLS, ClusterModeTLS bool
+	// NonLoopback is true if the node listens on an address that other machines can reach. In protected mode, their
+	// clients are rejected unless a password is set.
+	NonLoopback bool
+	// Target is the address that suggested commands use. See Server.Target.
+	Target suggest.Target
+}
+
+func (p *Ports) init(srv *Server, o PortOptions) {
+	p.Plain = Port{server: srv, Number: o.Plain, ClusterMode: o.ClusterEnabled}
+	p.Secure = Port{server: srv, Number: o.Plain, ClusterMode: o.ClusterEnabled, TLS: o.SecureTLS}
+	p.ClusterMode = Port{server: srv, Number: o.ClusterMode, ClusterMode: true, TLS: o.ClusterModeTLS}
+	p.nonLoopback, p.target = o.NonLoopback, o.Target
 }
 
 // Open is the eventloop.Opener for clients of this port.
@@ -63,19 +79,19 @@ func (p *Port) OpenVerified(c *eventloop.Conn, w any) eventloop.Session {
 // authenticated as that user.
 func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) eventloop.Session {
 	srv := p.server
-	if srv.Loading() != "" {
-		srv.loading.mu.RLock()
-		defer srv.loading.mu.RUnlock()
+	if srv.Loading.Active() {
+		srv.Loading.Hold()
+		defer srv.Loading.Release()
 	}
 	srv.Stats.Connections.Add(1)
-	if srv.admission.draining.Load() {
+	if srv.Admission.Draining() {
 		return nil
 	}
-	limits := srv.Limits.Load()
-	if limits.ProtectedMode && limits.Users.NoAuthRequired() && srv.NonLoopback && !trusted {
+	limits := srv.Admission.Limits()
+	if limits.ProtectedMode && limits.Users.NoAuthRequired() && srv.Ports.nonLoopback && !trusted {
 		srv.Stats.Rejected.Add(1)
 		// While loading, the node may not know the cluster's password yet.
-		c.W.Error(cmp.Or(srv.Loading(), errProtected))
+		c.W.Error(cmp.Or(srv.Loading.Err(), errProtected))
 		return nil
 	}
 	s := newSession(p, c, w.(*worker))
@@ -83,14 +99,11 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 		s.User, s.Authed = user, true
 		s.UpdateInfo(0)
 	}
-	srv.mu.Lock()
-	defer srv.mu.Unlock()
-	if len(srv.clients) >= limits.MaxClients && !srv.evictUnauthenticated(limits, s.w.clock()) {
+	if !srv.Clients.admit(s, limits, s.w.clock()) {
 		srv.Stats.Rejected.Add(1)
 		c.W.Error(errMaxClients)
 		return nil
 	}
-	srv.clients[s.ID] = s
 	return s
 }
 
@@ -118,3 +131,11 @@ func (p *Port) Setting(name string) (value string, ok bool) {
 
 // NodeScoped reports whether cmd applies only to this node when it is received on this port.
 func (p *Port) NodeScoped(cmd *command.Info) bool { return p.ClusterMode && cmd.NodeScoped }
+
+const (
+	errMaxClients reply.Error = "ERR max number of clients reached"
+	errProtected  reply.Error = "DENIED This node is in protected mode: it listens on a non-loopback address and has " +
+		"no password, so it accepts only loopback clients. Set a password (--requirepass, or CONFIG SET requirepass " +
+		"from the node's own machine), bind to the loopback interface, or, if the network is trusted, run CONFIG SET " +
+		"protected-mode no."
+)

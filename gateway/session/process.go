@@ -3,6 +3,7 @@ package session
 import (
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/command"
@@ -12,9 +13,9 @@ import (
 // Data implements eventloop.Session. It runs the commands in the input until no complete command remains, the
 // connection is paused, or there is too much unsent output.
 func (s *Session) Data(in []byte) (consumed int) {
-	if s.Server.loading.reason.Load() != nil {
-		s.Server.loading.mu.RLock()
-		defer s.Server.loading.mu.RUnlock()
+	if s.Server.Loading.Active() {
+		s.Server.Loading.Hold()
+		defer s.Server.Loading.Release()
 	}
 	s.Refresh()
 	s.w.clockRead = false
@@ -40,7 +41,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 	if s.Replies.len() > 0 {
 		s.Replies.pauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
 	}
-	if s.Server.admission.draining.Load() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
+	if s.Server.Admission.Draining() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
 	}
 	s.w.stats.NetIn += uint64(consumed)
@@ -68,7 +69,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			s.Replies.pauseUntilDrained() // the command is parsed again once all earlier replies have arrived
 			return consumed, true
 		}
-		if s.Server.admission.pause.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
+		if s.Server.pause.current.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
 			return consumed, true
 		}
 		consumed += n
@@ -96,7 +97,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 
 func (s *Session) protocolError(err *resp.ProtocolError) {
 	unauth := err == resp.ErrUnauthMultibulk || err == resp.ErrUnauthBulk
-	switch loading := s.Server.Loading(); {
+	switch loading := s.Server.Loading.Err(); {
 	case err.Silent():
 		s.Server.Stats.QueryDisconnects.Add(1)
 	case unauth && loading != "" && s.input.settings.Users.NoAuthRequired():
@@ -159,7 +160,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 		}
 	}
 	switch {
-	case info.Flags&command.Debugging != 0 && !s.input.settings.mayDebug(s.Conn):
+	case info.Flags&command.Debugging != 0 && !s.input.settings.AllowsDebug(isLocal(s.Conn)):
 		return info, errDebugNotAllowed
 	case !s.Authed && info.Flags&command.NoAuth == 0 && !s.input.settings.Users.NoAuthRequired():
 		return info, reply.ErrNoAuth
@@ -174,11 +175,11 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	switch {
 	case s.Subs > 0 && !s.Conn.W.Resp3() && info.Flags&command.WhileSubscribed == 0:
 		return info, errSubscribed(info.FullName)
-	case s.Server.loading.reason.Load() != nil && rejectedWhileLoading(info):
-		return info, s.Server.Loading()
+	case s.Server.Loading.Active() && admission.RejectedWhileLoading(info):
+		return info, s.Server.Loading.Err()
 	case s.Server.Env.ScriptTracker.Busy() && info.Flags&command.AllowBusy == 0:
 		return info, s.Server.Env.ScriptTracker.BusyWith().BusyError()
-	case s.input.settings.hasRestrictions():
+	case s.input.settings.HasRestrictions():
 		return info, s.checkRestrictions(info, args)
 	}
 	return info, ""

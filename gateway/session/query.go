@@ -75,7 +75,7 @@ func (srv *Server) Unresponsive(replies PeerReplies) string {
 
 // newClientID returns an ID that is unique in the cluster and greater than all IDs that this node has issued before.
 func (srv *Server) newClientID() uint64 {
-	return srv.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
+	return srv.Clients.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
 }
 
 // clientNodeBits is the number of low bits of a client ID that hold the node number.
@@ -107,17 +107,13 @@ func (srv *Server) unsupportedByPeer(cmd *command.Info) bool {
 		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return topo.LacksCommand(n, cmd.Number) })
 }
 
-// AttachPeerNet connects the server to the peer network. Call it before any peer connection is opened.
-func (srv *Server) AttachPeerNet(n *peer.Network) {
-	srv.PeerNet = n
-	n.Listen(topicScriptCalls, srv.scriptCallsListener())
-	n.Listen(topicQuery, func(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
-		out, err := srv.serveQuery(content)
-		if err == nil && respond != nil {
-			respond(out)
-		}
-		return err
-	})
+// handleQuery is the listener for topicQuery.
+func (srv *Server) handleQuery(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
+	out, err := srv.serveQuery(content)
+	if err == nil && respond != nil {
+		respond(out)
+	}
+	return err
 }
 
 // serveQuery runs a peer's query and returns the response.

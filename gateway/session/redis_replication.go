@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/redisync"
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -19,27 +18,6 @@ func (s *Session) LinkCopy() redisync.Link {
 		return redisync.Link{}
 	}
 	return *s.Link
-}
-
-// Downstreams represents the downstream Redis servers that are connected to this node. It is safe for concurrent use.
-type Downstreams interface {
-	// Status returns the state of each server, oldest first, and the synchronization counters.
-	Status() ([]redisync.DownstreamStatus, redisync.SyncCounts)
-	// Acknowledged asks the servers to acknowledge all writes so far. The count function returns how many have done so.
-	Acknowledged() (count func() int)
-	// BufferedBytes returns the size of the changes retained for the servers, including servers that have disconnected.
-	BufferedBytes() int64
-}
-
-// Importer replicates from the upstream server. It is safe for concurrent use.
-type Importer interface {
-	// Offset returns the offset in the upstream server's stream up to which this node has applied it, or 0 if another
-	// node runs the import.
-	Offset() int64
-	// Stats returns the progress of the import, or nil if there is none.
-	Stats() *stats.Import
-	// TakeEvents returns the cluster events that imports have generated since the last call, oldest first.
-	TakeEvents() []string
 }
 
 const (
@@ -87,7 +65,7 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 func (srv *Server) UnblockForImport() {
 	w := reply.Writer{}
 	w.Error(errDemoted)
-	for _, b := range srv.blockedCommands() {
+	for _, b := range srv.Clients.blocked() {
 		if b.block.Waiter.Claim() {
 			b.reply(w.Buf)
 		}
@@ -102,9 +80,7 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 		s := newSession(&Port{server: srv, Number: srv.Ports.Plain.Number}, c, w.(*worker))
 		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &redisync.Link{Role: redisync.RoleUpstream}
 		s.UpdateInfo(0)
-		srv.mu.Lock()
-		defer srv.mu.Unlock()
-		srv.clients[s.ID] = s
+		srv.Clients.add(s)
 		return s
 	}
 }

@@ -12,7 +12,7 @@ import (
 // catalog removes the replica from the in-sync set, this node learns of that before its lease expires. A reply is
 // therefore never stale by more than the lease duration.
 func (s *Session) readFromReplica(c keyCommand) bool {
-	replicas, ok := s.Server.Cluster.(control.ReplicaSource)
+	replicas, ok := s.Server.Membership.Cluster().(control.ReplicaSource)
 	// An earlier in-flight command could still change the key.
 	if !ok || s.w.fenced || s.Tracking != nil || s.Replies.len() > 0 {
 		return false

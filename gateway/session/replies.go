@@ -90,7 +90,7 @@ func (r *Replies) applyReplyMode() {
 // overLimit reports whether the unsent output exceeds client-output-buffer-limit for this client class. If so, it
 // counts a disconnection, and the caller must close the connection.
 func (r *Replies) overLimit(class int) bool {
-	totals, l := r.w.srv.Stats, &r.w.srv.Limits.Load().Output[class]
+	totals, l := r.w.srv.Stats, &r.w.srv.Admission.Limits().Output[class]
 	unsent := max(int64(len(r.conn.W.Buf)), r.conn.Unsent())
 	if l.Soft == 0 || unsent <= l.Soft {
 		r.softSince = 0

@@ -30,19 +30,19 @@ var errMalformedScriptCalls = errors.New("malformed list of script calls")
 func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 	for i := range calls {
 		if calls[i].Args != nil {
-			srv.Hub.FeedMonitors(nil, calls[i].DB, calls[i].Args)
+			srv.hub.FeedMonitors(nil, calls[i].DB, calls[i].Args)
 		}
 	}
 }
 
 // countScriptCalls adds the commands called by a script to the node's statistics.
 func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
-	if n := srv.Metrics.CountScriptCalls(calls, srv.Limits.Load().Slow.Tracking); n > 0 {
+	if n := srv.Metrics.CountScriptCalls(calls, srv.Admission.Limits().Slow.Tracking); n > 0 {
 		srv.Stats.Errors.Add(n)
 	}
 }
 
-// EncodeScriptCalls implements peer.Options.EncodeScriptCalls.
+// EncodeScriptCalls implements peer.Hooks.EncodeScriptCalls.
 func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
 	srv.monitorScriptCalls(calls)
 	for i := range calls {

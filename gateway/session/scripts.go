@@ -71,7 +71,7 @@ func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
 		return true
 	}
-	store, ok := srv.Cluster.(control.ScriptStore)
+	store, ok := srv.Membership.Cluster().(control.ScriptStore)
 	if !ok || len(sha) != script.SHALength {
 		return false
 	}

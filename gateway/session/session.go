@@ -2,7 +2,6 @@ package session
 
 import (
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,8 +101,8 @@ func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
 
 // resetSettings restores the settings of a new connection.
 func (s *Session) resetSettings() {
-	users := s.Server.Limits.Load().Users
-	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.NoAuthRequired() && s.Server.Loading() == ""}
+	users := s.Server.Admission.Limits().Users
+	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.NoAuthRequired() && !s.Server.Loading.Active()}
 	s.Conn.W.Proto = reply.RESP2
 	s.shared.mu.Lock()
 	if s.shared.info.Authed || s.shared.info.authStart == 0 { // RESET must not extend the time to authenticate
@@ -126,11 +125,11 @@ func (s *Session) Reset() {
 // Refresh applies changes to the node's settings, or to the session's authentication, that were made during the current
 // iteration.
 func (s *Session) Refresh() {
-	l := s.Server.Limits.Load()
+	l := s.Server.Admission.Limits()
 	if l != s.input.settings && !s.poster.closed.Load() {
 		s.refreshUser(l.Users)
 	}
-	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && s.Server.Loading() == "")
+	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && !s.Server.Loading.Active())
 }
 
 // Info returns a snapshot of the session. It may be called from any goroutine.
@@ -200,20 +199,11 @@ func (s *Session) Closed() {
 	if s.Link != nil && s.Link.Closed != nil {
 		s.Link.Closed()
 	}
-	s.Server.removeSession(s)
+	s.Server.Clients.remove(s)
 }
 
 // isLocal reports whether a client is connected from this machine.
 func isLocal(c *eventloop.Conn) bool {
 	a, err := netip.ParseAddrPort(c.Remote)
 	return c.IsUnix() || err == nil && a.Addr().Unmap().IsLoopback()
-}
-
-func sortByID(list []*Session) {
-	slices.SortFunc(list, func(a, b *Session) int {
-		if a.ID < b.ID {
-			return -1
-		}
-		return 1
-	})
 }

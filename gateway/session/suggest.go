@@ -7,8 +7,8 @@ import (
 
 // Target returns the connection options for reaching this node, for use in suggested commands.
 func (srv *Server) Target() suggest.Target {
-	t := srv.Ports.Target
-	if limits := srv.Limits.Load(); limits != nil && limits.Users != nil {
+	t := srv.Ports.target
+	if limits := srv.Admission.Limits(); limits != nil && limits.Users != nil {
 		t.Password = !limits.Users.NoAuthRequired()
 	}
 	return t

@@ -82,8 +82,8 @@ func (s *Session) submitSlowlog(
 ) {
 	if t := s.pendingTiming(ticket, start); t != nil {
 		t.Args = appendArgs(t.Args[:0])
-	} else if limits, metrics := &s.Server.Limits.Load().Slow, s.Server.Metrics; metrics.CheckLatency(limits, took) {
-		metrics.LogSlow(limits, s, start, took, appendArgs(nil))
+	} else if limits := &s.Server.Admission.Limits().Slow; s.Server.Metrics.CheckLatency(limits, took) {
+		s.Server.Metrics.LogSlow(limits, s, start, took, appendArgs(nil))
 	}
 }
 
@@ -97,7 +97,7 @@ func (s *Session) excludeBlockedTime(began time.Time) {
 // finishTiming records the duration of a command that ran elsewhere. t may be nil.
 func (s *Session) finishTiming(t *stats.Timing) {
 	if t != nil {
-		s.w.stats.FinishTiming(&s.Server.Limits.Load().Slow, t, s)
+		s.w.stats.FinishTiming(&s.Server.Admission.Limits().Slow, t, s)
 	}
 }
 
@@ -107,4 +107,4 @@ func (s *Session) SlowLogOrigin() (id uint64, address, name string) {
 }
 
 // FlushStats adds the counters of this session's event loop to the node's totals.
-func (s *Session) FlushStats() { s.w.stats.Flush(&s.Server.Limits.Load().Slow) }
+func (s *Session) FlushStats() { s.w.stats.Flush(&s.Server.Admission.Limits().Slow) }

@@ -1,5 +1,7 @@
 package session
 
+import "github.com/troupedb/troupe/gateway/admission"
+
 // Unauthenticated clients must not be able to use up maxclients and lock out legitimate ones. Such a client is
 // disconnected after auth-timeout, or earlier if the node has reached maxclients.
 
@@ -12,23 +14,23 @@ const (
 
 // unauthenticatedBefore reports whether the node requires authentication and the client has been unauthenticated since
 // before cutoff, in Unix milliseconds.
-func (i *ClientInfo) unauthenticatedBefore(l *Limits, cutoff int64) bool {
+func (i *ClientInfo) unauthenticatedBefore(l *admission.Limits, cutoff int64) bool {
 	return !i.Authed && i.authStart < cutoff && !l.Users.NoAuthRequired()
 }
 
 // authExpired reports whether the client has exceeded auth-timeout. now is in Unix milliseconds.
-func (i *ClientInfo) authExpired(l *Limits, now int64) bool {
+func (i *ClientInfo) authExpired(l *admission.Limits, now int64) bool {
 	return l.AuthSeconds > 0 && i.unauthenticatedBefore(l, now-int64(l.AuthSeconds)*1000)
 }
 
 // evictUnauthenticated disconnects one client that has not authenticated, and reports whether it found one. The caller
-// holds srv.mu.
-func (srv *Server) evictUnauthenticated(l *Limits, now int64) bool {
+// holds c.mu.
+func (c *Clients) evictUnauthenticated(l *admission.Limits, now int64) bool {
 	examined := 0
-	for id, s := range srv.clients {
+	for id, s := range c.byID {
 		if info := s.Info(); info.unauthenticatedBefore(l, now-authGraceMillis) {
 			s.shared.killed.Store(true)
-			delete(srv.clients, id)
+			delete(c.byID, id)
 			s.Conn.Post(s.Conn.Close)
 			return true
 		}

@@ -37,7 +37,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 
 	// WATCH can also be rejected before it runs.
 	server := tc.nodes[0].Server
-	server.SetLoading("a test")
+	server.Loading.SetReason("a test")
 	expectPrefix("-LOADING", "WATCH", local)
 	if err := server.FinishLoading(func() error { return nil }); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -25,7 +26,9 @@ func (r *yieldRecorder) EndIteration(w any) bool {
 // or the client has disconnected.
 func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
-	srv.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
+	srv.Admission.SetLimits(&admission.Limits{
+		Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20,
+	})
 	recorder := &yieldRecorder{Server: srv}
 	driver, err := eventloop.New(eventloop.Options{Loops: 1}, recorder, func() int { return 0 })
 	if err != nil {

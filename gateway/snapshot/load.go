@@ -16,7 +16,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/functions"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/notice"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -42,7 +41,7 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 		}
 	}
 	for _, setting := range []string{"appenddirname", "appendfilename"} { // the AOF of Redis 7, and of older versions
-		log := sv.srv.Config.Value(setting)
+		log := sv.o.Settings.Value(setting)
 		if _, err := os.Stat(filepath.Join(sv.o.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
 			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. "+
 				"Nothing was changed. Start in another directory or with another --dir, "+
@@ -51,8 +50,8 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 		}
 	}
 	began := time.Now()
-	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Engine.Load(), func(read, total int64) {
-		sv.loadProgress.Store(&session.LoadProgress{Began: began, Read: read, Total: total})
+	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Env.Config.Load(), func(read, total int64) {
+		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
 		progress(fmt.Sprintf("loading %s, %d%%", sv.o.Name, 100*read/max(total, 1)))
 	})
 	if err == nil {

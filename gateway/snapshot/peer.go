@@ -122,7 +122,7 @@ var errFenced = errors.New("this node has lost quorum")
 // checkUnmoved returns an error if any shard may have changed its primary. The former primary may not know about the
 // change.
 func (s *Sources) checkUnmoved() error {
-	if s.svc.srv.Fenced() {
+	if s.svc.srv.Lease.Fenced() {
 		return errFenced
 	}
 	if current := s.svc.srv.Env.Topology.Load(); current != s.topo {

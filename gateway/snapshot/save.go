@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/stats"
 )
@@ -25,7 +25,8 @@ type saveJob struct {
 	done   chan struct{}
 }
 
-// Begin implements session.Saver.
+// Begin starts a save and returns immediately. It returns false if a save is already in progress. Otherwise done is
+// called, on any goroutine, when the save ends.
 func (sv *Saver) Begin(done func(error)) bool {
 	sv.saveMu.Lock()
 	defer sv.saveMu.Unlock()
@@ -170,10 +171,10 @@ func (sv *Saver) Path() string {
 	return sv.file.Path()
 }
 
-// Status implements session.Saver.
-func (sv *Saver) Status() session.SaveStatus {
+// Status returns the state of this node's saves, and the time of the last save by any node.
+func (sv *Saver) Status() SaveStatus {
 	last := sv.settings.Load().Last
-	st := session.SaveStatus{
+	st := SaveStatus{
 		Changes: last.Changes, Failed: last.Failed, Loaded: sv.loadedKeys, Expired: sv.expiredKeys,
 		Done: sv.keysWritten.Load(),
 		Log:  sv.o.Storage.Status(),
@@ -195,7 +196,7 @@ func (sv *Saver) Status() session.SaveStatus {
 	return st
 }
 
-// Rewrite implements session.Saver.
+// Rewrite starts compacting the node's on-disk log. It returns false if a compaction is already in progress.
 func (sv *Saver) Rewrite() bool {
 	return sv.o.Storage.StartCheckpoint(sv.env.Shards, sv.o.CommandCount)
 }
@@ -222,7 +223,7 @@ func (sv *Saver) Tick(now time.Time) {
 func (sv *Saver) saveDue(now time.Time) bool {
 	settings, topo := sv.settings.Load(), sv.env.Topology.Load()
 	lower := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < topo.Self }
-	if sv.srv.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lower) {
+	if sv.srv.Lease.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lower) {
 		return false
 	}
 	sv.saveMu.Lock()
@@ -259,14 +260,20 @@ const publishTimeout = 5 * time.Second
 
 // publish stores save-related settings, given as name-value pairs, in the catalog and on this node.
 func (sv *Saver) publish(ctx context.Context, pairs ...string) {
-	if m := sv.cluster; m != nil {
+	catalog, _ := sv.srv.Membership.Cluster().(control.ClusterSettings)
+	sv.publishTo(ctx, catalog, pairs...)
+}
+
+// publishTo is like publish, for the given catalog. catalog is nil if the node is not in a cluster.
+func (sv *Saver) publishTo(ctx context.Context, catalog control.ClusterSettings, pairs ...string) {
+	if catalog != nil {
 		ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 		defer cancel()
-		if err := m.SetSettings(ctx, pairs...); err != nil {
+		if err := catalog.SetSettings(ctx, pairs...); err != nil {
 			sv.o.Logger.Warn("cannot publish save status to the cluster", "file", sv.Path(), "error", err)
 		}
 	}
-	if err := sv.srv.Config.Adopt(pairs); err != nil { // other nodes apply them from the catalog
+	if err := sv.o.Settings.Adopt(pairs); err != nil { // other nodes apply them from the catalog
 		sv.o.Logger.Error("cannot apply save status", "error", err)
 	}
 }

@@ -73,10 +73,10 @@ func (sv *Saver) queryPeers(request byte) [][]byte {
 	return responses
 }
 
-// OnFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
+// onFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
 // so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the first to
 // start after a crash, so every node that has a file replaces it.
-func (sv *Saver) OnFlushAll(call *saga.Call) (beforeReply func(done func())) {
+func (sv *Saver) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
 	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
 		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
 	}

@@ -17,14 +17,16 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard"
 )
 
 // Saver loads the node's RDB file at startup and saves the cluster's keys to it: for SAVE and BGSAVE, at save
-// points, and on shutdown. It implements session.Saver.
+// points, and on shutdown.
 type Saver struct {
 	saveMu       sync.Mutex
 	running      *saveJob      // nil if no save is in progress
@@ -39,10 +41,9 @@ type Saver struct {
 	flushMu    sync.Mutex    // held during a save after FLUSHALL
 	flushSaves atomic.Uint64 // number of saves started after FLUSHALL
 
-	o       SaverOptions
-	srv     *session.Server
-	env     *saga.Env
-	cluster *cluster.Cluster // set by Start; nil if the node is not in a cluster
+	o   SaverOptions
+	srv *session.Server
+	env *saga.Env
 
 	ctx    context.Context // cancelled when the node stops
 	cancel context.CancelFunc
@@ -52,9 +53,9 @@ type Saver struct {
 	file    *dump.File // nil if no file is configured
 	// content holds the loaded file until its keys are handed to the shards of a newly bootstrapped cluster.
 	content                 *dump.Content
-	functions               *script.Functions                    // function libraries in the loaded file
-	loadedKeys, expiredKeys int                                  // key counts of the loaded file
-	loadProgress            atomic.Pointer[session.LoadProgress] // nil until loading starts
+	functions               *script.Functions            // function libraries in the loaded file
+	loadedKeys, expiredKeys int                          // key counts of the loaded file
+	loadProgress            atomic.Pointer[LoadProgress] // nil until loading starts
 	// runID identifies the run that begins if this node bootstraps the cluster or loads the file. ancestors is the
 	// lineage of the loaded file.
 	runID     string
@@ -74,6 +75,7 @@ type SaverOptions struct {
 	// Clustered is true if the node is going to join a cluster.
 	Clustered bool
 
+	Settings  *config.Store
 	Snapshots *Service
 	Peers     *peer.Network
 	Storage   *lifecycle.Storage
@@ -91,6 +93,7 @@ func NewSaver(srv *session.Server, o SaverOptions) *Saver {
 		sv.file = dump.NewFile(o.Dir, o.Name)
 	}
 	o.Peers.Listen(topicSave, sv.handleRequest)
+	sv.env.OnFlushAll = sv.onFlushAll
 	return sv
 }
 
@@ -100,25 +103,25 @@ func (sv *Saver) ApplySettings(p *config.Persistence) { sv.settings.Store(p) }
 // Cancel interrupts background work without waiting for it; see Stop.
 func (sv *Saver) Cancel() { sv.cancel() }
 
-// Start runs before the node serves clients. c is the cluster that the node has joined, or nil. If the node loaded its
-// file, Start tells the cluster that a new run has begun and that there are no unsaved changes.
-func (sv *Saver) Start(ctx context.Context, c *cluster.Cluster) {
-	sv.cluster = c
+// BeginRun runs before the node serves clients. c is the cluster that the node has joined, or nil. If the node loaded
+// its file, BeginRun tells the cluster that a new run has begun and that there are no unsaved changes.
+func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	if sv.file == nil {
 		return
 	}
 	if err := sv.file.RemoveAbandoned(); err != nil {
 		sv.o.Logger.Warn("cannot remove the temporary file of an interrupted save", "error", err)
 	}
-	if sv.ancestors == nil && sv.cluster != nil {
+	if sv.ancestors == nil && c != nil {
 		return
 	}
+	var catalog control.ClusterSettings
 	losses := int64(0)
-	if sv.cluster != nil {
-		losses = sumOfLosses(sv.cluster.Topology())
+	if c != nil {
+		catalog, losses = c, sumOfLosses(c.Topology())
 	}
 	last := config.SaveRecord{Changes: sv.env.Scripts.Functions().Version}
-	sv.publish(ctx, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
+	sv.publishTo(ctx, catalog, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
 }
 
 // Stop cancels background work and waits for it to finish. Call it only once no more peer requests can arrive.
@@ -189,4 +192,27 @@ func (sv *Saver) progressReporter() func(keys int) {
 			sv.o.Notices.Printf("Saving %s: %d%% done.", notice.Count(total, "key"), 100*int64(keys)/max(total, 1))
 		}
 	}
+}
+
+// SaveStatus holds the persistence state that INFO reports.
+type SaveStatus struct {
+	Last    time.Time     // time of the cluster's last successful save, or zero
+	Changes uint64        // the shards' change count at that save
+	Failed  bool          // a later save has failed
+	Began   time.Time     // start of the save in progress, or zero
+	Took    time.Duration // duration of this node's last save, or -1 if there was none
+	Count   int           // number of saves by this node
+	Done    int64         // keys written by the save in progress
+	// Unloaded is a snapshot file on this node whose data the cluster has not loaded, or nil.
+	Unloaded *stats.SnapshotFile
+	Loading  LoadProgress
+	Log      lifecycle.LogStatus
+	Loaded   int // keys loaded when this node bootstrapped the cluster
+	Expired  int // keys skipped during that load because they had expired
+}
+
+// LoadProgress is the progress of a node that is loading its data from disk.
+type LoadProgress struct {
+	Began       time.Time // zero if the node is not loading
+	Read, Total int64     // in bytes
 }

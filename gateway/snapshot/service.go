@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/feed"
 )
@@ -15,6 +16,7 @@ import (
 // for concurrent use.
 type Service struct {
 	srv          *session.Server
+	settings     *config.Store
 	redisVersion string // for the header of RDB files
 	feed         feed.Feed
 	ctx          context.Context // cancelled when the node stops
@@ -26,14 +28,16 @@ type Service struct {
 }
 
 // New returns the Service of a server whose peer connections are not open yet. The caller must call Stop.
-func New(srv *session.Server, redisVersion string) *Service {
-	svc := &Service{srv: srv, redisVersion: redisVersion, sources: map[string]*source{}}
+func New(srv *session.Server, settings *config.Store, redisVersion string) *Service {
+	svc := &Service{srv: srv, settings: settings, redisVersion: redisVersion, sources: map[string]*source{}}
 	svc.feed.Now = func() int64 { return time.Now().UnixNano() }
 	svc.ctx, svc.cancel = context.WithCancel(context.Background())
 	srv.PeerNet.Listen(topic, svc.handlePeerMessage)
-	srv.Feed = &svc.feed
 	return svc
 }
+
+// Feed returns the feed that carries commands other than key changes to downstream servers.
+func (svc *Service) Feed() *feed.Feed { return &svc.feed }
 
 // Stop ends this node's part in all snapshots. The shards must still be running.
 func (svc *Service) Stop() {

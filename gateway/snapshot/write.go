@@ -59,7 +59,7 @@ type WriteOptions struct {
 
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
-	w := dump.NewWriter(out, s.svc.redisVersion, s.svc.srv.Config.Value("rdbcompression") == "yes")
+	w := dump.NewWriter(out, s.svc.redisVersion, s.svc.settings.Value("rdbcompression") == "yes")
 	if o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}

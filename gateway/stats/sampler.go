@@ -32,8 +32,7 @@ type Sampler struct {
 	DiskUsage  atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
 	CertExpiry atomic.Int64 // expiry of the node's certificate in Unix milliseconds; probed outside the event loops
 
-	RecentLog *LogBuffer // recent lines of the node's log, or nil if they are not retained
-	previous  counterSnapshot
+	previous counterSnapshot
 }
 
 // sample holds the counter values at a point in time, given in Unix milliseconds.

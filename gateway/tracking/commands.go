@@ -13,12 +13,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands lists the CLIENT subcommands for client-side caching.
-var Commands = []session.Command{
-	{Spec: &CachingSpec, Run: clientCaching},
-	{Spec: &GetredirSpec, Run: clientGetredir},
-	{Spec: &TrackingSpec, Run: clientTracking, ForPeer: redirectExistsForPeer},
-	{Spec: &TrackingInfoSpec, Run: clientTrackingInfo},
+// Commands returns the CLIENT subcommands for client-side caching.
+func Commands(t *Tracker) []session.Command {
+	return []session.Command{
+		{Spec: &CachingSpec, Run: clientCaching},
+		{Spec: &GetredirSpec, Run: clientGetredir},
+		{Spec: &TrackingSpec, Run: t.clientTracking, ForPeer: redirectExistsForPeer},
+		{Spec: &TrackingInfoSpec, Run: clientTrackingInfo},
+	}
 }
 
 // TrackingSpec describes CLIENT TRACKING.
@@ -112,10 +114,7 @@ const (
 	errCachingNo  reply.Error = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 )
 
-// trackerOf returns the tracker of a session's node.
-func trackerOf(s *session.Session) *Tracker { return s.Server.Tracker.(*Tracker) }
-
-func clientTracking(s *session.Session, r *session.LocalCall) {
+func (t *Tracker) clientTracking(s *session.Session, r *session.LocalCall) {
 	mode := &session.Tracking{Broken: &atomic.Bool{}}
 	if err := parseOptions(r.Args[3:], mode); err != "" {
 		r.Out.Error(err)
@@ -131,18 +130,18 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 						": the redirect target could not be checked"))
 					return
 				}
-				applyTracking(s, r, mode, replies.Sum() > 0)
+				t.applyTracking(s, r, mode, replies.Sum() > 0)
 			})
 		return
 	}
-	applyTracking(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
+	t.applyTracking(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
 }
 
 // redirectExistsForPeer replies with 1 if the command's redirect target is connected to this node, and with 0
 // otherwise.
 func redirectExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	var mode session.Tracking
-	if len(args) > 3 && parseOptions(args[3:], &mode) == "" && srv.ClientByID(mode.Redirect) != nil {
+	if len(args) > 3 && parseOptions(args[3:], &mode) == "" && srv.Clients.Find(mode.Redirect) != nil {
 		w.Int(1)
 		return
 	}
@@ -185,10 +184,10 @@ func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 
 // applyTracking validates and applies CLIENT TRACKING. targetOnPeer is true if the redirect target is taken to exist on
 // another node.
-func applyTracking(s *session.Session, r *session.LocalCall, mode *session.Tracking, targetOnPeer bool) {
+func (t *Tracker) applyTracking(s *session.Session, r *session.LocalCall, mode *session.Tracking, targetOnPeer bool) {
 	on := engine.IsKeyword(r.Args[2], "ON")
 	switch {
-	case mode.Redirect != 0 && !targetOnPeer && s.Server.ClientByID(mode.Redirect) == nil:
+	case mode.Redirect != 0 && !targetOnPeer && s.Server.Clients.Find(mode.Redirect) == nil:
 		r.Out.Error(errNoClient)
 		return
 	case on:
@@ -200,7 +199,7 @@ func applyTracking(s *session.Session, r *session.LocalCall, mode *session.Track
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	t, prev := trackerOf(s), s.Tracking
+	prev := s.Tracking
 	if !on {
 		if s.Caching = false; prev != nil {
 			t.RemoveSession(s)

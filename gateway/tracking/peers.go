@@ -58,7 +58,7 @@ func (t *Tracker) ApplyTopology(topo *topology.Topology) {
 func (t *Tracker) Tick() {
 	for _, p := range t.peerList() {
 		// Lock order: never acquire t.mu while holding p.mu.
-		up, version := p.reachable(t.server.PeerNet), t.prefixVersion()
+		up, version := p.reachable(t.net), t.prefixVersion()
 		p.mu.Lock()
 		disconnected := p.up && !up
 		if p.up = up; disconnected { // the peer may have dropped its state for this node
@@ -132,7 +132,7 @@ func (p *peerState) sendPending(t *Tracker) {
 		return
 	}
 	p.mu.Unlock()
-	t.server.PeerNet.Query(p.number, topicTracking, content, func(response []byte, ok bool) {
+	t.net.Query(p.number, topicTracking, content, func(response []byte, ok bool) {
 		disconnected, ok := parseResponse(response, ok)
 		p.mu.Lock()
 		missed := ok && p.missedPrefixes && version > 0

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -16,7 +18,9 @@ import (
 // Tracker holds a node's client-side caching state. It is safe for concurrent use.
 type Tracker struct {
 	engine.Tracking
-	server *session.Server
+	env      *saga.Env
+	net      *peer.Network
+	sessions *session.Clients // all clients of the node
 
 	mu               sync.RWMutex
 	clients          map[*session.Session]*session.Tracking
@@ -33,24 +37,20 @@ type Tracker struct {
 	serving [topology.MaxMembers + 1]atomic.Int32
 }
 
-// New returns a tracker without clients. Use Attach to connect it to its node.
-func New() *Tracker {
+// New returns a tracker without clients. It must be called before peer connections are opened.
+func New(env *saga.Env, net *peer.Network, sessions *session.Clients) *Tracker {
 	t := &Tracker{
+		env: env, net: net, sessions: sessions,
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
 		peers: map[topology.MemberNumber]*peerState{},
 	}
 	t.Invalidate, t.flush = t.onChanges, t.notifyClients
+	env.InvalidateAll = t.InvalidateAll
+	net.Listen(topicTracking, t.receive)
 	return t
 }
 
-// Attach connects the tracker to its node. Call it once, before any client connects.
-func (t *Tracker) Attach(srv *session.Server) {
-	t.server, srv.Tracker = srv, t
-	srv.Env.InvalidateAll = t.InvalidateAll
-	srv.PeerNet.Listen(topicTracking, t.receive)
-}
-
-// Counts implements session.Tracker.
+// Counts returns the number of tracking clients on this node and the number of prefixes that they track.
 func (t *Tracker) Counts() (clients, prefixes int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -160,7 +160,7 @@ func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []
 	}
 	node := nodeOf(mode.Redirect)
 	p := t.peers[node]
-	target := t.server.ClientByID(mode.Redirect)
+	target := t.sessions.Find(mode.Redirect)
 	switch {
 	case target != nil:
 		target.Invalidate(session.Invalidation{Keys: keys, Redirected: true})
@@ -179,7 +179,7 @@ func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []
 func (t *Tracker) deliverRedirected(list []redirectedKeys) []byte {
 	response := []byte{statusAccepted}
 	for _, r := range list {
-		if target := t.server.ClientByID(r.target); target != nil {
+		if target := t.sessions.Find(r.target); target != nil {
 			target.Invalidate(session.Invalidation{Keys: r.keys, Redirected: true})
 		} else {
 			response = binary.AppendUvarint(response, r.target)
@@ -276,8 +276,8 @@ func (t *Tracker) updateTrackAll(done func()) {
 		return
 	}
 	var pendingShards countdown
-	pendingShards.start(len(t.server.Env.Shards), done)
-	for _, h := range t.server.Env.Shards {
+	pendingShards.start(len(t.env.Shards), done)
+	for _, h := range t.env.Shards {
 		h.SyncBroadcastTracking(pendingShards.done)
 	}
 }
@@ -333,7 +333,7 @@ func (t *Tracker) completeWaits(expired *prefixWait) {
 	t.mu.Lock()
 	floor := t.version
 	for _, p := range t.peers {
-		floor = min(floor, p.knownVersion(t.server.PeerNet))
+		floor = min(floor, p.knownVersion(t.net))
 	}
 	var due []*prefixWait
 	t.waits = slices.DeleteFunc(t.waits, func(w *prefixWait) bool {

@@ -40,11 +40,11 @@ func (c *Config) load(d *acl.Draft) error {
 }
 
 // Apply activates the configured users on a node that has not joined a cluster yet.
-func (c *Config) Apply(srv *session.Server) error {
+func (c *Config) Apply(srv *session.Server, settings *config.Store) error {
 	if !c.isSet() {
 		return nil
 	}
-	return aclcmd.ChangeUsers(context.Background(), srv, func(d *acl.Draft) error {
+	return aclcmd.ChangeUsers(context.Background(), srv, settings, func(d *acl.Draft) error {
 		if err := c.load(d); err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (c *Config) Apply(srv *session.Server) error {
 
 // BootstrapSettings returns the settings that seed a new cluster with this node's users.
 func BootstrapSettings(srv *session.Server) []string {
-	if users := srv.Limits.Load().Users; users.Epoch > 0 {
+	if users := srv.Admission.Limits().Users; users.Epoch > 0 {
 		return config.UserSettings(users.Stored)
 	}
 	return nil
@@ -67,7 +67,7 @@ const storeTimeout = 30 * time.Second
 // Reconcile decides which users apply once the node is a member. The node's own users win if the cluster has no users
 // or no other members. Otherwise the cluster's users are kept, because an outdated file on one machine must not bring
 // back a deleted user. members is the size of the cluster.
-func (c *Config) Reconcile(srv *session.Server, members int, log *slog.Logger) error {
+func (c *Config) Reconcile(srv *session.Server, settings *config.Store, members int, log *slog.Logger) error {
 	if !c.isSet() {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (c *Config) Reconcile(srv *session.Server, members int, log *slog.Logger) e
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	if err := aclcmd.ChangeUsers(ctx, srv, c.load); err != nil {
+	if err := aclcmd.ChangeUsers(ctx, srv, settings, c.load); err != nil {
 		return fmt.Errorf("store the users from --user or --aclfile in the cluster: %w", err)
 	}
 	log.Warn("replaced the cluster's ACL users with this node's configured users")

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/session"
 )
 
 const (
@@ -25,10 +26,11 @@ const (
 // to run, so it adds no cost to commands. It counts its own ticks instead of reading a clock, because time during which
 // the whole process was paused or not scheduled says nothing about an individual loop.
 type Watchdog struct {
-	srv                  *session.Server
-	clients, replication Loops
-	log                  *slog.Logger
-	stop                 chan struct{}
+	env      *saga.Env
+	settings *config.Store
+	log      *slog.Logger
+	stop     chan struct{}
+	stall    atomic.Pointer[cluster.Stall]
 
 	probes map[string]*probe // keyed by the name of the loop or shard
 	worst  string            // name of the probe that has waited longest, as of this tick
@@ -44,27 +46,34 @@ type probe struct {
 // Loops lists a group of event loops. It is called before each round of probes.
 type Loops func() []eventloop.PostFunc
 
-// Start starts watching the shards of srv and the given event loops. replication may be nil. The watchdog has its own
+// New returns a watchdog for the shards of env. log may be nil.
+func New(env *saga.Env, settings *config.Store, log *slog.Logger) *Watchdog {
+	return &Watchdog{env: env, settings: settings, log: log, stop: make(chan struct{}), probes: map[string]*probe{}}
+}
+
+// Start starts watching the shards and the given event loops. replication may be nil. The watchdog has its own
 // goroutine, because an actor that runs the messages of shards can be blocked together with them.
-func Start(srv *session.Server, clients, replication Loops, log *slog.Logger) *Watchdog {
-	w := &Watchdog{
-		srv: srv, clients: clients, replication: replication, log: log,
-		stop: make(chan struct{}), probes: map[string]*probe{},
+func (w *Watchdog) Start(clients, replication Loops) { go w.run(clients, replication) }
+
+// Stall returns the latest finding. It is the zero value while the node is making progress. It may be called from any
+// goroutine.
+func (w *Watchdog) Stall() cluster.Stall {
+	if stall := w.stall.Load(); stall != nil {
+		return *stall
 	}
-	go w.run()
-	return w
+	return cluster.Stall{}
 }
 
 // Stop stops the watchdog. It does not wait, because a probe may be running on a blocked shard.
 func (w *Watchdog) Stop() { close(w.stop) }
 
-func (w *Watchdog) run() {
+func (w *Watchdog) run(clients, replication Loops) {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			w.probeAll()
+			w.probeAll(clients, replication)
 			w.publish()
 		case <-w.stop:
 			return
@@ -72,17 +81,17 @@ func (w *Watchdog) run() {
 	}
 }
 
-func (w *Watchdog) probeAll() {
+func (w *Watchdog) probeAll(clients, replication Loops) {
 	w.worst, w.waited = "", 0
-	for i, post := range w.clients() {
+	for i, post := range clients() {
 		w.probe("event loop "+strconv.Itoa(i), post)
 	}
-	if w.replication != nil {
-		for _, post := range w.replication() {
+	if replication != nil {
+		for _, post := range replication() {
 			w.probe("the replication event loop", post)
 		}
 	}
-	for i, h := range w.srv.Env.Shards {
+	for i, h := range w.env.Shards {
 		if h.RemotePrimary() != 0 {
 			continue
 		}
@@ -113,15 +122,14 @@ func (w *Watchdog) probe(name string, post eventloop.PostFunc) {
 
 // publish exposes the result of this tick to /ready, the heartbeats and the log.
 func (w *Watchdog) publish() {
-	srv := w.srv
-	timeout, _ := strconv.Atoi(srv.Config.Value("stall-timeout")) // Config validation only accepts integers.
+	timeout, _ := strconv.Atoi(w.settings.Value("stall-timeout")) // Config validation only accepts integers.
 	var stall cluster.Stall
 	if timedOut := timeout > 0 && w.waited >= timeout; timedOut || w.waited >= stallWarningIntervals {
 		description := fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited)
 		stall = cluster.Stall{Description: description, TimedOut: timedOut}
 	}
-	before := srv.Stall()
-	srv.SetStall(stall)
+	before := w.Stall()
+	w.stall.Store(&stall)
 	switch log := w.log; {
 	case log == nil:
 	case stall.TimedOut && !before.TimedOut:

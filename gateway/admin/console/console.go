@@ -20,11 +20,14 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/watchdog"
 )
 
 // DefaultPort is the port of redis_exporter, so that existing scrape jobs work unchanged.
@@ -52,6 +55,10 @@ type Config struct {
 	PortGiven  bool // if false, listen on any free port instead of Port
 	MaxConns   int  // maximum open connections; at least 2
 	Server     *session.Server
+	Settings   *config.Store
+	Info       *info.Reporter
+	Importer   *upstream.Importer
+	Watchdog   *watchdog.Watchdog
 	Secret     nodeauth.Secret                          // signs login tokens; if zero, a random key is used
 	Certs      *auth.TLSSource                          // enables HTTPS unless nil
 	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
@@ -88,7 +95,7 @@ func Start(cfg Config) (*Console, error) {
 	c.addr = l.Addr().(*net.TCPAddr)
 	cfg.Server.Ports.Console.Store(int32(c.addr.Port))
 	l = connlimit.New(cfg.MaxConns, evictionGrace).Listener(l)
-	if c.guard = (guard{cfg.Server, cfg.Certs, cfg.Secret}); cfg.Certs != nil {
+	if c.guard = (guard{cfg.Server, cfg.Settings, cfg.Certs, cfg.Secret}); cfg.Certs != nil {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.tlsConfigForClient})
 	}
 	c.http = http.Server{
@@ -131,7 +138,7 @@ func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.handleReady)
-	scrape := bufferResponse(metrics.Handler(c.cfg.Server, c.watcher.alerts.active))
+	scrape := bufferResponse(metrics.Handler(c.cfg.Info, c.cfg.Watchdog, c.watcher.alerts.active))
 	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)
@@ -151,13 +158,13 @@ func (c *Console) routes() http.Handler {
 
 // handleReady reports whether this node is ready to receive client traffic.
 func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
-	srv := c.cfg.Server
-	switch loadingErr := srv.Loading(); {
+	srv, stall := c.cfg.Server, c.cfg.Watchdog.Stall()
+	switch loadingErr := srv.Loading.Err(); {
 	case loadingErr != "":
 		http.Error(w, string(loadingErr), http.StatusServiceUnavailable)
-	case srv.Stall().Description != "":
-		http.Error(w, srv.Stall().Description, http.StatusServiceUnavailable)
-	case srv.Fenced():
+	case stall.Description != "":
+		http.Error(w, stall.Description, http.StatusServiceUnavailable)
+	case srv.Lease.Fenced():
 		http.Error(w, "this node has lost quorum", http.StatusServiceUnavailable)
 	default:
 		fmt.Fprintln(w, "ready")

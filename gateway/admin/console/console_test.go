@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -73,10 +74,11 @@ func TestTokens(t *testing.T) {
 		"no token":                          {"", "secret"},
 		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
-		g, r := guard{srv: &session.Server{}, secret: secret}, httptest.NewRequest("GET", "/view", nil)
-		var limits session.Limits
+		g := guard{srv: &session.Server{Admission: admission.NewController(nil)}, secret: secret}
+		r := httptest.NewRequest("GET", "/view", nil)
+		var limits admission.Limits
 		limits.Users = usersWithPassword(c.password)
-		g.srv.Limits.Store(&limits)
+		g.srv.Admission.SetLimits(&limits)
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		if loggedIn := g.authenticate(r) != nil; loggedIn != (name == "valid") {
 			t.Errorf("%s: logged in: %v", name, loggedIn)

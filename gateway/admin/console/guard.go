@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -18,9 +19,10 @@ import (
 // only to browsers on the node's own machine. Otherwise it requires a login. The monitoring endpoints are public, as
 // with redis_exporter.
 type guard struct {
-	srv    *session.Server
-	certs  *auth.TLSSource
-	secret nodeauth.Secret
+	srv      *session.Server
+	settings *config.Store
+	certs    *auth.TLSSource
+	secret   nodeauth.Secret
 }
 
 // tlsConfigForClient returns the node's TLS configuration with client certificates made optional, because monitoring
@@ -34,8 +36,8 @@ func (g *guard) tlsConfigForClient(*tls.ClientHelloInfo) (*tls.Config, error) {
 // lacksCertificate reports whether a request is missing a required client certificate. A certificate is required if the
 // node has no plaintext port and tls-auth-clients is yes.
 func (g *guard) lacksCertificate(r *http.Request) bool {
-	return r.TLS != nil && !hasVerifiedCert(r) && g.srv.Config.Value("port") == "0" &&
-		g.srv.Config.Value("tls-auth-clients") == "yes"
+	return r.TLS != nil && !hasVerifiedCert(r) && g.settings.Value("port") == "0" &&
+		g.settings.Value("tls-auth-clients") == "yes"
 }
 
 func hasVerifiedCert(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
@@ -43,7 +45,7 @@ func hasVerifiedCert(r *http.Request) bool { return r.TLS != nil && len(r.TLS.Ve
 // publicPaths lists the paths that are served to any address without a login.
 var publicPaths = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
 
-func (g *guard) users() *acl.Users { return g.srv.Limits.Load().Users }
+func (g *guard) users() *acl.Users { return g.srv.Admission.Limits().Users }
 
 // isTrusted reports whether a request has a verified client certificate or comes from a browser on this machine. A
 // local request must also have a local Host header, to prevent DNS rebinding.

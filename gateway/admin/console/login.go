@@ -39,10 +39,10 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	case session.ErrTooManyFailures:
 		http.Error(w, "Too many failed logins. Try again in a minute.", http.StatusTooManyRequests)
 	case session.ErrWrongPass:
-		srv.ACL.Log.Add(auth.LogEntry{
+		srv.Denials.Add(auth.LogEntry{
 			Denial: auth.Denial{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
 			Count:  1, At: time.Now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
-		}, srv.Limits.Load().LogEntries)
+		}, srv.Admission.Limits().LogEntries)
 		http.Error(w, "Wrong user name or password.", http.StatusForbidden)
 	default:
 		http.Error(w, string(err), http.StatusServiceUnavailable)

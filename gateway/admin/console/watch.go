@@ -10,7 +10,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -87,7 +86,7 @@ func (w *watcher) run(ctx context.Context) {
 				w.broadcast(w.currentView(ctx))
 			}
 		}
-		if w.srv.Loading() == "" {
+		if !w.srv.Loading.Active() {
 			w.checkAlerts(ctx, topo, tick%(alertIntervalSeconds*ticksPerSecond))
 		}
 	}
@@ -100,7 +99,7 @@ func (w *watcher) publishEvents(before, after *topology.Topology) {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
-	for _, text := range w.srv.Importer.TakeEvents() {
+	for _, text := range w.cfg.Importer.TakeEvents() {
 		w.journal.Record(health.Event{At: time.Now().UnixMilli(), Message: text, Label: "import"})
 	}
 	for _, m := range health.SentinelEvents(before, after) {
@@ -115,13 +114,13 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 	if tick == 0 {
 		w.sampleDiskAndCert()
 	}
-	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Fenced(); {
+	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():
 	case tick == 0:
 		w.pollNodes(time.Now())
 	case tick == ticksPerSecond:
 		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), topo.ClusterName,
-			w.srv.Config.Value("alert-webhook"), w.cfg.Log)
+			w.cfg.Settings.Value("alert-webhook"), w.cfg.Log)
 	}
 }
 
@@ -158,7 +157,7 @@ func (w *watcher) statsArgs(step, since int64) [][]byte {
 // pollNodes requests stats from every node that has no request outstanding.
 func (w *watcher) pollNodes(now time.Time) {
 	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
-	w.storeReport(info.NodeStats(w.srv, args))
+	w.storeReport(w.cfg.Info.NodeStats(args))
 	for _, n := range w.srv.Peers() {
 		w.mu.Lock()
 		pending := w.pending[n]
@@ -191,7 +190,7 @@ func (w *watcher) storeReport(node *stats.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &statsReport{at: time.Now(), node: node}
-	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && w.srv.Loading() == "" {
+	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.srv.Loading.Active() {
 		next.incarnation = m.IncarnationID
 	}
 	w.reports[topology.MemberNumber(node.Number)] = next
@@ -209,7 +208,7 @@ func (w *watcher) currentView(ctx context.Context) *view {
 // status returns the cluster status. Details that only the catalog leader knows are missing unless it responds within
 // statusTimeout.
 func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
-	if c := w.srv.Recoverer(); c != nil {
+	if c := w.srv.Membership.Recoverer(); c != nil {
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
@@ -226,7 +225,7 @@ func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 	}
 	st := control.StatusOf(&topo)
 	if self := st.Node(topo.Self); self != nil {
-		self.Stall = w.srv.Stall().Description
+		self.Stall = w.cfg.Watchdog.Stall().Description
 	}
 	return st
 }
@@ -240,7 +239,7 @@ func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...st
 	for _, arg := range extraArgs {
 		args = append(args, []byte(arg))
 	}
-	nodes := []stats.Node{*info.NodeStats(w.srv, args)}
+	nodes := []stats.Node{*w.cfg.Info.NodeStats(args)}
 	responses := make(chan session.PeerReplies, 1)
 	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(replies session.PeerReplies) { responses <- replies })
 	select {

@@ -15,18 +15,21 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/gateway/watchdog"
 )
 
 // Handler serves a node's metrics. alerts returns the alerts that the node is currently raising.
-func Handler(srv *session.Server, alerts func() []health.Finding) http.Handler {
+func Handler(reporter *info.Reporter, dog *watchdog.Watchdog, alerts func() []health.Finding) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(&collector{srv: srv, alerts: alerts})
+	r.MustRegister(&collector{srv: reporter.Server, info: reporter, watchdog: dog, alerts: alerts})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 
 // collector reads the node's metrics at each scrape. Collect may run concurrently.
 type collector struct {
 	srv       *session.Server
+	info      *info.Reporter
+	watchdog  *watchdog.Watchdog
 	alerts    func() []health.Finding
 	failovers failoverCounter
 }
@@ -52,11 +55,15 @@ func (s sink) emit(k kind, name, help string, value float64, labels ...string) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
-	c.srv.Inspect(func() { c.collect(sink{out}) })
+	if loading := c.srv.Loading; loading.Active() {
+		loading.Hold() // The node must not install its shards while they are being read.
+		defer loading.Release()
+	}
+	c.collect(sink{out})
 }
 
 func (c *collector) collect(s sink) {
-	began, fields := time.Now(), info.LocalFields(c.srv)
+	began, fields := time.Now(), c.info.LocalFields()
 	for _, m := range redisMetrics {
 		if v, ok := parseNumber(fields[m.field]); ok {
 			s.emit(m.kind, "redis_"+m.name, m.help, v)
@@ -100,7 +107,7 @@ func (c *collector) collectDerived(s sink, fields map[string]string) {
 	srv := c.srv
 	s.emit(gauge, "redis_start_time_seconds", "Start time of the node as a Unix timestamp", float64(srv.Started.Unix()))
 	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or "+
-		"else the machine's memory", float64(info.MemoryLimit(srv)))
+		"else the machine's memory", float64(c.info.MemoryLimit()))
 	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine",
 		numberOrZero(fields["total_system_memory"]))
 	s.emit(gauge, "redis_config_maxclients", "The maxclients setting", numberOrZero(fields["maxclients"]))
@@ -174,7 +181,7 @@ func (c *collector) collectCluster(s sink) {
 		}
 	}
 	ok := 1.0
-	if down > 0 || c.srv.Fenced() {
+	if down > 0 || c.srv.Lease.Fenced() {
 		ok = 0
 	}
 	s.emit(gauge, "redis_cluster_state", "1 if all slots are available and this node has quorum", ok)
@@ -188,7 +195,7 @@ func (c *collector) collectCluster(s sink) {
 		s.emit(gauge, "troupe_nodes", "Number of nodes in each state", float64(states[state]), "state", state.String())
 	}
 	stalled := 0.0
-	if c.srv.Stall().Description != "" {
+	if c.watchdog.Stall().Description != "" {
 		stalled = 1
 	}
 	s.emit(gauge, "troupe_stalled", "1 if an event loop or shard on this node is making no progress", stalled)

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func currentUsers(srv *session.Server) *acl.Users { return srv.Limits.Load().Users }
+func currentUsers(srv *session.Server) *acl.Users { return srv.Admission.Limits().Users }
 
 func aclWhoami(s *session.Session, r *session.LocalCall) { r.Out.BulkString(s.User.Name) }
 

@@ -27,22 +27,22 @@ const errNoACLFile reply.Error = "ERR This Redis instance is not configured to u
 	"command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store " +
 	"users in the Redis configuration."
 
-func aclSetuser(s *session.Session, r *session.LocalCall) {
+func (h *handlers) aclSetuser(s *session.Session, r *session.LocalCall) {
 	args := handler.ToStrings(r.Args[2:])
-	runUserChange(s, r, func(d *acl.Draft) error { return d.Set(args[0], args[1:]) }, (*reply.Writer).OK)
+	h.runUserChange(s, r, func(d *acl.Draft) error { return d.Set(args[0], args[1:]) }, (*reply.Writer).OK)
 }
 
-func aclDeluser(s *session.Session, r *session.LocalCall) {
+func (h *handlers) aclDeluser(s *session.Session, r *session.LocalCall) {
 	names, deleted := handler.ToStrings(r.Args[2:]), 0
-	runUserChange(s, r, func(d *acl.Draft) (err error) {
+	h.runUserChange(s, r, func(d *acl.Draft) (err error) {
 		deleted, err = d.Delete(names)
 		return err
 	}, func(w *reply.Writer) { w.Int(int64(deleted)) })
 }
 
-func aclLoad(s *session.Session, r *session.LocalCall) {
-	name := s.Server.Config.Value("aclfile")
-	runUserChange(s, r, func(d *acl.Draft) error {
+func (h *handlers) aclLoad(s *session.Session, r *session.LocalCall) {
+	name := h.settings.Value("aclfile")
+	h.runUserChange(s, r, func(d *acl.Draft) error {
 		if name == "" {
 			return errNoACLFile
 		}
@@ -69,10 +69,10 @@ func LogSkippedRules(d *acl.Draft) {
 
 // runUserChange applies edit to the ACL users and replies once every node enforces the result. A node that does not
 // respond has lost its lease by the time the wait ends, and cannot renew the lease until it has applied the change.
-func runUserChange(
+func (h *handlers) runUserChange(
 	s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, writeReply func(*reply.Writer),
 ) {
-	if reason := s.Server.Loading(); reason != "" { // the catalog is not available yet
+	if reason := s.Server.Loading.Err(); reason != "" { // the catalog is not available yet
 		r.Out.Error(reason)
 		return
 	}
@@ -83,8 +83,8 @@ func runUserChange(
 			writeReply(r.Out)
 		}
 	}
-	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, edit) }
-	if _, shared := s.Server.Cluster.(control.SettingsSwapper); !shared {
+	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, h.settings, edit) }
+	if _, shared := s.Server.Membership.Cluster().(control.SettingsSwapper); !shared {
 		finish(r, change(context.Background()))
 		return
 	}
@@ -115,10 +115,10 @@ func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 // ChangeUsers applies edit to the ACL users of the cluster, or of the node if it was started with --isolated, and
 // returns once this node enforces the result. If a concurrent change commits first, edit is called again on the updated
 // users.
-func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft) error) error {
-	store, ok := srv.Cluster.(control.SettingsSwapper)
+func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Store, edit func(*acl.Draft) error) error {
+	store, ok := srv.Membership.Cluster().(control.SettingsSwapper)
 	if !ok {
-		store = srv.Config
+		store = settings
 	}
 	for {
 		before, d := DraftUsers(srv)
@@ -154,18 +154,18 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 
 // DraftUsers returns the ACL users that the node currently enforces, and an editable draft of them.
 func DraftUsers(srv *session.Server) (*acl.Users, *acl.Draft) {
-	l := srv.Limits.Load()
+	l := srv.Admission.Limits()
 	return l.Users, l.Users.Draft(acl.RuleContext{Table: srv.Table, AllChannels: l.AllChannels})
 }
 
 // aclSave implements ACL SAVE. It writes the aclfile on every node that has one, because any of them may bootstrap the
 // next cluster.
-func aclSave(s *session.Session, r *session.LocalCall) {
-	if s.Server.Config.Value("aclfile") == "" {
+func (h *handlers) aclSave(s *session.Session, r *session.LocalCall) {
+	if h.settings.Value("aclfile") == "" {
 		r.Out.Error(errNoACLFile)
 		return
 	}
-	if err := saveUsers(s.Server); err != "" {
+	if err := h.saveUsers(s.Server); err != "" {
 		r.Out.Error(err)
 		return
 	}
@@ -184,8 +184,8 @@ func aclSave(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func aclSaveForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	if err := saveUsers(srv); err != "" {
+func (h *handlers) aclSaveForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	if err := h.saveUsers(srv); err != "" {
 		w.Error(err)
 		return
 	}
@@ -193,8 +193,8 @@ func aclSaveForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 // saveUsers writes this node's aclfile, if it has one.
-func saveUsers(srv *session.Server) reply.Error {
-	name := srv.Config.Value("aclfile")
+func (h *handlers) saveUsers(srv *session.Server) reply.Error {
+	name := h.settings.Value("aclfile")
 	if name == "" {
 		return ""
 	}

@@ -43,11 +43,11 @@ const denialFields = 7
 
 func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	if isLogReset(args) {
-		srv.ACL.Log.Reset()
+		srv.Denials.Reset()
 		w.OK()
 		return
 	}
-	list := srv.ACL.Log.Entries()
+	list := srv.Denials.Entries()
 	w.Array(denialFields * len(list))
 	for _, e := range list {
 		w.Int(e.Count)
@@ -58,7 +58,7 @@ func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 
 // mergeDenials merges this node's entries with those of the peers that responded, newest first.
 func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEntry {
-	list := srv.ACL.Log.Entries()
+	list := srv.Denials.Entries()
 	for i := range replies {
 		var v []reply.Value
 		reply.Elements(replies[i].Reply, func(next reply.Value) { v = append(v, next) })

@@ -2,28 +2,35 @@ package aclcmd
 
 import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Commands lists the ACL subcommands. Those that only read users also have a ForPeer handler, so that a transaction
+// Commands returns the ACL subcommands. Those that only read users also have a ForPeer handler, so that a transaction
 // runs them in order with the subcommands that change users.
-var Commands = []session.Command{
-	{Spec: &aclSpec},
-	{Spec: &aclCatSpec, Run: aclCat},
-	{Spec: &aclDeluserSpec, Run: aclDeluser, ForPeer: aclEpochForPeer},
-	{Spec: &aclDryrunSpec, Run: aclDryrun, ForPeer: aclEpochForPeer},
-	{Spec: &aclGenpassSpec, Run: aclGenpass},
-	{Spec: &aclGetuserSpec, Run: aclGetuser, ForPeer: aclEpochForPeer},
-	{Spec: &aclHelpSpec, Run: aclHelp},
-	{Spec: &aclListSpec, Run: aclList, ForPeer: aclEpochForPeer},
-	{Spec: &aclLoadSpec, Run: aclLoad, ForPeer: aclEpochForPeer},
-	{Spec: &aclLogSpec, Run: aclLog, ForPeer: aclLogForPeer},
-	{Spec: &aclSaveSpec, Run: aclSave, ForPeer: aclSaveForPeer},
-	{Spec: &aclSetuserSpec, Run: aclSetuser, ForPeer: aclEpochForPeer},
-	{Spec: &aclUsersSpec, Run: aclUsers, ForPeer: aclEpochForPeer},
-	{Spec: &aclWhoamiSpec, Run: aclWhoami},
+func Commands(settings *config.Store) []session.Command {
+	h := &handlers{settings: settings}
+	return []session.Command{
+		{Spec: &aclSpec},
+		{Spec: &aclCatSpec, Run: aclCat},
+		{Spec: &aclDeluserSpec, Run: h.aclDeluser, ForPeer: aclEpochForPeer},
+		{Spec: &aclDryrunSpec, Run: aclDryrun, ForPeer: aclEpochForPeer},
+		{Spec: &aclGenpassSpec, Run: aclGenpass},
+		{Spec: &aclGetuserSpec, Run: aclGetuser, ForPeer: aclEpochForPeer},
+		{Spec: &aclHelpSpec, Run: aclHelp},
+		{Spec: &aclListSpec, Run: aclList, ForPeer: aclEpochForPeer},
+		{Spec: &aclLoadSpec, Run: h.aclLoad, ForPeer: aclEpochForPeer},
+		{Spec: &aclLogSpec, Run: aclLog, ForPeer: aclLogForPeer},
+		{Spec: &aclSaveSpec, Run: h.aclSave, ForPeer: h.aclSaveForPeer},
+		{Spec: &aclSetuserSpec, Run: h.aclSetuser, ForPeer: aclEpochForPeer},
+		{Spec: &aclUsersSpec, Run: aclUsers, ForPeer: aclEpochForPeer},
+		{Spec: &aclWhoamiSpec, Run: aclWhoami},
+	}
 }
+
+// handlers holds the dependencies of the commands.
+type handlers struct{ settings *config.Store }
 
 const aclFlags = command.NoScript | command.Loading | command.Stale
 

@@ -11,41 +11,43 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// clusterCommands lists CLUSTER and the related commands that cluster-mode clients send. Any node can execute any
+// clusterCommands returns CLUSTER and the related commands that cluster-mode clients send. Any node can execute any
 // command, so Troupe never replies with MOVED. Routing by slot only saves a client the hop through another node.
-var clusterCommands = requireClusterMode([]session.Command{
-	{Spec: &askingSpec, Run: clusterOK},
-	{Spec: &readonlySpec, Run: readOnlyHandler(true)},
-	{Spec: &readwriteSpec, Run: readOnlyHandler(false)},
-	{Spec: &clusterSpec},
-	{Spec: &clusterAddslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
-	{Spec: &clusterAddslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
-	{Spec: &clusterBumpepochSpec, Run: handler.RejectWith(errEpochs)},
-	{Spec: &clusterCountFailureReportsSpec, Run: clusterFailureReports},
-	{Spec: &clusterCountkeysinslotSpec, Run: programHandler(countKeysName)},
-	{Spec: &clusterDelslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
-	{Spec: &clusterDelslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
-	{Spec: &clusterFailoverSpec, Run: handler.RejectWith(errNoFailover)},
-	{Spec: &clusterFlushslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
-	{Spec: &clusterForgetSpec, Run: clusterForget},
-	{Spec: &clusterGetkeysinslotSpec, Run: programHandler(getKeysName)},
-	{Spec: &clusterHelpSpec, Run: clusterHelp},
-	{Spec: &clusterInfoSpec, Run: clusterInfo},
-	{Spec: &clusterKeyslotSpec, Run: clusterKeyslot},
-	{Spec: &clusterLinksSpec, Run: clusterLinks},
-	{Spec: &clusterMeetSpec, Run: clusterMeet},
-	{Spec: &clusterMyidSpec, Run: clusterMyid},
-	{Spec: &clusterNodesSpec, Run: clusterNodes},
-	{Spec: &clusterReplicasSpec, Run: clusterReplicas},
-	{Spec: &clusterReplicateSpec, Run: handler.RejectWith(errNoReplication)},
-	{Spec: &clusterResetSpec, Run: handler.RejectWith(errNoReset)},
-	{Spec: &clusterSaveconfigSpec, Run: clusterOK},
-	{Spec: &clusterSetConfigEpochSpec, Run: handler.RejectWith(errEpochs)},
-	{Spec: &clusterSetslotSpec, Run: handler.RejectWith(errSlotsFixed)},
-	{Spec: &clusterShardsSpec, Run: clusterShards},
-	{Spec: &clusterSlavesSpec, Run: clusterReplicas},
-	{Spec: &clusterSlotsSpec, Run: clusterSlots},
-})
+func (h *handlers) clusterCommands() []session.Command {
+	return requireClusterMode([]session.Command{
+		{Spec: &askingSpec, Run: clusterOK},
+		{Spec: &readonlySpec, Run: readOnlyHandler(true)},
+		{Spec: &readwriteSpec, Run: readOnlyHandler(false)},
+		{Spec: &clusterSpec},
+		{Spec: &clusterAddslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
+		{Spec: &clusterAddslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
+		{Spec: &clusterBumpepochSpec, Run: handler.RejectWith(errEpochs)},
+		{Spec: &clusterCountFailureReportsSpec, Run: h.clusterFailureReports},
+		{Spec: &clusterCountkeysinslotSpec, Run: programHandler(countKeysName)},
+		{Spec: &clusterDelslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
+		{Spec: &clusterDelslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
+		{Spec: &clusterFailoverSpec, Run: handler.RejectWith(errNoFailover)},
+		{Spec: &clusterFlushslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
+		{Spec: &clusterForgetSpec, Run: h.clusterForget},
+		{Spec: &clusterGetkeysinslotSpec, Run: programHandler(getKeysName)},
+		{Spec: &clusterHelpSpec, Run: clusterHelp},
+		{Spec: &clusterInfoSpec, Run: h.clusterInfo},
+		{Spec: &clusterKeyslotSpec, Run: clusterKeyslot},
+		{Spec: &clusterLinksSpec, Run: h.clusterLinks},
+		{Spec: &clusterMeetSpec, Run: clusterMeet},
+		{Spec: &clusterMyidSpec, Run: h.clusterMyid},
+		{Spec: &clusterNodesSpec, Run: h.clusterNodes},
+		{Spec: &clusterReplicasSpec, Run: h.clusterReplicas},
+		{Spec: &clusterReplicateSpec, Run: handler.RejectWith(errNoReplication)},
+		{Spec: &clusterResetSpec, Run: handler.RejectWith(errNoReset)},
+		{Spec: &clusterSaveconfigSpec, Run: clusterOK},
+		{Spec: &clusterSetConfigEpochSpec, Run: handler.RejectWith(errEpochs)},
+		{Spec: &clusterSetslotSpec, Run: handler.RejectWith(errSlotsFixed)},
+		{Spec: &clusterShardsSpec, Run: h.clusterShards},
+		{Spec: &clusterSlavesSpec, Run: h.clusterReplicas},
+		{Spec: &clusterSlotsSpec, Run: h.clusterSlots},
+	})
+}
 
 const errNoCluster reply.Error = "ERR This instance has cluster support disabled"
 
@@ -123,14 +125,14 @@ func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
 
 func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
 
-func clusterMyid(s *session.Session, r *session.LocalCall) {
-	r.Out.BulkString(newClusterView(s).self.ID)
+func (h *handlers) clusterMyid(s *session.Session, r *session.LocalCall) {
+	r.Out.BulkString(h.newClusterView(s).self.ID)
 }
 
 // clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. NODES, SLOTS and SHARDS do not list replicas, because
 // clients assume that a node is either a master or a replica, and a Troupe node is both.
-func clusterReplicas(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterReplicas(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	m := v.byID(r.Args[2])
 	if m == nil {
 		r.Out.Error(errUnknownNode(r.Args[2]))
@@ -147,8 +149,8 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 
 // clusterFailureReports implements CLUSTER COUNT-FAILURE-REPORTS. It reports the node's state in the catalog, which is
 // the only authority on failures.
-func clusterFailureReports(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterFailureReports(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	switch m := v.byID(r.Args[2]); {
 	case m == nil:
 		r.Out.Error(errUnknownNode(r.Args[2]))
@@ -159,8 +161,8 @@ func clusterFailureReports(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-func clusterForget(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterForget(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	switch m := v.byID(r.Args[2]); {
 	case m == nil:
 		r.Out.Error(errUnknownNode(r.Args[2]))

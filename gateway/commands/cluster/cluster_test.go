@@ -114,8 +114,7 @@ func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
 		{Peer: 3, Since: 13},
 	}}
-	node.Server.Cluster = f
-	node.Server.ClientCount() // acquires the server's mutex, which publishes the change to new sessions
+	node.Server.Membership.SetJoined(f)
 	return node, f
 }
 
@@ -172,6 +171,7 @@ func TestReplicaCounts(t *testing.T) {
 		topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 		change(&topo)
 		node.Server.Env.Topology.Advance(&topo)
+		node.Server.Admission.ApplyTopology(&topo)
 		node.Server.TopologyChanged(before, &topo)
 	}
 	applyChange(func(topo *topology.Topology) {
@@ -392,13 +392,13 @@ func TestUnsupportedClusterSubcommands(t *testing.T) {
 func TestClusterSpecsMatchRedis(t *testing.T) {
 	var specs []*command.Spec
 	subs := 0
-	for _, c := range commands.Commands {
-		switch c.Spec.Name {
+	for _, spec := range commands.Specs() {
+		switch spec.Name {
 		case "cluster":
-			subs = len(c.Spec.Subs)
+			subs = len(spec.Subs)
 			fallthrough
 		case "asking", "readonly", "readwrite":
-			specs = append(specs, c.Spec)
+			specs = append(specs, spec)
 		}
 	}
 	table, err := command.NewTable(specs)

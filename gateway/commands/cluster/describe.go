@@ -13,8 +13,8 @@ import (
 
 // clusterInfo implements CLUSTER INFO from the perspective of this node's clients. The state is "fail" if this node has
 // lost quorum, because it then serves nothing, or if the primary of any slot is down or unreachable.
-func clusterInfo(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[topology.MemberNumber]bool{}
 	for _, span := range v.slotRanges() {
 		primary := v.topo.Member(span.primary)
@@ -32,7 +32,7 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	state := "ok"
-	if assigned < topology.SlotCount || failed+suspected > 0 || s.Server.Fenced() {
+	if assigned < topology.SlotCount || failed+suspected > 0 || s.Server.Lease.Fenced() {
 		state = "fail"
 	}
 	r.Out.Verbatim("txt", fmt.Appendf(nil, "cluster_state:%s\r\n"+
@@ -59,8 +59,8 @@ func unreachable(srv *session.Server, m *topology.Member) bool {
 
 // clusterNodes implements CLUSTER NODES. A shard that is being moved is listed under the node that currently serves it,
 // because a move does not require clients to behave differently.
-func clusterNodes(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterNodes(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	ranges := v.slotRanges()
 	var out []byte
 	for i := range v.members {
@@ -100,8 +100,8 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 
 // clusterSlots implements CLUSTER SLOTS. As in Redis, the slots of a node that is down are still listed under that
 // node. CLUSTER SHARDS and CLUSTER NODES report the failure.
-func clusterSlots(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterSlots(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	ranges := slices.DeleteFunc(v.slotRanges(), func(span slotRange) bool { return v.member(span.primary) == nil })
 	r.Out.Array(len(ranges))
 	for _, span := range ranges {
@@ -109,14 +109,14 @@ func clusterSlots(s *session.Session, r *session.LocalCall) {
 		r.Out.Array(3)
 		r.Out.Int(int64(span.first))
 		r.Out.Int(int64(span.last))
-		writeSlotsNode(s, r.Out, m)
+		h.writeSlotsNode(s, r.Out, m)
 	}
 }
 
 // clusterShards implements CLUSTER SHARDS. In Redis a "shard" is a master with its replicas and all its slots, so the
 // reply has one entry per node.
-func clusterShards(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterShards(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	ranges := v.slotRanges()
 	r.Out.Array(len(v.members))
 	for i := range v.members {
@@ -135,16 +135,16 @@ func clusterShards(s *session.Session, r *session.LocalCall) {
 		}
 		r.Out.BulkString("nodes")
 		r.Out.Array(1)
-		writeShardNode(s, r.Out, m)
+		h.writeShardNode(s, r.Out, m)
 	}
 }
 
-func writeShardNode(s *session.Session, w *reply.Writer, m *topology.Member) {
+func (h *handlers) writeShardNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 	health := "online"
 	if m.State == topology.Down {
 		health = "fail"
 	}
-	hosts := []string{"ip", advertisedIP(s, m), "endpoint", advertisedEndpoint(s, m)}
+	hosts := []string{"ip", advertisedIP(s, m), "endpoint", h.advertisedEndpoint(s, m)}
 	if m.Announced.Hostname != "" {
 		hosts = append(hosts, "hostname", m.Announced.Hostname)
 	}
@@ -158,8 +158,8 @@ func writeShardNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 	w.BulkString(health)
 }
 
-func clusterLinks(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) clusterLinks(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	links := slices.DeleteFunc(slices.Clone(v.links), func(l control.PeerLink) bool {
 		return !l.Up || v.member(l.Peer) == nil
 	})
@@ -189,8 +189,8 @@ func clusterLinks(s *session.Session, r *session.LocalCall) {
 }
 
 // writeSlotsNode writes a node entry of CLUSTER SLOTS: the endpoint, port, ID and alternative addresses.
-func writeSlotsNode(s *session.Session, w *reply.Writer, m *topology.Member) {
-	endpoint := advertisedEndpoint(s, m)
+func (h *handlers) writeSlotsNode(s *session.Session, w *reply.Writer, m *topology.Member) {
+	endpoint := h.advertisedEndpoint(s, m)
 	if w.Array(4); endpoint == "" {
 		w.Null()
 	} else {

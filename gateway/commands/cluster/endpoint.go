@@ -32,13 +32,13 @@ func advertisedIP(s *session.Session, m *topology.Member) string {
 	return cmp.Or(m.Announced.IP, m.Host)
 }
 
-func endpointType(s *session.Session) string {
-	return s.Server.Config.Value("cluster-preferred-endpoint-type")
+func (h *handlers) endpointType(s *session.Session) string {
+	return h.settings.Value("cluster-preferred-endpoint-type")
 }
 
 // advertisedHost returns the host name of m if it has one and host names are preferred, and its address otherwise.
-func advertisedHost(s *session.Session, m *topology.Member) string {
-	if m.Announced.Hostname != "" && endpointType(s) == "hostname" {
+func (h *handlers) advertisedHost(s *session.Session, m *topology.Member) string {
+	if m.Announced.Hostname != "" && h.endpointType(s) == "hostname" {
 		return m.Announced.Hostname
 	}
 	return advertisedIP(s, m)
@@ -46,9 +46,9 @@ func advertisedHost(s *session.Session, m *topology.Member) string {
 
 // advertisedEndpoint is like advertisedHost, but for cluster-mode clients. An empty result tells the client to reuse
 // the host that it is connected to.
-func advertisedEndpoint(s *session.Session, m *topology.Member) string {
-	if endpointType(s) == "unknown-endpoint" {
+func (h *handlers) advertisedEndpoint(s *session.Session, m *topology.Member) string {
+	if h.endpointType(s) == "unknown-endpoint" {
 		return ""
 	}
-	return advertisedHost(s, m)
+	return h.advertisedHost(s, m)
 }

@@ -27,18 +27,18 @@ var roleSpec = command.Spec{
 	Route:      command.RouteLocal,
 }
 
-func role(s *session.Session, r *session.LocalCall) {
-	if m := s.Server.Limits.Load().Upstream; m != nil {
+func (h *handlers) role(s *session.Session, r *session.LocalCall) {
+	if m := s.Server.Admission.Limits().Upstream; m != nil {
 		r.Out.Array(5)
 		r.Out.BulkString("slave")
 		r.Out.BulkString(m.Host)
 		r.Out.Int(int64(m.Port))
 		r.Out.BulkString(string(m.EffectiveState(s.Server.Env.Topology.Load())))
-		r.Out.Int(s.Server.Importer.Offset())
+		r.Out.Int(h.importer.Offset())
 		return
 	}
 	last, committed := info.LogOffsets(s.Conn.Log())
-	downstream, _ := s.Server.Downstreams.Status()
+	downstream, _ := h.exporter.Status()
 	_, last = info.ReportedStream(downstream, last)
 	inSync := inSyncReplicas(s)
 	r.Out.Array(3)
@@ -53,7 +53,7 @@ func role(s *session.Session, r *session.LocalCall) {
 	}
 	for _, m := range inSync {
 		r.Out.Array(3)
-		r.Out.BulkString(advertisedHost(s, m))
+		r.Out.BulkString(h.advertisedHost(s, m))
 		r.Out.BulkString(strconv.Itoa(advertisedPort(s, m)))
 		r.Out.BulkString(strconv.FormatInt(committed, 10))
 	}

@@ -56,8 +56,8 @@ var sentinelHelpLines = []string{
 	"    Returns the ID of this node.",
 }
 
-func sentinel(s *session.Session, r *session.LocalCall) {
-	v, noArgs, named := newClusterView(s), len(r.Args) == 2, len(r.Args) == 3
+func (h *handlers) sentinel(s *session.Session, r *session.LocalCall) {
+	v, noArgs, named := h.newClusterView(s), len(r.Args) == 2, len(r.Args) == 3
 	switch arg := strings.ToLower(string(r.Args[1])); {
 	case noArgs && arg == "help":
 		handler.WriteHelp(r, sentinelHelpLines)
@@ -67,20 +67,20 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(s.Server.Suggest(errNoSentinel))
 	case arg == "failover":
 		r.Out.Error(s.Server.Suggest(errNoFailover))
-	case s.Server.Fenced():
+	case s.Server.Lease.Fenced():
 		r.Out.Error(errNoQuorum)
 	case named && arg == "get-master-addr-by-name":
 		r.Out.Array(2)
-		handler.WriteStrings(r.Out, advertisedHost(s, v.self), strconv.Itoa(advertisedPort(s, v.self)))
+		handler.WriteStrings(r.Out, h.advertisedHost(s, v.self), strconv.Itoa(advertisedPort(s, v.self)))
 	case named && arg == "master":
-		v.writeMaster(s, r.Out, string(r.Args[2]))
+		h.writeMaster(s, &v, r.Out, string(r.Args[2]))
 	case noArgs && arg == "masters":
 		r.Out.Array(1)
-		v.writeMaster(s, r.Out, s.Server.Config.Value("sentinel-master-name"))
+		h.writeMaster(s, &v, r.Out, h.settings.Value("sentinel-master-name"))
 	case named && (arg == "replicas" || arg == "slaves"):
 		r.Out.Array(0)
 	case named && arg == "sentinels":
-		v.writeSentinels(s, r.Out)
+		h.writeSentinels(s, &v, r.Out)
 	case named && arg == "ckquorum":
 		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached",
 			1+len(s.Server.Peers())))
@@ -89,14 +89,14 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-func (v *clusterView) writeMaster(s *session.Session, w *reply.Writer, name string) {
-	writeInstance(s, w, v.self, name, "master", "role-reported", "master", "config-epoch",
+func (h *handlers) writeMaster(s *session.Session, v *clusterView, w *reply.Writer, name string) {
+	h.writeInstance(s, w, v.self, name, "master", "role-reported", "master", "config-epoch",
 		fmt.Sprint(v.epoch(v.self.Number)),
 		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum",
 		fmt.Sprint(len(v.topo.Voters)/2+1))
 }
 
-func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
+func (h *handlers) writeSentinels(s *session.Session, v *clusterView, w *reply.Writer) {
 	peers := slices.DeleteFunc(slices.Clone(v.members), func(m topology.Member) bool {
 		return m.Number == v.self.Number
 	})
@@ -106,14 +106,16 @@ func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
 		if m.State == topology.Down {
 			flags = "s_down,sentinel,disconnected"
 		}
-		writeInstance(s, w, m, m.ID, flags)
+		h.writeInstance(s, w, m, m.ID, flags)
 	}
 }
 
 // writeInstance describes a member in the format that Sentinel uses for a server. extra holds additional name-value
 // pairs.
-func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, extra ...string) {
-	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)),
+func (h *handlers) writeInstance(
+	s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, extra ...string,
+) {
+	fields := append([]string{"name", name, "ip", h.advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)),
 		"runid", m.ID, "flags", flags}, extra...)
 	w.Map(len(fields) / 2)
 	handler.WriteStrings(w, fields...)

@@ -3,17 +3,34 @@ package cluster
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/redisync/downstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Commands lists the commands that this package implements.
-var Commands = slices.Concat(clusterCommands, troupeCommands, []session.Command{
-	{Spec: &failoverSpec, Run: failover},
-	{Spec: &roleSpec, Run: role},
-	{Spec: &sentinelSpec, Run: sentinel},
-	{Spec: &waitSpec, Run: wait},
-	{Spec: &waitAOFSpec, Run: waitAOF},
-})
+// Commands returns the commands that this package implements.
+func Commands(settings *config.Store, importer *upstream.Importer, exporter *downstream.Exporter) []session.Command {
+	h := &handlers{settings: settings, importer: importer, exporter: exporter}
+	return slices.Concat(h.clusterCommands(), h.troupeCommands(), []session.Command{
+		{Spec: &failoverSpec, Run: failover},
+		{Spec: &roleSpec, Run: h.role},
+		{Spec: &sentinelSpec, Run: h.sentinel},
+		{Spec: &waitSpec, Run: h.wait},
+		{Spec: &waitAOFSpec, Run: waitAOF},
+	})
+}
 
-// Programs lists the saga programs through which the commands access shards.
-var Programs = slices.Concat(clusterPrograms, troupePrograms)
+// Programs returns the saga programs through which the commands access shards.
+func Programs(settings *config.Store) []saga.Command {
+	h := &handlers{settings: settings}
+	return slices.Concat(clusterPrograms, []saga.Command{{Spec: &isolatedStatusSpec, Run: h.isolatedStatus}})
+}
+
+// handlers holds the dependencies of the commands.
+type handlers struct {
+	settings *config.Store
+	importer *upstream.Importer
+	exporter *downstream.Exporter
+}

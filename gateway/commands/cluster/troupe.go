@@ -3,27 +3,26 @@ package cluster
 import (
 	"context"
 
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// troupeCommands lists the TROUPE subcommands, which the `troupe cluster` CLI sends to a node.
-var troupeCommands = []session.Command{
-	{Spec: &troupeSpec},
-	{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
-	{Spec: &troupeDrainSpec, Run: troupeDrain},
-	{Spec: &troupeRemoveSpec, Run: troupeRemove},
-	{Spec: &troupeHelpSpec, Run: troupeHelp},
-	{Spec: &troupeMoveSpec, Run: troupeMove},
-	{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
-	{Spec: &troupeRecoverSpec, Run: troupeRecover},
-	{Spec: &troupeStatusSpec, Run: troupeStatus},
+// troupeCommands returns the TROUPE subcommands, which the `troupe cluster` CLI sends to a node.
+func (h *handlers) troupeCommands() []session.Command {
+	return []session.Command{
+		{Spec: &troupeSpec},
+		{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
+		{Spec: &troupeDrainSpec, Run: h.troupeDrain},
+		{Spec: &troupeRemoveSpec, Run: h.troupeRemove},
+		{Spec: &troupeHelpSpec, Run: troupeHelp},
+		{Spec: &troupeMoveSpec, Run: h.troupeMove},
+		{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
+		{Spec: &troupeRecoverSpec, Run: troupeRecover},
+		{Spec: &troupeStatusSpec, Run: troupeStatus},
+	}
 }
-
-var troupePrograms = []saga.Command{{Spec: &isolatedStatusSpec, Run: isolatedStatus}}
 
 var troupeHelpLines = []string{
 	"ACKNOWLEDGE-LOSS <id>",
@@ -84,7 +83,7 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 
 // runClusterChange runs a cluster operation and replies with OK if it succeeds.
 func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, control.Cluster) error) {
-	c := s.Server.Cluster
+	c := s.Server.Membership.Cluster()
 	if c == nil {
 		r.Out.Error(errIsolated)
 		return

@@ -11,7 +11,7 @@ import (
 
 func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	id, ok := num.ParseInt(r.Args[2])
-	losses, inCluster := s.Server.Cluster.(control.LossAcknowledger)
+	losses, inCluster := s.Server.Membership.Cluster().(control.LossAcknowledger)
 	switch {
 	case !ok || id < 1:
 		r.Out.Error("ERR value is out of range, must be positive")

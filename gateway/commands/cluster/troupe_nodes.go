@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func troupeDrain(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) troupeDrain(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	m := v.memberFromArg(r, 2)
 	switch {
 	case m == nil:
@@ -27,13 +27,13 @@ func troupeDrain(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-func troupeRemove(s *session.Session, r *session.LocalCall) {
+func (h *handlers) troupeRemove(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 4 && handler.ArgIs(r, 3, "yes")
 	if len(r.Args) > 3 && !confirmed {
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	v := newClusterView(s)
+	v := h.newClusterView(s)
 	if m := v.memberFromArg(r, 2); m != nil {
 		removeNode(s, r, m, confirmed)
 	}
@@ -82,9 +82,9 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	c := s.Server.Recoverer()
+	c := s.Server.Membership.Recoverer()
 	if c == nil {
-		r.Out.Error(cmp.Or(s.Server.Loading(), errIsolated))
+		r.Out.Error(cmp.Or(s.Server.Loading.Err(), errIsolated))
 		return
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func troupeMove(s *session.Session, r *session.LocalCall) {
-	v := newClusterView(s)
+func (h *handlers) troupeMove(s *session.Session, r *session.LocalCall) {
+	v := h.newClusterView(s)
 	shard, ok := num.ParseInt(r.Args[2])
 	if !ok || shard < 0 || shard >= int64(len(v.topo.Assignments)) {
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR no such shard: valid shards are 0 to %d", len(v.topo.Assignments)-1)))
@@ -39,7 +39,7 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 }
 
 func troupeRebalance(s *session.Session, r *session.LocalCall) {
-	c := s.Server.Cluster
+	c := s.Server.Membership.Cluster()
 	if c == nil {
 		r.Out.Error(errIsolated)
 		return

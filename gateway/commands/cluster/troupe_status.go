@@ -14,8 +14,8 @@ import (
 )
 
 func troupeStatus(s *session.Session, r *session.LocalCall) {
-	c := s.Server.Recoverer()
-	switch reason := s.Server.Loading(); {
+	c := s.Server.Membership.Recoverer()
+	switch reason := s.Server.Loading.Err(); {
 	case c == nil && reason != "":
 		r.Out.Error(reason)
 		return
@@ -47,9 +47,9 @@ var isolatedStatusSpec = command.Spec{
 	Flags: command.Internal, Route: command.RouteBroadcast,
 }
 
-func isolatedStatus(t *saga.Tx) {
+func (h *handlers) isolatedStatus(t *saga.Tx) {
 	s := t.Call.Local.(*session.Session)
-	v := newClusterView(s)
+	v := h.newClusterView(s)
 	topo := *v.topo
 	topo.Members = v.members
 	st := control.StatusOf(&topo)

@@ -24,7 +24,7 @@ const (
 
 // clusterMeet rejects CLUSTER MEET with an error that contains the command line for adding a node to this cluster.
 func clusterMeet(s *session.Session, r *session.LocalCall) {
-	c, ok := s.Server.Cluster.(control.Joinable)
+	c, ok := s.Server.Membership.Cluster().(control.Joinable)
 	if !ok || c.JoinCommand() == "" {
 		r.Out.Error("ERR this node is isolated, so no other node can join it: see --isolated in `troupe node --help`")
 		return

@@ -26,10 +26,10 @@ type clusterView struct {
 
 // newClusterView returns the view for a session. The topology of a node started with --isolated lacks the node's own ID
 // and address, so they are filled in here. The address is the one that the client connected to.
-func newClusterView(s *session.Session) clusterView {
+func (h *handlers) newClusterView(s *session.Session) clusterView {
 	v := clusterView{topo: s.Server.Env.Topology.Load()}
 	v.members = slices.Clone(v.topo.Members)
-	if c := s.Server.Cluster; c != nil {
+	if c := s.Server.Membership.Cluster(); c != nil {
 		v.links = c.Links()
 	}
 	if v.self = v.member(v.topo.Self); v.self == nil {
@@ -44,7 +44,7 @@ func newClusterView(s *session.Session) clusterView {
 	if local, err := netip.ParseAddrPort(s.Conn.Local); v.self.Host == "" && err == nil {
 		v.self.Host = local.Addr().Unmap().String()
 	}
-	v.self.Announced = config.AnnouncedAddress(s.Server.Config)
+	v.self.Announced = config.AnnouncedAddress(h.settings)
 	return v
 }
 

@@ -54,7 +54,7 @@ var waitAOFSpec = command.Spec{
 // wait implements WAIT. Every in-sync replica already has this connection's writes, because the writes would not have
 // been acknowledged otherwise. On a port that represents the whole cluster, the count is the minimum over all keys. A
 // downstream Redis server connected to this node is counted once it has acknowledged the writes.
-func wait(s *session.Session, r *session.LocalCall) {
+func (h *handlers) wait(s *session.Session, r *session.LocalCall) {
 	wanted, ok := handler.IntArg(r, 1, reply.ErrNotInteger)
 	if !ok {
 		return
@@ -63,7 +63,7 @@ func wait(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	downstreamAcks := s.Server.Downstreams.Acknowledged()
+	downstreamAcks := h.exporter.Acknowledged()
 	count := func() int64 {
 		topo := s.Server.Env.Topology.Load()
 		if s.Port.ClusterMode {
@@ -124,7 +124,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	}
 	var reached recovery.Durability
 	poll := func() (recovery.Durability, bool) { return reached, wanted == reached }
-	if c, ok := s.Server.Cluster.(control.FlusherSource); ok {
+	if c, ok := s.Server.Membership.Cluster().(control.FlusherSource); ok {
 		poll = c.Flusher().Watch(wanted)
 	}
 	r.WaitUntil(s, func() (enough bool) {

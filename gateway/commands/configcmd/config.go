@@ -143,12 +143,12 @@ func checkConfigPatterns(args [][]byte) reply.Error {
 	return ""
 }
 
-func configGet(s *session.Session, r *session.LocalCall) {
+func (h *handlers) configGet(s *session.Session, r *session.LocalCall) {
 	if reason := checkConfigPatterns(r.Args[2:]); reason != "" {
 		r.Out.Error(reason)
 		return
 	}
-	pairs := s.Server.Config.Get(r.Args[2:])
+	pairs := h.settings.Get(r.Args[2:])
 	r.Out.Map(len(pairs))
 	for _, p := range pairs {
 		if portValue, ok := s.Port.Setting(strings.ToLower(p.Name)); ok {

@@ -16,11 +16,11 @@ import (
 
 // configRewrite implements CONFIG REWRITE for this node's file. It blocks the event loop on disk I/O only when it runs
 // inside a transaction.
-func configRewrite(s *session.Session, r *session.LocalCall) {
-	path := s.Server.Config.Value(config.ConfigFile)
+func (h *handlers) configRewrite(s *session.Session, r *session.LocalCall) {
+	path := h.settings.Value(config.ConfigFile)
 	rewrite := func() error {
-		return s.Server.Config.Rewrite(func(changes []conf.Change) error {
-			return rewriteFile(s.Server, path, changes)
+		return h.settings.Rewrite(func(changes []conf.Change) error {
+			return h.rewriteFile(s.Server, path, changes)
 		})
 	}
 	respond := func(r *session.LocalCall, result any) {
@@ -40,7 +40,7 @@ func configRewrite(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-func rewriteFile(srv *session.Server, path string, changes []conf.Change) error {
+func (h *handlers) rewriteFile(srv *session.Server, path string, changes []conf.Change) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
@@ -50,9 +50,9 @@ func rewriteFile(srv *session.Server, path string, changes []conf.Change) error 
 		return err
 	}
 	// Secrets that were read from separate files are not written to the configuration file.
-	secrets := strings.Fields(srv.Config.Value(config.SecretsInFiles))
+	secrets := strings.Fields(h.settings.Value(config.SecretsInFiles))
 	changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return slices.Contains(secrets, c.Name) })
-	if users, draft := aclcmd.DraftUsers(srv); users.Epoch > 0 && srv.Config.Value("aclfile") == "" {
+	if users, draft := aclcmd.DraftUsers(srv); users.Epoch > 0 && h.settings.Value("aclfile") == "" {
 		if err := draft.Load(path, users.File()); err != nil {
 			return fmt.Errorf("the saved users would not be loadable: %w", err)
 		}

@@ -1,15 +1,26 @@
 package configcmd
 
 import (
+	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Commands lists the commands that this package implements.
-var Commands = []session.Command{
-	{Spec: &configSpec},
-	{Spec: &configGetSpec, Run: configGet},
-	{Spec: &configHelpSpec, Run: configHelp},
-	{Spec: &configResetstatSpec, Run: configResetstat, ForPeer: configResetstatForPeer},
-	{Spec: &configRewriteSpec, Run: configRewrite},
-	{Spec: &configSetSpec, Run: configSet, ForPeer: configSetForPeer},
+// Commands returns the commands that this package implements.
+func Commands(settings *config.Store, reporter *info.Reporter) []session.Command {
+	h := &handlers{settings: settings, info: reporter}
+	return []session.Command{
+		{Spec: &configSpec},
+		{Spec: &configGetSpec, Run: h.configGet},
+		{Spec: &configHelpSpec, Run: configHelp},
+		{Spec: &configResetstatSpec, Run: h.configResetstat, ForPeer: h.configResetstatForPeer},
+		{Spec: &configRewriteSpec, Run: h.configRewrite},
+		{Spec: &configSetSpec, Run: h.configSet, ForPeer: h.configSetForPeer},
+	}
+}
+
+// handlers holds the dependencies of the commands.
+type handlers struct {
+	settings *config.Store
+	info     *info.Reporter
 }

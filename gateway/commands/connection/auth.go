@@ -38,7 +38,7 @@ func auth(s *session.Session, r *session.LocalCall) {
 		return
 	case len(r.Args) == 3:
 		name, password = string(r.Args[1]), r.Args[2]
-	case s.Server.Limits.Load().Users.Default.NoPass() && s.Server.Loading() == "":
+	case s.Server.Admission.Limits().Users.Default.NoPass() && !s.Server.Loading.Active():
 		r.Out.Error(errNoPass)
 		return
 	}

@@ -66,7 +66,7 @@ type killFilter struct {
 
 func clientKill(s *session.Session, r *session.LocalCall) {
 	f, err := parseKillFilter(r.Args)
-	if err == "" && f.user != nil && s.Server.Limits.Load().Users.Find(string(f.user)) == nil {
+	if err == "" && f.user != nil && s.Server.Admission.Limits().Users.Find(string(f.user)) == nil {
 		err = reply.Error("ERR No such user '" + handler.OneLine(f.user) + "'")
 	}
 	if err != "" {
@@ -170,7 +170,7 @@ func killMatching(srv *session.Server, f *killFilter, sender *session.Session) (
 	if sender != nil {
 		sender.UpdateInfo(0)
 	}
-	for _, c := range srv.Clients() {
+	for _, c := range srv.Clients.List() {
 		switch {
 		case !f.matches(c) || c == sender && f.skipMe:
 			continue

@@ -85,7 +85,7 @@ func clientList(s *session.Session, r *session.LocalCall) {
 	input := s.InputBytes() // saved now, because the reply may be written in a later iteration
 	peers := s.Server.Peers()
 	// A fenced node has lost quorum, so it lists only its own clients.
-	if s.Port.NodeScoped(r.Cmd) || s.Server.Fenced() {
+	if s.Port.NodeScoped(r.Cmd) || s.Server.Lease.Fenced() {
 		peers = nil
 	}
 	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, a session.PeerReplies) {
@@ -165,7 +165,7 @@ func (l *listFilter) lines(
 	for _, id := range l.ids {
 		wantedIDs[id] = true
 	}
-	clients, now := srv.Clients(), time.Now()
+	clients, now := srv.Clients.List(), time.Now()
 	text = slices.Grow(text, typicalLineBytes*len(clients))
 	lines = make([]clientLine, 0, len(clients))
 	for _, c := range clients {

@@ -82,7 +82,7 @@ func TestClientKill(t *testing.T) {
 	if got := c.Read(); got != "closed" {
 		t.Error(got)
 	}
-	for node.Server.ClientCount() > 0 { // the last client is removed just after its connection closes
+	for node.Server.Clients.Count() > 0 { // the last client is removed just after its connection closes
 		time.Sleep(time.Millisecond)
 	}
 }

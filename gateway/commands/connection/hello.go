@@ -63,7 +63,7 @@ func hello(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if !s.Authed && !s.Server.Limits.Load().Users.NoAuthRequired() {
+	if !s.Authed && !s.Server.Admission.Limits().Users.NoAuthRequired() {
 		r.Out.Error(errHelloNoAuth)
 		return
 	}
@@ -107,7 +107,7 @@ func helloReply(s *session.Session, w *reply.Writer) {
 	w.BulkString("mode")
 	w.BulkString(s.Port.Mode())
 	w.BulkString("role")
-	if s.Server.Limits.Load().Upstream != nil {
+	if s.Server.Admission.Limits().Upstream != nil {
 		w.BulkString("replica")
 	} else {
 		w.BulkString("master")

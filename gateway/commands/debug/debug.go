@@ -191,7 +191,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 	}
 	for i, h := range srv.Env.Shards {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
-			reloaded, err := dump.RoundTrip(ks, i, len(srv.Env.Shards), srv.Engine.Load())
+			reloaded, err := dump.RoundTrip(ks, i, len(srv.Env.Shards), srv.Env.Config.Load())
 			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)

@@ -86,13 +86,13 @@ func TestClientBuffersCountAsOverhead(t *testing.T) {
 		large.Expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
 	}
 	large.Expect("PING", "+QUEUED")
-	if n := node.Server.Overhead().Clients; n < queued*9/10 {
+	if n := node.Memory.Overhead().Clients; n < queued*9/10 {
 		t.Errorf("only %d bytes are counted as client overhead", n)
 	}
 	large.Expect("QUIT", "+OK")
-	for deadline := time.Now().Add(time.Minute); node.Server.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); node.Memory.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes are still counted after the client disconnected", node.Server.Overhead().Clients)
+			t.Fatalf("%d bytes are still counted after the client disconnected", node.Memory.Overhead().Clients)
 		}
 	}
 }

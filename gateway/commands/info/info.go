@@ -64,6 +64,7 @@ const typicalInfoBytes = 5 << 10
 
 // infoReport holds the inputs and output of one INFO command.
 type infoReport struct {
+	node         *Reporter
 	srv          *session.Server
 	port         *session.Port  // the port that received the command
 	log          *changelog.Log // this node's log, or nil if it is not in use
@@ -78,9 +79,9 @@ type infoReport struct {
 // keyCounters returns the cumulative key counters: those of the node on the cluster-mode port, and those of the cluster
 // otherwise.
 func (w *infoReport) keyCounters() keyspace.Counters {
-	history := &w.srv.Memory.ClusterHistory
+	history := &w.node.clusterHistory
 	if w.port.ClusterMode {
-		history = &w.srv.Memory.NodeHistory
+		history = &w.node.nodeHistory
 	}
 	sum := w.portStats.Clone()
 	sum.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
@@ -139,27 +140,29 @@ var sections = []section{
 
 // info implements INFO. It reports this node's state and the keys of the whole cluster, and on request the totals of
 // all nodes. Inside a script, other nodes are not queried.
-func info(s *session.Session, r *session.LocalCall) {
+func (rp *Reporter) info(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil {
-		infoWithTotals(s, r, nil)
+		rp.infoWithTotals(s, r, nil)
 		return
 	}
 	if !wantsTotals(r.Args) {
-		infoFromPeers(s, r)
+		rp.infoFromPeers(s, r)
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { infoWithTotals(s, r, replies) })
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { rp.infoWithTotals(s, r, replies) })
 }
 
-func infoWithTotals(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
-	if r.Tx == nil && s.Server.Fenced() {
-		infoFenced(s, r, replies)
+func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
+	if r.Tx == nil && s.Server.Lease.Fenced() {
+		rp.infoFenced(s, r, replies)
 		return
 	}
 	wanted := wantedSections(r.Args[1:])
 	if !needsShardStats(wanted) {
 		s.FlushStats()
-		w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), shardsDown: len(unavailableShards(s.Server))}
+		w := infoReport{
+			node: rp, srv: s.Server, port: s.Port, log: s.Conn.Log(), shardsDown: len(unavailableShards(s.Server)),
+		}
 		w.writeSections(wanted)
 		r.Out.Verbatim("txt", w.out)
 		return
@@ -187,10 +190,10 @@ func infoProgramName(s *session.Session, totals bool) string {
 
 // infoFenced implements INFO on a fenced node, without running a saga. INFO must keep working in that state, because
 // that is when an operator needs it most.
-func infoFenced(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
+func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
 	s.FlushStats()
 	w := infoReport{
-		srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies),
+		node: rp, srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies),
 		out: make([]byte, 0, typicalInfoBytes),
 	}
 	topo := s.Server.Env.Topology.Load()
@@ -223,12 +226,12 @@ func unavailableShards(srv *session.Server) map[int]bool {
 
 // infoProgram is the saga program for INFO and MEMORY STATS. It queries the shards, so that the output reflects all
 // earlier commands.
-func infoProgram(t *saga.Tx) {
+func (rp *Reporter) infoProgram(t *saga.Tx) {
 	s := t.Call.Local.(*session.Session)
 	if t.Call.Post == nil { // running on the session's event loop
 		s.FlushStats()
 	}
-	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]),
+	w := infoReport{node: rp, srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]),
 		out: make([]byte, 0, typicalInfoBytes)}
 	unavailable := map[int]bool{}
 	if t.Cmd.Name != infoAllName {

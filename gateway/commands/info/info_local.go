@@ -4,14 +4,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard"
 )
 
 // LocalFields returns all INFO fields for this node alone, as reported on its cluster-mode port. It does not query
 // other nodes, and it omits shards that stay busy for longer than shardLockTimeout.
-func LocalFields(srv *session.Server) map[string]string {
-	w := infoReport{srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes)}
+func (rp *Reporter) LocalFields() map[string]string {
+	srv := rp.Server
+	w := infoReport{
+		node: rp, srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes),
+	}
 	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
 		if topo.IsLocal(i) && lockShard(h) {

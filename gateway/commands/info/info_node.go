@@ -30,9 +30,9 @@ func serverSection(w *infoReport) {
 		"go_version", runtime.Version(), "process_id", process.ID(), "process_supervised", "no",
 		"run_id", w.srv.RunID, "tcp_port", w.port.Number,
 		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", uptime, "uptime_in_days", uptime/(24*60*60),
-		"hz", ticksPerSecond, "configured_hz", w.srv.Config.Value("hz"),
+		"hz", ticksPerSecond, "configured_hz", w.node.Settings.Value("hz"),
 		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file",
-		w.srv.Config.Value(config.ConfigFile), "io_threads_active", 0,
+		w.node.Settings.Value(config.ConfigFile), "io_threads_active", 0,
 	)
 }
 
@@ -51,14 +51,12 @@ func recoveredPanics(srv *session.Server) uint64 {
 
 func clientsSection(w *infoReport) {
 	subscribed := 0
-	if w.srv.Hub != nil {
-		subscribed, _, _, _ = w.srv.Hub.Counts()
-	}
+	subscribed, _, _, _ = w.node.Hub.Counts()
 	unread, unsent := w.srv.Samples.Buffers()
-	tracking, _ := w.srv.Tracker.Counts()
+	tracking, _ := w.node.Tracker.Counts()
 	w.fields(
-		"connected_clients", w.srv.ClientCount(), "cluster_connections", 0,
-		"maxclients", w.srv.Limits.Load().MaxClients,
+		"connected_clients", w.srv.Clients.Count(), "cluster_connections", 0,
+		"maxclients", w.srv.Admission.Limits().MaxClients,
 		"client_recent_max_input_buffer", unread, "client_recent_max_output_buffer", unsent,
 		"blocked_clients", w.srv.Stats.Blocked.Load(), "tracking_clients", tracking, "clients_in_timeout_table", 0,
 		"pubsub_clients", subscribed,
@@ -68,7 +66,7 @@ func clientsSection(w *infoReport) {
 func memorySection(w *infoReport) {
 	m := w.memory()
 	used, rss, peak := m.used, m.resident, m.peak
-	limit := w.srv.Limits.Load().MaxMemory
+	limit := w.srv.Admission.Limits().MaxMemory
 	system, scripts := process.SystemBytes(), w.srv.Env.Scripts
 	cache, functions := scripts.Stats(), scripts.Functions().Bytes()
 	w.fields(
@@ -86,7 +84,7 @@ func memorySection(w *infoReport) {
 		"number_of_cached_scripts", cache.Scripts, "number_of_functions", scripts.Functions().Len(),
 		"number_of_libraries", len(scripts.Functions().Libraries),
 		"maxmemory", limit, "maxmemory_human", humanBytes(limit),
-		"maxmemory_policy", w.srv.Config.Value("maxmemory-policy"),
+		"maxmemory_policy", w.node.Settings.Value("maxmemory-policy"),
 		"mem_not_counted_for_evict", m.overhead.Total(), "mem_replication_backlog", m.overhead.Backlog,
 		"mem_total_replication_buffers", m.overhead.Backlog+m.overhead.Downstream,
 		"mem_clients_slaves", m.overhead.Downstream, "mem_clients_normal", m.overhead.Clients,
@@ -97,10 +95,10 @@ func memorySection(w *infoReport) {
 		stats.HeapBytes(),
 		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used",
 		m.overhead.Transit,
-		"troupe_container_limit", w.srv.Memory.ContainerLimit,
+		"troupe_container_limit", w.node.Memory.ContainerLimit(),
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)
-	if log, ok := w.srv.Cluster.(control.CatalogLog); ok {
+	if log, ok := w.srv.Membership.Cluster().(control.CatalogLog); ok {
 		index, bytes := log.CatalogLog()
 		w.fields("troupe_catalog_log_index", int64(index), "troupe_catalog_log_bytes", int64(bytes))
 	}

@@ -19,23 +19,23 @@ func needsShardStats(wanted func(*section) bool) bool {
 // infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it queries each
 // node once for the sum over its shards. The result reflects all earlier commands, but is not a point-in-time view
 // across nodes. If a node cannot provide its sum, a saga queries the shards instead.
-func infoFromPeers(s *session.Session, r *session.LocalCall) {
+func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
 	peers := srv.Peers()
-	if len(peers) == 0 || s.Port.ClusterMode || srv.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) ||
+	if len(peers) == 0 || s.Port.ClusterMode || srv.Lease.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) ||
 		len(unavailableShards(srv)) > 0 {
-		infoWithTotals(s, r, nil)
+		rp.infoWithTotals(s, r, nil)
 		return
 	}
 	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, replies session.PeerReplies) {
 		local, epoch, ok := localShardStats(srv)
-		w := infoReport{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
+		w := infoReport{node: rp, srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
 			clusterStats: local.Clone(), nodeStats: local}
 		for i := range replies {
 			ok = ok && replies[i].Reply != nil && w.addNode(replies[i].Reply, epoch)
 		}
 		if !ok {
-			infoWithTotals(s, r, nil)
+			rp.infoWithTotals(s, r, nil)
 			return
 		}
 		s.FlushStats()
@@ -87,7 +87,7 @@ func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok boo
 			return sum, 0, false
 		}
 	}
-	return sum, topo.Epoch, !srv.Fenced()
+	return sum, topo.Epoch, !srv.Lease.Fenced()
 }
 
 // writeShardStats replies to a peer query that carries shardStatsArg.

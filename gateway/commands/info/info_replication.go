@@ -17,11 +17,11 @@ func replicationSection(w *infoReport) {
 	topo := w.srv.Env.Topology.Load()
 	inSync := topo.InSyncReplicas(topo.Self)
 	last, committed := LogOffsets(w.log)
-	downstream, _ := w.srv.Downstreams.Status()
+	downstream, _ := w.node.Exporter.Status()
 	id, last := ReportedStream(downstream, last)
 	roleFields(w)
 	w.field("connected_slaves", len(downstream)+len(inSync))
-	if w.srv.Limits.Load().MinReplicas > 0 {
+	if w.srv.Admission.Limits().MinReplicas > 0 {
 		w.fields("min_slaves_good_slaves", topo.FaultTolerance())
 	}
 	for i, c := range downstream {
@@ -32,7 +32,7 @@ func replicationSection(w *infoReport) {
 		w.field("slave"+strconv.Itoa(len(downstream)+i),
 			fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
 	}
-	if c, ok := w.srv.Cluster.(control.ReplicaSource); ok {
+	if c, ok := w.srv.Membership.Cluster().(control.ReplicaSource); ok {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
 		if c.HasRecoveryPoint() {
 			hasRecoveryPoint = 1
@@ -59,7 +59,7 @@ func ReportedStream(downstream []redisync.DownstreamStatus, logOffset int64) (id
 
 // roleFields writes the role fields at the start of the Replication section of INFO.
 func roleFields(w *infoReport) {
-	l := w.srv.Limits.Load()
+	l := w.srv.Admission.Limits()
 	upstream := l.Upstream
 	if upstream == nil {
 		w.field("role", "master")
@@ -71,7 +71,7 @@ func roleFields(w *infoReport) {
 	}
 	w.fields("role", "slave", "master_host", upstream.Host, "master_port", upstream.Port, "master_link_status", link,
 		"master_sync_in_progress", asInt[upstream.State == redisync.UpstreamLoading], "slave_repl_offset",
-		w.srv.Importer.Offset(),
+		w.node.Importer.Offset(),
 		// Priority 0 stops Sentinel from promoting the cluster.
 		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly])
 }

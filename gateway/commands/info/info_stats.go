@@ -17,7 +17,7 @@ import (
 
 // persistenceSection reports the changes since the last save by any node, and the state of this node's saves and log.
 func persistenceSection(w *infoReport) {
-	st := w.srv.Saver.Status()
+	st := w.node.Saver.Status()
 	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
 	if changes >= st.Changes { // otherwise the counters were reset when nodes restarted
 		changes -= st.Changes
@@ -27,11 +27,12 @@ func persistenceSection(w *infoReport) {
 		keys += db.Keys
 	}
 	w.fields(
-		"loading", boolToInt(w.srv.Loading() != ""), "async_loading", 0,
+		"loading", boolToInt(w.srv.Loading.Active()), "async_loading", 0,
 		"current_save_keys_processed", boolToInt(!st.Began.IsZero())*st.Done, "current_save_keys_total",
 		boolToInt(!st.Began.IsZero())*keys,
 		"rdb_changes_since_last_save", changes, "rdb_bgsave_in_progress", boolToInt(!st.Began.IsZero()),
-		"rdb_last_save_time", persistence.LastSaved(w.srv).Unix(), "rdb_last_bgsave_status", okOrErr(!st.Failed),
+		"rdb_last_save_time", persistence.LastSaved(w.srv, w.node.Saver).Unix(),
+		"rdb_last_bgsave_status", okOrErr(!st.Failed),
 		"rdb_last_bgsave_time_sec", secondsOrNone(st.Took, st.Count > 0),
 		"rdb_current_bgsave_time_sec", secondsOrNone(time.Since(st.Began), !st.Began.IsZero()),
 		"rdb_saves", st.Count, "rdb_last_cow_size", 0,
@@ -47,7 +48,7 @@ func persistenceSection(w *infoReport) {
 	if log.On {
 		w.fields("aof_current_size", log.Bytes, "aof_base_size", log.Stats.Bytes)
 	}
-	if r := st.Loading; w.srv.Loading() != "" && r.Read > 0 {
+	if r := st.Loading; w.srv.Loading.Active() && r.Read > 0 {
 		remaining := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
 		w.fields(
 			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
@@ -81,13 +82,11 @@ func okOrErr(ok bool) string {
 }
 
 func statsSection(w *infoReport) {
-	_, downstream := w.srv.Downstreams.Status()
+	_, downstream := w.node.Exporter.Status()
 	st, rates, repl := w.srv.Stats, w.srv.Samples.Throughput(), replicationStats(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
-	if w.srv.Hub != nil {
-		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
-	}
-	_, prefixes := w.srv.Tracker.Counts()
+	_, channels, patterns, shardChannels = w.node.Hub.Counts()
+	_, prefixes := w.node.Tracker.Counts()
 	keys := w.keyCounters()
 	w.fields(
 		"total_connections_received", st.Connections.Load(), "total_commands_processed", st.Commands.Load(),
@@ -167,7 +166,7 @@ func clusterSection(w *infoReport) {
 
 // replicationStats returns this node's replication counters, both as a primary and as a replica.
 func replicationStats(srv *session.Server) (s replication.Stats) {
-	if c, ok := srv.Cluster.(control.ReplicaSource); ok {
+	if c, ok := srv.Membership.Cluster().(control.ReplicaSource); ok {
 		s = c.ReplicationStats()
 	}
 	return s
@@ -176,7 +175,7 @@ func replicationStats(srv *session.Server) (s replication.Stats) {
 // rejectedTraffic returns the rejection counters of the gossip and control ports, or zeros if the node has no such
 // ports.
 func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
-	if c, ok := srv.Cluster.(control.RejectionCounter); ok {
+	if c, ok := srv.Membership.Cluster().(control.RejectionCounter); ok {
 		t = c.RejectionStats()
 	}
 	return t

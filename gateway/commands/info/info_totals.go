@@ -30,30 +30,30 @@ type totals [2 + len(totalFields)]int64
 // totalFields lists the node statistics that can be meaningfully summed.
 var totalFields = [...]struct {
 	name string
-	of   func(*session.Server) int64
+	of   func(*Reporter) int64
 }{
-	{"connected_clients", func(srv *session.Server) int64 { return int64(srv.ClientCount()) }},
-	{"blocked_clients", func(srv *session.Server) int64 { return srv.Stats.Blocked.Load() }},
-	{"used_memory", (*session.Server).UsedMemory},
-	{"used_memory_rss", func(*session.Server) int64 { return process.Sample().resident }},
-	{"total_connections_received", func(srv *session.Server) int64 { return int64(srv.Stats.Connections.Load()) }},
-	{"total_commands_processed", func(srv *session.Server) int64 { return int64(srv.Stats.Commands.Load()) }},
-	{"instantaneous_ops_per_sec", func(srv *session.Server) int64 { return int64(srv.Samples.Throughput().Commands) }},
-	{"total_net_input_bytes", func(srv *session.Server) int64 { return int64(srv.Stats.NetIn.Load()) }},
-	{"total_net_output_bytes", func(srv *session.Server) int64 { return int64(srv.Stats.NetOut.Load()) }},
-	{"total_error_replies", func(srv *session.Server) int64 { return int64(srv.Stats.Errors.Load()) }},
+	{"connected_clients", func(rp *Reporter) int64 { return int64(rp.Server.Clients.Count()) }},
+	{"blocked_clients", func(rp *Reporter) int64 { return rp.Server.Stats.Blocked.Load() }},
+	{"used_memory", func(rp *Reporter) int64 { return rp.Memory.Used() }},
+	{"used_memory_rss", func(*Reporter) int64 { return process.Sample().resident }},
+	{"total_connections_received", func(rp *Reporter) int64 { return int64(rp.Server.Stats.Connections.Load()) }},
+	{"total_commands_processed", func(rp *Reporter) int64 { return int64(rp.Server.Stats.Commands.Load()) }},
+	{"instantaneous_ops_per_sec", func(rp *Reporter) int64 { return int64(rp.Server.Samples.Throughput().Commands) }},
+	{"total_net_input_bytes", func(rp *Reporter) int64 { return int64(rp.Server.Stats.NetIn.Load()) }},
+	{"total_net_output_bytes", func(rp *Reporter) int64 { return int64(rp.Server.Stats.NetOut.Load()) }},
+	{"total_error_replies", func(rp *Reporter) int64 { return int64(rp.Server.Stats.Errors.Load()) }},
 }
 
 // infoForPeer replies with this node's values of totalFields, or with its shard statistics if the query carries
 // shardStatsArg.
-func infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+func (rp *Reporter) infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 1 && string(args[0]) == shardStatsArg {
 		writeShardStats(srv, w)
 		return
 	}
 	w.Array(len(totalFields))
 	for i := range totalFields {
-		w.Int(totalFields[i].of(srv))
+		w.Int(totalFields[i].of(rp))
 	}
 }
 
@@ -100,7 +100,7 @@ func totalsSection(w *infoReport) {
 	w.fields("cluster_nodes", len(topo.Members), "cluster_nodes_down", down,
 		"cluster_nodes_counted", 1+w.totals[0], "cluster_nodes_unresponsive", w.totals[1])
 	for i, f := range &totalFields {
-		w.field("cluster_"+f.name, w.totals[2+i]+f.of(w.srv))
+		w.field("cluster_"+f.name, w.totals[2+i]+f.of(w.node))
 	}
 	keys, volatile := int64(0), int64(0)
 	for _, db := range w.clusterStats.DBs {

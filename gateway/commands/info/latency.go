@@ -173,7 +173,7 @@ func drawSpikes(event string, h *stats.LatencyHistory, now int64) []byte {
 }
 
 func latencyDoctor(s *session.Session, r *session.LocalCall) {
-	if s.Server.Limits.Load().Slow.SpikeMillis == 0 {
+	if s.Server.Admission.Limits().Slow.SpikeMillis == 0 {
 		r.Out.Verbatim("txt", []byte("Latency monitoring is disabled. Enable it with CONFIG SET "+
 			"latency-monitor-threshold <milliseconds>.\n"))
 		return

@@ -138,10 +138,10 @@ func writeHistogram(w *reply.Writer, h *stats.LatencyHistogram) {
 
 // latencystatsSection reports the percentiles listed in latency-tracking-info-percentiles.
 func latencystatsSection(w *infoReport) {
-	if !w.srv.Limits.Load().Slow.Tracking {
+	if !w.srv.Admission.Limits().Slow.Tracking {
 		return
 	}
-	names := strings.Fields(w.srv.Config.Value("latency-tracking-info-percentiles"))
+	names := strings.Fields(w.node.Settings.Value("latency-tracking-info-percentiles"))
 	for _, c := range w.srv.Metrics.List() {
 		if c.Latency.Count() == 0 {
 			continue

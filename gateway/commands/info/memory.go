@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/memory"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/data"
@@ -17,12 +18,13 @@ import (
 // memoryUsage is a node's memory usage in bytes. used is the sum of its shards, its replicas and its overhead.
 type memoryUsage struct {
 	replicas, used, peak, resident int64
-	overhead                       session.Overhead
+	overhead                       memory.Overhead
 }
 
 func (w *infoReport) memory() memoryUsage {
 	m := memoryUsage{
-		replicas: w.srv.Env.Memory.Replicas.Load(), overhead: w.srv.Overhead(), resident: process.Sample().resident,
+		replicas: w.srv.Env.Memory.Replicas.Load(), overhead: w.node.Memory.Overhead(),
+		resident: process.Sample().resident,
 	}
 	m.used = w.nodeStats.Used + m.replicas + m.overhead.Total()
 	m.peak = w.srv.Samples.Peak(m.used)
@@ -108,9 +110,9 @@ const (
 	runtimeResidentBytes = 64 << 20
 )
 
-func memoryDoctor(s *session.Session, r *session.LocalCall) {
+func (rp *Reporter) memoryDoctor(s *session.Session, r *session.LocalCall) {
 	samples := s.Server.Samples
-	used, resident, limit := s.Server.UsedMemory(), process.Sample().resident, s.Server.Limits.Load().MaxMemory
+	used, resident, limit := rp.Memory.Used(), process.Sample().resident, s.Server.Admission.Limits().MaxMemory
 	peak := samples.Peak(used)
 	unread, unsent := samples.Buffers()
 	var problems []string

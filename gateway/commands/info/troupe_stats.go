@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
@@ -39,14 +40,14 @@ var TroupeStatsSpec = command.Spec{
 }
 
 // troupeStats implements TROUPE STATS by querying all nodes. Nodes that do not respond are omitted from the reply.
-func troupeStats(s *session.Session, r *session.LocalCall) {
+func (rp *Reporter) troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
 		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 " +
 			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
-		local, err := json.Marshal(NodeStats(s.Server, r.Args))
+		local, err := json.Marshal(rp.NodeStats(r.Args))
 		nodes := []json.RawMessage{local}
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 			if !v.IsError() {
@@ -63,8 +64,8 @@ func troupeStats(s *session.Session, r *session.LocalCall) {
 }
 
 // troupeStatsForPeer replies with this node's statistics as JSON.
-func troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
-	text, err := json.Marshal(NodeStats(srv, args))
+func (rp *Reporter) troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	text, err := json.Marshal(rp.NodeStats(args))
 	if err != nil {
 		w.Error(reply.ErrInternal)
 		return
@@ -108,24 +109,25 @@ func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
 }
 
 // NodeStats returns this node's part of the reply to TROUPE STATS with the given arguments.
-func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
+func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
+	srv := rp.Server
 	req, _ := parseStatsRequest(args)
 	topo := srv.Env.Topology.Load()
 	n := &stats.Node{
 		Number: int(topo.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number,
 		ConsolePort: int(srv.Ports.Console.Load()),
-		Processors:  runtime.NumCPU(), MemoryLimit: configuredMemoryLimit(srv), MachineMemory: process.SystemBytes(),
+		Processors:  runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),
 		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
 		History: srv.Samples.History.Since(req.resolution, req.since),
 	}
 	if req.log {
-		n.Log = srv.Samples.RecentLog.Since(req.since * 1000)
+		n.Log = rp.RecentLog.Since(req.since * 1000)
 	}
-	if srv.Loading() != "" { // the node has no shards or cluster yet
+	if srv.Loading.Active() { // the node has no shards or cluster yet
 		return n
 	}
-	saves := srv.Saver.Status()
-	n.Vitals, n.Jobs = vitals(srv, &saves), backgroundJobs(srv, &saves)
+	saves := rp.Saver.Status()
+	n.Vitals, n.Jobs = rp.vitals(&saves), rp.backgroundJobs(&saves)
 	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(req.since, req.until)
 	if req.patterns {
 		survey := srv.Samples.Survey.Survey(srv.Env)
@@ -143,17 +145,18 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	return n
 }
 
-func vitals(srv *session.Server, saves *session.SaveStatus) stats.Vitals {
-	limits, s := srv.Limits.Load(), srv.Samples
+func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
+	srv := rp.Server
+	limits, s := srv.Admission.Limits(), srv.Samples
 	_, unsent := s.Buffers()
 	return stats.Vitals{
-		Import: srv.Importer.Stats(), TooFewReplicas: srv.TooFewReplicas(limits),
+		Import: rp.Importer.Stats(), TooFewReplicas: srv.Admission.TooFewReplicas(limits),
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
-		Evicts:    limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
+		Evicts:    limits.MaxMemory > 0 && strings.HasPrefix(rp.Settings.Value("maxmemory-policy"), "allkeys"),
 		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full,
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
-		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(), AlertSilence: srv.Config.Value("alert-silence"),
-		Memory:       memoryVitals(srv),
+		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(), AlertSilence: rp.Settings.Value("alert-silence"),
+		Memory:       rp.memoryVitals(),
 		Unloaded:     saves.Unloaded,
 		Connectivity: stats.Connectivity{CertExpiry: s.CertExpiry.Load(), Unreachable: unreachablePeers(srv)},
 	}
@@ -174,12 +177,12 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 }
 
 // backgroundJobs returns the node's long-running tasks. Shard moves are omitted, because the catalog tracks them.
-func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (jobs []stats.Job) {
-	if repl := replicationStats(srv); repl.Unsent > 0 {
+func (rp *Reporter) backgroundJobs(saves *snapshot.SaveStatus) (jobs []stats.Job) {
+	if repl := replicationStats(rp.Server); repl.Unsent > 0 {
 		jobs = append(jobs, stats.Job{Name: "Full sync", Reason: "Replicating this node's shards so that its keys " +
 			"survive a failure", Unit: "keys", Done: repl.Sent, Left: repl.Unsent})
 	}
-	if importStats := srv.Importer.Stats(); importStats != nil && importStats.FullSync != nil {
+	if importStats := rp.Importer.Stats(); importStats != nil && importStats.FullSync != nil {
 		jobs = append(jobs, *importStats.FullSync)
 	}
 	if !saves.Began.IsZero() {
@@ -202,10 +205,11 @@ func commandStats(srv *session.Server) (list []stats.Command) {
 }
 
 // memoryVitals returns the limits and usage that determine what happens when the node runs out of memory.
-func memoryVitals(srv *session.Server) stats.MemoryVitals {
+func (rp *Reporter) memoryVitals() stats.MemoryVitals {
+	srv := rp.Server
 	v := stats.MemoryVitals{
-		MaxMemory: srv.Limits.Load().MaxMemory, Policy: srv.Config.Value("maxmemory-policy"),
-		Container: srv.Memory.ContainerLimit, Resident: process.Sample().resident,
+		MaxMemory: srv.Admission.Limits().MaxMemory, Policy: rp.Settings.Value("maxmemory-policy"),
+		Container: rp.Memory.ContainerLimit(), Resident: process.Sample().resident,
 	}
 	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
@@ -218,8 +222,8 @@ func memoryVitals(srv *session.Server) stats.MemoryVitals {
 
 // configuredMemoryLimit returns the lower of maxmemory and the container's limit in bytes, or 0 if the node has
 // neither.
-func configuredMemoryLimit(srv *session.Server) int64 {
-	limit, container := srv.Limits.Load().MaxMemory, srv.Memory.ContainerLimit
+func (rp *Reporter) configuredMemoryLimit() int64 {
+	limit, container := rp.Server.Admission.Limits().MaxMemory, rp.Memory.ContainerLimit()
 	if limit == 0 || container == 0 {
 		return max(limit, container)
 	}
@@ -228,6 +232,6 @@ func configuredMemoryLimit(srv *session.Server) int64 {
 
 // MemoryLimit returns the node's effective memory limit in bytes, which is the machine's memory if no limit is
 // configured.
-func MemoryLimit(srv *session.Server) int64 {
-	return cmp.Or(configuredMemoryLimit(srv), process.SystemBytes())
+func (rp *Reporter) MemoryLimit() int64 {
+	return cmp.Or(rp.configuredMemoryLimit(), process.SystemBytes())
 }

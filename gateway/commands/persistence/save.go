@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -71,9 +72,9 @@ const (
 )
 
 // save implements SAVE. It replies once all keys have been saved, and other clients are served in the meantime.
-func save(s *session.Session, r *session.LocalCall) {
+func (h *handlers) save(s *session.Session, r *session.LocalCall) {
 	r.Async(s, func(done func(any)) {
-		if !s.Server.Saver.Begin(func(err error) { done(err) }) {
+		if !h.saver.Begin(func(err error) { done(err) }) {
 			done(errSaving)
 		}
 	}, func(r *session.LocalCall, v any) {
@@ -90,11 +91,11 @@ func save(s *session.Session, r *session.LocalCall) {
 
 // bgsave implements BGSAVE. SCHEDULE has no effect, because a save never has to wait for other background work. As in
 // Redis, the reply is worded differently inside a transaction.
-func bgsave(s *session.Session, r *session.LocalCall) {
+func (h *handlers) bgsave(s *session.Session, r *session.LocalCall) {
 	switch {
 	case len(r.Args) > 2 || len(r.Args) == 2 && !handler.ArgIs(r, 1, "schedule"):
 		r.Out.Error(reply.ErrSyntax)
-	case !s.Server.Saver.Begin(func(error) {}):
+	case !h.saver.Begin(func(error) {}):
 		r.Out.Error(errSaving)
 	case r.Tx != nil:
 		r.Out.Simple("Background saving scheduled")
@@ -104,18 +105,21 @@ func bgsave(s *session.Session, r *session.LocalCall) {
 }
 
 // lastsave implements LASTSAVE. As in Redis, it replies with the node's start time if the cluster has never been saved.
-func lastsave(s *session.Session, r *session.LocalCall) { r.Out.Int(LastSaved(s.Server).Unix()) }
+func (h *handlers) lastsave(s *session.Session, r *session.LocalCall) {
+	r.Out.Int(LastSaved(s.Server, h.saver).Unix())
+}
 
-func LastSaved(srv *session.Server) time.Time {
-	if st := srv.Saver.Status(); !st.Last.IsZero() {
+// LastSaved returns the time of the cluster's last save, or the node's start time if there was none.
+func LastSaved(srv *session.Server, saver *snapshot.Saver) time.Time {
+	if st := saver.Status(); !st.Last.IsZero() {
 		return st.Last
 	}
 	return srv.Started
 }
 
-func bgrewriteaof(s *session.Session, r *session.LocalCall) {
+func (h *handlers) bgrewriteaof(s *session.Session, r *session.LocalCall) {
 	switch {
-	case !s.Server.Saver.Rewrite():
+	case !h.saver.Rewrite():
 		r.Out.Error(errRewriting)
 	case r.Tx != nil:
 		r.Out.Simple("Background append only file rewriting scheduled")

@@ -41,7 +41,7 @@ const (
 // shutdown implements SHUTDOWN. The node hands off its shards to other nodes and stops, which closes the connection
 // without a reply. If there is no other node, it saves its keys according to the settings, or to SAVE or NOSAVE. NOW
 // skips the handoff. If the handoff or the save fails, the node keeps running unless FORCE was given.
-func shutdown(s *session.Session, r *session.LocalCall) {
+func (h *handlers) shutdown(s *session.Session, r *session.LocalCall) {
 	var abort bool
 	var opts lifecycle.ShutdownOptions
 	for i := 1; i < len(r.Args); i++ {
@@ -65,21 +65,21 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 	case abort && opts != (lifecycle.ShutdownOptions{}), opts.Save && opts.NoSave:
 		r.Out.Error(reply.ErrSyntax)
 	case abort:
-		abortShutdown(s)
+		h.abortShutdown(s)
 	case !opts.NoSave && s.Server.Env.ScriptTracker.Busy():
 		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
 	default:
 		respond := s.Postpone()
-		s.Server.Shutdown.Begin(opts, func(reason reply.Error) {
+		h.stopper.Begin(opts, func(reason reply.Error) {
 			respond(func(w *reply.Writer) { w.Error(reason) })
 		})
 	}
 }
 
-func abortShutdown(s *session.Session) {
+func (h *handlers) abortShutdown(s *session.Session) {
 	respond := s.Postpone()
 	go func() {
-		aborted := s.Server.Shutdown.Abort()
+		aborted := h.stopper.Abort()
 		respond(func(w *reply.Writer) {
 			if aborted {
 				w.OK()

@@ -1,14 +1,25 @@
 package persistence
 
 import (
+	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
-// Commands lists the commands that this package implements.
-var Commands = []session.Command{
-	{Spec: &bgrewriteaofSpec, Run: bgrewriteaof},
-	{Spec: &bgsaveSpec, Run: bgsave},
-	{Spec: &lastsaveSpec, Run: lastsave},
-	{Spec: &saveSpec, Run: save},
-	{Spec: &shutdownSpec, Run: shutdown},
+// Commands returns the commands that this package implements.
+func Commands(saver *snapshot.Saver, shutdown *lifecycle.Shutdown) []session.Command {
+	h := &handlers{saver: saver, stopper: shutdown}
+	return []session.Command{
+		{Spec: &bgrewriteaofSpec, Run: h.bgrewriteaof},
+		{Spec: &bgsaveSpec, Run: h.bgsave},
+		{Spec: &lastsaveSpec, Run: h.lastsave},
+		{Spec: &saveSpec, Run: h.save},
+		{Spec: &shutdownSpec, Run: h.shutdown},
+	}
+}
+
+// handlers holds the dependencies of the commands.
+type handlers struct {
+	saver   *snapshot.Saver
+	stopper *lifecycle.Shutdown
 }

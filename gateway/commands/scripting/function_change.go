@@ -218,7 +218,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 // swapFunctions applies edit to the libraries in the catalog and on this node, and returns their resulting version.
 func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
 	for ; ctx.Err() == nil; time.Sleep(swapRetryInterval) {
-		if srv.Fenced() { // this node's libraries may be stale
+		if srv.Lease.Fenced() { // this node's libraries may be stale
 			continue
 		}
 		current := srv.Env.Scripts.Functions()
@@ -231,7 +231,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 			return 0, errLibrariesFull
 		}
 		var swapped bool
-		if c, ok := srv.Cluster.(control.FunctionStore); ok {
+		if c, ok := srv.Membership.Cluster().(control.FunctionStore); ok {
 			swapped, err = c.SwapFunctions(ctx, current, next)
 		} else {
 			swapped = srv.Env.Scripts.SetFunctions(current.Version+1, next)

@@ -70,7 +70,7 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errScriptFlushOption)
 		return
 	}
-	store, ok := s.Server.Cluster.(control.ScriptStore)
+	store, ok := s.Server.Membership.Cluster().(control.ScriptStore)
 	if !ok || r.Tx != nil {
 		flushScriptCaches(s, r, 0)
 		return
@@ -166,7 +166,7 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 	sendToPeers := func(r *session.LocalCall) {
 		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
 	}
-	store, ok := s.Server.Cluster.(control.ScriptStore)
+	store, ok := s.Server.Membership.Cluster().(control.ScriptStore)
 	if !ok || r.Tx != nil {
 		sendToPeers(r)
 		return

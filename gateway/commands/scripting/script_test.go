@@ -1,7 +1,6 @@
 package scripting_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -190,14 +188,13 @@ func TestRandomNumbersDiffer(t *testing.T) {
 func nodeWithPanickingCommand(t *testing.T) *server.Node {
 	t.Helper()
 	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
-	before := commands.Commands
-	defer func() { commands.Commands = before }()
-	commands.Commands = append(slices.Clone(before),
-		session.Command{Spec: &spec, Run: func(_ *session.Session, r *session.LocalCall) {
-			r.Out.Array(2)
-			panic("stumbled")
-		}})
-	return servertest.Start(t)
+	stumble := func(_ *session.Session, r *session.LocalCall) {
+		r.Out.Array(2)
+		panic("stumbled")
+	}
+	return servertest.Start(t, func(c *server.Config) {
+		c.Test.Commands = []session.Command{{Spec: &spec, Run: stumble}}
+	})
 }
 
 func TestPanicFailsOnlyOneCommand(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/filebudget"
 	"github.com/troupedb/troupe/gateway/memory"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
@@ -26,29 +25,25 @@ type Targets struct {
 	Saver    *snapshot.Saver
 	Upstream *upstream.Importer
 	Memory   *memory.Reporter
-	Files    filebudget.Budget
 	TLS      bool           // some client port uses TLS
 	Level    *slog.LevelVar // nil if the log level cannot be changed
 	Logger   *slog.Logger
 }
 
-// NewStore returns a store that applies the initial settings, and all later changes, to t. If t.TLS is set, it also
-// returns the certificates of the client ports, which follow the settings as well.
-func NewStore(initial map[string]string, t Targets) (*config.Store, *auth.TLSSource, error) {
+// Follow applies the current settings of store, and all later changes, to t. If t.TLS is set, it returns the
+// certificates of the client ports, which follow the settings as well.
+func Follow(store *config.Store, t Targets) (certs *auth.TLSSource, err error) {
 	a := &applier{Targets: t}
-	store, err := config.New(initial, a)
-	if err != nil {
-		return nil, nil, err
-	}
+	store.Subscribe(a.apply)
 	if t.TLS {
 		if a.certs, err = auth.NewTLSSource(a.tls, t.Logger); err != nil {
-			return nil, nil, fmt.Errorf("--%w", err)
+			return nil, fmt.Errorf("--%w", err)
 		}
 	}
-	return store, a.certs, nil
+	return a.certs, nil
 }
 
-// applier implements config.Node.
+// applier is the subscriber of a config.Store.
 type applier struct {
 	Targets
 	tls   auth.TLSOptions // the latest TLS settings
@@ -60,11 +55,8 @@ var syncPolicies = map[string]persist.Policy{
 	"everysec": persist.EverySecond, "always": persist.Always, "no": persist.Never,
 }
 
-// ClientCapacity implements config.Node.
-func (a *applier) ClientCapacity(n int64) int64 { return a.Files.ClientCapacity(n) }
-
-// Apply implements config.Node.
-func (a *applier) Apply(s *config.Snapshot) {
+// apply puts a complete set of settings into effect.
+func (a *applier) apply(s *config.Snapshot) {
 	srv, env := a.Server, a.Server.Env
 	if a.Level != nil {
 		a.Level.Set(s.Level)
@@ -83,13 +75,12 @@ func (a *applier) Apply(s *config.Snapshot) {
 	s.Limits.DiskFull = a.Storage.Full()
 	users, changed := a.loadUsers(s.Users)
 	s.Limits.Users = users
-	if old := srv.Limits.Load(); old != nil {
+	if old := srv.Admission.Limits(); old != nil {
 		s.Limits.FullShards = old.FullShards
 	}
-	if srv.Limits.Store(s.Limits); changed {
+	if srv.Admission.SetLimits(s.Limits); changed {
 		srv.UsersChanged()
 	}
-	srv.Engine.Store(s.Engine)
 	env.Config.Store(s.Engine)
 	env.Memory.SetLimit(s.Engine.MaxMemory)
 	env.Memory.SetLatencyHook(nil)
@@ -109,7 +100,7 @@ func (a *applier) Apply(s *config.Snapshot) {
 
 // loadUsers parses the stored users and reports whether they differ from the current ones.
 func (a *applier) loadUsers(stored acl.Stored) (users *acl.Users, changed bool) {
-	if l := a.Server.Limits.Load(); l != nil && l.Users.Stored == stored {
+	if l := a.Server.Admission.Limits(); l != nil && l.Users.Stored == stored {
 		return l.Users, false
 	}
 	users, err := acl.Read(a.Server.Table, stored)

@@ -15,11 +15,13 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands lists the commands that downstream servers send.
-var Commands = []session.Command{
-	{Spec: &psyncSpec, Run: psync},
-	{Spec: &replconfSpec, Run: replconf},
-	{Spec: &syncSpec, Run: psync},
+// Commands returns the commands that downstream servers send.
+func Commands(x *Exporter) []session.Command {
+	return []session.Command{
+		{Spec: &psyncSpec, Run: x.psync},
+		{Spec: &replconfSpec, Run: x.replconf},
+		{Spec: &syncSpec, Run: x.psync},
+	}
 }
 
 var syncSpec = command.Spec{
@@ -70,17 +72,15 @@ const (
 	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
 )
 
-func exporterOf(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
-
 // psync implements PSYNC and SYNC. On success, the connection carries the replication stream and receives no further
 // command replies.
-func psync(s *session.Session, call *session.LocalCall) {
+func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 	id, next, ok, isPSync := noReplicationID, int64(0), true, len(call.Args) > 1
 	if isPSync {
 		id = string(call.Args[1])
 		next, ok = num.ParseInt(call.Args[2])
 	}
-	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Upstream; {
+	switch link, master := s.LinkCopy(), s.Server.Admission.Limits().Upstream; {
 	case link.Role != redisync.RoleClient:
 	case !ok:
 		call.Out.Error(reply.ErrNotInteger)
@@ -89,7 +89,7 @@ func psync(s *session.Session, call *session.LocalCall) {
 	case master != nil && master.EffectiveState(s.Server.Env.Topology.Load()) != redisync.UpstreamUp:
 		call.Out.Error(errNoMaster)
 	default:
-		f, resumed := exporterOf(s).register(s, isPSync, id, next-1)
+		f, resumed := x.register(s, isPSync, id, next-1)
 		switch {
 		case resumed:
 			call.Out.Simple("CONTINUE")
@@ -100,11 +100,11 @@ func psync(s *session.Session, call *session.LocalCall) {
 		}
 		s.Replies.ProtectOutput()
 		s.Replies.Mode = session.ReplyOff
-		exporterOf(s).spawn(func() { f.serve(resumed, next-1) })
+		x.spawn(func() { f.serve(resumed, next-1) })
 	}
 }
 
-func replconf(s *session.Session, call *session.LocalCall) {
+func (x *Exporter) replconf(s *session.Session, call *session.LocalCall) {
 	if len(call.Args)%2 == 0 {
 		call.Out.Error(reply.ErrSyntax)
 		return
@@ -113,7 +113,7 @@ func replconf(s *session.Session, call *session.LocalCall) {
 	for pair := range slices.Chunk(call.Args[1:], 2) {
 		switch {
 		case engine.IsKeyword(pair[0], "ACK"): // ACK has no reply
-			exporterOf(s).acknowledge(s, pair[1])
+			x.acknowledge(s, pair[1])
 			return
 		case engine.IsKeyword(pair[0], "GETACK"): // GETACK has no reply
 			return

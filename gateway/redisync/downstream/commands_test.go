@@ -36,7 +36,7 @@ func TestReplconfOptions(t *testing.T) {
 }
 
 func TestFullOrPartialSync(t *testing.T) {
-	x := New(&session.Server{}, nil, nil)
+	x := New(&session.Server{}, nil, nil, nil)
 	defer x.Stop()
 	first, resumes := x.register(&session.Session{ID: 1}, true, noReplicationID, -2)
 	if resumes || len(first.stream.id) != 40 {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
@@ -17,6 +18,7 @@ import (
 // Exporter serves the downstream Redis servers that are connected to this node.
 type Exporter struct {
 	srv       *session.Server
+	settings  *config.Store
 	log       *slog.Logger
 	snapshots *snapshot.Service
 	ctx       context.Context // cancelled when the node stops
@@ -30,13 +32,12 @@ type Exporter struct {
 }
 
 // New returns the Exporter for a server. The caller must call Stop.
-func New(srv *session.Server, log *slog.Logger, snapshots *snapshot.Service) *Exporter {
+func New(srv *session.Server, settings *config.Store, log *slog.Logger, snapshots *snapshot.Service) *Exporter {
 	x := &Exporter{
-		srv: srv, log: log, snapshots: snapshots,
+		srv: srv, settings: settings, log: log, snapshots: snapshots,
 		streams: map[string]*stream{}, followers: map[uint64]*follower{},
 	}
 	x.ctx, x.cancel = context.WithCancel(context.Background())
-	srv.Downstreams = x
 	return x
 }
 
@@ -70,7 +71,7 @@ func (x *Exporter) streamingFollowers() (followers []*follower) {
 	return followers
 }
 
-// Status implements session.Downstreams.
+// Status returns the state of each server, oldest first, and the synchronization counters.
 func (x *Exporter) Status() (statuses []redisync.DownstreamStatus, counts redisync.SyncCounts) {
 	for _, f := range x.streamingFollowers() {
 		statuses = append(statuses, f.status())
@@ -80,7 +81,7 @@ func (x *Exporter) Status() (statuses []redisync.DownstreamStatus, counts redisy
 	return statuses, x.counts
 }
 
-// BufferedBytes implements session.Downstreams.
+// BufferedBytes returns the size of the changes retained for the servers, including servers that have disconnected.
 func (x *Exporter) BufferedBytes() (n int64) {
 	x.mu.Lock()
 	streams := slices.Collect(maps.Values(x.streams))
@@ -93,7 +94,7 @@ func (x *Exporter) BufferedBytes() (n int64) {
 	return n
 }
 
-// Acknowledged implements session.Downstreams.
+// Acknowledged asks the servers to acknowledge all writes so far. The count function returns how many have done so.
 func (x *Exporter) Acknowledged() (count func() int) {
 	var checks []func() bool
 	for _, f := range x.streamingFollowers() {

@@ -123,7 +123,7 @@ func (f *follower) sendSnapshot() error {
 	done := make(chan error)
 	go func() {
 		var err error
-		if file, err = dump.TempFile(f.exporter.srv.Config.Value("dir")); err == nil {
+		if file, err = dump.TempFile(f.exporter.settings.Value("dir")); err == nil {
 			err = f.writeSnapshot(file)
 		}
 		done <- err
@@ -225,7 +225,7 @@ func (f *follower) follow(offset int64) error {
 // snapshot avoids the timeout by sending newlines.
 func (f *follower) timedOut() bool {
 	last := max(f.session.Info().LastActive, f.lastAck.Load())
-	return time.Since(time.UnixMilli(last)) > f.exporter.srv.Limits.Load().Timeout
+	return time.Since(time.UnixMilli(last)) > f.exporter.srv.Admission.Limits().Timeout
 }
 
 // Write implements io.Writer. It blocks while the connection has more than sendChunk bytes unsent.
@@ -256,7 +256,7 @@ func (f *follower) Write(b []byte) (n int, err error) {
 // drain waits until the connection has at most limit bytes unsent.
 func (f *follower) drain(limit int64) error {
 	for began := time.Now(); f.session.Conn.Unsent() > limit && f.ctx.Err() == nil; time.Sleep(drainPollInterval) {
-		if time.Since(began) > f.exporter.srv.Limits.Load().Timeout && f.timedOut() {
+		if time.Since(began) > f.exporter.srv.Admission.Limits().Timeout && f.timedOut() {
 			return errTimeout
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/shard/feed"
@@ -82,7 +83,7 @@ func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsV
 				rdb.LibrariesPayload(current.Sources()),
 				[]byte("FLUSH"))
 		}
-		limits := srv.Limits.Load()
+		limits := srv.Admission.Limits()
 		if time.Since(lastPing) >= limits.PingPeriod {
 			commands, lastPing = feed.AppendCommand(commands, "PING"), time.Now()
 		}
@@ -95,7 +96,7 @@ func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsV
 // add appends commands to the stream, which then contains all commits up to the given round. It adds a GETACK if an
 // acknowledgement was requested, and fails if the backlog is too large or the follower has been disconnected for too
 // long.
-func (s *stream) add(commands []byte, round uint64, limits *session.Limits) error {
+func (s *stream) add(commands []byte, round uint64, limits *admission.Limits) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.ackedRound
@@ -107,7 +108,7 @@ func (s *stream) add(commands []byte, round uint64, limits *session.Limits) erro
 		commands = feed.AppendCommand(commands, "REPLCONF", []byte("GETACK"), []byte("*"))
 	}
 	switch {
-	case int64(len(s.backlog)+len(commands)) > cmp.Or(limits.Output[session.ClassReplica].Hard, maxBacklog):
+	case int64(len(s.backlog)+len(commands)) > cmp.Or(limits.Output[admission.ClassReplica].Hard, maxBacklog):
 		return errBacklogFull
 	case s.reader == nil && time.Since(s.detachedAt) > min(cmp.Or(limits.BacklogTTL, maxLinger), maxLinger):
 		return errDisconnected

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/admission"
 )
 
 func newFollower(t *testing.T) *follower {
@@ -26,7 +26,7 @@ func attachedStream(t *testing.T) *stream {
 
 func mustAdd(t *testing.T, s *stream, text string, round uint64) {
 	t.Helper()
-	if err := s.add([]byte(text), round, &session.Limits{}); err != nil {
+	if err := s.add([]byte(text), round, &admission.Limits{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -60,8 +60,8 @@ func TestResumeOnlyWithinBacklog(t *testing.T) {
 }
 
 func TestBacklogLimit(t *testing.T) {
-	s, limits := attachedStream(t), &session.Limits{}
-	limits.Output[session.ClassReplica].Hard = 4
+	s, limits := attachedStream(t), &admission.Limits{}
+	limits.Output[admission.ClassReplica].Hard = 4
 	mustAdd(t, s, "abcd", 1)
 	s.acknowledge(1, true)
 	if err := s.add([]byte("e"), 2, limits); err != nil {
@@ -85,7 +85,7 @@ func TestReconnect(t *testing.T) {
 	s.detach(second)
 	mustAdd(t, s, "kept for a reconnect", 1)
 	s.detachedAt = time.Now().Add(-2 * maxLinger)
-	if err := s.add(nil, 2, &session.Limits{}); !errors.Is(err, errDisconnected) {
+	if err := s.add(nil, 2, &admission.Limits{}); !errors.Is(err, errDisconnected) {
 		t.Errorf("got %v, want %v", err, errDisconnected)
 	}
 }

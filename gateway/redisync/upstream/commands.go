@@ -17,12 +17,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands lists the commands that this package implements. REPLICAOF affects all nodes, so in a transaction it runs
+// Commands returns the commands that this package implements. REPLICAOF affects all nodes, so in a transaction it runs
 // after the other commands.
-var Commands = []session.Command{
-	{Spec: &replicaofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
-	{Spec: &slaveofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
-	{Spec: &ImportSpec, Run: troupeImport},
+func Commands(im *Importer) []session.Command {
+	return []session.Command{
+		{Spec: &replicaofSpec, Run: im.replicaof, ForPeer: replyOK, Async: true},
+		{Spec: &slaveofSpec, Run: im.replicaof, ForPeer: replyOK, Async: true},
+		{Spec: &ImportSpec, Run: im.troupeImport},
+	}
 }
 
 // replyOK is the REPLICAOF handler for the other nodes. It does nothing, because those nodes learn of the change from
@@ -80,8 +82,6 @@ const (
 	errSentinel    reply.Error = "ERR Sentinel cannot reconfigure this cluster, which handles its own failover."
 )
 
-func importerOf(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
-
 // sentinelName matches the client name of Sentinel's command connection, which Sentinel uses to reconfigure a server.
 var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
 
@@ -90,8 +90,8 @@ func describeRequester(s *session.Session) string {
 	return "user " + s.User.Name + " at " + s.Conn.Remote
 }
 
-func replicaof(s *session.Session, r *session.LocalCall) {
-	im, requestedBy := importerOf(s), describeRequester(s)
+func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
+	requestedBy := describeRequester(s)
 	port, ok := num.ParseInt(r.Args[2])
 	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
 	switch m := im.master(); {
@@ -128,8 +128,8 @@ func runAsync(s *session.Session, r *session.LocalCall, work func() error, write
 }
 
 // troupeImport implements TROUPE IMPORT, which replies with a Status as JSON.
-func troupeImport(s *session.Session, r *session.LocalCall) {
-	im, action, args := importerOf(s), strings.ToLower(string(r.Args[2])), argbuf.Clone(r.Args[3:])
+func (im *Importer) troupeImport(s *session.Session, r *session.LocalCall) {
+	action, args := strings.ToLower(string(r.Args[2])), argbuf.Clone(r.Args[3:])
 	requestedBy := describeRequester(s)
 	var text []byte
 	runAsync(s, r, func() error {
@@ -150,7 +150,7 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 		if err != nil {
 			return Status{}, err
 		}
-		source, err := newDialer(im.Server, u).inspect(im.ctx, nil)
+		source, err := newDialer(im.Server, im.Settings, u).inspect(im.ctx, nil)
 		if err != nil {
 			return Status{}, err
 		}

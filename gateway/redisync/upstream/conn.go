@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -41,20 +42,21 @@ func ParseURL(text string) (*url.URL, error) {
 
 // dialer connects to the servers of a source.
 type dialer struct {
-	srv  *session.Server
-	url  *url.URL
-	auth []string // the AUTH command, or nil if none is needed
+	settings *config.Store
+	srv      *session.Server
+	url      *url.URL
+	auth     []string // the AUTH command, or nil if none is needed
 }
 
-func newDialer(srv *session.Server, u *url.URL) *dialer {
-	limits := srv.Limits.Load()
+func newDialer(srv *session.Server, settings *config.Store, u *url.URL) *dialer {
+	limits := srv.Admission.Limits()
 	user, password := limits.MasterUser, limits.MasterAuth
 	if urlPassword, ok := u.User.Password(); ok {
 		user, password = u.User.Username(), urlPassword
 	} else if u.User != nil { // userinfo without a colon is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
-	d := &dialer{srv: srv, url: u}
+	d := &dialer{srv: srv, settings: settings, url: u}
 	if user != "" {
 		d.auth = []string{"AUTH", user, password}
 	} else if password != "" {
@@ -76,12 +78,12 @@ type sourceConn struct {
 func (d *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	plain := &net.Dialer{Timeout: replyTimeout}
 	dial := plain.DialContext
-	if d.url.Scheme == "rediss" || d.srv.Config.Value("tls-replication") == "yes" {
-		config, err := auth.ClientTLSConfig(d.srv.Config.Value)
+	if d.url.Scheme == "rediss" || d.settings.Value("tls-replication") == "yes" {
+		tlsConfig, err := auth.ClientTLSConfig(d.settings.Value)
 		if err != nil {
 			return nil, err
 		}
-		dial = (&tls.Dialer{NetDialer: plain, Config: config}).DialContext
+		dial = (&tls.Dialer{NetDialer: plain, Config: tlsConfig}).DialContext
 	}
 	socket, err := dial(ctx, "tcp", addr)
 	if err != nil {

@@ -22,7 +22,7 @@ func (q *eventQueue) add(format string, args ...any) {
 	q.pending = append(q.pending[max(len(q.pending)-maxEvents+1, 0):], fmt.Sprintf(format, args...))
 }
 
-// TakeEvents implements session.Importer.
+// TakeEvents returns the cluster events that imports have generated since the last call, oldest first.
 func (im *Importer) TakeEvents() (events []string) {
 	im.events.mu.Lock()
 	defer im.events.mu.Unlock()

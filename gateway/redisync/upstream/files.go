@@ -230,7 +230,7 @@ func (r *uploadReader) readFile(file io.Reader, isLast bool) error {
 			return err
 		case !isLast:
 			return errors.New("the file ends within a command or a transaction, and it is not the last file")
-		case r.applier.job.Server.Config.Value("aof-load-truncated") != "yes":
+		case r.applier.job.Settings.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
 		default:
 			r.applier.job.updateStatus(func(s *Status) {

@@ -37,6 +37,7 @@ const (
 // Node holds the dependencies of an Importer.
 type Node struct {
 	Server    *session.Server
+	Settings  *config.Store
 	Snapshots *snapshot.Service
 	Log       *slog.Logger
 	// Connect returns the client end of an in-process connection to this node. open creates the session for the server
@@ -63,7 +64,6 @@ func New(n Node) *Importer {
 	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
 	n.Server.PeerNet.Listen(topic, im.handlePeerMessage)
-	n.Server.Importer = im
 	return im
 }
 
@@ -100,7 +100,8 @@ func (im *Importer) Changed() {
 	}
 }
 
-// Offset implements session.Importer.
+// Offset returns the offset in the upstream server's stream up to which this node has applied it, or 0 if another node
+// runs the import.
 func (im *Importer) Offset() (sum int64) {
 	if j := im.job.Load(); j != nil {
 		if a := j.attempt.Load(); a != nil {
@@ -112,7 +113,7 @@ func (im *Importer) Offset() (sum int64) {
 	return sum
 }
 
-func (im *Importer) master() *redisync.Upstream { return im.Server.Limits.Load().Upstream }
+func (im *Importer) master() *redisync.Upstream { return im.Server.Admission.Limits().Upstream }
 
 func (im *Importer) reconcile() {
 	m, j := im.master(), im.job.Load()
@@ -134,9 +135,9 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout,
 		errors.New("some nodes are not responding; see `troupe cluster status`"))
 	defer cancel()
-	catalog, ok := im.Server.Cluster.(control.ClusterSettings)
+	catalog, ok := im.Server.Membership.Cluster().(control.ClusterSettings)
 	if !ok {
-		return im.Server.Config.Adopt([]string{name, value})
+		return im.Settings.Adopt([]string{name, value})
 	}
 	if err := catalog.SetSettings(ctx, name, value); err != nil {
 		return err
@@ -146,7 +147,7 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 		return err != nil
 	}
 	return waitUntil(ctx, func() bool {
-		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied)
+		return im.Settings.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied)
 	})
 }
 
@@ -185,7 +186,7 @@ func (im *Importer) setMaster(master string) error {
 		_, err := im.callJobNode(opStop)
 		m := im.master()
 		return err == nil || m == nil || m.State != redisync.UpstreamLoading ||
-			m.Orphaned(im.Server.Env.Topology.Load()) || im.Server.Fenced()
+			m.Orphaned(im.Server.Env.Topology.Load()) || im.Server.Lease.Fenced()
 	})
 	return im.setClusterSetting(im.ctx, config.Upstream, master)
 }

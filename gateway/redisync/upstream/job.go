@@ -93,7 +93,7 @@ func (j *job) followSource() error {
 	}
 	j.publishLinkDown() // the link may still be marked as up from before this node restarted
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
-		err = j.runAttempt(newDialer(j.Server, u))
+		err = j.runAttempt(newDialer(j.Server, j.Settings, u))
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}
@@ -142,7 +142,7 @@ func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
 
 // checkActive waits until the node is not fenced, and returns an error if the cluster has stopped or replaced the job.
 func (j *job) checkActive(ctx context.Context) error {
-	if err := waitUntil(ctx, func() bool { return !j.Server.Fenced() }); err != nil {
+	if err := waitUntil(ctx, func() bool { return !j.Server.Lease.Fenced() }); err != nil {
 		return err
 	}
 	if m := j.Importer.master(); m == nil || m.ID != j.master.ID {

@@ -105,9 +105,9 @@ var errOutOfMemory = fatalError{
 // hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasHeadroom(srv *session.Server, shard int) bool {
 	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
-		return srv.HasMemory(primary)
+		return srv.Admission.HasMemory(primary)
 	}
-	return srv.CheckForwarded(command.DenyOOM) == ""
+	return srv.Admission.CheckForwarded(command.DenyOOM) == ""
 }
 
 // sendOps applies operations to a shard. If mustFit is set, it fails if the shard's primary has reached maxmemory.
@@ -119,7 +119,7 @@ func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) e
 	if mustFit && !hasHeadroom(srv, index) {
 		return errOutOfMemory
 	}
-	if errReply := srv.CheckForwarded(command.Write); errReply != "" {
+	if errReply := srv.Admission.CheckForwarded(command.Write); errReply != "" {
 		return classifyError(errReply)
 	}
 	if err := session.RunProgram(j.Importer.ctx, srv, loadShardSpec.Name, num.AppendInt(nil, int64(index)),

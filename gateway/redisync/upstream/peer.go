@@ -86,7 +86,7 @@ func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, s
 func (im *Importer) handleRequest(req peerRequest) (Status, error) {
 	if req.Op == opConfirmSetting {
 		if req.Name != config.Upstream && req.Name != config.UpstreamState ||
-			im.Server.Config.Value(req.Name) != req.Value {
+			im.Settings.Value(req.Name) != req.Value {
 			return Status{}, errors.New("setting not applied yet")
 		}
 		return Status{}, nil

@@ -41,7 +41,7 @@ func (d *dialer) psync(
 	// connect to the cluster and turn it back into a replica after the switch, discarding every write since then.
 	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
 	_, _ = s.do("REPLCONF", "version", valkeyVersion)
-	s.timeout = d.srv.Limits.Load().Timeout
+	s.timeout = d.srv.Admission.Limits().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
 	if errReply := reply.Error(""); errors.As(err, &errReply) && psyncRefused.MatchString(string(errReply)) {
 		s.close()

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -44,15 +46,15 @@ func scriptedMaster(t *testing.T, credentials string, script ...exchange) (*dial
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv, limits := &session.Server{Config: emptyConfig{}}, &session.Limits{}
+	srv, limits := &session.Server{Admission: admission.NewController(nil)}, &admission.Limits{}
 	limits.Timeout = time.Minute
-	srv.Limits.Store(limits)
-	return newDialer(srv, u), u.Host
+	srv.Admission.SetLimits(limits)
+	settings, err := config.New(nil, func(n int64) int64 { return n })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return newDialer(srv, settings, u), u.Host
 }
-
-type emptyConfig struct{ session.Config }
-
-func (emptyConfig) Value(string) string { return "" }
 
 // handshake returns a script for the replication handshake, ending with the psync exchange. The master is too old to
 // support REPLCONF version.

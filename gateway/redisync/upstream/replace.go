@@ -41,7 +41,7 @@ type stagedData struct {
 var serverGlobal = regexp.MustCompile(`(?s)^#![^\n]*\bname=(\S+).*[^\w.]server\.\w`)
 
 func newStagedData(j *job) (*stagedData, error) {
-	file, err := dump.TempFile(j.Server.Config.Value("dir"))
+	file, err := dump.TempFile(j.Settings.Value("dir"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
 	}

@@ -67,7 +67,7 @@ type Check struct {
 	Examples    []string `json:"examples,omitempty"`
 }
 
-// Stats implements session.Importer.
+// Stats returns the progress of the import, or nil if there is none.
 func (im *Importer) Stats() *stats.Import {
 	m, j := im.master(), im.job.Load()
 	if m == nil {

@@ -3,15 +3,9 @@ package session
 import (
 	"cmp"
 	"slices"
-	"sync"
 
 	"github.com/troupedb/troupe/gateway/redisync"
 )
-
-// clientEviction serializes the evictions that enforce maxmemory-clients.
-type clientEviction struct {
-	mu sync.Mutex // held while all clients are measured and evicted
-}
 
 // entryBytes is the approximate overhead of a subscription, watched key or tracked prefix, excluding its name.
 const entryBytes = 96
@@ -49,7 +43,7 @@ func (s *Session) accountMemory() {
 	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
 	}
-	if limit := s.Server.Env.Config.Load().MaxClients; limit > 0 && s.Server.clientBytes()+announced > limit {
+	if limit := s.Server.Env.Config.Load().MaxClients; limit > 0 && s.Server.ClientBytes()+announced > limit {
 		s.Server.evictClients(s, n)
 	}
 }
@@ -61,19 +55,19 @@ func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 // evictClients implements EvictClients. If current is not nil, it is a session that has just been measured, and
 // currentBytes is its size including the output of the current iteration.
 func (srv *Server) evictClients(current *Session, currentBytes int64) {
-	limit, eviction := srv.Env.Config.Load().MaxClients, &srv.admission.eviction
+	limit := srv.Env.Config.Load().MaxClients
 	if limit == 0 {
 		return
 	}
-	eviction.mu.Lock()
-	defer eviction.mu.Unlock()
+	srv.Clients.evictMu.Lock()
+	defer srv.Clients.evictMu.Unlock()
 	type candidate struct {
 		*Session
 		bytes int64
 	}
 	var candidates []candidate
 	total := int64(0)
-	for _, s := range srv.Clients() {
+	for _, s := range srv.Clients.List() {
 		i := s.Info()
 		c := candidate{s, currentBytes}
 		if s != current {
@@ -93,4 +87,47 @@ func (srv *Server) evictClients(current *Session, currentBytes int64) {
 		c.Kill()
 		srv.Stats.EvictedClients.Add(1)
 	}
+}
+
+// ClientBytes returns the memory that all clients use, as of their last measurement.
+func (srv *Server) ClientBytes() int64 {
+	return srv.Clients.bytes.Load() + srv.Stats.PartialArgBytes.Load()
+}
+
+const (
+	// bufferGranularity is the unit in which client memory is counted, so that a typical iteration does not change the
+	// shared total.
+	bufferGranularity = 4 << 10
+	// sessionRemoved is the value of sharedState.buffered after the session has ended.
+	sessionRemoved = -1
+)
+
+// setMemoryUsage records that the session now uses n bytes, and reports whether its usage has grown. n is
+// sessionRemoved if the session has ended. It excludes a large argument that is still arriving, which
+// Stats.PartialArgBytes counts. setMemoryUsage may be called from any goroutine.
+func (s *Session) setMemoryUsage(n int64) (grown bool) {
+	if n != sessionRemoved {
+		n = max(n, 0) &^ (bufferGranularity - 1)
+	}
+	for {
+		before := s.shared.buffered.Load()
+		if before == n || before == sessionRemoved {
+			return false
+		}
+		if s.shared.buffered.CompareAndSwap(before, n) {
+			s.Server.Clients.bytes.Add(max(n, 0) - before)
+			return n > before
+		}
+	}
+}
+
+// RecountClientMemory measures all clients again, because output can be sent without the session running an iteration.
+func (srv *Server) RecountClientMemory() {
+	unread, unsent := 0, 0
+	srv.Clients.each(func(s *Session) {
+		info := s.Info()
+		s.setMemoryUsage(info.limitedBytes(info.Unsent) - int64(info.LargeArgSize))
+		unread, unsent = max(unread, info.Unread), max(unsent, info.Unsent)
+	})
+	srv.Samples.SetBuffers(int64(unread), int64(unsent))
 }

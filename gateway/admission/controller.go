@@ -1,0 +1,93 @@
+package admission
+
+import (
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Controller holds a node's Limits, together with the state of the cluster that they are checked against.
+type Controller struct {
+	env        *saga.Env
+	limits     atomic.Pointer[Limits]
+	draining   atomic.Bool
+	minInSync  atomic.Int32 // fewest in-sync replicas of any shard, from the topology
+	full       fullNodes
+	fullShards fullShards
+}
+
+// NewController returns the Controller of the node that env belongs to. It has no limits until the node's settings are
+// applied.
+func NewController(env *saga.Env) *Controller { return &Controller{env: env} }
+
+// Limits returns the current limits, which the caller must not modify.
+func (c *Controller) Limits() *Limits { return c.limits.Load() }
+
+// SetLimits replaces the limits. The caller must not modify l afterwards.
+func (c *Controller) SetLimits(l *Limits) { c.limits.Store(l) }
+
+// SetDiskFull records whether the disk that holds the node's log is full. While it is, writes are rejected before they
+// execute.
+func (c *Controller) SetDiskFull(full bool) {
+	for {
+		old := c.limits.Load()
+		next := *old
+		if next.DiskFull = full; c.limits.CompareAndSwap(old, &next) {
+			return
+		}
+	}
+}
+
+// SetDraining records whether the node is disconnecting its clients. While it is, new connections are refused.
+func (c *Controller) SetDraining(draining bool) { c.draining.Store(draining) }
+
+// Draining reports whether the node is disconnecting its clients.
+func (c *Controller) Draining() bool { return c.draining.Load() }
+
+// ApplyTopology records how many in-sync replicas the shards have; see TooFewReplicas.
+func (c *Controller) ApplyTopology(topo *topology.Topology) {
+	c.minInSync.Store(int32(topo.FaultTolerance()))
+}
+
+const (
+	errNoReplicas reply.Error = "NOREPLICAS Not enough good replicas to write."
+	errDiskFull   reply.Error = "MISCONF Errors writing to the AOF file: No space left on device"
+	errCannotSave reply.Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to " +
+		"persist to disk. Commands that may modify the data set are disabled, because this instance is configured " +
+		"to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please " +
+		"check the Redis logs for details about the RDB error."
+)
+
+// CheckForwarded returns the error for a forwarded command with these flags if it must not run on this node, and ""
+// otherwise.
+func (c *Controller) CheckForwarded(flags command.Flag) reply.Error {
+	l := c.Limits()
+	if l.MaxMemory > 0 && c.OutOfMemory(nil) && flags&command.DenyOOM != 0 {
+		return reply.ErrOOM
+	}
+	return c.CheckWritable(l, flags)
+}
+
+// CheckWritable returns the error for a write command if the node cannot persist data or some keys have too few
+// replicas. Otherwise it returns "".
+func (c *Controller) CheckWritable(l *Limits, flags command.Flag) reply.Error {
+	switch {
+	case flags&command.Write == 0:
+		return ""
+	case l.DiskFull:
+		return errDiskFull
+	case l.CannotSave:
+		return errCannotSave
+	case c.TooFewReplicas(l):
+		return errNoReplicas
+	}
+	return ""
+}
+
+// TooFewReplicas reports whether some keys have fewer in-sync replicas than min-replicas-to-write requires.
+func (c *Controller) TooFewReplicas(l *Limits) bool {
+	return int(c.minInSync.Load()) < l.MinReplicas
+}

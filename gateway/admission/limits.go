@@ -1,0 +1,71 @@
+package admission
+
+import (
+	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/command/acl"
+)
+
+// Limits holds the settings that sessions read for every command or connection. A published Limits is immutable; CONFIG
+// SET replaces it as a whole.
+type Limits struct {
+	Access
+	redisync.Replication
+	MaxClients    int
+	MaxBulk       int64 // proto-max-bulk-len
+	MaxQuery      int64 // client-query-buffer-limit
+	MaxMemory     int64 // maxmemory; 0 means unlimited
+	IdleSeconds   int   // timeout; 0 means never
+	AuthSeconds   int   // auth-timeout; 0 means never
+	KeepAlive     int   // tcp-keepalive, in seconds
+	BusyMillis    int64 // busy-reply-threshold
+	ProtectedMode bool
+	CannotSave    bool  // the last save failed and stop-writes-on-bgsave-error rejects writes
+	DiskFull      bool  // the disk that holds the node's log is full
+	FullShards    []int // shards in the cluster that have reached data.Capacity; see Controller.ReportFullShards
+	Debug         DebugAccess
+	Output        [3]OutputLimit // client-output-buffer-limit by class
+	Slow          stats.SlowLimits
+}
+
+// Access holds the access control settings.
+type Access struct {
+	Users       *acl.Users
+	AllChannels bool  // acl-pubsub-default
+	LogEntries  int64 // acllog-max-len
+	MaxFailures int   // auth-max-failures
+}
+
+// DebugAccess is the value of enable-debug-command.
+type DebugAccess uint8
+
+// These values determine which clients may use DEBUG.
+const (
+	DebugNobody DebugAccess = iota
+	DebugAll
+	DebugLocal // clients on the loopback interface
+)
+
+// OutputLimit is the client-output-buffer-limit of one client class. Hard and Soft are in bytes.
+type OutputLimit struct {
+	Hard, Soft  int64
+	SoftSeconds int
+}
+
+// These are the client classes of client-output-buffer-limit.
+const (
+	ClassNormal = iota
+	ClassReplica
+	ClassPubSub
+)
+
+// HasRestrictions reports whether any limit is in effect that commands must be checked against.
+func (l *Limits) HasRestrictions() bool {
+	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil ||
+		l.FullShards != nil
+}
+
+// AllowsDebug reports whether a client may use DEBUG. local is true if the client is on this machine.
+func (l *Limits) AllowsDebug(local bool) bool {
+	return l.Debug == DebugAll || l.Debug == DebugLocal && local
+}

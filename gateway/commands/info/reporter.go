@@ -1,0 +1,37 @@
+package info
+
+import (
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/pubsub"
+	"github.com/troupedb/troupe/gateway/redisync/downstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/shard/admin"
+)
+
+// Reporter gathers the state of a node's components for INFO, MEMORY and TROUPE STATS, and for the console and its
+// metrics. It is safe for concurrent use.
+type Reporter struct {
+	Server    *session.Server
+	Settings  *config.Store
+	Saver     *snapshot.Saver
+	Importer  *upstream.Importer
+	Exporter  *downstream.Exporter
+	Hub       *pubsub.Hub
+	Tracker   *tracking.Tracker
+	Memory    *memory.Meter
+	RecentLog *stats.LogBuffer // recent lines of the node's log, or nil if they are not retained
+
+	// These histories keep the key counters of INFO from decreasing, for this node and for all nodes.
+	nodeHistory, clusterHistory admin.History
+}
+
+// ResetKeyCounters lets the key counters of INFO start again from zero.
+func (rp *Reporter) ResetKeyCounters() {
+	rp.nodeHistory.Reset()
+	rp.clusterHistory.Reset()
+}

@@ -1,0 +1,70 @@
+package session
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// LocalHandler runs a command of RouteLocal. It either appends one reply to r.Out, or pauses the connection and replies
+// later.
+type LocalHandler func(s *Session, r *LocalCall)
+
+// LocalCall is one invocation of a local command.
+type LocalCall struct {
+	Cmd  *command.Info
+	Args [][]byte
+	Out  *reply.Writer
+	// Tx is the transaction or script in which the command runs, or nil.
+	Tx *saga.Tx
+	// DB points to the index of the selected database.
+	DB *int
+
+	async bool                    // the reply will be written later
+	done  func(out *reply.Writer) // receives an asynchronous reply; if nil, it goes to the client
+}
+
+// Command pairs a command spec with its handlers.
+type Command struct {
+	Spec *command.Spec
+	Run  LocalHandler
+	// ForPeer is set for commands that involve all nodes. It runs this node's part of the command when a peer queries
+	// for it.
+	ForPeer PeerHandler
+	// AlsoInTx is true if a postponed command also runs locally at its original position in a transaction, because
+	// later commands may depend on it.
+	AlsoInTx bool
+	// Prepare is optional. It returns the part of the command that is too slow for an event loop, or nil if there is
+	// none. A transaction does that work on its own goroutine before it calls Run, which finds the result in
+	// saga.Tx.Prepared.
+	Prepare func(srv *Server, args [][]byte) (work func() any)
+	// Async is true if the command replies asynchronously even on a node without peers, so a transaction must always
+	// postpone it.
+	Async bool
+	// ClusterWide reports whether the command involves all nodes when it is given these arguments. If ClusterWide is
+	// nil, a command with ForPeer always does.
+	ClusterWide func(args [][]byte) bool
+}
+
+// Specs returns the specs of the commands.
+func Specs(commands []Command) []*command.Spec {
+	specs := make([]*command.Spec, len(commands))
+	for i := range commands {
+		specs[i] = commands[i].Spec
+	}
+	return specs
+}
+
+// Register makes sessions run the given commands, whose specs must be in the server's table. Like the handlers of an
+// HTTP server, commands are registered before the first connection is opened.
+func (srv *Server) Register(commands []Command) {
+	bySpec := map[*command.Spec]Command{}
+	for _, c := range commands {
+		bySpec[c.Spec] = c
+	}
+	for _, info := range srv.Table.All() {
+		if c, ok := bySpec[info.Spec]; ok {
+			srv.commands[info.ID] = c
+		}
+	}
+}
