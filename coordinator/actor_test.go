@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// fixture is a node under test, with the parts of a gateway that sagas need.
+// fixture is a node under test, plus the minimal gateway functionality that sagas need.
 type fixture struct {
 	t          testing.TB
 	node       *Node
@@ -49,7 +49,7 @@ func newFixture(t testing.TB, shards int, programs ...saga.Command) *fixture {
 	return newLoggingFixture(t, shards, nil, programs...)
 }
 
-// newLoggingFixture is like newFixture, for a node with a log.
+// newLoggingFixture returns a fixture whose node writes to the given change log, which may be nil.
 func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *fixture {
 	t.Helper()
 	node, err := Start(Options{
@@ -64,7 +64,7 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &fixture{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime,
+	f := &fixture{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime,
 		served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
 		var keyspaces []*keyspace.Keyspace
@@ -76,11 +76,11 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 			ks.Close()
 		}
 	})
-	return r
+	return f
 }
 
 // RunLocal implements saga.Local for SELECT, the only connection-level command in these tests.
-func (r *fixture) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Writer, _ *saga.Tx) {
+func (f *fixture) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Writer, _ *saga.Tx) {
 	n, err := strconv.Atoi(string(args[1]))
 	if err != nil || n < 0 || n > 15 {
 		out.Error(reply.ErrDBIndex)
@@ -91,53 +91,53 @@ func (r *fixture) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.W
 }
 
 // call builds a call from its arguments. For EXEC, queue holds the queued commands.
-func (r *fixture) call(argv []string, queue ...[]string) *saga.Call {
-	r.t.Helper()
-	call := &saga.Call{Args: toArgs(argv), DB: r.db, Now: r.now, Out: &reply.Writer{}, Local: r}
-	call.Post = func(f func()) { go f() }
+func (f *fixture) call(argv []string, queue ...[]string) *saga.Call {
+	f.t.Helper()
+	call := &saga.Call{Args: toArgs(argv), DB: f.db, Now: f.now, Out: &reply.Writer{}, Local: f}
+	call.Post = func(fn func()) { go fn() }
 	if argv[0] == "EXEC" {
-		call.Cmd = r.node.Env.Find(saga.ExecName)
+		call.Cmd = f.node.Env.Find(saga.ExecName)
 		for _, q := range queue {
-			call.Queue = append(call.Queue, saga.Queued{Cmd: r.resolve(q), Args: toArgs(q)})
+			call.Queue = append(call.Queue, saga.Queued{Cmd: f.resolve(q), Args: toArgs(q)})
 		}
 		return call
 	}
-	call.Cmd = r.resolve(argv)
+	call.Cmd = f.resolve(argv)
 	if call.Cmd.Flags&command.Blocking != 0 {
-		call.Block = func(b *saga.Blocked) { r.block(call, b) }
+		call.Block = func(b *saga.Blocked) { f.block(call, b) }
 	}
 	return call
 }
 
 // block handles a blocked call as a gateway would.
-func (r *fixture) block(call *saga.Call, b *saga.Blocked) {
+func (f *fixture) block(call *saga.Call, b *saga.Blocked) {
 	var claimed atomic.Bool
 	b.Waiter.Claim = func() bool { return claimed.CompareAndSwap(false, true) }
-	b.Waiter.Done = func(out []byte) { r.served <- flattenReply(out) }
+	b.Waiter.Done = func(out []byte) { f.served <- flattenReply(out) }
 	if b.Resume {
 		resumed := call.Clone()
-		resumed.Block = func(b *saga.Blocked) { r.block(resumed, b) }
-		b.Waiter.Handoff = r.sagas.Handoff(b.Waiter.Saga, resumed, func() {
+		resumed.Block = func(b *saga.Blocked) { f.block(resumed, b) }
+		b.Waiter.Handoff = f.sagas.Handoff(b.Waiter.Saga, resumed, func() {
 			if len(resumed.Out.Buf) > 0 {
-				r.served <- flattenReply(resumed.Out.Buf)
+				f.served <- flattenReply(resumed.Out.Buf)
 			}
 		})
 	}
 }
 
-func (r *fixture) resolve(argv []string) *command.Info {
-	r.t.Helper()
-	info, refusal := r.node.Table.Resolve(toArgs(argv))
-	if refusal != "" {
-		r.t.Fatalf("%q: %s", argv, refusal)
+func (f *fixture) resolve(argv []string) *command.Info {
+	f.t.Helper()
+	info, errReply := f.node.Table.Resolve(toArgs(argv))
+	if errReply != "" {
+		f.t.Fatalf("%q: %s", argv, errReply)
 	}
 	return info
 }
 
 func toArgs(argv []string) [][]byte {
 	args := make([][]byte, len(argv))
-	for i, w := range argv {
-		args[i] = []byte(w)
+	for i, arg := range argv {
+		args[i] = []byte(arg)
 	}
 	return args
 }
@@ -147,35 +147,35 @@ func flattenReply(b []byte) string {
 }
 
 // inline runs a call on this goroutine, and falls back to a coordinator if necessary.
-func (r *fixture) inline(call *saga.Call) string {
-	if r.runner.Inline(call) {
+func (f *fixture) inline(call *saga.Call) string {
+	if f.runner.Inline(call) {
 		return flattenReply(call.Out.Buf)
 	}
-	return r.submit(call)
+	return f.submit(call)
 }
 
 // submit runs a call through a coordinator.
-func (r *fixture) submit(call *saga.Call) string {
+func (f *fixture) submit(call *saga.Call) string {
 	done := make(chan struct{})
-	r.sagas.Submit(nil, call, func() { close(done) })
+	f.sagas.Submit(nil, call, func() { close(done) })
 	select {
 	case <-done:
 	case <-time.After(waitTimeout):
-		r.t.Errorf("%q: no reply", call.Args)
+		f.t.Errorf("%q: no reply", call.Args)
 		panic("no reply")
 	}
 	return flattenReply(call.Out.Buf)
 }
 
-// single sends a single-key command to its shard's mailbox and returns the reply.
-func (r *fixture) single(argv ...string) string {
-	r.t.Helper()
-	info, args := r.resolve(argv), toArgs(argv)
+// runSingleKey sends a single-key command to its shard's mailbox and returns the reply.
+func (f *fixture) runSingleKey(argv ...string) string {
+	f.t.Helper()
+	info, args := f.resolve(argv), toArgs(argv)
 	out := &reply.Writer{}
 	done := make(chan struct{})
 	keySlot := slot.Of(args[info.KeyPos])
-	r.node.Env.Shards[r.node.Env.Slots.Shard(keySlot)].SendRequest(&engine.Request{
-		Cmd: info, DB: r.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: r.now, Done: func() {
+	f.node.Env.Shards[f.node.Env.Slots.Shard(keySlot)].SendRequest(&engine.Request{
+		Cmd: info, DB: f.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: f.now, Done: func() {
 			close(done)
 		},
 	})
@@ -183,47 +183,47 @@ func (r *fixture) single(argv ...string) string {
 	return flattenReply(out.Buf)
 }
 
-// onShard runs f on a shard and waits for it to finish.
-func (r *fixture) onShard(shardIndex int, f func(e *engine.Engine)) {
+// onShard runs fn on a shard and waits for it to finish.
+func (f *fixture) onShard(shardIndex int, fn func(e *engine.Engine)) {
 	done := make(chan struct{})
-	r.node.Env.Shards[shardIndex].TestingSend(func(e *engine.Engine) { f(e); close(done) })
+	f.node.Env.Shards[shardIndex].TestingSend(func(e *engine.Engine) { fn(e); close(done) })
 	<-done
 }
 
-// settle waits until no trace of any saga is left. A saga's last request may still be in a shard's mailbox after the
-// saga has ended, and may start the saga of a blocked client there, so one check that finds nothing is not enough.
-func (r *fixture) settle() {
-	r.t.Helper()
-	r.background.Lock()
-	defer r.background.Unlock()
+// settle waits until no saga state is left on the node. It requires two clean checks in a row, because an ended saga's
+// last request may still be in a shard's mailbox, where it may start a new saga for a blocked client.
+func (f *fixture) settle() {
+	f.t.Helper()
+	f.background.Lock()
+	defer f.background.Unlock()
 	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Millisecond / 4) {
-		report := r.leftovers() + r.leftovers()
+		report := f.leftovers() + f.leftovers()
 		if report == "" {
 			return
 		}
 		if time.Now().After(deadline) {
-			r.t.Fatal(report)
+			f.t.Fatal(report)
 		}
 	}
 }
 
 // leftovers describes the saga state that the shards and coordinators still hold. It returns "" if there is none.
-func (r *fixture) leftovers() (report string) {
-	for i := range r.node.Env.Shards {
-		r.onShard(i, func(e *engine.Engine) {
+func (f *fixture) leftovers() (report string) {
+	for i := range f.node.Env.Shards {
+		f.onShard(i, func(e *engine.Engine) {
 			if e.SagaCount() != 0 || e.AnyLocked() {
 				report += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.SagaCount(), e.AnyLocked())
 			}
 		})
 	}
-	if live := r.sagas.Live(); live > 0 {
+	if live := f.sagas.Live(); live > 0 {
 		report += fmt.Sprintf("%d sagas are still live\n", live)
 	}
 	return report
 }
 
 func TestCoordinatedMultiSet(t *testing.T) {
-	r := newFixture(t, 4)
+	f := newFixture(t, 4)
 	set, get := []string{"MSET"}, []string{"MGET"}
 	var want bytes.Buffer
 	fmt.Fprintf(&want, "*20")
@@ -232,31 +232,31 @@ func TestCoordinatedMultiSet(t *testing.T) {
 		set, get = append(set, k, v), append(get, k)
 		fmt.Fprintf(&want, " $%d %s", len(v), v)
 	}
-	if got := r.submit(r.call(set)); got != "+OK" {
+	if got := f.submit(f.call(set)); got != "+OK" {
 		t.Fatalf("MSET: %s", got)
 	}
-	if got := r.submit(r.call(get)); got != want.String() {
+	if got := f.submit(f.call(get)); got != want.String() {
 		t.Fatalf("MGET: %s\nwant %s", got, want.String())
 	}
-	r.settle()
+	f.settle()
 }
 
-// Many clients transfer money between accounts, both inline and through coordinators. The total never changes.
+// Many clients transfer money between accounts, both inline and through coordinators. The total must never change.
 func TestTransfersKeepTheSum(t *testing.T) {
 	const accounts, clients, rounds, initialBalance = 6, 8, 120, 100
-	r := newFixture(t, 3)
+	f := newFixture(t, 3)
 	names, set := make([]string, accounts), []string{"MSET"}
 	for i := range names {
 		names[i] = fmt.Sprint("account", i)
 		set = append(set, names[i], fmt.Sprint(initialBalance))
 	}
-	r.submit(r.call(set))
-	sum := append([]string{"MGET"}, names...)
+	f.submit(f.call(set))
+	mget := append([]string{"MGET"}, names...)
 	var wg sync.WaitGroup
 	for c := range clients {
 		wg.Go(func() {
-			client := *r
-			client.runner = r.node.Env.NewRunner()
+			client := *f
+			client.runner = f.node.Env.NewRunner()
 			for i := range rounds {
 				from, to := names[(c+i)%accounts], names[(c*3+i*7+1)%accounts]
 				run := client.submit
@@ -267,19 +267,19 @@ func TestTransfersKeepTheSum(t *testing.T) {
 				case 0, 1:
 					run(client.call([]string{"EXEC"}, []string{"DECRBY", from, "7"}, []string{"INCRBY", to, "7"}))
 				case 2:
-					client.checkSum(run(client.call(sum)), accounts*initialBalance)
+					client.checkSum(run(client.call(mget)), accounts*initialBalance)
 				case 3:
-					client.single("GET", from)
+					client.runSingleKey("GET", from)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	r.checkSum(r.submit(r.call(sum)), accounts*initialBalance)
-	r.settle()
+	f.checkSum(f.submit(f.call(mget)), accounts*initialBalance)
+	f.settle()
 }
 
-func (r *fixture) checkSum(mget string, want int) {
+func (f *fixture) checkSum(mget string, want int) {
 	parts := strings.Fields(mget)
 	sum := 0
 	for i := 2; i < len(parts); i += 2 {
@@ -287,7 +287,7 @@ func (r *fixture) checkSum(mget string, want int) {
 		sum += n
 	}
 	if sum != want {
-		r.t.Errorf("the sum of %s is %d, want %d", mget, sum, want)
+		f.t.Errorf("the sum of %s is %d, want %d", mget, sum, want)
 	}
 }
 
@@ -296,44 +296,44 @@ func TestCrashedCoordinator(t *testing.T) {
 	spec := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
 		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1},
 			Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
-	r := newFixture(t, 4, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
+	f := newFixture(t, 4, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.DoOne(t.Find("set"), nil, t.Args[1], []byte("half"))
 		t.DoOne(t.Find("set"), nil, t.Args[2], []byte("half"))
-		panic("halfway")
+		panic("injected panic")
 	}})
-	r.submit(r.call([]string{"MSET", "a", "1", "b", "2"}))
-	if got := r.submit(r.call([]string{"HALFWAY", "a", "b"})); got != "-"+string(saga.ErrRolledBack) {
+	f.submit(f.call([]string{"MSET", "a", "1", "b", "2"}))
+	if got := f.submit(f.call([]string{"HALFWAY", "a", "b"})); got != "-"+string(saga.ErrRolledBack) {
 		t.Errorf("the crashed command replied %q", got)
 	}
-	r.settle()
-	if got := r.submit(r.call([]string{"MGET", "a", "b"})); got != "*2 $1 1 $1 2" {
+	f.settle()
+	if got := f.submit(f.call([]string{"MGET", "a", "b"})); got != "*2 $1 1 $1 2" {
 		t.Errorf("after the crash: %s", got)
 	}
 }
 
 // Blocked moves are served in arrival order, each exactly once.
 func TestBlockedMoves(t *testing.T) {
-	r := newFixture(t, 4)
+	f := newFixture(t, 4)
 	for i := range 3 {
-		if got := r.submit(r.call([]string{"BLMOVE", "src", fmt.Sprint("dst", i), "LEFT", "LEFT", "0"})); got != "" {
+		if got := f.submit(f.call([]string{"BLMOVE", "src", fmt.Sprint("dst", i), "LEFT", "LEFT", "0"})); got != "" {
 			t.Fatalf("BLMOVE replied %q", got)
 		}
 	}
-	r.settle()
-	r.submit(r.call([]string{"EXEC"}, []string{"RPUSH", "src", "a", "b"}, []string{"SET", "other", "1"}))
-	got := []string{<-r.served, <-r.served}
-	r.settle()
+	f.settle()
+	f.submit(f.call([]string{"EXEC"}, []string{"RPUSH", "src", "a", "b"}, []string{"SET", "other", "1"}))
+	got := []string{<-f.served, <-f.served}
+	f.settle()
 	slices.Sort(got) // The two sagas may finish in either order.
 	if want := []string{"$1 a", "$1 b"}; !slices.Equal(got, want) {
 		t.Errorf("served %q, want %q", got, want)
 	}
-	r.single("RPUSH", "src", "c")
-	if got := <-r.served; got != "$1 c" {
+	f.runSingleKey("RPUSH", "src", "c")
+	if got := <-f.served; got != "$1 c" {
 		t.Errorf("served %q, want c", got)
 	}
-	r.settle()
+	f.settle()
 	for i, want := range []string{"a", "b", "c"} {
-		if got := r.single("LRANGE", fmt.Sprint("dst", i), "0", "-1"); got != "*1 $1 "+want {
+		if got := f.runSingleKey("LRANGE", fmt.Sprint("dst", i), "0", "-1"); got != "*1 $1 "+want {
 			t.Errorf("dst%d: %s, want %s", i, got, want)
 		}
 	}
@@ -341,13 +341,13 @@ func TestBlockedMoves(t *testing.T) {
 
 // BenchmarkMultiSet compares inline and coordinated MSET of ten keys on four shards.
 func BenchmarkMultiSet(b *testing.B) {
-	r := newFixture(b, 4)
+	f := newFixture(b, 4)
 	set := []string{"MSET"}
 	for i := range 10 {
 		set = append(set, fmt.Sprint("key", i), "value")
 	}
-	call := r.call(set)
-	for name, run := range map[string]func(*saga.Call) string{"inline": r.inline, "messages": r.submit} {
+	call := f.call(set)
+	for name, run := range map[string]func(*saga.Call) string{"inline": f.inline, "coordinated": f.submit} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for range b.N {

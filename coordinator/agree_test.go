@@ -21,14 +21,14 @@ import (
 )
 
 // Each line of testdata/agree.txt is a command, with arguments quoted as in Go where necessary. MULTI and EXEC enclose
-// a transaction, and WATCH applies to the next one. The lines run on two nodes, which must agree on every reply and on
-// the state after every line.
+// a transaction, and WATCH applies to the next transaction. The lines run on two nodes, which must agree on every reply
+// and on the state after every line.
 
 // TestModesAgree runs every line inline on one node and through a coordinator on another.
 func TestModesAgree(t *testing.T) {
 	slowtest.Skip(t)
 	a, b := newFixture(t, 5), newFixture(t, 5)
-	agree(t, a, b, func(c *saga.Call) string {
+	checkNodesAgree(t, a, b, func(c *saga.Call) string {
 		for !a.runner.Inline(c) { // A shard may still be finishing a message.
 			runtime.Gosched()
 		}
@@ -60,35 +60,35 @@ func TestModesAgreeWhenBusy(t *testing.T) {
 			}
 		}
 	}()
-	agree(t, a, b, a.submit, b.inline)
+	checkNodesAgree(t, a, b, a.submit, b.inline)
 	close(stop)
 	<-stopped
 }
 
-func agree(t *testing.T, a, b *fixture, runA, runB func(*saga.Call) string) {
+func checkNodesAgree(t *testing.T, a, b *fixture, runA, runB func(*saga.Call) string) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/agree.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range []*fixture{a, b} {
-		set, err := r.node.Env.Scripts.ReadLibraries([]string{agreeLibrary})
+	for _, f := range []*fixture{a, b} {
+		functions, err := f.node.Env.Scripts.ReadLibraries([]string{agreeLibrary})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.node.Env.Scripts.SetFunctions(1, set)
+		f.node.Env.Scripts.SetFunctions(1, functions)
 	}
 	covered := map[string]bool{}
-	sa, sb := &testClient{fixture: a, run: runA}, &testClient{fixture: b, run: runB}
+	clientA, clientB := &testClient{fixture: a, run: runA}, &testClient{fixture: b, run: runB}
 	for number, line := range strings.Split(string(text), "\n") {
-		argv := split(t, line)
+		argv := splitArgs(t, line)
 		if len(argv) == 0 {
 			continue
 		}
 		covered[strings.ToLower(argv[0])] = true
-		ra, rb := sa.execLine(argv), sb.execLine(argv)
-		if ra != rb {
-			t.Errorf("line %d: %s\n first node:  %s\n second node: %s", number+1, line, ra, rb)
+		replyA, replyB := clientA.execLine(argv), clientB.execLine(argv)
+		if replyA != replyB {
+			t.Errorf("line %d: %s\n first node:  %s\n second node: %s", number+1, line, replyA, replyB)
 		}
 		if da, db := a.dump(), b.dump(); da != db {
 			t.Fatalf("line %d: %s\nthe states differ:\n%s\n\n%s", number+1, line, da, db)
@@ -102,13 +102,13 @@ func agree(t *testing.T, a, b *fixture, runA, runB func(*saga.Call) string) {
 	}
 }
 
-func isTopLevel(r *fixture, spec *command.Spec) bool {
-	info := r.node.Table.Lookup([]byte(spec.Name))
+func isTopLevel(f *fixture, spec *command.Spec) bool {
+	info := f.node.Table.Lookup([]byte(spec.Name))
 	return info != nil && info.Spec == spec
 }
 
-// split splits a line into arguments. A line that starts with # is a comment.
-func split(t *testing.T, line string) (argv []string) {
+// splitArgs splits a line into arguments. A line that starts with # is a comment.
+func splitArgs(t *testing.T, line string) (argv []string) {
 	t.Helper()
 	line = strings.TrimSpace(line)
 	if strings.HasPrefix(line, "#") {
@@ -164,7 +164,7 @@ func (c *testClient) execLine(argv []string) string {
 		return ""
 	}
 	if c.resolve(argv).Route == command.RouteSingle {
-		return c.appendServed(c.single(argv...))
+		return c.appendServed(c.runSingleKey(argv...))
 	}
 	return c.appendServed(c.run(c.call(argv)))
 }
@@ -206,15 +206,15 @@ func (c *testClient) unwatch() {
 }
 
 // dump returns a sorted description of all keys.
-func (r *fixture) dump() string {
+func (f *fixture) dump() string {
 	var lines []string
-	for i := range r.node.Env.Shards {
-		r.onShard(i, func(e *engine.Engine) {
+	for i := range f.node.Env.Shards {
+		f.onShard(i, func(e *engine.Engine) {
 			for db := range keyspace.Databases {
 				var keys []string
 				e.KS.Scan(db, 0, 1<<40, func(at data.Ref) { keys = append(keys, string(e.KS.Arena.Key(at))) })
 				for _, key := range keys {
-					lines = append(lines, r.describe(e, db, key))
+					lines = append(lines, f.describe(e, db, key))
 				}
 			}
 			if n := e.Waiting() + e.Watched(); n > 0 {
@@ -236,7 +236,7 @@ var readers = map[keyspace.Kind][]string{
 	keyspace.Stream:    {"XRANGE", "", "-", "+"},
 }
 
-func (r *fixture) describe(e *engine.Engine, db int, key string) string {
+func (f *fixture) describe(e *engine.Engine, db int, key string) string {
 	var k keyspace.Key
 	e.KS.Key(&k, db, []byte(key))
 	at := e.KS.Peek(&k)
@@ -245,7 +245,7 @@ func (r *fixture) describe(e *engine.Engine, db int, key string) string {
 	argv[1] = key
 	args, out := toArgs(argv), &reply.Writer{}
 	e.Step(&engine.Request{
-		Cmd: r.resolve(argv), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: r.now,
+		Cmd: f.resolve(argv), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: f.now,
 	}, nil)
 	value := flattenReply(out.Buf)
 	if kind == keyspace.Set || kind == keyspace.Hash {

@@ -11,15 +11,15 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Batcher collects the calls that the clients of one event loop make while earlier calls are in progress, and runs them
-// as a single saga, called a batch. The calls share one set of messages, locks and one commit decision (group commit).
-// A Batcher must be used only on its loop's goroutine.
+// Batcher collects the calls that an event loop's clients make while earlier calls are in progress, and runs them as a
+// single saga, called a batch. The calls in a batch share their messages, their locks and one commit decision (group
+// commit). A Batcher must be used only on its loop's goroutine.
 type Batcher struct {
 	coords      *Coordinators
 	queues      [numBatchKinds]batchQueue
-	lastHash    uint64 // the hash of the latest call of a repeatable command
+	lastHash    uint64 // the argument hash of the most recent repeatable call
 	unbatchable unbatchableScripts
-	// runningRepeats counts the running batches of repeated calls by the hash of their arguments.
+	// runningRepeats counts the running repeatedCalls batches, keyed by argument hash.
 	runningRepeats map[uint64]int
 	free           []*instance
 	shards         shardAvailability
@@ -30,10 +30,10 @@ type Batcher struct {
 type batchKind uint8
 
 const (
-	planReads     batchKind = iota // read-only calls with plans
-	planWrites                     // other calls with plans
-	programReads                   // read-only calls with programs
-	programWrites                  // other calls with programs, none of which uses a key that another one writes
+	planReads     batchKind = iota // read-only calls whose steps are known in advance (see saga.Plan)
+	planWrites                     // write calls whose steps are known in advance
+	programReads                   // read-only calls that run a saga.Program
+	programWrites                  // write calls that run a saga.Program and do not conflict with each other
 	repeatedCalls                  // calls with identical arguments
 	scriptCalls                    // scripts that use only their declared keys
 	numBatchKinds
@@ -62,7 +62,7 @@ type batchMember struct {
 	ticket uint64
 }
 
-// batchState is the part of an instance that is used when the saga is a batch.
+// batchState holds the instance fields that are used only when the saga is a batch.
 type batchState struct {
 	queue        *batchQueue // nil if the saga is a single call
 	batcher      *Batcher
@@ -70,7 +70,7 @@ type batchState struct {
 	calls        saga.Batch
 	keys         usedKeys // for programWrites
 	declaredKeys int      // for scriptCalls
-	hash         uint64   // of the arguments, for repeatedCalls
+	hash         uint64   // the argument hash, for repeatedCalls
 }
 
 // NewBatcher returns a Batcher for one event loop.
@@ -78,8 +78,8 @@ func (cs *Coordinators) NewBatcher() *Batcher {
 	return &Batcher{coords: cs, runningRepeats: map[uint64]int{}}
 }
 
-// Add is like Coordinators.Drive, but adds the call to a batch that StartReady starts later. If the call cannot be
-// batched, Add does nothing and returns false.
+// Add adds the call to a batch, which StartReady starts later. The reply is delivered to driver.Done. If the call
+// cannot be batched, Add does nothing and returns false.
 func (b *Batcher) Add(driver Driver, ticket uint64, call *saga.Call) bool {
 	k := b.kindOf(call)
 	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation ||
@@ -154,14 +154,14 @@ var hashSeed = maphash.MakeSeed()
 func hashArgs(call *saga.Call) uint64 {
 	var h maphash.Hash
 	h.SetSeed(hashSeed)
-	for _, w := range call.Args {
-		h.Write(w)
+	for _, arg := range call.Args {
+		h.Write(arg)
 		h.WriteByte(0)
 	}
 	return h.Sum64()
 }
 
-// usedKeys holds the hashes of the keys that the calls of a batch use.
+// usedKeys holds the hashes of all keys used by a batch's calls.
 type usedKeys []usedKey
 
 type usedKey struct {
@@ -180,8 +180,8 @@ func (u usedKeys) add(call *saga.Call) usedKeys {
 	return u
 }
 
-// compatibleWith reports whether the call neither uses a key that the batch writes nor writes a key that the batch
-// uses.
+// compatibleWith reports whether the call is free of conflicts with the batch. They conflict if both use the same key
+// and at least one of them writes it.
 func (u usedKeys) compatibleWith(call *saga.Call) bool {
 	var scratch [8]usedKey
 	for _, k := range usedKeys(scratch[:0]).add(call) {
@@ -218,12 +218,12 @@ func (inst *instance) fits(k batchKind, call *saga.Call) bool {
 
 // argBytes returns the total size of a call's arguments, including those of its queued commands.
 func argBytes(call *saga.Call) (n int) {
-	for _, w := range call.Args {
-		n += len(w)
+	for _, arg := range call.Args {
+		n += len(arg)
 	}
 	for i := range call.Queue {
-		for _, w := range call.Queue[i].Args {
-			n += len(w)
+		for _, arg := range call.Queue[i].Args {
+			n += len(arg)
 		}
 	}
 	return n
@@ -239,7 +239,7 @@ func (inst *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
 	}
 	n := len(inst.calls.Calls)
 	if n < cap(inst.calls.Calls) {
-		inst.calls.Calls = inst.calls.Calls[:n+1] // Reuse the queue of an earlier call.
+		inst.calls.Calls = inst.calls.Calls[:n+1] // Reuse the Queue slice of the call that last occupied this element.
 	} else {
 		inst.calls.Calls = append(inst.calls.Calls, saga.Call{})
 	}
@@ -298,7 +298,9 @@ func (inst *instance) splitBatch() {
 		switch {
 		case !inOrder:
 			inst.driveMember(i)
-		case !slices.ContainsFunc(inst.members[:i], func(before batchMember) bool { return before.driver == m.driver }):
+		case !slices.ContainsFunc(inst.members[:i], func(earlier batchMember) bool {
+			return earlier.driver == m.driver
+		}):
 			inst.pin()
 			inst.driveSequentially(i)
 		}

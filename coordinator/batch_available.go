@@ -11,8 +11,8 @@ import (
 // maxKeptKeyPositions bounds the scratch space that a shardAvailability keeps between calls.
 const maxKeptKeyPositions = 1024
 
-// shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by
-// itself, because it would delay or fail the other calls of the batch. It belongs to one event loop.
+// shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by itself,
+// because it would delay or fail the batch's other calls. Each event loop has its own shardAvailability.
 type shardAvailability struct {
 	topo      *topology.Topology
 	primaries []*topology.Member // the other members that are primaries in topo
@@ -49,7 +49,8 @@ func (a *shardAvailability) update(topo *topology.Topology) {
 	}
 }
 
-// allowsCommand assumes that a command without keys needs every shard.
+// allowsCommand reports whether all shards that a command needs are available. A command without keys is assumed to
+// need every shard.
 func (a *shardAvailability) allowsCommand(cs *Coordinators, cmd *command.Info, args [][]byte) bool {
 	keys, err := command.Keys(cmd, args, a.keys[:0])
 	if cap(keys) <= maxKeptKeyPositions {

@@ -9,28 +9,28 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// newBatchFixture returns a peer fixture whose nodes are all up, and a loop that is running a batch of two calls that
-// need a shard of node 2.
+// newBatchFixture returns a peer fixture whose nodes are all up, and a loop that is running a batch of two calls. Both
+// calls need a shard on node 2.
 func newBatchFixture(t *testing.T) (*fixture, *fakePeers, *loop) {
 	t.Helper()
-	r, p := newPeerFixture(t)
-	topo := *r.node.Env.Topology.Load()
+	f, p := newPeerFixture(t)
+	topo := *f.node.Env.Topology.Load()
 	topo.Epoch, topo.Members = topo.Epoch+1, slices.Clone(topo.Members)
 	topo.Members[2].State = topology.Up
-	r.node.ApplyTopology(&topo, nil)
+	f.node.ApplyTopology(&topo, nil)
 	l := &loop{posted: make(chan func(), 1024)}
-	batch := r.sagas.NewBatcher()
-	batch.queues[planReads].maxCalls = 2
+	batcher := f.sagas.NewBatcher()
+	batcher.queues[planReads].maxCalls = 2
 	for ticket := range uint64(2) {
-		if !batch.Add(l, ticket, r.call([]string{"MGET", r.keyOnShard(localShard), r.keyOnShard(remoteShard)})) {
+		if !batcher.Add(l, ticket, f.call([]string{"MGET", f.keyOnShard(localShard), f.keyOnShard(remoteShard)})) {
 			t.Fatal("the call was not batched")
 		}
 	}
-	batch.StartReady(r.now)
+	batcher.StartReady(f.now)
 	if messages := p.drain(); !slices.Equal(messages, []string{"request 0 to node 2"}) {
 		t.Fatalf("sent %q", messages)
 	}
-	return r, p, l
+	return f, p, l
 }
 
 // runPosted runs the functions that were posted to the loop.
@@ -40,10 +40,10 @@ func (l *loop) runPosted() {
 	}
 }
 
-// The calls of a failed batch are retried individually, because only one of them may be at fault.
+// The calls of a failed batch are retried individually, because a single call may have caused the failure.
 func TestFailedBatchIsRetriedIndividually(t *testing.T) {
-	r, p, l := newBatchFixture(t)
-	r.sagas.HandleResponse(&engine.SagaResponse{
+	f, p, l := newBatchFixture(t)
+	f.sagas.HandleResponse(&engine.SagaResponse{
 		Kind: engine.ResponseFailed, Saga: p.requests[0].Saga, From: 2, Attempt: p.requests[0].Attempt, Round: 1,
 	})
 	l.runPosted()
@@ -57,8 +57,8 @@ func TestFailedBatchIsRetriedIndividually(t *testing.T) {
 
 // A batch that fails because its node is fenced is not retried.
 func TestFencedBatchIsNotRetried(t *testing.T) {
-	r, p, l := newBatchFixture(t)
-	r.sagas.Fence()
+	f, p, l := newBatchFixture(t)
+	f.sagas.Fence()
 	l.runPosted()
 	if !l.done || !saga.HadNoEffect(l.out) {
 		t.Errorf("replied %q", l.out)
@@ -68,23 +68,24 @@ func TestFencedBatchIsNotRetried(t *testing.T) {
 	}
 }
 
-// TestBatchingWithDeadMember checks that a member that is down excludes only the calls that need one of its shards.
+// TestBatchingWithDeadMember checks that when a member is down, only the calls that need its shards are excluded from
+// batching.
 func TestBatchingWithDeadMember(t *testing.T) {
-	r, _ := newPeerFixture(t)
-	l, batch := &loop{posted: make(chan func(), 1024)}, r.sagas.NewBatcher()
+	f, _ := newPeerFixture(t)
+	l, batcher := &loop{posted: make(chan func(), 1024)}, f.sagas.NewBatcher()
 	batched := func(shard int) bool {
-		return batch.Add(l, 0, r.call([]string{"MSET", r.keyOnShard(localShard), "1", r.keyOnShard(shard), "2"}))
+		return batcher.Add(l, 0, f.call([]string{"MSET", f.keyOnShard(localShard), "1", f.keyOnShard(shard), "2"}))
 	}
 	if !batched(remoteShard) {
-		t.Error("a call that needs only available shards is not batched")
+		t.Error("a call that needs only available shards was not batched")
 	}
 	if batched(downShard) {
-		t.Error("a call that needs an unavailable shard is batched")
+		t.Error("a call that needs an unavailable shard was batched")
 	}
-	topo := *r.node.Env.Topology.Load()
+	topo := *f.node.Env.Topology.Load()
 	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
 	topo.Assignments[downShard] = topology.Assignment{Primary: 2, Epoch: 2}
-	if r.node.ApplyTopology(&topo, nil); !batched(downShard) {
-		t.Error("a call is not batched after its shard has failed over")
+	if f.node.ApplyTopology(&topo, nil); !batched(downShard) {
+		t.Error("a call was not batched after its shard failed over")
 	}
 }

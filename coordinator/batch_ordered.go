@@ -7,12 +7,12 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// Pipelined calls of one client that may use the same keys must run in order, so each normally waits for the reply to
-// the previous one. Identical calls and scripts are exceptions, because they can run sequentially within one batch.
+// A client's pipelined calls must run in order if they may use the same keys, so each call normally waits for the reply
+// to the previous one. Identical calls and scripts are exceptions, because they can run sequentially within one batch.
 
-// CanAddOrdered reports whether the call can join the batch that holds the client's previous call and run after it. If
-// it can, and no other pending call of the client uses its keys, the caller must call AddOrdered before anything else
-// happens on the loop.
+// CanAddOrdered reports whether the call can join the same batch as the client's previous call and run after it. If so,
+// and none of the client's other pending calls use the same keys, the caller must call AddOrdered before anything else
+// runs on the loop.
 func (b *Batcher) CanAddOrdered(driver Driver, call *saga.Call) bool {
 	k := b.orderedKind(call)
 	if k == unbatched {
@@ -24,13 +24,14 @@ func (b *Batcher) CanAddOrdered(driver Driver, call *saga.Call) bool {
 		b.shards.allows(b.coords, call)
 }
 
-// AddOrdered is like Add, for a call that CanAddOrdered has accepted.
+// AddOrdered appends the call to the batch that holds the client's previous call. CanAddOrdered must have just returned
+// true for it.
 func (b *Batcher) AddOrdered(driver Driver, ticket uint64, call *saga.Call) {
 	k := b.orderedKind(call)
 	b.queues[k].collecting.addCall(k, batchMember{driver, ticket}, call)
 }
 
-// orderedKind returns the kind of batch in which the call can run after earlier calls of its client, or unbatched if
+// orderedKind returns the kind of batch in which the call can run after its client's earlier calls, or unbatched if
 // there is none.
 func (b *Batcher) orderedKind(call *saga.Call) batchKind {
 	switch env := b.coords.env; {
@@ -43,12 +44,12 @@ func (b *Batcher) orderedKind(call *saga.Call) batchKind {
 	return unbatched
 }
 
-// unbatchableScripts counts, by script hash, how many more calls of a script must run unbatched because the script
-// broke up a batch.
+// unbatchableScripts temporarily excludes a script from batching after it has forced a batch to be split. Each counter,
+// indexed by script hash, is the number of calls that must still run unbatched.
 type unbatchableScripts [256]uint16
 
-// unbatchedCalls is the initial value of such a count. It limits the cost of failed batches to a few percent for a
-// script that can never be batched.
+// unbatchedCalls is the value to which a script's counter is set after a split. For a script that can never be batched,
+// it limits the cost of failed batches to a few percent.
 const unbatchedCalls = 4096
 
 func (u *unbatchableScripts) counter(call *saga.Call) *uint16 {

@@ -6,19 +6,19 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The later a batch starts, the more calls share its messages and the fewer batches contend for locks, but the longer
-// its clients wait. A batch therefore waits only while other batches are running, and for at most MaxBatchDelayMillis
-// for each of them.
+// Starting a batch later lets more calls share its messages and reduces lock contention, but adds latency. A batch
+// therefore waits only while other batches are running, and each running batch delays it by at most
+// MaxBatchDelayMillis.
 
 const (
 	// maxRunningBatches is how many batches of one kind an event loop runs while the next one collects calls.
 	maxRunningBatches = 2
-	// lightLoadCalls is the number of running calls up to which the next batch starts regardless of its size. Above
-	// that, the next batch waits until it holds twice as many calls as are running. This was measured to cut CPU usage
-	// by 16% for MSET of 10 keys from 50 clients on three replicated nodes.
+	// While at most lightLoadCalls calls are running, the next batch starts regardless of its size. Under heavier load,
+	// it waits until it holds twice as many calls as are running. In a benchmark (MSET of 10 keys, 50 clients, three
+	// replicated nodes), this cut CPU usage by 16%.
 	lightLoadCalls = 4
-	// MaxBatchDelayMillis is the longest time that a running batch holds others back, and the longest time that a full
-	// batch is held back. A batch that takes longer is waiting for another saga's lock, a slow disk or a distant node.
+	// MaxBatchDelayMillis limits both how long a running batch may delay other batches and how long a full batch waits
+	// to start. A batch that runs for longer is waiting for another saga's lock, a slow disk or a distant node.
 	MaxBatchDelayMillis = 50
 )
 
@@ -26,7 +26,7 @@ const (
 type batchQueue struct {
 	collecting *instance   // the batch that accepts calls, or nil
 	full       []*instance // full batches that have not started, oldest first
-	running    []*instance // running batches that may still hold others back
+	running    []*instance // running batches that may still delay the start of others
 	maxCalls   int         // the size limit of the next batch; 0 means 1
 }
 
@@ -35,8 +35,8 @@ func (b *Batcher) Pending() bool {
 	return slices.ContainsFunc(b.queues[:], func(queue batchQueue) bool { return queue.collecting != nil })
 }
 
-// StartReady starts the batches that need not wait any longer. It must be called at the end of each event loop
-// iteration, and at least every MaxBatchDelayMillis while Pending reports true. The time now is in Unix milliseconds.
+// StartReady starts the batches that are ready to run. It must be called at the end of each event loop iteration, and
+// at least every MaxBatchDelayMillis while Pending reports true. now is in Unix milliseconds.
 func (b *Batcher) StartReady(now int64) {
 	for k := range numBatchKinds {
 		queue := &b.queues[k]
@@ -61,9 +61,9 @@ func (b *Batcher) StartReady(now int64) {
 	}
 }
 
-// load returns the number of running batches that hold others back, and the number of their calls. Batches of plans
-// count even while they wait for locks: they have so many keys that they mostly wait for each other, and more batches
-// would only add contention.
+// load returns how many running batches still delay the next one, and how many calls they contain. A batch that is
+// waiting for locks is not counted, unless its kind is planReads or planWrites. Batches of those kinds have so many
+// keys that they mostly wait for each other, so starting more would only add contention.
 func (q *batchQueue) load(k batchKind, now int64) (batches, calls int) {
 	q.running = slices.DeleteFunc(q.running, func(inst *instance) bool {
 		return inst.overdue(now) || k > planWrites && inst.coordinator.WaitsForLocks()
@@ -88,7 +88,8 @@ func (b *Batcher) start(inst *instance, now int64) {
 	b.coords.launch(inst)
 }
 
-// Reject replies with an error to all calls that have not started. It is called when the node may no longer serve.
+// Reject replies with an error to all calls that have not started. It is called when the node is no longer allowed to
+// serve clients.
 func (b *Batcher) Reject(reason reply.Error) {
 	for k := range b.queues {
 		queue := &b.queues[k]

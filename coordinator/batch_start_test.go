@@ -17,19 +17,19 @@ type stuckLoop struct {
 }
 
 func newStuckLoop(t *testing.T) *stuckLoop {
-	r := newFixture(t, 5)
-	l := &stuckLoop{batchLoop: newBatchLoop(), fixture: r, batcher: r.sagas.NewBatcher()}
+	f := newFixture(t, 5)
+	l := &stuckLoop{batchLoop: newBatchLoop(), fixture: f, batcher: f.sagas.NewBatcher()}
 	l.batcher.queues[planWrites].maxCalls = maxBatchCalls
-	l.task(engine.TaskRun)
+	l.sendLockTask(engine.TaskRun)
 	t.Cleanup(func() {
-		l.task(engine.TaskAbort)
-		l.await(r, l.batcher, int(l.tickets))
-		r.drain(l.posted)
+		l.sendLockTask(engine.TaskAbort)
+		l.await(f, l.batcher, int(l.tickets))
+		f.drain(l.posted)
 	})
 	return l
 }
 
-func (l *stuckLoop) task(kind engine.TaskKind) {
+func (l *stuckLoop) sendLockTask(kind engine.TaskKind) {
 	work := engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "held"}}}}
 	l.fixture.onShard(l.fixture.node.Env.ShardOf([]byte("held")), func(e *engine.Engine) {
 		e.HandleTask(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.fixture.now, Work: work})
@@ -51,18 +51,18 @@ func (l *stuckLoop) iterate(calls int, key string, millis int64) bool {
 
 func TestBatchStartsImmediatelyUnderLightLoad(t *testing.T) {
 	if l := newStuckLoop(t); !l.iterate(lightLoadCalls, "held", 0) || !l.iterate(1, "free", 0) {
-		t.Error("a call is delayed under light load")
+		t.Error("a call was delayed under light load")
 	}
 }
 
 func TestBatchCollectsUnderLoad(t *testing.T) {
 	l := newStuckLoop(t)
 	if !l.iterate(8, "held", 0) || l.iterate(15, "free", 0) || !l.iterate(1, "free", 0) {
-		t.Error("the second batch does not start exactly when it has twice the calls of the first")
+		t.Error("want the second batch to start exactly when it is twice the size of the first")
 	}
 }
 
-// Neither full batches nor the collecting one wait long for batches that are stuck.
+// A stuck batch delays other batches only briefly, whether they are full or still collecting calls.
 func TestBatchDelayIsBounded(t *testing.T) {
 	l := newStuckLoop(t)
 	if l.iterate(5*maxBatchCalls, "held", 0); len(l.batcher.queues[planWrites].running) != maxRunningBatches {

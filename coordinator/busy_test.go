@@ -9,44 +9,44 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// The time that a script spends waiting for another node does not count toward busy-reply-threshold. The time that it
-// executes afterward does, and SCRIPT KILL then kills it.
+// The time that a script spends waiting for another node does not count toward busy-reply-threshold. Its execution time
+// afterward does count, and SCRIPT KILL then kills the script.
 func TestWaitingScriptIsNotBusy(t *testing.T) {
-	r, peers := newPeerFixture(t)
+	f, peers := newPeerFixture(t)
 	const threshold = 1000
-	running, now := r.node.Env.ScriptTracker, time.Now().UnixMilli()
+	tracker, now := f.node.Env.ScriptTracker, time.Now().UnixMilli()
 	tick := func() bool {
 		now += tickMillis
-		running.Tick(now, threshold)
-		return running.Busy()
+		tracker.Tick(now, threshold)
+		return tracker.Busy()
 	}
-	call := r.call([]string{
-		"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.keyOnShard(remoteShard),
+	call := f.call([]string{
+		"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", f.keyOnShard(remoteShard),
 	})
 	call.Now = now
 	replied := make(chan string, 1)
-	r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
+	f.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 	var requests []*engine.SagaRequest
-	r.startTicking()
-	r.waitFor("a repeated request for the key", func() bool {
+	f.startTicking()
+	f.waitFor("a repeated request for the key", func() bool {
 		requests = append(requests, peers.sent()...)
 		return len(requests) > 1
 	})
 	for range 10 * threshold / tickMillis {
 		if tick() {
-			t.Error("a script that only waits makes the node busy")
+			t.Error("a waiting script made the node busy")
 			break
 		}
 	}
 
 	req := requests[0]
-	r.sagas.HandleResponse(&engine.SagaResponse{
+	f.sagas.HandleResponse(&engine.SagaResponse{
 		Kind: engine.ResponseRan, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, From: 2,
 		Out: []byte("$-1\r\n"), Ends: []int{5},
 	})
-	r.waitFor("a busy node", tick)
-	running.KillSlow(saga.EvalScript)
-	r.waitFor("the reply", func() bool { return len(replied) > 0 })
+	f.waitFor("a busy node", tick)
+	tracker.KillSlow(saga.EvalScript)
+	f.waitFor("the reply", func() bool { return len(replied) > 0 })
 	if got := <-replied; !strings.Contains(got, "killed") {
 		t.Errorf("the script replied %q", got)
 	}

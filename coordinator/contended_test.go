@@ -11,14 +11,14 @@ import (
 // locked. The metric msgs/op is the fraction of calls that needed a coordinator.
 func BenchmarkContended(b *testing.B) {
 	const goroutines = 4
-	r := newFixture(b, 4)
-	var messages atomic.Int64
+	f := newFixture(b, 4)
+	var coordinated atomic.Int64
 	var wg sync.WaitGroup
 	b.ResetTimer()
 	for g := range goroutines {
 		wg.Go(func() {
-			client := *r
-			client.runner = r.node.Env.NewRunner()
+			client := *f
+			client.runner = f.node.Env.NewRunner()
 			set := []string{"MSET"}
 			for i := range 10 {
 				set = append(set, fmt.Sprint("key", g, ":", i), "value")
@@ -27,12 +27,12 @@ func BenchmarkContended(b *testing.B) {
 			for range b.N / goroutines {
 				call.Out.Buf = call.Out.Buf[:0]
 				if !client.runner.Inline(call) {
-					messages.Add(1)
+					coordinated.Add(1)
 					client.submit(call)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	b.ReportMetric(float64(messages.Load())/float64(b.N), "msgs/op")
+	b.ReportMetric(float64(coordinated.Load())/float64(b.N), "msgs/op")
 }

@@ -32,8 +32,8 @@ type Coordinators struct {
 const maxInDoubt = 4096
 
 // Submit starts a saga for a call. The call must own its memory (see Call.Clone) and have Post set. Submit calls done
-// once, on any goroutine, when the reply is in call.Out. If call.Block was called, that reply is empty and the client
-// is answered through its waiter instead.
+// once, on any goroutine, when the reply is in call.Out. If call.Block was called, call.Out stays empty and the reply
+// is delivered through the call's waiter instead.
 //
 // If driver is not nil, the caller's event loop drives the saga, so that its first requests are sent before the loop's
 // later commands. Otherwise an actor drives it.
@@ -46,8 +46,8 @@ func (cs *Coordinators) Submit(driver Driver, call *saga.Call, done func()) {
 	cs.start(inst, nil)
 }
 
-// Handoff returns the Handoff function for the waiter of a blocked call. When one of the call's keys becomes ready,
-// that function runs the call again as a saga with the given ID. It calls done as Submit does.
+// Handoff returns the engine.Waiter.Handoff callback for a blocked call. When one of the call's keys becomes ready, the
+// callback runs the call again as a saga with the given ID. done has the same meaning as in Submit.
 func (cs *Coordinators) Handoff(
 	id engine.SagaID, call *saga.Call, done func(),
 ) func(db int, key []byte, position uint64) {
@@ -66,8 +66,8 @@ func (cs *Coordinators) Live() int {
 	return live
 }
 
-// tickMillis is the interval at which coordinators check for lost responses. Local responses are never lost, but a
-// wound may arrive before its coordinator can handle it.
+// tickMillis is the interval at which coordinators check for lost responses. A single node needs ticks too: local
+// responses are never lost, but a wound-wait notification may arrive before the coordinator can handle it.
 const tickMillis = 100
 
 // Tick drives retransmissions and timeouts. It must be called about every tickMillis, with the time in Unix
@@ -139,8 +139,8 @@ func (cs *Coordinators) dropFailed(inst *instance) {
 	cs.declineOffers(offers)
 }
 
-// declineOffers gives back the ready keys that shards offered to a running saga and that the saga did not release.
-// Other clients would otherwise wait for those keys until the shards repeat their offers.
+// declineOffers releases the ready keys that shards offered to a saga while it was running. Otherwise, other clients
+// blocked on those keys would have to wait until the shards repeated their offers.
 func (cs *Coordinators) declineOffers(offers []*engine.SagaResponse) {
 	for _, resp := range offers {
 		cs.HandleResponse(resp)
@@ -159,8 +159,8 @@ func (inst *instance) declineOffersEarly() {
 	}
 }
 
-// unregisterLocked removes the saga from the node and returns the offers to decline. If inDoubt is set, its
-// participants will be told to decide among themselves. The caller must hold Coordinators.mu.
+// unregisterLocked removes the saga from the node and returns the offers to decline. If inDoubt is set, the saga's
+// participants will be told to decide the outcome among themselves. The caller must hold Coordinators.mu.
 func (inst *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
 	cs := inst.coords
 	delete(cs.live, inst.id)
@@ -175,8 +175,9 @@ func (inst *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaRespo
 	return offers
 }
 
-// leftInDoubt reports whether the outcome of an ended saga may have been left to its participants. Once the list of
-// such sagas is full, its first entry also stands for all older sagas. The caller must hold Coordinators.mu.
+// leftInDoubt reports whether the outcome of an ended saga may have been left to its participants. Once cs.inDoubt is
+// full and entries are being dropped, every saga at least as old as its first entry is assumed to be in doubt. The
+// caller must hold Coordinators.mu.
 func (cs *Coordinators) leftInDoubt(id engine.SagaID) bool {
 	return slices.Contains(cs.inDoubt, id) || len(cs.inDoubt) == maxInDoubt && id <= cs.inDoubt[0]
 }

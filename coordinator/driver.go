@@ -8,12 +8,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Driver is an event loop that drives sagas, so that they need no actor. Their requests to other nodes go out with the
-// loop's next write, and responses wake no other goroutine. SendRequest is called only on the loop, while Post may be
-// called from any goroutine.
+// Driver is an event loop that drives sagas without an actor. The sagas' requests to other nodes go out with the loop's
+// next write, and their responses are handled without waking another goroutine. SendRequest is called only on the loop;
+// Post may be called from any goroutine.
 type Driver interface {
 	// SendRequest sends a request to the participant on another node. It returns false if there is no connection.
-	SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool
+	SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool
 	// Post runs f on the loop, even if the client has disconnected.
 	Post(f func())
 	// Done receives the reply to a call, on the loop. The slice out is valid only until Done returns.
@@ -22,7 +22,7 @@ type Driver interface {
 	IsLoop(loop any) bool
 }
 
-// loopState is the part of an instance that is used when an event loop drives the saga.
+// loopState holds the instance fields that are used only when an event loop drives the saga.
 type loopState struct {
 	driver Driver // nil if an actor runs the saga
 	ticket uint64
@@ -70,8 +70,8 @@ func (inst *instance) tickets() []uint64 {
 	return inst.ticketBuf
 }
 
-// newInstance returns an instance with its own copy of the call. Instances for plans are pooled, because nothing refers
-// to a plan's memory after it has ended.
+// newInstance returns an instance with its own copy of the call. Instances that run a saga.Plan are pooled, because
+// nothing refers to a plan's memory after its saga has ended.
 func (cs *Coordinators) newInstance(call *saga.Call) *instance {
 	if !cs.env.UsesPlan(call) {
 		return &instance{call: call.Clone()}
@@ -122,8 +122,8 @@ func (inst *instance) reset() {
 	}}
 }
 
-// HandleResponseOn is like HandleResponse, for a caller that runs on an event loop. If that loop drives the saga, the
-// response is handled immediately. The response needs to be valid only until the method returns.
+// HandleResponseOn delivers a response from a caller that runs on the given event loop. If that loop drives the saga,
+// the response is handled immediately; otherwise it goes through HandleResponse. resp is not retained.
 func (cs *Coordinators) HandleResponseOn(loop any, resp *engine.SagaResponse) {
 	cs.mu.Lock()
 	inst := cs.live[resp.Saga]
@@ -148,8 +148,8 @@ func (inst *instance) replyToDriver(driver Driver, out []byte) {
 // OnEventLoop implements saga.Escalator.
 func (inst *instance) OnEventLoop() bool { return inst.driver != nil }
 
-// Escalate implements saga.Escalator by restarting the call as an actor. A batch is split instead, and its calls first
-// run individually.
+// Escalate implements saga.Escalator by restarting the call as an actor. A batch is not restarted; it is split, and
+// each of its calls is retried individually on the event loop.
 func (inst *instance) Escalate() {
 	if inst.queue != nil {
 		if calls := inst.calls.Calls; inst.queue == &inst.batcher.queues[scriptCalls] {

@@ -26,39 +26,39 @@ func (l *loop) Done(_ uint64, out []byte) {
 }
 
 // drive runs a call as a saga that this goroutine drives.
-func (r *fixture) drive(l *loop, call *saga.Call) string {
-	r.t.Helper()
+func (f *fixture) drive(l *loop, call *saga.Call) string {
+	f.t.Helper()
 	l.done = false
-	r.sagas.Drive(l, 7, call, l.Post)
+	f.sagas.Drive(l, 7, call, l.Post)
 	for !l.done {
 		(<-l.posted)()
 	}
-	r.drain(l.posted)
+	f.drain(l.posted)
 	call.Out.Buf = append(call.Out.Buf, l.out...)
 	return flattenReply(l.out)
 }
 
 // drain runs a loop's posted functions until no saga is live. A saga may outlive its reply if its shards were busy.
-func (r *fixture) drain(posted chan func()) {
-	r.t.Helper()
-	for deadline := time.Now().Add(waitTimeout); r.sagas.Live() > 0; {
+func (f *fixture) drain(posted chan func()) {
+	f.t.Helper()
+	for deadline := time.Now().Add(waitTimeout); f.sagas.Live() > 0; {
 		select {
-		case f := <-posted:
-			f()
+		case fn := <-posted:
+			fn()
 		case <-time.After(time.Millisecond):
 			if time.Now().After(deadline) {
-				r.t.Fatalf("%d sagas are still live", r.sagas.Live())
+				f.t.Fatalf("%d sagas are still live", f.sagas.Live())
 			}
 		}
 	}
 }
 
-// A saga that an event loop drives has the same results as one that an actor runs.
+// A saga gives the same results on an event loop as it does in an actor.
 func TestDrivenMatchesActor(t *testing.T) {
 	slowtest.Skip(t)
 	a, b := newFixture(t, 5), newFixture(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
-	agree(t, a, b, a.submit, func(c *saga.Call) string {
+	checkNodesAgree(t, a, b, a.submit, func(c *saga.Call) string {
 		if c.Block != nil || !b.node.Env.LoopSafe(c) {
 			return b.submit(c)
 		}
@@ -70,7 +70,7 @@ func TestDrivenMatchesActor(t *testing.T) {
 func BenchmarkDriven(b *testing.B) {
 	for _, name := range []string{"MSET", "MGET"} {
 		b.Run(name, func(b *testing.B) {
-			r := newFixture(b, 16)
+			f := newFixture(b, 16)
 			set := []string{name}
 			for i := range 10 {
 				set = append(set, fmt.Sprint("key", i))
@@ -78,12 +78,12 @@ func BenchmarkDriven(b *testing.B) {
 					set = append(set, "value")
 				}
 			}
-			call := r.call(set)
+			call := f.call(set)
 			l := &loop{posted: make(chan func(), 1024)}
 			b.ReportAllocs()
 			for range b.N {
 				call.Out.Buf = call.Out.Buf[:0]
-				r.drive(l, call)
+				f.drive(l, call)
 			}
 		})
 	}
@@ -91,17 +91,17 @@ func BenchmarkDriven(b *testing.B) {
 
 // A script that would block the event loop is rolled back and runs exactly once as an actor.
 func TestLongScriptLeavesEventLoop(t *testing.T) {
-	r := newFixture(t, 5)
+	f := newFixture(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	const body = "redis.call('INCR', KEYS[1]); for i = 1, 400000 do end; return redis.call('INCR', KEYS[2])"
 	for want := 1; want <= 3; want++ {
-		call := r.call([]string{"EVAL", body, "2", "a", "b"})
-		if got := r.drive(l, call); got != fmt.Sprint(":", want) {
+		call := f.call([]string{"EVAL", body, "2", "a", "b"})
+		if got := f.drive(l, call); got != fmt.Sprint(":", want) {
 			t.Fatalf("run %d: %q", want, got)
 		}
 	}
-	if got := r.submit(r.call([]string{"MGET", "a", "b"})); got != "*2 $1 3 $1 3" {
+	if got := f.submit(f.call([]string{"MGET", "a", "b"})); got != "*2 $1 3 $1 3" {
 		t.Errorf("final values: %q", got)
 	}
-	r.settle()
+	f.settle()
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// instance is one saga on its coordinator's node. It connects the state machine to the actor or event loop that runs
-// it, and handles one message at a time.
+// instance represents one saga on its coordinator's node. It connects the saga's state machine to the actor or event
+// loop that runs the saga, and handles one message at a time.
 type instance struct {
 	coords        *Coordinators
 	id            engine.SagaID
@@ -19,9 +19,10 @@ type instance struct {
 	earlyMessages []any             // messages that arrived before sendToActor was set; guarded by Coordinators.mu
 	ticks         int               // ticks since the saga started; guarded by Coordinators.mu
 	panics        int
-	fenced        bool // The node may no longer serve.
+	fenced        bool // The node is no longer allowed to serve clients.
 	blocked       *saga.Blocked
-	// Additional keys offered to its waiter while it ran; guarded by Coordinators.mu.
+	// offers holds the additional ready keys that shards offered to the call's waiter while the saga was running. It is
+	// guarded by Coordinators.mu.
 	offers []*engine.SagaResponse
 
 	loopState
@@ -32,7 +33,7 @@ type (
 	startMsg    struct{}
 	postedMsg   struct{} // A posted function has run.
 	tickMsg     struct{}
-	fencedMsg   struct{} // The node may no longer serve its shards.
+	fencedMsg   struct{} // The node is no longer allowed to serve its shards.
 	panickedMsg struct{} // The coordinator panicked while handling the previous message.
 )
 
@@ -68,11 +69,11 @@ func (inst *instance) enqueue(message any) {
 	}
 }
 
-// Handle implements Saga by passing a message to the state machine. If that panics, Handle reports the panic to it,
-// which aborts the saga unless it has already committed.
+// Handle implements Saga by passing a message to the state machine. If the state machine panics, Handle recovers and
+// calls HandlePanic, which aborts the saga unless it has already committed.
 func (inst *instance) Handle(message any) {
-	machine := &inst.coordinator
-	if machine.Ended() {
+	stateMachine := &inst.coordinator
+	if stateMachine.Ended() {
 		return // The saga ended before this message arrived.
 	}
 	defer func() {
@@ -83,20 +84,20 @@ func (inst *instance) Handle(message any) {
 	}()
 	switch message := message.(type) {
 	case startMsg:
-		machine.Start()
+		stateMachine.Start()
 	case *engine.SagaResponse:
-		machine.HandleResponse(message)
+		stateMachine.HandleResponse(message)
 	case postedMsg:
-		machine.PostDone()
+		stateMachine.PostDone()
 	case tickMsg:
-		if machine.Tick(); machine.Replied() && !machine.Ended() {
+		if stateMachine.Tick(); stateMachine.Replied() && !stateMachine.Ended() {
 			inst.declineOffersEarly()
 		}
 	case fencedMsg:
 		inst.fenced = true
-		machine.HandleLeaseLoss()
+		stateMachine.HandleLeaseLoss()
 	case panickedMsg:
-		machine.HandlePanic()
+		stateMachine.HandlePanic()
 	}
 	inst.cleanUpIfEnded()
 }
@@ -146,7 +147,7 @@ func (inst *instance) SendRequest(
 // Post implements saga.Port.
 func (inst *instance) Post(f func()) {
 	inst.call.Post(func() {
-		defer func() { // Resume the saga even if f panics, because other calls wait for its keys.
+		defer func() { // Resume the saga even if f panics, because other calls may be waiting for the saga's locks.
 			inst.coords.deliver(inst.id, postedMsg{})
 		}()
 		f()

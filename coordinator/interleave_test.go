@@ -7,7 +7,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// interleavedCalls holds batches of calls with programs. Within a batch, no call uses a key that another one writes.
+// interleavedCalls holds batches of calls that run programs. Within a batch, no call uses a key that another call
+// writes.
 var interleavedCalls = [][]string{
 	{
 		"SINTER s1 s2", "SUNION s1 s2 s3", "SDIFF s1 s2", "SINTERCARD 2 s1 s3 LIMIT 1", "SINTER s1 s2", "SINTER s1 l",
@@ -26,8 +27,8 @@ var interleavedCalls = [][]string{
 func TestInterleavedMatchesSequential(t *testing.T) {
 	for _, proto := range []uint8{2, 3} {
 		a, b := newFixture(t, 5), newFixture(t, 5)
-		for _, r := range []*fixture{a, b} {
-			r.submit(r.call(fields("EXEC"), fields("SET a abcde"), fields("SET b bxdye"), fields("SET e 1"),
+		for _, f := range []*fixture{a, b} {
+			f.submit(f.call(fields("EXEC"), fields("SET a abcde"), fields("SET b bxdye"), fields("SET e 1"),
 				fields("RPUSH l 1 2 3"),
 				fields("SADD s1 1 2 3 x"), fields("SADD s2 2 3 y"), fields("SADD s3 x y z 2"), fields("SADD m1 x y"),
 				fields("SADD m2 z"),
@@ -35,18 +36,18 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 				fields("PFADD h2 c d")))
 		}
 		for k, lines := range interleavedCalls {
-			batch := b.sagas.NewBatcher()
-			queue := &batch.queues[programReads+batchKind(k)]
+			batcher := b.sagas.NewBatcher()
+			queue := &batcher.queues[programReads+batchKind(k)]
 			queue.maxCalls = maxBatchCalls
-			var wanted []string
+			var want []string
 			var calls []*saga.Call
 			for _, line := range lines {
 				sequential, batched := a.call(fields(line)), b.call(fields(line))
 				sequential.Out.Proto, batched.Out.Proto = proto, proto
-				wanted, calls = append(wanted, a.submit(sequential)), append(calls, batched)
+				want, calls = append(want, a.submit(sequential)), append(calls, batched)
 			}
-			if got := b.runBatched(batch, calls...); !slices.Equal(got, wanted) {
-				t.Errorf("got replies %q\n want %q", got, wanted)
+			if got := b.runBatched(batcher, calls...); !slices.Equal(got, want) {
+				t.Errorf("got replies %q\n want %q", got, want)
 			}
 			if da, db := a.dump(), b.dump(); da != db {
 				t.Errorf("the states differ:\n%s\n\n%s", da, db)
@@ -55,17 +56,17 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 	}
 }
 
-// A call that uses a key that another call writes goes into a separate batch.
+// Two calls go into separate batches if one uses a key that the other writes.
 func TestConflictingCallsUseSeparateBatches(t *testing.T) {
-	r := newFixture(t, 5)
-	batcher, c := r.sagas.NewBatcher(), newBatchLoop()
+	f := newFixture(t, 5)
+	batcher, l := f.sagas.NewBatcher(), newBatchLoop()
 	batcher.queues[programWrites].maxCalls = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
-		if batcher.Add(c, uint64(i),
-			r.call(fields(line))); len(batcher.queues[programWrites].collecting.members) != i%2+1 {
+		if batcher.Add(l, uint64(i),
+			f.call(fields(line))); len(batcher.queues[programWrites].collecting.members) != i%2+1 {
 			t.Errorf("after %s, the batch has %d calls", line, len(batcher.queues[programWrites].collecting.members))
 		}
 	}
-	c.await(r, batcher, 3)
-	r.drain(c.posted)
+	l.await(f, batcher, 3)
+	f.drain(l.posted)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Node holds a node's command table, its shards and the environment of the sagas that span them. The gateway runs on
-// top of it.
+// Node holds a node's command table, its shards, and the environment for cross-shard sagas. The gateway runs on top of
+// it.
 type Node struct {
 	System *actor.ActorSystem
 	Table  *command.Table
@@ -36,7 +36,7 @@ type Node struct {
 
 // Options configures a Node.
 type Options struct {
-	Shards int    // if 0, the shards are created by Open once their number is known
+	Shards int    // the number of shards; if 0, Open creates them once the number is known
 	Seed   uint64 // for the shards' hash functions and random numbers
 	// System, if not nil, is the actor system to use.
 	System *actor.ActorSystem
@@ -92,8 +92,8 @@ type noopEffects struct{}
 // Notify implements engine.Effects.
 func (noopEffects) Notify(int, engine.Class, string, []byte) {}
 
-// topLevelSpecs merges the specs of all layers and omits subcommands. A subcommand enters the table through its parent
-// command, which may belong to a different layer.
+// topLevelSpecs merges the specs of shard commands, multi-shard programs and gateway commands, omitting subcommands. A
+// subcommand enters the table through its parent command, which may come from a different one of the three lists.
 func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*command.Spec) []*command.Spec {
 	var all, top []*command.Spec
 	for i := range engines {

@@ -12,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// participantSets holds the node's own participants and one set for each adopted incarnation. A node adopts a failed
-// incarnation when it inherits that incarnation's shards and votes, and then responds on its behalf. The sets are kept
-// apart because one saga may have participants in two of them, and only one may have prepared.
+// participantSets holds the node's own set of participants and one set for each adopted incarnation. A node adopts a
+// failed incarnation when it inherits that incarnation's shards and votes, and then responds on its behalf. The sets
+// are kept separate because a saga may have participants in two sets, one prepared and the other not.
 type participantSets struct {
 	local   *participant.Participants
 	adopted atomic.Pointer[map[topology.IncarnationID]*participant.Participants] // copy-on-write
@@ -43,8 +43,8 @@ func (s *participantSets) each(f func(*participant.Participants)) {
 	}
 }
 
-// adopt returns the participants of incarnation p, or the node's own if p is 0, creating them if necessary. They are
-// returned suspended.
+// adopt returns the participants of incarnation p, or the node's own if p is 0, creating the set if necessary. The set
+// is suspended, and the caller must call Resume on it.
 func (s *participantSets) adopt(p topology.IncarnationID, cs *Coordinators) *participant.Participants {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,8 +52,8 @@ func (s *participantSets) adopt(p topology.IncarnationID, cs *Coordinators) *par
 	if set == nil {
 		set = participant.New(participantHost{cs, p}, p, saga.IncarnationOf)
 		adopted := map[topology.IncarnationID]*participant.Participants{p: set}
-		if before := s.adopted.Load(); before != nil {
-			maps.Copy(adopted, *before)
+		if existing := s.adopted.Load(); existing != nil {
+			maps.Copy(adopted, *existing)
 		}
 		s.adopted.Store(&adopted)
 	}

@@ -21,9 +21,9 @@ func (p *fakePeers) setUnreachable(millis int64) {
 }
 
 // startTicking ticks the fixture's sagas until the test ends.
-func (r *fixture) startTicking() {
+func (f *fixture) startTicking() {
 	stop, stopped := make(chan struct{}), make(chan struct{})
-	r.t.Cleanup(func() { close(stop); <-stopped })
+	f.t.Cleanup(func() { close(stop); <-stopped })
 	go func() {
 		defer close(stopped)
 		for now := time.Now().UnixMilli(); ; now += tickMillis {
@@ -32,54 +32,55 @@ func (r *fixture) startTicking() {
 				return
 			case <-time.After(time.Millisecond):
 			}
-			r.sagas.Tick(now)
-			r.onShard(localShard, func(e *engine.Engine) { e.Tick(now) })
+			f.sagas.Tick(now)
+			f.onShard(localShard, func(e *engine.Engine) { e.Tick(now) })
 		}
 	}()
 }
 
-func (r *fixture) waitFor(description string, cond func() bool) {
-	r.t.Helper()
+func (f *fixture) waitFor(description string, cond func() bool) {
+	f.t.Helper()
 	for end := time.Now().Add(waitTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			r.t.Fatal("timed out waiting for", description)
+			f.t.Fatal("timed out waiting for", description)
 		}
 	}
 }
 
 // mset starts an MSET of one local and one remote key, and returns the channel for its reply.
-func (r *fixture) mset(value string) chan string {
+func (f *fixture) mset(value string) chan string {
 	call, replied :=
-		r.call([]string{"MSET", r.keyOnShard(localShard), value, r.keyOnShard(remoteShard), value}),
+		f.call([]string{"MSET", f.keyOnShard(localShard), value, f.keyOnShard(remoteShard), value}),
 		make(chan string, 1)
 	call.Now = time.Now().UnixMilli()
-	r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
+	f.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 	return replied
 }
 
-// makeInDoubt partitions a node that was asked to prepare, and returns that request once the local key is in doubt.
-func (r *fixture) makeInDoubt(p *fakePeers) (run *engine.SagaRequest) {
-	r.t.Helper()
-	replied := r.mset("1")
-	r.waitFor("a prepare request", func() bool {
+// makeInDoubt partitions a node after it was asked to prepare. It waits until the local key is in doubt, and returns
+// the prepare request.
+func (f *fixture) makeInDoubt(p *fakePeers) (run *engine.SagaRequest) {
+	f.t.Helper()
+	replied := f.mset("1")
+	f.waitFor("a prepare request", func() bool {
 		for _, run = range p.sent() {
 			if len(run.Participants) > 0 {
 				return true
 			}
 			// The local shard was busy, so the saga needs another round.
-			r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt,
+			f.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt,
 				Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
 		}
 		return false
 	})
 	p.setUnreachable(connectTimeoutMillis)
-	r.startTicking()
-	r.waitFor("the reply", func() bool { return len(replied) > 0 })
+	f.startTicking()
+	f.waitFor("the reply", func() bool { return len(replied) > 0 })
 	if got := <-replied; got != "-"+string(saga.ErrUnknown) {
-		r.t.Errorf("MSET: %s", got)
+		f.t.Errorf("MSET: %s", got)
 	}
-	if got := r.submit(r.call([]string{"MGET", r.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown) {
-		r.t.Fatalf("MGET: %s", got)
+	if got := f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown) {
+		f.t.Fatalf("MGET: %s", got)
 	}
 	return run
 }
@@ -89,28 +90,28 @@ func TestPartitionIsNotAVote(t *testing.T) {
 	for vote, want := range map[engine.RequestKind]string{
 		engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1",
 	} {
-		r, p := newPeerFixture(t)
-		run := r.makeInDoubt(p)
-		if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
-			t.Error("outcomes that the other node will ask for may be forgotten")
+		f, p := newPeerFixture(t)
+		run := f.makeInDoubt(p)
+		if !(participantHost{f.sagas, 0}).AnyMemberMissing() {
+			t.Error("AnyMemberMissing() = false during a partition, want true")
 		}
 		p.setUnreachable(0)
-		r.sagas.HandleRequest(&engine.SagaRequest{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
-		if got := r.submit(r.call([]string{"MGET", r.keyOnShard(localShard)})); got != want {
+		f.sagas.HandleRequest(&engine.SagaRequest{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
+		if got := f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)})); got != want {
 			t.Errorf("after vote %d: %s", vote, got)
 		}
 	}
 }
 
-// If this node went down, the others would assume that its participant had prepared. They must therefore not be asked
-// to prepare after it has refused.
+// Once the local participant has refused, remote participants must not be asked to prepare. If this node went down,
+// they would assume that the local participant had prepared.
 func TestNoRemotePrepareAfterLocalRefusal(t *testing.T) {
-	r, p := newPeerFixture(t)
-	r.makeInDoubt(p)
+	f, p := newPeerFixture(t)
+	f.makeInDoubt(p)
 	p.setUnreachable(0)
 	for range 20 { // The shard may be busy and refuse later.
-		replied := r.mset("2")
-		r.waitFor("the reply", func() bool {
+		replied := f.mset("2")
+		f.waitFor("the reply", func() bool {
 			if slices.ContainsFunc(p.sent(), func(req *engine.SagaRequest) bool { return len(req.Participants) > 0 }) {
 				t.Fatal("the other node was asked to prepare")
 			}
@@ -121,54 +122,54 @@ func TestNoRemotePrepareAfterLocalRefusal(t *testing.T) {
 
 // A saga whose requests never left this node certainly had no effect, and its keys are unlocked.
 func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
-	r, p := newPeerFixture(t)
+	f, p := newPeerFixture(t)
 	p.setUnreachable(1)
-	replied := r.mset("1")
-	r.waitFor("the key to be locked", func() (locked bool) {
-		r.onShard(localShard, func(e *engine.Engine) { locked = e.AnyLocked() })
+	replied := f.mset("1")
+	f.waitFor("the key to be locked", func() (locked bool) {
+		f.onShard(localShard, func(e *engine.Engine) { locked = e.AnyLocked() })
 		return locked
 	})
 	p.setUnreachable(connectTimeoutMillis)
-	r.startTicking()
-	r.waitFor("the reply", func() bool { return len(replied) > 0 })
-	if got := <-replied + r.submit(r.call([]string{"MGET", r.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown)+
+	f.startTicking()
+	f.waitFor("the reply", func() bool { return len(replied) > 0 })
+	if got := <-replied + f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown)+
 		"*1 $-1" {
 		t.Error(got)
 	}
 }
 
-// A key that was offered to a client of a partitioned node is unlocked for other clients, and the offer is repeated
-// later.
+// A key that was offered to a blocked client on a partitioned node is unlocked for other clients, and the offer is
+// repeated later.
 func TestOfferSurvivesPartition(t *testing.T) {
-	r, p := newPeerFixture(t)
-	name := r.keyOnShard(localShard)
-	r.onShard(localShard, func(e *engine.Engine) {
+	f, p := newPeerFixture(t)
+	name := f.keyOnShard(localShard)
+	f.onShard(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 0, []byte(name))
 		e.Wait(&k, &engine.Waiter{Remote: true, Saga: sagaOf(2, 1), Kind: keyspace.List})
 	})
 	p.setUnreachable(connectTimeoutMillis)
-	r.single("RPUSH", name, "x")
-	r.startTicking()
-	if got := r.submit(r.call([]string{"LMPOP", "1", name, "LEFT"})); !strings.HasSuffix(got, "$1 x") {
+	f.runSingleKey("RPUSH", name, "x")
+	f.startTicking()
+	if got := f.submit(f.call([]string{"LMPOP", "1", name, "LEFT"})); !strings.HasSuffix(got, "$1 x") {
 		t.Errorf("LMPOP: %s", got)
 	}
 	p.setUnreachable(0)
-	r.waitFor("the offer", func() bool { return len(p.drain()) > 0 })
+	f.waitFor("the offer", func() bool { return len(p.drain()) > 0 })
 }
 
-// A node that has lost its lease may hold stale data. It must not combine that with current data from another node,
-// even before Fence is called.
+// A node that has lost its lease may hold stale data. It must not combine that data with current data from another
+// node, even before Fence is called.
 func TestCrossNodeReadsNeedLease(t *testing.T) {
-	r, p := newPeerFixture(t)
+	f, p := newPeerFixture(t)
 	var fenced atomic.Bool
-	r.sagas.env.Liveness.Fenced = fenced.Load
+	f.sagas.env.Liveness.Fenced = fenced.Load
 	for _, want := range []string{"*2 $-1 $-1", "-" + string(saga.ErrDown)} {
 		call, replied :=
-			r.call([]string{"MGET", r.keyOnShard(localShard), r.keyOnShard(remoteShard)}), make(chan string, 1)
+			f.call([]string{"MGET", f.keyOnShard(localShard), f.keyOnShard(remoteShard)}), make(chan string, 1)
 		call.Now = time.Now().UnixMilli()
-		r.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
-		r.waitFor("the reply", func() bool {
+		f.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
+		f.waitFor("the reply", func() bool {
 			for _, req := range p.sent() {
 				resp := &engine.SagaResponse{
 					Kind: engine.ResponseRan, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, From: 2,
@@ -178,7 +179,7 @@ func TestCrossNodeReadsNeedLease(t *testing.T) {
 				} else if len(req.Work) > 0 {
 					resp.Out, resp.Ends = []byte("$-1\r\n"), []int{5}
 				}
-				r.sagas.HandleResponse(resp)
+				f.sagas.HandleResponse(resp)
 			}
 			return len(replied) > 0
 		})

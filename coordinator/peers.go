@@ -11,15 +11,15 @@ import (
 )
 
 // Peers sends messages to the other nodes of the cluster. Its methods are safe for concurrent use, never block and
-// never call back. Those that send return false if there is currently no connection to the node. A true result does not
-// guarantee delivery.
+// never call back. The methods that send a message return false if there is currently no connection to the node. A true
+// result does not guarantee delivery.
 type Peers interface {
 	// SendRequest sends a request to a saga's participant on another node.
-	SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool
+	SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool
 	// SendResponse sends the response of a local participant to the saga's coordinator.
-	SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool
-	// RemoveWaiter removes a local saga's waiter from the queue of a key on another node. Unwatch releases a watch on a
-	// key there.
+	SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool
+	// RemoveWaiter removes a local saga's waiter from a key's wait queue on another node. Unwatch releases a watch on
+	// another node's key.
 	RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
 	Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool
 	// Suspected reports whether a node is suspected to be down, and Reachable whether there is a connection to it.
@@ -32,7 +32,7 @@ type Peers interface {
 // SetPeers sets the transport to other nodes. Call it before the cluster has any other members.
 func (cs *Coordinators) SetPeers(p Peers) { cs.peers = p }
 
-// sendRequest sends a request to the participant in incarnation p of a member, and returns the response if it is
+// sendRequest sends a request to a saga's participant on member to, in incarnation p. It returns the response if one is
 // available immediately. If there is no connection yet, the request is resent on the next tick. driver is the calling
 // event loop, or nil.
 func (cs *Coordinators) sendRequest(
@@ -45,8 +45,9 @@ func (cs *Coordinators) sendRequest(
 	case failedOver && req.Kind == engine.RequestRun:
 		return movedResponse(req)
 	case failedOver && to == topo.Self && successor.Number != to:
-		// This process was failed over while it was paused. End the saga locally, where the reply waits for a log that
-		// will never commit again. The new primary may know nothing about the saga.
+		// This process was failed over while it was paused, and the new primary may know nothing about the saga. End
+		// the saga locally. The client never sees the reply, because the reply waits for this node's log, which will
+		// never commit again.
 		return cs.participants.handle(req)
 	case failedOver:
 		m, to, req.To = successor, successor.Number, successorID
@@ -73,9 +74,9 @@ func (cs *Coordinators) sendRequest(
 	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
 }
 
-// partitioned reports whether a node has been unreachable for so long that it would have been declared down if it had
-// failed. Other nodes can therefore reach it, no failover is coming, and waiting for it is pointless. This says nothing
-// about what that node has done.
+// partitioned reports whether a node has been unreachable for longer than it takes to declare a failed node down. If it
+// has not been declared down by then, other nodes must be able to reach it, so no failover is coming and waiting is
+// pointless. The node may still have executed the requests that were sent to it.
 func partitioned(p Peers, to topology.MemberNumber) bool {
 	return p.UnreachableMillis(to) >= connectTimeoutMillis
 }
@@ -95,13 +96,13 @@ func unavailableResponse(
 	return nil
 }
 
-// movedResponse returns the response that says that a request was sent to the wrong node for its shards.
+// movedResponse returns the response for a request whose shards have moved to another node.
 func movedResponse(req *engine.SagaRequest) *engine.SagaResponse {
 	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round}
 }
 
-// connectTimeoutMillis is how long after the start of its call a saga waits for a connection to a node that is not
-// suspected. It is also how long a node must be unreachable to count as partitioned.
+// connectTimeoutMillis is how long a saga waits for a connection to a node that is not suspected to be down, measured
+// from the start of the call. It is also how long a node must be unreachable to count as partitioned.
 const connectTimeoutMillis = 5000
 
 // HandleRequest executes a request from another node. It returns the response if that is available immediately, and nil
@@ -122,7 +123,7 @@ func stampResponse(resp *engine.SagaResponse, from topology.IncarnationID) {
 	}
 }
 
-// Fence fails the sagas of this node's clients, because the node may no longer serve.
+// Fence fails the sagas of this node's clients. It is called when the node is no longer allowed to serve them.
 func (cs *Coordinators) Fence() {
 	cs.each(func(inst *instance) { inst.enqueue(fencedMsg{}) })
 }
@@ -133,7 +134,7 @@ func (cs *Coordinators) Respond(resp *engine.SagaResponse) {
 	cs.sendResponse(resp, cs.env.Incarnation())
 }
 
-// sendResponse sends a response to its saga's coordinator on behalf of the incarnation from.
+// sendResponse sends a response to the saga's coordinator. from is the incarnation on whose behalf it is sent.
 func (cs *Coordinators) sendResponse(resp *engine.SagaResponse, from topology.IncarnationID) {
 	to := saga.IncarnationOf(resp.Saga)
 	if stampResponse(resp, from); to == cs.env.Incarnation() {
@@ -161,7 +162,8 @@ func (cs *Coordinators) HandleResponse(resp *engine.SagaResponse) {
 	cs.dismissOrphan(resp)
 }
 
-// dismissOrphan ends a participant, or declines an offered key, that its saga no longer needs.
+// dismissOrphan handles a response that its saga no longer needs. It ends the participant that sent the response, or
+// declines the offered key.
 func (cs *Coordinators) dismissOrphan(resp *engine.SagaResponse) {
 	if m, _ := cs.env.Topology.Load().Successor(resp.From); m != nil {
 		cs.sendRequest(nil, m.Number, resp.From, cs.orphanRequest(resp))
@@ -187,7 +189,7 @@ func (cs *Coordinators) deliver(id engine.SagaID, message any) bool {
 	return true
 }
 
-// orphanRequest returns the request that ends a participant whose saga has already ended.
+// orphanRequest returns the request that ends a participant of a saga that has already ended.
 func (cs *Coordinators) orphanRequest(resp *engine.SagaResponse) *engine.SagaRequest {
 	req := &engine.SagaRequest{
 		Kind: engine.RequestAbort, Saga: resp.Saga, Attempt: resp.Attempt, Era: cs.env.Eras.Current(),
@@ -227,7 +229,7 @@ func (cs *Coordinators) wakeWaiter(resp *engine.SagaResponse) bool {
 	return true
 }
 
-// RemoveWaiter removes the waiter of a call that is no longer blocked from the queues of its keys.
+// RemoveWaiter removes a waiter from the wait queues of its keys, once its call is no longer blocked.
 func (cs *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	cs.mu.Lock()
 	delete(cs.waiters, w.Saga)

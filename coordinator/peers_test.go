@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// fakePeers stands in for the other nodes. It records what they are sent and can simulate a partition.
+// fakePeers stands in for the other nodes. It records the messages sent to them and can simulate a partition.
 type fakePeers struct {
 	mu                sync.Mutex
 	partitioned       bool
@@ -86,7 +86,7 @@ func (p *fakePeers) drain() []string {
 	return messages
 }
 
-// The shards of a peer fixture, whose primaries are this node, node 2 (up), node 3 (down) and no node, respectively.
+// The shards of a peer fixture. Their primaries are, in order: this node, node 2 (up), node 3 (down), and none.
 const (
 	localShard = iota
 	remoteShard
@@ -97,8 +97,8 @@ const (
 
 func newPeerFixture(t *testing.T) (*fixture, *fakePeers) {
 	t.Helper()
-	r, p := newFixture(t, peerShards), &fakePeers{}
-	r.sagas.SetPeers(p)
+	f, p := newFixture(t, peerShards), &fakePeers{}
+	f.sagas.SetPeers(p)
 	topo := &topology.Topology{
 		Slots: topology.EvenSlots(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
 		Members: []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2},
@@ -106,28 +106,28 @@ func newPeerFixture(t *testing.T) (*fixture, *fakePeers) {
 		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1},
 			downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
 	}
-	r.node.ApplyTopology(topo, nil)
-	for i := range r.node.Env.Shards {
-		r.onShard(i, func(*engine.Engine) {})
+	f.node.ApplyTopology(topo, nil)
+	for i := range f.node.Env.Shards {
+		f.onShard(i, func(*engine.Engine) {})
 	}
-	return r, p
+	return f, p
 }
 
 // keyOnShard returns a key that belongs to the given shard.
-func (r *fixture) keyOnShard(index int) string {
+func (f *fixture) keyOnShard(index int) string {
 	for i := 0; ; i++ {
-		if k := fmt.Sprint("name", i); r.node.Env.ShardOf([]byte(k)) == index {
+		if k := fmt.Sprint("name", i); f.node.Env.ShardOf([]byte(k)) == index {
 			return k
 		}
 	}
 }
 
-// registerSaga registers a live saga on this node and returns a channel with the messages that it receives.
-func (r *fixture) registerSaga(id engine.SagaID) chan any {
+// registerSaga registers a live saga on this node and returns a channel that delivers the saga's messages.
+func (f *fixture) registerSaga(id engine.SagaID) chan any {
 	received := make(chan any, 100)
-	inst := &instance{coords: r.sagas, id: id, sendToActor: func(message any) { received <- message }}
-	r.sagas.register(inst)
-	r.t.Cleanup(func() { inst.unregister() })
+	inst := &instance{coords: f.sagas, id: id, sendToActor: func(message any) { received <- message }}
+	f.sagas.register(inst)
+	f.t.Cleanup(func() { inst.unregister() })
 	return received
 }
 
@@ -136,13 +136,13 @@ func sagaOf(node topology.MemberNumber, n int) engine.SagaID {
 	return engine.SagaID(n<<14 | int(node))
 }
 
-// Requests are routed to their participant's incarnation. If that is impossible, the saga gets a response that says
-// why.
+// Requests are routed to their participant's incarnation. If a request cannot be delivered, the saga gets a response
+// that says why.
 func TestRequestRouting(t *testing.T) {
-	r, p := newPeerFixture(t)
+	f, p := newPeerFixture(t)
 	now := time.Now().UnixMilli()
 	request := func(to topology.MemberNumber, process topology.IncarnationID) *engine.SagaResponse {
-		return r.sagas.sendRequest(nil, to, process,
+		return f.sagas.sendRequest(nil, to, process,
 			&engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
@@ -175,7 +175,7 @@ func TestRequestRouting(t *testing.T) {
 	p.suspected = false
 	now -= connectTimeoutMillis + 1000
 	if resp := request(2, 2); resp == nil || resp.Kind != engine.ResponseUnreachable {
-		t.Errorf("node that has long been unreachable: %+v", resp)
+		t.Errorf("node unreachable past the connect timeout: %+v", resp)
 	}
 	p.unreachableMillis = connectTimeoutMillis
 	if resp := request(2, 2); resp == nil || resp.Kind != engine.ResponsePartitioned {
@@ -185,14 +185,14 @@ func TestRequestRouting(t *testing.T) {
 
 // The responses of local participants are routed to the coordinator's node.
 func TestResponseRouting(t *testing.T) {
-	r, p := newPeerFixture(t)
-	received := r.registerSaga(sagaOf(1, 1))
-	r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
+	f, p := newPeerFixture(t)
+	received := f.registerSaga(sagaOf(1, 1))
+	f.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
 	if resp := (<-received).(*engine.SagaResponse); resp.Kind != engine.ResponseRan || resp.From != 1 {
 		t.Errorf("got %+v", resp)
 	}
 	for _, node := range []topology.MemberNumber{2, 3, 4} { // up, down and unknown
-		r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
+		f.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
 	}
 	if messages := p.drain(); !slices.Equal(messages, []string{"response 0 of incarnation 1 to node 2"}) {
 		t.Errorf("sent %q", messages)
@@ -211,9 +211,9 @@ func (p *fakePeers) sent() []*engine.SagaRequest {
 // A participant of an ended saga is told to commit if it has committed, and to abort otherwise. If its coordinator was
 // abandoned, it is told to decide with the other participants.
 func TestOrphanedParticipants(t *testing.T) {
-	r, p := newPeerFixture(t)
-	broken := &instance{coords: r.sagas, id: sagaOf(1, 2)}
-	r.sagas.dropFailed(broken)
+	f, p := newPeerFixture(t)
+	abandoned := &instance{coords: f.sagas, id: sagaOf(1, 2)}
+	f.sagas.dropFailed(abandoned)
 	for _, c := range []struct {
 		a    engine.SagaResponse
 		want engine.RequestKind
@@ -223,10 +223,10 @@ func TestOrphanedParticipants(t *testing.T) {
 		{engine.SagaResponse{Kind: engine.ResponseCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
 		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: sagaOf(1, 1)},
 			engine.RequestDecline},
-		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
+		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: abandoned.id}, engine.RequestResolve},
 	} {
 		c.a.From = 2
-		r.sagas.HandleResponse(&c.a)
+		f.sagas.HandleResponse(&c.a)
 		sent := p.sent()
 		if len(sent) != 1 || sent[0].Kind != c.want || sent[0].Saga != c.a.Saga || sent[0].Attempt != c.a.Attempt {
 			t.Errorf("after response %d: %+v", c.a.Kind, sent)
@@ -234,10 +234,10 @@ func TestOrphanedParticipants(t *testing.T) {
 	}
 }
 
-// A call that is blocked on several nodes is served by the first one to offer a key. Later offers are declined, as are
+// A call that is blocked on several nodes is served by the first node to offer a key. Later offers are declined, as are
 // all offers once the call is no longer blocked.
 func TestWaitersAreWokenOnce(t *testing.T) {
-	r, p := newPeerFixture(t)
+	f, p := newPeerFixture(t)
 	for _, removed := range []bool{false, true} {
 		id := sagaOf(1, 1)
 		var claimed atomic.Bool
@@ -248,21 +248,21 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 				handoffs = append(handoffs, fmt.Sprint(db, string(key), position))
 			},
 		}
-		r.sagas.RegisterWaiter(w)
+		f.sagas.RegisterWaiter(w)
 		if removed {
-			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.keyOnShard(remoteShard)), []byte(r.keyOnShard(localShard))})
+			f.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(f.keyOnShard(remoteShard)), []byte(f.keyOnShard(localShard))})
 			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2",
-				r.keyOnShard(remoteShard), id)
+				f.keyOnShard(remoteShard), id)
 			if messages := p.drain(); !slices.Equal(messages, []string{want}) {
 				t.Errorf("sent %q, want %q", messages, want)
 			}
 		}
-		r.sagas.HandleResponse(&engine.SagaResponse{
+		f.sagas.HandleResponse(&engine.SagaResponse{
 			Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("k"),
 			Position: 9,
 		})
 		first := p.sent()
-		r.sagas.HandleResponse(&engine.SagaResponse{
+		f.sagas.HandleResponse(&engine.SagaResponse{
 			Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("l"),
 			Position: 8,
 		})
@@ -280,41 +280,41 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 	}
 }
 
-// Waiters and watches on local shards are removed directly, and those on other nodes by a message. An unreachable node
-// keeps them.
+// Waiters and watches are removed directly on local shards, and by a message on other nodes. They are left in place on
+// an unreachable node.
 func TestRemoveWaiterAndUnwatch(t *testing.T) {
-	r, p := newPeerFixture(t)
-	name, remoteKey := r.keyOnShard(localShard), r.keyOnShard(remoteShard)
+	f, p := newPeerFixture(t)
+	name, remoteKey := f.keyOnShard(localShard), f.keyOnShard(remoteShard)
 	w := &engine.Waiter{Saga: sagaOf(1, 1)}
-	r.onShard(localShard, func(e *engine.Engine) {
+	f.onShard(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 2, []byte(name))
 		e.Wait(&k, w)
 	})
-	r.sagas.RegisterWaiter(w)
-	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(remoteKey)})
-	r.single("GET", name) // This runs after the earlier messages to the shard.
-	r.onShard(localShard, func(e *engine.Engine) {
+	f.sagas.RegisterWaiter(w)
+	f.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(remoteKey)})
+	f.runSingleKey("GET", name) // This runs after the earlier messages to the shard.
+	f.onShard(localShard, func(e *engine.Engine) {
 		if n := e.Waiting(); n != 0 {
 			t.Errorf("%d keys still have waiters", n)
 		}
 	})
-	if call := r.call([]string{"MGET", name}); r.inline(call) == "" {
+	if call := f.call([]string{"MGET", name}); f.inline(call) == "" {
 		t.Fatal("no reply")
 	}
-	watch := &saga.Call{Cmd: r.node.Env.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: r.now,
-		Out: r.call([]string{"MGET", name}).Out}
-	for !r.runner.Inline(watch) { // The shard may still be busy.
+	watch := &saga.Call{Cmd: f.node.Env.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: f.now,
+		Out: f.call([]string{"MGET", name}).Out}
+	for !f.runner.Inline(watch) { // The shard may still be busy.
 		runtime.Gosched()
 	}
-	r.onShard(localShard, func(e *engine.Engine) {
+	f.onShard(localShard, func(e *engine.Engine) {
 		if e.Watched() != 1 {
 			t.Errorf("%d keys are watched", e.Watched())
 		}
 	})
 	p.drain()
-	r.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(remoteKey)}})
-	r.onShard(localShard, func(e *engine.Engine) {
+	f.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(remoteKey)}})
+	f.onShard(localShard, func(e *engine.Engine) {
 		if e.Watched() != 0 {
 			t.Errorf("%d keys are still watched", e.Watched())
 		}
@@ -324,25 +324,25 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 		t.Errorf("sent %q, want %q", messages, want)
 	}
 	p.partitioned = true
-	r.sagas.Unwatch([]saga.Watch{{DB: 5, Key: []byte(remoteKey)}})
-	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(remoteKey)})
+	f.sagas.Unwatch([]saga.Watch{{DB: 5, Key: []byte(remoteKey)}})
+	f.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(remoteKey)})
 }
 
 // When the node is fenced, every live saga is notified.
 func TestFence(t *testing.T) {
-	r, _ := newPeerFixture(t)
+	f, _ := newPeerFixture(t)
 	received := make(chan any, 4)
 	for i := range 3 {
-		inst := &instance{coords: r.sagas, id: sagaOf(1, i)}
+		inst := &instance{coords: f.sagas, id: sagaOf(1, i)}
 		if i < 2 {
 			inst.sendToActor = func(message any) { received <- message }
 		} // The third saga has not started.
-		r.sagas.mu.Lock()
-		r.sagas.live[inst.id] = inst
-		r.sagas.mu.Unlock()
+		f.sagas.mu.Lock()
+		f.sagas.live[inst.id] = inst
+		f.sagas.mu.Unlock()
 		t.Cleanup(func() { inst.unregister() })
 	}
-	r.sagas.Fence()
+	f.sagas.Fence()
 	for range 2 {
 		if m := <-received; m != any(fencedMsg{}) {
 			t.Errorf("got message %v", m)

@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// newStoredKeyspace returns the data of a shard with one persistent key and one that has since expired.
-func newStoredKeyspace(r *fixture) *keyspace.Keyspace {
+// newStoredKeyspace returns a shard's data with two keys: one without a TTL and one that has since expired.
+func newStoredKeyspace(f *fixture) *keyspace.Keyspace {
 	var ks *keyspace.Keyspace
-	r.onShard(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
+	f.onShard(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
 	ks.Advance(startTime)
 	for name, expiry := range map[string]int64{"stays": 0, "ends": startTime + 1000} {
 		var k keyspace.Key
@@ -24,10 +24,10 @@ func newStoredKeyspace(r *fixture) *keyspace.Keyspace {
 // A restarted node opens a shard with the data on its disk only if that data is current.
 func TestOpenRecoveredShard(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		kept topology.StoredShard
-		now  topology.Assignment
-		keys int // -1 if the shard is on another node
+		name   string
+		onDisk topology.StoredShard
+		now    topology.Assignment
+		keys   int // -1 if the shard is on another node
 	}{
 		{"at the previous epoch", topology.StoredShard{Epoch: 4},
 			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
@@ -42,56 +42,56 @@ func TestOpenRecoveredShard(t *testing.T) {
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := &topologyFixture{fixture: newFixture(t, 1)}
-			kept := []RecoveredShard{{StoredShard: c.kept, Data: newStoredKeyspace(r.fixture)}}
-			r.node.opts.RecoverShard = func(int) (k RecoveredShard) {
-				if len(kept) > 0 {
-					k, kept = kept[0], nil
+			f := &topologyFixture{fixture: newFixture(t, 1)}
+			onDisk := []RecoveredShard{{StoredShard: c.onDisk, Data: newStoredKeyspace(f.fixture)}}
+			f.node.opts.RecoverShard = func(int) (k RecoveredShard) {
+				if len(onDisk) > 0 {
+					k, onDisk = onDisk[0], nil
 				}
 				return k
 			}
-			r.topo = topology.Topology{
-				Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
+			f.topo = topology.Topology{
+				Slots: f.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 				Members: []topology.Member{
 					{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
 				},
 			}
-			r.applyNext(func(topo *topology.Topology) { topo.Assignments = []topology.Assignment{c.now} })
-			r.expect(c.keys >= 0, 5, c.keys)
-			r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // The shard was lost on another node.
-			r.expect(true, 7, 0)
+			f.applyNext(func(topo *topology.Topology) { topo.Assignments = []topology.Assignment{c.now} })
+			f.expect(c.keys >= 0, 5, c.keys)
+			f.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // The shard was lost on another node.
+			f.expect(true, 7, 0)
 		})
 	}
 }
 
-// A shard stays closed if the data that it should resume with is not on disk.
+// A shard stays closed if it should resume with recovered data but that data is not on disk.
 func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
-	r := newTopologyFixture(t, remoteAssignment)
+	f := newTopologyFixture(t, remoteAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	r.onShard(0, func(*engine.Engine) {
-		r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+	f.onShard(0, func(*engine.Engine) {
+		f.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
 	})
-	r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
-	r.expect(false, 0, 0)
+	f.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
+	f.expect(false, 0, 0)
 }
 
 // A node that was removed from the cluster keeps its data.
 func TestRemovedNodeKeepsData(t *testing.T) {
-	r := newTopologyFixture(t, localAssignment)
+	f := newTopologyFixture(t, localAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	r.onShard(0, func(*engine.Engine) {
-		r.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+	f.onShard(0, func(*engine.Engine) {
+		f.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
 	})
-	r.put()
-	r.applyNext(func(topo *topology.Topology) {
+	f.put()
+	f.applyNext(func(topo *topology.Topology) {
 		topo.Self, topo.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
 	})
-	r.onShard(0, func(e *engine.Engine) {
+	f.onShard(0, func(e *engine.Engine) {
 		if e.Closed() || e.KS.Len(0) != 1 {
 			t.Error("the removed node has lost its data")
 		}
 	})
-	if primary := r.node.Env.Shards[0].RemotePrimary(); primary != 2 {
+	if primary := f.node.Env.Shards[0].RemotePrimary(); primary != 2 {
 		t.Errorf("commands are routed to node %d", primary)
 	}
 }

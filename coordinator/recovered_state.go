@@ -93,7 +93,7 @@ func (n *Node) switchoverStates(
 		return nil
 	}
 	states := map[topology.IncarnationID]*RecoveredState{}
-	for incarnation, list := range shards { // Iteration order does not matter.
+	for incarnation, list := range shards {
 		found := replicas.AcceptSwitchover(incarnation, list)
 		for i, s := range found {
 			s.Epoch = topo.Assignments[i].Epoch

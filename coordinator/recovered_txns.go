@@ -30,8 +30,8 @@ type RecoveredTxns struct {
 
 type preparedTxn struct {
 	*participant.PrepareRecord
-	position uint64 // of its prepare record in this node's log, or 0 if there is none yet
-	metadata []byte // the metadata for that record
+	position uint64 // the position of its prepare record in this node's log, or 0 if there is none yet
+	metadata []byte // the prepare record's metadata
 }
 
 // NewRecoveredTxns extracts the transactions from the replayed log of a failed incarnation. Pass 0 for this node's
@@ -75,7 +75,7 @@ func (r *RecoveredTxns) addPrepared(prepared *replay.Prepared) error {
 			return fmt.Errorf("coordinator: saga %d modified shard %d without a lock", id.ID, i)
 		}
 	}
-	for i, locks := range record.Locks { // Iteration order does not matter.
+	for i, locks := range record.Locks {
 		r.branches[i] = append(r.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt,
 			InheritedFrom: record.Incarnation, Locks: locks, Operations: operations[i]})
 	}
@@ -161,9 +161,10 @@ func (r *RecoveredTxns) RestoreParticipants(cs *Coordinators) {
 	})
 }
 
-// AdoptWithoutVotes adopts the incarnations that this node inherited through the given log but for which that log holds
-// no votes, so that the node responds on their behalf. Call it only after this or a previous incarnation has read that
-// log. Before that, a no vote could contradict a logged prepare record.
+// AdoptWithoutVotes adopts every incarnation that this node inherited through the given log and that has no votes in
+// it, so that the node responds on their behalf. log identifies the incarnation that wrote the log. Call it only after
+// this node has read the log, in this or an earlier incarnation. Otherwise the node could vote no on a saga that has a
+// prepare record in the log.
 func (cs *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
 	topo := cs.env.Topology.Load()
 	for _, previous := range topo.PreviousIncarnations {

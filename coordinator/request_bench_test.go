@@ -12,19 +12,19 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// BenchmarkRequest measures the work of one node in three for a batch of MGET or MSET calls that another node
-// coordinates, in a cluster of 16, 64 or 256 shards. One operation is one key.
+// BenchmarkRequest measures a participant's work for a batch of MGET or MSET calls that another node coordinates. The
+// participant holds one third of a cluster's 16, 64 or 256 shards. One operation is one key.
 func BenchmarkRequest(b *testing.B) {
 	for _, shards := range []int{16 / 3, 64 / 3, 256 / 3} {
 		b.Run(fmt.Sprint(shards), func(b *testing.B) {
-			r := newFixture(b, shards)
+			f := newFixture(b, shards)
 			for i := range benchKeys {
-				r.inline(r.call([]string{"MSET", fmt.Sprint("key", i), "value"}))
+				f.inline(f.call([]string{"MSET", fmt.Sprint("key", i), "value"}))
 			}
-			r.node.Env.Cold.Store(true)
-			run := uint32(0)
+			f.node.Env.Cold.Store(true)
+			attempt := uint32(0)
 			for _, name := range []string{"GET", "SET"} {
-				b.Run(name, func(b *testing.B) { benchmarkRequest(b, r, name, &run) })
+				b.Run(name, func(b *testing.B) { benchmarkRequest(b, f, name, &attempt) })
 			}
 		})
 	}
@@ -32,16 +32,16 @@ func BenchmarkRequest(b *testing.B) {
 
 const benchKeys = 500_000
 
-func benchmarkRequest(b *testing.B, r *fixture, name string, run *uint32) {
+func benchmarkRequest(b *testing.B, f *fixture, name string, attempt *uint32) {
 	const keys, requests = 100, 256
 	rng := rand.New(rand.NewPCG(1, 2))
-	process := r.node.Env.Incarnation()
+	incarnation := f.node.Env.Incarnation()
 	list := make([][]byte, requests)
 	for i := range list {
-		req := r.request(rng, name, keys, benchKeys)
-		req.Saga, req.Attempt = r.node.Env.NewID(r.now), 1
+		req := f.request(rng, name, keys, benchKeys)
+		req.Saga, req.Attempt = f.node.Env.NewID(f.now), 1
 		if name == "SET" {
-			req.Participants = []topology.IncarnationID{process, process + 1}
+			req.Participants = []topology.IncarnationID{incarnation, incarnation + 1}
 		}
 		list[i] = wire.AppendSagaRequest(nil, &req)
 	}
@@ -50,18 +50,18 @@ func benchmarkRequest(b *testing.B, r *fixture, name string, run *uint32) {
 	b.ResetTimer()
 	before := processCPU(b)
 	for i := range b.N/keys + 1 {
-		*run++
-		req, err := parser.Parse(list[i%requests], r.node.Env.Table)
+		*attempt++
+		req, err := parser.Parse(list[i%requests], f.node.Env.Table)
 		if err != nil {
 			b.Fatal(err)
 		}
-		req.Now = r.now
-		req.Saga, req.Attempt, req.Era = r.node.Env.NewID(r.now), uint64(*run), *run
-		if a := r.sagas.HandleRequest(req); a == nil || a.Kind != engine.ResponseRan {
-			b.Fatalf("%+v", a)
+		req.Now = f.now
+		req.Saga, req.Attempt, req.Era = f.node.Env.NewID(f.now), uint64(*attempt), *attempt
+		if resp := f.sagas.HandleRequest(req); resp == nil || resp.Kind != engine.ResponseRan {
+			b.Fatalf("%+v", resp)
 		}
-		r.sagas.HandleRequest(&engine.SagaRequest{
-			Kind: engine.RequestCommit, Saga: req.Saga, Attempt: req.Attempt, Era: *run, Now: r.now,
+		f.sagas.HandleRequest(&engine.SagaRequest{
+			Kind: engine.RequestCommit, Saga: req.Saga, Attempt: req.Attempt, Era: *attempt, Now: f.now,
 			EndOptions: engine.EndOptions{NoResponse: true},
 		})
 	}
@@ -77,16 +77,16 @@ func processCPU(b *testing.B) time.Duration {
 }
 
 // request returns a saga request that reads or writes random keys.
-func (r *fixture) request(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
-	req := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, ReadOnly: name == "GET"}
-	work := make([]engine.Work, len(r.node.Env.Shards))
+func (f *fixture) request(rng *rand.Rand, name string, keys, keyCount int) engine.SagaRequest {
+	req := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: f.now, ReadOnly: name == "GET"}
+	work := make([]engine.Work, len(f.node.Env.Shards))
 	for range keys {
-		argv := []string{name, fmt.Sprint("key", rng.IntN(space))}
+		argv := []string{name, fmt.Sprint("key", rng.IntN(keyCount))}
 		if name == "SET" {
 			argv = append(argv, "value")
 		}
-		call := r.call(argv)
-		w := &work[r.node.Env.ShardOf(call.Args[1])]
+		call := f.call(argv)
+		w := &work[f.node.Env.ShardOf(call.Args[1])]
 		w.Steps = append(w.Steps, engine.SagaStep{Cmd: call.Cmd, Key: 1, Args: call.Args})
 	}
 	for i := range work {

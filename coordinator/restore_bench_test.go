@@ -9,7 +9,7 @@ import (
 
 // BenchmarkRestoreLarge restores a hash of a million fields.
 func BenchmarkRestoreLarge(b *testing.B) {
-	r := newFixture(b, 4)
+	f := newFixture(b, 4)
 	value := []byte("\x04\x80\x00\x0f\x42\x40") // the RDB header of a hash with a million fields
 	for i := range 1_000_000 {
 		for _, text := range []string{fmt.Sprint("field:", i), fmt.Sprint("value:", i)} {
@@ -18,7 +18,7 @@ func BenchmarkRestoreLarge(b *testing.B) {
 	}
 	payload := string(rdb.AppendFooter(value))
 	for b.Loop() {
-		if got := r.submit(r.call([]string{"RESTORE", "k", "0", payload, "REPLACE"})); got != "+OK" {
+		if got := f.submit(f.call([]string{"RESTORE", "k", "0", payload, "REPLACE"})); got != "+OK" {
 			b.Fatal(got)
 		}
 	}

@@ -32,13 +32,13 @@ type Runtime interface {
 	Now() int64
 	// OnPanic is called when a coordinator has panicked. The coordinator keeps running afterward.
 	OnPanic(id engine.SagaID, p any)
-	// OnBegin is called when a saga begins. It receives the tickets of the saga's calls if an event loop drives the
-	// saga or did so before it was escalated.
+	// OnBegin is called when a saga begins. tickets holds the tickets of the saga's calls if the saga was started by an
+	// event loop, even if it has since been escalated to an actor.
 	OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64)
 }
 
-// Saga is a saga that a Runtime runs. The Runtime calls Start first. It then calls Handle, one message at a time, for
-// each message passed to the function given to Start, until Ended reports true.
+// Saga is a saga that a Runtime runs. The Runtime first calls Start. It then calls Handle for each message passed to
+// send, one message at a time, until Ended reports true.
 type Saga interface {
 	Start(send func(message any))
 	Handle(message any)
@@ -55,8 +55,8 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 	return cs
 }
 
-// participantHost is the participant.Host of this node, or of a failed incarnation of another node that this node has
-// adopted.
+// participantHost implements participant.Host, either for this node or on behalf of an adopted incarnation of a failed
+// node.
 type participantHost struct {
 	coords      *Coordinators
 	incarnation topology.IncarnationID // the adopted incarnation, or 0 for this node

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// RecoveredShard is the data of one shard that was recovered from a previous incarnation. Options.RecoverShard returns
-// it only once, to the holder of the shard's mailbox lock.
+// RecoveredShard is one shard's data, recovered from a previous incarnation. Options.RecoverShard returns it only once,
+// and must be called with the shard's mailbox lock held.
 type RecoveredShard struct {
 	topology.StoredShard
 	Data *keyspace.Keyspace
@@ -21,11 +21,11 @@ type RecoveredShard struct {
 
 // Replicas gives access to a node's replicas of other nodes' shards.
 type Replicas interface {
-	// Promote returns the state in this node's replica of a failed primary's log, and restores the participants of that
-	// primary's sagas. It is called once per failed incarnation.
+	// Promote returns the state held in this node's replica of a failed primary, and restores that primary's saga
+	// participants. It is called once per failed incarnation.
 	Promote(topology.IncarnationID) *RecoveredState
-	// AcceptSwitchover returns the given shards from this node's replica of the primary that has switched them over.
-	AcceptSwitchover(of topology.IncarnationID, shards []int) map[int]replay.Shard
+	// AcceptSwitchover returns the replicated data of the shards that the given primary has switched over to this node.
+	AcceptSwitchover(primary topology.IncarnationID, shards []int) map[int]replay.Shard
 	// Retain receives the data and last local epoch of a shard that this node has switched over to another node.
 	Retain(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
@@ -56,8 +56,8 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 			h.Reassign(func(t shard.Transition) { n.closeShard(h, t, primary, switchedOver, replicas) })
 		}
 	}
-	// Switchovers must be accepted before failovers, because a failover consumes the replica. They must be accepted
-	// after shards are told to close, because this node's replicas of other nodes may wait for those shards to close.
+	// Accept switchovers before failovers, because a failover consumes the replica. Accept them only after the shards
+	// have been told to close, because this node's replicas may be waiting for those shards to close.
 	switchedOver := n.switchoverStates(prev, topo, replicas)
 	// Even an incarnation without shards may have prepared transactions.
 	for _, previous := range topo.PreviousIncarnations {
@@ -80,7 +80,8 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 	return true
 }
 
-// remotePrimary returns the primary to store in a shard.Handle. A shard without a primary must not appear to be local.
+// remotePrimary returns the primary to store in a shard.Handle. A Handle treats 0 as local, so a shard without a
+// primary gets topology.MaxMembers instead.
 func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
 	if primary == 0 {
 		return topology.MaxMembers
@@ -91,8 +92,8 @@ func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
 // shardArrival describes how a shard came to this node.
 type shardArrival struct {
 	topology.Assignment
-	firstTopology bool            // The node had no shards before, but its disk may hold this one's data.
-	preloaded     bool            // The shard was loaded from a file with which the node bootstrapped the cluster.
+	firstTopology bool            // The node had no shards before, but its disk may hold this shard's data.
+	preloaded     bool            // The shard was loaded from a file when the node bootstrapped the cluster.
 	promoted      *RecoveredState // the state of the previous primary after a failover or switchover, or nil
 }
 
@@ -104,8 +105,8 @@ type shardArrival struct {
 // target holds all data, and nodes report only what is on their disks. The remedy is to restart the node, after which
 // the catalog treats the data as lost.
 //
-// If the assignment's epoch has been superseded by the time this runs, the shard is left as it is, because the message
-// for the newer topology follows.
+// If the assignment's epoch has been superseded by the time openShard runs, the shard is not opened, because the
+// message for the newer topology will follow.
 func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArrival) {
 	if n.Env.Topology.Load().Assignments[h.Index].Epoch != arrival.Epoch {
 		t.AbortImport(arrival.SourceMoveID)
@@ -130,7 +131,7 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 		recovered.Data.Close()
 		recovered.Data = nil
 	}
-	// The shard continues with the data of the node's previous incarnation.
+	// resumes is true if the shard is expected to continue with the previous incarnation's data.
 	resumes := arrival.SinceEpoch != 0 && arrival.SinceEpoch < arrival.Epoch
 	switch {
 	case arrival.preloaded:
@@ -165,14 +166,14 @@ func (n *Node) claimRecovered(shard int) RecoveredShard {
 	return n.opts.RecoverShard(shard)
 }
 
-// closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover it
-// keeps the data as the start of a replica. It sets the primary again, because openShard may have run since
-// ApplyTopology set it.
+// closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover,
+// the data is kept to seed this node's replica instead. closeShard sets the remote primary again, because openShard may
+// have cleared it since ApplyTopology set it.
 func (n *Node) closeShard(
 	h *shard.Handle, t shard.Transition, primary topology.MemberNumber, switchedOver bool, replicas Replicas,
 ) {
 	h.SetRemotePrimary(primary)
-	// The shard moved away before the previous incarnation exited.
+	// If the disk still holds data for the shard, the shard moved away before the previous incarnation exited.
 	if recovered := n.claimRecovered(h.Index); recovered.Data != nil {
 		defer recovered.Txns.ShardDone(h.Index)
 		recovered.Data.Close()

@@ -20,7 +20,7 @@ var accountingRounds = flag.Int("accounting-rounds", 1,
 	"how many random shapes TestAccountingMatchesAllocations tries per type")
 
 // allocated returns the bytes that the process has actually allocated: live objects on the Go heap, plus the pages and
-// extents that the pools have handed out. It uses none of the counters on which maxmemory is based.
+// extents that the pools have handed out. It is independent of the accounting that maxmemory uses.
 func allocated() int64 {
 	var stats runtime.MemStats
 	for last := int64(-1); ; time.Sleep(time.Millisecond) { // Cleanups of earlier tests' arenas may still be running.
@@ -34,8 +34,8 @@ func allocated() int64 {
 	}
 }
 
-// A shape describes a kind of value. Its write function returns the commands of the i-th write to a key, each of which
-// adds elements of the given size.
+// A shape describes a kind of value. Its write function returns the commands for the i-th write to a key. The commands
+// add elements of the given size.
 type shape struct {
 	name             string
 	minSize, maxSize int // element size in bytes
@@ -48,7 +48,7 @@ func element(i, size int) string {
 	return id + strings.Repeat("x", max(size-len(id), 1))
 }
 
-// batch returns a shape's write function that sends n elements in one command.
+// batch returns a shape.write function that adds n elements with one command.
 func batch(name string, n int, args func(i, size int) []string) func(string, int, int) [][]string {
 	return func(key string, i, size int) [][]string {
 		command := []string{name, key}
@@ -62,7 +62,9 @@ func batch(name string, n int, args func(i, size int) []string) func(string, int
 func member(i, size int) []string { return []string{element(i, size)} }
 func integer(i, _ int) []string   { return []string{strconv.Itoa(i)} }
 func field(i, size int) []string  { return []string{strconv.Itoa(i), element(i, size)} }
-func scored(i, size int) []string { return []string{strconv.Itoa(i * 7919 % 10007), element(i, size)} }
+func scoredMember(i, size int) []string {
+	return []string{strconv.Itoa(i * 7919 % 10007), element(i, size)}
+}
 
 func entry(key string, i, size int) []string {
 	return []string{"XADD", key, fmt.Sprint(i+1, "-0"), "f", element(i, size)}
@@ -90,9 +92,9 @@ var shapes = []shape{
 	{"integer sets", 1, 1, 1, batch("SADD", 100, integer)},
 	{"one set", 8, 30, 0, batch("SADD", 50, member)},
 	{"many set tables", 8, 30, 1, batch("SADD", 2, member)},
-	{"packed sorted sets", 8, 60, 1, batch("ZADD", 10, scored)},
-	{"one sorted set", 8, 30, 0, batch("ZADD", 50, scored)},
-	{"many rank trees", 65, 100, 1, batch("ZADD", 3, scored)},
+	{"packed sorted sets", 8, 60, 1, batch("ZADD", 10, scoredMember)},
+	{"one sorted set", 8, 30, 0, batch("ZADD", 50, scoredMember)},
+	{"many rank trees", 65, 100, 1, batch("ZADD", 3, scoredMember)},
 	{"one stream", 50, 500, 0, func(key string, i, size int) [][]string { return [][]string{entry(key, i, size)} }},
 	{"many streams", 8, 100, 1, func(key string, i, size int) [][]string { return [][]string{entry(key, i, size)} }},
 	{"consumer groups", 8, 500, 100, func(key string, i, size int) [][]string {
@@ -110,9 +112,9 @@ var shapes = []shape{
 	}},
 }
 
-// TestAccountingMatchesAllocations writes each type and encoding until the node rejects writes, at which point the
-// process must have allocated about maxmemory. Deleting the keys must allow writes again immediately and return the
-// accounting to its baseline.
+// TestAccountingMatchesAllocations writes values of each type and encoding until the node rejects writes. At that
+// point, the process must have allocated about maxmemory. Deleting the keys must immediately allow writes again and
+// return the accounting to its baseline.
 func TestAccountingMatchesAllocations(t *testing.T) {
 	slowtest.Skip(t)
 	for _, s := range shapes {
@@ -135,7 +137,7 @@ func checkAccounting(t *testing.T, s shape, size int) {
 	keys := 0
 	for i, full := 0, false; !full; i++ {
 		if i*size > 2*limit {
-			t.Fatalf("%d writes were accepted", i)
+			t.Fatalf("%d writes were accepted without reaching maxmemory", i)
 		}
 		if keys = 1; s.writesPerKey > 0 {
 			keys = i/s.writesPerKey + 1
@@ -147,8 +149,8 @@ func checkAccounting(t *testing.T, s shape, size int) {
 			}
 		}
 	}
-	// The allocations may be higher because of partly filled pages, and because extents are mapped in steps of an
-	// eighth.
+	// The actual allocation may exceed the count, because pages are only partly filled and extent sizes are rounded up
+	// in steps of an eighth.
 	counted, actual := n.used()-baseline, allocated()-before
 	if actual < counted*95/100 || actual > counted*115/100 {
 		t.Errorf("%d bytes are counted, but %d are allocated", counted, actual)
@@ -159,7 +161,7 @@ func checkAccounting(t *testing.T, s shape, size int) {
 		n.do("~del", fmt.Sprint("key", i+1))
 	}
 	if got := n.do("SET", "first", "key"); got != "+OK" {
-		t.Errorf("the first write after deleting everything: %s", got)
+		t.Errorf("SET after deleting all keys = %s, want +OK", got)
 	}
 	n.do("GETDEL", "first")
 	n.shards[0].TestingCall(func(e *engine.Engine) {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Proto.Actor's default supervisor stops an actor after ten failures in ten seconds. A shard must keep serving instead,
-// because its node still holds the lease and so no failover would happen.
+// Proto.Actor's default supervisor stops an actor after ten failures in ten seconds. A shard must keep serving instead:
+// its node still holds the lease, so a stopped shard would never fail over.
 func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	t.Parallel()
 	n := newLimitedNode(t, 1, keyspace.NoEviction, 0, nil)
@@ -17,7 +17,7 @@ func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	n.do("SET", "k", "v")
 	for i := range 30 {
 		responded := make(chan struct{})
-		n.shards[0].TestingSend(func(*engine.Engine) { panic("a defect") })
+		n.shards[0].TestingSend(func(*engine.Engine) { panic("injected panic") })
 		n.shards[0].Ping(func() { close(responded) })
 		select {
 		case <-responded:
@@ -26,6 +26,6 @@ func TestShardSurvivesRepeatedPanics(t *testing.T) {
 		}
 	}
 	if got := n.do("STRLEN", "k"); got != ":1" {
-		t.Errorf("STRLEN k: %s", got)
+		t.Errorf("STRLEN k = %s, want :1", got)
 	}
 }

@@ -122,8 +122,8 @@ func (n *limitedNode) evicted() (sum int) {
 	return sum
 }
 
-// TestMaxMemoryIsEnforced verifies that the limit holds for any writes, and that only keys allowed by the policy are
-// evicted.
+// TestMaxMemoryIsEnforced verifies that the limit holds under random writes, and that only keys allowed by the policy
+// are evicted.
 func TestMaxMemoryIsEnforced(t *testing.T) {
 	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {

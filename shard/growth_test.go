@@ -37,11 +37,11 @@ XACK stream g N-1;XCLAIM stream g c 0 N-1|XPENDING stream g|XINFO STREAM stream|
 
 // fill creates values with n elements.
 func fill(h *enginetest.Harness, kind string, n int) {
-	part := 1000
+	batchSize := 1000
 	add := func(first string, element func(i int) string) {
-		for from := 0; from < n; from += part {
+		for from := 0; from < n; from += batchSize {
 			args := strings.Fields(first)
-			for i := from; i < min(from+part, n); i++ {
+			for i := from; i < min(from+batchSize, n); i++ {
 				args = append(args, strings.Fields(element(i))...)
 			}
 			h.DoArgs(args...)
@@ -78,13 +78,13 @@ func fill(h *enginetest.Harness, kind string, n int) {
 func BenchmarkGrowth(b *testing.B) {
 	for _, kind := range []string{"string", "list", "hash", "set", "zset", "stream"} {
 		for n := 1000; n <= *elements; n *= 100 {
-			h := newPlain(b)
+			h := newPlainHarness(b)
 			fill(h, kind, n)
 			for _, line := range strings.FieldsFunc(growthCommands[kind], func(r rune) bool {
 				return r == '|' || r == '\n'
 			}) {
 				b.Run(fmt.Sprintf("%s/elements=%d", strings.ReplaceAll(line, " ", "_"), n), func(b *testing.B) {
-					lines := instances(line, n)
+					lines := expandTemplate(line, n)
 					for i := 0; b.Loop(); i++ {
 						for _, args := range lines[i%len(lines)] {
 							if reply := h.Raw(args); reply[0] == '-' {
@@ -98,8 +98,9 @@ func BenchmarkGrowth(b *testing.B) {
 	}
 }
 
-// instances expands a line into commands for many random elements.
-func instances(line string, n int) (sequences [][][][]byte) {
+// expandTemplate expands a line of growthCommands into many command sequences, each for a random element of an
+// n-element value.
+func expandTemplate(line string, n int) (sequences [][][][]byte) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 4096 {
 		var commands [][][]byte

@@ -30,13 +30,13 @@ type Handle struct {
 	remotePrimary atomic.Uint32
 }
 
-// RemotePrimary returns the number of the node that is the shard's primary, or 0 if it is this node. The result is only
-// a hint, as of the last SetRemotePrimary; the engine is authoritative.
+// RemotePrimary returns the member number of the shard's primary, or 0 if this node is the primary. The result is only
+// a hint that reflects the last call to SetRemotePrimary; the engine is authoritative.
 func (h *Handle) RemotePrimary() topology.MemberNumber {
 	return topology.MemberNumber(h.remotePrimary.Load())
 }
 
-// SetRemotePrimary records which other node is the shard's primary. Zero means this node.
+// SetRemotePrimary records the member number of the shard's primary. Zero means this node.
 func (h *Handle) SetRemotePrimary(primary topology.MemberNumber) {
 	h.remotePrimary.Store(uint32(primary))
 }
@@ -106,7 +106,7 @@ func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 // queued messages, so the caller never overtakes a message. The caller must not block before it calls Unlock.
 func (h *Handle) TryLock() bool { return h.mailbox.TryLock() }
 
-// TryLockSpin is like TryLock, but retries for about a microsecond.
+// TryLockSpin is like TryLock, but keeps retrying for about a microsecond before it gives up.
 func (h *Handle) TryLockSpin() bool { return h.mailbox.TryLockSpin() }
 
 // Execute processes r on the calling goroutine, which must hold the lock. The outcome is in r. If the command
@@ -121,7 +121,7 @@ func (h *Handle) Unlock() {
 	h.mailbox.Unlock()
 }
 
-// lockedEngine returns the engine of a shard whose lock the caller holds.
+// lockedEngine returns the shard's engine. The caller must hold the mailbox lock.
 func (h *Handle) lockedEngine() *engine.Engine {
 	if invariants.Enabled {
 		h.assertLocked()
@@ -129,7 +129,7 @@ func (h *Handle) lockedEngine() *engine.Engine {
 	return h.engine
 }
 
-// assertLocked panics if no goroutine holds the mailbox lock. It cannot tell which goroutine does.
+// assertLocked panics if no goroutine holds the mailbox lock. It cannot verify that the caller is the holder.
 func (h *Handle) assertLocked() {
 	if !h.mailbox.Locked() {
 		panic(fmt.Sprintf("shard %d is used without its mailbox lock", h.Index))

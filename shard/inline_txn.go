@@ -11,21 +11,21 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// InlineTxn runs a transaction across several shards of this node on the calling goroutine. The transaction is isolated
-// because it holds the mailbox locks of all its shards, so it takes no key locks. Its changes form one log record.
+// InlineTxn runs a transaction across several shards of this node on the calling goroutine. It holds the mailbox locks
+// of all its shards, so it is isolated without taking any key locks. Its changes form one log record.
 //
-// A transaction consists of TryBegin, any number of steps, either Commit or Rollback, and End. The methods that take a
-// shard number require the transaction to hold that shard, unless they say otherwise. An InlineTxn can be reused, and
-// is not safe for concurrent use.
+// A transaction consists of TryBegin, any number of steps, either Commit or Rollback, and End. Unless noted otherwise,
+// a method that takes a shard number requires the transaction to have locked that shard. An InlineTxn can be reused,
+// but is not safe for concurrent use.
 type InlineTxn struct {
 	shards   []*Handle
 	tracking *engine.Tracking
 	held     Set
 	writes   bool               // the transaction may write, so its steps are journaled
-	journals []keyspace.Journal // by shard
+	journals []keyspace.Journal // indexed by shard number
 
 	replyPosition uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
-	events        engine.Events // in order, to be published once the record is in the log
+	events        engine.Events // keyspace events, published in order once the changes are logged
 
 	// These buffers are kept between transactions to avoid allocations.
 	invalidations []engine.Invalidation
@@ -41,8 +41,8 @@ func NewInlineTxn(shards []*Handle, tracking *engine.Tracking) InlineTxn {
 	}
 }
 
-// TryBegin locks either all of the given shards, in ascending order, or none, and reports whether it locked them. Only
-// a transaction that begins with writes set can roll back its changes.
+// TryBegin locks the given shards in ascending order and reports whether it succeeded. On failure, it leaves no shard
+// locked. The transaction can roll back its changes only if writes is true.
 func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 	t.writes, t.replyPosition, t.events = writes, 0, t.events[:0]
 	clear(t.held)
@@ -75,7 +75,8 @@ func (t *InlineTxn) TryAdd(shard int) bool {
 
 func (t *InlineTxn) engine(shard int) *engine.Engine { return t.shards[shard].lockedEngine() }
 
-// AnyClosed reports whether one of the transaction's shards is not served by this node, because it has just moved.
+// AnyClosed reports whether any of the transaction's shards is closed, which happens when a shard has just moved to
+// another node.
 func (t *InlineTxn) AnyClosed() (closed bool) {
 	t.held.Each(func(i int) { closed = closed || t.engine(i).Closed() })
 	return closed
@@ -89,7 +90,7 @@ func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
 	return t.shards[shard].lockedEngine().MustWait(db, name, now, !t.writes)
 }
 
-// QueuePrefetch queues a key for the next Prefetch. It ignores a key on a shard that the transaction does not hold.
+// QueuePrefetch queues a key for the next Prefetch. It does nothing if the transaction does not hold the key's shard.
 func (t *InlineTxn) QueuePrefetch(shard, db int, slot uint16, name []byte) {
 	if t.held.Has(shard) {
 		t.prefetcher.Add(t.engine(shard).KS, db, slot, name)
@@ -148,8 +149,8 @@ func (t *InlineTxn) AddWaiter(shard, db int, slot uint16, name []byte, w *engine
 // DependOn makes the transaction's reply wait until the log is committed up to position.
 func (t *InlineTxn) DependOn(position uint64) { t.replyPosition = max(t.replyPosition, position) }
 
-// Commit makes the changes final, appends them to the log, makes the reply in out depend on them, and publishes their
-// keyspace events. The caller must then call ServeBlocked.
+// Commit makes the changes final, appends them to the log, and publishes their keyspace events. It also tags the reply
+// in out with the log position that must be committed before the reply is sent. The caller must then call ServeBlocked.
 func (t *InlineTxn) Commit(out *reply.Writer) {
 	t.logs, t.feeds = t.logs[:0], t.feeds[:0]
 	t.held.Each(func(i int) {
@@ -171,15 +172,16 @@ func (t *InlineTxn) Commit(out *reply.Writer) {
 		feed.FlushCombined(t.feeds)
 	}
 	if len(t.events) > 0 {
-		t.shards[0].engine.PublishEvents(t.events) // needs no lock, and all shards publish to the same place
+		// Any engine will do: they share one publisher, and no lock is needed.
+		t.shards[0].engine.PublishEvents(t.events)
 	}
 }
 
-// ServeBlocked serves the clients that are blocked on keys that the committed transaction has made ready.
+// ServeBlocked serves the blocked clients whose keys were made ready by the committed transaction.
 func (t *InlineTxn) ServeBlocked() { t.held.Each(func(i int) { t.engine(i).ServeReady() }) }
 
-// ServeBlockedOn is like ServeBlocked for one shard, so that the caller can choose which shards go first. It reads the
-// time from now, if that is not nil, because a key may have expired while the transaction ran.
+// ServeBlockedOn serves the blocked clients of a single shard, which lets the caller choose the order of the shards. If
+// now is not nil, it is called for the current time, because a key may have expired while the transaction ran.
 func (t *InlineTxn) ServeBlockedOn(shard int, now func() int64) {
 	t.engine(shard).ServeReadyAfterTxn(now)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Makers returns the constructors that build imported values of the collection types.
+// Makers returns a constructor for each collection type. They are used to rebuild values during an import.
 func Makers() *keyspace.Makers {
 	return &keyspace.Makers{
 		keyspace.Hash:      hash.Maker(),

@@ -21,15 +21,15 @@ type Memory struct {
 	idleEvictors chan *evictor
 	latencyHook  atomic.Pointer[func(all, longest time.Duration)]
 
-	freeReplicas atomic.Pointer[func() (more bool)]
+	replicaCollector atomic.Pointer[func() (more bool)]
 }
 
-// SetReplicaCollector sets the function that frees a bounded part of the deleted values in the node's replicas, and
-// reports whether calling it again can free more. The function must not block.
-func (m *Memory) SetReplicaCollector(f func() (more bool)) { m.freeReplicas.Store(&f) }
+// SetReplicaCollector sets the function that frees deleted values in the node's replicas. Each call to f must do a
+// bounded amount of work without blocking, and report whether there is more to free.
+func (m *Memory) SetReplicaCollector(f func() (more bool)) { m.replicaCollector.Store(&f) }
 
-// SetLatencyHook sets a function that is called after each round of eviction, with the duration of the round and that
-// of its slowest single eviction. A nil f removes the hook.
+// SetLatencyHook sets a function that is called after each round of eviction. It receives the duration of the whole
+// round and the duration of the slowest single eviction. A nil f removes the hook.
 func (m *Memory) SetLatencyHook(f func(total, longest time.Duration)) {
 	if f == nil {
 		m.latencyHook.Store(nil)
@@ -60,8 +60,8 @@ const (
 	OutOfMemory
 )
 
-// Reclaim evicts keys until the node is within maxmemory or a time limit is reached. locked is the shard whose mailbox
-// lock the caller holds, or nil.
+// Reclaim evicts keys until the node is within maxmemory or a time limit is reached. If the caller holds a shard's
+// mailbox lock, it must pass that shard as locked; otherwise locked is nil.
 func (m *Memory) Reclaim(locked *Handle, cfg *engine.Eviction) MemoryState {
 	if m.OverLimit() && m.Freeing() && m.freeDeleted(locked) {
 		return Reclaiming
@@ -105,7 +105,7 @@ func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 			return true
 		}
 		freed, busy := m.freeShards(locked)
-		if f := m.freeReplicas.Load(); f != nil && m.FreeingReplicas.Load() > 0 && (*f)() {
+		if f := m.replicaCollector.Load(); f != nil && m.FreeingReplicas.Load() > 0 && (*f)() {
 			freed = true
 		}
 		if !freed {
@@ -115,18 +115,18 @@ func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 	return false
 }
 
-var freeSome = operation(func(e *engine.Engine) { e.FreeDeleted() })
+var freeDeletedBatch = operation(func(e *engine.Engine) { e.FreeDeleted() })
 
-// freeShards frees a bounded part of the deleted values in each shard that is not busy.
+// freeShards frees one batch of deleted values in each shard that is not busy.
 func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 	for _, h := range m.shards {
 		switch {
 		case !h.Stats().Freeing.Load():
 		case h == locked:
-			h.mailbox.Invoke(freeSome)
+			h.mailbox.Invoke(freeDeletedBatch)
 			freed = true
 		case h.TryLockSpin():
-			h.mailbox.Invoke(freeSome)
+			h.mailbox.Invoke(freeDeletedBatch)
 			h.Unlock()
 			freed = true
 		default:
@@ -163,8 +163,8 @@ type evictor struct {
 	pool           evict.Pool
 	random         func() uint64 // source of random numbers
 	cumulativeKeys []int64       // running total of evictable keys, by shard
-	drawsLeft      int           // calls of pickShard until cumulativeKeys is rebuilt
-	current        int           // index of the shard being visited
+	drawsLeft      int           // pickShard calls left before cumulativeKeys is rebuilt
+	shardIndex     int           // index of the shard being visited
 	victim         *evict.Candidate
 	progressed     bool // the last visit freed memory or found a candidate
 	sampleFunc     operation
@@ -184,9 +184,9 @@ const (
 	evictionsPerClockCheck = 16
 	// maxFailedAttempts is the number of consecutive failed attempts after which the evictor samples all shards.
 	maxFailedAttempts = 64
-	// maxFullPasses limits the passes over all shards that find candidates but lead to no eviction.
+	// maxFullPasses limits how many consecutive passes over all shards may find candidates without evicting any.
 	maxFullPasses = 3
-	// fullPassLockAttempts is how many times a pass over all shards tries to lock a busy shard.
+	// fullPassLockAttempts is the number of attempts to lock a busy shard during a pass over all shards.
 	fullPassLockAttempts = 100
 	lockRetryDelay       = 50 * time.Microsecond
 )
@@ -252,7 +252,7 @@ func (ev *evictor) pickShard() int {
 // visit runs f on a shard and reports whether it did. It gives up if the shard is on another node or is still busy
 // after the given number of tries.
 func (ev *evictor) visit(index int, f operation, tries int) (visited bool) {
-	ev.current, ev.progressed = index, false
+	ev.shardIndex, ev.progressed = index, false
 	h := ev.shards[index]
 	switch {
 	case h == ev.locked:
@@ -277,7 +277,7 @@ func tryLock(h *Handle, tries int) bool {
 
 func (ev *evictor) sample(e *engine.Engine) {
 	if ev.progressed = e.FreeDeleted(); !ev.progressed {
-		e.SampleForEviction(ev.current, &ev.pool, ev.random)
+		e.SampleForEviction(ev.shardIndex, &ev.pool, ev.random)
 	}
 }
 

@@ -20,8 +20,8 @@ func doMany(h *enginetest.Harness, line string, n int, arg func(i int) string) {
 	h.DoArgs(args...)
 }
 
-// TestSmallCollectionsAreSmall verifies that a small collection takes at most an eighth more arena memory than its
-// elements do in Redis's formats, and nothing on the Go heap.
+// TestSmallCollectionsAreSmall verifies that a small collection uses no Go heap, and that its arena memory exceeds the
+// size of Redis's encoding by at most an eighth.
 func TestSmallCollectionsAreSmall(t *testing.T) {
 	const keys = 200
 	for _, c := range []struct {
@@ -36,11 +36,11 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 		{"LPUSH list:%d", 100, func(i int) string { return fmt.Sprintf("element:%02d", i) }, 1200},
 		{"ZADD zset:%d", 128, func(i int) string { return fmt.Sprintf("%d member:%03d", 1000+i, i) }, 128 * 16},
 	} {
-		for _, single := range []bool{false, true} {
+		for _, oneAtATime := range []bool{false, true} {
 			h := enginetest.New(t, shard.Commands())
 			for key := range keys {
 				line := fmt.Sprintf(c.line, key)
-				if !single {
+				if !oneAtATime {
 					doMany(h, line, c.n, c.word)
 					continue
 				}
@@ -51,7 +51,7 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 			ks := h.Engine.KS
 			if got, limit := int(ks.Arena.Used())/keys, (c.bytes+40)*9/8; got > limit {
 				t.Errorf("%s (one element at a time: %v): %d bytes per key, want at most %d",
-					c.line, single, got, limit)
+					c.line, oneAtATime, got, limit)
 			}
 			if o := ks.Object(h.Record(strings.Fields(fmt.Sprintf(c.line, 7))[1])); o != nil {
 				t.Errorf("%s: stored as an object on the Go heap", c.line)
@@ -68,8 +68,8 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 	}
 }
 
-// TestCollectionsDoNotLeak runs random commands on all types, so that values outgrow their small encodings and replace
-// each other, and rolls some of them back. No memory may remain once all keys are gone.
+// TestCollectionsDoNotLeak runs random commands on all types and rolls some of them back. The commands make values
+// outgrow their small encodings and replace each other. No memory may remain once all keys are gone.
 func TestCollectionsDoNotLeak(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {

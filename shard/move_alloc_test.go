@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// TestExportAllocatesLittle verifies that a move allocates about as much as it sends. Garbage collection delays clients
-// more than the move itself does.
+// TestExportAllocatesLittle verifies that an export allocates about as much as it sends. This matters because garbage
+// collection delays clients more than the move itself does.
 func TestExportAllocatesLittle(t *testing.T) {
 	slowtest.Skip(t)
 	m := newMover(t, 1)

@@ -17,7 +17,7 @@ func BenchmarkWriteWhileMoving(b *testing.B) {
 			for _, moving := range []bool{false, true} {
 				b.Run(fmt.Sprintf("keys=%d/bytes=%d/moving=%v", keys, size, moving), func(b *testing.B) {
 					m := newMover(b, 1)
-					m.source = newPlain(b)
+					m.source = newPlainHarness(b)
 					value := strings.Repeat("v", size)
 					lines := make([][][]byte, keys)
 					for i := range lines {
@@ -49,8 +49,8 @@ func BenchmarkWriteWhileMoving(b *testing.B) {
 	}
 }
 
-// newPlain returns a shard without a shadow.
-func newPlain(b *testing.B) *enginetest.Harness {
+// newPlainHarness returns a Harness without a shadow copy or keyspace events, which would distort benchmarks.
+func newPlainHarness(b *testing.B) *enginetest.Harness {
 	h := enginetest.New(b, shard.Commands())
 	h.Config.Notify = 0
 	return h

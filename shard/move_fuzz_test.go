@@ -10,18 +10,18 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// FuzzImportChunk feeds arbitrary bytes to an import, either as a whole chunk or as the operations in a valid one.
-// Nothing may panic, and any data that is accepted must be readable.
+// FuzzImportChunk feeds arbitrary bytes to an import, either as a whole chunk or as the body of a chunk with a valid
+// header. Nothing may panic, and any data that is accepted must be readable.
 func FuzzImportChunk(f *testing.F) {
 	m := newMover(fuzzTB{f}, 2)
 	for range 400 {
-		m.change()
+		m.randomChange()
 	}
-	for len(m.live) > 0 {
+	for len(m.liveSagas) > 0 {
 		m.endSaga(0)
 	}
 	m.begin()
-	for m.chunk(2000) {
+	for m.transferChunk(2000) {
 		m.do(m.randomCommand())
 		if len(m.chunks) > 300 {
 			break

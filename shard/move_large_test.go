@@ -15,11 +15,11 @@ import (
 
 func (m *mover) remaining() int { return m.source.Engine.ExportProgress().Remaining }
 
-// boundedChunk transfers a chunk and checks its size.
-func (m *mover) boundedChunk(size int) bool {
+// transferBoundedChunk transfers a chunk and fails the test if it is much larger than size.
+func (m *mover) transferBoundedChunk(size int) bool {
 	m.t.Helper()
 	before := len(m.chunks)
-	moved := m.chunk(size)
+	moved := m.transferChunk(size)
 	if len(m.chunks) > before && len(m.chunks[before]) > size+100 {
 		m.t.Fatalf("chunk of %d bytes is too large", len(m.chunks[before]))
 	}
@@ -30,9 +30,9 @@ func (m *mover) boundedChunk(size int) bool {
 // remains to be sent after the seal.
 func TestMoveOfChangingLargeValue(t *testing.T) {
 	slowtest.Skip(t)
-	const many = 200_000
-	big := 50_000
-	at := func(i int) string { return fmt.Sprint("element ", i%(2*big)) }
+	const maxElementCount = 200_000
+	elementCount := 50_000
+	elementName := func(i int) string { return fmt.Sprint("element ", i%(2*elementCount)) }
 	for _, c := range []struct {
 		name   string
 		fill   func(from, to int) []string
@@ -40,39 +40,43 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 		sealed int // maximum number of chunks after the seal
 	}{
 		{"hash", func(from, to int) []string {
-			return pairs("HSET", from, to, func(i int) []string { return []string{at(i), fmt.Sprint(i)} })
+			return bigKeyCommand("HSET", from, to, func(i int) []string {
+				return []string{elementName(i), fmt.Sprint(i)}
+			})
 		}, func(m *mover, i int) []string {
 			if i%2 == 0 {
-				return []string{"HDEL", "big", at(m.rand.Intn(big))}
+				return []string{"HDEL", "big", elementName(m.rand.Intn(elementCount))}
 			}
-			return []string{"HSET", "big", at(m.rand.Intn(2 * big)), fmt.Sprint("changed ", i)}
+			return []string{"HSET", "big", elementName(m.rand.Intn(2 * elementCount)), fmt.Sprint("changed ", i)}
 		}, 3},
 		{"set", func(from, to int) []string {
-			return pairs("SADD", from, to, func(i int) []string { return []string{at(i)} })
+			return bigKeyCommand("SADD", from, to, func(i int) []string { return []string{elementName(i)} })
 		}, func(m *mover, i int) []string {
-			return []string{m.pick("SADD", "SREM"), "big", at(m.rand.Intn(2 * big))}
+			return []string{m.pick("SADD", "SREM"), "big", elementName(m.rand.Intn(2 * elementCount))}
 		}, 3},
 		{"zset", func(from, to int) []string {
-			return pairs("ZADD", from, to, func(i int) []string { return []string{fmt.Sprint(i), at(i)} })
+			return bigKeyCommand("ZADD", from, to, func(i int) []string {
+				return []string{fmt.Sprint(i), elementName(i)}
+			})
 		}, func(m *mover, i int) []string {
 			if i%5 == 0 {
 				return []string{"ZPOPMIN", "big", "3"}
 			}
-			return []string{"ZADD", "big", fmt.Sprint(i), at(m.rand.Intn(2 * big))}
+			return []string{"ZADD", "big", fmt.Sprint(i), elementName(m.rand.Intn(2 * elementCount))}
 		}, 3},
 		{"queue", func(from, to int) []string {
-			return pairs("RPUSH", from, to, func(i int) []string { return []string{at(i)} })
+			return bigKeyCommand("RPUSH", from, to, func(i int) []string { return []string{elementName(i)} })
 		}, func(m *mover, i int) []string {
 			if i%2 == 0 {
 				return []string{"LPOP", "big"}
 			}
-			return []string{"RPUSH", "big", at(i)}
+			return []string{"RPUSH", "big", elementName(i)}
 		}, 3},
 		{"list", func(from, to int) []string {
-			return pairs("RPUSH", from, to, func(i int) []string { return []string{at(i)} })
+			return bigKeyCommand("RPUSH", from, to, func(i int) []string { return []string{elementName(i)} })
 		}, func(m *mover, i int) []string {
 			return [][]string{
-				{"LPUSH", "big", at(i)}, {"LPUSH", "big", at(i)}, {"RPOP", "big"},
+				{"LPUSH", "big", elementName(i)}, {"LPUSH", "big", elementName(i)}, {"RPOP", "big"},
 				{"LSET", "big", fmt.Sprint(m.rand.Intn(100)), "set"},
 			}[i%4]
 		}, 3},
@@ -82,21 +86,21 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 			if i%50 != 0 {
 				return []string{"GET", "other"}
 			}
-			return []string{"SETRANGE", "big", fmt.Sprint(m.rand.Intn(big)), "changed"}
+			return []string{"SETRANGE", "big", fmt.Sprint(m.rand.Intn(elementCount)), "changed"}
 		}, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if big = 50_000; c.name == "hash" && !testing.Short() {
-				big = many
+			if elementCount = 50_000; c.name == "hash" && !testing.Short() {
+				elementCount = maxElementCount
 			}
 			m := newMover(t, 1)
-			for i := 0; i < big; i += 1000 {
+			for i := 0; i < elementCount; i += 1000 {
 				m.do(c.fill(i, i+1000))
 			}
 			m.begin()
 			i := 0
 			for m.remaining() > 0 {
-				m.boundedChunk(16 << 10)
+				m.transferBoundedChunk(16 << 10)
 				for range 3 {
 					m.do(c.change(m, i))
 					i++
@@ -111,14 +115,14 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 			before := len(m.chunks)
 			m.finish()
 			if n := len(m.chunks) - before; n > c.sealed+1 {
-				t.Errorf("%d chunks after the seal", n)
+				t.Errorf("too many chunks after the seal: %d", n)
 			}
 			m.checkTargetEqualsSource()
 		})
 	}
 }
 
-func pairs(name string, from, to int, f func(i int) []string) []string {
+func bigKeyCommand(name string, from, to int, f func(i int) []string) []string {
 	line := []string{name, "big"}
 	for i := from; i < to; i++ {
 		line = append(line, f(i)...)
@@ -141,12 +145,12 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 	slowtest.Skip(t)
 	long := strings.Repeat("l", 400_000)
 	for name, c := range map[string]struct{ fill, change []string }{
-		"string":       {[]string{"SET", "big", long}, []string{"APPEND", "big", "x"}},
-		"replaced":     {[]string{"SET", "big", long}, []string{"SET", "big", strings.Repeat("x", 300_000)}},
-		"long element": {[]string{"HSET", "big", "f", long, "g", "1"}, []string{"HSET", "big", "f", long + "x"}},
-		"long name":    {[]string{"HSET", "big", long, "1", "g", "1"}, []string{"HINCRBY", "big", "n" + long, "1"}},
-		"torn list":    {[]string{"RPUSH", "big", long, "a"}, []string{"LSET", "big", "0", long + "x"}},
-		"long item":    {[]string{"RPUSH", "big", "a", long}, []string{"LSET", "big", "1", long + "x"}},
+		"string":          {[]string{"SET", "big", long}, []string{"APPEND", "big", "x"}},
+		"replaced":        {[]string{"SET", "big", long}, []string{"SET", "big", strings.Repeat("x", 300_000)}},
+		"long element":    {[]string{"HSET", "big", "f", long, "g", "1"}, []string{"HSET", "big", "f", long + "x"}},
+		"long name":       {[]string{"HSET", "big", long, "1", "g", "1"}, []string{"HINCRBY", "big", "n" + long, "1"}},
+		"long first item": {[]string{"RPUSH", "big", long, "a"}, []string{"LSET", "big", "0", long + "x"}},
+		"long last item":  {[]string{"RPUSH", "big", "a", long}, []string{"LSET", "big", "1", long + "x"}},
 		"listpack": {[]string{"HSET", "flat", "f", long[:60_000], "g", long[:60_000]},
 			[]string{"HINCRBY", "flat", "n", "1"}},
 	} {
@@ -163,11 +167,11 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 				m.do([]string{"SET", "other", "1"})
 				m.begin()
 				for range rounds {
-					m.boundedChunk(1000)
+					m.transferBoundedChunk(1000)
 					c.change, alternate = alternate, c.change
 					m.do(c.change)
 				}
-				for m.boundedChunk(1000) {
+				for m.transferBoundedChunk(1000) {
 				}
 				if left := m.remaining(); left > 0 {
 					t.Errorf("%d keys remain", left)
@@ -193,28 +197,28 @@ func TestLongElementInterrupted(t *testing.T) {
 		}
 		m.begin()
 		for range 5 {
-			m.chunk(1000)
+			m.transferChunk(1000)
 		}
 		for _, key := range []string{"b", "a"} { // b comes first in slot order
-			saga := &liveSaga{id: m.sagas + 1}
-			m.sagas++
-			m.live = append(m.live, saga)
+			saga := &liveSaga{id: m.lastSagaID + 1}
+			m.lastSagaID++
+			m.liveSagas = append(m.liveSagas, saga)
 			info, args, at := m.resolve([]string{"PERSIST", key})
 			m.source.Engine.HandleTask(&engine.Task{Saga: saga.id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now,
 				Work: engine.Work{Steps: []engine.SagaStep{{Cmd: info, Key: at, Args: args}}}})
-			for m.chunk(1000) {
+			for m.transferChunk(1000) {
 			}
 			m.endSaga(0)
-			m.chunk(1000)
-			m.chunk(1000)
+			m.transferChunk(1000)
+			m.transferChunk(1000)
 		}
 		m.finish()
 		m.checkTargetEqualsSource()
 	}
 }
 
-// TestScanCursorSurvivesMove verifies that a SCAN and an HSCAN that start on the source and finish on the target return
-// everything that existed throughout.
+// TestScanCursorSurvivesMove starts a SCAN and an HSCAN on the source and finishes them on the target. They must return
+// every key and field that existed throughout.
 func TestScanCursorSurvivesMove(t *testing.T) {
 	m := newMover(t, 1)
 	for i := range 3000 {
@@ -257,14 +261,14 @@ func TestWatchedKeysCountAsChanged(t *testing.T) {
 	m.begin()
 	m.finish()
 	if got := m.target.DoArgs("~unchanged", "k", version); got != ":0" {
-		t.Error("unchanged without a watch on the target:", got)
+		t.Error("source version validated although the target has no watch:", got)
 	}
 	targetVersion := m.target.DoArgs("~watch", "k")[1:]
 	if got := m.target.DoArgs("~unchanged", "k", version); got != ":0" {
-		t.Error("unchanged with another client's watch on the target:", got)
+		t.Error("source version validated after another client watched the key:", got)
 	}
 	if got := m.target.DoArgs("~unchanged", "k", targetVersion); got != ":1" {
-		t.Error("changed for a watch made on the target:", got)
+		t.Error("version issued by the target did not validate:", got)
 	}
 }
 
@@ -273,7 +277,7 @@ func TestMoveAndMoveBack(t *testing.T) {
 	slowtest.Skip(t)
 	m := newMover(t, 3)
 	for range 300 {
-		m.change()
+		m.randomChange()
 	}
 	m.begin()
 	m.finish()
@@ -287,7 +291,7 @@ func TestMoveAndMoveBack(t *testing.T) {
 	if got := dump(m.source); got != "" || m.source.Engine.KS.Arena.Used() != 0 {
 		t.Fatalf("data remains on the source: %s", got)
 	}
-	m.source, m.target, m.ended = m.target, m.source, false
+	m.source, m.target, m.exportDone = m.target, m.source, false
 	m.target.Engine.Close()
 	m.move = 8
 	m.source.Engine.BeginExport(8)
@@ -303,37 +307,37 @@ func TestAbortedMove(t *testing.T) {
 	slowtest.Skip(t)
 	m := newMover(t, 4)
 	for range 100 {
-		m.change()
+		m.randomChange()
 	}
-	for len(m.live) > 0 {
+	for len(m.liveSagas) > 0 {
 		m.endSaga(0)
 	}
 	m.begin()
 	for range 50 {
-		m.chunk(2000)
+		m.transferChunk(2000)
 		m.do(m.randomCommand())
 	}
 	want := dump(m.source)
 	m.source.Engine.Seal()
-	m.chunk(2000)
+	m.transferChunk(2000)
 	m.source.Engine.EndExport(true)
 	m.source.Engine.Unseal()
 	m.target.Engine.AbortImport()
 	for m.target.Engine.Tick(m.target.Now) {
 	}
 	if got := dump(m.source); got != want {
-		t.Fatalf("the source has changed")
+		t.Fatalf("the aborted move changed the source")
 	}
 	if err := m.target.Engine.ImportChunk(m.chunks[0]); err == nil {
 		t.Error("a chunk was accepted after the import was aborted")
 	}
-	m.ended = false
+	m.exportDone = false
 	m.begin()
 	m.finish()
 	m.checkTargetEqualsSource()
 }
 
-// TestMoveOfLargeValues is like TestMoveOfAllTypes, but for a single large value in small chunks.
+// TestMoveOfLargeValues moves a single large value of each type in small chunks while random commands change it.
 func TestMoveOfLargeValues(t *testing.T) {
 	slowtest.Skip(t)
 	element := func(m *mover) string {
@@ -411,10 +415,10 @@ func TestMoveOfLargeValues(t *testing.T) {
 					if m.source.DB = 0; m.rand.Intn(4) > 0 {
 						m.do(m.generator())
 					} else {
-						m.inline()
+						m.runInlineTxn()
 					}
 					for range m.rand.Intn(4) {
-						m.boundedChunk(4000)
+						m.transferBoundedChunk(4000)
 					}
 				}
 				m.finish()
@@ -429,7 +433,7 @@ func TestMoveOfLargeValues(t *testing.T) {
 func TestChunksOutOfOrder(t *testing.T) {
 	m := newMover(t, 1)
 	for range 100 {
-		m.change()
+		m.randomChange()
 	}
 	m.source.Engine.BeginExport(7)
 	m.target.Engine.BeginImport(7, shard.Makers())

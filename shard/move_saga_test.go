@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// copied returns the data that has been sent to the target so far.
-func (m *mover) copied() *keyspace.Keyspace {
+// copiedData returns the data that has been sent to the target so far.
+func (m *mover) copiedData() *keyspace.Keyspace {
 	m.t.Helper()
 	ks := m.source.Engine.KS
 	_, _, seed := ks.Params()
@@ -50,21 +50,21 @@ func (m *mover) commandWithoutExpiry() []string {
 func (m *mover) drain() {
 	m.t.Helper()
 	for {
-		for m.chunk(64 << 10) {
+		for m.transferChunk(64 << 10) {
 		}
 		p := m.source.Engine.ExportProgress()
 		if p.Remaining == 0 && p.PendingBytes == 0 {
 			return
 		}
-		if len(m.live) == 0 {
+		if len(m.liveSagas) == 0 {
 			m.t.Fatalf("the export is stuck although no saga is running: %+v", p)
 		}
-		m.endSaga(m.rand.Intn(len(m.live)))
+		m.endSaga(m.rand.Intn(len(m.liveSagas)))
 	}
 }
 
-// TestSnapshotExcludesUncommittedChanges verifies that the changes of running sagas are not copied, because the copy
-// would not be told if they were rolled back.
+// TestSnapshotExcludesUncommittedChanges verifies that the changes of running sagas are not copied, because a later
+// rollback would never reach the copy.
 func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 	slowtest.Skip(t)
 	running := 0
@@ -72,33 +72,33 @@ func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 		m := newMover(t, seed)
 		m.generator = m.commandWithoutExpiry
 		for range 60 {
-			m.change()
+			m.randomChange()
 		}
 		m.begin()
 		for range 4 {
 			for range 60 {
-				m.change()
+				m.randomChange()
 				if m.rand.Intn(3) == 0 {
-					m.chunk(200 << m.rand.Intn(9))
+					m.transferChunk(200 << m.rand.Intn(9))
 				}
 			}
 			m.drain()
 		}
-		for _, s := range m.live {
+		for _, s := range m.liveSagas {
 			running++
 			m.end(s, engine.TaskAbort)
 		}
-		if d := m.source.Engine.KS.Differences(m.copied(), math.MaxInt); d != "" {
+		if d := m.source.Engine.KS.Differences(m.copiedData(), math.MaxInt); d != "" {
 			t.Fatalf("seed %d: %s", seed, d)
 		}
 	}
 	if running < 15 {
-		t.Errorf("only %d sagas were running", running)
+		t.Errorf("too little coverage: only %d sagas were running", running)
 	}
 }
 
-// TestLogContinuesFromSnapshot verifies that once a scan has nothing left to send, the log records that follow apply to
-// its copy.
+// TestLogContinuesFromSnapshot verifies that once a scan has nothing left to send, subsequent log records can be
+// applied to the scan's copy.
 func TestLogContinuesFromSnapshot(t *testing.T) {
 	slowtest.Skip(t)
 	running := 0
@@ -108,12 +108,12 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 		m.generator = m.commandWithoutExpiry
 		m.begin()
 		for range 200 {
-			m.change()
-			m.chunk(1000)
+			m.randomChange()
+			m.transferChunk(1000)
 		}
 		m.drain()
-		running += len(m.live)
-		copied := m.copied()
+		running += len(m.liveSagas)
+		copied := m.copiedData()
 		imp := keyspace.NewImport(copied, shard.Makers())
 		log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 			err := changelog.Each(records, func(r *changelog.Record) error {
@@ -124,9 +124,9 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 			}
 		})
 		for range 200 {
-			m.change()
+			m.randomChange()
 		}
-		for len(m.live) > 0 {
+		for len(m.liveSagas) > 0 {
 			m.endSaga(0)
 		}
 		log.Flush()
@@ -136,7 +136,7 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 		}
 	}
 	if running < 10 {
-		t.Errorf("only %d sagas were running", running)
+		t.Errorf("too little coverage: only %d sagas were running", running)
 	}
 }
 
@@ -145,17 +145,17 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 func TestScanFinishesUnderConstantLocks(t *testing.T) {
 	m := newMover(t, 1)
 	keys := []string{"a", "b", "big"}
-	m.do(pairs("HSET", 0, 20_000, func(i int) []string { return []string{fmt.Sprint("f", i), "value"} }))
+	m.do(bigKeyCommand("HSET", 0, 20_000, func(i int) []string { return []string{fmt.Sprint("f", i), "value"} }))
 	begin := func() {
-		m.sagas++
+		m.lastSagaID++
 		task := &engine.Task{
-			Saga: m.sagas, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {},
+			Saga: m.lastSagaID, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {},
 		}
 		for _, key := range keys {
 			info, args, at := m.resolve([]string{"HINCRBY", key, "n", "1"})
 			task.Steps = append(task.Steps, engine.SagaStep{Cmd: info, Key: at, Args: args})
 		}
-		m.live = append(m.live, &liveSaga{id: task.Saga})
+		m.liveSagas = append(m.liveSagas, &liveSaga{id: task.Saga})
 		m.source.Engine.HandleTask(task)
 	}
 	begin()
@@ -165,15 +165,15 @@ func TestScanFinishesUnderConstantLocks(t *testing.T) {
 			t.Fatalf("the scan does not finish: %+v", m.source.Engine.ExportProgress())
 		}
 		begin() // waits for the previous saga
-		m.end(m.live[0], engine.TaskCommit)
-		m.live = m.live[1:]
-		m.chunk(64 << 10)
+		m.end(m.liveSagas[0], engine.TaskCommit)
+		m.liveSagas = m.liveSagas[1:]
+		m.transferChunk(64 << 10)
 	}
 	m.drain()
-	for _, s := range m.live {
+	for _, s := range m.liveSagas {
 		m.end(s, engine.TaskAbort)
 	}
-	if d := m.source.Engine.KS.Differences(m.copied(), math.MaxInt); d != "" {
+	if d := m.source.Engine.KS.Differences(m.copiedData(), math.MaxInt); d != "" {
 		t.Error(d)
 	}
 }

@@ -23,18 +23,18 @@ import (
 
 // mover moves a shard from a source engine to a target engine.
 type mover struct {
-	t         testing.TB
-	source    *enginetest.Harness
-	shadow    *shadow.Shadow // shadow of the source
-	target    *enginetest.Harness
-	rand      *rng.Rand
-	live      []*liveSaga
-	sagas     engine.SagaID
-	ended     bool
-	chunks    [][]byte
-	move      uint64
-	generator func() []string // if not nil, replaces the default command generator
-	skew      int64           // offset of the target's clock, in milliseconds
+	t          testing.TB
+	source     *enginetest.Harness
+	shadow     *shadow.Shadow // shadow of the source
+	target     *enginetest.Harness
+	rand       *rng.Rand
+	liveSagas  []*liveSaga
+	lastSagaID engine.SagaID
+	exportDone bool
+	chunks     [][]byte
+	move       uint64
+	generator  func() []string // if not nil, replaces the default command generator
+	skew       int64           // offset of the target's clock, in milliseconds
 }
 
 type liveSaga struct {
@@ -43,7 +43,7 @@ type liveSaga struct {
 }
 
 func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *mover {
-	m := &mover{t: t, rand: rng.New(seed), sagas: 100}
+	m := &mover{t: t, rand: rng.New(seed), lastSagaID: 100}
 	m.shadow = shadow.New(shard.Makers(), func(diff string) { t.Error(diff) })
 	options = append(options, func(o *engine.Options) { o.Recorder = m.shadow })
 	m.source = enginetest.New(t, shard.Commands(), options...)
@@ -83,11 +83,11 @@ func (m *mover) begin() {
 	m.target.Engine.BeginImport(7, shard.Makers())
 }
 
-// chunk transfers one chunk and reports whether there was one.
-func (m *mover) chunk(size int) bool {
+// transferChunk transfers the next chunk, if one is available, and reports whether it did.
+func (m *mover) transferChunk(size int) bool {
 	m.t.Helper()
 	chunk, done := m.source.Engine.ExportChunk(m.move, size)
-	m.ended = done
+	m.exportDone = done
 	if chunk == nil {
 		return false
 	}
@@ -102,11 +102,11 @@ func (m *mover) chunk(size int) bool {
 func (m *mover) finish() {
 	m.t.Helper()
 	m.source.Engine.Seal()
-	for len(m.live) > 0 {
+	for len(m.liveSagas) > 0 {
 		m.endSaga(0)
 	}
-	for !m.ended {
-		if !m.chunk(64<<10) && !m.ended {
+	for !m.exportDone {
+		if !m.transferChunk(64<<10) && !m.exportDone {
 			m.t.Fatalf("the export is stuck after the seal: %+v", m.source.Engine.ExportProgress())
 		}
 	}
@@ -127,14 +127,14 @@ func TestMoveOfAllTypes(t *testing.T) {
 				m.setEncodingLimits(100_000, 64<<10)
 			}
 			for range 60 {
-				m.change()
+				m.randomChange()
 			}
 			m.begin()
 			size := 200 << m.rand.Intn(9)
 			for range 300 {
-				m.change()
+				m.randomChange()
 				for range m.rand.Intn(3) {
-					m.chunk(size)
+					m.transferChunk(size)
 				}
 			}
 			m.finish()
@@ -154,15 +154,15 @@ func (m *mover) reopenSource() string {
 
 func (m *mover) pick(choices ...string) string { return choices[m.rand.Intn(len(choices))] }
 
-func (m *mover) key() string {
+func (m *mover) randomKey() string {
 	if m.rand.Intn(60) == 0 {
 		return strings.Repeat("k", 100_000+m.rand.Intn(2))
 	}
 	return fmt.Sprint("k", m.rand.Intn(24))
 }
 
-// text returns a random string that is usually short, but sometimes too long to be sent in one piece.
-func (m *mover) text() string {
+// randomText returns a random string that is usually short, but sometimes too long to be sent in one piece.
+func (m *mover) randomText() string {
 	switch m.rand.Intn(40) {
 	case 0:
 		return strings.Repeat(m.pick("x", "y"), 100_000)
@@ -179,36 +179,36 @@ func (m *mover) randomCommand() []string {
 	if m.generator != nil {
 		return m.generator()
 	}
-	k := m.key()
+	k := m.randomKey()
 	switch m.rand.Intn(26) {
 	case 22, 23, 24, 25:
-		return m.stream("x" + k)
+		return m.streamCommand("x" + k)
 	case 0, 1:
-		return []string{"SET", "s" + k, m.text()}
+		return []string{"SET", "s" + k, m.randomText()}
 	case 2:
-		return []string{"SET", "s" + k, m.text(), "PX", fmt.Sprint(1 + m.rand.Intn(3000))}
+		return []string{"SET", "s" + k, m.randomText(), "PX", fmt.Sprint(1 + m.rand.Intn(3000))}
 	case 3:
-		return []string{"APPEND", "s" + k, m.text()}
+		return []string{"APPEND", "s" + k, m.randomText()}
 	case 4:
-		return []string{"SETRANGE", "s" + k, fmt.Sprint(m.rand.Intn(150_000)), m.text()}
+		return []string{"SETRANGE", "s" + k, fmt.Sprint(m.rand.Intn(150_000)), m.randomText()}
 	case 5:
 		return []string{"INCR", "n" + k}
 	case 6, 7, 8:
-		return m.multiElementCommand("HSET", "h"+k, 2, m.text)
+		return m.multiElementCommand("HSET", "h"+k, 2, m.randomText)
 	case 9:
-		return m.multiElementCommand("HDEL", "h"+k, 1, m.text)
+		return m.multiElementCommand("HDEL", "h"+k, 1, m.randomText)
 	case 10, 11:
-		return m.multiElementCommand(m.pick("SADD", "SADD", "SREM"), "t"+k, 1, m.text)
+		return m.multiElementCommand(m.pick("SADD", "SADD", "SREM"), "t"+k, 1, m.randomText)
 	case 12:
 		return []string{"SPOP", "t" + k}
 	case 13, 14:
-		return m.multiElementCommand("ZADD", "z"+k, 2, m.text)
+		return m.multiElementCommand("ZADD", "z"+k, 2, m.randomText)
 	case 15:
-		return m.multiElementCommand("ZREM", "z"+k, 1, m.text)
+		return m.multiElementCommand("ZREM", "z"+k, 1, m.randomText)
 	case 16:
 		return []string{"ZREMRANGEBYRANK", "z" + k, "0", fmt.Sprint(m.rand.Intn(20))}
 	case 17, 18:
-		return m.multiElementCommand(m.pick("RPUSH", "LPUSH"), "l"+k, 1, m.text)
+		return m.multiElementCommand(m.pick("RPUSH", "LPUSH"), "l"+k, 1, m.randomText)
 	case 19:
 		return m.listEdit("l" + k)
 	case 20:
@@ -217,8 +217,8 @@ func (m *mover) randomCommand() []string {
 	return []string{m.pick("~del", "PERSIST", "~touch"), m.pick("s", "h", "t", "z", "l", "n") + k}
 }
 
-// stream returns a random command on a stream.
-func (m *mover) stream(key string) []string {
+// streamCommand returns a random command on a stream.
+func (m *mover) streamCommand(key string) []string {
 	consumer, n := m.pick("a", "b", "c"), fmt.Sprint(m.rand.Intn(40))
 	switch m.rand.Intn(8) {
 	case 0:
@@ -232,7 +232,7 @@ func (m *mover) stream(key string) []string {
 	case 4:
 		return []string{"XGROUP", "DELCONSUMER", key, "g", consumer}
 	}
-	return []string{"XADD", key, "MAXLEN", "300", "*", m.pick("f", "e"), m.text()}
+	return []string{"XADD", key, "MAXLEN", "300", "*", m.pick("f", "e"), m.randomText()}
 }
 
 // multiElementCommand returns a command with several elements, occasionally enough to make the value large.
@@ -271,10 +271,10 @@ func (m *mover) listEdit(key string) []string {
 	i := fmt.Sprint(m.rand.Intn(40) - 20)
 	switch m.rand.Intn(6) {
 	case 0:
-		return []string{"LSET", key, i, m.text()}
+		return []string{"LSET", key, i, m.randomText()}
 	case 1:
 		return []string{
-			"LINSERT", key, m.pick("BEFORE", "AFTER"), fmt.Sprint("element number ", m.rand.Intn(3000)), m.text(),
+			"LINSERT", key, m.pick("BEFORE", "AFTER"), fmt.Sprint("element number ", m.rand.Intn(3000)), m.randomText(),
 		}
 	case 2:
 		return []string{"LREM", key, fmt.Sprint(m.rand.Intn(5) - 2), fmt.Sprint("element number ", m.rand.Intn(3000))}
@@ -284,20 +284,20 @@ func (m *mover) listEdit(key string) []string {
 	return []string{m.pick("LPOP", "RPOP"), key, fmt.Sprint(1 + m.rand.Intn(30))}
 }
 
-// change makes a random change to the source.
-func (m *mover) change() {
+// randomChange makes a random change to the source.
+func (m *mover) randomChange() {
 	h := m.source
 	h.DB = m.rand.Intn(3)
 	switch n := m.rand.Intn(100); {
 	case n < 70:
 		m.do(m.randomCommand())
 	case n < 80:
-		m.inline()
+		m.runInlineTxn()
 	case n < 87:
 		m.beginSaga()
 	case n < 93:
-		if len(m.live) > 0 {
-			m.endSaga(m.rand.Intn(len(m.live)))
+		if len(m.liveSagas) > 0 {
+			m.endSaga(m.rand.Intn(len(m.liveSagas)))
 		}
 	case n < 94:
 		m.do([]string{m.pick("~flushdb", "~flushdb", "~flushall")})
@@ -305,7 +305,7 @@ func (m *mover) change() {
 		m.do([]string{"~swapdb", fmt.Sprint(m.rand.Intn(3)), fmt.Sprint(m.rand.Intn(3))})
 	case n < 97:
 		if !h.Engine.AnyLocked() {
-			m.do(m.rename("s", "h", "l"))
+			m.do(m.renameCommand("s", "h", "l"))
 		}
 	default:
 		h.Now += int64(m.rand.Intn(300))
@@ -313,10 +313,10 @@ func (m *mover) change() {
 	}
 }
 
-// rename returns a command that renames one key to another. The caller must have exclusive access to both.
-func (m *mover) rename(kinds ...string) []string {
+// renameCommand returns a command that renames one key to another. The caller must have exclusive access to both keys.
+func (m *mover) renameCommand(kinds ...string) []string {
 	for {
-		if from, to := m.pick(kinds...)+m.key(), m.pick(kinds...)+m.key(); from != to {
+		if from, to := m.pick(kinds...)+m.randomKey(), m.pick(kinds...)+m.randomKey(); from != to {
 			return []string{"~rename", from, to}
 		}
 	}
@@ -352,8 +352,8 @@ func (m *mover) resolve(line []string) (*command.Info, [][]byte, int) {
 	return info, args, info.KeyPos
 }
 
-// inline runs a few commands as an inline saga does, and then commits or rolls them back.
-func (m *mover) inline() {
+// runInlineTxn runs a few commands the way an inline transaction does, and then commits or rolls them back.
+func (m *mover) runInlineTxn() {
 	if m.source.Engine.AnyLocked() {
 		return
 	}
@@ -366,7 +366,7 @@ func (m *mover) inline() {
 		case 1:
 			line = []string{"~swapdb", "0", fmt.Sprint(m.rand.Intn(3))}
 		case 2:
-			line = m.rename("h")
+			line = m.renameCommand("h")
 		}
 		r := m.request(line)
 		m.source.Engine.Step(&r, &j)
@@ -380,11 +380,11 @@ func (m *mover) inline() {
 }
 
 func (m *mover) beginSaga() {
-	if len(m.live) > 2 {
+	if len(m.liveSagas) > 2 {
 		return
 	}
-	m.sagas++
-	s := &liveSaga{id: m.sagas}
+	m.lastSagaID++
+	s := &liveSaga{id: m.lastSagaID}
 	t := &engine.Task{Saga: s.id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(t *engine.Task) {
 		s.ran = t.Result == engine.Ran
 	}}
@@ -396,15 +396,15 @@ func (m *mover) beginSaga() {
 		info, args, key := m.resolve(line)
 		t.Steps = append(t.Steps, engine.SagaStep{Cmd: info, DB: m.source.DB, Key: key, Args: args})
 	}
-	m.live = append(m.live, s)
+	m.liveSagas = append(m.liveSagas, s)
 	if m.source.Engine.HandleTask(t); t.Result == engine.Ran {
 		s.ran = true
 	}
 }
 
 func (m *mover) endSaga(i int) {
-	s := m.live[i]
-	m.live = slices.Delete(m.live, i, i+1)
+	s := m.liveSagas[i]
+	m.liveSagas = slices.Delete(m.liveSagas, i, i+1)
 	kind := engine.TaskAbort
 	if s.ran && m.rand.Intn(2) == 0 {
 		kind = engine.TaskCommit
@@ -432,7 +432,7 @@ func dump(h *enginetest.Harness) string {
 	return strings.Join(lines, "\n")
 }
 
-// summarize returns the first few strings, their number and a hash of all of them.
+// summarize returns the first few of texts, followed by their total count and a hash of all of them.
 func summarize(texts []string) string {
 	digest := fnv.New64a()
 	for _, text := range texts {
@@ -445,11 +445,11 @@ func summarize(texts []string) string {
 func content(h *enginetest.Harness, key string) []string {
 	switch kind := h.DoArgs("TYPE", key); kind {
 	case "+list":
-		return bulks(h, "LRANGE", key, "0", "-1")
+		return arrayReply(h, "LRANGE", key, "0", "-1")
 	case "+zset":
-		return bulks(h, "ZRANGE", key, "0", "-1", "WITHSCORES")
+		return arrayReply(h, "ZRANGE", key, "0", "-1", "WITHSCORES")
 	case "+hash":
-		flat := bulks(h, "HGETALL", key)
+		flat := arrayReply(h, "HGETALL", key)
 		var pairs []string
 		for i := 0; i < len(flat); i += 2 {
 			pairs = append(pairs, flat[i]+"="+flat[i+1])
@@ -457,7 +457,7 @@ func content(h *enginetest.Harness, key string) []string {
 		slices.Sort(pairs)
 		return pairs
 	case "+set":
-		members := bulks(h, "SMEMBERS", key)
+		members := arrayReply(h, "SMEMBERS", key)
 		slices.Sort(members)
 		return members
 	case "+stream":
@@ -468,8 +468,8 @@ func content(h *enginetest.Harness, key string) []string {
 	}
 }
 
-// bulks runs a command and returns the strings in its array reply.
-func bulks(h *enginetest.Harness, strs ...string) (texts []string) {
+// arrayReply runs a command and returns the strings in its array reply.
+func arrayReply(h *enginetest.Harness, strs ...string) (texts []string) {
 	var args [][]byte
 	for _, w := range strs {
 		args = append(args, []byte(w))

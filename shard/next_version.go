@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// nextVersionCommands simulates a later version in tests of rolling upgrades. A build with the tag "nextversion" has
-// one extra command for each route, here and in gateway/commands. They use the highest command numbers, which no real
-// command gets.
+// nextVersionCommands simulates a later version in rolling-upgrade tests. A build with the "nextversion" tag has one
+// extra command per route, declared here and in gateway/commands. These commands use the highest command numbers, which
+// are never assigned to real commands.
 var nextVersionCommands = []engine.Command{
 	{Spec: &nextSetSpec, Run: nextSet},
 	{Spec: &nextStepSpec, Run: func(c *engine.Ctx) { c.Out.Int(1) }},

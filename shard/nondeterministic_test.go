@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// TestNondeterministicCommandsAreFlagged verifies the flag on which scripts rely: a command may run on a copy of its
-// key only if it gives the same result there.
+// TestNondeterministicCommandsAreFlagged verifies that commands with nondeterministic output have the Nondeterministic
+// flag. Scripts rely on the flag, because they may run a command on a copy of its key only if the result is the same.
 func TestNondeterministicCommandsAreFlagged(t *testing.T) {
 	exempt := []string{"ttl", "pttl"} // a copy has the same time to live
 	for _, c := range shard.Commands() {
@@ -43,7 +43,7 @@ func TestHasAbsoluteTime(t *testing.T) {
 			args = append(args, []byte(w))
 		}
 		if got := command.HasAbsoluteTime(specs[c.args[0]].Args, args); got != c.want {
-			t.Errorf("%v: %v", c.args, got)
+			t.Errorf("HasAbsoluteTime(%v) = %v", c.args, got)
 		}
 	}
 }

@@ -16,8 +16,8 @@ const MaxPrefetch = keyspace.MaxPrefetch
 // are already in the CPU caches.
 const PrefetchMinKeys = 16 << 10
 
-// Prefetcher is like keyspace.Prefetcher, but for keys on several shards of this node, none of which the caller has
-// locked. It can be reused, and is not safe for concurrent use.
+// Prefetcher loads the memory for upcoming key lookups into the CPU cache. Unlike keyspace.Prefetcher, it locks the
+// keys' shards itself, so the caller must not hold their locks. It can be reused, but is not safe for concurrent use.
 type Prefetcher struct {
 	lookups []lookup
 	shards  []*Handle     // distinct shards of the keys
@@ -100,8 +100,9 @@ func (p *Prefetcher) prefetchTasks(depth int) {
 	}
 }
 
-// FetchWork prefetches for the first few tasks of a saga and for their keys, and returns the number of tasks that it
-// covered. An element of work that has no steps represents a task that ends the saga.
+// FetchWork prefetches the memory needed by the first few elements of work, including their keys, and returns the
+// number of elements covered. Each element is one task of the given saga; an element without steps is a task that ends
+// the saga.
 func (p *Prefetcher) FetchWork(shards []*Handle, saga engine.SagaID, work []engine.Work) (n int) {
 	for n < min(len(work), MaxPrefetch) && (n == 0 || len(p.lookups)+len(work[n].Steps) <= MaxPrefetch) {
 		w := &work[n]

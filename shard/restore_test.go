@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/shadow"
 )
 
-// recoveredShard is a shard that continues with the data of another shard whose process has died.
+// recoveredShard is a shard that has been restarted with the data of a shard whose process died.
 type recoveredShard struct {
 	*enginetest.Harness
 	shadow *shadow.Shadow
@@ -59,8 +59,8 @@ func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.P
 	return p
 }
 
-// TestRestoredBranch verifies that a shard on which a prepared saga was restored ends up as if its process had never
-// died, whether the saga commits or aborts, and even though time passes in between.
+// TestRestoredBranch restores a prepared saga on a recovered shard, lets time pass, and then commits or aborts the
+// saga. The shard must end up as if its process had never died.
 func TestRestoredBranch(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(10) {
@@ -69,9 +69,9 @@ func TestRestoredBranch(t *testing.T) {
 			m.setEncodingLimits(100_000, 64<<10)
 		}
 		for range 100 {
-			m.change()
+			m.randomChange()
 		}
-		for len(m.live) > 0 {
+		for len(m.liveSagas) > 0 {
 			m.endSaga(0)
 		}
 		h := m.newRecoveredShard()
@@ -95,7 +95,8 @@ func (m *mover) anyCommand() []string {
 	return m.randomCommand()
 }
 
-// checkRestore prepares a saga on the source, restores it on h, ends it on both, and compares them.
+// checkRestore prepares a saga on the source and restores it on h. It then ends the saga on both shards and compares
+// their data.
 func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
 	m.t.Helper()
 	p := m.prepare(id, m.anyCommand)

@@ -11,8 +11,8 @@ import (
 
 var errBusy = errors.New("timed out waiting for a running script or transaction")
 
-// Seal holds back all commands on the given shards and waits until no saga can change them either. It returns an error
-// if that takes longer than timeout or if ctx is canceled. The caller must call Unseal in either case.
+// Seal holds back all commands on the given shards and waits until no saga can change their data. It returns an error
+// if that takes longer than timeout or if ctx is canceled. The caller must call Unseal whether or not Seal succeeds.
 func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errBusy)
 	defer cancel()

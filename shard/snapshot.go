@@ -14,10 +14,12 @@ var ErrShardMoved = errors.New("the shard is on another node")
 
 // SnapshotOptions configures Handle.Snapshot.
 type SnapshotOptions struct {
-	// Write receives operations for a keyspace.Import. They are valid only during the call.
+	// Write receives the snapshot's contents as encoded operations for a keyspace.Import. ops is valid only during the
+	// call.
 	Write func(ops []byte) error
-	// OnConsistent is called once, on the shard, when the operations passed to Write followed by rest form a consistent
-	// snapshot, that is, one without uncommitted saga changes. It must return quickly and must not use the node's log.
+	// OnConsistent is called once, under the shard's lock, with the final operations in rest. Together with the
+	// operations already passed to Write, they form a consistent snapshot, which contains no uncommitted saga changes.
+	// OnConsistent must return quickly and must not use the node's log.
 	OnConsistent func(rest []byte, at SnapshotPoint)
 	// CommandCount, if not nil, returns the number of commands that the node has run. The snapshot pauses between
 	// chunks while that number rises.
@@ -34,7 +36,7 @@ type SnapshotOptions struct {
 // exactly the records up to that position.
 type SnapshotPoint struct {
 	Position uint64
-	// LogNeededFrom is the position from which the log must be kept for the snapshot. It is before Position if a saga
+	// LogNeededFrom is the oldest log position that must be retained with the snapshot. It precedes Position if a saga
 	// was prepared but still undecided.
 	LogNeededFrom uint64
 	// State is the state of the shard at Position.
@@ -42,14 +44,15 @@ type SnapshotPoint struct {
 }
 
 const (
-	// idleChunkSize is the approximate number of bytes copied at a time, and busyChunkSize replaces it while clients
-	// are being served. Copying that many bytes of small keys that are not in the CPU cache takes about 150 µs.
+	// The approximate number of bytes copied at a time is idleChunkSize on an idle node and busyChunkSize while clients
+	// are being served. Copying a busyChunkSize chunk of small keys that are not in the CPU cache takes about 150 µs.
 	idleChunkSize = 64 << 10
 	busyChunkSize = 16 << 10
-	// defaultPauseFactor is the pause after a chunk while clients are being served, as a multiple of the time that the
-	// chunk took.
+	// defaultPauseFactor determines how long a snapshot pauses after each chunk while clients are being served. The
+	// pause is this multiple of the time spent on the chunk.
 	defaultPauseFactor = 3
-	// finishBelowBytes is the amount of pending changes below which they are copied in one go to finish the scan.
+	// finishBelowBytes is the threshold for finishing a scan. Once fewer bytes of changes are pending, they are all
+	// copied in a single step.
 	finishBelowBytes = 256 << 10
 	// lockedRetryDelay is how long a snapshot sleeps when sagas keep it from making progress.
 	lockedRetryDelay = time.Millisecond
@@ -130,8 +133,8 @@ func (r *snapshotRun) next() error {
 	return nil
 }
 
-// tryFinish completes the snapshot and reports whether it did. It fails if a saga has meanwhile committed on another
-// shard but not yet on this one.
+// tryFinish completes the snapshot and reports whether it did. It fails if, in the meantime, a saga has committed on
+// another shard but has yet to commit on this shard.
 func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	if e.Changelog() == nil {
 		r.OnConsistent(finalOps, SnapshotPoint{State: StateOf(e)})

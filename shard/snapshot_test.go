@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// TestSnapshotDuringWrites verifies that a snapshot taken during writes, plus the log records after it, equals the
-// shard.
+// TestSnapshotDuringWrites takes a snapshot during writes and applies the subsequent log records to it. The result must
+// equal the shard.
 func TestSnapshotDuringWrites(t *testing.T) {
 	log := changelog.New()
 	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = log.Shard(0) })
@@ -72,9 +72,9 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	if d := h.Engine.KS.Differences(copied, math.MaxInt); d != "" {
 		t.Error(d)
 	}
-	failed := errors.New("disk full")
+	errDiskFull := errors.New("disk full")
 	if err := s.Snapshot(t.Context(),
-		shard.SnapshotOptions{Write: func([]byte) error { return failed }}); err != failed {
+		shard.SnapshotOptions{Write: func([]byte) error { return errDiskFull }}); err != errDiskFull {
 		t.Error(err)
 	}
 }

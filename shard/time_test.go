@@ -24,7 +24,7 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 				m.target.Now += second
 				m.target.Engine.Tick(m.target.Now)
 				ttl -= second
-				switch { // the shard's time converges to the clock at 1%
+				switch { // the shard's time converges on the node's clock at a rate of 1%
 				case skew > 0:
 					ttl -= second / 100
 				case skew < 0:
@@ -52,8 +52,8 @@ func TestClockSetBack(t *testing.T) {
 	h.Expect("GET k", "$-1")
 }
 
-// TestClockSetBackAndForth verifies that no key expires early, either through a command that was stamped before the
-// clock was set back or when the clock is corrected.
+// TestClockSetBackAndForth sets the clock back and then corrects it. No key may expire early, either because of a
+// command that was timestamped before the clock was set back or because of the correction.
 func TestClockSetBackAndForth(t *testing.T) {
 	h := newMover(t, 1).source
 	correctTime := h.Now

@@ -28,8 +28,8 @@ func (v View) Random() uint64 { return v.h.lockedEngine().Random() }
 // AddStatsTo adds the shard's current statistics to sum.
 func (v View) AddStatsTo(sum *admin.Stats) { sum.AddEngine(v.h.lockedEngine()) }
 
-// WriteKeys writes the name of each key in db that matches pattern as a bulk string, and returns the number of names.
-// now is the node's time in Unix milliseconds.
+// WriteKeys writes the names of the keys in db that match pattern as bulk strings, and returns how many it wrote. now
+// is the node's time in Unix milliseconds.
 func (v View) WriteKeys(w *reply.Writer, db int, pattern []byte, now int64) int {
 	e := v.h.lockedEngine()
 	e.KS.Advance(now)
@@ -43,8 +43,8 @@ type KeyInfo struct {
 	HasExpiry bool
 }
 
-// Scan calls visit for about count keys of db, starting at cursor, and returns the next cursor. Cursors are those of
-// keyspace.Keyspace.Scan.
+// Scan calls visit for about count keys of db, starting at cursor, and returns the next cursor. See
+// keyspace.Keyspace.Scan for the cursor semantics.
 func (v View) Scan(db int, cursor uint64, count int, visit func(KeyInfo)) (next uint64) {
 	ks := v.h.lockedEngine().KS
 	return ks.Scan(db, cursor, count, func(r data.Ref) {

@@ -8,20 +8,20 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Eras is the logical clock that tells participants when they may forget the outcomes of one coordinator node's sagas.
-// An era is one step of that clock. Each committing saga is counted in an era, and participants forget outcomes that
-// are two eras old. Eras is safe for concurrent use.
+// Eras is a coordinator node's logical clock. It tells participants when they may forget the outcomes of that node's
+// sagas. An era is one step of the clock. Each committing saga is counted in an era, and participants forget outcomes
+// that are two eras old. Eras is safe for concurrent use.
 type Eras struct {
 	current    atomic.Uint32
 	committing [2]atomic.Int64 // committing sagas, indexed by the parity of their era
 
-	hasHolds atomic.Bool // holds is not empty.
+	hasHolds atomic.Bool // true if holds is not empty
 	mu       sync.Mutex
-	holds    map[eraHold]int // the number of sagas that have each hold
+	holds    map[eraHold]int // the number of sagas that have placed each hold
 }
 
-// eraHold identifies an incarnation that has not yet acknowledged a request to retain an outcome, and that outcome's
-// era.
+// eraHold keeps an incarnation from forgetting the outcomes of one era. It is needed until the incarnation has
+// acknowledged the request to retain an outcome.
 type eraHold struct {
 	to  topology.IncarnationID
 	era uint32
@@ -55,7 +55,7 @@ func (e *Eras) MustWithhold(to topology.IncarnationID, era uint32) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for hold := range e.holds { // Iteration order does not matter.
+	for hold := range e.holds {
 		if hold.to == to && hold.era+1 < era {
 			return true
 		}
@@ -97,7 +97,7 @@ type eraState struct {
 // isStale reports whether a request is older than the outcomes that are still remembered.
 func (e *eraState) isStale(req *engine.SagaRequest) bool { return req.Era+1 < e.current }
 
-// advance moves to the era of a request and forgets the participants that ended two eras before it.
+// advance moves to the given era and forgets the participants that ended at least two eras earlier.
 func (e *eraState) advance(s *stripe, era uint32) {
 	if era <= e.current {
 		return

@@ -9,16 +9,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// participant is one saga's state on this node. It is guarded by its stripe's mutex. While dispatching is set, the
-// dispatching goroutine uses it without the mutex, and other goroutines may change only the fields that coordinate with
-// it, such as abortRequested, pending and delayed.
+// participant is one saga's state on this node. It is guarded by its stripe's mutex, with one exception. While
+// dispatching is set, the dispatching goroutine uses the participant without the mutex. Other goroutines may then
+// change only the fields through which they signal that goroutine, such as abortRequested, pending and delayed.
 type participant struct {
 	saga        engine.SagaID
 	attempt     uint64
 	state       state
 	lastContact int64               // when the coordinator was last heard from, by this node's clock
-	branches    []engine.Work       // the shards on which it has a branch, and their epochs
-	response    engine.SagaResponse // for the latest round
+	branches    []engine.Work       // the shards on which the saga has a branch, and their epochs
+	response    engine.SagaResponse // the response to the latest round
 	round
 	vote
 	logState
@@ -33,9 +33,9 @@ type round struct {
 	pending        int            // the number of unfinished tasks
 	delayed        []*engine.Task // tasks that finished after waiting
 	task           engine.Task    // scratch space for the dispatching goroutine
-	offsets        []replyOffset  // for each task, where the response ended after it was dispatched
+	offsets        []replyOffset  // the size of the response after each task was dispatched
 	result         engine.TaskResult
-	budget         reply.Budget // what remains of the limit on the round's replies
+	budget         reply.Budget // the remaining size budget for the round's replies
 }
 
 // vote is a participant's state in the commit protocol.
@@ -56,7 +56,7 @@ type vote struct {
 type endState struct {
 	era uint32
 	// pinned keeps the participant from being forgotten, because the coordinator does not know the outcome or has asked
-	// to retain it.
+	// for it to be retained.
 	pinned bool
 	listed bool        // It is queued to be forgotten with its era.
 	ending atomic.Bool // Its shards are still being told the outcome.
@@ -73,9 +73,9 @@ const (
 
 type replyOffset struct{ out, ends int }
 
-// confirming reports whether p is prepared and is waiting for its shards to confirm that they still hold its locks. It
-// must not abort in that state: if p is on the coordinator's node and that node goes down, the other participants count
-// p as a yes.
+// confirming reports whether p is prepared and is waiting for its shards to confirm that they still hold its locks. p
+// must not abort in that state, because if it is on the coordinator's node and that node goes down, the other
+// participants count it as a yes.
 func (p *participant) confirming() bool { return p.wasPrepared && p.state == running }
 
 func (p *participant) ended() bool { return p.state >= committed }
@@ -147,8 +147,8 @@ func (p *participant) mergeReplies() {
 	slices.SortFunc(p.delayed, func(a, b *engine.Task) int { return a.Index - b.Index })
 	var out []byte
 	var ends []int
-	add := func(from int, replies []byte, to []int) {
-		for _, end := range to {
+	add := func(from int, replies []byte, replyEnds []int) {
+		for _, end := range replyEnds {
 			ends = append(ends, len(out)+end-from)
 		}
 		out = append(out, replies...)

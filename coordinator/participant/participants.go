@@ -20,13 +20,13 @@ type Host interface {
 	// Prefetch warms the CPU cache for a prefix of the saga's work, and returns the length of that prefix.
 	Prefetch(saga engine.SagaID, work []engine.Work) int
 	// SendResponse sends a response to the coordinator of its saga. The response may be lost.
-	SendResponse(a *engine.SagaResponse)
+	SendResponse(resp *engine.SagaResponse)
 	// SendQuery sends a request to the saga's participant in another incarnation. The request may be lost.
-	SendQuery(to topology.IncarnationID, o *engine.SagaRequest)
+	SendQuery(to topology.IncarnationID, req *engine.SagaRequest)
 	// Status returns what this node knows about an incarnation.
 	Status(p topology.IncarnationID) Status
-	// Successor returns the incarnation that now responds for p's votes, and its status. If the same member has
-	// restarted and recovered p's data from disk, that is the later incarnation. Otherwise it is p itself, even if
+	// Successor returns the incarnation that now votes on p's behalf, and its status. If p's member has restarted and
+	// recovered p's data from disk, the successor is the member's later incarnation. Otherwise it is p itself, even if
 	// another node has adopted p.
 	Successor(p topology.IncarnationID) (topology.IncarnationID, Status)
 	// AnyMemberMissing reports whether any member is down or unreachable. Such a member may ask for an outcome later
@@ -69,8 +69,8 @@ type stripe struct {
 	recoveredOutcomes
 }
 
-// New returns an empty set of participants. If incarnation is 0, they are the node's own. Otherwise they belong to a
-// failed incarnation of another node whose votes this node has adopted, and host.Self must return that incarnation.
+// New returns an empty set of participants. If incarnation is 0, the set is the node's own. Otherwise incarnation is a
+// failed incarnation that this node has adopted from another node, and host.Self must return it.
 func New(
 	host Host, incarnation topology.IncarnationID, coordinatorOf func(engine.SagaID) topology.IncarnationID,
 ) *Participants {
@@ -84,8 +84,8 @@ func New(
 }
 
 func (ps *Participants) stripe(id engine.SagaID) *stripe {
-	const odd = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio, which spreads consecutive IDs
-	return &ps.stripes[uint64(id)*odd>>60]
+	const goldenRatio = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio, which spreads consecutive IDs
+	return &ps.stripes[uint64(id)*goldenRatio>>60]
 }
 
 // Handle executes a request. If the response is available immediately, Handle returns it, and it stays valid until the
@@ -268,8 +268,9 @@ func (ps *Participants) commit(s *stripe, req *engine.SagaRequest) *engine.SagaR
 		if req.RetainOutcome {
 			p.pinned = true
 		} else if req.NoResponse {
-			// A commit that expects no response means that the saga has ended everywhere. Any other commit may be older
-			// than the request to retain the outcome, so it must not unpin.
+			// A commit that expects no response means that the saga has ended everywhere. Any other commit request may
+			// be a delayed message that predates the request to retain the outcome, so it must not unpin the
+			// participant.
 			s.unpin(ps, p, req.Era)
 		}
 		retained = p.pinned
@@ -306,7 +307,7 @@ func (ps *Participants) abort(s *stripe, req *engine.SagaRequest) *engine.SagaRe
 	p := s.find(req)
 	switch {
 	case p != nil && p.attempt == req.Attempt && p.ended():
-		if p.state == aborted { // A commit stays pinned until the coordinator confirms that it knows about it.
+		if p.state == aborted { // A committed participant stays pinned until the coordinator confirms the outcome.
 			s.unpin(ps, p, req.Era)
 		}
 		defer s.mu.Unlock()

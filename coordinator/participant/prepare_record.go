@@ -11,13 +11,13 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Besides a prepared participant's changes, its prepare record (see changelog.Log.Prepare) holds this metadata:
+// A prepare record (see changelog.Log.Prepare) holds the participant's changes and the following metadata:
 //
 //	metadataVersion, the number of participants, their incarnations, and for each lock:
 //	its shard, its database or allKeys, the length of its key, and the key
 //
-// All numbers are varints. Read locks are included, because the saga may still commit and what it has read must not
-// change until then.
+// All numbers are varints. Read locks are included, because the saga may still commit and the keys that it has read
+// must not change until then.
 const (
 	metadataVersion = 1
 	allKeys         = keyspace.Databases

@@ -11,19 +11,19 @@ import (
 // recoveredOutcomes holds the commits that were recovered from a previous incarnation's log.
 type recoveredOutcomes struct {
 	committed       map[engine.SagaID]uint64 // committed attempts that other participants may still ask about
-	allPresentSince int64                    // the time since which no member has been missing
+	allPresentSince int64                    // when a member was last seen to be missing, in Unix milliseconds
 }
 
-// Suspend drops all requests until Resume is called. It is used while the participants of a previous incarnation are
-// being restored.
+// Suspend makes Handle drop all requests until Resume is called. It is used while the participants of a previous
+// incarnation are being restored.
 func (ps *Participants) Suspend() { ps.suspended.Store(true) }
 
 // Resume undoes Suspend.
 func (ps *Participants) Resume() { ps.suspended.Store(false) }
 
-// Restore recreates a participant that was prepared when a previous incarnation died and whose outcome is not in the
-// log. Its branches must already be restored on the shards. Because it may have voted yes, it polls the other
-// participants for the outcome. The time now is in Unix milliseconds.
+// Restore recreates a participant that a previous incarnation prepared without logging an outcome. Its branches must
+// already be restored on the shards. Because the participant may have voted yes, it polls the others for the outcome.
+// now is in Unix milliseconds.
 func (ps *Participants) Restore(record *PrepareRecord, now int64) {
 	p := &participant{saga: record.Saga, attempt: record.Attempt, lastContact: now, vote: vote{
 		prepared: true, votedYes: true, undecided: slices.Clone(record.Participants),
@@ -54,7 +54,7 @@ func (ps *Participants) Outcomes() (outcomes []changelog.Saga) {
 	for i := range ps.stripes {
 		s := &ps.stripes[i]
 		s.mu.Lock()
-		for _, p := range s.live { // Iteration order does not matter.
+		for _, p := range s.live {
 			if p.state == committed {
 				outcomes = append(outcomes, ps.logID(p))
 			}

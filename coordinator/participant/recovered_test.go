@@ -10,23 +10,23 @@ import (
 )
 
 // withLogs gives each process a log whose records commit immediately.
-func (n *testCluster) withLogs() *testCluster {
-	for _, m := range n.nodes {
-		m.log = changelog.New()
-		m.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-			m.disk = append(m.disk, records...)
+func (c *testCluster) withLogs() *testCluster {
+	for _, host := range c.nodes {
+		host.log = changelog.New()
+		host.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
+			host.disk = append(host.disk, records...)
 			r.Commit(end)
 		})
 	}
-	return n
+	return c
 }
 
 // restart replaces incarnation p with incarnation p+10, which recovers from its log.
-func (n *testCluster) restart(p topology.IncarnationID) topology.IncarnationID {
-	n.t.Helper()
-	prev, next := n.nodes[p], p+10
-	m := &node{cluster: n, self: next, busyShards: map[int]bool{}, log: changelog.New()}
-	m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
+func (c *testCluster) restart(p topology.IncarnationID) topology.IncarnationID {
+	c.t.Helper()
+	prev, next := c.nodes[p], p+10
+	host := &node{cluster: c, self: next, busyShards: map[int]bool{}, log: changelog.New()}
+	host.Participants = New(host, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
 	prev.log.Flush()
 	prepared := map[changelog.Saga]*PrepareRecord{}
 	if err := changelog.Each(prev.disk, func(r *changelog.Record) (err error) {
@@ -34,148 +34,148 @@ func (n *testCluster) restart(p topology.IncarnationID) topology.IncarnationID {
 		case changelog.Prepared:
 			prepared[r.Saga], err = ParsePrepareRecord(r.Saga, r.Metadata)
 		case changelog.Committed:
-			m.RestoreCommitted(r.Saga, n.now)
+			host.RestoreCommitted(r.Saga, c.now)
 			fallthrough
 		case changelog.Aborted:
 			delete(prepared, r.Saga)
 		}
 		return err
 	}); err != nil {
-		n.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	for _, prev := range prepared {
-		m.Restore(prev, n.now)
+		host.Restore(prev, c.now)
 	}
-	delete(n.nodes, p)
-	for old, successor := range n.successors {
+	delete(c.nodes, p)
+	for old, successor := range c.successors {
 		if successor == p {
-			n.successors[old] = next
+			c.successors[old] = next
 		}
 	}
-	n.nodes[next], n.successors[p], n.status[p] = m, next, Gone
+	c.nodes[next], c.successors[p], c.status[p] = host, next, Gone
 	return next
 }
 
-func (n *testCluster) settle() {
+func (c *testCluster) settle() {
 	for range 4 {
-		n.tick(resolveInterval)
+		c.tick(resolveInterval)
 	}
 }
 
 // Prepared participants commit after both have restarted, whatever the status of the coordinator.
 func TestPreparedSurvivesRestart(t *testing.T) {
 	for _, status := range []Status{Up, Unreachable, Down, Gone} {
-		n := newTestCluster(t).withLogs()
-		n.run(1, 1, 1, true, 3)
-		n.run(2, 1, 1, true, 4, 5)
-		n.status[coordinator] = status
-		one, two := n.restart(1), n.restart(2)
-		n.settle()
-		n.expectTasks(one, "commit 3")
-		n.expectTasks(two, "commit 4", "commit 5")
+		c := newTestCluster(t).withLogs()
+		c.run(1, 1, 1, true, 3)
+		c.run(2, 1, 1, true, 4, 5)
+		c.status[coordinator] = status
+		one, two := c.restart(1), c.restart(2)
+		c.settle()
+		c.expectTasks(one, "commit 3")
+		c.expectTasks(two, "commit 4", "commit 5")
 	}
 }
 
 // An unprepared participant is lost in a restart, so no participant commits.
 func TestUnpreparedVotesNoAfterRestart(t *testing.T) {
-	n := newTestCluster(t).withLogs()
-	n.run(1, 1, 1, true, 3)
-	n.run(2, 1, 1, false, 4)
-	one, two := n.restart(1), n.restart(2)
-	n.settle()
-	n.expectTasks(one, "abort 3")
-	n.expectTasks(two)
-	n.expect("the coordinator's abort", n.end(one, engine.RequestAbort, 1), "aborted")
-	n.expect("the coordinator's abort", n.end(two, engine.RequestAbort, 1), "aborted")
+	c := newTestCluster(t).withLogs()
+	c.run(1, 1, 1, true, 3)
+	c.run(2, 1, 1, false, 4)
+	one, two := c.restart(1), c.restart(2)
+	c.settle()
+	c.expectTasks(one, "abort 3")
+	c.expectTasks(two)
+	c.expect("the coordinator's abort", c.end(one, engine.RequestAbort, 1), "aborted")
+	c.expect("the coordinator's abort", c.end(two, engine.RequestAbort, 1), "aborted")
 }
 
-// A participant that is down with its log is waited for.
+// Participants wait for another participant that is down, because its log may hold a vote.
 func TestWaitsForDownParticipant(t *testing.T) {
 	for _, prepared := range []bool{true, false} {
-		n := newTestCluster(t).withLogs()
-		n.run(1, 1, 1, true, 3)
-		n.run(2, 1, 1, prepared, 4)
-		n.status[coordinator], n.status[2], n.missing = Gone, Down, true
-		n.settle()
-		n.expectTasks(1, "run 3")
-		two := n.restart(2)
-		n.missing = false
-		n.settle()
+		c := newTestCluster(t).withLogs()
+		c.run(1, 1, 1, true, 3)
+		c.run(2, 1, 1, prepared, 4)
+		c.status[coordinator], c.status[2], c.missing = Gone, Down, true
+		c.settle()
+		c.expectTasks(1, "run 3")
+		two := c.restart(2)
+		c.missing = false
+		c.settle()
 		if prepared {
-			n.expectTasks(1, "commit 3")
-			n.expectTasks(two, "commit 4")
+			c.expectTasks(1, "commit 3")
+			c.expectTasks(two, "commit 4")
 		} else {
-			n.expectTasks(1, "abort 3")
-			n.expectTasks(two)
+			c.expectTasks(1, "abort 3")
+			c.expectTasks(two)
 		}
 	}
 }
 
 // A participant that committed on the coordinator's request still knows the outcome after a restart.
 func TestOutcomeSurvivesRestart(t *testing.T) {
-	n := newTestCluster(t).withLogs()
-	n.run(1, 1, 1, true, 3)
-	n.run(2, 1, 1, true, 4)
-	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
-	n.status[coordinator], n.status[2], n.missing = Gone, Down, true
-	one := n.restart(1)
-	n.tick(2 * outcomeRetention) // The other participant stays down for a long time.
-	n.tick(outcomeRetention)
-	n.expect("a late abort", n.end(one, engine.RequestAbort, 1), "committed")
-	two := n.restart(2)
-	n.missing = false
-	n.settle()
-	n.expectTasks(one)
-	n.expectTasks(two, "commit 4")
-	n.tick(outcomeRetention)
-	n.tick(outcomeRetention)
-	for _, m := range n.nodes {
-		if s := m.stripe(7); len(s.live) > 0 || len(s.committed) > 0 {
+	c := newTestCluster(t).withLogs()
+	c.run(1, 1, 1, true, 3)
+	c.run(2, 1, 1, true, 4)
+	c.expect("commit", c.end(1, engine.RequestCommit, 1), "committed")
+	c.status[coordinator], c.status[2], c.missing = Gone, Down, true
+	one := c.restart(1)
+	c.tick(2 * outcomeRetention) // The other participant stays down for a long time.
+	c.tick(outcomeRetention)
+	c.expect("a late abort", c.end(one, engine.RequestAbort, 1), "committed")
+	two := c.restart(2)
+	c.missing = false
+	c.settle()
+	c.expectTasks(one)
+	c.expectTasks(two, "commit 4")
+	c.tick(outcomeRetention)
+	c.tick(outcomeRetention)
+	for _, host := range c.nodes {
+		if s := host.stripe(7); len(s.live) > 0 || len(s.committed) > 0 {
 			t.Errorf("incarnation %d still remembers %d participants and %d outcomes",
-				m.self, len(s.live), len(s.committed))
+				host.self, len(s.live), len(s.committed))
 		}
 	}
 }
 
-// A forward clock jump does not expire an outcome, whether it is from this incarnation or a previous one.
+// A forward clock jump does not expire an outcome, whether the outcome is from this incarnation or a previous one.
 func TestOutcomeSurvivesClockJump(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		n := newTestCluster(t).withLogs()
-		n.run(1, 1, 1, true, 3)
-		n.run(2, 1, 1, true, 4)
-		n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
-		if n.status[coordinator] = Gone; restarts {
-			n.restart(1)
+		c := newTestCluster(t).withLogs()
+		c.run(1, 1, 1, true, 3)
+		c.run(2, 1, 1, true, 4)
+		c.expect("commit", c.end(1, engine.RequestCommit, 1), "committed")
+		if c.status[coordinator] = Gone; restarts {
+			c.restart(1)
 		}
-		two := n.restart(2)
-		n.tick(1)
-		n.now += 2 * outcomeRetention
-		n.settle()
-		n.expectTasks(two, "commit 4")
+		two := c.restart(2)
+		c.tick(1)
+		c.now += 2 * outcomeRetention
+		c.settle()
+		c.expectTasks(two, "commit 4")
 	}
 }
 
 // A participant that may have voted yes before a restart ignores the coordinator's abort.
 func TestYesVoteBindsSuccessor(t *testing.T) {
-	n := newTestCluster(t).withLogs()
-	n.run(1, 1, 1, true, 3)
-	n.run(2, 1, 1, true, 4)
-	n.status[coordinator] = Unreachable
-	n.now += resolveInterval
-	n.nodes[2].Tick(n.now) // Participant 1 votes yes, so 2 commits.
-	n.status[coordinator] = Up
-	one := n.restart(1)
-	n.expect("abort", n.end(one, engine.RequestAbort, 1), "")
-	n.settle()
-	n.expectTasks(one, "commit 3")
+	c := newTestCluster(t).withLogs()
+	c.run(1, 1, 1, true, 3)
+	c.run(2, 1, 1, true, 4)
+	c.status[coordinator] = Unreachable
+	c.now += resolveInterval
+	c.nodes[2].Tick(c.now) // Participant 1 votes yes, so 2 commits.
+	c.status[coordinator] = Up
+	one := c.restart(1)
+	c.expect("abort", c.end(one, engine.RequestAbort, 1), "")
+	c.settle()
+	c.expectTasks(one, "commit 3")
 }
 
 // A prepare record is parsed completely or rejected.
 func TestParsePrepareRecord(t *testing.T) {
-	n := newTestCluster(t).withLogs()
-	n.run(1, 1, 1, true, 3, 400)
-	n.nodes[1].log.Flush()
-	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
+	c := newTestCluster(t).withLogs()
+	c.run(1, 1, 1, true, 3, 400)
+	c.nodes[1].log.Flush()
+	if err := changelog.Each(c.nodes[1].disk, func(r *changelog.Record) error {
 		p, err := ParsePrepareRecord(r.Saga, r.Metadata)
 		if err != nil || !slices.Equal(p.Participants, []topology.IncarnationID{1, 2}) || len(p.Locks) != 2 ||
 			len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
@@ -193,27 +193,27 @@ func TestParsePrepareRecord(t *testing.T) {
 	}
 }
 
-// An outcome from before the first tick is retained like any other.
+// An outcome that was decided before the first tick is retained like any other.
 func TestOutcomeBeforeTheFirstTick(t *testing.T) {
-	n := newTestCluster(t)
-	n.run(1, 1, 1, true, 3)
-	n.run(2, 1, 1, true, 4)
-	n.end(1, engine.RequestCommit, 1)
-	n.status[coordinator] = Gone
-	n.nodes[1].Tick(n.now)
-	n.settle()
-	n.expectTasks(2, "run 4", "commit 4")
+	c := newTestCluster(t)
+	c.run(1, 1, 1, true, 3)
+	c.run(2, 1, 1, true, 4)
+	c.end(1, engine.RequestCommit, 1)
+	c.status[coordinator] = Gone
+	c.nodes[1].Tick(c.now)
+	c.settle()
+	c.expectTasks(2, "run 4", "commit 4")
 }
 
-// While a participant whose vote is needed is down, the saga's keys are marked as in doubt so that commands do not wait
-// for them.
+// While a participant that still has to vote is down, the saga's keys are marked as in doubt, so that commands do not
+// wait for them.
 func TestKeysAreInDoubtWhileVoterIsDown(t *testing.T) {
-	n := newTestCluster(t)
-	n.run(1, 1, 1, true, 3)
-	n.run(2, 1, 1, true, 4)
-	n.status[coordinator], n.status[2] = Gone, Down
+	c := newTestCluster(t)
+	c.run(1, 1, 1, true, 3)
+	c.run(2, 1, 1, true, 4)
+	c.status[coordinator], c.status[2] = Gone, Down
 	for range pollsBeforeInDoubt + 5 {
-		n.tick(resolveInterval)
+		c.tick(resolveInterval)
 	}
-	n.expectTasks(1, "run 3", "doubt 3")
+	c.expectTasks(1, "run 3", "doubt 3")
 }

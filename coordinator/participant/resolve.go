@@ -14,14 +14,14 @@ const (
 	// resolveInterval is how long a prepared participant's coordinator must be unreachable before the participant polls
 	// the others. It is also the time between polls.
 	resolveInterval = 200
-	// pollsBeforeInDoubt is the number of polls, about 3 seconds' worth, after which commands stop waiting for the
-	// saga's keys because another participant is down.
+	// pollsBeforeInDoubt is how many polls may go unanswered because another participant is down, about 3 seconds'
+	// worth. After that the saga is marked in doubt, and commands stop waiting for its keys.
 	pollsBeforeInDoubt = 15
 	// coordinatorTimeout is how long an unprepared participant waits for a coordinator that is unreachable but not
-	// down. It then aborts, because other calls are waiting for its keys.
+	// down. The participant then aborts, because other calls may be waiting for its keys.
 	coordinatorTimeout = 3000
-	// outcomeRetention is how long the outcome of a saga whose coordinator is gone is remembered while all members are
-	// present.
+	// outcomeRetention is how long a saga's outcome is remembered after its coordinator is gone. Only time during which
+	// all members are present counts.
 	outcomeRetention = 10 * 60 * 1000
 	// maxTickGap limits how much of the time between two Ticks counts toward timeouts. A longer gap means that the
 	// clock jumped, or that this node was paused and could not be polled.
@@ -44,7 +44,7 @@ func (s *stripe) forget(p *participant) {
 	p.recycle()
 }
 
-// finish records the outcome of a participant. The caller pins it if the coordinator may not know the outcome.
+// finish records the outcome of a participant. The caller sets pinned if the coordinator may not know the outcome.
 func (s *stripe) finish(ps *Participants, p *participant, outcome state, pinned bool) {
 	p.state, p.pinned = outcome, pinned
 	p.lastContact = max(p.lastContact, s.now) - reminderInterval // Report the outcome on the next Tick.
@@ -55,7 +55,7 @@ func (s *stripe) finish(ps *Participants, p *participant, outcome state, pinned 
 	}
 }
 
-// unpin records that the coordinator knows the participant's outcome, so that it can be forgotten with the given era.
+// unpin records that the coordinator knows the outcome, so that the participant can be forgotten with the given era.
 func (s *stripe) unpin(ps *Participants, p *participant, era uint32) {
 	if p.pinned {
 		p.era, p.pinned = era, false
@@ -203,15 +203,15 @@ func (ps *Participants) checkUnresponsive(s *stripe, id engine.SagaID, now int64
 	}
 	switch {
 	case p.ended() && elapsed >= outcomeRetention && (gone || p.coordinatorFailed && p.pinned):
-		// Forget the outcome only if all members have been present for a while, because one that is missing or has just
-		// returned may still ask for it.
+		// Forget the outcome only if all members have been present for a while, because a member that is missing or has
+		// just returned may still ask for it.
 		if p.lastContact = now; now-s.allPresentSince >= outcomeRetention {
 			s.forget(p)
 		}
 		if gone {
 			delete(s.eras, coordinator) // That incarnation will start no further eras.
 		}
-	case p.votedYes && !p.ended(): // Once it has voted yes, only the participants can decide.
+	case p.votedYes && !p.ended(): // After a yes vote, only the participants can decide the outcome.
 		ps.resolve(s, p, coordinator, now)
 		return
 	case status == Up && elapsed >= reminderInterval:
@@ -233,7 +233,7 @@ func (p *participant) reminder() *engine.SagaResponse {
 	switch {
 	case p.ended():
 		return p.outcome()
-	case p.state == running: // Its shards report what it is waiting for.
+	case p.state == running: // The shards themselves report which locks the saga is waiting for.
 		return &engine.SagaResponse{Kind: engine.ResponseWaiting, Saga: p.saga, Attempt: p.attempt}
 	}
 	return p.response.Clone()
@@ -255,8 +255,8 @@ func (ps *Participants) resolve(s *stripe, p *participant, coordinator topology.
 		p.assumedYes = p.assumedYes || successor != self && status == Gone
 		return successor == self || status == Gone
 	})
-	// The participant on the coordinator's node prepared first, and aborts only if another one has voted no or is lost.
-	// Its vote is therefore known to be yes once all others have actually voted yes.
+	// The participant on the coordinator's node prepared first, and aborts only if another participant has voted no or
+	// is lost. Its vote is therefore known to be yes once all others have actually voted yes.
 	if !p.assumedYes && len(p.undecided) == 1 && p.undecided[0] == coordinator && ps.anyHasStatus(Down, p.undecided) {
 		p.undecided = p.undecided[:0]
 	}

@@ -27,11 +27,11 @@ func (concurrentHost) Log() *changelog.Log {
 	return nil
 }
 
-// The era of a request can make the node forget the previous attempt of the same saga. That participant's memory is
+// A request's era can make the node forget the previous attempt of the same saga. The forgotten participant's memory is
 // then reused by another saga, which the request must not touch.
 func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	const coordinators, sagas = 8, 64
-	n := New(concurrentHost{newTestCluster(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID {
+	ps := New(concurrentHost{newTestCluster(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID {
 		return topology.IncarnationID(id / sagas)
 	})
 	var wg sync.WaitGroup
@@ -44,7 +44,7 @@ func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 						Era: 2 * attempt, Work: []engine.Work{{Shard: 1, Epoch: 1}},
 					}
 					for _, req.Kind = range []engine.RequestKind{engine.RequestRun, engine.RequestAbort} {
-						n.Handle(&req)
+						ps.Handle(&req)
 					}
 				}
 			}
@@ -53,20 +53,20 @@ func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	wg.Wait()
 }
 
-// A participant that is forgotten by timeout is still listed in its era. It must not be reused, or the era would forget
-// another saga in its place.
+// A participant that is forgotten after a timeout is still in its era's list. It must not be reused, or the end of the
+// era would forget an unrelated saga.
 func TestListedParticipantIsNotReused(t *testing.T) {
-	n := newTestCluster(t)
-	host := n.nodes[1]
-	n.run(1, 1, 1, true, 3)
-	n.end(1, engine.RequestCommit, 1)
+	c := newTestCluster(t)
+	host := c.nodes[1]
+	c.run(1, 1, 1, true, 3)
+	c.end(1, engine.RequestCommit, 1)
 	host.Handle(&engine.SagaRequest{
-		Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true},
+		Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: c.now, EndOptions: engine.EndOptions{RetainOutcome: true},
 	})
-	host.Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
-	n.tick(outcomeRetention)
-	n.run(1, 2, 1, true, 3)
-	host.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 2, Now: n.now, Era: 2})
+	host.Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: c.now})
+	c.tick(outcomeRetention)
+	c.run(1, 2, 1, true, 3)
+	host.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 2, Now: c.now, Era: 2})
 	if got := strings.Join(host.tasks, ", "); got != "run 3, commit 3, run 3, commit 3" {
 		t.Errorf("the prepared saga was forgotten: %s", got)
 	}

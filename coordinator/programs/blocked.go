@@ -6,8 +6,8 @@ import (
 )
 
 // firstNonEmpty returns the first key for which the command sizeCmd reports any elements, or nil if there is none. If
-// an earlier key holds another type, it writes the error and sets failed. When steps may run on other nodes, all keys
-// are checked in one round.
+// an earlier key holds another type, firstNonEmpty writes the error reply and sets failed. When steps may run on other
+// nodes, all keys are checked in one round.
 func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, failed bool) {
 	cmd, perRound := t.Find(sizeCmd), 1
 	if t.Mode().Coordinated() {

@@ -30,9 +30,9 @@ func readChunks(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
 		if len(resp) == 0 {
 			return
 		}
-		part, elements := sort.ParseChunk(resp)
-		f(part.Elements, elements)
-		if next = part.Next; next == 0 {
+		chunk, elements := sort.ParseChunk(resp)
+		f(chunk.Elements, elements)
+		if next = chunk.Next; next == 0 {
 			return
 		}
 	}
@@ -47,11 +47,11 @@ func readSet(t *saga.Tx, key []byte, n int) set.Members {
 	return b.End('*')
 }
 
-// filterInChunks is the chunked form of setInput.filter for the set at key.
-func filterInChunks(t *saga.Tx, filter string, key []byte, members set.Members) set.Members {
+// filterInChunks filters members against the set at key, one chunk at a time. See setInput.filter.
+func filterInChunks(t *saga.Tx, step string, key []byte, members set.Members) set.Members {
 	kept := set.NewBuilder(nil, members.Parse().Remaining)
 	members.EachChunk(t.Env().Chunks.PerStep, maxChunkBytes, func(chunk set.Members) {
-		r := set.Members(runTransient(t, filter, nil, key, chunk)).Parse()
+		r := set.Members(runTransient(t, step, nil, key, chunk)).Parse()
 		kept.AddAll(r.Remaining, r.Rest())
 	})
 	return kept.End('*')

@@ -29,10 +29,10 @@ func Commands() []saga.Command {
 // alwaysShared is the lock-sharing predicate for programs that only read.
 func alwaysShared([][]byte) bool { return true }
 
-// holdReplyForSave makes the reply to FLUSHALL wait until the snapshot files no longer hold the deleted keys.
+// holdReplyForSave delays the reply to FLUSHALL until the snapshot files no longer hold the deleted keys.
 func holdReplyForSave(t *saga.Tx) {
-	if flushed := t.Env().OnFlushAll; flushed != nil && t.Cmd.Spec == &flushallSpec {
-		if beforeReply := flushed(t.Call); beforeReply != nil {
+	if onFlushAll := t.Env().OnFlushAll; onFlushAll != nil && t.Cmd.Spec == &flushallSpec {
+		if beforeReply := onFlushAll(t.Call); beforeReply != nil {
 			t.HoldReply(beforeReply)
 		}
 	}

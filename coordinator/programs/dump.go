@@ -175,8 +175,8 @@ func restore(t *saga.Tx) {
 	}
 }
 
-// validatePayload decodes the payload and counts its chunks. It returns usable operations only if there is a single
-// chunk, because a payload may expand to far more than its own size.
+// validatePayload decodes the payload and counts its chunks. The returned operations are usable only if there is a
+// single chunk. Multiple chunks are not kept, because a payload may expand to far more than its own size.
 func validatePayload(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
 	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), restoreLimit(t), false, func(ops []byte) []byte {
 		first = ops

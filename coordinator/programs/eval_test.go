@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// transfer is the script that the EVAL benchmark workload runs. It modifies two keys.
+// transfer is the script used by the EVAL benchmark workload. It modifies two keys.
 const transfer = "redis.call('DECRBY',KEYS[1],1) return redis.call('INCRBY',KEYS[2],1)"
 
 // benchTransfers returns calls that invoke transfer by source or by SHA1 digest, with keys spread over many shards.

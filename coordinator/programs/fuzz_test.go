@@ -64,8 +64,8 @@ func FuzzArguments(f *testing.F) {
 // checkSingleReply runs a command, unless a gateway would reject it or handle it locally, and checks that it produces
 // exactly one well-formed reply.
 func (n *localNode) checkSingleReply(t *testing.T, args [][]byte) {
-	info, failed := n.env.Table.Resolve(args)
-	if failed != "" || info.Route == command.RouteLocal {
+	info, errReply := n.env.Table.Resolve(args)
+	if errReply != "" || info.Route == command.RouteLocal {
 		return
 	}
 	for _, proto := range []uint8{reply.RESP2, reply.RESP3} {

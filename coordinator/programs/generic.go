@@ -177,7 +177,7 @@ var renamenxSpec = command.Spec{
 
 func renameKey(t *saga.Tx, nx bool) {
 	src, dst := t.Args[1], t.Args[2]
-	renamed := func(done bool) {
+	writeReply := func(done bool) {
 		switch {
 		case !nx:
 			t.Out.OK()
@@ -192,7 +192,7 @@ func renameKey(t *saga.Tx, nx bool) {
 			t.Out.Error(reply.ErrNoSuchKey)
 			return
 		}
-		renamed(false)
+		writeReply(false)
 		return
 	}
 	if t.Env().ShardOf(src) == t.Env().ShardOf(dst) {
@@ -203,7 +203,8 @@ func renameKey(t *saga.Tx, nx bool) {
 		steps := t.Steps(2)
 		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1}
 		steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
-		// A script may not have declared the new name, so it needs the first step to add that key to the saga.
+		// The first step only adds the new name to the saga. It is needed for a nested call, because a script might not
+		// have declared that key.
 		if !t.Nested {
 			steps = steps[1:]
 		}
@@ -213,7 +214,7 @@ func renameKey(t *saga.Tx, nx bool) {
 			t.Out.Error(reply.Error(v.Bulk))
 			return
 		}
-		renamed(v.Int == 1)
+		writeReply(v.Int == 1)
 		return
 	}
 	value, destExists := readCopySource(t, src, t.DB, dst, nx)
@@ -222,20 +223,20 @@ func renameKey(t *saga.Tx, nx bool) {
 		return
 	}
 	if destExists {
-		renamed(false)
+		writeReply(false)
 		return
 	}
 	if value.image == nil {
 		copyInChunks(t, src, t.DB, dst, "rename_to")
 		runTransient(t, "~drop", nil, src, []byte("rename_from"))
-		renamed(true)
+		writeReply(true)
 		return
 	}
 	t.DoAtPrepare([]saga.Step{
 		{Cmd: t.Find("~drop"), Args: [][]byte{nil, src, []byte("rename_from")}, Key: 1},
 		{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("rename_to")}, Key: 1},
 	})
-	renamed(true)
+	writeReply(true)
 }
 
 // keyExists reports whether a key exists, without counting the check as an access.
@@ -271,7 +272,7 @@ func readCopySource(t *saga.Tx, src []byte, db int, dst []byte, checkDest bool) 
 	return parseCopySource(t, steps[0].Reply), false
 }
 
-// keyExistsIn is like keyExists for database db. It also adds the key in that database to the saga.
+// keyExistsIn reports whether a key exists in database db. As a side effect, it adds that key to the saga.
 func keyExistsIn(t *saga.Tx, db int, key []byte) bool {
 	selected := t.DB
 	t.DB = db

@@ -56,7 +56,7 @@ var dbsizeSpec = command.Spec{
 	Merge:      command.MergeSum,
 }
 
-// dbsizeFastPath answers DBSIZE without a saga. It succeeds only if this node holds all shards and no key is being
+// dbsizeFastPath executes DBSIZE without a saga. It succeeds only if this node holds all shards and no key is being
 // added or removed.
 func dbsizeFastPath(e *saga.Env, call *saga.Call) bool {
 	n, ok := e.LiveKeyCounter.Keys(call.DB, len(e.Shards))
@@ -153,7 +153,7 @@ var flushallSpec = command.Spec{
 }
 
 // flush returns the program for FLUSHDB or FLUSHALL. ASYNC and SYNC behave the same, because memory is always freed
-// incrementally afterwards.
+// incrementally after the command returns.
 func flush(step string) saga.Program {
 	return func(t *saga.Tx) {
 		if len(t.Args) > 2 ||
@@ -240,12 +240,12 @@ func keys(t *saga.Tx) {
 	}
 	if shards := t.LockedShards(); shards != nil {
 		from, n, visited := len(t.Out.Buf), 0, 0
-		left := countKeysIn(shards, t.DB)
+		remaining := countKeysIn(shards, t.DB)
 		for _, s := range shards {
 			t.Out.Buf = slices.Grow(t.Out.Buf,
-				min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, left), t.ReplyLimit()))
+				min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, remaining), t.ReplyLimit()))
 			size := s.KeyCount(t.DB)
-			visited, left = visited+size, left-size
+			visited, remaining = visited+size, remaining-size
 			n += s.WriteKeys(t.Out, t.DB, t.Args[1], t.Now)
 		}
 		t.Out.ArrayAt(from, n)
@@ -264,10 +264,10 @@ func keys(t *saga.Tx) {
 	}
 }
 
-// estimateRemainingBytes extrapolates the reply size for the keys that are left from the bytes written for the keys
-// visited so far. Reserving that much at once avoids copying the reply repeatedly as it grows.
-func estimateRemainingBytes(written, visited, left int) int {
-	return min(written/max(visited, 1)*left, maxReplyGrowth*written)
+// estimateRemainingBytes estimates the reply size for the remaining keys from the bytes written for the keys visited so
+// far. Reserving the space at once avoids copying the reply repeatedly as it grows.
+func estimateRemainingBytes(written, visited, remaining int) int {
+	return min(written/max(visited, 1)*remaining, maxReplyGrowth*written)
 }
 
 var randomkeySpec = command.Spec{
@@ -323,11 +323,10 @@ func pickShard(t *saga.Tx) (shard int, ok bool) {
 	return shards[shardOfNthKey(random%total, keysOf)].Index(), true
 }
 
-// shardOfNthKey returns the index of the shard that holds the key with the given number, when keys are numbered
-// consecutively across shards.
-func shardOfNthKey(number int64, keysOf func(i int) int64) (i int) {
-	for number >= keysOf(i) {
-		number -= keysOf(i)
+// shardOfNthKey returns the index of the shard that holds the nth key, counting keys consecutively across shards.
+func shardOfNthKey(n int64, keysOf func(i int) int64) (i int) {
+	for n >= keysOf(i) {
+		n -= keysOf(i)
 		i++
 	}
 	return i
@@ -399,9 +398,9 @@ func scanStartSlot(args [][]byte) (start uint16, ok bool) {
 // maxBatchedScanCount is the largest COUNT with which a SCAN may run as part of a batch.
 const maxBatchedScanCount = 1 << 14
 
-// scanFrom scans from cursor and returns the next cursor, the encoded key names and their number. If a round finds too
-// few keys and the saga is coordinated, the next round queries twice as many shards, so that a sparse keyspace takes
-// few round trips.
+// scanFrom scans from cursor and returns the next cursor, the encoded key names and the number of keys found. If a
+// round finds too few keys and the saga is coordinated, the next round queries twice as many shards, so that a sparse
+// keyspace takes few round trips.
 func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][]byte, found int) {
 	step, growth := t.Find("~scan"), 1
 	if t.Mode().Coordinated() {
@@ -410,14 +409,16 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 	if o.count > maxBatchedScanCount {
 		t.Mode().LeaveBatch()
 	}
-	for left, fanOut := o.count, 1; left > 0 && cursor < keyspace.ScanEnd; fanOut *= growth {
+	for remaining, fanOut := o.count, 1; remaining > 0 && cursor < keyspace.ScanEnd; fanOut *= growth {
 		var steps []saga.Step
 		for from := cursor; len(steps) < fanOut && from < keyspace.ScanEnd; {
 			shard := t.Env().Slots.Shard(uint16(from >> data.ScanBits))
 			if t.IncludesShard(shard) {
 				steps = append(steps, saga.Step{
 					Cmd: step, Shard: shard,
-					Args: [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, left), o.pattern, o.kind},
+					Args: [][]byte{
+						nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, remaining), o.pattern, o.kind,
+					},
 				})
 			}
 			first, count := topology.SlotRange(shard, t.Shards())
@@ -434,9 +435,9 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 			end, rest := reply.Parse(rest)
 			visited, rest := reply.Parse(rest)
 			names, rest := reply.Parse(rest)
-			cursor, left, found = uint64(end.Int), left-visited.Int, found+names.Len
-			if pages = append(pages, rest); left <= 0 {
-				break // the next call reads the remaining shards again
+			cursor, remaining, found = uint64(end.Int), remaining-visited.Int, found+names.Len
+			if pages = append(pages, rest); remaining <= 0 {
+				break // the next SCAN call visits the remaining shards again
 			}
 		}
 	}

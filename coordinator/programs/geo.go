@@ -69,13 +69,13 @@ var geoStoreArgs = []command.Arg{
 
 // geoStoreKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER, whose options start at argument firstOption.
 func geoStoreKeys(firstOption int) []command.KeySpec {
-	stored := func(arg string) command.KeySpec {
+	storeKeySpec := func(arg string) command.KeySpec {
 		return command.KeySpec{
 			Access: command.OW | command.Update, Begin: command.Begin{Keyword: arg, StartFrom: firstOption},
 			Find: command.Find{Step: 1},
 		}
 	}
-	return append(command.Key1(command.RO|command.Access), stored("STORE"), stored("STOREDIST"))
+	return append(command.Key1(command.RO|command.Access), storeKeySpec("STORE"), storeKeySpec("STOREDIST"))
 }
 
 // georadius runs the search on the source key's shard, which also validates the arguments. The options start at

@@ -27,8 +27,8 @@ func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElem
 			t.Out.Error(reply.Error(v.Bulk))
 			return nil, false
 		}
-		s := geo.ParseChunk(resp)
-		for rest := s.Found; len(rest) > 0; {
+		chunk := geo.ParseChunk(resp)
+		for rest := chunk.Found; len(rest) > 0; {
 			var v [3]reply.Value
 			for i := range v {
 				v[i], rest = reply.Parse(rest)
@@ -36,18 +36,18 @@ func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElem
 			found = append(found, zsetElement{v[0].Bulk, zset.ScoreOf(v[1].Bulk)})
 			distances = append(distances, zset.ScoreOf(v[2].Bulk))
 		}
-		if s.Any && int64(len(found)) >= s.Count {
-			return found[:s.Count], true
+		if chunk.Any && int64(len(found)) >= chunk.Count {
+			return found[:chunk.Count], true
 		}
-		if s.Next != nil {
+		if chunk.Next != nil {
 			t.Mode().NeedsChunking(t.Env().Chunks.MaxInline + 1)
-			stepArgs[3] = s.Next
+			stepArgs[3] = chunk.Next
 			continue
 		}
-		if s.Any || s.Count == 0 || s.Count >= int64(len(found)) {
+		if chunk.Any || chunk.Count == 0 || chunk.Count >= int64(len(found)) {
 			return found, true
 		}
-		return closest(found, distances, int(s.Count), s.Farthest), true
+		return closest(found, distances, int(chunk.Count), chunk.Farthest), true
 	}
 }
 

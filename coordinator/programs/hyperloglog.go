@@ -87,8 +87,8 @@ func pfmerge(t *saga.Tx) {
 	}
 }
 
-// unionRegisters returns the registers of the union of the sketches at keys. It writes the error for the first key that
-// does not hold a valid sketch.
+// unionRegisters returns the merged registers of the sketches at keys. If a key does not hold a valid sketch, it writes
+// the error reply and returns false.
 func unionRegisters(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
 	text, keys := t.Find("~getstring"), distinctKeys(keys)
 	steps := t.Steps(len(keys))

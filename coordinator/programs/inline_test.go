@@ -14,7 +14,7 @@ import (
 // panicOnExpiry makes a shard panic when one of its keys expires.
 type panicOnExpiry struct{}
 
-func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
+func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 
 // TestInlinePanicRollsBack verifies that when a handler panics, the call's earlier changes are rolled back on every
 // shard.
@@ -23,7 +23,7 @@ func TestInlinePanicRollsBack(t *testing.T) {
 	panics := func(label string, run func() string) {
 		t.Helper()
 		defer func() {
-			if p := recover(); p != "stumbled" {
+			if p := recover(); p != "injected panic" {
 				t.Errorf("%s: recovered %v, want the injected panic", label, p)
 			}
 		}()

@@ -60,7 +60,7 @@ func (p *listPop) args(key []byte) [][]byte {
 	return args
 }
 
-// try pops from the first non-empty list or writes an error. It reports whether it wrote a reply.
+// try pops from the first non-empty list or writes an error reply. It reports whether it wrote a reply.
 func (p *listPop) try(t *saga.Tx) bool {
 	start, keys := len(t.Out.Buf), p.keys
 	if len(keys) > 1 && t.Mode().Coordinated() {

@@ -137,9 +137,9 @@ func (p *listPop) popOrBlock(t *saga.Tx, i int) {
 		t.Out.NullArray()
 		return
 	}
-	waiting := listPop{end: p.end, count: bytes.Clone(p.count)}
+	saved := listPop{end: p.end, count: bytes.Clone(p.count)}
 	blockOnKeys(t, p.keys, &saga.Blocked{
-		Waiter:  &engine.Waiter{Kind: keyspace.List, Serve: t.Find(popFirstName), Args: waiting.args},
+		Waiter:  &engine.Waiter{Kind: keyspace.List, Serve: t.Find(popFirstName), Args: saved.args},
 		Timeout: timeout,
 	})
 }
@@ -174,8 +174,8 @@ func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
 // canBlock reports whether the command is allowed to block. Commands inside EXEC and scripts never block.
 func canBlock(t *saga.Tx) bool { return t.Call.Block != nil && !t.Nested }
 
-// blockOnKeys fills in b, adds its waiter to the wait queue of each key and hands b to the gateway. b outlives the
-// call, so it must own all the memory that it refers to.
+// blockOnKeys fills in b, adds its waiter to each key's wait queue and hands b to the gateway. b outlives the call, so
+// it must own all the memory that it refers to.
 func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
 	b.Keys, b.DB = cloneDistinctKeys(keys), t.DB
 	b.Waiter.Proto, b.Waiter.Saga = t.Out.Proto, t.Env().NewID(t.Now)

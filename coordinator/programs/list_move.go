@@ -175,12 +175,12 @@ func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 	elements, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
 	var vals [][]byte
-	failed := reply.Error("")
+	errReply := reply.Error("")
 	switch {
 	case elements.IsError():
-		failed = reply.Error(elements.Bulk)
+		errReply = reply.Error(elements.Bulk)
 	case elements.Len > 0 && length.IsError():
-		failed = reply.Error(length.Bulk)
+		errReply = reply.Error(length.Bulk)
 	default:
 		reply.Elements(steps[0].Reply, func(v reply.Value) { vals = append(vals, v.Bulk) })
 	}
@@ -197,8 +197,8 @@ func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 	}
 	for i := range n {
 		switch {
-		case failed != "":
-			t.Out.Error(failed)
+		case errReply != "":
+			t.Out.Error(errReply)
 		case i < len(vals):
 			t.Out.Bulk(vals[i])
 		default:

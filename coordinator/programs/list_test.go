@@ -208,7 +208,7 @@ func TestBlockingWrongTypes(t *testing.T) {
 }
 
 func TestTimeouts(t *testing.T) {
-	const bad = math.MinInt64
+	const invalid = math.MinInt64
 	for _, c := range []struct {
 		text    string
 		ms      int64
@@ -223,26 +223,26 @@ func TestTimeouts(t *testing.T) {
 		{"-0.0001", 0, ""}, // rounded up
 		{"1e-400", 1, ""},
 		{"-1e-400", 0, ""},
-		{"-0.001", bad, reply.ErrTimeoutNeg},
-		{"-1", bad, reply.ErrTimeoutNeg},
+		{"-0.001", invalid, reply.ErrTimeoutNeg},
+		{"-1", invalid, reply.ErrTimeoutNeg},
 		{"9000000000", 9000000000000, ""},
 		{"9223372036854775", maxTimeout, ""},
-		{"9223372036854776", bad, reply.ErrTimeoutNeg},
-		{"1e400", bad, reply.ErrTimeoutNeg},
-		{"-1e400", bad, reply.ErrTimeoutNeg},
-		{"inf", bad, reply.ErrTimeoutNeg},
-		{"-inf", bad, reply.ErrTimeoutNeg},
-		{"1e5000", bad, reply.ErrTimeoutNum},
-		{"nan", bad, reply.ErrTimeoutNum},
-		{"", bad, reply.ErrTimeoutNum},
-		{" 1", bad, reply.ErrTimeoutNum},
-		{"1x", bad, reply.ErrTimeoutNum},
-		{strings.Repeat("9", 400), bad, reply.ErrTimeoutNeg},
+		{"9223372036854776", invalid, reply.ErrTimeoutNeg},
+		{"1e400", invalid, reply.ErrTimeoutNeg},
+		{"-1e400", invalid, reply.ErrTimeoutNeg},
+		{"inf", invalid, reply.ErrTimeoutNeg},
+		{"-inf", invalid, reply.ErrTimeoutNeg},
+		{"1e5000", invalid, reply.ErrTimeoutNum},
+		{"nan", invalid, reply.ErrTimeoutNum},
+		{"", invalid, reply.ErrTimeoutNum},
+		{" 1", invalid, reply.ErrTimeoutNum},
+		{"1x", invalid, reply.ErrTimeoutNum},
+		{strings.Repeat("9", 400), invalid, reply.ErrTimeoutNeg},
 	} {
 		out := &reply.Writer{}
 		ms, ok := timeoutArg(&saga.Tx{Args: [][]byte{[]byte(c.text)}, Out: out}, 0)
 		if !ok {
-			ms = bad
+			ms = invalid
 		}
 		want := ""
 		if c.refusal != "" {

@@ -41,8 +41,9 @@ func parseTimeout(text []byte) (ms int64, ok bool) {
 	return int64(wait), ok
 }
 
-// parseSeconds parses a number that Redis parses as a long double. For a value outside the range of a float64, only the
-// sign and whether it is huge or tiny are preserved.
+// parseSeconds parses a timeout in seconds, accepting the same range as the long double that Redis uses. A value too
+// large for a float64 becomes an infinity, and a value too small becomes the smallest nonzero float64. The sign is
+// preserved.
 func parseSeconds(text []byte) (seconds float64, ok bool) {
 	if seconds, ok = num.ParseFloat(text); ok {
 		return seconds, true
@@ -55,7 +56,7 @@ func parseSeconds(text []byte) (seconds float64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	if _, tiny := num.ParseFloat(digits); !tiny {
+	if _, underflows := num.ParseFloat(digits); !underflows {
 		seconds = math.Inf(1)
 	} else {
 		seconds = math.SmallestNonzeroFloat64

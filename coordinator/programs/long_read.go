@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// LongRead is the name of the internal command that reruns a single-key read that proved too slow for an event loop. It
-// takes the arguments of the original command and produces the reply in chunks. See saga.ChunkLimits.
+// LongRead is the name of an internal command that reruns a single-key read when the read is too slow for an event
+// loop. It takes the original command's arguments and produces the reply in chunks. See saga.ChunkLimits.
 const LongRead = "~longread"
 
 var longReadSpec = command.Spec{
@@ -24,16 +24,16 @@ var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, SharesLoc
 
 func longRead(t *saga.Tx) {
 	t.Mode().LeaveLoop()
-	part := reply.Writer{Proto: t.Out.Proto}
+	chunk := reply.Writer{Proto: t.Out.Proto}
 	limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
 	args := append([][]byte{nil, t.Args[1], zero, limit, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
 	for next := uint64(1); next != 0; {
-		part.Buf = nil
+		chunk.Buf = nil
 		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: args, Key: 1}}
-		t.DoIn(&part, steps)
+		t.DoIn(&chunk, steps)
 		next = binary.LittleEndian.Uint64(steps[0].Reply)
 		t.Out.Raw(steps[0].Reply[engine.SliceHeaderSize:])
 		args[2] = num.AppendInt(nil, int64(next))
 	}
-	t.Out.Errs += part.Errs
+	t.Out.Errs += chunk.Errs
 }

@@ -71,7 +71,7 @@ const (
 const (
 	// migrateTimeout is how long to wait for the target if MIGRATE is not given a positive timeout.
 	migrateTimeout = time.Second
-	// migrateFlushBytes is the number of buffered bytes at which MIGRATE sends them before reading more keys.
+	// migrateFlushBytes is the buffer size at which MIGRATE flushes commands to the target before it reads more keys.
 	migrateFlushBytes = 1 << 20
 )
 
@@ -140,7 +140,8 @@ func (m *migration) parse() reply.Error {
 			if len(args[3]) > 0 {
 				return errMigrateKeys
 			}
-			// The target rejects or replaces a key that is sent twice, so further occurrences would change nothing.
+			// Keep at most two occurrences of each key. The target rejects or replaces the key the second time, and
+			// further occurrences would change nothing.
 			m.keys = reduceRepeats(args[i+1:], func(int) int { return 2 })
 			i = len(args)
 		default:
@@ -201,8 +202,8 @@ func (m *migration) connect() bool {
 
 func (m *migration) write(args ...[]byte) {
 	m.out.Array(len(args))
-	for _, w := range args {
-		m.out.Bulk(w)
+	for _, arg := range args {
+		m.out.Bulk(arg)
 	}
 }
 

@@ -57,8 +57,8 @@ func (r *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	return scratch
 }
 
-// runMultiKeyReads runs the reads and appends their replies to w. A shard answers for only some of its keys if the
-// reply would grow too large, in which case it is queried again for the rest.
+// runMultiKeyReads runs the reads and appends their replies to w. If a shard's reply would grow too large, the shard
+// returns only some of its keys and is queried again for the rest.
 func runMultiKeyReads(t *saga.Tx, w *reply.Writer, reads ...*multiKeyRead) {
 	for {
 		var steps []saga.Step

@@ -7,12 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// A request that names one large key many times must not make a program read that key many times.
+// This file keeps a program from reading a large key many times when a request names that key many times.
 
-// fewKeys is the number of keys up to which comparing all pairs is cheaper than a map.
+// fewKeys is the largest number of keys for which comparing all pairs is cheaper than using a map.
 const fewKeys = 16
 
-// hasRepeats reports whether a key occurs more than once. It does not allocate for few keys.
+// hasRepeats reports whether a key occurs more than once. It does not allocate if there are at most fewKeys keys.
 func hasRepeats(keys [][]byte) bool {
 	if len(keys) > fewKeys {
 		return len(countKeys(keys)) < len(keys)
@@ -41,33 +41,33 @@ func reduceRepeats(keys [][]byte, keep func(n int) int) [][]byte {
 	if !hasRepeats(keys) {
 		return keys
 	}
-	left := countKeys(keys)
-	for key, n := range left {
-		left[key] = keep(n)
+	remaining := countKeys(keys)
+	for key, n := range remaining {
+		remaining[key] = keep(n)
 	}
 	var kept [][]byte
 	for _, key := range keys {
-		if left[string(key)] > 0 {
-			left[string(key)]--
+		if remaining[string(key)] > 0 {
+			remaining[string(key)]--
 			kept = append(kept, key)
 		}
 	}
 	return kept
 }
 
-// A set operation can either look up the members of its first input in each other input, or read the other inputs.
-// Lookups send the first input again for every other input, whereas a read costs only the size of the input that is
-// read.
+// A set operation has two strategies for each input after the first: look up the first input's members in it, or read
+// it in full. A lookup sends the whole first input to the other input's shard, whereas a read costs only the size of
+// the input being read.
 const (
-	// fewLookups is the number of inputs up to which lookups are used regardless of their cost.
+	// With at most fewLookups inputs, lookups are used regardless of their cost.
 	fewLookups = 4
-	// lookupBytesPerElement is the number of looked-up bytes that costs as much as reading one element.
+	// lookupBytesPerElement relates the two costs: looking up this many bytes costs as much as reading one element.
 	lookupBytesPerElement = 256
 )
 
-// maxRepeatedElements is the number of scores that ZUNION and ZINTER may aggregate for repeated inputs, beyond the
-// total size of the distinct inputs. Repeated inputs cannot be dropped, because each occurrence contributes to the
-// scores. Their members are not read again, so member length does not matter.
+// maxRepeatedElements limits the work that repeated input keys cause in ZUNION and ZINTER. The repeated inputs may have
+// at most this many more elements than the distinct inputs. They cannot simply be dropped, because each occurrence
+// contributes to the scores. Their members are not read again, so member length does not matter.
 const maxRepeatedElements = 1 << 20
 
 const errRepeatedInputs reply.Error = "ERR too many elements in repeated input keys"
@@ -85,8 +85,9 @@ func (q *zsetQuery) exceedsRepeatLimit() bool {
 	return repeated > distinct+maxRepeatedElements
 }
 
-// scoreLog records what the first occurrence of a repeated key contributes to the result, for the other occurrences to
-// replay. Aggregating in the order of the inputs matters, because floating-point addition is not associative.
+// scoreLog records the scores that the first occurrence of a repeated key contributes to the result. Each later
+// occurrence replays them at its own position, because floating-point addition is not associative and so the input
+// order matters.
 type scoreLog struct {
 	size   int64 // the number of elements at the key
 	scores []loggedScore
@@ -105,7 +106,8 @@ func (l *scoreLog) record(at int, score float64) {
 	}
 }
 
-// markRepeats marks every occurrence of a key but the first, and gives all occurrences of such a key one log.
+// markRepeats marks each input whose key already occurred in an earlier input. All inputs with the same key share one
+// scoreLog.
 func (q *zsetQuery) markRepeats() {
 	first := map[string]*zsetInput{}
 	for i := range q.inputs {

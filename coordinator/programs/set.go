@@ -17,7 +17,7 @@ var setCommands = []saga.Command{
 	{Spec: &sunionstoreSpec, Run: sunionstore},
 }
 
-// checkStepReply reports whether the step reply b is not an error. If it is one, it forwards the error to the client.
+// checkStepReply reports whether the step reply b indicates success. If b is an error, it is forwarded to the client.
 func checkStepReply(t *saga.Tx, b []byte) bool {
 	if b[0] != '-' {
 		return true
@@ -34,9 +34,10 @@ type setInput struct {
 	members set.Members // nil until fetched from the shard
 }
 
-// These limits are the largest sets for which the first step returns the members instead of just the count.
-// maxEagerMembers applies if the command may not need the members. maxEagerMembersFullRead applies if it reads them all
-// anyway, and is still bounded because other clients' calls may be waiting on the same round.
+// The first step returns the members of a set, instead of just their count, if the set is no larger than one of these
+// limits. maxEagerMembers applies if the command might not need the members. maxEagerMembersFullRead applies if the
+// command reads them all anyway. A limit is needed even then, because other clients' calls may be waiting on the same
+// round.
 var maxEagerMembers, maxEagerMembersFullRead = []byte("512"), []byte("16384")
 
 // measureSets returns the sets at keys with their sizes. When steps may run on other nodes, it also fetches the members
@@ -48,13 +49,15 @@ func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	return querySets(t, "scard", nil, keys)
 }
 
-// openSets is like measureSets for sets that will be read in full. It fetches the members of all but large sets.
+// openSets returns the sets at keys with their sizes, for a command that will read them in full. It also fetches the
+// members of every set within maxEagerMembersFullRead. If a key holds another type, it writes the error and ok is
+// false.
 func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	return querySets(t, set.SmallMembersStep, maxEagerMembersFullRead, keys)
 }
 
-// readSets fetches the members of the sets that do not have them yet, in one round unless the sets are large. total is
-// their combined size.
+// readSets fetches the members of every set that has not been read yet, in one round unless the sets are large. total
+// is the combined size of the sets.
 func readSets(t *saga.Tx, sets []setInput, total int) {
 	chunked := t.Mode().NeedsChunking(total)
 	var steps []saga.Step
@@ -132,13 +135,14 @@ func (in *setInput) readAll(t *saga.Tx) set.Members {
 // typicalMemberBytes is the estimated size of a member in a reply.
 const typicalMemberBytes = 16
 
-// filter returns the members that pass the given step, set.InterStep or set.DiffStep, applied to this set.
-func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.Members {
+// filter returns the members that are in this set if step is set.InterStep, and those that are not if step is
+// set.DiffStep.
+func (in *setInput) filter(t *saga.Tx, step string, members set.Members) set.Members {
 	if in.members == nil {
 		if t.Mode().NeedsChunking(members.Parse().Remaining) {
-			return filterInChunks(t, filter, in.key, members)
+			return filterInChunks(t, step, in.key, members)
 		}
-		return t.DoOne(t.Find(filter), nil, in.key, members)
+		return t.DoOne(t.Find(step), nil, in.key, members)
 	}
 	index := newMemberIndex(t, int(in.size))
 	index.indexInPlace(in.members)
@@ -146,7 +150,7 @@ func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.M
 	kept := set.NewBuilder(make([]byte, 0, len(members)), r.Remaining)
 	for r.Remaining > 0 {
 		member, encoded := r.Next()
-		if bucket, _ := index.find(in.members, member, encoded); (*bucket != 0) == (filter == set.InterStep) {
+		if bucket, _ := index.find(in.members, member, encoded); (*bucket != 0) == (step == set.InterStep) {
 			kept.Add(encoded)
 		}
 	}

@@ -88,8 +88,8 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 		}
 	}
 	members = first.readAll(t)
-	// Reading and indexing a member of another set costs about twice as much as looking up a member of the first set.
-	// One pass of lookups is needed either way.
+	// Choose between reading the other sets and looking up the first set's members in them. Reading and indexing a
+	// member costs about twice as much as looking one up, and one pass of lookups is needed either way.
 	longMembers := len(others) > fewLookups && sum*lookupBytesPerElement < int64(len(others))*int64(len(members))
 	if longMembers || 2*sum < int64(len(others)-1)*first.size {
 		return subtractByReading(t, members, others), true
@@ -105,8 +105,8 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 	return members, true
 }
 
-// subtractByReading reads the other sets in full and removes their members from members in one pass. It suits many sets
-// that are small compared with the first.
+// subtractByReading reads the other sets in full and subtracts them from members in one pass. It is the cheaper
+// strategy when there are many other sets and they are small compared with the first.
 func subtractByReading(t *saga.Tx, members set.Members, others []setInput) set.Members {
 	total := totalMembers(others)
 	readSets(t, others, total)

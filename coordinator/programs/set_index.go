@@ -9,7 +9,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// memberIndex finds members in the array that a set.Builder is building. It is an open-addressed table of offsets and
+// memberIndex is a hash index of the members in a set.Builder's array. It is an open-addressed table of offsets and
 // does not allocate per member. The hash is seeded, so that clients cannot choose members that all collide.
 type memberIndex struct {
 	buckets []uint64 // 0 if empty, otherwise tag<<offsetBits | offset + 1
@@ -17,7 +17,7 @@ type memberIndex struct {
 	seed    uint64
 }
 
-// offsetBits is the number of bits of a bucket that hold the offset, enough for a reply of 1 TiB.
+// offsetBits is the width of a bucket's offset field, enough for a reply of 1 TiB.
 const offsetBits = 40
 
 // newMemberIndex returns an index with capacity for n members.
@@ -56,7 +56,7 @@ func (x *memberIndex) find(base, member, encoded []byte) (bucket *uint64, tag ui
 	}
 }
 
-// addAll appends to b, and indexes, the members that b does not contain yet.
+// addAll appends each member that b does not contain yet to b, and indexes it.
 func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
 	for r := members.Parse(); r.Remaining > 0; {
 		member, encoded := r.Next()
@@ -79,8 +79,8 @@ func (x *memberIndex) indexInPlace(members set.Members) {
 	}
 }
 
-// appendMissing is like addAll but does not index the members. It is used for the last set, whose members are distinct
-// from each other.
+// appendMissing appends each member that is not in the index to b, without indexing it. It is used for the last set of
+// a union, whose members are distinct and are never looked up afterward.
 func (x *memberIndex) appendMissing(b *set.Builder, members set.Members) {
 	r := members.Parse()
 	if b.Len == 0 {

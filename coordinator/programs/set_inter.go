@@ -180,11 +180,11 @@ func filterAll(t *saga.Tx, members set.Members, sets []setInput) set.Members {
 	return members
 }
 
-// intercardChunk is the number of members of the smallest set that are scanned and tested per round. The first round
-// tests at most twice the limit, because that is often enough.
+// intercardChunk is how many members of the smallest set limitedCard tests per round. The first round tests at most
+// twice the limit, because that is often enough.
 const intercardChunk = 1000
 
-// limitedCard counts the members common to all sets and stops once it has found at least limit.
+// limitedCard counts the members common to all sets, stopping early once the count reaches limit.
 func limitedCard(t *saga.Tx, sets []setInput, limit int64) (n int64) {
 	cursor, count := []byte("0"), min(intercardChunk, 2*limit)
 	for {

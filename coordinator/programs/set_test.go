@@ -121,7 +121,7 @@ func TestSMove(t *testing.T) {
 }
 
 // algebraModel computes the expected result of a set operation using maps.
-func algebraModel(op string, sets []map[string]bool) (outcome []string) {
+func algebraModel(op string, sets []map[string]bool) (members []string) {
 	all := map[string]bool{}
 	for _, s := range sets {
 		for m := range s {
@@ -137,11 +137,11 @@ func algebraModel(op string, sets []map[string]bool) (outcome []string) {
 		}
 		switch {
 		case op == "SUNION", op == "SINTER" && count == len(sets), op == "SDIFF" && count == 1 && sets[0][m]:
-			outcome = append(outcome, m)
+			members = append(members, m)
 		}
 	}
-	slices.Sort(outcome)
-	return outcome
+	slices.Sort(members)
+	return members
 }
 
 // sortedMembers returns the members in a reply, sorted.
@@ -231,7 +231,7 @@ func TestMemberIndex(t *testing.T) {
 	}
 }
 
-// TestMemberIndexTagCollision stores "a" in the bucket of "b", with the tag of "b", and verifies that a lookup of "b"
+// TestMemberIndexTagCollision stores "a" under the bucket and tag that belong to "b", and verifies that a lookup of "b"
 // does not match it.
 func TestMemberIndexTagCollision(t *testing.T) {
 	x, base := newMemberIndex(&saga.Tx{Now: 1}, 2), []byte("$1\r\na\r\n")

@@ -13,21 +13,21 @@ import (
 )
 
 const (
-	// sortChunk is the number of elements that SORT reads, or looks up keys for, in one round. It keeps a shard busy
-	// for a few milliseconds at most.
+	// sortChunk is the maximum number of elements that SORT handles in one round, whether it reads them or looks up
+	// their BY and GET keys. A chunk keeps a shard busy for a few milliseconds at most.
 	sortChunk = 1 << 14
 	// maxInlineSort is the number of elements and looked-up keys that a SORT may process while it runs on an event loop
 	// or holds mailbox locks.
 	maxInlineSort = 1 << 15
-	// storeChunkBytes is the approximate number of bytes of the result list that one step stores.
+	// storeChunkBytes is approximately how many bytes of the result list each step stores.
 	storeChunkBytes = 1 << 20
 )
 
 const errSortScores reply.Error = "ERR One or more scores can't be converted into double"
 
-// sorter is one execution of SORT. It reads the elements, then the BY keys of all elements, and then the GET keys of
-// the elements that appear in the reply. If the reply includes all elements and there are few of them, it reads the BY
-// and GET keys in one round.
+// sorter is one execution of SORT. It reads the elements, then the BY keys of all elements, and finally the GET keys of
+// the elements in the reply. If there are few elements and the reply includes all of them, it reads the BY and GET keys
+// in one round.
 type sorter struct {
 	t       *saga.Tx
 	scratch *sortScratch
@@ -36,7 +36,7 @@ type sorter struct {
 	offsets  []int        // offset of each element in elements
 	order    []sortItem   // nil if the elements keep their original order
 	found    reply.Writer // values fetched in the last round
-	excess   int          // see sortLookupBytes
+	excess   int          // bytes charged against the reply limit; see sortLookupBytes
 }
 
 func sortElements(t *saga.Tx) {
@@ -78,10 +78,10 @@ func (s *sorter) run() {
 	if len(gets) == 0 || singleRound {
 		s.write(out, gets, from, end, func(_, element int) int { return element })
 	} else {
-		for part := from; part < end && !t.Out.Exceeded(); part += sortChunk {
-			to := min(part+sortChunk, end)
-			s.fetch(gets, to-part, func(i int) int { return s.element(part + i) })
-			s.write(out, gets, part, to, func(pos, _ int) int { return pos - part })
+		for chunkStart := from; chunkStart < end && !t.Out.Exceeded(); chunkStart += sortChunk {
+			to := min(chunkStart+sortChunk, end)
+			s.fetch(gets, to-chunkStart, func(i int) int { return s.element(chunkStart + i) })
+			s.write(out, gets, chunkStart, to, func(pos, _ int) int { return pos - chunkStart })
 		}
 	}
 	out.end()
@@ -113,16 +113,16 @@ func (s *sorter) load() bool {
 		if !checkStepReply(t, resp) {
 			return false
 		}
-		part, elements := sort.ParseChunk(resp)
+		chunk, elements := sort.ParseChunk(resp)
 		at := step[0].Offset() + len(resp) - len(elements)
-		s.offsets = slices.Grow(s.offsets, part.Elements)
-		for range part.Elements {
+		s.offsets = slices.Grow(s.offsets, chunk.Elements)
+		for range chunk.Elements {
 			s.offsets = append(s.offsets, at)
 			_, size := reply.Bulk(s.elements.Buf[at:])
 			at += size
 		}
-		if next = int64(part.Next); next == 0 {
-			s.adaptToType(part.Kind)
+		if next = int64(chunk.Next); next == 0 {
+			s.adaptToType(chunk.Kind)
 			return true
 		}
 		t.Mode().LeaveLoop()
@@ -173,8 +173,8 @@ func (s *sorter) text(element int) []byte {
 	return text
 }
 
-// write sends the results for positions [from, end) to out. valueIndex maps a position and its element to the index of
-// the element's values in a lookup.
+// write sends the results for positions [from, end) to out. Given a position and its element, valueIndex returns the
+// index of that element's values in each sortLookup.
 func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, valueIndex func(pos, element int) int) {
 	if s.store == nil && len(plan) > 0 {
 		s.t.Out.Buf = slices.Grow(s.t.Out.Buf, len(s.found.Buf))
@@ -223,18 +223,19 @@ func (o *sortReply) end() {}
 // sortStore is the sortOutput for the STORE option. It stores nothing until everything has been read, because the
 // destination may be one of the keys being read.
 type sortStore struct {
-	t     *saga.Tx
-	key   []byte
-	n     int
-	parts []argbuf.Packed
-	// limited means that the list is subject to the reply limit, because GET can repeat a value any number of times.
+	t      *saga.Tx
+	key    []byte
+	n      int
+	chunks []argbuf.Packed
+	// limited is true if the list is subject to the reply limit. That is the case with GET, which can repeat a value
+	// any number of times.
 	limited bool
 	bytes   int
 }
 
 func (o *sortStore) begin(n int) {
 	const typicalBytes = 8 // typical element size in bytes
-	o.n, o.parts = n, []argbuf.Packed{make(argbuf.Packed, 0, min(n*typicalBytes, storeChunkBytes))}
+	o.n, o.chunks = n, []argbuf.Packed{make(argbuf.Packed, 0, min(n*typicalBytes, storeChunkBytes))}
 }
 
 func (o *sortStore) add(text, _ []byte) {
@@ -242,23 +243,23 @@ func (o *sortStore) add(text, _ []byte) {
 		o.t.Require(o.bytes)
 		o.bytes += len(text)
 	}
-	last := len(o.parts) - 1
-	if o.parts[last] = o.parts[last].Add(text); len(o.parts[last]) >= storeChunkBytes {
-		o.parts = append(o.parts, nil)
+	last := len(o.chunks) - 1
+	if o.chunks[last] = o.chunks[last].Add(text); len(o.chunks[last]) >= storeChunkBytes {
+		o.chunks = append(o.chunks, nil)
 	}
 }
 
 func (o *sortStore) end() {
 	o.t.Out.Int(int64(o.n))
 	first := saga.Step{
-		Cmd: o.t.Find(list.StoreStep), Args: [][]byte{nil, o.key, o.parts[0], []byte("sortstore")}, Key: 1,
+		Cmd: o.t.Find(list.StoreStep), Args: [][]byte{nil, o.key, o.chunks[0], []byte("sortstore")}, Key: 1,
 	}
-	if len(o.parts) == 1 {
+	if len(o.chunks) == 1 {
 		o.t.DoAtPrepare([]saga.Step{first})
 		return
 	}
 	o.t.Do([]saga.Step{first})
-	for _, part := range o.parts[1:] {
-		o.t.DoOne(o.t.Find(list.ExtendStep), nil, o.key, part)
+	for _, chunk := range o.chunks[1:] {
+		o.t.DoOne(o.t.Find(list.ExtendStep), nil, o.key, chunk)
 	}
 }

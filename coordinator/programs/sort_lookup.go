@@ -19,8 +19,8 @@ type sortLookup struct {
 	last struct{ i, nth, at int }
 }
 
-// sortLookupBytes is the allowance in bytes for the names and the weight of one lookup. A long pattern or value can be
-// repeated for any number of elements, so all bytes beyond the allowance count toward the reply limit.
+// sortLookupBytes is how many bytes of names and weights each lookup may use for free. Bytes beyond this allowance
+// count toward the reply limit, because a long pattern or value can be repeated for any number of elements.
 const sortLookupBytes = 128
 
 // charge accounts for n lookups with the given total size, and aborts the command if the limit is exceeded.
@@ -32,7 +32,8 @@ func (s *sorter) charge(n, bytes int) {
 // valuesPerKey returns the number of values that are fetched for each key.
 func (l *sortLookup) valuesPerKey() int { return max(1, len(l.fields)) }
 
-// planLookups adds the lookups that patterns need to plan, and links each pattern to its lookup.
+// planLookups appends the lookups that the patterns need to plan, and links each pattern to its lookup. It returns the
+// extended plan.
 func planLookups(plan []*sortLookup, patterns []sortPattern) []*sortLookup {
 	for i := range patterns {
 		p := &patterns[i]
@@ -63,11 +64,11 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 		return
 	}
 	reads, scratch := make([]*multiKeyRead, len(plan)), []byte(nil)
-	names := 0
+	nameBytes := 0
 	for i, l := range plan {
 		size := len(l.prefix) + len(s.elements.Buf)/len(s.offsets) + len(l.suffix)
-		names += n * size
-		s.t.Require(names)
+		nameBytes += n * size
+		s.t.Require(nameBytes)
 		patternBytes := len(l.prefix) + len(l.suffix)
 		for _, field := range l.fields {
 			patternBytes += len(field)

@@ -17,8 +17,8 @@ type sortItem struct {
 	element uint32
 }
 
-// rank sorts the elements far enough for positions [from, end) to be in their final order. It fetches the BY weights,
-// and with singleRound also the values for gets. It returns false if a numeric sort encounters a weight that is not a
+// rank sorts the elements, guaranteeing the final order only for positions [from, end). It fetches the BY weights and,
+// if singleRound is set, the values for gets. It returns false if a numeric sort encounters a weight that is not a
 // number.
 func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool {
 	n := len(s.offsets)

@@ -80,7 +80,7 @@ var sortArgs = []command.Arg{
 // sortQuery holds the parsed options of a SORT.
 type sortQuery struct {
 	by          *sortPattern // nil sorts by the elements themselves
-	unsorted    bool         // a BY pattern has no "*", which disables sorting
+	unsorted    bool         // set by a BY pattern without "*", which disables sorting
 	desc, alpha bool
 	skip, count int64 // a negative count means all
 	gets        []sortPattern
@@ -93,7 +93,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	readOnly := t.Cmd.Flags&command.ReadOnly != 0
 	restricted := t.Call.User != nil && !t.Call.User.MayReadAllWith(t.Cmd, t.Args)
 	for i := 2; i < len(t.Args); i++ {
-		arg, left := t.Args[i], len(t.Args)-i-1
+		arg, remaining := t.Args[i], len(t.Args)-i-1
 		switch {
 		case engine.IsKeyword(arg, "ASC"):
 			q.desc = false
@@ -101,7 +101,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 			q.desc = true
 		case engine.IsKeyword(arg, "ALPHA"):
 			q.alpha = true
-		case engine.IsKeyword(arg, "LIMIT") && left >= 2:
+		case engine.IsKeyword(arg, "LIMIT") && remaining >= 2:
 			if q.skip, ok = num.ParseInt(t.Args[i+1]); ok {
 				q.count, ok = num.ParseInt(t.Args[i+2])
 			}
@@ -110,10 +110,10 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 				return q, false
 			}
 			i += 2
-		case engine.IsKeyword(arg, "STORE") && left >= 1 && !readOnly:
+		case engine.IsKeyword(arg, "STORE") && remaining >= 1 && !readOnly:
 			q.store = t.Args[i+1]
 			i++
-		case engine.IsKeyword(arg, "BY") && left >= 1:
+		case engine.IsKeyword(arg, "BY") && remaining >= 1:
 			by := parseSortPattern(t.Args[i+1])
 			if by.kind == patternKeys && restricted {
 				t.Out.Error("ERR BY" + errSortDenied)
@@ -121,7 +121,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 			}
 			q.by, q.unsorted = &by, q.unsorted || by.kind != patternKeys
 			i++
-		case engine.IsKeyword(arg, "GET") && left >= 1:
+		case engine.IsKeyword(arg, "GET") && remaining >= 1:
 			if restricted {
 				t.Out.Error("ERR GET" + errSortDenied)
 				return q, false
@@ -148,8 +148,8 @@ const errSortGets reply.Error = "ERR too many GET options"
 
 const errSortDenied reply.Error = " option of SORT denied due to insufficient ACL permissions."
 
-// sortPattern is a parsed BY or GET pattern. It consists of the parts of a key name before and after the element, and
-// an optional hash field.
+// sortPattern is a parsed BY or GET pattern. The key name is prefix, the element, and suffix, optionally followed by a
+// hash field.
 type sortPattern struct {
 	kind           patternKind
 	prefix, suffix []byte

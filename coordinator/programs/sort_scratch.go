@@ -30,8 +30,8 @@ func getSortScratch() *sortScratch {
 }
 
 func putSortScratch(s *sortScratch) {
-	const perElement = 8 + 2*16
-	if cap(s.elements)+cap(s.found)+max(cap(s.offsets), cap(s.order))*perElement > maxSortScratchBytes {
+	const bytesPerElement = 8 + 2*16
+	if cap(s.elements)+cap(s.found)+max(cap(s.offsets), cap(s.order))*bytesPerElement > maxSortScratchBytes {
 		return
 	}
 	select {

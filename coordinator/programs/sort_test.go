@@ -58,7 +58,7 @@ func TestParseSortPattern(t *testing.T) {
 			string(got.suffix) != string(want.suffix) ||
 			string(got.field) != string(want.field) ||
 			cmp.Compare(len(got.field), 0) != cmp.Compare(len(want.field), 0) {
-			t.Errorf("%q is %+v", text, got)
+			t.Errorf("parseSortPattern(%q) = %+v", text, got)
 		}
 	}
 }

@@ -214,7 +214,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 		}
 		count := r.count
 		if rereads[i] && (count == 0 || count > share) {
-			count = share + 1 // one more entry reveals that the share is exceeded
+			count = share + 1 // read one extra entry to detect that the share is exceeded
 		}
 		steps = append(steps, saga.Step{Cmd: t.Find(name), Args: r.args(key, r.ids[i], count), Key: 1})
 	}
@@ -228,7 +228,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 			steps[i].Reply = nil
 		case resp[0] != '-':
 			if rereads[i] && arrayLen(resp) > share {
-				t.Require(math.MaxInt) // undoes the deliveries
+				t.Require(math.MaxInt) // always exceeds the reply limit, which rolls back the deliveries
 			}
 			nonEmpty++
 		case t.Call.Resumed && r.group == nil: // keep waiting for the other streams
@@ -252,11 +252,11 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 	return true
 }
 
-// maxRereadEntries is the number of pending entries that one XREADGROUP may deliver for repeated keys, divided equally
-// among the repetitions. The reply limit alone would allow millions of deliveries, each of which is a journaled write.
+// maxRereadEntries limits how many pending entries one XREADGROUP may deliver for repeated keys. Each repetition gets
+// an equal share. The reply limit alone would allow millions of deliveries, each of which is a journaled write.
 const maxRereadEntries = 1 << 16
 
-// rereads returns the positions of the keys whose pending entries are also read at an earlier position.
+// rereads returns the positions in r.keys that read a stream's pending entries for a second or later time.
 func (r *streamRead) rereads() map[int]bool {
 	if r.group == nil {
 		return nil
@@ -283,7 +283,8 @@ func arrayLen(array []byte) int64 {
 	return n
 }
 
-// tryReadOne is tryRead for a single stream. It writes the entries directly to the client's output.
+// tryReadOne reads a single stream and reports whether it wrote a reply. Unlike tryRead, it writes the entries directly
+// to the client's output.
 func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 	start := len(t.Out.Buf)
 	stream.WriteReadHeader(t.Out, 1)
@@ -303,7 +304,7 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 }
 
 // clientError converts a step's error into the error for the client. If the client was blocked, its stream and group
-// existed earlier, so the error says which of them has disappeared.
+// existed earlier, so the error says which of them was deleted.
 func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
 	errReply := reply.Error(text)
 	if t.Call.Resumed && r.group != nil {

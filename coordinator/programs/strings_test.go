@@ -169,7 +169,7 @@ func benchCall(n *localNode, line string) *saga.Call {
 	return &saga.Call{Cmd: info, Args: args, Now: n.now, Out: &reply.Writer{}}
 }
 
-func manyKeys(name, value string) string {
+func tenKeyCommand(name, value string) string {
 	line := name
 	for i := range 10 {
 		line += fmt.Sprintf(" key:%012d", i*7919)
@@ -184,7 +184,8 @@ func TestMultiKeyCommandsDoNotAllocate(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.config.Notify = 0
 	for _, line := range []string{
-		manyKeys("MSET", "0123456789"), manyKeys("MGET", ""), manyKeys("EXISTS", ""), manyKeys("TOUCH", ""),
+		tenKeyCommand("MSET", "0123456789"), tenKeyCommand("MGET", ""), tenKeyCommand("EXISTS", ""),
+		tenKeyCommand("TOUCH", ""),
 	} {
 		call := benchCall(n, line)
 		n.inline(call)
@@ -196,11 +197,11 @@ func TestMultiKeyCommandsDoNotAllocate(t *testing.T) {
 
 func BenchmarkTenKeys(b *testing.B) {
 	for _, line := range []string{
-		manyKeys("MSET", strings.Repeat("v", 64)), manyKeys("MGET", ""), manyKeys("EXISTS", ""),
+		tenKeyCommand("MSET", strings.Repeat("v", 64)), tenKeyCommand("MGET", ""), tenKeyCommand("EXISTS", ""),
 	} {
 		n := newLocalNode(b, 8)
 		n.config.Notify = 0
-		n.inline(benchCall(n, manyKeys("MSET", strings.Repeat("v", 64))))
+		n.inline(benchCall(n, tenKeyCommand("MSET", strings.Repeat("v", 64))))
 		call := benchCall(n, line)
 		b.Run(call.Cmd.Name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -128,7 +128,7 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	return lb
 }
 
-// isPrepare reports whether a recorded request prepared the changes made in a workspace.
+// isPrepare reports whether a recorded request is a prepare request, which carries a workspace's writes.
 func isPrepare(kind string) bool { return strings.HasPrefix(kind, "prepare ") }
 
 func evalArgs(text string, fields ...string) [][]byte {
@@ -313,8 +313,8 @@ func compareWorkspaces(t *testing.T, shards int) {
 	}
 }
 
-// writeEvents returns the sorted events of the last call, excluding keymiss and expired. Mere lookups raise those two,
-// and a workspace looks up every declared key.
+// writeEvents returns the last call's events, sorted. It excludes keymiss and expired, because any lookup can raise
+// them and a workspace looks up every declared key.
 func (n *localNode) writeEvents() []string {
 	all := slices.DeleteFunc(slices.Clone(n.events), func(e string) bool {
 		return strings.HasPrefix(e, "keymiss") || strings.HasPrefix(e, "expired")

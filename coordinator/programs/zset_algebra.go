@@ -93,8 +93,8 @@ func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 }
 
 // zsetArgs returns the arguments of a step that stores elements.
-func zsetArgs(elements []zsetElement, first ...[]byte) [][]byte {
-	args := append(make([][]byte, 0, len(first)+2*len(elements)), first...)
+func zsetArgs(elements []zsetElement, leadingArgs ...[]byte) [][]byte {
+	args := append(make([][]byte, 0, len(leadingArgs)+2*len(elements)), leadingArgs...)
 	scores := make([]byte, 0, zset.ScoreBytes*len(elements))
 	for i := range elements {
 		from := len(scores)
@@ -139,10 +139,10 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	}
 }
 
-// remote reports whether the input has elements that must be read or looked up at its shard.
+// remote reports whether the input's elements have yet to be read or looked up on its shard.
 func (in *zsetInput) remote() bool { return in.entries == nil && in.size > 0 && !in.repeat }
 
-// readSmall fetches the inputs that are so small that reading them is cheaper than looking up every element in them.
+// readSmall fetches each input that is small enough for reading it to be cheaper than looking up all elements in it.
 func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetElement) {
 	if len(inputs) <= fewLookups {
 		return
@@ -164,7 +164,7 @@ func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetEle
 	}
 }
 
-// matchFunc is called with the index of an element that an input contains, and its score in that input.
+// matchFunc is called for an element found in an input, with the element's index and its score in that input.
 type matchFunc func(in *zsetInput, at int, score float64)
 
 // match calls found, one input at a time, for each element that the input contains. The elements must be distinct.
@@ -277,7 +277,7 @@ func (in *zsetInput) each(f func(member []byte, score float64)) {
 	}
 }
 
-// eachScore calls f for each score in b, which is the reply of a lookUp step for the elements starting at index first.
+// eachScore calls f for each score in b, the reply to a lookUp step. first is the index of the step's first element.
 func (in *zsetInput) eachScore(b []byte, first int, f matchFunc) {
 	head, rest := reply.Parse(b)
 	for at := range head.Len {

@@ -67,7 +67,7 @@ func (g *zsetGrammar) maybe(args ...string) []string {
 	return args
 }
 
-func cat(parts ...[]string) (args []string) {
+func concatArgs(parts ...[]string) (args []string) {
 	for _, p := range parts {
 		args = append(args, p...)
 	}
@@ -98,13 +98,13 @@ func (g *zsetGrammar) addOptions() (args []string) {
 func (g *zsetGrammar) write() []string {
 	switch g.IntN(16) {
 	case 0, 1, 2, 3, 4, 5:
-		return cat([]string{"ZADD", g.key()}, g.addOptions(), g.pairs())
+		return concatArgs([]string{"ZADD", g.key()}, g.addOptions(), g.pairs())
 	case 6:
 		return []string{"ZADD", "l", "0", g.member()}
 	case 7:
 		return []string{"ZINCRBY", g.key(), g.score(), g.member()}
 	case 8:
-		return cat([]string{"ZREM", g.key()}, g.members())
+		return concatArgs([]string{"ZREM", g.key()}, g.members())
 	case 9:
 		return []string{"ZREMRANGEBYRANK", g.key(), g.int(), g.int()}
 	case 10:
@@ -112,13 +112,13 @@ func (g *zsetGrammar) write() []string {
 	case 11:
 		return []string{"ZREMRANGEBYLEX", "l", g.lexBound(), g.lexBound()}
 	case 12:
-		return cat([]string{pick(g, "ZPOPMIN", "ZPOPMAX"), g.key()}, g.maybe(g.int()))
+		return concatArgs([]string{pick(g, "ZPOPMIN", "ZPOPMAX"), g.key()}, g.maybe(g.int()))
 	case 13:
 		return g.pop()
 	case 14:
-		return cat([]string{"ZRANGESTORE", g.key()}, g.selection())
+		return concatArgs([]string{"ZRANGESTORE", g.key()}, g.selection())
 	}
-	return cat([]string{pick(g, "ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE"), g.key()}, g.algebra())
+	return concatArgs([]string{pick(g, "ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE"), g.key()}, g.algebra())
 }
 
 func (g *zsetGrammar) pop() []string {
@@ -126,7 +126,7 @@ func (g *zsetGrammar) pop() []string {
 	if g.IntN(8) == 0 {
 		args[1] = g.int()
 	}
-	return cat(args, g.maybe("COUNT", g.int()))
+	return concatArgs(args, g.maybe("COUNT", g.int()))
 }
 
 // selection returns the arguments of ZRANGE, which are also those of ZRANGESTORE after the destination.
@@ -135,11 +135,12 @@ func (g *zsetGrammar) selection() []string {
 	rev := g.maybe("REV")
 	switch g.IntN(3) {
 	case 0:
-		return cat([]string{g.input(), g.int(), g.int()}, rev, g.maybe(pick(g, "WITHSCORES", "LIMIT", "BYSCORE")))
+		return concatArgs([]string{g.input(), g.int(), g.int()}, rev,
+			g.maybe(pick(g, "WITHSCORES", "LIMIT", "BYSCORE")))
 	case 1:
-		return cat([]string{g.input(), g.bound(), g.bound(), "BYSCORE"}, limit, rev)
+		return concatArgs([]string{g.input(), g.bound(), g.bound(), "BYSCORE"}, limit, rev)
 	}
-	return cat([]string{"l", g.lexBound(), g.lexBound()}, rev, []string{"BYLEX"}, limit)
+	return concatArgs([]string{"l", g.lexBound(), g.lexBound()}, rev, []string{"BYLEX"}, limit)
 }
 
 // algebra returns numkeys and the arguments that follow it.
@@ -169,14 +170,15 @@ func (g *zsetGrammar) query() []string {
 	limit := g.maybe("LIMIT", g.int(), g.int())
 	switch g.IntN(14) {
 	case 0:
-		return cat([]string{"ZRANGE"}, g.selection(), g.maybe(pick(g, "WITHSCORES", "junk")))
+		return concatArgs([]string{"ZRANGE"}, g.selection(), g.maybe(pick(g, "WITHSCORES", "junk")))
 	case 1:
-		return cat([]string{"ZREVRANGE", g.input(), g.int(), g.int()}, withScores)
+		return concatArgs([]string{"ZREVRANGE", g.input(), g.int(), g.int()}, withScores)
 	case 2:
-		return cat([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()}, withScores,
+		return concatArgs([]string{pick(g, "ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), g.key(), g.bound(), g.bound()},
+			withScores,
 			limit)
 	case 3:
-		return cat([]string{pick(g, "ZRANGEBYLEX", "ZREVRANGEBYLEX"), "l", g.lexBound(), g.lexBound()}, limit)
+		return concatArgs([]string{pick(g, "ZRANGEBYLEX", "ZREVRANGEBYLEX"), "l", g.lexBound(), g.lexBound()}, limit)
 	case 4:
 		return []string{"ZCOUNT", g.input(), g.bound(), g.bound()}
 	case 5:
@@ -184,19 +186,19 @@ func (g *zsetGrammar) query() []string {
 	case 6:
 		return []string{pick(g, "ZRANK", "ZREVRANK", "ZSCORE"), g.input(), g.member()}
 	case 7:
-		return cat([]string{"ZMSCORE", g.input()}, g.members())
+		return concatArgs([]string{"ZMSCORE", g.input()}, g.members())
 	case 8:
 		return []string{"ZCARD", g.input()}
 	case 9:
-		return cat([]string{"ZRANDMEMBER", g.key(), "1000"}, withScores)
+		return concatArgs([]string{"ZRANDMEMBER", g.key(), "1000"}, withScores)
 	case 10:
-		return cat([]string{"ZINTERCARD"}, g.algebra(), g.maybe("LIMIT", g.int()))
+		return concatArgs([]string{"ZINTERCARD"}, g.algebra(), g.maybe("LIMIT", g.int()))
 	}
-	return cat([]string{pick(g, "ZUNION", "ZINTER", "ZDIFF")}, g.algebra(), withScores)
+	return concatArgs([]string{pick(g, "ZUNION", "ZINTER", "ZDIFF")}, g.algebra(), withScores)
 }
 
-// scan returns a ZSCAN command. Only a listpack has a defined scan order, so for a skiplist the command uses an invalid
-// cursor.
+// scan returns a ZSCAN command. Only a listpack has a defined scan order, so if key "a" is a skiplist, the command
+// scans a missing key or a string instead.
 func (g *zsetGrammar) scan(encoding string) []string {
 	args := []string{"ZSCAN", "a", pick(g, "0", "0", "", "x", "-1", "18446744073709551616")}
 	if encoding == "skiplist" {
@@ -215,8 +217,8 @@ func (g *zsetGrammar) command() []string {
 	return g.query()
 }
 
-// unsignedZero strips the sign from negative zeros. Whether Redis's ZRANGESTORE keeps the sign depends on the encoding
-// that the result had when the element was added. The tests of package zset cover the sign of zero in other cases.
+// unsignedZero strips the sign from negative zeros. Whether Redis's ZRANGESTORE keeps the sign depends on the result's
+// encoding at the time the element was added. The tests in package zset cover the sign of zero in other cases.
 func unsignedZero(b []byte) string {
 	return strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n").Replace(string(b))
 }

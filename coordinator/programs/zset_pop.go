@@ -102,9 +102,9 @@ func (p *zsetPop) popOrBlock(t *saga.Tx, i int) {
 		t.Out.NullArray()
 		return
 	}
-	waiting := zsetPop{step: p.step, end: p.end, count: bytes.Clone(p.count)}
+	saved := zsetPop{step: p.step, end: p.end, count: bytes.Clone(p.count)}
 	blockOnKeys(t, p.keys, &saga.Blocked{
-		Waiter:  &engine.Waiter{Kind: keyspace.SortedSet, Serve: t.Find(p.step), Args: waiting.args},
+		Waiter:  &engine.Waiter{Kind: keyspace.SortedSet, Serve: t.Find(p.step), Args: saved.args},
 		Timeout: timeout,
 	})
 }

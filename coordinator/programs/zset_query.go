@@ -43,7 +43,7 @@ type zsetInput struct {
 	entries []byte // the elements as returned by a step; nil until fetched from the shard
 
 	repeat bool      // an earlier input has the same key, so this input is never read
-	log    *scoreLog // shared by the inputs with this key, nil if there is only one
+	log    *scoreLog // shared by all inputs with this key; nil if the key is not repeated
 }
 
 func (q *zsetQuery) stores() bool { return q.numkeysAt == 2 }
@@ -177,7 +177,7 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 	if eager {
 		cmd, name = t.Find("~zsmallentries"), zsmallEntriesName
 	}
-	steps := make([]saga.Step, 0, len(q.inputs)) // measureSets reuses the buffer behind t.Steps
+	steps := make([]saga.Step, 0, len(q.inputs)) // not t.Steps, because measureSets below reuses that buffer
 	args := make([][]byte, 0, 3*len(q.inputs))
 	for i := range q.inputs {
 		if q.inputs[i].repeat {
@@ -231,7 +231,7 @@ func (q *zsetQuery) sortInputs() {
 	})
 }
 
-// Step names, preallocated for use as the first argument of a step.
+// zcardName is preallocated for use as the first argument of a step.
 var (
 	zcardName = []byte("ZCARD")
 )

@@ -7,11 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Policy restricts what a call may do beyond the top-level command, which the gateway has already checked.
+// Policy restricts the commands and keys that a call uses indirectly. The gateway has already checked the top-level
+// command.
 type Policy struct {
 	// Admit returns the reason why a command with the given flags must not run now, such as a lack of memory or
-	// replicas, or "" if it may run. Scripts call it up to their first write, on any goroutine. If it is nil, all
-	// commands are admitted.
+	// replicas, or "" if it may run. A script calls Admit for each command up to and including its first write, on any
+	// goroutine. If Admit is nil, all commands are admitted.
 	Admit func(command.Flag) reply.Error
 	// User restricts the commands that scripts call and the keys that SORT looks up. If it is nil, everything is
 	// allowed.
@@ -20,7 +21,7 @@ type Policy struct {
 	OnScriptCalls func(calls []ScriptCall)
 }
 
-// maxDenials limits how many denials of one call are reported to ACL LOG.
+// maxDenials is the maximum number of denials that one call reports to ACL LOG.
 const maxDenials = 1024
 
 var deniedInScript = [...]reply.Error{
@@ -53,7 +54,7 @@ func (c *scriptCaller) CheckACL(args [][]byte) (known, allowed bool) {
 }
 
 // Allows implements redis.acl_check_cmd. A nil user may do everything. If the command has the wrong number of
-// arguments, only its name is checked. The slice keys is scratch space.
+// arguments, only its name is checked. keys is scratch space.
 func Allows(table *command.Table, user *acl.User, args [][]byte, keys *[]command.KeyPos) (known, allowed bool) {
 	info, err := table.Resolve(args)
 	switch {

@@ -18,7 +18,7 @@ type Batch struct {
 	interleave  bool // The calls run programs instead of plans.
 	interleaved []interleavedCall
 
-	heads       reply.Writer // the part of each call's reply that was written before its steps ran
+	heads       reply.Writer // the start of each call's reply, written before its steps ran
 	parts       []batchPart
 	steps       []Step
 	stepScratch []Step
@@ -73,7 +73,7 @@ func (b *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
 // SetInterleaved makes the batch interleave the programs of its calls. See CanInterleave.
 func (b *Batch) SetInterleaved() { b.interleave = true }
 
-// SetRepeated makes the call that Reset returned execute a batch of identical calls. See CanRepeat.
+// SetRepeated marks the batch as consisting of identical calls (see CanRepeat). call is the Call returned by Reset.
 func (b *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.registry.repeatCmd }
 
 // CanRepeat reports whether the call can join a batch of identical calls.
@@ -92,7 +92,8 @@ func runRepeated(t *Tx) {
 	repeat(t, len(batch.Calls), func() { batch.Ends = append(batch.Ends, len(t.Out.Buf)) })
 }
 
-// sharesLocks reports whether the call's program is read-only. All calls in a batch are alike in this respect.
+// sharesLocks reports whether the call's program is read-only. For a batch it checks only the first call, because a
+// batch never mixes calls that share locks with calls that do not.
 func (e *Env) sharesLocks(call *Call) bool {
 	if batch := call.Batch; batch != nil {
 		call = &batch.Calls[0]
@@ -113,9 +114,9 @@ func (b *Batch) Release() {
 // Memory returns the approximate size of the batch's buffers in bytes.
 func (b *Batch) Memory() int {
 	n := cap(b.heads.Buf) + (cap(b.steps)+cap(b.stepScratch))*stepBytes
-	for _, p := range b.interleaved[:cap(b.interleaved)] {
-		if p.run != nil {
-			n += cap(p.run.out.Buf) + cap(p.run.tx.scratch.Buf) + 8*cap(p.run.tx.index)
+	for _, call := range b.interleaved[:cap(b.interleaved)] {
+		if call.run != nil {
+			n += cap(call.run.out.Buf) + cap(call.run.tx.scratch.Buf) + 8*cap(call.run.tx.index)
 		}
 	}
 	return n
@@ -125,7 +126,7 @@ func (b *Batch) Memory() int {
 const stepBytes = 100
 
 // CanBatch reports whether the call can join a batch of plans, and whether it is read-only.
-func (e *Env) CanBatch(call *Call) (ok, reads bool) {
+func (e *Env) CanBatch(call *Call) (ok, readOnly bool) {
 	if call.Cmd == e.registry.batchCmd || e.plan(call) == nil || call.hasClientState() {
 		return false, false
 	}

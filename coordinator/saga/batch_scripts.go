@@ -2,10 +2,10 @@ package saga
 
 import "github.com/troupedb/troupe/shard/command"
 
-// Scripts that declare their keys can be batched too. One round loads the keys of all scripts into one workspace, the
+// Scripts that declare their keys can be batched. One round loads the keys of all scripts into one workspace, the
 // scripts run there in sequence, and the prepare request carries all of their writes. The scripts may therefore share
-// keys and come from the same client. If a script needs anything more, the batch ends without any effect and each
-// script runs individually.
+// keys and come from the same client. If a script needs anything outside the workspace, the batch ends without any
+// effect and each script runs individually.
 
 const scriptsName = "~scripts"
 
@@ -18,7 +18,7 @@ var scriptsSpec = command.Spec{
 	Route:  command.RouteSaga,
 }
 
-// ScriptKeys returns the number of keys that a call declares if it can join a batch of scripts, and 0 otherwise.
+// ScriptKeys returns the number of keys that a call declares, or 0 if the call cannot join a batch of scripts.
 func (e *Env) ScriptKeys(call *Call) int {
 	if !e.registry.commands[call.Cmd.ID].Workspace || call.hasClientState() {
 		return 0
@@ -26,7 +26,7 @@ func (e *Env) ScriptKeys(call *Call) int {
 	return len(declaredKeys(call))
 }
 
-// SetScripts makes the call that Reset returned execute a batch of scripts. See ScriptKeys.
+// SetScripts marks the batch as consisting of scripts (see ScriptKeys). call is the Call returned by Reset.
 func (b *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.registry.byName[scriptsName] }
 
 // runScripts is the program of a batch of scripts. If a script stops the batch, Batch.Ends holds only the replies of

@@ -4,8 +4,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Blocked describes a command that waits for a key to become ready. Its Waiter is already in the queues of its keys.
-// Only the first caller to claim the Waiter may end the wait.
+// Blocked describes a command that is waiting for a key to become ready. Its Waiter is already in each key's wait
+// queue. Only the first caller to claim the Waiter may end the wait.
 type Blocked struct {
 	Waiter  *engine.Waiter
 	Keys    [][]byte
@@ -19,7 +19,7 @@ type Blocked struct {
 	Args [][]byte
 	// TimedOut is the reply to send when the timeout expires.
 	TimedOut []byte
-	// Retry is set by the code that blocks the client. It runs the command again unless the client has been answered in
-	// the meantime. It is called when a shard that queued the waiter has moved.
+	// Retry runs the command again, unless the client has received a reply in the meantime. It is set by the code that
+	// blocks the client, and is called when one of the waiter's shards has moved.
 	Retry func()
 }

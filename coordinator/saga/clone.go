@@ -15,7 +15,8 @@ func (c *Call) Clone() *Call {
 	return clone
 }
 
-// CloneInto is like Clone, but reuses the memory of dst's queue, of list and of out.
+// CloneInto copies the call into dst, reusing dst's Queue. It stores the copied arguments in list, and resets out to
+// serve as the copy's output buffer.
 func (c *Call) CloneInto(dst *Call, list *argbuf.List, out *reply.Writer) {
 	queue := append(dst.Queue[:0], c.Queue...)
 	for i := range queue {

@@ -11,14 +11,14 @@ import (
 
 // Port connects a Coordinator to its participants and its client. Its methods must not call back into the Coordinator.
 type Port interface {
-	// SendRequest sends a request to the participant in incarnation p of a member, and does not retain the request. It
-	// returns the response if that is available immediately, which is the case for a local participant that need not
-	// wait and for an unreachable one.
-	SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse
-	// Post runs f on the goroutine of the call's Local, and then arranges for PostDone to be called.
+	// SendRequest sends a request to the participant on member to, in incarnation p. It does not retain the request. It
+	// returns the response if one is available immediately, which is the case if the participant is unreachable, or is
+	// local and need not wait.
+	SendRequest(to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest) *engine.SagaResponse
+	// Post runs f on the client connection's goroutine, and then arranges for PostDone to be called.
 	Post(f func())
-	// Blocked announces that the function being posted blocks the client. From then on, the client is answered through
-	// b.
+	// Blocked announces that the next posted function blocks the client. From then on, the client's reply is delivered
+	// through b.
 	Blocked(b *Blocked)
 	// Reply runs the functions that the program deferred and then sends the reply to the client. It is called once. For
 	// a blocked client, out is empty.
@@ -32,7 +32,7 @@ type Escalator interface {
 	Escalate()
 }
 
-// Handoff identifies the key that a shard has locked for a blocked call that is being resumed.
+// Handoff identifies the key that a shard has locked on behalf of a resumed blocking call.
 type Handoff struct {
 	Shard    int
 	DB       int
@@ -43,12 +43,14 @@ type Handoff struct {
 // Coordinator runs one call as a distributed transaction. It is a pure state machine: its inputs are Start,
 // HandleResponse, PostDone and Tick, and its outputs go to a Port. It is not safe for concurrent use.
 //
-// Each run of the program, called an attempt, proceeds in rounds. A round sends steps to the primaries of their keys,
-// whose participants lock the keys first. When the program has finished, all participants are asked to prepare, unless
-// its only round already did that. The saga is committed once all of them are prepared.
+// Each run of the program, called an attempt, proceeds in rounds. A round sends each step to its key's primary, where
+// the participant locks the key and runs the step. When the program has finished, all participants are asked to
+// prepare, unless the prepare request was already sent with the program's only round. The saga is committed once all
+// participants are prepared.
 //
-// Until then an older call may wound the saga. If a wounded saga is itself waiting for locks, it aborts and restarts
-// with its original age. Deadlocks therefore never persist, and a saga that holds all of its locks always proceeds.
+// Until then, an older call may wound the saga (wound-wait). If a wounded saga is itself waiting for locks, it aborts
+// and restarts with its original age. Deadlocks therefore never persist, and a saga that holds all of its locks always
+// proceeds.
 type Coordinator struct {
 	env     *Env
 	port    Port
@@ -59,16 +61,16 @@ type Coordinator struct {
 	phase        phase
 	attempt      uint64
 	run          *run
-	topo         *topology.Topology // the topology by which the attempt routes its steps
+	topo         *topology.Topology // the topology used to route the attempt's steps
 	participants participantList    // the participants, in order of first use
 	waiting      int                // the number of participants that have not responded
 	posted       bool               // A posted function has not finished yet.
 	replied      bool               // The client has its reply.
 	noWorkspace  bool               // A workspace diverged from the shards, so later attempts run without one.
 	failure      reply.Error        // if set, the call fails with this error instead of being retried
-	escalator    Escalator          // nil if the program may run for as long as it needs
-	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched input. Later attempts
-	// exempt such rounds from the limit.
+	escalator    Escalator          // nil if the program has no time limit
+	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
+	// Later attempts exempt such rounds from the limit.
 	largeInput bool
 
 	attemptState
@@ -80,7 +82,7 @@ type Coordinator struct {
 type attemptState struct {
 	began         int64 // when the attempt or its prepare phase began, by Liveness.Clock
 	sharedLocks   bool  // see engine.SagaRequest.ReadOnly
-	wounded       bool  // An older call is waiting for this one.
+	wounded       bool  // An older call is waiting for this saga's locks.
 	moved         bool  // A shard has moved.
 	mustAbort     bool
 	blockReported bool   // The gateway knows that the client is blocked.
@@ -90,7 +92,7 @@ type attemptState struct {
 	failed        bool   // The reply is an error from the coordinator, not from the program.
 	inDoubt       bool   // The outcome is left to the participants.
 	inEra         bool   // The saga is counted in its era; see participant.Eras.
-	era           uint32 // the era in which it began to commit
+	era           uint32 // the era in which the saga began to commit
 }
 
 // InDoubt reports whether an ended coordinator has left the outcome to the participants.
@@ -108,8 +110,7 @@ func (e *Env) NewCoordinator(id engine.SagaID, call *Call, port Port, handoff *H
 	return c
 }
 
-// ResetCoordinator makes c, which must be new or have ended, the coordinator of another call. It keeps the buffers of
-// c.
+// ResetCoordinator reinitializes c for another call, keeping its buffers. c must be new or have ended.
 func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, port Port) {
 	escalator, _ := port.(Escalator)
 	if escalator != nil && !escalator.OnEventLoop() {
@@ -160,13 +161,15 @@ func (c *Coordinator) proceed() {
 		if c.mustAbort && c.phase < committing {
 			c.abort()
 		}
-		// Abort locally too, or the local participant could vote yes to a participant that missed the no vote.
+		// A remote participant has refused, so abort the local participant now. Otherwise it could vote yes to a
+		// participant that missed the no vote.
 		if c.phase == aborting && c.refused {
 			if i := c.participants.indexToAbort(c.topo.Self); i >= 0 {
 				c.sendDecision(i, engine.RequestAbort)
 			}
 		}
-		// Each participant has either confirmed that it retains the outcome or is protected by an era hold.
+		// The saga may leave its era once each participant has either confirmed that it retains the outcome or is
+		// protected by an era hold.
 		if c.retainOutcome && !c.participants.awaitsReachable() {
 			c.leaveEra()
 		}
@@ -216,8 +219,8 @@ func (c *Coordinator) advance() {
 	}
 }
 
-// conclude decides how to end the saga after its program has finished. Every lock is held and every change is made by
-// then, except for the steps that were deferred to the prepare request.
+// conclude decides how to end the saga after its program has finished. By then every lock is held and every change is
+// made, except for those of the steps that were deferred to the prepare request.
 func (c *Coordinator) conclude() {
 	switch writes := c.writes(); {
 	case writes && c.run.blocked != nil && !c.blockReported:
@@ -237,7 +240,7 @@ func (c *Coordinator) conclude() {
 	case writes:
 		c.commit()
 	case len(c.participants) > 1 && c.env.Liveness.fenced():
-		// Without a lease, its local reads may be older than its remote reads.
+		// The node has no lease, so the saga's local reads may be older than its remote reads.
 		c.failure, c.mustAbort = ErrDown, true
 	default:
 		c.reply() // There is nothing to decide, because all reads were made under locks that are still held.
@@ -250,9 +253,9 @@ func (c *Coordinator) writes() bool {
 		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.wrote })
 }
 
-// prepare sends prepare requests to the participants that have not had one, and reports whether there were any. The
-// local participant goes first; package participant explains why. A purely local saga needs no prepare phase, except to
-// run the steps that the program deferred.
+// prepare sends a prepare request to the participants that have not received one yet, and reports whether there were
+// any. The local participant goes first; package participant explains why. A purely local saga needs no prepare phase,
+// except to run the steps that the program deferred.
 func (c *Coordinator) prepare() bool {
 	if !c.participants.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
 		return false
@@ -303,8 +306,8 @@ func (c *Coordinator) broadcastDecision(kind engine.RequestKind) {
 	}
 }
 
-// release ends a read-only saga without waiting for responses. A participant that misses the request contacts the
-// coordinator later, and has nothing to roll back.
+// release ends a read-only saga without waiting for responses. A participant that misses the request has nothing to
+// roll back, and contacts the coordinator later.
 func (c *Coordinator) release() {
 	for i := range c.participants {
 		p := &c.participants[i]
@@ -315,8 +318,8 @@ func (c *Coordinator) release() {
 	c.phase.to(ended)
 }
 
-// enterEra counts the saga in the current era (see participant.Eras), which keeps participants from forgetting its
-// outcome until it has committed everywhere. An aborted saga need not be counted, because a participant that has
+// enterEra counts the saga in the current era (see participant.Eras), which keeps participants from forgetting the
+// outcome until the saga has committed everywhere. An aborted saga need not be counted, because a participant that has
 // forgotten it votes no anyway.
 func (c *Coordinator) enterEra() {
 	if !c.inEra && !c.retainOutcome {
@@ -350,8 +353,8 @@ func (c *Coordinator) PostDone() {
 	c.proceed()
 }
 
-// WaitsForLocks reports whether the saga is waiting for another saga's locks, including those that only its deferred
-// steps need.
+// WaitsForLocks reports whether the saga is waiting for another saga's locks, either in a round or in the steps
+// deferred to the prepare request.
 func (c *Coordinator) WaitsForLocks() bool {
 	return (c.phase == running || c.phase == concluding) &&
 		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.waiting && p.waitsForLocks })
@@ -373,8 +376,8 @@ func (c *Coordinator) Tick() {
 	c.proceed()
 }
 
-// Abandon ends the coordinator in any phase and unwinds its program. It ignores a panic during the unwinding, because
-// that adds no information and must not stop the supervisor.
+// Abandon ends the coordinator in any phase and unwinds its program. It ignores any panic during the unwinding, because
+// such a panic adds no information and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
 	c.leaveEra()
 	for i := range c.participants {

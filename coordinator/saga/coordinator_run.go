@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// run is one execution of a plan, or of a program as a coroutine. It implements executor. Each call of next resumes it
-// until it finishes, needs steps to be run, or needs localCall to be run. The coordinator does that work and calls next
-// again.
+// run is one execution of a plan or a program, and implements executor. A program runs as a coroutine. Each call to
+// next resumes the run until it finishes, needs steps to be run, or needs localCall to be run. The coordinator does
+// that work and calls next again.
 type run struct {
 	plan          *Plan // nil for a coroutine
 	tx            Tx
@@ -18,22 +18,22 @@ type run struct {
 	out           reply.Writer
 	blocked       *Blocked
 	onEventLoop   bool
-	escalated     bool   // It was stopped because it takes too long for this goroutine.
+	escalated     bool   // The run was stopped because it would take too long on this goroutine.
 	undo          bool   // All of its changes must be rolled back. See Proxy.Undo.
 	finalSteps    []Step // steps that the shards run when they prepare; see Tx.DoAtPrepare
 	finalHasReply bool   // The final step's reply completes out. See Tx.DoLast.
 
 	useWorkspace bool // The program is a script that may use a workspace.
-	confined     bool // It is a batch of scripts whose keys are loaded, and it escalates if it needs anything more.
+	confined     bool // The run is a batch of scripts, and escalates if it needs another round.
 	workspace    *workspace
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.
 
 	tooLarge bool // It was stopped because it exceeded the reply limit.
 
-	steps     []Step        // the steps that it waits for
+	steps     []Step        // the steps that the run is waiting for
 	dest      *reply.Writer // receives their replies
-	localCall func()        // a function that it needs to be run on the goroutine of Call.Local
+	localCall func()        // a function to be run on the client connection's goroutine
 
 	coroutine
 }
@@ -49,15 +49,15 @@ type coroutine struct {
 // abandoned is the panic value that unwinds a program that is being stopped.
 type abandoned struct{}
 
-// newRun returns a run of the call's program, which starts at the first call of next. On an event loop, the run
-// escalates instead of taking long.
+// newRun returns a run of the call's program, which starts at the first call to next. On an event loop, a slow run
+// escalates instead of blocking the loop.
 func (e *Env) newRun(call *Call, onEventLoop, withWorkspace bool) *run {
 	r := &run{}
 	e.resetRun(r, call, onEventLoop, withWorkspace)
 	return r
 }
 
-// resetRun is like newRun, but reuses the memory of a finished run.
+// resetRun initializes r as a run of the call's program, reusing its buffers. r must be new or have finished.
 func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	*r = run{
 		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, onEventLoop: onEventLoop,
@@ -143,7 +143,7 @@ func (r *run) stop() {
 	}
 }
 
-// await suspends the program until the coordinator has provided what it needs.
+// await suspends the program until the coordinator has run the pending steps or local call.
 func (r *run) await() {
 	if r.confined {
 		panic(escalate{})

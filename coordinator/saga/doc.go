@@ -2,9 +2,9 @@
 // isolated. Unlike in the usual saga pattern, no intermediate state is ever visible, because a saga here uses two-phase
 // locking and two-phase commit. Users see it as a transaction.
 //
-// A command is implemented as a Program: sequential code that runs engine commands as Steps, each on the shard of its
-// key, and writes one reply. A program does not depend on how its steps are executed. There are two modes, which give
-// the same result:
+// A command is implemented as a Program: sequential code that runs engine commands as Steps, each on its key's shard,
+// and writes one reply. A program does not depend on how its steps are executed. There are two modes, which give the
+// same result:
 //   - Inline: a Runner locks the mailboxes of all shards involved and runs the program on the caller's goroutine,
 //     without sending messages. If a shard is busy or remote, or a key is locked, the Runner gives up without any
 //     effect.
@@ -15,24 +15,24 @@
 //
 // # Coordinated mode
 //
-// A saga has one participant per node (see package participant). The Coordinator sends them these requests:
+// A saga has one participant per node (see package participant). The Coordinator sends the participants these requests:
 //
-//	Run      lock these keys, run these steps under a journal, and prepare if asked to
-//	Commit   make the changes final and unlock
-//	Abort    roll the changes back and unlock
+//	Run     lock these keys, run these steps under a journal, and prepare if asked to
+//	Commit  make the changes final and unlock
+//	Abort   roll the changes back and unlock
 //
 // The first round locks all keys that are known before the program runs, and runs the first steps. Other keys are
-// locked when a step uses them. No lock is released before the saga ends. A participant that has to wait for a lock
-// reports that, and wounds the younger sagas that hold the lock by notifying their coordinators. A wounded saga that is
-// itself waiting may be part of a deadlock, so it aborts and restarts with the same age. Calls that are known to be
-// read-only share their locks.
+// locked when a step uses them. No lock is released before the saga ends. If a participant has to wait for a lock, it
+// tells its coordinator. It also wounds any younger saga that holds the lock, by notifying that saga's coordinator. A
+// wounded saga that is itself waiting may be part of a deadlock, so it aborts and restarts with the same age. Calls
+// that are known to be read-only share their locks.
 //
 // The calls of several clients may run as one saga, called a Batch. A script that declares its keys runs in a
 // workspace, which is a private copy of those keys on the coordinator's node.
 //
 // Any message may be lost, duplicated or delayed. A coordinator resends a request until it gets a response, and
-// participants never execute a request twice. Each run of a program is a numbered attempt, which identifies the
-// messages of earlier runs.
+// participants never execute a request twice. Each run of a program is an attempt. Messages carry the attempt number,
+// so that messages from earlier attempts can be recognized.
 //
 // Package participant describes how a saga commits and what happens if its coordinator is lost.
 package saga

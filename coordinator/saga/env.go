@@ -21,16 +21,16 @@ import (
 type Env struct {
 	// The commands and their programs.
 	Table    *command.Table
-	DBSize   *command.Info // nil if it is not in the table
+	DBSize   *command.Info // the command that runs a batch; nil if it is not in the table
 	registry registry
 
-	// Where the data is.
+	// Data placement.
 	Slots    *topology.Slots
 	Topology *topology.Store // the latest topology, which maps shards to their primaries
 	Shards   []*shard.Handle
 	Liveness Liveness
 
-	// What the shards of this node share.
+	// State shared by this node's shards.
 	Config         atomic.Pointer[engine.Config]
 	Log            *changelog.Log      // the node's change log, or nil
 	Memory         *shard.Memory       // keeps the node within its maxmemory
@@ -69,7 +69,7 @@ type Env struct {
 	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
 
-	// The numbering of sagas. These fields are written often, so they are kept away from those that commands read.
+	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	Eras        participant.Eras // tells participants which outcomes they may forget
 	lastID      atomic.Uint64    // the latest saga ID, without the incarnation
 	lastAttempt atomic.Uint64    // the latest attempt number of any saga
@@ -105,8 +105,8 @@ func (e *Env) Open(slots *topology.Slots, shards []*shard.Handle) {
 // scriptSeed returns the seed for a script's math.random. Each script gets a different seed and, as in Redis, the
 // sequence of seeds is the same after every start of the node.
 func (e *Env) scriptSeed() uint32 {
-	const odd = 0x9e3779b1 // about 2^32 divided by the golden ratio, which spreads consecutive seeds
-	return (e.lastSeed.Add(1) - 1) * odd
+	const goldenRatio = 0x9e3779b1 // about 2^32 divided by the golden ratio, which spreads consecutive seeds
+	return (e.lastSeed.Add(1) - 1) * goldenRatio
 }
 
 // A saga ID consists of the milliseconds since idEpoch, a sequence number within that millisecond, and the
@@ -119,7 +119,7 @@ const (
 )
 
 // NewID returns the ID of a new saga. The ID also serves as the saga's age, which is comparable across nodes to the
-// extent that their clocks agree. The time now is in Unix milliseconds.
+// extent that their clocks agree. now is in Unix milliseconds.
 func (e *Env) NewID(now int64) engine.SagaID {
 	for {
 		last := e.lastID.Load()

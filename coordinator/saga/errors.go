@@ -2,7 +2,7 @@ package saga
 
 import "github.com/troupedb/troupe/shard/reply"
 
-// The replies to calls that have failed as a whole.
+// Error replies for calls that failed as a whole.
 const (
 	// ErrRolledBack means that a bug or a crash aborted the call.
 	ErrRolledBack reply.Error = "ERR internal error: the command was aborted and rolled back"

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The errors of EVAL itself and of commands that scripts call.
+// Errors returned by EVAL and FCALL, and by commands called from scripts.
 const (
 	errNoFunction    reply.Error = "ERR Function not found"
 	errKeysNumber    reply.Error = "ERR Bad number of keys provided"
@@ -25,8 +25,8 @@ const (
 	errScriptWrite   reply.Error = "ERR Write commands are not allowed from read-only scripts."
 )
 
-// inlineSteps is how many Lua instructions a script may execute on an event loop, which takes a few milliseconds. A
-// longer script is rolled back and runs again as an actor, where it delays only the clients that need its keys.
+// inlineSteps is how many Lua instructions a script may execute on an event loop. It corresponds to a few milliseconds.
+// A longer script is rolled back and runs again as an actor, where it delays only the clients that need its keys.
 const inlineSteps = 200_000
 
 // inlineTicks is how many ticks may pass while a script runs on an event loop. It is needed because a script with few
@@ -38,7 +38,7 @@ type unwinding struct{ panicked any }
 
 func (u *unwinding) Error() string { return fmt.Sprint("unwinding: ", u.panicked) }
 
-// tooLong is the abort reason of a script that must leave its event loop.
+// tooLong is the abort reason for a script that has run too long on an event loop.
 var tooLong = &unwinding{escalate{}}
 
 // scriptRun holds the state of a script execution. A Tx reuses it for its next script.
@@ -64,7 +64,7 @@ func fcall(t *Tx) {
 	t.runScript(script.Request{Function: f})
 }
 
-// Functions returns the libraries as this transaction sees them.
+// Functions returns the function libraries as this transaction sees them.
 func (t *Tx) Functions() *script.Functions {
 	if t.functions != nil {
 		return t.functions
@@ -72,8 +72,8 @@ func (t *Tx) Functions() *script.Functions {
 	return t.env.Scripts.Functions()
 }
 
-// UseFunctions sets the libraries for the rest of this transaction.
-func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
+// UseFunctions sets the function libraries for the rest of this transaction.
+func (t *Tx) UseFunctions(functions *script.Functions) { t.functions = functions }
 
 // InScript reports whether the running command was called by a script.
 func (t *Tx) InScript() bool { return t.scripted }
@@ -155,8 +155,8 @@ func (t *Tx) wallTime() int64 {
 	return t.Now
 }
 
-// setWaiting tells the ScriptTracker whether the script that t runs is waiting instead of executing. It does nothing if
-// no tracked script is running.
+// setWaiting tells the ScriptTracker whether the current script is waiting instead of executing. It does nothing if no
+// tracked script is running.
 func (t *Tx) setWaiting(waiting bool) {
 	if t.script != nil && t.script.caller.running != nil {
 		t.env.ScriptTracker.setWaiting(t.script.caller.running, waiting, t.wallTime())
@@ -171,8 +171,8 @@ func repanic(err error) {
 	}
 }
 
-// FlagsOf returns the flags of a command with the given arguments. For scripts and functions, they depend on the flags
-// that the code declares.
+// FlagsOf returns the flags of a command with the given arguments. For a script or function, the result depends on the
+// flags that its code declares.
 func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	var req script.Request
 	switch cmd.Spec {
@@ -232,7 +232,7 @@ type scriptCaller struct {
 	readOnly     bool
 	allowOOM     bool           // The script may write even when memory is full.
 	wrote        bool           // After its first write, a script is no longer subject to admission checks.
-	read         bool           // The script has read, and its declared keys are being tracked.
+	read         bool           // The script has read a key, so its declared keys are tracked for client-side caching.
 	running      *runningScript // nil on an event loop
 	calls        []ScriptCall
 	monitorBytes int    // the size of the arguments saved in calls
@@ -286,7 +286,8 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	}
 }
 
-// reject replies with an error to a command that the script may not call. If the command does not exist, info is nil.
+// reject replies with an error to a command that the script is not allowed to call. info is nil if the command does not
+// exist.
 func (c *scriptCaller) reject(info *command.Info, reason reply.Error, w *reply.Writer) {
 	from := len(w.Buf)
 	w.Error(reason)
@@ -305,8 +306,8 @@ func (c *scriptCaller) recordCall(call ScriptCall, response []byte) {
 	c.calls = append(c.calls, call)
 }
 
-// clearPropagatedError clears the error of the last call if the script returns that same error. The script's reply is
-// counted too, so the error would otherwise count twice.
+// clearPropagatedError clears the last call's error if the script returns that same error. The script's own reply is
+// also counted in the error statistics, so the error would otherwise be counted twice.
 func (c *scriptCaller) clearPropagatedError(response []byte) {
 	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed &&
 		bytes.HasPrefix(response, bytes.TrimSpace(c.calls[n].Error)) {
@@ -319,7 +320,7 @@ type ScriptCall struct {
 	Cmd      *command.Info // nil for an unknown command
 	Failed   bool
 	Rejected bool   // The command failed before it ran.
-	Error    []byte // an error reply with only the code of the error that the script caught, or nil
+	Error    []byte // the error that the script caught, reduced to its code, or nil
 	DB       int
 	Args     [][]byte // nil unless a client is monitoring
 }
@@ -329,7 +330,7 @@ const (
 	maxCalls = 1 << 16
 	// maxMonitorBytes limits the arguments that one script saves for MONITOR. Later calls are shown by name only.
 	maxMonitorBytes = 16 << 20
-	// sliceHeaderBytes is what each kept argument costs in addition to its content, even if it is empty.
+	// sliceHeaderBytes is the memory overhead of each saved argument, even an empty one.
 	sliceHeaderBytes = 24
 )
 

@@ -11,8 +11,8 @@ func IsEval(cmd *command.Info) bool {
 	return cmd.Spec == &evalSpec || cmd.Spec == &evalRoSpec || cmd.Spec == &evalshaSpec || cmd.Spec == &evalshaRoSpec
 }
 
-// Proxy executes the commands of a script that runs outside its saga, as a script under the debugger does. It may be
-// used only by a program that runs as an actor.
+// Proxy executes commands for a script that runs outside its saga, as a script does under the debugger. It may be used
+// only by a program that runs as an actor.
 type Proxy struct{ c *scriptCaller }
 
 // NewProxy returns a Proxy that runs the commands of the script req within t.

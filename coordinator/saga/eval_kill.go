@@ -7,8 +7,8 @@ type KillResult struct {
 	Oldest int64
 }
 
-// KillSlow kills the slow scripts of a kind that have not written. Unlike Kill, it does not fall back to the oldest
-// script, because in a cluster that choice depends on all nodes.
+// KillSlow kills every slow script of the given kind, unless the script has already written. Unlike Kill, it does not
+// fall back to the oldest script, because in a cluster the oldest script may be on another node.
 func (st *ScriptTracker) KillSlow(kind ScriptKind) (result KillResult) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -11,8 +11,8 @@ var transactionCommands = []Command{
 	{Spec: &execSpec, Run: runExec, Plan: &Plan{Fits: isSimpleExec, Steps: queuedSteps, AppendReplies: true}},
 }
 
-// execSpec is the internal command that the gateway calls for EXEC, with the connection's queued commands. The gateway
-// defines the spec of EXEC itself.
+// execSpec describes the internal command through which the gateway executes a connection's queued commands. The
+// gateway defines the spec of the client-facing EXEC command.
 var execSpec = command.Spec{
 	Name:   ExecName,
 	Number: 274,
@@ -53,7 +53,7 @@ func leadingSingleKeySteps(t *Tx, queue []Queued) []Step {
 	t.steps = t.steps[:0]
 	for i := range queue {
 		cmd, args := queue[i].Cmd, queue[i].Args
-		if cmd.Flags&command.Write != 0 { // A read that ran as an internal step would not count for CLIENT TRACKING.
+		if cmd.Flags&command.Write != 0 { // Only writes are converted, because CLIENT TRACKING ignores internal reads.
 			cmd = t.env.SingleKeyCommand(cmd, len(args))
 		}
 		if cmd.Route != command.RouteSingle || cmd.KeyPos <= 0 {

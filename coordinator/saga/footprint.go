@@ -14,7 +14,7 @@ type footprint struct {
 	env    *Env
 	keys   []keyRef
 	shards shard.Set
-	// fullShards holds the shards in which the call needs every key.
+	// fullShards holds the shards that the call locks in their entirety.
 	fullShards shard.Set
 	keyScratch []command.KeyPos
 }
@@ -71,8 +71,8 @@ func (f *footprint) add(call *Call) {
 	}
 }
 
-// StartSlot returns the first slot of a call that visits shards one at a time, as SCAN does. It returns false if the
-// call is not of that kind or is scoped to this node.
+// StartSlot returns the first slot of a call that visits shards one at a time, as SCAN does. It returns false for any
+// other call, and for a call that is scoped to this node.
 func (e *Env) StartSlot(call *Call) (start uint16, ok bool) {
 	startSlot := e.registry.commands[call.Cmd.ID].StartSlot
 	if startSlot == nil || call.NodeScope != nil {
@@ -94,8 +94,8 @@ func (f *footprint) mayUseAnyShard(call *Call) bool {
 // selectName is the name of SELECT, which changes the database for the rest of a transaction.
 const selectName = "select"
 
-// selectedDB returns the database after a SELECT with the given arguments. If they are invalid, SELECT fails and the
-// result is db.
+// selectedDB returns the current database after a SELECT with the given arguments. If the arguments are invalid, SELECT
+// fails, so the result is db.
 func selectedDB(args [][]byte, db int) int {
 	if n, ok := num.ParseInt(args[1]); ok && n >= 0 && n < keyspace.Databases {
 		return int(n)

@@ -16,7 +16,7 @@ import (
 // Runner executes calls inline, on the goroutine of one event loop. It is reusable but not safe for concurrent use.
 type Runner struct {
 	footprint
-	tx  Tx              // what the program sees
+	tx  Tx              // the context passed to the program
 	txn shard.InlineTxn // executes the program's steps
 
 	committed bool // The last call finished and will not be rolled back.
@@ -31,7 +31,7 @@ func (e *Env) NewRunner() *Runner {
 	return &Runner{footprint: e.newFootprint(), txn: shard.NewInlineTxn(e.Shards, e.Tracking)}
 }
 
-// maxScratchBytes is the largest buffer for step replies that is kept between calls.
+// maxScratchBytes is the largest step reply buffer that is kept between calls.
 const maxScratchBytes = 1 << 20
 
 // escalate is the panic value that unwinds a program that cannot continue where it is running. An inline call restarts
@@ -98,7 +98,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
 	t.env, t.exec = r.env, r
 	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
-	t.Nested, t.deferred, t.then = false, t.deferred[:0], Queued{}
+	t.Nested, t.deferred, t.nextCommand = false, t.deferred[:0], Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
@@ -124,7 +124,9 @@ func (r *Runner) run(call *Call) (ok bool) {
 	call.Out.EndLimit()
 	r.committed = true
 	r.txn.Commit(call.Out)
-	if len(call.Queue) > 0 { // A client that waits for several keys is served from the one that became ready first.
+	// After an EXEC, serve blocked clients in command order, so that each is served from the key that became ready
+	// first.
+	if len(call.Queue) > 0 {
 		for i := range r.keys {
 			r.txn.ServeBlockedOn(r.keys[i].shard, r.env.Liveness.Wall)
 		}
@@ -136,9 +138,9 @@ func (r *Runner) run(call *Call) (ok bool) {
 	return true
 }
 
-// lockAttempts is how many times a call tries to lock its shards' mailboxes before it falls back to a coordinator. It
-// yields the processor between attempts. Retrying pays off because a coordinated call costs twenty times as much and
-// keeps the shards busy, which makes other calls fall back too.
+// lockAttempts is how many times a call tries to lock its shards' mailboxes before it falls back to a coordinator. The
+// call yields the processor between attempts. Retrying pays off because a coordinated call costs twenty times as much
+// and keeps the shards busy, which makes other calls fall back too.
 const lockAttempts = 16
 
 // begin locks all needed shards and reports whether it succeeded.
@@ -184,8 +186,8 @@ func (r *Runner) mustWait(now int64) bool {
 // do implements executor.
 func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 	checkLimit(t.Out)
-	limitsRound := !w.Limited()
-	if limitsRound {
+	setsLimit := !w.Limited()
+	if setsLimit {
 		w.Limit(t.ReplyLimit())
 	}
 	for i := range steps {
@@ -203,7 +205,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		}
 		checkLimit(w)
 	}
-	if limitsRound {
+	if setsLimit {
 		w.EndLimit()
 	}
 }
@@ -269,7 +271,8 @@ func (r *Runner) lockedShards(t *Tx) []shard.View {
 }
 
 // logEnd returns the position of the node's last log record, or 0 if there is no log. A call that reads shards without
-// running steps depends on that position, because nothing records which changes it has seen.
+// running steps must hold its reply until this position is committed, because nothing records which changes the call
+// has seen.
 func (r *Runner) logEnd() uint64 {
 	if r.env.Log == nil {
 		return 0

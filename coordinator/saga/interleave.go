@@ -8,14 +8,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Calls whose programs need several rounds, such as SINTER or COPY, can be batched too. Their programs are interleaved:
-// the next steps of all of them form one round. The calls of such a batch must therefore not conflict. Either all of
-// them are read-only, or none uses a key that another one writes.
+// Calls whose programs need several rounds, such as SINTER or COPY, are batched by interleaving their programs: each
+// round combines the next steps of every program. The calls in such a batch must therefore not conflict. Either all of
+// them are read-only, or no call uses a key that another call writes.
 
 // interleavedCall is one call of an interleaved batch.
 type interleavedCall struct {
 	run         *run
-	duplicateOf int  // the index of an identical earlier call whose reply this one shares, or -1
+	duplicateOf int  // the index of an identical earlier call whose reply is reused, or -1
 	done        bool // Its program has finished.
 }
 
@@ -52,43 +52,43 @@ func runInterleaved(t *Tx) {
 	}
 	batch.Ends, batch.heads.Buf = batch.Ends[:0], batch.heads.Buf[:0]
 	for i := range list {
-		p := list[i]
-		if p.duplicateOf >= 0 {
-			p.run = list[p.duplicateOf].run
+		call := list[i]
+		if call.duplicateOf >= 0 {
+			call.run = list[call.duplicateOf].run
 		}
-		if p.run.escalated || p.run.tooLarge {
+		if call.run.escalated || call.run.tooLarge {
 			batch.Ends = append(batch.Ends, RunSeparately)
 			continue
 		}
-		if p.duplicateOf < 0 {
-			outer.finalSteps = append(outer.finalSteps, p.run.finalSteps...)
+		if call.duplicateOf < 0 {
+			outer.finalSteps = append(outer.finalSteps, call.run.finalSteps...)
 		}
-		t.Out.Raw(p.run.out.Buf)
-		t.Out.Errs += p.run.out.Errs
+		t.Out.Raw(call.run.out.Buf)
+		t.Out.Errs += call.run.out.Errs
 		batch.Ends = append(batch.Ends, len(t.Out.Buf))
 	}
 }
 
-// RunSeparately marks a call in Batch.Ends that was stopped without effect because it would have kept the others
-// waiting. The caller must run it by itself.
+// RunSeparately in Batch.Ends marks a call that was stopped, without effect, because it would have delayed the rest of
+// the batch. The caller must run that call individually.
 const RunSeparately = -1
 
 // startInterleaved starts the programs of all calls, reusing the memory of earlier runs.
 func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 	b.interleaved = slices.Grow(b.interleaved[:0], len(b.Calls))[:len(b.Calls)]
 	for i := range b.Calls {
-		call, p := &b.Calls[i], &b.interleaved[i]
+		call, entry := &b.Calls[i], &b.interleaved[i]
 		call.Now = t.Now
-		if p.run == nil {
-			p.run = &run{}
+		if entry.run == nil {
+			entry.run = &run{}
 		}
-		if p.duplicateOf = findDuplicate(b.Calls[:i], call); p.duplicateOf >= 0 {
-			p.done = true
+		if entry.duplicateOf = findDuplicate(b.Calls[:i], call); entry.duplicateOf >= 0 {
+			entry.done = true
 			continue
 		}
-		p.done = false
-		t.env.resetRun(p.run, call, onEventLoop, false)
-		p.run.interleaved = true
+		entry.done = false
+		t.env.resetRun(entry.run, call, onEventLoop, false)
+		entry.run.interleaved = true
 	}
 }
 
@@ -106,15 +106,14 @@ func findDuplicate(calls []Call, call *Call) int {
 	return -1
 }
 
-// advanceInterleaved resumes each program whose steps have been answered. It returns false once all programs have
-// finished.
+// advanceInterleaved resumes each program whose steps have completed. It returns false once all programs have finished.
 func advanceInterleaved(list []interleavedCall) (more bool) {
 	for i := range list {
-		p := &list[i]
-		if !p.done && p.run.steps == nil {
-			p.done = !p.run.next()
+		call := &list[i]
+		if !call.done && call.run.steps == nil {
+			call.done = !call.run.next()
 		}
-		more = more || !p.done
+		more = more || !call.done
 	}
 	return more
 }
@@ -126,31 +125,31 @@ func runInterleavedRound(t *Tx, list []interleavedCall) {
 	batch.steps = batch.steps[:0]
 	w := reply.Writer{Buf: batch.heads.Buf} // Append, because the replies of earlier rounds are still in use.
 	for i := range list {
-		if p := &list[i]; !p.done && (w.Proto == 0 || w.Proto == p.run.dest.Proto) {
-			w.Proto = p.run.dest.Proto
-			batch.steps = append(batch.steps, p.run.steps...)
+		if call := &list[i]; !call.done && (w.Proto == 0 || w.Proto == call.run.dest.Proto) {
+			w.Proto = call.run.dest.Proto
+			batch.steps = append(batch.steps, call.run.steps...)
 		}
 	}
 	t.DoIn(&w, batch.steps)
-	done := batch.steps
+	executed := batch.steps
 	for i := range list {
-		p := &list[i]
-		if p.done || p.run.dest.Proto != w.Proto {
+		call := &list[i]
+		if call.done || call.run.dest.Proto != w.Proto {
 			continue
 		}
-		dest := p.run.dest
-		for j := range p.run.steps {
-			s := &p.run.steps[j]
-			if dest == &p.run.tx.scratch {
-				s.Reply, s.to = done[j].Reply, replySet
+		dest := call.run.dest
+		for j := range call.run.steps {
+			s := &call.run.steps[j]
+			if dest == &call.run.tx.scratch {
+				s.Reply, s.to = executed[j].Reply, replySet
 				continue
 			}
 			s.from = len(dest.Buf)
-			dest.Buf = append(dest.Buf, done[j].Reply...)
+			dest.Buf = append(dest.Buf, executed[j].Reply...)
 			s.to = len(dest.Buf)
 		}
-		done = done[len(p.run.steps):]
-		p.run.steps = nil
+		executed = executed[len(call.run.steps):]
+		call.run.steps = nil
 	}
 	batch.heads.Buf = w.Buf
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The reply of a saga is limited as a whole, and so are the replies of each round of steps and of each redis.call. A
-// saga that exceeds a limit is rolled back, so a write whose reply is too large neither loses data nor is misreported.
+// The reply limit applies to a saga's whole reply, to the replies of each round of steps, and to the reply of each
+// redis.call. A saga that exceeds the limit is rolled back, so a write whose reply is too large has no effect and is
+// reported as failed.
 
 // tooLarge is the panic value that unwinds a program that has exceeded the reply limit.
 type tooLarge struct{}
@@ -17,8 +18,8 @@ type tooLarge struct{}
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
 func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Allowance) }
 
-// Require aborts the saga with reply.ErrTooLarge if n bytes exceed the reply limit. Programs call it before they
-// allocate memory whose size the request can multiply.
+// Require aborts the saga with reply.ErrTooLarge if n bytes exceed the reply limit. Programs call it before any
+// allocation that a small request could make arbitrarily large.
 func (t *Tx) Require(n int) {
 	if limit := t.ReplyLimit(); limit > 0 && n > limit {
 		panic(tooLarge{})
@@ -57,8 +58,8 @@ func (c *Coordinator) mayExceedLimit() bool {
 	return c.run.plan == nil && c.dest != nil && c.run.tx.fetchesInput(c.steps, c.dest)
 }
 
-// allowance returns the limit class for the current round. Rounds are examined for an exemption only after one has
-// exceeded the limit, because that is rare and the examination allocates.
+// allowance returns the limit class for the current round. It checks for an exemption only if an earlier attempt
+// exceeded the limit, because that is rare and the check allocates.
 func (c *Coordinator) allowance() engine.LimitClass {
 	if c.largeInput && c.mayExceedLimit() {
 		return engine.Unlimited
@@ -80,8 +81,8 @@ func (c *Coordinator) onRoundTooLarge() {
 // failTooLarge aborts the saga without retrying it.
 func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance.LimitError(), true }
 
-// noteFailedParticipants gives the call the limit class engine.Probation if a node that received steps of the last
-// attempt has failed since, because those steps may have caused the failure. The calls of a batch keep that class when
+// noteFailedParticipants switches the call to the limit class engine.Probation if a node failed after receiving steps
+// from the last attempt, because those steps may have caused the failure. The calls of a batch keep that class when
 // they run separately.
 func (c *Coordinator) noteFailedParticipants() {
 	if len(c.participants) == 0 {

@@ -11,17 +11,17 @@ import (
 type participantState struct {
 	member      topology.MemberNumber
 	incarnation topology.IncarnationID
-	// The incarnation that must still acknowledge retaining the outcome, or 0; see participant.Eras.Hold.
+	// heldFor is the incarnation that has yet to acknowledge retaining the outcome, or 0. See participant.Eras.Hold.
 	heldFor        topology.IncarnationID
 	round          uint32
-	kind           engine.RequestKind // of the latest request
+	kind           engine.RequestKind // the kind of the latest request
 	mayHaveArrived bool               // A request may have reached the participant.
 	prepareSent    bool
 	waiting        bool // The latest request is unanswered.
 	idleSinceTick  bool // Nothing has been sent since the last tick.
 	waitsForLocks  bool
 	wrote          bool
-	stepsSent      bool // Steps were actually sent, and not rejected by this node.
+	stepsSent      bool // Steps were sent to it, as opposed to failing immediately on this node.
 	lost           bool // It became unreachable before the attempt was decided.
 
 	// The replies of the latest round.
@@ -42,8 +42,7 @@ func (list participantList) indexOfMember(n topology.MemberNumber) int {
 	return -1
 }
 
-// indexOfIncarnation returns the index of the participant on whose behalf incarnation p responds, or -1 if there is
-// none.
+// indexOfIncarnation returns the index of the participant that incarnation p responds for, or -1 if there is none.
 func (list participantList) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
 	if i := slices.IndexFunc(list, func(part participantState) bool { return part.incarnation == p }); i >= 0 {
 		return i
@@ -55,8 +54,8 @@ func (list participantList) indexOfIncarnation(p topology.IncarnationID, e *Env)
 	})
 }
 
-// mayHaveVoted reports whether a participant on another node may have voted to commit and may still act on that. This
-// includes one that is down and has no disk, because its process may be alive behind a partition.
+// mayHaveVoted reports whether a participant on another node may have voted to commit and may still act on that vote.
+// Even a participant that is down and has no disk counts, because its process may be alive behind a partition.
 func (list participantList) mayHaveVoted(topo *topology.Topology) bool {
 	return slices.ContainsFunc(list, func(p participantState) bool {
 		m, _ := topo.Successor(p.incarnation)
@@ -74,8 +73,7 @@ func (list participantList) awaitsReachable() bool {
 	return slices.ContainsFunc(list, func(p participantState) bool { return p.waiting && p.heldFor == 0 })
 }
 
-// releaseEraHold records that the participant no longer has to be told to retain the outcome of a saga from the given
-// era.
+// releaseEraHold releases the participant's hold on the given era, if it has one. See participant.Eras.Hold.
 func (p *participantState) releaseEraHold(e *Env, era uint32) {
 	if p.heldFor != 0 {
 		e.Eras.Release(p.heldFor, era)
@@ -105,8 +103,8 @@ func (b *coordinatorBuffers) saveReplies(resp *engine.SagaResponse) (out []byte,
 	return b.replies[n:len(b.replies):len(b.replies)], b.ends[k:len(b.ends):len(b.ends)]
 }
 
-// indexToAbort returns the index of the participant on a member if a request may have reached it and it has not been
-// told to abort. Otherwise it returns -1.
+// indexToAbort returns the index of the member's participant if it still needs an abort request: an earlier request may
+// have reached it, and it has not been told to abort. Otherwise indexToAbort returns -1.
 func (list participantList) indexToAbort(to topology.MemberNumber) int {
 	if i := list.indexOfMember(to); i >= 0 && list[i].mayHaveArrived && list[i].kind != engine.RequestAbort {
 		return i

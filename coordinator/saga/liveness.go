@@ -7,15 +7,15 @@ import (
 )
 
 // A saga is atomic only if it held all of its locks at one point in time. Locks can be lost without the coordinator
-// being notified: when a participant's process exits, and when other nodes end the saga because they consider the
+// being notified in two ways: a participant's process exits, or other nodes end the saga because they consider the
 // coordinator's node down. Both take time. A coordinator therefore asks its participants to confirm their locks only if
 // it was slow or its node recently had no lease.
 const (
-	// confirmAfter is the number of milliseconds after which a coordinator counts as slow. Replacing a process that has
-	// exited, or declaring a node down, takes longer than that.
+	// confirmAfter is the number of milliseconds after which a coordinator counts as slow. Replacing an exited process
+	// or declaring a node down takes longer.
 	confirmAfter = catalog.MinRestartTime
-	// confirmAfterLapse is the number of milliseconds after a node regains its lease during which its coordinators
-	// always confirm their locks. Other nodes may learn late that it was down, and later still that it is up again.
+	// For confirmAfterLapse milliseconds after a node regains its lease, its coordinators always confirm their locks.
+	// Other nodes may be slow to learn that the node was down, and slower still to learn that it is up again.
 	confirmAfterLapse = 30_000
 )
 

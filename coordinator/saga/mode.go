@@ -5,10 +5,10 @@ package saga
 // reads, looks up or stores one chunk of the elements.
 type ChunkLimits struct {
 	// MaxInline is the maximum number of elements that a program may handle on an event loop or while it holds mailbox
-	// locks. Handling that many takes a few milliseconds.
+	// locks. It corresponds to a few milliseconds of work.
 	MaxInline int
-	// PerStep is how many elements each step handles when there are more than MaxInline. That takes about a
-	// millisecond.
+	// PerStep is how many elements each step handles when there are more than MaxInline. It corresponds to about a
+	// millisecond of work.
 	PerStep int
 }
 
@@ -30,15 +30,16 @@ func (m Mode) Coordinated() bool {
 // Scripted reports whether the command was called by a script.
 func (m Mode) Scripted() bool { return m.t.scripted }
 
-// LeaveLoop returns only if the program is not running on an event loop. Otherwise the program is rolled back and runs
-// again as an actor.
+// LeaveLoop moves the program off the event loop. If the program is running on one, LeaveLoop does not return: the
+// program is rolled back and runs again as an actor.
 func (m Mode) LeaveLoop() {
 	if m.t.exec.mustNotBlock() {
 		panic(escalate{})
 	}
 }
 
-// LeaveBatch returns only if the program is not part of a batch. Otherwise it is stopped and runs again by itself.
+// LeaveBatch takes the program out of its interleaved batch. If the program is in one, LeaveBatch does not return: the
+// program is stopped and runs again individually.
 func (m Mode) LeaveBatch() {
 	if r, ok := m.t.exec.(*run); ok && r.interleaved {
 		panic(escalate{})

@@ -34,14 +34,14 @@ var transitions = [ended + 1][]phase{
 	concluding: {
 		committing, // All participants have prepared, or have committed on their own.
 		ended,      // Nothing was written, so there is nothing to decide.
-		aborting,   // For the same reasons as from running.
+		aborting,   // The causes are the same as in the running phase.
 	},
 	committing: {
 		ended, // All participants know the outcome.
 	},
 	aborting: {
 		running,          // All participants have rolled back, and the next attempt starts.
-		awaitingTopology, // Likewise, but the topology that misrouted this attempt is still the latest.
+		awaitingTopology, // All have rolled back, but the topology that misrouted this attempt is still the latest.
 		ended,            // The call has failed or continues elsewhere.
 		committing,       // The participants had already committed on their own.
 		aborting,         // The coordinator panicked and resends the abort.

@@ -35,8 +35,8 @@ func (p *Plan) run(t *Tx) {
 	}
 }
 
-// SingleKeyCommand returns the command to execute for a call of cmd with argc arguments. That is the equivalent engine
-// command if the call has a single key and there is one, and cmd otherwise.
+// SingleKeyCommand returns the command to execute for a call of cmd with argc arguments. If the call has a single key
+// and cmd has an equivalent engine command (see Plan.SingleKey), it returns that command. Otherwise it returns cmd.
 func (e *Env) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
 	if single := e.registry.singleKey[cmd.ID]; single != nil && argc == 2 {
 		return single

@@ -22,7 +22,7 @@ const (
 // readahead holds the script's latest reply that may contain key names.
 type readahead struct {
 	reply  []byte
-	offset int // where the names that have not been fetched yet begin
+	offset int // the offset in reply of the first name that has not been fetched yet
 	window int // how many keys to fetch next time; 0 disables readahead
 }
 
@@ -50,7 +50,8 @@ func (r *readahead) next() []byte {
 	return nil
 }
 
-// predict returns the keys that the script will probably access after key and that are not in the workspace yet.
+// predict returns the keys that the script will probably access after key, omitting any that are already in the
+// workspace.
 func (r *readahead) predict(key []byte, ws *workspace) (names [][]byte) {
 	if r.window == 0 {
 		return nil

@@ -10,9 +10,10 @@ import (
 
 var makers = shard.Makers()
 
-// ReadFromReplica runs a single-key read on a replica of its shard, and reports whether it could. Only the log may
-// modify a replica, so the command runs in a workspace that holds the key's value. Large values are left to the
-// primary. So are keys that expire soon, because the primary's clock decides when they do.
+// ReadFromReplica runs a single-key read on a replica of the key's shard. Only the replication log may modify a
+// replica, so the command runs in a workspace that holds a copy of the value. ReadFromReplica returns false if the read
+// must go to the primary instead. That is the case for large values, and for keys that expire soon, because the
+// primary's clock decides when a key expires.
 func (e *Env) ReadFromReplica(replica *keyspace.Keyspace, r *engine.Request) bool {
 	if r.Cmd.Flags&command.ReadOnly == 0 || !e.registry.workspaceSafe[r.Cmd.ID] {
 		return false

@@ -29,8 +29,8 @@ func (c *Coordinator) abortIfWounded() {
 	}
 }
 
-// recordResponse records a participant's response, or the reason why there will be none. It leaves the consequences to
-// proceed.
+// recordResponse records a participant's response, or the reason why there will be none. The caller must then call
+// proceed to act on it.
 func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
 	p := &c.participants[i]
 	switch resp.Kind {
@@ -66,8 +66,8 @@ func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
 	}
 }
 
-// stepFailed aborts an attempt in which a step has failed. If a script with a workspace had deferred that step, the
-// script runs again without a workspace, so that it sees the error at the command that causes it.
+// stepFailed aborts an attempt in which a step has failed. If the step was a deferred write from a script's workspace,
+// the script runs again without a workspace, so that it sees the error at the command that causes it.
 func (c *Coordinator) stepFailed() {
 	if c.phase == concluding && c.run.useWorkspace {
 		c.run.diverged = true
@@ -108,9 +108,9 @@ func (c *Coordinator) onUndelivered(p *participantState, reason engine.ResponseK
 	}
 }
 
-// retainOutcomeFor handles a participant that cannot be told to commit. It may ask the other participants for the
-// outcome long after they would normally have forgotten it, so they are told to retain it. Once they have confirmed
-// that, the saga leaves its era (see participant.Eras), so that the outcomes of other sagas can be forgotten.
+// retainOutcomeFor handles a participant that cannot be told to commit. That participant may ask the others for the
+// outcome long after they would normally have forgotten it, so they are told to retain it. Once they have acknowledged,
+// the saga leaves its era (see participant.Eras), so that the outcomes of other sagas can be forgotten.
 func (c *Coordinator) retainOutcomeFor(unreachable *participantState) {
 	if unreachable.heldFor == 0 && unreachable.waiting {
 		_, successor := c.env.topology().Successor(unreachable.incarnation)
@@ -128,8 +128,8 @@ func (c *Coordinator) retainOutcomeFor(unreachable *participantState) {
 }
 
 // RetainOutcome tells the participants of a committed saga to retain the outcome. It is called before a coordinator is
-// abandoned, because a participant that missed the commit will ask the others. Each participant is tried once, even if
-// sending to another one panics.
+// abandoned, because a participant that missed the commit will ask the others. One request is sent to each participant,
+// even if an earlier send panics.
 func (c *Coordinator) RetainOutcome() {
 	if c.phase != committing {
 		return
@@ -157,9 +157,10 @@ func (c *Coordinator) onAborted(p *participantState) {
 	}
 }
 
-// onCommitted handles a participant that has committed, either on request or because the participants decided so while
-// they could not reach this node. Once the participants have been asked to retain the outcome, a response with retained
-// set to false is ignored: it answers an earlier request, and the latest one may have been lost.
+// onCommitted handles a participant that has committed, either on request or because the participants decided the
+// outcome while they could not reach this node. Once the participants have been asked to retain the outcome, a response
+// with retained set to false is ignored. Such a response answers an earlier request, and the request to retain may have
+// been lost.
 func (c *Coordinator) onCommitted(p *participantState, retained bool) {
 	if c.phase == committing {
 		if retained || !c.retainOutcome {
@@ -227,13 +228,13 @@ func (c *Coordinator) finishAbort() {
 			c.sendDecision(i, engine.RequestAbort)
 			return
 		}
-		// All remote participants that were asked to prepare are down or partitioned, and some may return with their
-		// votes. The local participant keeps its locks until then.
+		// Every remote participant that was asked to prepare is down or partitioned, and some may come back with a yes
+		// vote. The local participant keeps its locks until then.
 		c.port.SendRequest(c.participants[i].member, c.participants[i].incarnation, c.newRequest(engine.RequestResolve))
 	}
 	switch {
 	case c.mayBePreparedRemotely():
-		// All remote participants that were asked are down or partitioned, and may have committed.
+		// Every remote participant that was asked to prepare is down or partitioned, and may have committed.
 		c.inDoubt = true
 		c.replyWithError(ErrUnknown)
 		c.phase.to(ended)
@@ -256,7 +257,7 @@ func (c *Coordinator) finishAbort() {
 	}
 }
 
-// HandleLeaseLoss fails the call because the node may no longer serve and may never hear from the participants again.
+// HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the participants again.
 func (c *Coordinator) HandleLeaseLoss() {
 	if c.phase >= committing && c.phase != aborting && c.phase != awaitingTopology {
 		return

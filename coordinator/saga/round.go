@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// round holds the steps that the participants have been asked to run. A round without steps only confirms their locks.
+// round holds the steps that the participants have been asked to run. A round without steps only confirms that the
+// participants still hold their locks.
 type round struct {
 	steps     []Step
 	dest      *reply.Writer  // receives the replies; nil discards them
@@ -21,7 +22,7 @@ type round struct {
 	fullShards shard.Set // shards in which every key is needed
 }
 
-// stepLocation identifies the participant and shard that a step was sent to, and the index of its reply in that
+// stepLocation records where a step was sent: the participant, the shard, and the index of the step's reply in the
 // participant's response.
 type stepLocation struct{ participant, shard, reply int32 }
 
@@ -66,26 +67,26 @@ func (c *Coordinator) sendRound(steps []Step, dest *reply.Writer) {
 	if c.steps, c.dest = steps, dest; !c.findParticipants() {
 		return
 	}
-	first := c.fullShards != nil // the first round of a program
-	if first {
+	firstRound := c.fullShards != nil // the first round of a program
+	if firstRound {
 		c.addKnownParticipants()
 	}
-	vote := false
+	prepare := false
 	if c.run.plan != nil {
 		c.sharedLocks = readOnlySteps(steps)
-		vote = !c.sharedLocks && c.participants.anyRemote(c.topo.Self)
+		prepare = !c.sharedLocks && c.participants.anyRemote(c.topo.Self)
 	}
 	c.replies, c.ends, c.errs = c.replies[:0], c.ends[:0], 0
 	self := c.participants.indexOfMember(c.topo.Self)
-	if self >= 0 && (first || c.hasStepsFor(self)) {
-		c.sendRun(self, vote)
-		vote = vote && !c.participants[self].waiting
+	if self >= 0 && (firstRound || c.hasStepsFor(self)) {
+		c.sendRun(self, prepare)
+		prepare = prepare && !c.participants[self].waiting
 	}
 	for i := range c.participants {
-		if i != self && (first || c.hasStepsFor(i)) {
-			// Do not ask for votes once a participant has refused. If the local one refused and this node then failed,
-			// the others would count it as a yes and commit.
-			c.sendRun(i, vote && !c.mustAbort)
+		if i != self && (firstRound || c.hasStepsFor(i)) {
+			// Do not ask for votes once a participant has refused. If the local participant refused and this node then
+			// failed, the others would count it as a yes and commit.
+			c.sendRun(i, prepare && !c.mustAbort)
 		}
 	}
 	c.knownKeys, c.fullShards = nil, nil
@@ -104,30 +105,30 @@ func (c *Coordinator) addKnownParticipants() {
 
 // hasStepsFor reports whether participant i has steps in this round.
 func (r *round) hasStepsFor(i int) bool {
-	return slices.ContainsFunc(r.locations, func(p stepLocation) bool { return int(p.participant) == i })
+	return slices.ContainsFunc(r.locations, func(loc stepLocation) bool { return int(loc.participant) == i })
 }
 
-// sendRun sends participant i its part of the round, unless an earlier participant has just reported that the saga
-// committed.
-func (c *Coordinator) sendRun(i int, vote bool) {
+// sendRun sends participant i its share of the round's steps, unless an earlier participant has just reported that the
+// saga committed.
+func (c *Coordinator) sendRun(i int, prepare bool) {
 	if c.phase == committing {
 		return
 	}
 	p := &c.participants[i]
 	p.round++
-	p.prepareSent = p.prepareSent || vote
+	p.prepareSent = p.prepareSent || prepare
 	p.out, p.ends = nil, nil
-	c.dispatch(i, c.buildRunRequest(i, vote))
+	c.dispatch(i, c.buildRunRequest(i, prepare))
 }
 
-// buildRunRequest returns the request with participant i's part of the round.
-func (c *Coordinator) buildRunRequest(i int, vote bool) *engine.SagaRequest {
+// buildRunRequest returns the request that carries participant i's share of the round's steps.
+func (c *Coordinator) buildRunRequest(i int, prepare bool) *engine.SagaRequest {
 	req, part := c.newRequest(engine.RequestRun), &c.participants[i]
 	req.Round, req.Proto, req.ReadOnly, req.DiscardReplies = part.round, reply.RESP2, c.sharedLocks, c.dest == nil
 	if req.Limits = c.allowance(); c.dest != nil {
 		req.Proto = c.dest.Proto
 	}
-	if vote {
+	if prepare {
 		for j := range c.participants {
 			req.Participants = append(req.Participants, c.participants[j].incarnation)
 		}
@@ -136,9 +137,9 @@ func (c *Coordinator) buildRunRequest(i int, vote bool) *engine.SagaRequest {
 		c.work = make([]int32, c.env.Slots.Shards())
 	}
 	for n := range c.locations {
-		if p := &c.locations[n]; int(p.participant) == i {
-			w := c.workFor(req, int(p.shard))
-			p.reply = int32(len(w.Steps))
+		if loc := &c.locations[n]; int(loc.participant) == i {
+			w := c.workFor(req, int(loc.shard))
+			loc.reply = int32(len(w.Steps))
 			w.Steps = append(w.Steps, c.stepFor(&c.steps[n]))
 		}
 	}
@@ -180,7 +181,8 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 	return step
 }
 
-// lockKnown adds locks for the known keys that no step uses.
+// lockKnown adds explicit locks to participant i's request for keys that are known in advance but not used by any step
+// in this round.
 func (c *Coordinator) lockKnown(req *engine.SagaRequest, i int) {
 	c.fullShards.Each(func(shard int) {
 		if c.participantFor(shard) == i {
@@ -210,14 +212,14 @@ func (c *Coordinator) indexReplies(req *engine.SagaRequest, i int) {
 		c.starts = append(c.starts, c.starts[n]+int32(len(req.Work[n].Steps)))
 	}
 	for n := range c.locations {
-		if p := &c.locations[n]; int(p.participant) == i {
-			p.reply += c.starts[c.work[p.shard]-1]
+		if loc := &c.locations[n]; int(loc.participant) == i {
+			loc.reply += c.starts[c.work[loc.shard]-1]
 		}
 	}
 }
 
-// maxSearchedSteps limits how many steps lockKnown searches for a key, which avoids quadratic time. With more steps it
-// may request a lock twice, which is harmless.
+// maxSearchedSteps limits how many steps lockKnown searches for a key, which avoids quadratic time. Above the limit,
+// lockKnown may request a lock twice, which is harmless.
 const maxSearchedSteps = 64
 
 // hasStepOn reports whether any step of w uses the key.
@@ -231,7 +233,7 @@ func hasStepOn(w *engine.Work, k *keyRef) bool {
 	return false
 }
 
-// deliver appends the round's replies, in step order, to the writer that the program chose. It returns false if they
+// deliver appends the round's replies, in step order, to the program's destination writer. It returns false if they
 // exceed that writer's limit.
 func (c *Coordinator) deliver() (complete bool) {
 	if c.dest == nil {
@@ -239,14 +241,14 @@ func (c *Coordinator) deliver() (complete bool) {
 	}
 	w := c.dest
 	w.Buf = slices.Grow(w.Buf, len(c.replies))
-	for i, p := range c.locations {
-		part, from := &c.participants[p.participant], 0
-		if p.reply > 0 {
-			from = part.ends[p.reply-1]
+	for i, loc := range c.locations {
+		part, from := &c.participants[loc.participant], 0
+		if loc.reply > 0 {
+			from = part.ends[loc.reply-1]
 		}
 		s := &c.steps[i]
 		s.from = len(w.Buf)
-		w.Raw(part.out[from:part.ends[p.reply]])
+		w.Raw(part.out[from:part.ends[loc.reply]])
 		s.to = len(w.Buf)
 	}
 	w.Errs += c.errs
@@ -254,7 +256,8 @@ func (c *Coordinator) deliver() (complete bool) {
 	return !w.Exceeded()
 }
 
-// newRequest returns an empty request of the given kind. It is valid until the next call, because its memory is reused.
+// newRequest returns an empty request of the given kind. The request is valid only until the next call to newRequest,
+// which reuses its memory.
 func (c *Coordinator) newRequest(kind engine.RequestKind) *engine.SagaRequest {
 	era := c.era
 	if !c.inEra && !c.retainOutcome {

@@ -89,10 +89,10 @@ type runningScript struct {
 }
 
 // maxExecutedPerTick limits how many milliseconds between two measurements count as execution time. Ticks come every
-// 100 ms, so a much longer gap means that the process was stopped or starved of CPU, or that the clock was set.
+// 100 ms, so a much longer gap means that the process was stopped or starved of CPU, or that the clock jumped.
 const maxExecutedPerTick = 500
 
-// measure brings the execution time up to now, in Unix milliseconds.
+// measure adds the execution time since the last measurement. now is in Unix milliseconds.
 func (s *runningScript) measure(now int64) {
 	if !s.waiting {
 		s.executed += min(max(now-s.measuredAt, 0), maxExecutedPerTick)
@@ -107,7 +107,7 @@ func (s *runningScript) kind() ScriptKind {
 	return EvalScript
 }
 
-// SlowScript describes a script that has become slow, for the log.
+// SlowScript describes a script that has become slow, for logging.
 type SlowScript struct {
 	Client uint64 // the client's ID, or 0 if unknown
 	Millis int64  // how long it has executed
@@ -120,7 +120,7 @@ const errScriptKilled reply.Error = "ERR Script killed by user with SCRIPT KILL.
 // Busy reports whether a script on any node has exceeded the busy threshold.
 func (st *ScriptTracker) Busy() bool { return st.BusyWith() != NoScript }
 
-// BusyWith returns the kind of script that makes Busy true, or NoScript.
+// BusyWith returns the kind of script that has exceeded the busy threshold, or NoScript if there is none.
 func (st *ScriptTracker) BusyWith() ScriptKind { return ScriptKind(st.busy.Load()) }
 
 // Tick sets the current time in Unix milliseconds, and marks scripts as slow once they have executed for threshold
@@ -149,7 +149,7 @@ func (st *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 
 func (st *ScriptTracker) updateBusy() {
 	kind := st.slowKind()
-	for _, n := range st.busyPeers { // Iteration order does not matter.
+	for _, n := range st.busyPeers {
 		kind = max(kind, n.kind)
 	}
 	st.busy.Store(uint32(kind))
@@ -199,7 +199,7 @@ func (st *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind
 	st.updateBusy()
 }
 
-// Announcement returns the kind of slow script that this node is running, and whether to send that to the other nodes.
+// Announcement returns the kind of slow script that this node is running, and whether the other nodes must be told.
 // Call it after Tick.
 func (st *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
 	st.mu.Lock()
@@ -210,8 +210,8 @@ func (st *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
 	return busy, announce
 }
 
-// Kill kills all slow scripts of a kind or, if there are none, the longest-running one. It spares scripts that have
-// written. It returns how many scripts were running and how many it killed.
+// Kill kills all slow scripts of the given kind or, if none is slow, the longest-running script of that kind. Scripts
+// that have already written are never killed. Kill returns how many scripts were running and how many it killed.
 func (st *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -240,7 +240,7 @@ func (st *ScriptTracker) KillAll() {
 	}
 }
 
-// begin registers a script that starts at the time since, or at the last tick if that was later.
+// begin registers a running script. Its start time is since or the last tick, whichever is later.
 func (st *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *runningScript {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -251,7 +251,8 @@ func (st *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *
 	return s
 }
 
-// setWaiting records that a script starts or stops waiting at the time now, or at the last tick if that was later.
+// setWaiting records that a script has started or stopped waiting. The change takes effect at now or at the last tick,
+// whichever is later.
 func (st *ScriptTracker) setWaiting(s *runningScript, waiting bool, now int64) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

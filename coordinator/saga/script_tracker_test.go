@@ -11,90 +11,90 @@ func (st *ScriptTracker) expectKill(t *testing.T, running, killed int) {
 }
 
 func TestKillChoosesSlowScripts(t *testing.T) {
-	var r ScriptTracker
-	r.expectKill(t, 0, 0)
-	r.Tick(1000, 50)
-	a, b, c := r.begin(1, 1000, nil), r.begin(2, 1010, nil), r.begin(3, 1060, nil)
-	if slow := r.Tick(1049, 50); len(slow) != 0 || r.Busy() {
+	var st ScriptTracker
+	st.expectKill(t, 0, 0)
+	st.Tick(1000, 50)
+	a, b, c := st.begin(1, 1000, nil), st.begin(2, 1010, nil), st.begin(3, 1060, nil)
+	if slow := st.Tick(1049, 50); len(slow) != 0 || st.Busy() {
 		t.Fatalf("slow before the threshold: %v", slow)
 	}
-	if slow := r.Tick(1060, 50); len(slow) != 2 || slow[0] != (SlowScript{1, 60, EvalScript}) ||
-		slow[1] != (SlowScript{2, 50, EvalScript}) || !r.Busy() {
+	if slow := st.Tick(1060, 50); len(slow) != 2 || slow[0] != (SlowScript{1, 60, EvalScript}) ||
+		slow[1] != (SlowScript{2, 50, EvalScript}) || !st.Busy() {
 		t.Fatalf("slow at the threshold: %v", slow)
 	}
-	if slow := r.Tick(1061, 50); len(slow) != 0 {
-		t.Errorf("reported again: %v", slow)
+	if slow := st.Tick(1061, 50); len(slow) != 0 {
+		t.Errorf("slow scripts were reported twice: %v", slow)
 	}
-	if !r.mayWrite(b) {
+	if !st.mayWrite(b) {
 		t.Error("a script that was not killed is not allowed to write")
 	}
-	r.expectKill(t, 3, 1)
+	st.expectKill(t, 3, 1)
 	if !a.kill.Load() || b.kill.Load() || c.kill.Load() {
 		t.Error("want only the slow script that has not written to be killed")
 	}
-	if r.mayWrite(a) {
+	if st.mayWrite(a) {
 		t.Error("a killed script is allowed to write")
 	}
-	if r.end(a); !r.Busy() {
+	if st.end(a); !st.Busy() {
 		t.Error("not busy although a slow script is running")
 	}
-	if r.end(b); r.Busy() {
+	if st.end(b); st.Busy() {
 		t.Error("busy although no script is slow")
 	}
-	r.expectKill(t, 1, 1)
+	st.expectKill(t, 1, 1)
 	if !c.kill.Load() {
 		t.Error("the only script was not killed")
 	}
-	r.end(c)
-	r.expectKill(t, 0, 0)
+	st.end(c)
+	st.expectKill(t, 0, 0)
 }
 
 // If no script is slow, only the oldest one is killed.
 func TestKillWithoutThreshold(t *testing.T) {
-	var r ScriptTracker
-	young, old := r.begin(1, 2000, nil), r.begin(2, 1000, nil)
-	if slow := r.Tick(1<<40, 0); len(slow) != 0 || r.Busy() {
+	var st ScriptTracker
+	young, old := st.begin(1, 2000, nil), st.begin(2, 1000, nil)
+	if slow := st.Tick(1<<40, 0); len(slow) != 0 || st.Busy() {
 		t.Fatalf("slow without a threshold: %v", slow)
 	}
-	r.expectKill(t, 2, 1)
+	st.expectKill(t, 2, 1)
 	if young.kill.Load() || !old.kill.Load() {
 		t.Error("want only the oldest script to be killed")
 	}
 }
 
-// A script that starts long after its call, such as the last one in a transaction, is not immediately slow. Setting the
-// clock back does not delay its detection either.
+// A script that starts long after its call was submitted, such as the last script in a transaction, is not immediately
+// slow. Setting the clock back does not delay the detection of a slow script.
 func TestScriptExecutionTime(t *testing.T) {
-	var r ScriptTracker
-	r.Tick(5000, 100)
-	r.begin(1, 1000, nil)
-	if slow := r.Tick(5099, 100); len(slow) != 0 {
+	var st ScriptTracker
+	st.Tick(5000, 100)
+	st.begin(1, 1000, nil)
+	if slow := st.Tick(5099, 100); len(slow) != 0 {
 		t.Errorf("slow after 99 ms: %v", slow)
 	}
-	r.Tick(3000, 100)
-	if slow := r.Tick(3100, 100); len(slow) != 1 {
+	st.Tick(3000, 100)
+	if slow := st.Tick(3100, 100); len(slow) != 1 {
 		t.Error("not slow 100 ms after the clock was set back")
 	}
-	if r.Tick(3101, 0); r.Busy() {
+	if st.Tick(3101, 0); st.Busy() {
 		t.Error("still busy after the threshold was disabled")
 	}
 }
 
 func TestKillAll(t *testing.T) {
-	var r ScriptTracker
-	s := r.begin(1, 1, nil)
-	r.mayWrite(s)
-	r.KillAll()
-	if !s.kill.Load() || !r.begin(2, 2, nil).kill.Load() {
-		t.Error("a script survives shutdown")
+	var st ScriptTracker
+	s := st.begin(1, 1, nil)
+	st.mayWrite(s)
+	st.KillAll()
+	if !s.kill.Load() || !st.begin(2, 2, nil).kill.Load() {
+		t.Error("a script survived KillAll")
 	}
 }
 
 // Short scripts do not count as slow after the process was paused or starved of CPU.
 func TestStalledProcessIsNotBusy(t *testing.T) {
-	var r ScriptTracker
-	r.begin(1, 1000, nil)
-	if r.Tick(61_000, 5000); r.Busy() {
-		t.Error("one late tick makes the node busy")
+	var st ScriptTracker
+	st.begin(1, 1000, nil)
+	if st.Tick(61_000, 5000); st.Busy() {
+		t.Error("one late tick made the node busy")
 	}
 }

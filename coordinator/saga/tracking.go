@@ -8,8 +8,8 @@ import (
 // hasClientState reports whether shards need to know which client sent the call. See engine.Client.
 func (c *Call) hasClientState() bool { return c.Client.Tracks || c.Client.NoLoop || c.Client.NoTouch }
 
-// clientOf returns what the shard of a step needs to know about the client. A write command may have steps that read,
-// but the client caches nothing from those. If a script reads any key, all of its declared keys count as read (see
+// clientOf returns the client state to send with a step. Reads made on behalf of a write command are not tracked,
+// because the client caches nothing from them. If a script reads any key, all of its declared keys count as read (see
 // trackKeys).
 func (t *Tx) clientOf(s *Step) engine.Client {
 	if t.Call == nil || !t.Call.hasClientState() || s.Cmd == nil || s.Key == 0 {

@@ -24,10 +24,11 @@ type Command struct {
 	// Repeat, if not nil, executes the call n times in sequence, using no more rounds than a single execution. It calls
 	// replied after each reply. The first two keys of the call must differ.
 	Repeat func(t *Tx, n int, replied func())
-	// FastPath, if not nil, may answer a call without using any shard. It is not used within transactions and scripts.
+	// FastPath, if not nil, may complete a call without locking any shard. It is not used within transactions and
+	// scripts.
 	FastPath func(e *Env, call *Call) (done bool)
-	// Dynamic means that the program may use keys that its key specs do not cover. This applies to scripts, and to COPY
-	// and MOVE, whose other key is in another database.
+	// Dynamic means that the program may use keys that its key specs do not cover. Examples are scripts, and COPY and
+	// MOVE, whose destination key can be in another database.
 	Dynamic bool
 	// DeclaresKeys, if not nil, reports whether the key specs of a Dynamic command cover all keys for the given
 	// arguments.
@@ -55,18 +56,18 @@ type Step struct {
 	// Key is the position of the key in Args. If it is 0, the step applies to the whole shard with the index Shard.
 	Key   int
 	Shard int
-	// Each, if not nil, holds keys of Shard. Cmd must be read-only, and runs once for each of them, with that key at
-	// position Key. The memory of Each must never be modified or reused.
+	// Each, if not nil, holds keys that belong to Shard. Cmd must be read-only, and runs once per key, with the key
+	// substituted at position Key in Args. The memory of Each must never be modified or reused.
 	Each argbuf.Packed
 	// Wait, if not nil, is added to the key's wait queue instead of running Cmd.
 	Wait *engine.Waiter
-	// ReplyUnused means that the program only needs to know whether the reply is an error, and may learn that later.
+	// ReplyUnused means that the program ignores the reply unless it is an error, so the step may be postponed.
 	ReplyUnused bool
 	// Reply is the step's reply in RESP2. It is valid until the program ends.
 	Reply []byte
 
 	from, to int                // the offsets of Reply in the writer that received it
-	expect   engine.Expectation // for a step that runs after the program has returned
+	expect   engine.Expectation // the expected result, for a step that runs after the program has returned
 }
 
 // Offset returns the offset of Reply in the writer that was passed to Tx.DoIn.
@@ -87,8 +88,8 @@ type Call struct {
 	Watches []Watch
 	// Batch, if not nil, holds the calls that this call executes.
 	Batch *Batch
-	// NodeScope, if not nil, is the topology of a cluster-mode call. Commands that apply per node in cluster mode then
-	// cover only the shards for which this node is the primary in that topology.
+	// NodeScope, if not nil, is the topology under which a cluster-mode client sent the call. Commands that apply per
+	// node in cluster mode then cover only the shards whose primary is this node in that topology.
 	NodeScope *topology.Topology
 	// OnSelect is called with the new database at the end of an EXEC in which a SELECT changed it.
 	OnSelect func(db int)
@@ -100,8 +101,8 @@ type Call struct {
 	Policy
 	// Block is called when the program blocks. It is nil where blocking is not allowed, as in EXEC and scripts.
 	Block func(*Blocked)
-	// Resumed means that the call is running again after it was blocked. It then skips keys whose type is not the one
-	// that it waits for.
+	// Resumed means that the call is running again after it was blocked. A resumed call skips keys of the wrong type
+	// instead of failing.
 	Resumed bool
 	// Allowance selects the reply limit. It is engine.Probation if the call was in flight at a node that failed.
 	Allowance engine.LimitClass
@@ -114,8 +115,9 @@ func (c *Call) includesShard(cmd *command.Info, shard int) bool {
 	if c.NodeScope == nil || !cmd.NodeScoped {
 		return true
 	}
-	p := &c.NodeScope.Assignments[shard]
-	return p.Primary == c.NodeScope.Self || p.MoveTarget == c.NodeScope.Self && cmd.Flags&command.Write != 0
+	assignment := &c.NodeScope.Assignments[shard]
+	return assignment.Primary == c.NodeScope.Self ||
+		assignment.MoveTarget == c.NodeScope.Self && cmd.Flags&command.Write != 0
 }
 
 // Queued is one command between MULTI and EXEC.
@@ -137,13 +139,14 @@ type Local interface {
 	RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply.Writer, t *Tx)
 }
 
-// Preparer is implemented by a Local that has commands with a part that is too slow for an event loop.
+// Preparer is implemented by a Local whose commands can involve work that is too slow for an event loop.
 type Preparer interface {
-	// Preparation returns that part of a command, or nil. It may be called on any goroutine.
+	// Preparation returns a function that does the command's slow work, or nil if there is none. It may be called on
+	// any goroutine.
 	Preparation(cmd *command.Info, args [][]byte) (work func() any)
 }
 
-// runLocal runs a connection-level command. Its slow part, if any, runs first and off the event loop.
+// runLocal runs a connection-level command. Any slow work (see Preparer) runs first, off the event loop.
 func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
 	if p, ok := t.Call.Local.(Preparer); ok {
 		if work := p.Preparation(cmd, args); work != nil {
@@ -162,8 +165,8 @@ type executor interface {
 	do(t *Tx, steps []Step, w *reply.Writer)
 	// runLocal runs a connection-level command.
 	runLocal(t *Tx, cmd *command.Info, args [][]byte)
-	// mustNotBlock reports whether the program is running on an event loop, so that it should escalate instead of
-	// taking long.
+	// mustNotBlock reports whether the program is running on an event loop, where it must escalate instead of doing
+	// slow work.
 	mustNotBlock() bool
 	// lockedShards returns the shards that the command covers if this goroutine has locked all of them, and nil
 	// otherwise.
@@ -190,20 +193,20 @@ type Tx struct {
 	scripted    bool // The running program was called by a script.
 	replyUnused bool // The script ignores that program's reply.
 	script      *scriptRun
-	// Prepared is the result of the slow part of the local command that is running. See Preparer.
+	// Prepared is the result of the current connection-level command's slow work. See Preparer.
 	Prepared any
 
-	functions *script.Functions // the libraries as modified by the transaction, or nil if unmodified
+	functions *script.Functions // the function libraries as modified by the transaction, or nil if unmodified
 
-	then Queued // see Then
+	nextCommand Queued // see Then
 }
 
 // buffers holds the memory that a Tx reuses for each program.
 type buffers struct {
-	scratch reply.Writer // step replies
-	one     [1]Step
-	steps   []Step // see Steps
-	index   []uint64
+	scratch    reply.Writer // step replies
+	singleStep [1]Step
+	steps      []Step // see Steps
+	index      []uint64
 }
 
 // Mark returns a position to pass to DropReplies.
@@ -247,15 +250,15 @@ func (t *Tx) DoAtPrepare(steps []Step) {
 	}
 }
 
-// DoLast runs the program's last step, which must not fail and whose reply completes the client's reply. Like
-// DoAtPrepare, it saves a round trip.
+// DoLast runs the program's last step, which must not fail. The step's reply completes the client's reply. In
+// coordinated mode the step is sent with the prepare request, which saves a round trip.
 func (t *Tx) DoLast(s Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && !r.interleaved {
 		r.finalSteps, r.finalHasReply = []Step{s}, true
 		return
 	}
-	t.one[0] = s
-	t.DoAndReply(t.one[:])
+	t.singleStep[0] = s
+	t.DoAndReply(t.singleStep[:])
 }
 
 // setReplies points each step's Reply at its part of the scratch buffer.
@@ -270,7 +273,8 @@ func (t *Tx) setReplies(steps []Step) {
 // replySet is the value of Step.to for a step whose Reply is already set.
 const replySet = -1
 
-// DoIn is like Do, but appends the replies to w, where they stay valid.
+// DoIn runs steps and sets the Reply of each. The replies are appended to w instead of the scratch buffer, so they stay
+// valid until w is reused.
 func (t *Tx) DoIn(w *reply.Writer, steps []Step) {
 	t.exec.do(t, steps, w)
 	for i := range steps {
@@ -320,13 +324,13 @@ func (t *Tx) Env() *Env { return t.env }
 func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	switch cmd.Route {
 	case command.RouteSingle:
-		t.one[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), ReplyUnused: t.replyUnused}
-		t.exec.do(t, t.one[:], t.Out)
+		t.singleStep[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), ReplyUnused: t.replyUnused}
+		t.exec.do(t, t.singleStep[:], t.Out)
 	case command.RouteLocal:
 		t.runLocal(cmd, args)
-		if then := t.then; then.Cmd != nil {
-			t.then = Queued{}
-			t.Run(then.Cmd, then.Args)
+		if next := t.nextCommand; next.Cmd != nil {
+			t.nextCommand = Queued{}
+			t.Run(next.Cmd, next.Args)
 		}
 	case command.RouteRefuse:
 		t.Out.Error(reply.Error("ERR '" + cmd.FullName + "' is not supported"))
@@ -337,33 +341,33 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 
 // runNested runs another program within this one.
 func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
-	outerArgs, outerCmd, outerNested, outerSteps, scratch := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
+	outerArgs, outerCmd, outerNested, outerSteps, scratchLen := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
 	t.Args, t.Cmd, t.Nested, t.steps, t.replyUnused = args, cmd, true, nil, false
 	t.env.registry.programs[cmd.ID](t)
 	t.Args, t.Cmd, t.Nested, t.steps = outerArgs, outerCmd, outerNested, outerSteps
-	t.scratch.Buf = t.scratch.Buf[:scratch]
+	t.scratch.Buf = t.scratch.Buf[:scratchLen]
 }
 
-// Then schedules a command to run after the current connection-level command and to reply in its place. A Local needs
-// it because it runs on another goroutine and so cannot call Run.
-func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.then = Queued{cmd, args} }
+// Then schedules a command to run after the current connection-level command and to reply in its place. A Local must
+// use Then instead of Run, because it runs on another goroutine.
+func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.nextCommand = Queued{cmd, args} }
 
 // Defer schedules f to run once the saga has committed. It is for side effects that cannot be rolled back.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
 
-// HoldReply delays the reply. Once the saga has committed, beforeReply is called, and the reply is sent when it calls
-// done. The function beforeReply must not block. A call on an event loop cannot wait, so it is rolled back and runs
-// again as an actor.
+// HoldReply delays the reply. Once the saga has committed, beforeReply is called, and the reply is sent when
+// beforeReply calls done. beforeReply must not block. A call on an event loop cannot wait, so it is rolled back and
+// runs again as an actor.
 func (t *Tx) HoldReply(beforeReply func(done func())) {
 	if t.exec.mustNotBlock() {
 		panic(escalate{})
 	}
 	t.beforeReply = beforeReply
-	t.Defer(func() {}) // A call with deferred functions is never batched, and its reply takes the path that can wait.
+	t.Defer(func() {}) // A deferred function prevents batching, and Port.Reply then honors beforeReply.
 }
 
-// BeforeReply returns what the program has passed to HoldReply, or nil. It is valid during a Port.Reply that has
-// deferred functions.
+// BeforeReply returns the function that the program passed to HoldReply, or nil. It is valid during a Port.Reply call
+// that has deferred functions.
 func (c *Coordinator) BeforeReply() func(done func()) { return c.run.tx.beforeReply }
 
 // SumReplies returns the sum of the steps' integer replies.

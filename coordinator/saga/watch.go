@@ -2,7 +2,7 @@ package saga
 
 import "github.com/troupedb/troupe/shard/command"
 
-// The names of internal programs that only the gateway calls.
+// Internal commands, prefixed with ~, that only the gateway calls.
 const (
 	ExecName  = "~exec"
 	WatchName = "~watchkeys"

@@ -15,13 +15,15 @@ import (
 
 // workspace is a private copy of a script's keys on the coordinator's node. It saves the script a round trip for each
 // command. The first round locks the declared keys and fetches their values, and the script then runs against the copy.
-// Other keys are fetched when the script first uses them. The script's writes are repeated on the shards with the
+// Other keys are fetched when the script first uses them. The script's writes are replayed on the shards with the
 // prepare request. They have the same results there, because the keys are locked.
 //
-// That is not guaranteed for commands on keys that may expire soon or for nondeterministic commands, and large values
-// are not copied. Such commands run on the shards, after any pending writes to the same keys. If the shards' replies to
-// those writes differ from the workspace's, the script restarts without a workspace. If the script ignores the reply of
-// such a command, the command is postponed along with the writes. If it then fails, the script also restarts.
+// Some commands must run on the shards instead: nondeterministic commands and commands on keys that expire soon, whose
+// results could differ, and commands on large values, which are not copied. Any pending writes to the same keys run
+// first. If the shards' replies to those writes differ from the workspace's, the script restarts without a workspace.
+//
+// If the script ignores the reply to a command that must run on a shard, the command is postponed along with the
+// pending writes. If the command later fails, the script also restarts without a workspace.
 type workspace struct {
 	engine    *engine.Engine
 	journal   keyspace.Journal
@@ -32,14 +34,14 @@ type workspace struct {
 	request   engine.Request
 }
 
-// pendingWrites holds what a script has done in its workspace but not yet on the shards.
+// pendingWrites holds the writes that a script has made in its workspace but not yet on the shards.
 type pendingWrites struct {
 	baseJournalLen int          // the journal's length before the first pending write
 	baseChanges    uint64       // the engine's change count at that time
 	steps          []Step       // the script's writes, with copies of their arguments
-	postponed      int          // how many of them have ReplyUnused set and have not run yet
-	size           int          // the total size of their arguments
-	replies        reply.Writer // the replies of those that have run
+	postponed      int          // how many steps have ReplyUnused set and have not run yet
+	size           int          // the total size of the steps' arguments
+	replies        reply.Writer // the replies of the steps that ran in the workspace
 	ends           []int        // the end offset of each reply
 	mixedProtocols bool         // The replies are in both RESP2 and RESP3.
 }
@@ -69,10 +71,10 @@ const (
 	maxIdleWorkspaceBytes = 4 << 20
 )
 
-// openWorkspace returns an empty workspace. The time now is in Unix milliseconds.
+// openWorkspace returns an empty workspace. now is in Unix milliseconds.
 func (e *Env) openWorkspace(now int64) *workspace {
 	ws := e.idleWorkspace()
-	// The clock was set back, so keys could expire too early in this workspace.
+	// If the clock was set back, discard the idle workspace, because keys could expire too early in it.
 	if ws != nil && ws.engine.KS.Now() > now+workspaceMinTTL/2 {
 		ws.engine.KS.Close()
 		ws = nil
@@ -170,7 +172,7 @@ func (s *Step) isSingleKey(t *Tx) bool {
 // fitsWorkspace reports whether a step can run in a workspace that holds its key.
 func (s *Step) fitsWorkspace(t *Tx) bool {
 	return s.isSingleKey(t) && t.env.registry.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s) &&
-		// Otherwise the key could expire between the workspace's time and the shard's.
+		// A key with an absolute expiry time could expire between the runs in the workspace and on the shard.
 		!command.HasAbsoluteTime(s.Cmd.Args, s.Args)
 }
 
@@ -183,8 +185,8 @@ func (ws *workspace) canRun(t *Tx, steps []Step) bool {
 func (p *pendingWrites) canAdd(steps []Step) bool {
 	size := p.size
 	for i := range steps {
-		for _, w := range steps[i].Args {
-			size += len(w)
+		for _, arg := range steps[i].Args {
+			size += len(arg)
 		}
 	}
 	return len(p.steps)+len(steps) <= maxWorkspaceSteps && size <= MaxWorkspaceBytes
@@ -212,12 +214,12 @@ func (ws *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 // add appends a copy of a step to the pending writes.
 func (p *pendingWrites) add(s *Step) {
 	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: argbuf.Clone(s.Args), Key: s.Key})
-	for _, w := range s.Args {
-		p.size += len(w)
+	for _, arg := range s.Args {
+		p.size += len(arg)
 	}
 }
 
-// markShardOnly stops using the workspace for the keys of steps that are about to write on the shards.
+// markShardOnly marks the steps' keys as shard-only, because the steps are about to write them on the shards.
 func (ws *workspace) markShardOnly(steps []Step) {
 	for i := range steps {
 		if name := steps[i].Args[steps[i].Key]; !ws.shardOnly.contains(name) {
@@ -232,11 +234,12 @@ func (p *pendingWrites) writesKey(s *Step) bool {
 }
 
 // matchesReplies reports whether the shards' replies to the pending writes match what the script saw.
-func (p *pendingWrites) matchesReplies(done []Step, out []byte) bool {
+func (p *pendingWrites) matchesReplies(executed []Step, out []byte) bool {
 	from := 0
 	for i, to := range p.ends {
-		got := out[done[i].from:done[i].to]
-		if done[i].ReplyUnused && got[0] == '-' || !done[i].ReplyUnused && !bytes.Equal(got, p.replies.Buf[from:to]) {
+		got := out[executed[i].from:executed[i].to]
+		if executed[i].ReplyUnused && got[0] == '-' ||
+			!executed[i].ReplyUnused && !bytes.Equal(got, p.replies.Buf[from:to]) {
 			return false
 		}
 		from = to

@@ -15,7 +15,7 @@ func workspaceEnv() *Env {
 	return env
 }
 
-// A node keeps a limited number of idle workspaces, and none in which a command has panicked.
+// A node keeps a limited number of idle workspaces, and discards any workspace in which a command has panicked.
 func TestIdleWorkspaces(t *testing.T) {
 	env := workspaceEnv()
 	var open []*workspace
@@ -27,16 +27,16 @@ func TestIdleWorkspaces(t *testing.T) {
 		env.closeWorkspace(ws)
 	}
 	if kept := len(env.workspaces); kept != maxIdleWorkspaces {
-		t.Errorf("%d workspaces are kept", kept)
+		t.Errorf("kept %d idle workspaces, want maxIdleWorkspaces", kept)
 	}
 	for len(env.workspaces) > 0 {
 		if ws := <-env.workspaces; ws == open[0] {
-			t.Error("a workspace that was left in the middle of a command was kept")
+			t.Error("kept a workspace whose command had panicked")
 		}
 	}
 }
 
-// A workspace from before the clock was set back is not reused.
+// An idle workspace is not reused after the clock has been set back.
 func TestWorkspaceIsDroppedAfterClockSetBack(t *testing.T) {
 	env := workspaceEnv()
 	ws := env.openWorkspace(enginetest.StartTime)

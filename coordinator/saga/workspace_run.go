@@ -42,8 +42,8 @@ func declaredKeys(script *Call) [][]byte {
 	return nil
 }
 
-// loadKeys copies keys that the workspace does not hold yet into it. Keys that are large or expire soon are marked as
-// shard-only instead.
+// loadKeys copies the named keys, which must not be loaded yet, into the workspace. Keys that are large or expire soon
+// are marked as shard-only instead.
 func (r *run) loadKeys(names [][]byte) {
 	t := &r.tx
 	image := t.Find("~image")
@@ -56,7 +56,7 @@ func (r *run) loadKeys(names [][]byte) {
 	r.steps, r.dest = steps, &w
 	r.await()
 	ws := r.ensureWorkspace()
-	before, changes := ws.journal.Len(), ws.engine.Changes
+	journalLen, changes := ws.journal.Len(), ws.engine.Changes
 	for i := range steps {
 		switch v, _ := reply.Parse(w.Buf[steps[i].from:steps[i].to]); {
 		case v.Kind == ':': // The key is too large or expires soon.
@@ -67,7 +67,7 @@ func (r *run) loadKeys(names [][]byte) {
 			ws.put(t, steps[i].Args[1], v.Bulk)
 		}
 	}
-	ws.baseJournalLen, ws.baseChanges = ws.baseJournalLen+ws.journal.Len()-before, ws.baseChanges+ws.engine.Changes-
+	ws.baseJournalLen, ws.baseChanges = ws.baseJournalLen+ws.journal.Len()-journalLen, ws.baseChanges+ws.engine.Changes-
 		changes
 }
 
@@ -129,8 +129,8 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	return true
 }
 
-// loadStepKeys loads the steps' keys into the workspace, along with others that the script will probably use next. It
-// returns false if that would not help.
+// loadStepKeys loads the steps' keys into the workspace, along with other keys that the script will probably use next.
+// It returns false if the steps could not run in the workspace even then.
 func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	var names [][]byte
 	for i := range steps {
@@ -225,9 +225,9 @@ func (r *run) endWorkspace() {
 	}
 }
 
-// deferPendingWrites leaves the writes that are still pending at the end of the script for the prepare request. Each
-// step must succeed or fail there just as the script saw it. A postponed step has no reply yet, and the script
-// continued as if it had succeeded.
+// deferPendingWrites attaches the script's remaining pending writes to the prepare request. On its shard, each step
+// must succeed or fail exactly as it did in the workspace. A postponed step must succeed, because the script continued
+// as if it had.
 func (r *run) deferPendingWrites() {
 	ws := r.workspace
 	if ws == nil {

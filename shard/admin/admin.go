@@ -21,7 +21,7 @@ const (
 	DescribeName = "~describe"
 )
 
-// Stats holds the statistics of one or more shards. The command named StatsName returns them in field order.
+// Stats holds the statistics of one or more shards.
 type Stats struct {
 	Changes                   uint64
 	Used, Resident            int64 // see engine.Engine.MemoryUsage
@@ -72,8 +72,8 @@ func (s *Stats) Write(w *reply.Writer) {
 // fixedStatCount is the number of values that precede the per-database statistics.
 const fixedStatCount = 10
 
-// AddEngine adds the statistics of a shard to which the caller has exclusive access. Averages are weighted by the
-// number of keys that they cover.
+// AddEngine adds one shard's statistics to s. The caller must have exclusive access to e. Average TTLs are weighted by
+// the number of keys with an expiry.
 func (s *Stats) AddEngine(e *engine.Engine) {
 	watched, waiting := e.Watched(), e.Waiting()
 	s.Changes += e.Changes
@@ -139,15 +139,15 @@ func describe(c *engine.Ctx) {
 	}
 	c.Out.Array(6)
 	c.Out.Int(int64(r))
-	c.Out.Int(size(c.KS, r))
+	c.Out.Int(valueSize(c.KS, r))
 	c.Out.Int(int64(c.KS.Arena.Clock(r)))
 	c.Out.Int(c.KS.IdleSeconds(r))
 	c.Out.Int(generic.Refcount(c, r))
 	c.Out.BulkString(generic.Encoding(c, r))
 }
 
-// size returns the in-memory size of a value in bytes, which stands in for its serialized length.
-func size(ks *keyspace.Keyspace, r data.Ref) int64 {
+// valueSize returns the in-memory size of a value in bytes, which stands in for its serialized length.
+func valueSize(ks *keyspace.Keyspace, r data.Ref) int64 {
 	if o := ks.Object(r); o != nil {
 		return o.MemBytes()
 	}

@@ -8,14 +8,13 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// maxHistoryNodes is the number of processes that a History tracks individually, which is well above the number of
-// nodes that a cluster can have. Beyond it, the counters of the processes that reported least recently are merged into
-// one sum.
+// maxHistoryNodes is the number of processes that a History tracks individually. It is well above the maximum cluster
+// size. When it is exceeded, the counters of the process that reported least recently are folded into History.merged.
 const maxHistoryNodes = 2048
 
-// History turns the reports of shards into totals that never decrease. Each process counts its own work, and History
-// remembers the last counters of processes that have failed, left the cluster or handed off all their shards. It is
-// safe for concurrent use.
+// History turns the shards' counter reports into cluster-wide totals that never decrease. Each process counts only its
+// own work, so History remembers the last counters of processes that have failed, left the cluster or handed off all
+// their shards. It is safe for concurrent use.
 type History struct {
 	mu     sync.Mutex
 	nodes  []nodeHistory // ordered by their last report, the most recent last
@@ -65,8 +64,9 @@ func (h *History) Reset() {
 	h.nodes, h.merged = nil, keyspace.Counters{}
 }
 
-// AddReport adds a report to those of the same node. The counters of closed shards are taken from the earliest report,
-// because a shard that has reported may be closed before the next one reports, and must not be counted twice.
+// AddReport merges report with any earlier reports from the same node. For closed shards it keeps the lowest counters,
+// which come from the earliest report. Otherwise, a shard that closes after reporting would be counted twice: in its
+// own report, and as a closed shard in a later one.
 func (s *Stats) AddReport(report engine.CounterReport) {
 	i := slices.IndexFunc(s.reports, func(r engine.CounterReport) bool { return r.Node == report.Node })
 	if i < 0 {

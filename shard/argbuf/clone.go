@@ -35,8 +35,8 @@ const (
 	initialArgs  = 32
 )
 
-// Clone is like the function Clone, but copies into the List's memory. Earlier clones stay valid, because a full buffer
-// is replaced and never moved.
+// Clone copies args into the List's memory and returns the copy. Earlier copies stay valid, because a full buffer is
+// left in place and a new one is allocated.
 func (l *List) Clone(args [][]byte) [][]byte {
 	size := 0
 	for _, a := range args {

@@ -7,12 +7,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestPacked verifies that arguments survive a round trip, and that a buffer truncated within an argument is not valid.
+// TestPacked verifies that arguments survive a round trip, and that a buffer truncated in the middle of an argument is
+// invalid.
 func TestPacked(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p Packed
 		var starts []int
-		want := rapid.SliceOf(rapid.SliceOfN(rapid.Byte(), 0, 200)).Draw(t, "words")
+		want := rapid.SliceOf(rapid.SliceOfN(rapid.Byte(), 0, 200)).Draw(t, "args")
 		for _, w := range want {
 			starts = append(starts, len(p))
 			cut := rapid.IntRange(0, len(w)).Draw(t, "cut")

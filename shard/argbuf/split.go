@@ -10,8 +10,9 @@ func Split(line string) (args []string, ok bool) {
 	return args, true
 }
 
-// SplitInPlace is like Split, but calls emit with the bounds of each argument instead of copying it. Quoted text is
-// decoded in place, which is possible because decoding never makes it longer.
+// SplitInPlace splits line by the same rules as Split, calling emit with the bounds of each argument instead of copying
+// it. It returns false if the quotes are unbalanced. Quoted text is decoded in place, which is possible because
+// decoding never makes it longer.
 func SplitInPlace(line []byte, emit func(from, to int)) bool {
 	for i := 0; ; {
 		for i < len(line) && isSpace(line[i]) {
@@ -29,8 +30,8 @@ func SplitInPlace(line []byte, emit func(from, to int)) bool {
 	}
 }
 
-// token reads the argument that starts at line[i] and ends before white space or after a closing quote. end is the end
-// of its decoded bytes, and next is where parsing continues.
+// token reads the argument that starts at line[i]. An argument ends at white space or at a closing quote. The decoded
+// bytes are line[i:end], and parsing continues at next.
 func token(line []byte, i int) (end, next int, ok bool) {
 	for ; i < len(line); i++ {
 		switch line[i] {

@@ -45,8 +45,8 @@ func (a KeyAccess) AppendNames(dst []string) []string {
 	return dst
 }
 
-// FullName returns the name used in error messages and by COMMAND, such as "get" or "config|get". parent is the
-// container of a subcommand, or nil.
+// FullName returns the name used in error messages and by COMMAND, such as "get" or "config|get". For a subcommand,
+// parent is its container command; otherwise parent is nil.
 func (s *Spec) FullName(parent *Spec) string {
 	if parent == nil {
 		return s.Name
@@ -54,12 +54,13 @@ func (s *Spec) FullName(parent *Spec) string {
 	return parent.Name + "|" + s.Name
 }
 
-// CannotWrite reports whether the spec proves that the command changes nothing. Only such a command may be sent again,
-// or be reported as not executed, when its response is lost. The absence of the Write flag proves nothing, because
-// EVAL, FCALL and PUBLISH do not have it, and PFCOUNT even has the ReadOnly flag although it updates its key.
+// CannotWrite reports whether the spec guarantees that the command changes nothing. If a response is lost, only such a
+// command may be resent or reported as not executed. Checking the Write flag is not enough: EVAL, FCALL and PUBLISH
+// lack it, and PFCOUNT is flagged ReadOnly even though it updates its key.
 func (s *Spec) CannotWrite() bool { return s.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
 
-// AcceptsArgCount reports whether the command accepts argc arguments, counting its own name and that of its container.
+// AcceptsArgCount reports whether the command accepts argc arguments. The count includes the command name and, for a
+// subcommand, the subcommand name.
 func (s *Spec) AcceptsArgCount(argc int) bool {
 	if s.Arity >= 0 {
 		return argc == s.Arity
@@ -67,8 +68,8 @@ func (s *Spec) AcceptsArgCount(argc int) bool {
 	return argc >= -s.Arity
 }
 
-// HasAbsoluteTime reports whether args may contain a Unix timestamp, as those of EXPIREAT and SET with EXAT do. docs is
-// the command's documented argument list.
+// HasAbsoluteTime reports whether args may contain a Unix timestamp, as in EXPIREAT or SET ... EXAT. docs is the
+// command's documented argument list.
 func HasAbsoluteTime(docs []Arg, args [][]byte) bool {
 	for i := range docs {
 		a := &docs[i]

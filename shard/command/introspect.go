@@ -134,8 +134,8 @@ var commandHelp = []string{
 // WriteCommandHelp writes the reply to COMMAND HELP. name is the command name as the client sent it.
 func WriteCommandHelp(w *reply.Writer, name []byte) { WriteHelp(w, name, commandHelp) }
 
-// WriteHelp writes the reply to the HELP subcommand of any container: a header with name, the given lines, and an entry
-// for HELP itself.
+// WriteHelp writes the reply to the HELP subcommand of a container command such as CONFIG. The reply consists of a
+// header that shows name, followed by lines and an entry for HELP itself.
 func WriteHelp(w *reply.Writer, name []byte, lines []string) {
 	w.Array(len(lines) + 3)
 	w.Simple(string(bytes.ToUpper(name)) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")

@@ -108,8 +108,8 @@ func (a *Arg) write(w *reply.Writer) {
 	}
 }
 
-// showsToken reports whether the argument has a token. A pure token may be empty, like MIGRATE's key when the KEYS
-// option is used.
+// showsToken reports whether COMMAND DOCS includes the argument's token. A pure token is shown even if it is empty, as
+// it is for the "" that replaces MIGRATE's key when the KEYS option is used.
 func (a *Arg) showsToken() bool { return a.Token != "" || a.Type == ArgPureToken }
 
 func (a *Arg) flagNames() (flags []string) {

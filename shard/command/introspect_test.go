@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// TestHelpFormat verifies that the header and footer of a container's help match Redis.
+// TestHelpFormat verifies that the header and footer of a container command's HELP output match Redis.
 func TestHelpFormat(t *testing.T) {
 	w := &reply.Writer{}
 	command.WriteHelp(w, []byte("obJect"), []string{"A", "    b"})
@@ -19,7 +19,7 @@ func TestHelpFormat(t *testing.T) {
 	}
 }
 
-// TestCommandHelpNamesEverySubcommand keeps the help text in step with the table.
+// TestCommandHelpNamesEverySubcommand keeps the help text in sync with the table.
 func TestCommandHelpNamesEverySubcommand(t *testing.T) {
 	w := &reply.Writer{}
 	command.WriteCommandHelp(w, []byte("command"))
@@ -49,13 +49,13 @@ func TestDocsFormat(t *testing.T) {
 		"deprecated_since 2.0.0 replaced_by `NEW` history ~1 *2 1.2.0 w arguments *2 " +
 		"%3 name key type key key_spec_index :0 " +
 		"%4 name empty type pure-token token  flags ~3 +optional +multiple +multiple_token "
-	if got := plain(w.Buf); got != want {
+	if got := flattenRESP(w.Buf); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
-// plain removes the lengths of bulk strings and replaces line breaks with spaces.
-func plain(resp []byte) string {
+// flattenRESP removes the lengths of bulk strings and replaces line breaks with spaces.
+func flattenRESP(resp []byte) string {
 	var b strings.Builder
 	for _, line := range strings.SplitAfter(string(resp), "\r\n") {
 		if !strings.HasPrefix(line, "$") {

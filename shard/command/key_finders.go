@@ -1,7 +1,7 @@
 package command
 
-// keyFinder appends the keys of a command that its key specs cannot fully describe. args has at least as many elements
-// as the command's arity requires.
+// keyFinder appends a command's keys to dst. It is needed when the command's key specs cannot fully describe them. args
+// has at least as many elements as the command's arity requires.
 type keyFinder func(args [][]byte, dst []KeyPos) []KeyPos
 
 // keyFinders covers the commands whose key specs are unknown, incomplete or have variable flags. Redis uses dedicated
@@ -14,13 +14,13 @@ var keyFinders = map[string]keyFinder{
 	"bitfield": bitfieldKeys,
 }
 
-// sortReadKeys finds the key being sorted. The keys of BY and GET depend on its elements and cannot be known in
-// advance.
+// sortReadKeys finds the key being sorted. The keys that BY and GET read depend on the sorted elements, so they cannot
+// be known in advance.
 func sortReadKeys(_ [][]byte, dst []KeyPos) []KeyPos {
 	return append(dst, KeyPos{1, RO | Access})
 }
 
-// sortKeys also finds the destination of the last STORE option.
+// sortKeys finds the key being sorted and the destination of the last STORE option.
 func sortKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	dst = sortReadKeys(args, dst)
 	store := 0

@@ -26,12 +26,12 @@ func (s *Spec) HasKeys() bool {
 	return false
 }
 
-// Keys appends the keys of a command to dst, in the order of COMMAND GETKEYS and including duplicates. The number of
-// args must satisfy info's arity. Every returned position is a valid index into args, whatever args contains.
+// Keys appends the positions of a command's keys to dst, in the order of COMMAND GETKEYS and including duplicates.
+// len(args) must satisfy info's arity. Every returned position is a valid index into args, even if args is malformed.
 //
-// Keys returns ErrInvalidArgs if the command requires keys but args does not fully determine them. Any keys that can be
-// determined are still appended. PFMERGE with only a destination is such a case, yet is a legal command, so a router
-// should use the keys that it gets and leave any rejection to the handler.
+// Keys returns ErrInvalidArgs if the command requires keys but args does not fully determine them. It still appends the
+// keys that it could determine. The error does not imply an invalid command: PFMERGE with only a destination is legal
+// but causes it. A router should therefore use the returned keys and leave any rejection to the handler.
 func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 	if info.KeyPos > 0 && info.find == nil {
 		if info.KeyPos >= len(args) {

@@ -44,14 +44,14 @@ func hostileCommand(table *command.Table) *rapid.Generator[[][]byte] {
 		if info.Arity < 0 {
 			maxArgs += 10
 		}
-		total := rapid.IntRange(minArgs, maxArgs).Draw(t, "words")
+		total := rapid.IntRange(minArgs, maxArgs).Draw(t, "argc")
 		return append(args, rapid.SliceOfN(hostileArg(), total-len(args), total-len(args)).Draw(t, "args")...)
 	})
 }
 
-// TestKeysAreWithinHostileArguments verifies, for arbitrary arguments that satisfy the arity, that key positions are
-// valid and bounded in number, that the existing contents of dst are untouched, and that Keys and COMMAND GETKEYS agree
-// on errors.
+// TestKeysAreWithinHostileArguments calls Keys with arbitrary arguments that satisfy the arity. The key positions must
+// be valid and bounded in number, the existing contents of dst must be untouched, and Keys must agree with COMMAND
+// GETKEYS on errors.
 func TestKeysAreWithinHostileArguments(t *testing.T) {
 	table := recordedTable(t)
 	commands := hostileCommand(table)
@@ -89,8 +89,8 @@ func TestKeysAreWithinHostileArguments(t *testing.T) {
 	})
 }
 
-// TestKeysOfInvalidArguments verifies that a router gets the keys that can be determined. Rejecting the command is left
-// to the handler, and the first case is in fact legal.
+// TestKeysOfInvalidArguments verifies that Keys still returns the keys it can determine when it reports an error. A
+// router needs them, because rejecting the command is left to the handler, and "pfmerge d" is in fact legal.
 func TestKeysOfInvalidArguments(t *testing.T) {
 	table := recordedTable(t)
 	for line, want := range map[string][]int{

@@ -15,8 +15,8 @@ func (s *Spec) needsFinder() bool {
 	return false
 }
 
-// insufficient reports whether the key spec is flagged as missing some keys, or as having access flags that depend on
-// the arguments.
+// insufficient reports whether the key spec is flagged Incomplete (it misses some keys) or VariableFlags (its access
+// flags depend on the arguments).
 func (s *KeySpec) insufficient() bool { return s.Access&(Incomplete|VariableFlags) != 0 }
 
 // plainRange reports whether the key spec is a range that starts at a fixed index.
@@ -52,7 +52,7 @@ func (s *Spec) legacy() (keys legacyKeys, movable bool) {
 	}
 	for i := range s.Keys {
 		spec := &s.Keys[i]
-		if !spec.plainRange() || spec.Find.Step != 1 || !keys.follows(spec) {
+		if !spec.plainRange() || spec.Find.Step != 1 || !keys.adjoins(spec) {
 			movable = true
 			continue
 		}
@@ -69,8 +69,8 @@ func (s *Spec) legacy() (keys legacyKeys, movable bool) {
 	return keys, movable || keys.first == 0
 }
 
-// follows reports whether k is empty or spec starts immediately after it.
-func (k legacyKeys) follows(spec *KeySpec) bool {
+// adjoins reports whether spec starts immediately after the range k, or k is empty.
+func (k legacyKeys) adjoins(spec *KeySpec) bool {
 	return k.first == 0 || spec.Begin.Index == k.last+1
 }
 

@@ -22,12 +22,12 @@ type nameSlot struct {
 	info *Info // nil if the slot is free
 }
 
-// nameSlots is the number of slots allocated per name.
-const nameSlots = 4
+// slotsPerName is the minimum number of slots allocated per name.
+const slotsPerName = 4
 
 func newNameIndex(names int) nameIndex {
 	bits := uint(2)
-	for 1<<bits < names*nameSlots {
+	for 1<<bits < names*slotsPerName {
 		bits++
 	}
 	return nameIndex{slots: make([]nameSlot, 1<<bits), shift: 64 - bits}
@@ -127,10 +127,10 @@ func packShort(b []byte) uint64 {
 // lowerBytes converts the ASCII letters among the eight bytes of w to lower case. Adding 0x3f to a byte sets its top
 // bit if it is at least 'A', and adding 0x25 does so if it is greater than 'Z'.
 func lowerBytes(w uint64) uint64 {
-	const each = 0x0101010101010101
-	low := w & (0x7f * each)
-	fromA := low + (0x80-'A')*each
-	pastZ := low + (0x7f-'Z')*each
-	upper := (fromA ^ pastZ) &^ w & (0x80 * each)
+	const lowBits = 0x0101010101010101
+	low := w & (0x7f * lowBits)
+	fromA := low + (0x80-'A')*lowBits
+	pastZ := low + (0x7f-'Z')*lowBits
+	upper := (fromA ^ pastZ) &^ w & (0x80 * lowBits)
 	return w | upper>>2
 }

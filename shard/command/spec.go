@@ -4,9 +4,9 @@ package command
 // once it is in a Table.
 type Spec struct {
 	Name string // lower case; for a subcommand, without the container's name
-	// Number identifies the command between nodes and must never change, because nodes of other versions rely on it. A
-	// new command gets the next free number; see cmd/server/testdata/numbers.txt. Only tests, whose nodes share one
-	// table, may leave it 0, in which case the table assigns a number above all others.
+	// Number identifies the command in messages between nodes. It must never change, because nodes that run other
+	// versions rely on it. A new command gets the next free number; see cmd/server/testdata/numbers.txt. Only tests may
+	// leave it 0, because their nodes share one table. The table then assigns a number above all others.
 	Number     uint16
 	Group      Group
 	Since      string // Redis version that introduced the command
@@ -19,8 +19,8 @@ type Spec struct {
 	Tips       []string
 	Route      Route
 	Merge      Merge
-	// NodeScoped means that on the cluster-mode port the command covers only this node's shards, clients and channels,
-	// because cluster-mode clients send it to every node and merge the replies themselves.
+	// NodeScoped limits the command to this node's shards, clients and channels when it arrives on the cluster-mode
+	// port. Cluster-mode clients send such a command to every node and merge the replies themselves.
 	NodeScoped bool
 	Args       []Arg
 	History    []Change // for COMMAND DOCS, oldest first
@@ -62,7 +62,8 @@ const (
 // Flag is a set of command flags.
 type Flag uint32
 
-// The command flags. Those before Internal are Redis's, in the order in which COMMAND INFO prints them.
+// The command flags. The flags before Internal come from Redis and are listed in the order in which COMMAND INFO prints
+// them.
 const (
 	Write Flag = 1 << iota
 	ReadOnly
@@ -100,8 +101,8 @@ const (
 	Sessionless
 	// BySHA marks commands that run the script whose SHA1 is their first argument.
 	BySHA
-	// Nondeterministic marks single-key commands whose result depends on more than their arguments and the key's value,
-	// namely on the current time, randomness or other keys.
+	// Nondeterministic marks single-key commands whose result depends on the current time, randomness or other keys,
+	// and not only on their arguments and the key's value.
 	Nondeterministic
 )
 
@@ -159,18 +160,20 @@ type KeySpec struct {
 }
 
 // Begin describes where the search for keys starts: at Index or, if Keyword is not empty, after that keyword. The
-// keyword is searched for from StartFrom, which counts from the end if it is negative. The zero value means that only
-// the command itself can locate the keys.
+// search for the keyword starts at position StartFrom; a negative StartFrom counts from the end. The zero value means
+// that only command-specific code can locate the keys.
 type Begin struct {
 	Index     int
 	Keyword   string
 	StartFrom int
 }
 
-// Find describes how to find the keys from the position given by Begin. With ByCount, the number of keys is at offset
-// KeyNum and the first key at offset First. Otherwise the keys form a range up to Last, which is relative to the start
-// or, if negative, to the end of the arguments; as in Redis, Limit divides the number of remaining arguments. The zero
-// value means that only the command itself can locate the keys.
+// Find describes how to find the keys, starting from the position given by Begin.
+//
+// If ByCount is set, the key count is at offset KeyNum and the first key is at offset First. Otherwise the keys form a
+// range that ends at offset Last; a negative Last counts from the end of the arguments. As in Redis, a nonzero Limit
+// restricts the range to the first 1/Limit of the remaining arguments. The zero value means that only command-specific
+// code can locate the keys.
 type Find struct {
 	ByCount bool
 	Last    int

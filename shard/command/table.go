@@ -11,7 +11,7 @@ type Info struct {
 	*Spec
 	ID       int    // index in the Table; meaningful only within this process
 	Number   uint16 // see Spec.Number
-	Parent   *Info  // the container, for a subcommand
+	Parent   *Info  // the container command, for a subcommand
 	FullName string // "get", "config|get"
 	// KeyPos is the fixed position of the command's only key. If it is 0, call Keys to find the keys.
 	KeyPos int
@@ -23,7 +23,7 @@ type Info struct {
 	subs     nameIndex
 }
 
-// Subs returns the subcommands of a container, in declaration order.
+// Subs returns the subcommands of a container command, in declaration order.
 func (i *Info) Subs() []*Info { return i.children }
 
 // Categories returns the cached result of Spec.Categories.
@@ -39,7 +39,7 @@ type Table struct {
 }
 
 // NewTable builds a table from lists of specs. IDs are assigned in list order, with subcommands following their
-// container. If a name is declared twice or a spec is inconsistent, the error names the command.
+// container command. It returns an error that names the command if a name is declared twice or a spec is inconsistent.
 func NewTable(lists ...[]*Spec) (*Table, error) {
 	count := 0
 	for _, list := range lists {
@@ -163,8 +163,8 @@ func (t *Table) register(spec *Spec, parent *Info) (*Info, error) {
 	return info, nil
 }
 
-// Lookup returns the command with the given case-insensitive name, or nil. It finds containers, but not subcommands or
-// internal commands.
+// Lookup returns the command with the given case-insensitive name, or nil. It finds container commands such as CONFIG,
+// but not subcommands or internal commands.
 func (t *Table) Lookup(name []byte) *Info { return t.names.find(name) }
 
 // Sub returns the subcommand of i with the given case-insensitive name, or nil.

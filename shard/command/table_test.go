@@ -52,8 +52,8 @@ func TestLookupFindsEveryNameInAnyCase(t *testing.T) {
 	}
 }
 
-// TestLookupEqualsMap compares the index with a map, using names that are mutated, extended or truncated.
-func TestLookupEqualsMap(t *testing.T) {
+// TestLookupMatchesBuiltinMap compares Table.Lookup with a Go map, using names that are mutated, extended or truncated.
+func TestLookupMatchesBuiltinMap(t *testing.T) {
 	table := recordedTable(t)
 	byName := map[string]*command.Info{}
 	var names []string
@@ -123,7 +123,7 @@ func TestIDsAreDenseAndInOrder(t *testing.T) {
 		}
 	}
 	if first.Len() != 367 {
-		t.Errorf("Len() = %d", first.Len())
+		t.Errorf("Len() = %d, want 367", first.Len())
 	}
 }
 
@@ -270,8 +270,8 @@ func BenchmarkResolveAndKeys(b *testing.B) {
 	}
 }
 
-// TestCommandNumbers verifies that commands are found by number, and that those without one get numbers above all
-// others.
+// TestCommandNumbers verifies that commands can be looked up by number, and that unnumbered commands are assigned
+// numbers above all others.
 func TestCommandNumbers(t *testing.T) {
 	spec := func(name string, number uint16) *command.Spec {
 		return &command.Spec{Name: name, Number: number, Arity: 1, Route: command.RouteLocal}

@@ -5,19 +5,20 @@ import "github.com/troupedb/troupe/shard/locks"
 // assignment records whether this node is the shard's primary, and under which epoch. A new engine is open under epoch
 // 1.
 //
-// A shard keeps serving while its data moves to another node. At the end of the move it is sealed: a lock on all keys,
-// older than every saga, holds back all commands. If the move commits, the shard is closed and rejects those commands,
-// so that their senders retry at the new primary.
+// A shard keeps serving while its data moves to another node. At the end of the move, the shard is sealed. The seal is
+// a lock on all keys that takes priority over every saga and holds back all commands. If the move commits, the shard is
+// closed and rejects the waiting commands, so that their senders retry at the new primary.
 type assignment struct {
 	closed  bool
 	epoch   uint64
-	sealing bool   // the seal holds or is waiting for the lock on all keys
-	sealers Sealer // the parties that have requested the seal
+	sealing bool   // the seal holds the all-keys lock or is waiting for it
+	sealers Sealer // the set of Sealers that have requested the seal
 	// rejectingWaiters is true during RejectWaiters.
 	rejectingWaiters bool
 }
 
-// sealOwner is the lock owner ID of a seal. It is older than any saga.
+// sealOwner is the lock owner ID of a seal. It is lower than every saga ID, so wound-wait treats the seal as the oldest
+// owner.
 const sealOwner = 1
 
 // serves reports whether the shard is open under the given epoch. Epoch 0 matches any epoch.
@@ -31,8 +32,8 @@ func (e *Engine) Closed() bool { return e.assignment.closed }
 // Epoch returns the epoch under which the shard serves or last served.
 func (e *Engine) Epoch() uint64 { return e.assignment.epoch }
 
-// Open makes the shard serve under the given epoch. WATCH versions restart above all versions of earlier epochs,
-// including those issued by a previous incarnation, so no WATCH from an earlier epoch can succeed.
+// Open makes the shard serve under the given epoch. It advances the WATCH version past every version issued in earlier
+// epochs, even by a previous process, so that no WATCH from an earlier epoch can succeed.
 func (e *Engine) Open(epoch uint64) {
 	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
 	e.assignment.closed, e.assignment.epoch = false, epoch
@@ -42,8 +43,8 @@ func (e *Engine) Open(epoch uint64) {
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 }
 
-// Seal starts holding back commands and sagas on behalf of a move, and wounds the running sagas so that they roll back.
-// Sealed reports when the seal is complete.
+// Seal starts sealing the shard for a move. It holds back new commands and sagas, and wounds the running sagas so that
+// they roll back. Sealed reports when the seal is complete.
 func (e *Engine) Seal() { SealForMove.Seal(e) }
 
 // Sealer identifies a reason for sealing a shard. A move and a switchover can overlap without knowing about each other,
@@ -56,7 +57,7 @@ const (
 	SealForHandoff                    // the node is handing off its shards or shutting down
 )
 
-// Seal is like Engine.Seal, on behalf of s.
+// Seal starts sealing e on behalf of s; see Engine.Seal.
 func (s Sealer) Seal(e *Engine) {
 	if e.assignment.sealers |= s; e.assignment.sealing {
 		return
@@ -66,14 +67,14 @@ func (s Sealer) Seal(e *Engine) {
 	e.woundForSeal()
 }
 
-// Sealed reports whether the shard's data can no longer change, because every saga that did work here has ended. Other
-// sagas may still be waiting for their first lock.
+// Sealed reports whether the seal is complete: every saga that ran on the shard has ended, so the data can no longer
+// change. Other sagas may still be waiting for their first lock.
 func (e *Engine) Sealed() bool { return e.sealHeld() }
 
 // Unseal undoes Seal. Once no Sealer remains, the commands and sagas that were held back resume.
 func (e *Engine) Unseal() { SealForMove.Unseal(e) }
 
-// Unseal is like Engine.Unseal, on behalf of s.
+// Unseal withdraws the seal requests in s. The shard is unsealed once no request remains.
 func (s Sealer) Unseal(e *Engine) {
 	if e.assignment.sealers &^= s; e.assignment.sealing && e.assignment.sealers == 0 {
 		e.assignment.sealing = false
@@ -82,9 +83,9 @@ func (s Sealer) Unseal(e *Engine) {
 	}
 }
 
-// Close makes the shard reject all commands, including those that a seal has held back. It drops blocked clients and
-// watches, because gateways learn from the topology that they must register them again. It also drops all sagas, whose
-// changes are discarded along with the data.
+// Close makes the shard reject all commands, including those held back by a seal. It drops all blocked clients and
+// watches; gateways register them again when they see the topology change. It also drops all sagas, whose changes are
+// discarded along with the data.
 func (e *Engine) Close() {
 	if e.outbox.log != nil && !e.assignment.closed {
 		e.outbox.log.Close()
@@ -100,8 +101,8 @@ func (e *Engine) Close() {
 	e.runUnblocked()
 }
 
-// RejectWaiters rejects the commands that are waiting for locks. It is called when the node may no longer serve,
-// because the lock holders might never finish.
+// RejectWaiters rejects the commands that are waiting for locks. It is called when the node is no longer allowed to
+// serve, because the lock holders might then never finish.
 func (e *Engine) RejectWaiters() {
 	e.assignment.rejectingWaiters = true
 	for _, reject := range e.locks.RemoveCommands() {
@@ -117,7 +118,7 @@ func (e *Engine) woundForSeal() {
 	}
 }
 
-// Importing reports whether the shard is importing the data of the given move, or of any move if move is 0.
+// Importing reports whether the shard is importing data for the given move. If move is 0, any move matches.
 func (e *Engine) Importing(move uint64) bool {
 	return e.transfers.imports != nil && (move == 0 || e.transfers.imports.move == move)
 }

@@ -43,24 +43,24 @@ func TestEpochs(t *testing.T) {
 	s.Engine.Close()
 	s.expectReply(0, "GET a", "refused")
 	s.expectReply(1, "GET a", "refused")
-	run := s.run(7, 1, "SET a 2")
-	s.do(run, "7 elsewhere")
+	run := s.runTask(7, 1, "SET a 2")
+	s.do(run, "7 wrong-node")
 	s.Engine.Open(5)
 	s.expectReply(1, "GET a", "refused")
 	s.expectReply(5, "GET a", "$1 1")
 	run.Epoch = 1
-	s.do(run, "7 elsewhere")
+	s.do(run, "7 wrong-node")
 	run.Epoch = 5
 	s.do(run, "7 ran +OK")
 	s.abort(7)
 	s.expectIdle()
 }
 
-// TestSeal verifies that a seal wounds the running sagas, waits for them and holds back everything else. Unseal resumes
-// what was held back, and Close rejects it.
+// TestSeal verifies that a seal wounds the running sagas, waits for them to end, and holds back all other work. Unseal
+// resumes that work, and Close rejects it.
 func TestSeal(t *testing.T) {
 	s := newTestShard(t)
-	s.do(s.run(7, 1, "SET a 1"), "7 ran +OK")
+	s.do(s.runTask(7, 1, "SET a 1"), "7 ran +OK")
 	s.Engine.Seal()
 	s.expect("7 wound")
 	if s.Engine.Sealed() {
@@ -68,7 +68,7 @@ func TestSeal(t *testing.T) {
 	}
 	blocked := s.send(1, "GET b")
 	s.abort(7)
-	s.do(s.run(7, 2, "SET a 2"), "7 waits")
+	s.do(s.runTask(7, 2, "SET a 2"), "7 waits")
 	if !s.Engine.Sealed() || s.Engine.SagaCount() != 1 || *blocked != "" {
 		t.Errorf("sealed = %v with %d sagas; GET returned %q", s.Engine.Sealed(), s.Engine.SagaCount(), *blocked)
 	}
@@ -85,9 +85,9 @@ func TestSeal(t *testing.T) {
 		t.Error("an idle shard was not sealed immediately")
 	}
 	blocked = s.send(1, "SET a 3")
-	s.do(s.run(8, 1, "SET a 4"), "8 waits")
+	s.do(s.runTask(8, 1, "SET a 4"), "8 waits")
 	s.Engine.Close()
-	s.expect("8 elsewhere")
+	s.expect("8 wrong-node")
 	if *blocked != "refused" {
 		t.Errorf("a command that was held back returned %q", *blocked)
 	}
@@ -96,8 +96,8 @@ func TestSeal(t *testing.T) {
 	s.expectIdle()
 }
 
-// TestRemoteWaiters verifies that a waiter on another node is offered the key repeatedly until its coordinator reacts,
-// and is skipped if it declines.
+// TestRemoteWaiters verifies that a key is offered to a waiter on another node repeatedly until the waiter's
+// coordinator responds, and that the key passes to the next waiter if the offer is declined.
 func TestRemoteWaiters(t *testing.T) {
 	s := newTestShard(t)
 	var k keyspace.Key
@@ -107,12 +107,12 @@ func TestRemoteWaiters(t *testing.T) {
 	}
 	s.Engine.RemoveSagaWaiter(&k, 21)
 	s.Do("RPUSH l x")
-	s.expect("20 handed")
+	s.expect("20 offered")
 	popped := s.post("LPOP l")
 	s.Engine.Tick(s.Now + 1500)
-	s.expect("20 handed")
-	s.do(&engine.Task{Kind: engine.TaskAbort, Saga: 20, Now: s.Now}, "22 handed")
-	s.do(s.run(22, 1, "LPOP l"), "22 ran $1 x")
+	s.expect("20 offered")
+	s.do(&engine.Task{Kind: engine.TaskAbort, Saga: 20, Now: s.Now}, "22 offered")
+	s.do(s.runTask(22, 1, "LPOP l"), "22 ran $1 x")
 	s.commit(22)
 	if *popped != "$-1" || s.Engine.Waiting() != 0 {
 		t.Errorf("popped %q, and %d keys have waiters", *popped, s.Engine.Waiting())
@@ -120,10 +120,10 @@ func TestRemoteWaiters(t *testing.T) {
 	s.expectIdle()
 }
 
-// TestRejectWaiters verifies that commands waiting for a lock are rejected when the node may no longer serve.
+// TestRejectWaiters verifies that commands waiting for a lock are rejected when the node is no longer allowed to serve.
 func TestRejectWaiters(t *testing.T) {
 	s := newTestShard(t)
-	s.do(s.run(7, 1, "SET a 1"), "7 ran +OK")
+	s.do(s.runTask(7, 1, "SET a 1"), "7 ran +OK")
 	blocked := s.send(1, "GET a")
 	s.Engine.RejectWaiters()
 	if *blocked != "refused" {

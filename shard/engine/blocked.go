@@ -43,8 +43,8 @@ func (b *blockedClients) add(k *keyspace.Key, w *Waiter) {
 	b.insert(k, w, b.lastPosition)
 }
 
-// insert adds w to the key's queue at the given position. This lets a waiter return to its earlier position if the key
-// was handed to its saga but had nothing to serve it with.
+// insert adds w to the key's queue at the given position. It lets a waiter regain its earlier place when its saga was
+// granted the key but found nothing to consume.
 func (b *blockedClients) insert(k *keyspace.Key, w *Waiter, position uint64) {
 	q := b.queue(k)
 	if q == nil {

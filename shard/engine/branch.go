@@ -18,8 +18,8 @@ type branch struct {
 	attempt       uint64                 // 0 if the branch was created by a lock handoff and has had no task yet
 	inheritedFrom topology.IncarnationID // see changelog.Saga
 	waitingTask   *Task                  // the task that is waiting for locks, or nil
-	startTime     int64                  // time of the first task; keys do not expire for the saga after that
-	offer         *SagaResponse          // the offer of a lock to a remote waiter, repeated until a task arrives
+	startTime     int64                  // time of the first task; key expiry is frozen at this time for the saga
+	offer         *SagaResponse          // lock offer to a remote waiter; resent until a task arrives
 	inDoubt       bool                   // see markInDoubt
 	readOnly      bool                   // all tasks so far were read-only
 	lastNotified  int64                  // when the coordinator was last notified of the wait or the offer
@@ -28,8 +28,8 @@ type branch struct {
 	journal       keyspace.Journal
 
 	ready         []keyspace.Key // keys that the saga's steps made ready
-	recheck       []keyspace.Key // keys whose waiters must be checked whatever the outcome
-	deferredReady []keyspace.Key // ready keys whose waiters must wait for this saga; see precedingSaga
+	recheck       []keyspace.Key // keys whose waiters must be checked on commit and on abort
+	deferredReady []keyspace.Key // ready keys whose waiters are served after this saga ends; see precedingSaga
 	events        []pendingEvent
 	expired       []keyspace.Key // keys that expired during the saga
 }
@@ -140,9 +140,9 @@ func (e *Engine) parkTask(b *branch, t *Task) {
 	e.reportBlocked(b)
 }
 
-// upgradeExpiredLocks upgrades b's shared locks on expired keys to exclusive ones, and reports whether b must wait for
-// them. The first access to an expired key removes it, which must not happen while other running sagas that have read
-// the key still share it.
+// upgradeExpiredLocks upgrades b's shared locks on expired keys to exclusive locks, and reports whether b must wait for
+// an upgrade. The upgrade is needed because the first access to an expired key removes it. That must not happen while
+// another saga that has read the key still holds a shared lock on it.
 func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 	if !t.ReadOnly || !e.locks.HasSharedKeys() {
 		return false
@@ -161,9 +161,9 @@ func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 }
 
 // expireSharedKeys removes the expired keys of a read-only task before its steps run, and logs the removals as a
-// separate record. If the removals were part of the saga, they would be logged only when it ends. Another saga that
-// shares a key could then report the key as missing before the removal is replicated, and the key would reappear after
-// a failover.
+// separate record. If the removals were part of the saga, they would be logged only when the saga ends. Another saga
+// with a shared lock on the same key could then report the key as missing before the removal is replicated, and the key
+// would reappear after a failover.
 func (e *Engine) expireSharedKeys(t *Task) {
 	before := e.KS.ExpiredTotal()
 	expire := func(db int, name []byte) {
@@ -191,8 +191,8 @@ func (e *Engine) expireSharedKeys(t *Task) {
 	}
 }
 
-// runTask runs the steps of a task that holds all its locks. The task fails if a step does not meet its expectation or
-// panics. A panic propagates to the shard's supervisor.
+// runTask runs the steps of a task that holds all its locks. The task fails if a step panics or its reply does not
+// satisfy SagaStep.Expect. A panic propagates to the shard's supervisor.
 func (e *Engine) runTask(b *branch, t *Task) {
 	if b.startTime == 0 {
 		b.startTime = e.KS.Now()
@@ -259,8 +259,8 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	w.Buf, t.Wrote, result = nil, !b.journal.Empty(), Ran
 }
 
-// SmallTaskSteps is the number of steps up to which a task does not prefetch its own keys. The dispatcher of such tasks
-// prefetches for several shards at once instead.
+// SmallTaskSteps is the maximum number of steps in a small task. A small task does not prefetch its own keys; its
+// dispatcher prefetches them for several shards at once.
 const SmallTaskSteps = 6
 
 // maxDiscardBuffer limits the size of the buffer that is kept for discarded replies.
@@ -313,8 +313,8 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 }
 
 // endBranch commits or rolls back a branch and releases its locks. Blocked clients are served before lock waiters, just
-// as they would be after a single command. If the saga will retry, the keys in b.recheck are not served, because the
-// saga may get in the way of the first blocked client.
+// as they would be after a single command. If the saga will retry, the waiters on the keys in b.recheck are not served,
+// because the retry may conflict with the first of them.
 func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	e.branches.remove(b)
 	if kind == TaskCommit {
@@ -339,7 +339,8 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	}
 }
 
-// dropBranches ends all branches of a closed shard. Their changes are either lost or on another node.
+// dropBranches ends all branches of a closed shard. Their changes have either been lost or been transferred to another
+// node.
 func (e *Engine) dropBranches() {
 	for _, id := range e.branches.sagaIDs() {
 		b := e.branches.live.Get(id)

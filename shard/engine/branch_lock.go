@@ -32,7 +32,7 @@ func (e *Engine) woundHolders(key locks.Key, waiter uint64) {
 	}
 }
 
-// grantKey locks k for a blocked client's saga, ahead of any lock waiters. No saga may hold the key.
+// grantKey locks k for a blocked client's saga, ahead of any lock waiters. The key must not be locked by any saga.
 func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 	key := *k
 	key.Name = slices.Clone(k.Name)
@@ -42,7 +42,8 @@ func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 	return b
 }
 
-// woundIfOlderWaits wounds a saga that was granted key ahead of an older waiting saga.
+// woundIfOlderWaits wounds saga if an older saga is waiting for key. That can happen because grantKey bypasses the lock
+// queue.
 func (e *Engine) woundIfOlderWaits(saga SagaID, key locks.Key) {
 	if e.locks.HasOlderWaiter(key, uint64(saga)) {
 		e.branches.wound(saga)
@@ -83,14 +84,14 @@ func (e *Engine) runUnblocked() {
 	}
 }
 
-// resendAfter is the interval, in milliseconds, at which a coordinator is notified again that its saga is waiting or
-// has been offered a key. The previous notification may have been lost.
+// resendAfter is the interval, in milliseconds, at which the shard reminds a coordinator that its saga is waiting or
+// has been offered a key. The reminder covers for lost notifications.
 const resendAfter = 1000
 
-// overdue reports whether timeout has passed since at, or the clock has been set back.
+// overdue reports whether now is at least timeout later than since, or the clock has been set back.
 func overdue(now, since, timeout int64) bool { return now-since >= timeout || since > now }
 
-// resendNotifications repeats the notifications to which coordinators have not reacted within resendAfter.
+// resendNotifications resends every notification that its coordinator has not acted on within resendAfter.
 func (e *Engine) resendNotifications(now int64) {
 	if e.assignment.sealing {
 		e.woundForSeal()

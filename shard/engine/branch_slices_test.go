@@ -36,7 +36,7 @@ func TestSlicedStoreIsAtomic(t *testing.T) {
 			before := s.Snapshot()
 			store := func(saga engine.SagaID) {
 				for _, strs := range c.steps {
-					task, args := s.run(saga, 1), make([][]byte, len(strs))
+					task, args := s.runTask(saga, 1), make([][]byte, len(strs))
 					for i := range strs {
 						args[i] = []byte(strs[i])
 					}

@@ -20,19 +20,18 @@ type branchTable struct {
 	running *branch // the branch whose steps are running now
 
 	// The remaining fields are memory that is reused, so that a task does not allocate.
-	request   Request
-	writer    reply.Writer
-	discarded []byte  // buffer for replies that are discarded
-	spare     *branch // free list
-	spares    int
-	scratch   *scratch
+	request    Request
+	writer     reply.Writer
+	discarded  []byte  // buffer for replies that are discarded
+	spare      *branch // free list
+	spareCount int
+	scratch    *scratch
 }
 
-// scratch holds buffers that only a few tasks need. It is allocated separately so that Engine.PrefetchFields does not
-// load it.
+// scratch holds buffers that few tasks need. It is allocated separately so that Engine.PrefetchFields does not load it.
 type scratch struct {
 	each       [][]byte                     // for StepEach
-	slots      [keyspace.MaxPrefetch]uint16 // slots of the next keys of a StepEach
+	slots      [keyspace.MaxPrefetch]uint16 // hash slots of the next keys in StepEach
 	holders    []uint64
 	prefetcher keyspace.Prefetcher
 }
@@ -42,7 +41,7 @@ func (t *branchTable) add(saga SagaID, attempt uint64, readOnly bool) *branch {
 	b := t.spare
 	if b != nil {
 		t.spare, b.next = b.next, nil
-		t.spares--
+		t.spareCount--
 	} else {
 		b = &branch{}
 	}
@@ -70,10 +69,10 @@ const maxSpare = 256
 
 // recycle keeps a branch that has ended for reuse.
 func (t *branchTable) recycle(b *branch) {
-	if t.spares < maxSpare {
+	if t.spareCount < maxSpare {
 		*b = branch{journal: b.journal, logged: b.logged, next: t.spare}
 		t.spare = b
-		t.spares++
+		t.spareCount++
 	}
 }
 
@@ -86,14 +85,14 @@ func (t *branchTable) sagaIDs() (ids []SagaID) {
 	return ids
 }
 
-// wound notifies the coordinator of a saga that an older saga is waiting for one of its locks.
+// wound tells saga's coordinator that an older saga is waiting for one of saga's locks.
 func (t *branchTable) wound(saga SagaID) {
 	if b := t.live.Get(saga); b != nil {
 		t.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
 	}
 }
 
-// notifyCoordinator sends a response that is not the result of a task.
+// notifyCoordinator sends an unsolicited response, such as a wound or a lock offer, to a saga's coordinator.
 func (t *branchTable) notifyCoordinator(resp *SagaResponse) {
 	resp.Shard = t.shard
 	t.coordinators.Respond(resp)
@@ -135,7 +134,7 @@ func (t *branchTable) checkInvariants() {
 		}
 	}
 	if writers != t.writers || inDoubt != t.inDoubt {
-		panic(fmt.Sprintf("engine: %d branches write and %d are in doubt, but the counts are %d and %d",
+		panic(fmt.Sprintf("engine: found %d writing and %d in-doubt branches, but the counts are %d and %d",
 			writers, inDoubt, t.writers, t.inDoubt))
 	}
 }

@@ -44,21 +44,21 @@ func (s *testShard) Respond(resp *engine.SagaResponse) {
 		s.t.Errorf("response from unexpected shard %d", resp.Shard)
 	}
 	name := map[engine.ResponseKind]string{engine.ResponseWound: "wound", engine.ResponseWaiting: "waits",
-		engine.ResponseKeyOffered: "handed"}[resp.Kind]
+		engine.ResponseKeyOffered: "offered"}[resp.Kind]
 	s.got = append(s.got, fmt.Sprint(resp.Saga, " ", name))
 }
 
 func (s *testShard) done(t *engine.Task) {
-	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "elsewhere",
-		engine.InDoubt: "doubtful"}[t.Result]
+	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "wrong-node",
+		engine.InDoubt: "in-doubt"}[t.Result]
 	if t.Result == engine.Ran {
 		text += " " + strings.TrimSpace(strings.ReplaceAll(string(t.Out), "\r\n", " "))
 	}
 	s.got = append(s.got, strings.TrimSpace(fmt.Sprint(t.Saga, " ", text)))
 }
 
-// run returns a task with one step per command line.
-func (s *testShard) run(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
+// runTask returns a TaskRun with one step per command line.
+func (s *testShard) runTask(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
 	t := &engine.Task{
 		Saga: saga, Attempt: attempt, Now: s.Now, Proto: reply.RESP2, First: s.attempts[saga] != attempt, Done: s.done,
 	}
@@ -130,7 +130,7 @@ func TestCommitAndAbort(t *testing.T) {
 	s := newTestShard(t)
 	s.Do("SET a 1")
 	s.ExpectEvents("set a")
-	s.do(s.run(7, 1, "INCR a", "GET a"), "7 ran :2 $1 2")
+	s.do(s.runTask(7, 1, "INCR a", "GET a"), "7 ran :2 $1 2")
 	blocked, unblocked := s.post("GET a"), s.post("GET b")
 	if *blocked != "" || *unblocked != "$-1" {
 		t.Errorf("GET returned %q for the locked key and %q for another key", *blocked, *unblocked)
@@ -141,8 +141,8 @@ func TestCommitAndAbort(t *testing.T) {
 		t.Errorf("GET returned %q after the abort", *blocked)
 	}
 	s.ExpectEvents()
-	s.do(s.run(7, 2, "INCR a"), "7 ran :2")
-	s.do(s.run(7, 2, "INCR a"), "7 ran :3")
+	s.do(s.runTask(7, 2, "INCR a"), "7 ran :2")
+	s.do(s.runTask(7, 2, "INCR a"), "7 ran :3")
 	s.commit(7)
 	s.ExpectEvents("incrby a", "incrby a")
 	s.Expect("GET a", "$1 3")
@@ -153,34 +153,34 @@ func TestCommitAndAbort(t *testing.T) {
 // TestAttempts verifies that tasks of a finished or unknown attempt change nothing.
 func TestAttempts(t *testing.T) {
 	s := newTestShard(t)
-	s.do(s.run(7, 1, "INCR a"), "7 ran :1")
-	old := s.run(7, 1, "INCR a")
-	s.do(s.run(7, 2, "INCR a"), "7 ran :1") // rolls back the previous attempt
-	s.do(old, "7 elsewhere")
+	s.do(s.runTask(7, 1, "INCR a"), "7 ran :1")
+	old := s.runTask(7, 1, "INCR a")
+	s.do(s.runTask(7, 2, "INCR a"), "7 ran :1") // rolls back the previous attempt
+	s.do(old, "7 wrong-node")
 	s.do(&engine.Task{Kind: engine.TaskAbort, Saga: 7, Attempt: 1, Now: s.Now})
 	s.commit(7)
 	s.Expect("GET a", "$1 1")
-	s.do(s.run(7, 2), "7 elsewhere") // the branch no longer exists
+	s.do(s.runTask(7, 2), "7 wrong-node") // the branch no longer exists
 	s.expectIdle()
 }
 
-func TestOlderWins(t *testing.T) {
+func TestOlderSagaWinsLockConflict(t *testing.T) {
 	s := newTestShard(t)
-	s.do(s.run(5, 1, "INCR a"), "5 ran :1")
-	s.do(s.run(7, 1, "INCR a"), "7 waits") // younger than the holder
-	s.do(s.run(3, 1, "INCR a"), "5 wound", "3 waits")
+	s.do(s.runTask(5, 1, "INCR a"), "5 ran :1")
+	s.do(s.runTask(7, 1, "INCR a"), "7 waits") // younger than the holder
+	s.do(s.runTask(3, 1, "INCR a"), "5 wound", "3 waits")
 	s.abort(5, "3 ran :1")
-	s.do(s.run(5, 2, "INCR a"), "5 waits")
+	s.do(s.runTask(5, 2, "INCR a"), "5 waits")
 	s.commit(3, "5 ran :2")
 	s.commit(5, "7 ran :3")
 	s.commit(7)
 	s.expectIdle()
 }
 
-func TestWholeShard(t *testing.T) {
+func TestAllKeysLockBlocksCommands(t *testing.T) {
 	s := newTestShard(t)
-	s.do(s.run(5, 1, "SET a 1"), "5 ran +OK")
-	all := s.run(7, 1)
+	s.do(s.runTask(5, 1, "SET a 1"), "5 ran +OK")
+	all := s.runTask(7, 1)
 	all.Locks = []engine.Lock{{Key: locks.Key{All: true}}}
 	s.do(all, "7 waits")
 	blocked := s.post("GET b")
@@ -198,7 +198,7 @@ func TestWholeShard(t *testing.T) {
 // TestDiscardReplies verifies that a task with DiscardReplies keeps no replies.
 func TestDiscardReplies(t *testing.T) {
 	s := newTestShard(t)
-	task := s.run(5, 1, "SET a 1", "GET a")
+	task := s.runTask(5, 1, "SET a 1", "GET a")
 	task.DiscardReplies = true
 	s.do(task, "5 ran")
 	if len(task.Ends) != 0 || !task.Wrote {
@@ -209,8 +209,8 @@ func TestDiscardReplies(t *testing.T) {
 	s.expectIdle()
 }
 
-// TestServedAtCommit verifies that blocked clients are served when a saga commits, ahead of those waiting for its
-// locks, and not when it aborts.
+// TestServedAtCommit verifies that blocked clients are served when a saga commits, ahead of the commands waiting for
+// the saga's locks. An abort must not serve them.
 func TestServedAtCommit(t *testing.T) {
 	s := newTestShard(t)
 	var served string
@@ -220,7 +220,7 @@ func TestServedAtCommit(t *testing.T) {
 		Args: func(key []byte) [][]byte { return [][]byte{nil, key} },
 	}
 	wait := func(attempt uint64) *engine.Task {
-		task := s.run(3, attempt, "LLEN l")
+		task := s.runTask(3, attempt, "LLEN l")
 		task.Steps[0].Wait = w
 		return task
 	}
@@ -231,10 +231,10 @@ func TestServedAtCommit(t *testing.T) {
 	}
 	s.do(wait(2), "3 ran")
 	s.commit(3)
-	s.do(s.run(5, 1, "RPUSH l x y"), "5 ran :2")
+	s.do(s.runTask(5, 1, "RPUSH l x y"), "5 ran :2")
 	s.post("GET other") // other commands in the meantime must not serve the waiter
 	s.abort(5)
-	s.do(s.run(6, 1, "RPUSH l x y"), "6 ran :2")
+	s.do(s.runTask(6, 1, "RPUSH l x y"), "6 ran :2")
 	popped := s.post("LPOP l")
 	if served != "" {
 		t.Errorf("served before the commit: %q", served)
@@ -254,7 +254,7 @@ func TestHandedOver(t *testing.T) {
 	w.Handoff = func(_ int, key []byte, position uint64) {
 		handed = string(key) + string(num.AppendInt([]byte(" "), int64(position)))
 	}
-	wait := s.run(3, 1, "LLEN l")
+	wait := s.runTask(3, 1, "LLEN l")
 	wait.Steps[0].Wait = w
 	s.do(wait, "3 ran")
 	s.commit(3)
@@ -263,9 +263,9 @@ func TestHandedOver(t *testing.T) {
 	if handed != "l 1" || *popped != "" {
 		t.Errorf("handed over %q, popped %q", handed, *popped)
 	}
-	s.do(s.run(4, 1, "LLEN l"), "9 wound", "4 waits") // older than the holder
+	s.do(s.runTask(4, 1, "LLEN l"), "9 wound", "4 waits") // older than the holder
 	s.abort(9, "4 ran :1")
-	s.do(s.run(9, 2, "LPOP l"), "9 waits")
+	s.do(s.runTask(9, 2, "LPOP l"), "9 waits")
 	s.commit(4, "9 ran $1 x")
 	s.commit(9)
 	if *popped != "$-1" {
@@ -279,8 +279,8 @@ func TestHandedOver(t *testing.T) {
 func TestNotificationsAreResent(t *testing.T) {
 	s := newTestShard(t)
 	s.Engine.Tick(s.Now)
-	s.do(s.run(7, 1, "SET b 1"), "7 ran +OK")
-	blocked := s.run(6, 1, "SET b 1")
+	s.do(s.runTask(7, 1, "SET b 1"), "7 ran +OK")
+	blocked := s.runTask(6, 1, "SET b 1")
 	blocked.Now += 60_000
 	s.do(blocked, "7 wound", "6 waits")
 	s.Engine.Tick(s.Now + 500)
@@ -314,8 +314,8 @@ func (s *testShard) expectPanic(f func()) {
 // TestFailingStep verifies that a step that panics fails only its own saga.
 func TestFailingStep(t *testing.T) {
 	s := newTestShard(t)
-	s.do(s.run(3, 1, "SET b 1"), "3 ran +OK")
-	failing := s.run(5, 1, "SET a 1", "BOOM a")
+	s.do(s.runTask(3, 1, "SET b 1"), "3 ran +OK")
+	failing := s.runTask(5, 1, "SET a 1", "BOOM a")
 	s.expectPanic(func() { s.Engine.HandleTask(failing) })
 	if failing.Result != engine.Failed {
 		t.Errorf("task result = %d, want Failed", failing.Result)
@@ -334,7 +334,7 @@ func TestFailingStep(t *testing.T) {
 func TestFailingWaiter(t *testing.T) {
 	const internal = "-" + string(reply.ErrInternal)
 	s := newTestShard(t)
-	s.do(s.run(3, 1, "SET a 1"), "3 ran +OK")
+	s.do(s.runTask(3, 1, "SET a 1"), "3 ran +OK")
 	before, boom, again, after := s.post("GET a"), s.post("BOOM a"), s.post("BOOM a"), s.post("GET a")
 	s.expectPanic(func() { s.commit(3) })
 	for i, text := range []*string{before, boom, again, after} {
@@ -359,7 +359,7 @@ func BenchmarkTask(b *testing.B) {
 		b.Run(line, func(b *testing.B) {
 			s := newTestShard(b)
 			s.Do("SET key value")
-			t, steps := &engine.Task{}, s.run(1, 1, line).Steps
+			t, steps := &engine.Task{}, s.runTask(1, 1, line).Steps
 			b.ReportAllocs()
 			for i := range b.N {
 				id := engine.SagaID(i + 2)

@@ -3,7 +3,7 @@ package engine
 import "github.com/troupedb/troupe/shard/command"
 
 // Handler executes one command on one shard. It parses and validates the arguments, changes the data, and appends
-// exactly one reply, after the last error check.
+// exactly one reply. It must not start writing a success reply before its last error check.
 type Handler func(c *Ctx)
 
 // Command pairs a command's spec with its handler. Each data type package exports a list of them named Commands.

@@ -22,7 +22,7 @@ type Config struct {
 	Eviction
 }
 
-// HasUpstream reports whether the cluster follows an upstream Redis server, from which all writes then come.
+// HasUpstream reports whether the cluster follows an upstream Redis server. If so, all writes come from that server.
 func (c *Config) HasUpstream() bool { return c.NoExpiry }
 
 // Eviction holds the settings that control eviction when a node exceeds maxmemory.

@@ -34,15 +34,15 @@ func (c *NodeCounters) update(change func(*closedCounters)) closedCounters {
 	}
 }
 
-// CounterReport is what one or more shards of a node know about the node's counters.
+// CounterReport is a node's counters as reported by one or more of its shards.
 type CounterReport struct {
 	Node   uint64            // NodeCounters.ID
-	Resets uint64            // how often the counters have been reset; only reports with the same value are comparable
+	Resets uint64            // number of resets so far; reports are comparable only if it matches
 	Open   keyspace.Counters // sum over the reporting shards
 	Closed keyspace.Counters // sum over all shards that the node has closed
 }
 
-// Report returns a report that includes no open shard.
+// Report returns a report that covers only the node's closed shards.
 func (c *NodeCounters) Report() CounterReport {
 	if c == nil {
 		return CounterReport{}
@@ -54,12 +54,13 @@ func (c *NodeCounters) Report() CounterReport {
 	return report
 }
 
-// Reset sets the counters of closed shards to zero. The caller passes the result to ResetCounters of every shard.
+// Reset zeroes the counters of closed shards and returns the new reset count. The caller must pass that count to
+// Engine.ResetCounters on every shard.
 func (c *NodeCounters) Reset() (resets uint64) {
 	return c.update(func(s *closedCounters) { *s = closedCounters{resets: s.resets + 1} }).resets
 }
 
-// shardCounters connects a shard's counters, which its keyspace holds, to those of its node.
+// shardCounters links a shard's counters, which are stored in its keyspace, to the node's NodeCounters.
 type shardCounters struct {
 	node   *NodeCounters // nil if the shard belongs to no node
 	resets uint64        // the last reset that the shard has applied
@@ -78,7 +79,7 @@ func (c *shardCounters) retire(ks *keyspace.Keyspace) {
 	ks.ResetCounters()
 }
 
-// CounterReport returns the counters of the shard and of the shards that its node has closed.
+// CounterReport returns the shard's counters together with the totals of the node's closed shards.
 func (e *Engine) CounterReport() CounterReport {
 	report := e.counters.node.Report()
 	report.Resets, report.Open = e.counters.resets, e.KS.Counters()

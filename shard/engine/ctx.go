@@ -46,17 +46,17 @@ func (c *Ctx) Now() int64 { return c.KS.Now() }
 // Find returns the key's record, or 0 if the key does not exist. It counts as an access.
 func (c *Ctx) Find() data.Ref { return c.KS.Find(&c.Key) }
 
-// FindNoTouch is like Find, but does not update the key's access clock.
+// FindNoTouch returns the key's record, or 0 if the key does not exist. It does not update the key's access clock.
 func (c *Ctx) FindNoTouch() data.Ref {
 	c.KS.NoTouch = true
 	return c.KS.Find(&c.Key)
 }
 
-// FindString is FindKind for strings.
+// FindString looks up a key that must hold a string; see FindKind.
 func (c *Ctx) FindString() (r data.Ref, ok bool) { return c.FindKind(keyspace.String) }
 
-// FindKind is like Find, but expects a value of the given kind. If the key holds another type, it writes a WRONGTYPE
-// error and ok is false. r is 0 if the key does not exist.
+// FindKind looks up a key that must hold a value of the given kind. r is 0 if the key does not exist. If the key holds
+// another type, FindKind writes a WRONGTYPE error and ok is false.
 func (c *Ctx) FindKind(kind keyspace.Kind) (r data.Ref, ok bool) {
 	r = c.KS.Find(&c.Key)
 	if r != 0 && c.KS.Kind(r) != kind {
@@ -76,7 +76,7 @@ func (c *Ctx) StringBytes(r data.Ref, scratch *[20]byte) []byte {
 	return val
 }
 
-// IntOf returns the string in record r as an integer. ok is false if it is not one.
+// IntOf returns the string in record r as an integer. ok is false if the string is not an integer.
 func (c *Ctx) IntOf(r data.Ref) (n int64, ok bool) {
 	val := c.KS.Arena.Val(r)
 	if c.KS.IsInt(r) {
@@ -87,8 +87,8 @@ func (c *Ctx) IntOf(r data.Ref) (n int64, ok bool) {
 
 func intOf(val []byte) int64 { return int64(binary.LittleEndian.Uint64(val)) }
 
-// Object returns the key's value as a T. If the key holds another type, it writes a WRONGTYPE error and ok is false. r
-// is 0 if the key does not exist.
+// Object returns the key's value as a T. r is 0 if the key does not exist. If the key holds another type, Object writes
+// a WRONGTYPE error and ok is false.
 func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 	r = c.KS.Find(&c.Key)
 	if r == 0 {

@@ -17,7 +17,7 @@ func (c *Ctx) Unwatch() { c.engine.Unwatch(&c.Key) }
 // Unchanged reports whether the key is unchanged since Watch returned version.
 func (c *Ctx) Unchanged(version uint64) bool { return c.engine.Unchanged(&c.Key, version) }
 
-// WriteKeys writes the name of each key in db that matches pattern as a bulk string, and returns the number of names.
+// WriteKeys writes the names of the keys in db that match pattern as bulk strings, and returns how many it wrote.
 func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 	matchAll := string(pattern) == "*"
 	e.KS.Scan(db, 0, e.KS.Len(db), func(r data.Ref) {

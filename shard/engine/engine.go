@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Effects receives the side effects of a shard's commands. Its methods are called while the shard is running, and must
-// not block or call back into it.
+// Effects receives the side effects of a shard's commands. Its methods are called under the shard's mailbox lock, so
+// they must not block or call back into the shard.
 type Effects interface {
 	// Notify publishes a keyspace event.
 	Notify(db int, class Class, event string, key []byte)
@@ -32,8 +32,8 @@ type Engine struct {
 	Changes uint64
 	// Commands counts executed commands, including saga steps.
 	Commands uint64
-	// LockUpgradeWaits counts how often a saga had to wait for other sagas to release a shared key because the key had
-	// expired.
+	// LockUpgradeWaits counts how often a saga had to wait to upgrade its shared lock on an expired key; see
+	// upgradeExpiredLocks.
 	LockUpgradeWaits uint64
 
 	// State that every command uses.
@@ -41,7 +41,7 @@ type Engine struct {
 	clock          shardClock
 	cfg            *Config
 	handlers       []Handler
-	plainHandlers  []Handler                          // the original handlers while BeginFeed has replaced them
+	plainHandlers  []Handler                          // the original handlers, saved by BeginFeed
 	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.OnNewOrMiss
 	rand           *rng.Rand
 	ctx            Ctx
@@ -75,10 +75,10 @@ type Options struct {
 	Recorder         Recorder         // optional
 	Tracking         *Tracking        // nil disables client-side caching
 	Changes          *changelog.Shard // nil if the node has no log
-	// Closed creates the shard in the closed state, in which it does not serve until Open is called.
+	// Closed creates the shard in the closed state. It does not serve until Open is called.
 	Closed bool
 	Memory *Memory // the node's memory accounting; optional
-	// Counters takes over the shard's counters when it is closed. It may be nil.
+	// Counters receives the shard's counts when the shard is closed. It may be nil.
 	Counters *NodeCounters
 }
 
@@ -129,20 +129,21 @@ type Request struct {
 	Now  int64 // this node's clock, in Unix milliseconds
 	// Client describes the sender. It may be the zero value if none of its options apply.
 	Client Client
-	// MaxElements, if not 0, is the approximate number of elements that the command may process while an event loop
-	// waits for it. See Ctx.ExceedsBudget.
+	// MaxElements, if not 0, is the approximate number of elements that the command may process. It bounds the time for
+	// which the command can block an event loop. See Ctx.ExceedsBudget.
 	MaxElements int
-	// Limits selects the limits of a read that is not part of a saga.
+	// Limits selects the resource limits for a read that is not part of a saga.
 	Limits LimitClass
 	// Admit, if not nil, is called before running a request that had to wait for a lock. If it returns false, the
 	// request is rejected.
 	Admit func() bool
-	// Done is called once the reply is in Out, if the request had to wait. A request without Done cannot wait; see
-	// Handle.
+	// Done is called once the reply is in Out, if the request had to wait for a lock. A request with a nil Done is
+	// never queued; see Engine.Handle.
 	Done func()
-	// Waits receives the result of Handle when the request is sent to the shard's actor.
+	// Waits receives the result of Engine.Handle when the request is run through the shard's actor.
 	Waits bool
-	// OverBudget, if Waits is set, reports that the reason is MaxElements and not a lock.
+	// OverBudget is meaningful only if Waits is set. It reports that the request exceeded MaxElements, as opposed to
+	// being blocked by a lock.
 	OverBudget bool
 	// Epoch is the shard's epoch as known to the sender. Zero matches any epoch.
 	Epoch uint64
@@ -151,9 +152,11 @@ type Request struct {
 	Refused bool
 }
 
-// Handle executes a request. It returns true instead if the request must wait, either because a saga has locked its key
-// or because it exceeds MaxElements. A request with Done that finds its key locked stays in the key's queue, and must
-// therefore own its memory. A request without Done is left unexecuted.
+// Handle executes a request and returns false, or returns true if the request cannot run yet because a saga has locked
+// its key or because it exceeds MaxElements.
+//
+// If the key is locked and r.Done is set, the request is queued on the lock and runs later, so it must own its memory.
+// If r.Done is nil, the request is not queued and is left unexecuted.
 func (e *Engine) Handle(r *Request) (waits bool) {
 	if !e.assignment.serves(r.Epoch) {
 		r.Refused = true
@@ -185,9 +188,9 @@ func (e *Engine) Run(f func(*Engine)) {
 	f(e)
 }
 
-// HandleMessage is Handle for a request that arrived as a message. It always calls Done, either immediately or after
-// the request has waited. If the command panics, the client gets an error and the panic propagates to the shard's
-// supervisor.
+// HandleMessage executes a request that arrived as a message. It always calls r.Done, either immediately or after the
+// request has waited for a lock. If the command panics, the client gets an error and the panic propagates to the
+// shard's supervisor.
 func (e *Engine) HandleMessage(r *Request) {
 	completed := false
 	defer func() {
@@ -201,7 +204,7 @@ func (e *Engine) HandleMessage(r *Request) {
 	}
 }
 
-// fail completes a request whose command has panicked, with an error reply.
+// fail completes r with an error reply after its command has panicked.
 func (r *Request) fail() {
 	r.Out.EndLimit()
 	r.Out.Buf = r.Out.Buf[:0]
@@ -241,8 +244,8 @@ func (e *Engine) run(r *Request) {
 	}
 }
 
-// InternalLookup is used as the first argument of a step that only checks whether a program may change a key. No client
-// asked for the key's value, so the lookup counts as neither a hit nor a miss.
+// InternalLookup replaces args[0] in a step that only checks whether a program may change a key. No client asked for
+// the key's value, so the lookup counts as neither a hit nor a miss.
 var InternalLookup = []byte("~")
 
 func isInternalLookup(args [][]byte) bool {
@@ -316,8 +319,8 @@ func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
 	return !readOnly || !e.canReadShared(locks.KeyOf(db, name))
 }
 
-// canReadShared reports whether a read-only command may run on a locked key. That requires all locks on the key to be
-// shared, and the key not to have expired, because the read would remove it while the sagas are using it.
+// canReadShared reports whether a read-only command may run on a locked key. All locks on the key must be shared. The
+// key must also not have expired, because the read would then remove it while the lock holders are using it.
 func (e *Engine) canReadShared(key locks.Key) bool {
 	if !e.locks.OnlyShared(key) {
 		return false
@@ -333,7 +336,8 @@ func (e *Engine) AnyLocked() bool { return e.locks.Len() > 0 }
 // HasSharedKeys reports whether any key is shared by more than one saga.
 func (e *Engine) HasSharedKeys() bool { return e.locks.HasSharedKeys() }
 
-// Step runs one command of a saga without checking locks. If j is not nil, it records how to undo the command.
+// Step runs one command of a saga without checking locks. If j is not nil, the command's changes are recorded in j so
+// that they can be undone.
 func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 	e.clock.advance(e.KS, r.Now)
 	if j != nil {
@@ -347,8 +351,8 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
 
 // Flush appends pending changes to the node's log, delivers invalidations, and updates the node's memory accounting and
-// KeyCounter. The holder of the mailbox lock must call it after its last command and before it unlocks. The counts stay
-// dirty for as long as sagas that may write hold locks on the shard.
+// KeyCounter. The holder of the mailbox lock must call Flush after its last command and before it unlocks. The
+// KeyCounter stays marked dirty while any saga that may write holds locks on the shard.
 func (e *Engine) Flush() {
 	if invariants.Enabled {
 		e.checkInvariants()

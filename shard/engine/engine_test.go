@@ -29,15 +29,15 @@ func TestWatch(t *testing.T) {
 		name, before, between string
 		unchanged             bool
 	}{
-		{"nothing", "SET k v", "GET k", true},
+		{"only read", "SET k v", "GET k", true},
 		{"set", "SET k v", "SET k v", false},
 		{"another key", "SET k v", "SET l v", true},
-		{"made", "", "SET k v", false},
+		{"created", "", "SET k v", false},
 		{"another key created", "", "SET l v", true},
 		{"deleted", "SET k v", "~del k", false},
 		{"missing key deleted", "", "~del k", true},
 		{"expiry set", "SET k v", "PEXPIRE k 1000", false},
-		{"refused", "SET k v", "SETNX k w", true},
+		{"no-op SETNX", "SET k v", "SETNX k w", true},
 		{"flushed", "SET k v", "~flushdb", false},
 		{"flushed while missing", "SET l v", "~flushall", true},
 		{"swapped away", "SET k v", "~swapdb 0 1", false},
@@ -78,7 +78,7 @@ func TestWatchersAreIndependent(t *testing.T) {
 	h.Expect("~unchanged k "+second, ":0")
 }
 
-// A watch from before the shard's process died must fail, even if another client is now watching the key.
+// A WATCH issued before the shard's process died must fail, even if another client is now watching the key.
 func TestWatchFromPreviousIncarnationFails(t *testing.T) {
 	h := newHarness(t)
 	h.Engine.Open(1)
@@ -108,8 +108,8 @@ func TestWatchAndExpiry(t *testing.T) {
 	h.Expect("~unchanged l "+version, ":1")
 }
 
-// waiter returns a Waiter that pops the head of a list and appends its reply to got.
-func waiter(h *enginetest.Harness, got *[]string, name string) *engine.Waiter {
+// newWaiter returns a Waiter that pops the head of a list and appends its reply to got.
+func newWaiter(h *enginetest.Harness, got *[]string, name string) *engine.Waiter {
 	claimed := false
 	return &engine.Waiter{
 		Claim: func() bool { was := claimed; claimed = true; return !was },
@@ -127,7 +127,7 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	h := newHarness(t)
 	var got []string
 	for _, name := range []string{"first", "second", "third"} {
-		h.Engine.Wait(key(h, "q"), waiter(h, &got, name))
+		h.Engine.Wait(key(h, "q"), newWaiter(h, &got, name))
 	}
 	h.Expect("RPUSH q a b", ":2")
 	if want := []string{"first=$1 a", "second=$1 b"}; !slices.Equal(got, want) {
@@ -144,10 +144,10 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	}
 }
 
-func TestWaiterAtSeveralKeysIsServedOnce(t *testing.T) {
+func TestWaiterOnSeveralKeysIsServedOnce(t *testing.T) {
 	h := newHarness(t)
 	var got []string
-	w := waiter(h, &got, "it")
+	w := newWaiter(h, &got, "it")
 	h.Engine.Wait(key(h, "p"), w)
 	h.Engine.Wait(key(h, "q"), w)
 	h.Do("RPUSH q x")
@@ -161,7 +161,7 @@ func TestWaiterAtSeveralKeysIsServedOnce(t *testing.T) {
 func TestWaiterIgnoresOtherTypesAndOtherDatabases(t *testing.T) {
 	h := newHarness(t)
 	var got []string
-	h.Engine.Wait(key(h, "q"), waiter(h, &got, "it"))
+	h.Engine.Wait(key(h, "q"), newWaiter(h, &got, "it"))
 	h.Do("SET q text")
 	h.DB = 1
 	h.Do("RPUSH q x")
@@ -178,7 +178,7 @@ func TestWaiterIgnoresOtherTypesAndOtherDatabases(t *testing.T) {
 func TestRemoveWaiter(t *testing.T) {
 	h := newHarness(t)
 	var got []string
-	w := waiter(h, &got, "it")
+	w := newWaiter(h, &got, "it")
 	h.Engine.Wait(key(h, "q"), w)
 	h.Engine.RemoveWaiter(key(h, "q"), w)
 	h.Engine.RemoveWaiter(key(h, "q"), w)
@@ -192,11 +192,11 @@ func TestRenamedAndMovedValuesServeWaiters(t *testing.T) {
 	h := newHarness(t)
 	var got []string
 	h.Do("RPUSH from x")
-	h.Engine.Wait(key(h, "to"), waiter(h, &got, "renamed"))
+	h.Engine.Wait(key(h, "to"), newWaiter(h, &got, "renamed"))
 	h.Expect("~rename from to", ":1")
 	h.Do("RPUSH m y")
 	h.DB = 2
-	h.Engine.Wait(key(h, "m"), waiter(h, &got, "moved"))
+	h.Engine.Wait(key(h, "m"), newWaiter(h, &got, "moved"))
 	h.DB = 0
 	h.Expect("~move m 2", ":1")
 	if want := []string{"renamed=$1 x", "moved=$1 y"}; !slices.Equal(got, want) {
@@ -226,7 +226,7 @@ func TestTickExpires(t *testing.T) {
 	}
 	h.Engine.Flush()
 	if len(h.Events) != 5001-h.Engine.KS.Len(0) || !strings.HasPrefix(h.Events[0], "expired k") {
-		t.Errorf("%d events, of which the first is %s", len(h.Events), h.Events[0])
+		t.Errorf("got %d events, starting with %s", len(h.Events), h.Events[0])
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// A shard moves as a sequence of chunks, which ExportChunk produces on the source node and ImportChunk consumes, in
-// order, on the target. Each chunk has a little-endian header followed by a body. The header is:
+// A shard moves as a sequence of chunks. ExportChunk produces them on the source node, and ImportChunk consumes them in
+// order on the target. Each chunk has a little-endian header followed by a body. The header is:
 //
 //   - byte 0: the kind
 //   - bytes 1-8: the move number
@@ -15,11 +15,11 @@ import (
 //   - bytes 17-24: the shard's time in Unix milliseconds
 //
 // The first chunk carries the shard's slot range and hash seed. A SCAN cursor is a position in hash order, so keeping
-// the seed keeps cursors valid. The last chunk marks the data as complete. It carries the latest WATCH version, from
-// which the target continues, so a key that was watched before the move counts as changed after it.
+// the seed keeps cursors valid. The last chunk marks the data as complete and carries the latest WATCH version. The
+// target continues from that version, so a key that was watched before the move counts as changed after it.
 const (
 	chunkBegin   = iota // first slot, slot count, hash seed
-	chunkData           // operations of a keyspace.SnapshotScan, or the rest of partial ones
+	chunkData           // keyspace.SnapshotScan operations; completes any preceding chunkPartial
 	chunkEnd            // random seed, last WATCH version, last waiter position, change count
 	chunkPartial        // operations that continue in the next chunk
 
@@ -42,7 +42,7 @@ type export struct {
 
 // Progress describes the progress of a move.
 type Progress struct {
-	Keys         int   // keys sent; a large key counts again each time that it is resent
+	Keys         int   // keys sent; a large key is counted again whenever it is resent
 	Bytes        int64 // total size of the chunks
 	Remaining    int   // approximate number of keys that the scan has not reached
 	PendingBytes int   // approximate bytes of scanned data and changes that have not been sent
@@ -99,8 +99,8 @@ func (e *Engine) ExportProgress() Progress {
 	return Progress{Keys: x.scan.Sent(), Bytes: x.bytes, Remaining: x.scan.Remaining(), PendingBytes: x.pendingBytes()}
 }
 
-// EndExport ends the export, if there is one. Unless keep is set, it also drops the shard's data, which is now on
-// another node, and Tick frees the memory incrementally. The shard must be closed in that case.
+// EndExport ends the export, if there is one. If keep is false, it also drops the shard's data, which now lives on
+// another node; the shard must already be closed. Tick then frees the memory incrementally.
 func (e *Engine) EndExport(keep bool) {
 	if e.transfers.export != nil {
 		e.transfers.export.scan.End()

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// finishMove completes the shard's export, imports the given chunks and all remaining ones into a new engine, and
-// returns that engine.
+// finishMove completes the shard's export and returns a new engine that has imported it. chunks holds the chunks that
+// were exported before the call.
 func (s *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 	s.t.Helper()
 	s.Engine.Seal()
@@ -47,8 +47,8 @@ func (s *testShard) availableChunks() (chunks [][]byte) {
 	}
 }
 
-// TestExportIncludesRolledBackDelete verifies that a key is exported if a saga had deleted it when the scan passed and
-// then aborts, whether the saga started before or after the export.
+// TestExportIncludesRolledBackDelete covers a saga that deletes a key before the scan reaches it and then aborts. The
+// key must be exported, whether the saga started before or after the export.
 func TestExportIncludesRolledBackDelete(t *testing.T) {
 	for _, sagaStartsLater := range []bool{true, false} {
 		s := newTestShard(t)
@@ -58,7 +58,7 @@ func TestExportIncludesRolledBackDelete(t *testing.T) {
 		if sagaStartsLater {
 			s.Engine.BeginExport(9)
 		}
-		s.do(s.run(7, 1, "GETDEL a", "SET c 3"), "7 ran $1 1 +OK")
+		s.do(s.runTask(7, 1, "GETDEL a", "SET c 3"), "7 ran $1 1 +OK")
 		if !sagaStartsLater {
 			s.Engine.BeginExport(9)
 		}

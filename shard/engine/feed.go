@@ -7,12 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// Feed returns the shard's part of the node's feed, or nil if no downstream server follows it.
+// Feed returns the shard's connection to the node's change feed, or nil if there are no downstream servers.
 func (e *Engine) Feed() *feed.Shard { return e.outbox.feed }
 
-// BeginFeed makes the shard report its changes to f under the given shard number, unless it already does. wrap returns
-// handlers that report each command. They replace the shard's own handlers, so that commands have no extra cost while
-// there is no feed.
+// BeginFeed makes the shard report its changes to f under the given shard number. It does nothing if the shard already
+// has a feed. wrap receives the shard's handlers and returns versions that report each command. Swapping the handlers
+// keeps commands free of overhead while there is no feed.
 func (e *Engine) BeginFeed(f *feed.Feed, number int, wrap func([]Handler) []Handler) {
 	if e.outbox.feed == nil {
 		e.outbox.feed, e.plainHandlers = f.Shard(number, e.KS), e.handlers
@@ -38,11 +38,11 @@ func (e *Engine) breakFeed() {
 	}
 }
 
-// feedID returns the ID by which the feed knows the branch's saga.
+// feedID returns the ID of the branch's saga in the feed.
 func (b *branch) feedID() feed.Saga { return feed.Saga{ID: uint64(b.saga), Attempt: b.attempt} }
 
-// ReachSnapshotPoint calls OnSnapshotPoint of the scan with the given SnapshotID and returns its result. It returns
-// false if there is no such scan.
+// ReachSnapshotPoint finds the scan with the given SnapshotID, calls its OnSnapshotPoint and returns the result. It
+// returns false if there is no such scan.
 func (e *Engine) ReachSnapshotPoint(snapshotID string) bool {
 	i := slices.IndexFunc(e.transfers.scans, func(scan *SnapshotScan) bool { return scan.SnapshotID == snapshotID })
 	return i >= 0 && e.transfers.scans[i].OnSnapshotPoint()

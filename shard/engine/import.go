@@ -23,20 +23,21 @@ var (
 // never be corrected, because a shard's time does not go backward.
 const maxTime = 253402300800000
 
-// maxPartialBytes limits the size of operations that span several chunks. It exceeds the size of any single element.
+// maxPartialBytes limits the total size of operations that span several chunks. It is larger than any single element
+// can be.
 const maxPartialBytes = 1 << 30
 
 type importState struct {
-	move     uint64
-	seq      uint64 // sequence number of the next chunk
-	bytes    int64
-	makers   *keyspace.Makers
-	ks       *keyspace.Keyspace // nil before the first chunk
-	data     *keyspace.Import
-	partial  []byte // operations that continue in the next chunk
-	state    [4]uint64
-	complete bool
-	err      error
+	move        uint64
+	seq         uint64 // sequence number of the next chunk
+	bytes       int64
+	makers      *keyspace.Makers
+	ks          *keyspace.Keyspace // nil before the first chunk
+	data        *keyspace.Import
+	partial     []byte // operations that continue in the next chunk
+	engineState [4]uint64
+	complete    bool
+	err         error
 }
 
 // BeginImport prepares a closed shard to receive the data of a move. It drops the shard's old data and aborts any
@@ -133,18 +134,19 @@ func (e *Engine) importParams(imp *importState, body []byte) error {
 	return nil
 }
 
-func (m *importState) finish(body []byte) error {
-	if len(body) != 8*len(m.state) {
+func (imp *importState) finish(body []byte) error {
+	if len(body) != 8*len(imp.engineState) {
 		return errChunk
 	}
-	for i := range m.state {
-		m.state[i] = binary.LittleEndian.Uint64(body[8*i:])
-		if i > 0 && m.state[i] > math.MaxInt64 { // all values after the seed are counters that will keep growing
+	for i := range imp.engineState {
+		imp.engineState[i] = binary.LittleEndian.Uint64(body[8*i:])
+		// All values after the seed are counters that will keep growing.
+		if i > 0 && imp.engineState[i] > math.MaxInt64 {
 			return errChunk
 		}
 	}
-	m.complete = true
-	m.data.Finish()
+	imp.complete = true
+	imp.data.Finish()
 	return nil
 }
 
@@ -176,10 +178,10 @@ func (e *Engine) EndImport(now int64) error {
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
-	*e.rand = *rng.New(imp.state[0])
-	e.watches.skipTo(imp.state[1])
-	e.blocked.lastPosition = max(e.blocked.lastPosition, imp.state[2])
-	e.Changes = imp.state[3]
+	*e.rand = *rng.New(imp.engineState[0])
+	e.watches.skipTo(imp.engineState[1])
+	e.blocked.lastPosition = max(e.blocked.lastPosition, imp.engineState[2])
+	e.Changes = imp.engineState[3]
 	return nil
 }
 

@@ -8,27 +8,25 @@ import (
 )
 
 // KeyCounter counts the keys in all shards of a node, so that DBSIZE does not have to query each shard. A shard marks
-// the counter as dirty before its number of keys changes, and updates the count at the end of the command or of its
-// part in a saga. A reader that finds no dirty mark therefore sees each command, transaction and saga either completely
-// or not at all.
+// the counter as dirty before its number of keys changes, and publishes the new count when the command or its saga
+// branch ends. A reader that finds no dirty mark therefore never sees a partial command, transaction or saga.
 type KeyCounter struct {
 	stripes [keyCounterStripes]keyCounterStripe
 	open    atomic.Int64 // number of shards that are open on this node
 }
 
 const (
-	// keyCounterStripes is the number of stripes, which keep event loops that create keys from contending with each
-	// other.
+	// keyCounterStripes is the number of stripes. Striping reduces contention between event loops that create keys.
 	keyCounterStripes = 16
-	// dirtyMask selects the bits of keyCounterStripe.state that count dirty marks, of which each shard has at most one.
-	// The higher bits count changes.
+	// dirtyMask selects the low bits of keyCounterStripe.state, which count dirty marks. Each shard holds at most one
+	// mark. The higher bits count changes.
 	dirtyMask = 1<<16 - 1
 	// maxReadAttempts is how many times a reader tries to find the counter clean. A dirty mark usually lasts less than
 	// a microsecond.
 	maxReadAttempts = 8
 )
 
-// keyCounterStripe holds the counts of a subset of the shards, on cache lines of its own.
+// keyCounterStripe holds the counts of a subset of the shards. It is padded to avoid false sharing.
 type keyCounterStripe struct {
 	state atomic.Uint64
 	keys  [keyspace.Databases]atomic.Int64
@@ -57,19 +55,19 @@ type KeyCounts struct {
 }
 
 // Snapshot returns the counts of all databases. ok is false if the counter stays dirty.
-func (c *KeyCounter) Snapshot() (v KeyCounts, ok bool) {
+func (c *KeyCounter) Snapshot() (counts KeyCounts, ok bool) {
 	if c == nil {
-		return v, false
+		return counts, false
 	}
 	for range maxReadAttempts {
-		if v, ok = c.trySnapshot(); ok {
-			return v, true
+		if counts, ok = c.trySnapshot(); ok {
+			return counts, true
 		}
 	}
-	return v, false
+	return counts, false
 }
 
-func (c *KeyCounter) trySnapshot() (v KeyCounts, ok bool) {
+func (c *KeyCounter) trySnapshot() (counts KeyCounts, ok bool) {
 	changes := func() (sum uint64) {
 		for i := range c.stripes {
 			state := c.stripes[i].state.Load()
@@ -80,20 +78,20 @@ func (c *KeyCounter) trySnapshot() (v KeyCounts, ok bool) {
 		}
 		return sum + 1
 	}
-	if v.Changes = changes(); v.Changes == 0 {
-		return v, false
+	if counts.Changes = changes(); counts.Changes == 0 {
+		return counts, false
 	}
 	for i := range c.stripes {
-		for db := range v.Keys {
-			v.Keys[db] += c.stripes[i].keys[db].Load()
+		for db := range counts.Keys {
+			counts.Keys[db] += c.stripes[i].keys[db].Load()
 		}
 	}
-	v.Open = c.open.Load()
-	return v, changes() == v.Changes
+	counts.Open = c.open.Load()
+	return counts, changes() == counts.Changes
 }
 
-// trySum adds up the stripes for one database. It reads their states before and after; if none has changed, the sum is
-// consistent.
+// trySum adds up the stripes' counts for one database. Like a seqlock reader, it reads each stripe's state before and
+// after, and ok is true only if all were clean and none has changed.
 func (c *KeyCounter) trySum(db int) (n int64, ok bool) {
 	var seen [keyCounterStripes]uint64
 	for i := range c.stripes {

@@ -14,23 +14,23 @@ const (
 	// Probation is for a request that was in flight at a node that failed. The request may have caused that failure, so
 	// it is retried only if it needs little memory and time. Ordinary commands never reach these limits.
 	Probation
-	// Unlimited is for steps that copy each of their values once, whose replies therefore cannot be larger than the
-	// data.
+	// Unlimited is for steps that copy each value only once. Their replies cannot be larger than the data, so they need
+	// no limit.
 	Unlimited
 )
 
 const (
-	// DefaultMaxReply is the reply limit in bytes of a node without maxmemory, and MinAutoMaxReply is the lowest
-	// limit that is derived from maxmemory.
+	// DefaultMaxReply is the reply limit, in bytes, on a node without maxmemory. MinAutoMaxReply is the lower bound for
+	// a limit derived from maxmemory.
 	DefaultMaxReply = 256 << 20
 	MinAutoMaxReply = 64 << 20
-	// probationReply and probationElements are the limits of Probation: the reply size in bytes, and
+	// Under Probation, probationReply limits the reply size in bytes, and probationElements is used as
 	// Request.MaxElements.
 	probationReply    = 1 << 20
 	probationElements = 1 << 14
 )
 
-// ReplyLimit returns the argument for reply.Writer.Limit. A nil Config has the default limit.
+// ReplyLimit returns the maximum reply size in bytes for class, or 0 for no limit. A nil Config has the default limit.
 func (c *Config) ReplyLimit(class LimitClass) int {
 	switch {
 	case class == Probation:
@@ -51,10 +51,10 @@ func (c LimitClass) LimitError() reply.Error {
 	return reply.ErrTooLarge
 }
 
-// runRead runs a read that is not part of a saga, and replaces a reply that is too large with an error.
+// runRead runs a read that is not part of a saga. If the reply is too large, it is replaced with an error.
 //
-// Writes outside of sagas are not limited, because they have no journal with which they could be undone, and dropping
-// their reply would lose the data that they removed. Their replies are no larger than that data or than one value.
+// Writes outside sagas are not limited in this way. They have no journal, so they cannot be undone, and dropping the
+// reply would lose any data that the write removed. Such a reply is no larger than the removed data or a single value.
 func (e *Engine) runRead(r *Request) {
 	out := r.Out
 	start, errs := len(out.Buf), out.Errs
@@ -78,8 +78,8 @@ func (e *Engine) runStandalone(r *Request) {
 	}
 }
 
-// ReplyFits reports whether the reply that write produces is within the limit, and replies with an error if it is not.
-// A write command that can repeat a value in its reply calls it before it changes anything.
+// ReplyFits reports whether the reply that write produces is within the size limit, and replies with an error if it is
+// not. A write command whose reply can repeat a value must call ReplyFits before changing anything.
 func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 	start := len(c.Out.Buf)
 	if c.Out.Limited() {
@@ -97,15 +97,16 @@ func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 const (
 	// uncheckedPadding is the number of zero bytes that a command may add to a string without checking maxmemory.
 	uncheckedPadding = 4 << 10
-	// Padding may take the node over maxmemory by 1/overshootDivisor of the limit, or by minOvershoot bytes if that is
-	// more, because Redis lets the last write exceed the limit and evicts afterwards.
+	// Padding may take the node over maxmemory by 1/overshootDivisor of the limit or by minOvershoot bytes, whichever
+	// is more. Some overshoot is allowed because Redis also lets a write exceed the limit and evicts afterwards.
 	overshootDivisor = 4
 	minOvershoot     = 16 << 20
 )
 
-// MayPad reports whether there is memory to extend a string by n zero bytes, and replies with an error if there is not.
-// The check before each command does not cover this, because a request of 30 bytes can allocate 512 MB. An engine that
-// does not know the node's memory use, such as a script's workspace, refuses all large padding under maxmemory.
+// MayPad reports whether there is enough memory to extend a string by n zero bytes, and replies with an error if there
+// is not. The usual maxmemory check before each command is not sufficient, because a 30-byte request can allocate 512
+// MB. If maxmemory is set and the engine does not know the node's memory use, as in a script's workspace, all large
+// padding is refused.
 func (c *Ctx) MayPad(n int) bool {
 	e, limit := c.engine, c.Cfg.MaxMemory
 	if n <= uncheckedPadding || limit == 0 || c.Cfg.HasUpstream() {

@@ -8,13 +8,13 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Memory counts the bytes of data on a node, which is what maxmemory limits. Data is the footprint of the shards that
-// the node serves and of its replicas of other nodes' shards. Memory is safe for concurrent use.
+// Memory counts the bytes of data on a node, which is what maxmemory limits. Data means the shards that the node serves
+// and its replicas of other nodes' shards. Memory is safe for concurrent use.
 //
-// While there is a limit, a shard reports its size at the end of every command. Without one it reports on every tick.
+// If maxmemory is set, each shard reports its size at the end of every command. Otherwise it reports on every tick.
 type Memory struct {
 	limit       atomic.Int64 // maxmemory, or 0 for no limit
-	granularity atomic.Int64 // shards do not report smaller changes
+	granularity atomic.Int64 // smallest size change that a shard reports, in bytes
 	// nothingToEvict is set if no key can be evicted. A shard clears it as soon as it has an evictable key again.
 	nothingToEvict atomic.Bool
 	_              [64]byte
@@ -24,14 +24,15 @@ type Memory struct {
 	Replicas atomic.Int64
 	_        [64]byte
 
-	// Transit is the size in bytes of shards and replicas that are arriving or are no longer needed. They do not count
-	// toward maxmemory, because the same keys are counted somewhere else.
+	// Transit is the size in bytes of shards and replicas that are being imported or are waiting to be freed. They do
+	// not count toward maxmemory, because the same keys are counted elsewhere.
 	Transit atomic.Int64
 	// FreeingShards and FreeingReplicas count the shards with deleted values whose memory has not been freed yet.
 	FreeingShards, FreeingReplicas atomic.Int64
 }
 
-// A shard's reported size may be off by 1/granularityDivisor of the limit, or by minGranularity bytes if that is more.
+// A shard's reported size may be off by 1/granularityDivisor of the limit or by minGranularity bytes, whichever is
+// more.
 const (
 	granularityDivisor = 1 << 16
 	minGranularity     = 64
@@ -66,8 +67,8 @@ func (m *Memory) OverLimit() bool {
 // since.
 func (m *Memory) NothingToEvict() bool { return m.nothingToEvict.Load() }
 
-// SetNothingToEvict is called before a pass over all shards. If the pass finds an evictable key, the caller must call
-// SetEvictable.
+// SetNothingToEvict records that no key can be evicted. It is called before a pass over all shards; if the pass then
+// finds an evictable key, the caller must call SetEvictable.
 func (m *Memory) SetNothingToEvict() { m.nothingToEvict.Store(true) }
 
 // SetEvictable records that some key can be evicted.
@@ -95,8 +96,8 @@ func (a *memoryAccount) setTransit(n int64) {
 	a.transit = n
 }
 
-// MemoryUsage returns the bytes of the shard that count toward maxmemory, and its resident size, which includes
-// fragmentation.
+// MemoryUsage returns the shard's size as counted toward maxmemory, and its resident size, which includes
+// fragmentation. Both are in bytes.
 func (e *Engine) MemoryUsage() (used, resident int64) {
 	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
@@ -154,7 +155,7 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 	return true
 }
 
-// FreeDeleted frees a bounded part of the memory of deleted values, and reports whether there was any.
+// FreeDeleted frees one batch of deleted values and reports whether there was anything to free.
 func (e *Engine) FreeDeleted() bool {
 	if !e.KS.HasGarbage() {
 		return false

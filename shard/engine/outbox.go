@@ -78,7 +78,7 @@ func (o *outbox) publish(events Events) {
 	}
 }
 
-// logID returns the ID by which the log knows the branch's saga.
+// logID returns the ID of the branch's saga in the log.
 func (b *branch) logID() changelog.Saga {
 	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, InheritedFrom: uint64(b.inheritedFrom)}
 }
@@ -119,8 +119,8 @@ func (o *outbox) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
 	}
 }
 
-// EnableLog makes the shard start appending to the node's log, which was disabled when the shard was created. The log
-// contains neither the existing data nor the earlier changes of running sagas.
+// EnableLog makes the shard start appending to the node's log, if the log was disabled when the shard was created.
+// Existing data and changes already made by running sagas are not logged.
 func (e *Engine) EnableLog() {
 	if o := &e.outbox; o.disabledLog != nil {
 		o.log, o.disabledLog = o.disabledLog, nil
@@ -128,11 +128,11 @@ func (e *Engine) EnableLog() {
 	}
 }
 
-// Changelog returns the shard's part of the node's log, or nil if there is no log or it is disabled.
+// Changelog returns the shard's writer for the node's log, or nil if there is no log or it is disabled.
 func (e *Engine) Changelog() *changelog.Shard { return e.outbox.log }
 
-// DrainEvents moves the unpublished events to the end of list and returns the result. The caller passes it to
-// PublishEvents once the changes are in the log and can no longer be rolled back.
+// DrainEvents moves the unpublished events to the end of list and returns the extended list. The caller passes the list
+// to PublishEvents once the changes are in the log and can no longer be rolled back.
 func (e *Engine) DrainEvents(list Events) Events {
 	if o := &e.outbox; len(o.events) > 0 {
 		list = append(list, o.events...)

@@ -5,15 +5,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Besides its keys, a task reads about sixty cache lines of its shard. On a node with many shards, each of which a saga
-// visits for a single key, few of those lines are in the CPU cache. The dispatcher of tasks therefore prefetches for
-// several shards together: first their engines, then what the engines point to, and so on.
+// Apart from its keys, a task reads about sixty cache lines of shard state. On a node with many shards, a saga often
+// visits each shard for a single key, so few of those lines are in the CPU cache. The task dispatcher therefore
+// prefetches for several shards together: first their engines, then the memory that the engines point to, and so on.
 
 // PrefetchFields starts loading the engine's own fields. The caller does not need the shard's mailbox lock.
 func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.keyCounts.keys) }
 
-// PrefetchTask starts loading the memory that a saga's next task needs, depth pointers away from the engine. depth
-// ranges from 1 to 3. The caller must hold the shard's mailbox lock and must already have prefetched the lower depths.
+// PrefetchTask starts loading one level of the memory that a saga's next task needs. depth, from 1 to 3, is the number
+// of pointers between the engine and that level. The caller must hold the shard's mailbox lock and must already have
+// prefetched the lower depths.
 func (e *Engine) PrefetchTask(saga SagaID, depth int) {
 	e.locks.Prefetch(uint64(saga), depth)
 	b := e.branches.live.Get(saga)

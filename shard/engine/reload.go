@@ -25,7 +25,8 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 
 // Adopt installs ks as the keyspace of a closed shard. The data comes either from a previous incarnation of this node
 // (changelog.Retained) or from this node's replica of another node (changelog.Promoted). now is in Unix milliseconds.
-// Unlike after a move, the shard's time advances by the period in which no process served it.
+// The shard's time jumps forward to now, so the downtime counts toward TTLs. After a move, by contrast, the time
+// continues without a jump.
 func (e *Engine) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64) {
 	if !e.assignment.closed {
 		panic("engine: cannot replace the data of an open shard")

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// Prepared is one shard's part of a saga that was prepared when the node's previous incarnation ended.
+// Prepared describes a saga branch that was prepared but undecided when the node's previous process ended.
 type Prepared struct {
 	Saga          SagaID
 	Attempt       uint64

@@ -15,12 +15,12 @@ type SagaID uint64
 
 // SagaRequest is a message to a saga's participant on a node. It comes from the coordinator or, if the coordinator is
 // unreachable, from another participant. Requests may be lost, duplicated or reordered, and the coordinator resends
-// each one until it gets a response. A request and its contents are valid only during the call that receives it.
+// each request until it gets a response. A request and its contents are valid only during the call that receives it.
 type SagaRequest struct {
 	Kind RequestKind
 	Saga SagaID
-	// Attempt numbers this run of the saga. It increases with every run of any saga that the coordinator's process
-	// starts.
+	// Attempt identifies this run of the saga. It comes from a counter that the coordinator's process shares between
+	// all its sagas, so a later run always has a higher number.
 	Attempt uint64
 	// Era is the coordinator's current era; see package participant.
 	Era uint32
@@ -36,15 +36,15 @@ type SagaRequest struct {
 	Work           []Work // one entry per shard
 	// Limits selects the limit on the replies.
 	Limits LimitClass
-	// Participants, if not empty, lists the incarnations of all participants and asks this one to prepare: after the
-	// round, it must neither commit nor abort until it learns the decision.
+	// Participants, if not empty, lists the incarnations of all participants and asks the receiver to prepare. After
+	// this round, the receiver must neither commit nor abort until it learns the decision.
 	Participants []topology.IncarnationID
 
 	EndOptions
-	// From is the participant that sends a RequestQueryVote, RequestVoteYes or RequestVoteNo.
+	// From is the sender of a RequestQueryVote, RequestVoteYes or RequestVoteNo.
 	From topology.IncarnationID
-	// To is the incarnation that originally prepared the saga, if the receiving node took over from it in a failover.
-	// Zero addresses the node's own participant.
+	// To is the incarnation that originally prepared the saga, if the receiving node has since replaced it in a
+	// failover. Zero addresses the node's own participant.
 	To topology.IncarnationID
 }
 
@@ -53,7 +53,7 @@ type EndOptions struct {
 	// NoResponse asks the participant not to respond, because the saga only read or its coordinator has finished.
 	NoResponse bool
 	// RetainOutcome, in a RequestCommit, means that some participant is unreachable and will later query the others for
-	// the outcome. They must remember it until the request is repeated without RetainOutcome.
+	// the outcome. The receiver must remember the outcome until the request is repeated without RetainOutcome.
 	RetainOutcome bool
 	// WillRetry, in a RequestAbort, means that the saga will run again.
 	WillRetry bool
@@ -80,7 +80,7 @@ const (
 	// RequestCommit instead. After RequestVoteNo, the attempt can never commit.
 	RequestVoteYes
 	RequestVoteNo
-	// RequestDecline releases a key that was offered to a blocked call. The key is the only lock in Work.
+	// RequestDecline releases a key that was offered to a blocked client. The key is the only lock in Work.
 	RequestDecline
 )
 
@@ -89,7 +89,7 @@ type Work struct {
 	Shard int
 	// Epoch is the shard's epoch as known to the coordinator. The shard does nothing if its own epoch differs.
 	Epoch uint64
-	Locks []Lock // in addition to the keys in Steps
+	Locks []Lock // keys to lock in addition to those in Steps
 	Steps []SagaStep
 }
 
@@ -108,8 +108,8 @@ type SagaStep struct {
 	Args [][]byte
 	// Each, if not nil, lists the keys on which Cmd runs; see Engine.StepEach.
 	Each argbuf.Packed
-	// Wait, if not nil, is added to the key's wait queue instead of running Cmd. It is inserted at Position unless that
-	// is 0. The gateway holds the same Waiter.
+	// Wait, if not nil, makes the step add this waiter to the key's queue instead of running Cmd. The waiter is
+	// inserted at Position, or at the end if Position is 0. The gateway holds a pointer to the same Waiter.
 	Wait     *Waiter
 	Position uint64
 	Client   Client // see Request.Client
@@ -118,7 +118,7 @@ type SagaStep struct {
 
 // Expectation is the outcome that a coordinator assumed for a step without waiting for its reply. The shard must check
 // the assumption, because prepared participants may commit without their coordinator. If the assumption is wrong, the
-// task fails, and so the participant does not prepare.
+// task fails and the participant does not prepare.
 type Expectation uint8
 
 // The expectations.
@@ -192,8 +192,8 @@ const (
 	ResponseRan ResponseKind = iota
 	// ResponseFailed means that a step panicked or did not meet its Expectation. The saga must abort.
 	ResponseFailed
-	// ResponseWrongNode means that a shard is not on that node, has a different epoch than the request, or has lost the
-	// saga's locks. The saga must abort.
+	// ResponseWrongNode means that a shard is not on the participant's node, has a different epoch than the request, or
+	// has lost the saga's locks. The saga must abort.
 	ResponseWrongNode
 	// ResponseCommitted means that the changes are final.
 	ResponseCommitted
@@ -212,8 +212,8 @@ const (
 	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort.
 	ResponseTooLarge
 
-	// The remaining kinds do not come from a participant. The coordinator's own node produces them when it could not
-	// send the request.
+	// The remaining kinds do not come from a participant. The coordinator's own node generates them when it cannot send
+	// a request.
 
 	// ResponseLost means that the participant's incarnation no longer exists.
 	ResponseLost
@@ -221,15 +221,16 @@ const (
 	ResponseDown
 	// ResponseUnreachable means that the participant's node is not responding at the moment.
 	ResponseUnreachable
-	// ResponsePartitioned means that there has been no connection to the participant's node for several seconds. That
-	// node is not down: it is still running, and other nodes may be able to reach it.
+	// ResponsePartitioned means that there has been no connection to the participant's node for several seconds. Unlike
+	// with ResponseDown, the node is still running, and other nodes may be able to reach it.
 	ResponsePartitioned
-	// ResponseUnsent means that there is no connection yet, but that there may be one at the next tick.
+	// ResponseUnsent means that there is no connection to the participant's node yet. A retry at the next tick may
+	// succeed.
 	ResponseUnsent
 )
 
-// Coordinators receives the responses of shards that are not the result of a task. Respond is called while the shard is
-// running, and must not block or call back into it.
+// Coordinators receives a shard's unsolicited responses, such as wounds and key offers. Respond is called under the
+// shard's mailbox lock, so it must not block or call back into the shard.
 type Coordinators interface {
 	Respond(a *SagaResponse)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// Slice asks a command with a large reply for only a part of it. Requesting all parts in order yields the whole reply.
-// A command that ignores the Slice returns its whole reply at once. A nil *Slice requests the whole reply.
+// Slice requests one part of a command's large reply. Concatenating all parts in order yields the whole reply. A
+// command that does not support slicing returns its whole reply at once. A nil *Slice also requests the whole reply.
 type Slice struct {
 	From        uint64 // cursor at which the part starts; 0 for the first part
 	MaxElements int    // approximate number of elements in the part
@@ -18,7 +18,7 @@ type Slice struct {
 // IsFirst reports whether this is the first part, which includes the reply's header.
 func (s *Slice) IsFirst() bool { return s == nil || s.From == 0 }
 
-// Window returns the range of n indexed elements that falls into the part, and sets Next if more follow.
+// Window returns the index range that this part covers in a reply of n elements. It sets Next if more elements follow.
 func (s *Slice) Window(n int) (first, count int) {
 	if s == nil {
 		return 0, n
@@ -31,7 +31,7 @@ func (s *Slice) Window(n int) (first, count int) {
 }
 
 // ReadSlice is the name of the step that runs a command for one part of its reply: ~readslice <key> <from> <max>
-// <command> <key> … The part is preceded by SliceHeaderSize bytes that hold Slice.Next in little-endian order.
+// <command> <key> … The step's reply starts with SliceHeaderSize bytes that hold Slice.Next in little-endian order.
 const (
 	ReadSlice       = "~readslice"
 	SliceHeaderSize = 8

@@ -10,15 +10,15 @@ import (
 // shard's mailbox lock may use it.
 type SnapshotScan struct {
 	*keyspace.SnapshotScan
-	// SnapshotID, if not empty, names the cluster-wide snapshot to which the scan belongs. OnSnapshotPoint is called at
-	// that snapshot's point in time; see Engine.ReachSnapshotPoint.
+	// SnapshotID, if not empty, names the cluster-wide snapshot to which the scan belongs. OnSnapshotPoint is called
+	// when the shard reaches that snapshot's consistent point; see Engine.ReachSnapshotPoint.
 	SnapshotID      string
 	OnSnapshotPoint func() (exact bool)
 
 	e  *Engine
 	ks *keyspace.Keyspace
 	// earlyWriters lists the sagas that had uncommitted changes when the scan reached the last key. The scan may have
-	// missed keys that they had deleted, so the snapshot cannot be consistent until they have ended.
+	// missed keys that those sagas had deleted, so the snapshot cannot be consistent until the sagas have ended.
 	earlyWriters []attempt
 	generation   uint64 // the Generation for which earlyWriters was computed
 	scratch      []attempt
@@ -46,8 +46,8 @@ func (s *SnapshotScan) End() {
 // Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.
 func (s *SnapshotScan) Invalidated() bool { return s.e.assignment.closed || s.e.KS != s.ks }
 
-// CanFinish reports whether the scan can be finished now. That requires that all keys have been copied, so that only
-// changes remain, and that no unfinished saga could make the snapshot inconsistent.
+// CanFinish reports whether the scan can be finished now. All keys must have been copied, leaving only pending changes,
+// and there must be no unfinished saga that could make the snapshot inconsistent.
 func (s *SnapshotScan) CanFinish() bool {
 	if s.Remaining() > 0 || s.e.outbox.log != nil && !s.e.outbox.log.CaughtUp() {
 		return false
@@ -59,8 +59,8 @@ func (s *SnapshotScan) CanFinish() bool {
 	}
 	if len(s.earlyWriters) > 0 {
 		s.scratch = s.e.branches.appendWriters(s.scratch[:0])
-		s.earlyWriters = slices.DeleteFunc(s.earlyWriters, func(c attempt) bool {
-			return !slices.Contains(s.scratch, c)
+		s.earlyWriters = slices.DeleteFunc(s.earlyWriters, func(writer attempt) bool {
+			return !slices.Contains(s.scratch, writer)
 		})
 	}
 	return len(s.earlyWriters) == 0

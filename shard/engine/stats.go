@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Stats holds the statistics that a shard publishes. Only the engine writes them, and any goroutine may read them. They
-// are as of the last Tick, unless a field says otherwise.
+// Stats holds the statistics that a shard publishes. Only the engine writes them, and any goroutine may read them.
+// Unless noted otherwise, they are updated on every Tick.
 type Stats struct {
 	Keys         atomic.Int64  // keys in all databases
 	Evictable    atomic.Int64  // keys that may be evicted
@@ -16,8 +16,8 @@ type Stats struct {
 	ChangeCount  atomic.Uint64 // Engine.Changes
 	CommandCount atomic.Uint64 // Engine.Commands
 
-	// ExportPendingBytes is Progress.PendingBytes of the current export as of the last command or chunk, or 0 if there
-	// is no export.
+	// ExportPendingBytes is the current export's Progress.PendingBytes, or 0 if there is no export. It is updated after
+	// every command and chunk.
 	ExportPendingBytes atomic.Int64
 	// Freeing reports whether the shard is currently counted in Memory.FreeingShards.
 	Freeing atomic.Bool
@@ -44,7 +44,7 @@ func (e *Engine) publishStats() {
 }
 
 // PublishKeyCount updates Stats.Keys without waiting for the next Tick. It is called when a shard opens, so that the
-// number of lost keys is known even if the node fails before that Tick.
+// number of lost keys can be reported even if the node fails before that Tick.
 func (e *Engine) PublishKeyCount() {
 	keys := 0
 	for db := range keyspace.Databases {

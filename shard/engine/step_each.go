@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A single step can run a read-only command on each of many keys. Its reply is a 4-byte count of the keys processed,
-// followed by the reply for each of them.
+// StepEach runs a read-only command on many keys in a single step. Its reply is a 4-byte count of the keys processed,
+// followed by one reply per key.
 
 const (
 	// EachHeaderSize is the size of that count in bytes.
 	EachHeaderSize = 4
-	// maxEachReply is the reply size in bytes at which such a step stops early. The caller then sends another step for
-	// the remaining keys.
+	// maxEachReply is the reply size in bytes at which StepEach stops early. The caller then sends another step for the
+	// remaining keys.
 	maxEachReply = 4 << 20
 )
 

@@ -20,9 +20,9 @@ type Task struct {
 	Proto          uint8
 	ReadOnly       bool
 	DiscardReplies bool
-	// Limits selects the limit on the replies, which is shared with earlier tasks through Outcome.Budget.
+	// Limits selects the limit on the replies. The task shares that limit with earlier tasks through Outcome.Budget.
 	Limits LimitClass
-	// Done is called, while the shard is running, when a task that was Waiting finishes.
+	// Done is called under the shard's mailbox lock when a task finishes asynchronously, for example after Waiting.
 	Done func(*Task)
 
 	Outcome
@@ -37,7 +37,8 @@ type Outcome struct {
 	Ends  []int
 	Errs  uint64 // number of error replies in Out
 	Wrote bool   // the saga has changed data on this shard
-	// Budget is what remains of the limit on Out. If it is the zero value, the task starts a new limit.
+	// Budget is the remaining allowance for replies in Out. If it is the zero value, the task starts with the full
+	// limit.
 	Budget reply.Budget
 }
 
@@ -60,7 +61,8 @@ const (
 	// Failed means that a step panicked or did not meet its Expectation.
 	Failed TaskResult = iota
 	Ran
-	// Waiting means that a copy of the task, with its own memory, will continue later.
+	// Waiting means that the task is blocked on locks. The shard has kept a copy, which will finish later and call
+	// Done.
 	Waiting
 	// WrongNode means that the shard is not on this node, has a different epoch, or has lost the attempt's changes.
 	WrongNode

@@ -2,22 +2,23 @@ package engine
 
 import "github.com/troupedb/troupe/shard/keyspace"
 
-// A shard's time follows the clock of its primary, and is never set by a message from another node. When the shard
-// moves, its time continues without a jump, whatever the new primary's clock says, so that clock skew cannot make keys
-// expire early or late. It then converges gradually to the new clock.
+// A shard's time follows its primary's clock and is never set by a request from another node. When the shard moves, its
+// time continues without a jump, regardless of the new primary's clock, so that clock skew cannot make keys expire
+// early or late. The shard's time then converges gradually on the new clock.
 
 const (
-	// While it converges, a shard's time runs up to 1/slewDivisor slower or faster than the node's clock.
+	// While converging, a shard's time runs up to 1/slewDivisor slower or faster than the node's clock.
 	slewDivisor = 100
 	// maxTickInterval is the longest expected time between two Ticks, in milliseconds. A larger difference means that
 	// the clock was adjusted.
 	maxTickInterval = 1000
-	// clockResetThreshold is how far, in milliseconds, the clock must go backward to count as having been set back.
-	// Smaller steps are normal, because requests that had to wait carry an earlier time.
+	// clockResetThreshold is how far, in milliseconds, the time must go backward before the clock is considered to have
+	// been set back. Smaller steps are normal, because a request that had to wait carries an earlier time.
 	clockResetThreshold = 60_000
 )
 
-// shardClock relates a shard's time, which its keyspace holds, to the node's clock. All times are in Unix milliseconds.
+// shardClock tracks the offset between the node's clock and the shard's time, which is stored in the keyspace. All
+// times are in Unix milliseconds.
 type shardClock struct {
 	offset   int64 // the shard's time minus the node's clock
 	lastTick int64 // time of the last Tick, by the node's clock
@@ -32,8 +33,8 @@ func (c *shardClock) advance(ks *keyspace.Keyspace, now int64) {
 	ks.Advance(now + c.offset)
 }
 
-// rebase makes the shard's time continue from its current value, whatever the node's clock says. A shard that has
-// no time yet starts from the clock.
+// rebase makes the shard's time continue from its current value, regardless of the node's clock. If the shard's time
+// has never been set, it starts from the node's clock.
 func (c *shardClock) rebase(ks *keyspace.Keyspace, now int64) {
 	if c.offset = 0; ks.Now() > 0 {
 		c.offset = ks.Now() - now

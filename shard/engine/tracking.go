@@ -9,13 +9,13 @@ import (
 )
 
 // This file implements the shard's side of client-side caching (CLIENT TRACKING). A shard remembers which clients have
-// read a key since it last changed, because they may have cached it. It learns about changes as a keyspace observer, so
-// tracking costs nothing while no client uses it.
+// read a key since it last changed, because they may have cached it. The shard detects changes with a keyspace observer
+// that is registered only when needed, so tracking costs nothing while no client uses it.
 
 // Tracking is the state that the shards of a node share in order to invalidate client-side caches.
 type Tracking struct {
-	// Invalidate delivers invalidations. It is called while a shard is running, so it must not block or call back into
-	// the shard. It may retain the elements of the slice, but not the slice itself.
+	// Invalidate delivers invalidations. It is called under a shard's mailbox lock, so it must not block or call back
+	// into the shard. It may retain the elements of the slice, but not the slice itself.
 	Invalidate func([]Invalidation)
 	// Broadcast is set while some clients want to be notified of every change, whether or not they have read the key.
 	Broadcast atomic.Bool
@@ -32,7 +32,7 @@ type Invalidation struct {
 	Evicted bool
 }
 
-// Client describes the client that sent a command, as far as a shard needs to know.
+// Client holds the client attributes that affect how a shard runs a command.
 type Client struct {
 	ID     uint64
 	Tracks bool // the client caches the keys that the command reads
@@ -50,8 +50,8 @@ func (c *Client) noLoopID(reads bool) uint64 {
 	return 0
 }
 
-// trackingTable records which clients have cached which keys of a shard. Like the clients, it does not distinguish
-// between databases.
+// trackingTable records which clients have cached which keys of a shard. It does not distinguish between databases,
+// because client-side caches do not either.
 type trackingTable struct {
 	node          *Tracking           // nil if tracking is disabled
 	readers       map[string][]uint64 // client IDs by key
@@ -94,7 +94,8 @@ func (t *trackingTable) add(key string, client uint64) {
 	t.node.Readers.Add(1)
 }
 
-// updateObserver makes t observe ks, and no other keyspace, for as long as any client needs invalidations.
+// updateObserver registers t as an observer of ks if any client needs invalidations, and unregisters it otherwise. It
+// also stops observing any previous keyspace.
 func (t *trackingTable) updateObserver(ks *keyspace.Keyspace) {
 	needed := t.node != nil && (len(t.readers) > 0 || t.node.Broadcast.Load())
 	if t.ks != nil && (!needed || t.ks != ks) {
@@ -119,8 +120,8 @@ func (t *trackingTable) remove(key string) []uint64 {
 	return readers
 }
 
-// maxTrackedNameBytes limits the total length of the tracked keys of one shard. tracking-table-max-keys only limits
-// their number, and a client may read missing keys with names of any length.
+// maxTrackedNameBytes limits the total length of one shard's tracked keys. It is needed because tracking-table-max-keys
+// limits only their number, and a client may read nonexistent keys with arbitrarily long names.
 const maxTrackedNameBytes = 16 << 20
 
 // trim evicts the oldest tracked keys, and invalidates them for their readers, until the node tracks at most maxKeys
@@ -174,15 +175,15 @@ func (t *trackingTable) drain(list []Invalidation) []Invalidation {
 	return list
 }
 
-// checkInvariants panics if a table without keys still counts readers or bytes.
+// checkInvariants panics if the table is empty but its reader or byte count is not zero.
 func (t *trackingTable) checkInvariants() {
 	if len(t.readers) == 0 && (t.total != 0 || t.nameBytes != 0) {
 		panic(fmt.Sprintf("engine: an empty tracking table counts %d readers and %d bytes", t.total, t.nameBytes))
 	}
 }
 
-// DrainInvalidations moves the shard's pending invalidations to the end of list and returns the result. The caller
-// passes it to Tracking.Invalidate.
+// DrainInvalidations moves the shard's pending invalidations to the end of list and returns the extended list, which
+// the caller passes to Tracking.Invalidate.
 func (e *Engine) DrainInvalidations(list []Invalidation) []Invalidation {
 	if len(e.tracking.pending) == 0 {
 		return list
@@ -193,7 +194,7 @@ func (e *Engine) DrainInvalidations(list []Invalidation) []Invalidation {
 // UpdateBroadcastTracking makes the shard apply the current value of Tracking.Broadcast.
 func (e *Engine) UpdateBroadcastTracking() { e.tracking.updateObserver(e.KS) }
 
-// invalidate is called for every change to a key.
+// invalidate queues an invalidation for key if any client needs one. It is called for every change to a key.
 func (t *trackingTable) invalidate(key []byte) {
 	readers := t.remove(string(key))
 	if readers == nil && !t.node.Broadcast.Load() {
@@ -255,8 +256,8 @@ func (t *trackingTable) Flushed(int) {}
 // Swapped implements keyspace.Observer. clearForFlush does the actual work.
 func (t *trackingTable) Swapped(_, _ int) {}
 
-// clearForFlush stops tracking all keys when a command flushes or swaps databases. It sends no invalidations: the code
-// that runs the command tells all clients to drop their caches once the command can no longer be rolled back.
+// clearForFlush stops tracking all keys when a command flushes or swaps databases. It sends no invalidations. Instead,
+// the command's caller tells all clients to drop their caches once the command can no longer be rolled back.
 func (t *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
 	if len(t.readers) == 0 {
 		return

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// A shard limits the total length of the keys that it tracks. Keys that a flush has dropped must not count toward that
-// limit, and keys that a rollback has restored must count only once.
+// A shard limits the total length of its tracked keys. Keys dropped by a flush must not count toward that limit, and
+// keys restored by a rollback must count only once.
 func TestTrackingSurvivesRepeatedFlushes(t *testing.T) {
 	name := bytes.Repeat([]byte("k"), 1<<20)
 	for _, rollBack := range []bool{false, true} {

@@ -13,7 +13,7 @@ type transfers struct {
 	export  *export              // nil unless the shard is moving away
 	imports *importState         // nil unless the shard is arriving
 	origin  dataOrigin           // where the shard's current data came from
-	scans   []*SnapshotScan      // scans in progress, including that of the export
+	scans   []*SnapshotScan      // scans in progress, including the export's
 	retired []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
 }
 
@@ -78,8 +78,8 @@ func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	})
 }
 
-// releaseLocks releases the locks of a saga that has ended. Snapshot scans copy the keys first, before another saga can
-// change them.
+// releaseLocks releases the locks of a saga that has ended. It first lets the snapshot scans copy the locked keys,
+// before another saga can change them.
 func (e *Engine) releaseLocks(saga SagaID) {
 	if len(e.transfers.scans) > 0 {
 		e.locks.Keys(uint64(saga), func(key locks.Key) {
@@ -96,15 +96,15 @@ func (e *Engine) releaseLocks(saga SagaID) {
 // sealHeld reports whether the seal holds its lock on all keys, which implies that no saga holds any lock.
 func (e *Engine) sealHeld() bool { return e.assignment.sealing && e.locks.WaitingFor(sealOwner) == nil }
 
-// newEmptyKeyspace returns an empty keyspace whose time continues from the shard's. It must not be used for the data of
-// a move, which takes the source's time instead.
+// newEmptyKeyspace returns an empty keyspace that continues the shard's time. It must not be used for a move's imported
+// data, which takes its time from the source node.
 func (e *Engine) newEmptyKeyspace(seed uint64) *keyspace.Keyspace {
 	ks := e.KS.NewReplacement(seed)
 	ks.Advance(e.KS.Now())
 	return ks
 }
 
-// retire replaces the shard's keyspace with fresh. Tick frees the old one incrementally.
+// retire replaces the shard's keyspace with fresh and queues the old keyspace for Tick to free incrementally.
 func (e *Engine) retire(fresh *keyspace.Keyspace) { e.transfers.discard(e.replaceKeyspace(fresh)) }
 
 // DetachKeyspace removes and returns the keyspace of a closed shard. It returns nil if the shard is open or is being

@@ -10,8 +10,8 @@ import (
 )
 
 // Waiter is a blocked command such as BLPOP, BZPOPMIN or BLMOVE. It is queued on each of its keys, which may be on any
-// number of shards, and is served at most once. Shards that can serve it, its timeout and the disconnection of its
-// client all race to claim it, and the first one wins.
+// number of shards, and is served at most once. The shards, the timeout and a client disconnect all race to claim the
+// waiter, and the first claim wins.
 type Waiter struct {
 	// Claim tries to claim the waiter. It returns false if the waiter has already been claimed.
 	Claim func() bool
@@ -24,16 +24,17 @@ type Waiter struct {
 	// FailsIfDeleted means that the waiter requires its keys to exist. If one is deleted, Serve replies with an error,
 	// which ends the wait.
 	FailsIfDeleted bool
-	// Probe, if not nil, is a command that takes the same arguments as Serve and replies only if the key can serve the
-	// waiter. It runs before the key is handed to the waiter's saga or offered to another node.
+	// Probe, if not nil, is a command that checks whether a key can serve the waiter. It takes the same arguments as
+	// Serve and appends a reply only if the key can. It runs before the key is handed to the waiter's saga or offered
+	// to another node.
 	Probe *command.Info
-	// Handoff, if not nil, lets the waiter's own Saga serve it. The engine locks the key for that saga before it calls
-	// Handoff, so that nothing can overtake the waiter. position is the waiter's place in the queue, for use with
-	// SagaStep.Position.
+	// Saga identifies the waiter's own saga. If Handoff is not nil, that saga serves the waiter instead of the Serve
+	// command. The engine locks the key for the saga before calling Handoff, so that nothing can overtake the waiter.
+	// position is the waiter's place in the queue, for use as SagaStep.Position.
 	Saga    SagaID
 	Handoff func(db int, key []byte, position uint64)
-	// Remote means that the waiter belongs to another node, which decides whether it can still be served. The engine
-	// locks the key for Saga and sends ResponseKeyOffered repeatedly until the coordinator reacts. Of the other fields,
+	// Remote means that the waiter belongs to another node, which decides whether the waiter can still be served. The
+	// engine locks the key for Saga and resends ResponseKeyOffered until the coordinator responds. Of the other fields,
 	// only Kind, FailsIfDeleted, Probe and Args are used.
 	Remote bool
 	// Done receives the reply of Serve. It is called once, after a successful Claim.
@@ -52,14 +53,14 @@ func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) { e.blocked.remo
 // Waiting returns the number of keys with blocked clients.
 func (e *Engine) Waiting() int { return e.blocked.len() }
 
-// ServeReady serves the waiters of all ready keys. Keys are handled in the order in which they became ready, and
-// waiters in queue order. It is called at the end of a command or of a whole saga. Serving a waiter may make further
-// keys ready.
+// ServeReady serves the waiters of all ready keys. It is called at the end of a command or of a whole saga. Keys are
+// handled in the order in which they became ready, and each key's waiters in queue order. Serving a waiter may make
+// further keys ready.
 func (e *Engine) ServeReady() {
 	for len(e.blocked.ready) > 0 {
 		k := e.blocked.ready[0]
 		e.blocked.ready = e.blocked.ready[1:]
-		if e.locks.Locked(lockOf(&k)) { // the key becomes ready again when that saga ends
+		if e.locks.Locked(lockOf(&k)) { // the key becomes ready again when the lock holder ends
 			continue
 		}
 		if b := e.precedingSaga(&k); b != nil {
@@ -71,8 +72,8 @@ func (e *Engine) ServeReady() {
 	e.blocked.ready = e.blocked.ready[:0:0]
 }
 
-// ServeReadyAfterTxn is like ServeReady, but first updates the shard's time, because the transaction may have run for
-// so long that a ready key has expired. now, if not nil, returns the node's time in Unix milliseconds.
+// ServeReadyAfterTxn updates the shard's time and then calls ServeReady. The update matters because a ready key may
+// have expired while the transaction ran. now, if not nil, returns the node's time in Unix milliseconds.
 func (e *Engine) ServeReadyAfterTxn(now func() int64) {
 	if len(e.blocked.ready) > 0 && now != nil {
 		e.clock.advance(e.KS, now())
@@ -80,9 +81,10 @@ func (e *Engine) ServeReadyAfterTxn(now func() int64) {
 	e.ServeReady()
 }
 
-// precedingSaga returns the branch of a saga that has been handed another key of this shard on which the next waiter of
-// k is also queued, or nil if there is none. That other key became ready first, so the waiter must be served from
-// whatever the saga leaves in it.
+// precedingSaga returns the branch that must end before k's next waiter can be served, or nil if there is none.
+//
+// A waiter may be queued on several keys of this shard. If one of its other keys has already been handed to a saga,
+// that key became ready before k. The waiter must then be served from whatever the saga leaves in that key.
 func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	q := e.blocked.queue(k)
 	if q == nil {
@@ -105,7 +107,7 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	return first
 }
 
-// serveKey serves the key's waiters in queue order, for as long as the key can serve them.
+// serveKey serves the key's waiters in queue order, until the key can serve no more.
 func (e *Engine) serveKey(k *keyspace.Key) {
 	for i := 0; e.blocked.queue(k) != nil && i < len(e.blocked.queue(k).waiters); {
 		w := e.blocked.queue(k).waiters[i]
@@ -173,8 +175,8 @@ func (e *Engine) probe(k *keyspace.Key, w queuedWaiter) bool {
 	return len(out.Buf) > 0
 }
 
-// offer locks the key for the saga of a waiter on another node. That saga may be waiting in several queues, but is
-// never given a second key on the same shard.
+// offer locks the key for a remote waiter's saga and notifies the saga's coordinator. The saga may be waiting in
+// several queues, but is never given a second key on the same shard.
 func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	if e.branches.live.Get(w.Saga) != nil {
 		return notServable
@@ -189,9 +191,9 @@ func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	return handedOver
 }
 
-// withdrawOffer releases a key that was offered to a waiter, so that others can use it. The offer is still resent,
-// because the waiter has left the queue and would otherwise wait forever. When the offer finally arrives, the waiter's
-// saga locks the key in the normal way and sees what is left.
+// withdrawOffer unlocks a key that was offered to a waiter, so that other clients can use it. The offer continues to be
+// resent, because the waiter has left the queue and would otherwise wait forever. When the offer finally arrives, the
+// waiter's saga locks the key in the normal way and checks whether it can still be served.
 func (e *Engine) withdrawOffer(b *branch) {
 	if b.readOnly { // already withdrawn
 		return
@@ -204,7 +206,7 @@ func (e *Engine) withdrawOffer(b *branch) {
 	e.ServeReady()
 }
 
-// handOver locks the key for the waiter's saga.
+// handOver claims the waiter, locks the key for the waiter's saga, and calls Handoff.
 func (e *Engine) handOver(k *keyspace.Key, w queuedWaiter) serveResult {
 	if !w.Claim() {
 		return alreadyClaimed

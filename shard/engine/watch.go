@@ -2,8 +2,9 @@ package engine
 
 import "github.com/troupedb/troupe/shard/keyspace"
 
-// watchTable implements WATCH. It keeps an entry for each watched key with the version of its last change. A watcher
-// remembers the version at which it started watching, and EXEC compares the two. The zero value is an empty table.
+// watchTable implements WATCH. For each watched key, it stores the version of the key's last change. A watcher
+// remembers the version at which it started watching, and EXEC compares the two versions. The zero value is an empty
+// table.
 type watchTable struct {
 	entries map[keyID]*watchEntry
 	version uint64 // the last version issued for any key

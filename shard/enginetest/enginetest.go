@@ -59,8 +59,8 @@ func New(t testing.TB, commands []engine.Command, configure ...func(*engine.Opti
 	return h
 }
 
-// Specs returns the top-level specs of commands, for command.NewTable. Subcommands are included through their
-// containers.
+// Specs returns the top-level specs of commands, for command.NewTable. Subcommands are omitted, because their container
+// commands already list them.
 func Specs(commands []engine.Command) (specs []*command.Spec) {
 	sub := map[*command.Spec]bool{}
 	for _, c := range commands {
@@ -90,7 +90,7 @@ func (h *Harness) Do(line string) string {
 	return h.DoArgs(h.splitArgs(line)...)
 }
 
-// DoArgs is like Do, but takes the arguments separately.
+// DoArgs runs a command that is given as separate arguments, and returns its reply.
 func (h *Harness) DoArgs(strs ...string) string {
 	h.t.Helper()
 	args := make([][]byte, len(strs))
@@ -153,8 +153,8 @@ func (h *Harness) Record(key string) data.Ref {
 	return r
 }
 
-// Snapshot returns a sorted description of every key in every database: its type, encoding, expiry, and stored value
-// or, for a large value, number of elements.
+// Snapshot returns a sorted description of every key in every database. Each line shows the key's type, encoding,
+// expiry and stored value. For a large value, it shows the number of elements instead.
 func (h *Harness) Snapshot() string {
 	var keys []string
 	for db := range keyspace.Databases {

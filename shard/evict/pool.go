@@ -13,7 +13,8 @@ type Candidate struct {
 
 // Pool holds the best of the candidates that have been offered to it. The zero value is an empty pool.
 type Pool struct {
-	// The first n candidates are in use, sorted with the best last. The others only hold name buffers for reuse.
+	// The first n entries are in use, sorted with the best candidate last. The remaining entries keep their name
+	// buffers for reuse.
 	list [poolSize]Candidate
 	n    int
 }

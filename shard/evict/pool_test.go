@@ -9,8 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestPoolKeepsTheBest verifies that the pool holds the sixteen best candidates that were offered and not popped.
-func TestPoolKeepsTheBest(t *testing.T) {
+// TestPoolKeepsBestCandidates verifies that the pool holds the sixteen best candidates that were offered and not
+// popped.
+func TestPoolKeepsBestCandidates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p evict.Pool
 		var want []uint64

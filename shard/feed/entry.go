@@ -12,7 +12,7 @@ import (
 //   - entry: length including the header (4), kind (1), saga ID (8), attempt (8), time (8), commands
 //   - command: length including the header (4), Flag (1), database (1), shard (2), number (8), arguments in RESP
 //
-// Integers are little endian. A command's number gives its order among the commands of its node.
+// Integers are little endian. The number is a per-node sequence number that orders the node's commands.
 const (
 	entryHeaderSize   = 29
 	commandHeaderSize = 16
@@ -39,8 +39,8 @@ const (
 	Plain Flag = iota
 	// Mergeable marks a command that takes any number of keys, so that consecutive ones can be merged.
 	Mergeable
-	// AllShards marks a command that affects whole databases. Every shard reports it, but it is sent downstream only
-	// once.
+	// AllShards marks a command that affects whole databases. Every shard reports such a command, but it is sent
+	// downstream only once.
 	AllShards
 	removal // deletes an expired or evicted key; removals alone need no MULTI
 	undone  // the command was rolled back and is skipped

@@ -2,14 +2,14 @@ package feed
 
 import "errors"
 
-// Merger combines the feeds of all nodes into one replication stream. It preserves the order of each feed, and writes a
-// saga as one transaction at the position of its last part, which precedes all of its commits. That alone makes the
-// downstream data correct, whatever the clocks say. Beyond that, Merger orders entries by time, so that writes on
-// different nodes arrive downstream in the order in which clients made them, to the extent that the nodes' clocks
-// agree.
+// Merger combines the feeds of all nodes into one replication stream. It preserves the order within each feed. A saga
+// is written as one transaction at the position of its last part, which precedes all of its commit entries. These two
+// rules keep the downstream data correct regardless of clock skew. In addition, Merger orders entries by time, so that
+// writes on different nodes arrive downstream in real-time order as far as the nodes' clocks agree.
 //
 // Feeds are fetched in rounds. A round contains everything that each node had when it was polled, and starts only after
-// the previous round has finished. Everything that happened before an entry has therefore arrived one round after it.
+// the previous round has finished. By the end of round n+1, the Merger has therefore received everything that happened
+// before any entry of round n.
 type Merger struct {
 	queues      [][]entry // indexed by node
 	sagas       map[Saga]*pendingSaga
@@ -20,7 +20,7 @@ type Merger struct {
 
 // pendingSaga is a saga that has not been written to the stream yet.
 type pendingSaga struct {
-	queued       int       // number of its parts that are still in queues
+	queued       int       // number of entrySagaPart entries still queued
 	commands     []command // commands of the parts that were already dequeued
 	decidedRound uint64    // the round in which its outcome first arrived, or 0
 	committed    bool
@@ -31,8 +31,8 @@ func NewMerger(nodes, shards int) *Merger {
 	return &Merger{queues: make([][]entry, nodes), sagas: map[Saga]*pendingSaga{}, out: writer{shards: shards, db: -1}}
 }
 
-// Round takes the next entries of each node and returns the next part of the stream. It retains the memory of feeds.
-// After an error the stream cannot continue.
+// Round takes the newly fetched entries of each node, indexed by node, and returns the next bytes of the replication
+// stream. It retains the memory of feeds. After an error the stream cannot continue.
 func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 	m.round++
 	for node, rest := range feeds {
@@ -82,8 +82,8 @@ func (m *Merger) queue(node int, e entry) {
 	}
 }
 
-// earliest returns the queue whose first entry comes next, or nil. A commit must wait for the parts of its saga in
-// other queues.
+// earliest returns the queue whose first entry has the earliest time, or nil if none is eligible. A queue that starts
+// with a commit is skipped while parts of that saga remain in other queues.
 func (m *Merger) earliest() (first *[]entry) {
 	for node, q := range m.queues {
 		if len(q) > 0 && (first == nil || q[0].time < (*first)[0].time) &&

@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// names returns the names of the commands in a stream, without SELECT.
-func names(stream []byte) (all []string) {
+// commandNames returns the names of the commands in a replication stream, omitting SELECT.
+func commandNames(stream []byte) (all []string) {
 	for len(stream) > 0 {
-		name, count, rest := split(stream)
+		name, count, rest := splitCommand(stream)
 		for range count {
 			_, rest = reply.Parse(rest)
 		}
@@ -32,24 +32,24 @@ type mergeSim struct {
 	shards       []*Shard
 	readers      []*Reader
 	committed    [][]string          // the sagas that have committed, by node
-	after        map[string][]string // for each saga, the sagas that must precede it in the stream
+	predecessors map[string][]string // for each saga, the sagas that must precede it in the stream
 	parts        map[string]int      // number of parts of each committed saga
 	now          int64
 	skew         int64    // clock offset between consecutive nodes
 	acknowledged []string // sagas whose clients may have received their replies
 }
 
-// saga returns the steps of a saga on the given nodes.
-func (sim *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()) {
+// sagaSteps returns the steps of a saga that runs on the given nodes.
+func (sim *mergeSim) sagaSteps(number int, nodes []int, commits bool) (steps []func()) {
 	id, name := Saga{ID: uint64(number)}, strconv.Itoa(number)
 	for _, n := range nodes {
 		steps = append(steps, func() {
-			sim.after[name] = append(sim.after[name], sim.committed[n]...)
+			sim.predecessors[name] = append(sim.predecessors[name], sim.committed[n]...)
 			sim.shards[n].BeginSagaTask()
 			sim.shards[n].Add(Plain, 0, name)
 			if sim.shards[n].EndSagaTask(id, false); sim.skew == 0 && n == nodes[len(nodes)-1] {
-				sim.after[name], sim.acknowledged =
-					append(sim.after[name], sim.acknowledged...), append(sim.acknowledged, name)
+				sim.predecessors[name], sim.acknowledged =
+					append(sim.predecessors[name], sim.acknowledged...), append(sim.acknowledged, name)
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func (sim *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()
 }
 
 func newMergeSim(t *testing.T, nodes int) *mergeSim {
-	sim := &mergeSim{committed: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
+	sim := &mergeSim{committed: make([][]string, nodes), predecessors: map[string][]string{}, parts: map[string]int{}}
 	for i := range nodes {
 		f, ks := &Feed{Now: func() int64 {
 			sim.now++
@@ -76,8 +76,8 @@ func newMergeSim(t *testing.T, nodes int) *mergeSim {
 	return sim
 }
 
-// TestMerge verifies that each committed saga appears in the stream exactly once, complete, and after every saga whose
-// changes it may have seen. If the clocks agree, it also follows every saga that was acknowledged before it. Nothing
+// TestMerge verifies that each committed saga appears in the stream exactly once and in full, after every saga whose
+// changes it may have seen. If the clocks agree, it must also follow every saga that was acknowledged earlier. Nothing
 // may be left pending.
 func TestMerge(t *testing.T) {
 	slowtest.Skip(t)
@@ -87,7 +87,7 @@ func TestMerge(t *testing.T) {
 		sim.skew = int64(seed%3) * 20
 		var running [][]func()
 		for i := range 20 {
-			running = append(running, sim.saga(i+1, r.Perm(nodes)[:1+r.IntN(nodes)], r.IntN(4) > 0))
+			running = append(running, sim.sagaSteps(i+1, r.Perm(nodes)[:1+r.IntN(nodes)], r.IntN(4) > 0))
 		}
 		var stream []string
 		for idleRounds := 0; idleRounds < 3; {
@@ -106,7 +106,7 @@ func TestMerge(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if stream = append(stream, names(output)...); len(running) == 0 {
+			if stream = append(stream, commandNames(output)...); len(running) == 0 {
 				idleRounds++
 			}
 		}
@@ -117,9 +117,9 @@ func TestMerge(t *testing.T) {
 				name, rest = rest[0], rest[n+1:]
 			}
 			if sim.parts[name] != n ||
-				slices.ContainsFunc(sim.after[name], func(s string) bool { return sim.parts[s] > 0 }) {
+				slices.ContainsFunc(sim.predecessors[name], func(s string) bool { return sim.parts[s] > 0 }) {
 				t.Fatalf("seed %d: saga %s should have %d parts and follow %v, but the stream is %v",
-					seed, name, sim.parts[name], sim.after[name], stream)
+					seed, name, sim.parts[name], sim.predecessors[name], stream)
 			}
 			delete(sim.parts, name)
 		}

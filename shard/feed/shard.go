@@ -25,8 +25,8 @@ type Shard struct {
 	undoing       bool // changes since the last entry may be part of a rollback
 }
 
-// Shard starts observing the data of a shard, which must have no uncommitted saga changes. The caller must close the
-// result.
+// Shard starts observing a shard's keyspace, which must contain no uncommitted saga changes. The caller must close the
+// returned Shard.
 func (f *Feed) Shard(number int, ks *keyspace.Keyspace) *Shard {
 	s := &Shard{feed: f, number: number, ks: ks, sagas: map[Saga]bool{}}
 	s.stopObserving = ks.Observe(&s.Touched)
@@ -54,7 +54,7 @@ func (s *Shard) AddRemoval(k *keyspace.Key) {
 	s.Add(removal, k.DB, "DEL", k.Name)
 }
 
-// MarkPropagated records that the commands added so far cover all changes so far.
+// MarkPropagated records that the commands added so far account for every observed change.
 func (s *Shard) MarkPropagated() {
 	if s.Count > 0 && !s.inSaga && s.ks.Journaling() {
 		s.ks.AddUndo(func() { s.undoing = true })
@@ -86,7 +86,8 @@ func (s *Shard) drain() []byte {
 	return commands
 }
 
-// FlushCombined is Shard.Flush for an inline transaction that spans several shards.
+// FlushCombined adds the commands collected by several shards to the feed as one transaction. It is used for inline
+// transactions.
 func FlushCombined(shards []*Shard) {
 	first := shards[0]
 	for _, s := range shards[1:] {
@@ -101,8 +102,8 @@ func (s *Shard) BeginSagaTask() {
 	s.inSaga = true
 }
 
-// EndSagaTask adds the commands since BeginSagaTask to the feed. readOnly means that the saga only reads, on all
-// shards.
+// EndSagaTask adds the commands collected since BeginSagaTask to the feed. readOnly means that the saga writes on no
+// shard.
 func (s *Shard) EndSagaTask(id Saga, readOnly bool) {
 	if s.inSaga = false; len(s.commands) > 0 || !readOnly {
 		s.sagas[id] = true

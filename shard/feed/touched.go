@@ -17,7 +17,7 @@ type Touched struct {
 	Parts    []Part
 }
 
-// Part is a changed part of a stream.
+// Part identifies a changed part of a stream value, such as an entry or a consumer group; see keyspace.OrderedObject.
 type Part struct {
 	Name []byte
 	New  bool

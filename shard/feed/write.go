@@ -43,7 +43,7 @@ func (w *writer) selectDB(db uint8) {
 	}
 }
 
-// sortCommands sorts the commands of a transaction and keeps a single instance of each AllShards command. Those
+// sortCommands sorts the commands of a transaction and keeps a single instance of each AllShards command. AllShards
 // commands divide the transaction into phases. Within a phase, commands from different nodes affect different keys, so
 // their relative order does not matter.
 func (w *writer) sortCommands(list []command) []command {
@@ -72,17 +72,17 @@ func (w *writer) sortCommands(list []command) []command {
 // maxMerged is the maximum number of commands that are merged into one.
 const maxMerged = 1 << 16
 
-// mergeCommands merges runs of Mergeable commands. They arise because commands such as MSET and DEL run one step per
-// key.
+// mergeCommands merges runs of Mergeable commands. Such runs arise because commands like MSET and DEL execute one step
+// per key.
 func mergeCommands(list []command) []command {
 	merged := list[:0]
 	for len(list) > 0 {
 		c, n := list[0], 1
 		if c.flag == Mergeable && len(list) > 1 {
-			name, count, _ := split(c.text)
+			name, count, _ := splitCommand(c.text)
 			var mergedArgs []byte
 			for n = 0; n < min(len(list), maxMerged) && list[n].flag == Mergeable && list[n].db == c.db; n++ {
-				next, _, args := split(list[n].text)
+				next, _, args := splitCommand(list[n].text)
 				if !bytes.Equal(next, name) {
 					break
 				}
@@ -98,8 +98,8 @@ func mergeCommands(list []command) []command {
 	return merged
 }
 
-// split returns the name of an encoded command, its number of arguments, and the arguments in RESP.
-func split(text []byte) (name []byte, count int, args []byte) {
+// splitCommand returns an encoded command's name, its number of arguments, and the arguments in RESP.
+func splitCommand(text []byte) (name []byte, count int, args []byte) {
 	header, rest := reply.Parse(text)
 	first, args := reply.Parse(rest)
 	return first.Bulk, header.Len - 1, args

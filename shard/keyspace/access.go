@@ -5,13 +5,13 @@ import (
 	"github.com/troupedb/troupe/shard/data/rng"
 )
 
-// Each record has a 24-bit access clock. It holds the second of the last access or, under an LFU policy, the minute at
-// which the counter last decayed (16 bits) and a logarithmic access counter (8 bits), as in Redis.
+// Each record has a 24-bit access clock, as in Redis. Normally it holds the time of the last access in seconds. Under
+// an LFU policy, it holds the time of the last decay in minutes (16 bits) and a logarithmic access counter (8 bits).
 const (
 	lfuCounterBits = 8
 	lfuCounterMax  = 1<<lfuCounterBits - 1
 	lfuMinuteMask  = 1<<16 - 1
-	// lfuInitial is the counter of a new key. It is above zero so that the key is not the next to be evicted.
+	// lfuInitial is the access counter of a new key. It is above zero so that new keys are not evicted first.
 	lfuInitial = 5
 
 	msPerSecond = 1000

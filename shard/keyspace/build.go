@@ -39,8 +39,9 @@ func (e *Entry) AppendPacked(ops []byte, kind Kind, content []byte) []byte {
 	return appendText(e.put(ops, tag(kind, formPacked)), content)
 }
 
-// AppendLarge appends an operation that sets the key to an empty large value or an empty string. AppendBytes,
-// AppendElement and AppendItem then add to it. fill applies only to lists.
+// AppendLarge appends an operation that sets the key to an empty large value or an empty string, and opens that value.
+// AppendBytes, AppendElement and AppendItem then add to the open value. fill is a list's list-max-listpack-size, and is
+// ignored for other kinds.
 func (e *Entry) AppendLarge(ops []byte, kind Kind, fill int) []byte {
 	return e.open(ops, kind, fill, 1)
 }
@@ -73,8 +74,8 @@ func AppendElement(ops, name, val []byte) []byte {
 // AppendItem appends an operation that adds an element to the end of the open list.
 func AppendItem(ops, text []byte) []byte { return appendText(append(ops, opItem), text) }
 
-// AppendCount appends an operation that makes the Import fail unless the open table has n elements. A smaller count
-// reveals a duplicate.
+// AppendCount appends an operation that makes the Import fail unless the open table has exactly n elements. This
+// detects duplicate elements in the input.
 func AppendCount(ops []byte, n int) []byte {
 	return binary.AppendUvarint(append(ops, opCount), uint64(n))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// TestRollbackOfCreatedValue verifies that rolling back the creation of a value removes its elements with it, and that
-// once the value is committed, changes to its elements are rolled back individually.
+// TestRollbackOfCreatedValue verifies that rolling back the creation of a value also removes its elements. Once the
+// value is committed, later changes to its elements must be rolled back individually.
 func TestRollbackOfCreatedValue(t *testing.T) {
 	ks := keyspace.New(0, 1<<14, 1)
 	defer ks.Close()

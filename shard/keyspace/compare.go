@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Difference describes how a key differs between ks and other, a copy with the same slots and seed. It returns "" if
-// there is no difference. Access clocks are ignored, and values with more than limit elements or bytes are compared
-// only by length.
+// Difference describes how a key differs between ks and other, which must be a copy with the same slots and seed. It
+// returns "" if there is no difference. Access clocks are ignored, and values with more than limit elements or bytes
+// are compared only by length.
 func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
 	a, b := ks.lookup(k), other.lookup(k)
 	switch {
@@ -29,7 +29,7 @@ func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
 	return ""
 }
 
-// length returns the number of elements in a large value, or the number of bytes in any other.
+// length returns the number of elements in a large value, or the number of bytes in any other value.
 func (ks *Keyspace) length(r data.Ref) int {
 	if o := ks.Object(r); o != nil {
 		return o.Len()

@@ -6,7 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Dict is a large hash or set. It is a table of records, each of which holds either a field and its value, or a member.
+// Dict is a large hash or set, stored as a table of records. For a hash, each record holds a field and its value. For a
+// set, it holds only a member.
 type Dict struct {
 	Link
 	ks    *Keyspace
@@ -35,7 +36,7 @@ func (d *Dict) Len() int { return d.table.Len() }
 // memSampleSize is the number of records from which MemBytes extrapolates.
 const memSampleSize = 64
 
-// MemBytes implements Object. Like Redis, it estimates the size of the records from the first ones.
+// MemBytes implements Object. Like Redis, it extrapolates from the sizes of the first few records.
 func (d *Dict) MemBytes() int64 {
 	seen, bytes := int64(0), int64(0)
 	d.table.Each(func(r data.Ref) bool {
@@ -55,7 +56,7 @@ func (d *Dict) Get(name []byte) (val []byte, ok bool) {
 	return d.ks.Arena.Val(r), true
 }
 
-// Record returns views of the name and the value in a record of the table.
+// Record returns the name and value of the table's record r, without copying them.
 func (d *Dict) Record(r data.Ref) (name, val []byte) { return d.ks.Arena.Key(r), d.ks.Arena.Val(r) }
 
 // Each calls f for each element until f returns false. f must not modify the Dict.
@@ -63,7 +64,8 @@ func (d *Dict) Each(f func(name, val []byte) bool) {
 	d.table.Each(func(r data.Ref) bool { return f(d.Record(r)) })
 }
 
-// AddUnobserved is like Add, but does not report the change. It is for a Dict that is not stored under a key yet.
+// AddUnobserved adds an element without reporting the change to the journal or observers. Use it only on a Dict that is
+// not stored under a key yet. It returns false if the element already exists.
 func (d *Dict) AddUnobserved(name, val []byte) (added bool) {
 	sum := d.ks.HashOf(name)
 	if d.table.Find(d.ks.Arena, sum, name) != 0 {

@@ -12,12 +12,12 @@ const (
 	// count to a Digest.
 	digestKeys     = 4096
 	digestElements = 256
-	// digestBytes is the length of the prefix of a string that contributes to a Digest.
+	// Only the first digestBytes bytes of a string contribute to a Digest.
 	digestBytes = 64 << 10
 )
 
-// Digest returns a checksum of one slot. It is equal for equal keyspaces with the same seed, and very likely different
-// if they differ in that slot; see Difference. It takes about a millisecond at most.
+// Digest returns a checksum of one slot. Two keyspaces with the same seed have the same digest if the slot's contents
+// are equal, and very likely different digests otherwise; see Difference. Digest takes at most about a millisecond.
 func (ks *Keyspace) Digest(slot int) (sum uint64) {
 	for db := range ks.dbs {
 		if ks.dbs[db].tables == nil {

@@ -65,7 +65,7 @@ func (d *db) evictable(p Policy) int {
 // maxSampled is the maximum number of keys that one call of Sample examines.
 const maxSampled = 64
 
-// Sample calls f for about n keys, chosen roughly uniformly from the keys in all databases that p may evict. Keys with
+// Sample calls f for about n keys, chosen roughly uniformly from the keys that p may evict in all databases. Keys with
 // higher scores should be evicted first. random supplies random numbers.
 func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int, r data.Ref, score uint64)) {
 	total := ks.Evictable(p)
@@ -95,7 +95,8 @@ func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int,
 	}
 }
 
-// pickDB returns the database that contains the evictable key with index at.
+// pickDB numbers the evictable keys of all databases consecutively, and returns the database that contains key number
+// at.
 func (ks *Keyspace) pickDB(p Policy, at int) (int, *db) {
 	for i := range ks.dbs {
 		d := &ks.dbs[i]
@@ -124,7 +125,7 @@ func (ks *Keyspace) evictionScore(p Policy, r data.Ref) uint64 {
 // slotWeights caches the key counts of a database's slots, for choosing a slot at random.
 type slotWeights struct {
 	cumulative []uint32 // running total of keys, by slot
-	drawsLeft  int      // calls of pickTable until cumulative is rebuilt
+	drawsLeft  int      // pickTable calls left before cumulative is rebuilt
 }
 
 // pickTable returns the table of a random slot, weighted by its approximate number of keys. x is a random number. The

@@ -15,9 +15,9 @@ func (ks *Keyspace) expire(k *Key, r data.Ref) {
 // ExpiredTotal returns the number of keys that have expired.
 func (ks *Keyspace) ExpiredTotal() uint64 { return ks.counters.expired }
 
-// ExpireSome checks about n keys that have an expiry, continuing where the previous call stopped. It removes those that
-// have expired and returns their number. It leaves keys for which skip returns true, such as those that a saga has
-// locked.
+// ExpireSome checks about n keys that have an expiry, continuing where the previous call stopped. It removes the keys
+// that have expired and returns how many it removed. Keys for which skip returns true, such as keys locked by a saga,
+// are left in place.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
 	if ks.ActiveExpiryOff || ks.Paused || ks.accessPolicy.NoExpiry {
 		return 0
@@ -80,18 +80,19 @@ func (ks *Keyspace) FreezeExpiry(cutoff int64) (restore func()) {
 	return func() { ks.expiryCutoff = ks.now }
 }
 
-// ScanExpiring is like Scan, but removes the expired keys that it encounters. The caller must have locked all keys.
+// ScanExpiring iterates like Scan, and also removes the expired keys that it encounters. The caller must have locked
+// all keys.
 func (ks *Keyspace) ScanExpiring(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
-	var due []Key
+	var expired []Key
 	next = ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
 		if at := ks.Arena.Expiry(r); at == 0 || at > ks.now {
 			f(r)
 		} else {
-			due = append(due, ks.keyOf(db, r))
+			expired = append(expired, ks.keyOf(db, r))
 		}
 	})
-	for i := range due {
-		ks.Peek(&due[i])
+	for i := range expired {
+		ks.Peek(&expired[i])
 	}
 	return next
 }

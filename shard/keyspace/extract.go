@@ -9,8 +9,8 @@ import (
 // millisecond.
 const extractChunkBytes = 128 << 10
 
-// Extract returns operations that copy one part of src's large value to dst. Pass a nil cursor for the first part, and
-// then the returned next, which is nil after the last part. The value must not change between calls.
+// Extract returns operations that copy the next piece of src's large value to dst. Pass a nil cursor on the first call,
+// and the returned next on each later call. next is nil after the last piece. The value must not change between calls.
 func (ks *Keyspace) Extract(src *Key, cursor []byte, dst *Key) (ops, next []byte) {
 	vc := newValueCursor(ks, src.clone(), ks.lookup(src))
 	if vc.destKey = dst; len(cursor) > 0 {

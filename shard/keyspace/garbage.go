@@ -8,8 +8,8 @@ type garbage interface {
 	Release(n int) bool
 }
 
-// freeInlineElements is the number of elements up to which an object is freed immediately. That is about as much work
-// as an ordinary command.
+// freeInlineElements is the maximum size, in elements, of an object that is freed immediately instead of by Collect.
+// Freeing that many is about as much work as an ordinary command.
 const freeInlineElements = 64
 
 func (ks *Keyspace) discardObject(o Object) {
@@ -44,7 +44,7 @@ func (ks *Keyspace) Collect(n int) {
 	}
 }
 
-// Flush empties database n and returns the number of keys that it had. Collect frees them later.
+// Flush empties database n and returns the number of keys removed. Collect frees their memory later.
 func (ks *Keyspace) Flush(n int) (keys int) {
 	d := &ks.dbs[n]
 	if d.keys == 0 {
@@ -114,8 +114,8 @@ func (*flushedDB) MemBytes() int64  { return 0 }
 // wholeSegmentScanSize is a count large enough to make data.Table.Scan read whole segments.
 const wholeSegmentScanSize = 512
 
-// Release frees the records and objects of the tables, one segment at a time. Scan needs the keys of a segment's
-// records, so they are freed only after it returns.
+// Release frees the database's records and objects, one table segment at a time. Table.Scan reads the keys of a
+// segment's records, so the records are freed only after Scan returns.
 func (d *flushedDB) Release(n int) bool {
 	d.db.volatile.Clear(d.ks.Arena)
 	for n = max(n, wholeSegmentScanSize); n > 0 && d.slot < len(d.db.tables); {

@@ -2,8 +2,8 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// An image is the encoded value of a key, used to copy it to another key or shard. It consists of one byte for kind and
-// form, followed by the content in the same encoding as in operations.
+// An image is the encoded value of a key, used to copy the value to another key or shard. It consists of one byte for
+// kind and form, followed by the content as encoded by opPut.
 
 // AppendImage appends the image of the value in record r to dst.
 func (ks *Keyspace) AppendImage(dst []byte, r data.Ref) []byte {
@@ -18,7 +18,7 @@ func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64)
 	a.expiry = expiry
 	var content []byte
 	if a.kind == String || a.form == formPacked {
-		content = imp.in.text()
+		content = imp.in.byteString()
 	}
 	if !ok || imp.putValue(k, a, content) == 0 || len(imp.in.rest) > 0 {
 		panic("keyspace: malformed image")

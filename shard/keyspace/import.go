@@ -11,8 +11,9 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Import applies the operations of a SnapshotScan or a Recorder to a keyspace that has the same slots and seed and
-// starts out empty. Its changes are reported to journals and observers like any others.
+// Import applies the operations produced by a SnapshotScan or a Recorder. The target keyspace must start out empty and
+// have the same slots and seed as the source. An Import's changes are reported to journals and observers like any
+// others.
 //
 // The operations come from the network and are not trusted: memory is allocated only for data that has been received,
 // never for announced lengths. After an error caused by malformed operations, the keyspace must not be used.
@@ -25,7 +26,7 @@ type Import struct {
 	keys    int
 }
 
-// openValue is the value to which operations on parts currently apply.
+// openValue is the value selected by the last opOpen. Operations on elements and byte ranges apply to it.
 type openValue struct {
 	key   Key // owns the memory of its name
 	kind  Kind
@@ -35,7 +36,8 @@ type openValue struct {
 }
 
 const (
-	// maxText limits the length of strings that arrive in parts, and thereby their offsets. It exceeds Redis's limit.
+	// maxText limits the length of a string that arrives in pieces, and with it the pieces' offsets. It is above
+	// Redis's own limit.
 	maxText = 1 << 30
 	// importCollect is the number of garbage elements that each call of Apply frees.
 	importCollect = 2000
@@ -114,19 +116,19 @@ func (imp *Import) remapDatabases() bool {
 	if imp.in.failed {
 		return false
 	}
-	var named [Databases]bool
+	var listed [Databases]bool
 	for _, n := range from {
 		switch {
 		case n == emptyDB:
-		case n >= Databases || named[n]:
+		case n >= Databases || listed[n]:
 			return false
 		default:
-			named[n] = true
+			listed[n] = true
 		}
 	}
 	var empty []byte
-	for i := range named {
-		if !named[i] {
+	for i := range listed {
+		if !listed[i] {
 			imp.ks.Flush(i)
 			empty = append(empty, byte(i))
 		}
@@ -152,7 +154,7 @@ func (imp *Import) arrange(from, empty []byte) {
 // key reads a key and checks that it belongs to this shard.
 func (imp *Import) key() (k Key, ok bool) {
 	n := imp.in.index(Databases - 1)
-	name := imp.in.text()
+	name := imp.in.byteString()
 	keySlot := slot.Of(name)
 	if imp.in.failed || int(keySlot) < imp.ks.first || int(keySlot) >= imp.ks.first+imp.ks.count {
 		return k, false
@@ -192,7 +194,8 @@ type pendingPut struct {
 	content []byte // nil for formElements, whose elements are still unread
 }
 
-// put applies an opPut together with those that directly follow it, so that their lookups can be prefetched as a batch.
+// put applies an opPut together with any opPut operations that directly follow it, so that their lookups can be
+// prefetched as a batch.
 func (imp *Import) put() bool {
 	imp.closeCurrent()
 	imp.puts = imp.puts[:0]
@@ -208,7 +211,7 @@ func (imp *Import) put() bool {
 		p.key.PrefetchTable(imp.ks)
 		hasContent := p.kind == String || p.form == formPacked
 		if hasContent {
-			p.content = imp.in.text()
+			p.content = imp.in.byteString()
 		}
 		imp.puts = append(imp.puts, p)
 		if !hasContent || len(imp.puts) == MaxPrefetch || len(imp.in.rest) == 0 || imp.in.rest[0] != opPut {
@@ -307,7 +310,7 @@ func (imp *Import) putObject(k *Key, a attributes) data.Ref {
 func (imp *Import) readList(maker *Maker) (Object, bool) {
 	l := maker.List(imp.fill())
 	for n := imp.in.number(); n > 0 && !imp.in.failed; n-- {
-		if text := imp.in.text(); !imp.in.failed {
+		if text := imp.in.byteString(); !imp.in.failed {
 			l.InsertAt(imp.ks, l.Len(), text)
 		}
 	}
@@ -319,7 +322,7 @@ func (imp *Import) fill() int { return int(int32(imp.in.number())) }
 func (imp *Import) readTable(maker *Maker) (Object, bool) {
 	t := maker.Table(imp.ks)
 	for n := imp.in.number(); n > 0 && !imp.in.failed; n-- {
-		name, val := imp.in.text(), imp.in.text()
+		name, val := imp.in.byteString(), imp.in.byteString()
 		if !imp.in.failed && !t.Put(name, val) {
 			return t, false
 		}

@@ -2,10 +2,10 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data/bulk"
 
-// This file applies the operations on parts of large values.
+// This file applies the operations that change pieces of a large value: its elements, list items or byte ranges.
 
-// open applies an opOpen, which selects the value for subsequent operations on parts. The existing value is kept unless
-// the operation starts a fresh one.
+// open applies an opOpen, which selects the value that subsequent operations modify. The existing value is kept unless
+// the operation asks for a fresh one.
 func (imp *Import) open() bool {
 	imp.closeCurrent()
 	k, ok := imp.key()
@@ -84,7 +84,7 @@ func (imp *Import) closeCurrent() {
 }
 
 func (imp *Import) stringPart(op byte) bool {
-	from, part := imp.in.index(maxText), imp.in.text()
+	from, part := imp.in.index(maxText), imp.in.byteString()
 	r := imp.ks.lookup(&imp.current.key)
 	oldLen := len(imp.ks.Arena.Val(r))
 	if op != opBytes || imp.in.failed || from > oldLen || from+len(part) > maxText {
@@ -100,10 +100,10 @@ func (imp *Import) element(op byte) bool {
 	if op == opCount {
 		return imp.in.number() == uint64(imp.current.table.Len())
 	}
-	name := imp.in.text()
+	name := imp.in.byteString()
 	switch op {
 	case opElement:
-		val := imp.in.text()
+		val := imp.in.byteString()
 		return !imp.in.failed && imp.current.table.Put(name, val)
 	case opDrop:
 		if !imp.in.failed {
@@ -118,12 +118,12 @@ func (imp *Import) item(op byte) bool {
 	l := imp.current.list
 	switch op {
 	case opItem:
-		if text := imp.in.text(); !imp.in.failed {
+		if text := imp.in.byteString(); !imp.in.failed {
 			l.InsertAt(imp.ks, l.Len(), text)
 		}
 	case opInsert:
 		i := imp.in.index(l.Len())
-		if text := imp.in.text(); !imp.in.failed {
+		if text := imp.in.byteString(); !imp.in.failed {
 			l.InsertAt(imp.ks, i, text)
 		}
 	case opRemove:
@@ -133,7 +133,7 @@ func (imp *Import) item(op byte) bool {
 		}
 	case opReplace:
 		i := imp.in.index(l.Len() - 1)
-		if text := imp.in.text(); !imp.in.failed {
+		if text := imp.in.byteString(); !imp.in.failed {
 			l.ReplaceAt(imp.ks, i, text)
 		}
 	default:

@@ -3,8 +3,8 @@ package keyspace
 import "github.com/troupedb/troupe/shard/data"
 
 // Journal holds the inverse operations that undo a saga's changes on this shard. Rollback applies them in reverse
-// order, so that each one sees the state that its change produced. Replaced objects are retained until the journal is
-// committed or rolled back. The saga's keys stay locked until then, so nothing else can change them.
+// order, so that each inverse runs against the state left by the original change. Replaced objects are retained until
+// the journal is committed or rolled back. The saga's keys stay locked until then, so nothing else can change them.
 type Journal struct {
 	undo        []undoEntry
 	bytes       []byte        // names and values of the entries
@@ -13,8 +13,8 @@ type Journal struct {
 	replaced    []Object
 	extents     []*data.Extent // previous contents of large strings
 	lastInserts *insertRun     // the most recent insertRun, or nil
-	// created is a value that was created after the journal began. Its elements need no entries, because its key
-	// already has one.
+	// created is the most recent large value created under this journal. Changes to its elements need no entries,
+	// because rolling back its key removes the whole value.
 	created Object
 }
 
@@ -25,14 +25,14 @@ type insertRun struct {
 	entry int // index of the entry in the journal
 }
 
-// undoEntry undoes one change. It contains no pointers, so that it costs the garbage collector nothing; most entries
-// are never used.
+// undoEntry undoes one change. Most entries are never used, so they must be cheap: the struct contains no pointers for
+// the garbage collector to scan.
 type undoEntry struct {
 	hash    uint64
 	expiry  int64
-	from    int // offset of the name in Journal.bytes; the value follows it
-	name    int32
-	val     int32
+	offset  int // offset of the name in Journal.bytes; the value follows it
+	nameLen int32
+	valLen  int32
 	clock   uint32 // the access clock, or an index into elements or funcs
 	slot    uint16
 	db      uint8
@@ -138,15 +138,15 @@ func (j *Journal) addElement(obj NamedObject, name, val []byte, existed bool) {
 
 // add adds an entry, copying name and val.
 func (j *Journal) add(u undoEntry, name, val []byte) {
-	u.from, u.name, u.val = len(j.bytes), int32(len(name)), int32(len(val))
+	u.offset, u.nameLen, u.valLen = len(j.bytes), int32(len(name)), int32(len(val))
 	j.bytes = append(append(j.bytes, name...), val...)
 	j.undo = append(j.undo, u)
 }
 
 // nameAndValue returns the name and the value of an entry.
 func (j *Journal) nameAndValue(u *undoEntry) (name, val []byte) {
-	b := j.bytes[u.from : u.from+int(u.name)+int(u.val)]
-	return b[:u.name:u.name], b[u.name:]
+	b := j.bytes[u.offset : u.offset+int(u.nameLen)+int(u.valLen)]
+	return b[:u.nameLen:u.nameLen], b[u.nameLen:]
 }
 
 // Len returns the number of entries in j.
@@ -188,14 +188,14 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 	ks.AddUndo(func() { ks.restore(&separate.undo[0], separate) })
 }
 
-// lookBack is the number of entries that hasRecentEntry checks.
-const lookBack = 8
+// recentEntries is the number of entries that hasRecentEntry checks.
+const recentEntries = 8
 
-// hasRecentEntry reports whether one of the last few entries already holds the key's state, so that a script that
-// changes one small collection repeatedly copies it only once. The search stops at any other kind of entry, because
-// that may be a rename of the key.
+// hasRecentEntry reports whether one of the last few entries already holds the key's state. This lets a script change a
+// small collection repeatedly while copying it only once. The search stops at any entry other than undoKey, because
+// that entry might be a rename of the key.
 func (j *Journal) hasRecentEntry(k *Key) bool {
-	for i := len(j.undo) - 1; i >= max(len(j.undo)-lookBack, 0) && j.undo[i].kind == undoKey; i-- {
+	for i := len(j.undo) - 1; i >= max(len(j.undo)-recentEntries, 0) && j.undo[i].kind == undoKey; i-- {
 		if u := &j.undo[i]; u.hash == k.Hash && u.db == k.DB {
 			if name, _ := j.nameAndValue(u); string(name) == string(k.Name) {
 				return true
@@ -231,11 +231,11 @@ func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 }
 
 // shortString is the length up to which the journal saves a whole string, such as a counter, instead of only the
-// changed range. This avoids allocating a closure.
+// changed range. Saving the whole string avoids allocating a closure.
 const shortString = 64
 
-// journalBytes saves the length of the string in record r, and its bytes starting at offset from, before they are
-// changed.
+// journalBytes saves part of the string in record r before it is changed. It saves the string's length and bytes, which
+// is the range that starts at offset from.
 func (ks *Keyspace) journalBytes(k *Key, r data.Ref, bytes []byte, from int) {
 	if len(ks.Arena.Val(r)) <= shortString {
 		ks.journalKey(k, r)
@@ -258,8 +258,8 @@ func (ks *Keyspace) erase(k *Key) {
 	}
 }
 
-// dispose frees an object that no longer has a key. If there is a journal, which may restore the object, it is freed
-// only when the journal commits.
+// dispose frees an object that no longer has a key. If a journal is set, the object is freed only when the journal
+// commits, because a rollback would restore it.
 func (ks *Keyspace) dispose(o Object) {
 	if ks.journal != nil {
 		ks.journal.replaced = append(ks.journal.replaced, o)

@@ -30,8 +30,8 @@ var kindNames = [...]string{"string", "list", "set", "zset", "hash", "stream"}
 
 func (k Kind) String() string { return kindNames[k] }
 
-// String encodings, which are stored in a record's tag. Small collections are also tagged Raw, and large ones are
-// tagged linked.
+// String encodings, which are stored in a record's tag. Small collections are also tagged Raw. Large values have the
+// separate encoding named linked.
 const (
 	Raw    byte = iota
 	Int         // the value is 8 bytes, a little-endian int64
@@ -49,8 +49,8 @@ type Object interface {
 	Encoding() string // as reported by OBJECT ENCODING
 	Len() int         // number of elements
 	MemBytes() int64
-	// Release frees the arena memory of up to n elements and reports whether everything has been freed. Once it has
-	// been called, no other method may be.
+	// Release frees the arena memory of up to n elements and reports whether everything has been freed. After the first
+	// call to Release, no other method may be called.
 	Release(n int) bool
 }
 
@@ -70,7 +70,7 @@ type Key struct {
 	DB   uint8
 }
 
-// Events is notified of the changes that the keyspace makes on its own.
+// Events is notified of changes that the keyspace makes on its own, such as removing expired keys.
 type Events interface {
 	// Expired is called after an expired key has been removed.
 	Expired(k *Key)
@@ -91,8 +91,8 @@ type Keyspace struct {
 	// HideExpired makes Peek treat an expired key as missing without removing it. It is set for read-only commands
 	// while Paused is set.
 	HideExpired bool
-	// OnNewOrMiss, if not nil, is called for each key that is created, and with missed set for each miss that Find
-	// counts. It is set only while a command is running.
+	// OnNewOrMiss, if not nil, is called with missed false for each key that is created, and with missed true for each
+	// miss that Find counts. It is set only while a command is running.
 	OnNewOrMiss func(k *Key, missed bool)
 
 	// ActiveExpiryOff suspends ExpireSome, as DEBUG SET-ACTIVE-EXPIRE 0 does.
@@ -120,13 +120,13 @@ type Keyspace struct {
 	uses         uint64 // number of LFU accesses; seeds the probabilistic increment
 	counters     counters
 
-	// The recipients of changes, and the buffers for reports to them.
+	// The journal and observers, and buffers for reporting changes to them.
 	journal        *Journal
 	observers      []Observer
 	observed       bool   // there is a journal or an observer
 	scratchKey     Key    // copy of the key being reported
 	scratchElement []byte // copy of the element being reported
-	cachedObject   Object // the large value of the last report; nil if its key may have changed
+	cachedObject   Object // the large value most recently reported; nil if its key may have changed
 	cachedKey      Key    // the key of cachedObject
 
 	// The data. PrefetchFields covers everything up to the first database, so rarely used fields belong after dbs.
@@ -173,7 +173,7 @@ func (ks *Keyspace) Key(k *Key, db int, name []byte) {
 	ks.KeyInSlot(k, db, slot.Of(name), name)
 }
 
-// KeyInSlot is like Key, for callers that already know the slot.
+// KeyInSlot initializes k for the given name in database db, using a slot that the caller has already computed.
 func (ks *Keyspace) KeyInSlot(k *Key, db int, keySlot uint16, name []byte) {
 	k.Name, k.DB, k.Slot = name, uint8(db), keySlot
 	k.Hash = ks.HashOf(name)
@@ -226,7 +226,7 @@ func (ks *Keyspace) IsExpired(k *Key) bool {
 	return at != 0 && at <= ks.expiryCutoff && !ks.accessPolicy.NoExpiry
 }
 
-// Find is like Peek, but counts as an access.
+// Find returns the key's record, or 0 if the key does not exist or has expired. Unlike Peek, it counts as an access.
 func (ks *Keyspace) Find(k *Key) data.Ref {
 	r := ks.Peek(k)
 	if r != 0 {
@@ -327,7 +327,7 @@ func (ks *Keyspace) updateRef(k *Key, r, newRef data.Ref, wasVolatile bool) {
 	}
 }
 
-// addObject registers a large value whose key has record r, and returns its number.
+// addObject registers a large value whose key has record r, and returns its index in ks.objects.
 func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 	l := o.link()
 	l.ref = r
@@ -359,8 +359,7 @@ func (ks *Keyspace) detachObject(r data.Ref) Object {
 	return o
 }
 
-// Len returns the number of keys in a database. Like Redis, it counts expired keys that still use
-// memory.
+// Len returns the number of keys in a database. As in Redis, this includes expired keys that have not been removed yet.
 func (ks *Keyspace) Len(db int) int { return ks.dbs[db].keys }
 
 // Volatile returns the number of keys in a database that have an expiry.
@@ -394,7 +393,7 @@ func (ks *Keyspace) Random(db int, random func() uint64) data.Ref {
 	d := &ks.dbs[db]
 	for d.keys > 0 {
 		at := int(random() % uint64(d.keys))
-		r := d.nth(at, random)
+		r := d.randomRecord(at, random)
 		expiry := ks.Arena.Expiry(r)
 		if expiry == 0 || expiry > ks.now || ks.accessPolicy.NoExpiry {
 			return r
@@ -405,8 +404,8 @@ func (ks *Keyspace) Random(db int, random func() uint64) data.Ref {
 	return 0
 }
 
-// nth returns a random record from the slot that contains the key with index at.
-func (d *db) nth(at int, random func() uint64) data.Ref {
+// randomRecord finds the slot that contains the database's key number at, and returns a random record from that slot.
+func (d *db) randomRecord(at int, random func() uint64) data.Ref {
 	for word, set := range d.occupied {
 		for ; set != 0; set &= set - 1 {
 			t := &d.tables[word*64+bits.TrailingZeros64(set)]
@@ -429,8 +428,8 @@ func (ks *Keyspace) keyOf(db int, r data.Ref) Key {
 // ScanEnd is the position past the last slot.
 const ScanEnd = uint64(slot.Count) << data.ScanBits
 
-// Scan calls f for about want records of a database, starting at position pos, and returns the next position. It visits
-// fewer records when it reaches the end of the shard's slots, and skips expired keys. f must not modify the keyspace.
+// Scan calls f for about want records of a database, starting at position pos, and returns the next position. It skips
+// expired keys, and stops early at the end of the shard's slots. f must not modify the keyspace.
 func (ks *Keyspace) Scan(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	return ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
 		if e := ks.Arena.Expiry(r); e == 0 || e > ks.now {
@@ -439,7 +438,7 @@ func (ks *Keyspace) Scan(db int, pos uint64, want int, f func(data.Ref)) (next u
 	})
 }
 
-// scan is like Keyspace.Scan, but includes expired keys.
+// scan implements Keyspace.Scan, without filtering out expired keys.
 func (d *db) scan(ks *Keyspace, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	i := int(pos>>data.ScanBits) - ks.first
 	within := pos & (1<<data.ScanBits - 1)

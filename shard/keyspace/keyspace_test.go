@@ -13,11 +13,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-const start = 1_000_000
+const startTime = 1_000_000
 
 func newKeyspace(t testing.TB) *keyspace.Keyspace {
 	ks := keyspace.New(0, slot.Count, 7)
-	ks.Advance(start)
+	ks.Advance(startTime)
 	t.Cleanup(ks.Close)
 	return ks
 }
@@ -88,8 +88,8 @@ func dump(t testing.TB, ks *keyspace.Keyspace) string {
 	return strings.Join(lines, "\n")
 }
 
-// change makes a random change to one of a few keys.
-func change(rt *rapid.T, ks *keyspace.Keyspace, serial int) {
+// randomChange makes a random change to one of a few keys.
+func randomChange(rt *rapid.T, ks *keyspace.Keyspace, serial int) {
 	names := []string{"a", "b", "{a}c", "d"}
 	draw := func(label string) (k keyspace.Key) {
 		ks.Key(&k, rapid.IntRange(0, 1).Draw(rt, "db"), []byte(rapid.SampledFrom(names).Draw(rt, label)))
@@ -97,7 +97,7 @@ func change(rt *rapid.T, ks *keyspace.Keyspace, serial int) {
 	}
 	k := draw("key")
 	r := ks.Find(&k)
-	expiry := rapid.SampledFrom([]int64{0, start + 1000, start + 5000}).Draw(rt, "expiry")
+	expiry := rapid.SampledFrom([]int64{0, startTime + 1000, startTime + 5000}).Draw(rt, "expiry")
 	size := rapid.SampledFrom([]int{0, 3, 100, 5000}).Draw(rt, "size")
 	switch op := rapid.IntRange(0, 8).Draw(rt, "op"); {
 	case op == 0:
@@ -133,13 +133,13 @@ func TestRollbackRestoresEverything(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ks := newKeyspace(t)
 		for i := range rapid.IntRange(0, 12).Draw(rt, "before") {
-			change(rt, ks, i)
+			randomChange(rt, ks, i)
 		}
-		before := live(t, ks)
+		before := dumpUnexpired(t, ks)
 		var j keyspace.Journal
 		ks.SetJournal(&j)
-		for i := range rapid.IntRange(1, 20).Draw(rt, "within") {
-			change(rt, ks, 100+i)
+		for i := range rapid.IntRange(1, 20).Draw(rt, "journaled") {
+			randomChange(rt, ks, 100+i)
 			ks.Collect(50)
 		}
 		now := ks.Now()
@@ -153,7 +153,7 @@ func TestRollbackRestoresEverything(t *testing.T) {
 			}
 		}
 		var got []string
-		for _, line := range strings.Split(live(t, ks), "\n") {
+		for _, line := range strings.Split(dumpUnexpired(t, ks), "\n") {
 			if line != "" {
 				got = append(got, withoutClock(line))
 			}
@@ -164,15 +164,15 @@ func TestRollbackRestoresEverything(t *testing.T) {
 	})
 }
 
-// live removes all expired keys and then returns a dump.
-func live(t testing.TB, ks *keyspace.Keyspace) string {
+// dumpUnexpired removes all expired keys and then returns a dump.
+func dumpUnexpired(t testing.TB, ks *keyspace.Keyspace) string {
 	for range 4 {
 		ks.ExpireSome(1000, func(*keyspace.Key) bool { return false })
 	}
 	return dump(t, ks)
 }
 
-// withoutClock removes the access clock, which reads change, from a line of a dump.
+// withoutClock removes the access clock from a line of a dump, because reads change the clock.
 func withoutClock(line string) string {
 	f := strings.Fields(line)
 	return strings.Join(slices.Delete(f, 5, 6), " ")
@@ -185,10 +185,10 @@ func TestCommitMakesChangesFinal(t *testing.T) {
 		var j keyspace.Journal
 		ks.SetJournal(&j)
 		for i := range rapid.IntRange(1, 20).Draw(rt, "changes") {
-			change(rt, ks, i)
+			randomChange(rt, ks, i)
 		}
 		ks.SetJournal(nil)
-		after := live(t, ks)
+		after := dumpUnexpired(t, ks)
 		ks.Commit(&j)
 		for ks.HasGarbage() {
 			ks.Collect(100)
@@ -208,35 +208,35 @@ func TestCommitMakesChangesFinal(t *testing.T) {
 	})
 }
 
-func TestMoveKeepsTheObjectItself(t *testing.T) {
+func TestMoveDoesNotCopyObject(t *testing.T) {
 	ks := newKeyspace(t)
 	var from, to keyspace.Key
 	ks.Key(&from, 0, []byte("from"))
 	ks.Key(&to, 3, []byte("to"))
 	b := &fakeObject{name: "it", size: 1000}
-	ks.PutObject(&from, 0, b, start+99)
+	ks.PutObject(&from, 0, b, startTime+99)
 	ks.Move(&from, ks.Peek(&from), &to)
-	if r := ks.Peek(&to); r == 0 || ks.Object(r) != keyspace.Object(b) || ks.Expiry(r) != start+99 || b.released {
+	if r := ks.Peek(&to); r == 0 || ks.Object(r) != keyspace.Object(b) || ks.Expiry(r) != startTime+99 || b.released {
 		t.Error("the object was not moved intact")
 	}
 	if ks.Peek(&from) != 0 || ks.Len(0) != 0 || ks.Volatile(0) != 0 || ks.Volatile(3) != 1 {
-		t.Error("the source key left something behind")
+		t.Error("the source key is still present or counted")
 	}
 }
 
 func TestExpiry(t *testing.T) {
 	ks := newKeyspace(t)
-	put(ks, 0, "k", "v", start+10)
-	ks.Advance(start + 9)
+	put(ks, 0, "k", "v", startTime+10)
+	ks.Advance(startTime + 9)
 	if got := get(ks, 0, "k"); got != "v" {
 		t.Errorf("one millisecond before the expiry: got %s", got)
 	}
-	ks.Advance(start + 10)
+	ks.Advance(startTime + 10)
 	if got := get(ks, 0, "k"); got != "-" || ks.Len(0) != 0 || ks.ExpiredTotal() != 1 {
 		t.Errorf("at the expiry: got %s, with %d keys and %d expired", got, ks.Len(0), ks.ExpiredTotal())
 	}
-	ks.Advance(start)
-	if ks.Now() != start+10 {
+	ks.Advance(startTime)
+	if ks.Now() != startTime+10 {
 		t.Error("time went backward")
 	}
 }
@@ -253,11 +253,11 @@ func TestActiveExpiry(t *testing.T) {
 	for i := range n {
 		expiry := int64(0)
 		if i%3 > 0 {
-			expiry = start + int64(i%3) // two thirds of the keys expire
+			expiry = startTime + int64(i%3) // two thirds of the keys expire
 		}
 		put(ks, i%2, fmt.Sprint(i), "v", expiry)
 	}
-	ks.Advance(start + 1)
+	ks.Advance(startTime + 1)
 	skip := func(k *keyspace.Key) bool { return string(k.Name) == "1" }
 	for range 40 {
 		if got := ks.ExpireSome(100, skip); got > 2*1024 {
@@ -268,7 +268,7 @@ func TestActiveExpiry(t *testing.T) {
 		t.Errorf("%d expired and %d remain, want %d expired", len(events), ks.Len(0)+ks.Len(1), want)
 	}
 	ks.ActiveExpiryOff = true
-	ks.Advance(start + 2)
+	ks.Advance(startTime + 2)
 	if got := ks.ExpireSome(1000, skip); got != 0 {
 		t.Errorf("removed %d keys with active expiry off", got)
 	}
@@ -287,7 +287,8 @@ func TestScanGuarantee(t *testing.T) {
 			}
 			return fmt.Sprintf("%s%d", prefix, i)
 		}
-		permanent, temporary := rapid.IntRange(0, 1500).Draw(rt, "lasting"), rapid.IntRange(0, 3000).Draw(rt, "passing")
+		permanent, temporary :=
+			rapid.IntRange(0, 1500).Draw(rt, "permanent"), rapid.IntRange(0, 3000).Draw(rt, "temporary")
 		for i := range permanent {
 			put(ks, 0, name("stay", i), "v", 0)
 		}
@@ -320,7 +321,7 @@ func TestScanGuarantee(t *testing.T) {
 	})
 }
 
-func TestScanOfPartOfTheSlots(t *testing.T) {
+func TestScanOfSlotSubrange(t *testing.T) {
 	const first, count = 5000, 100
 	ks := keyspace.New(first, count, 1)
 	t.Cleanup(ks.Close)
@@ -334,7 +335,7 @@ func TestScanOfPartOfTheSlots(t *testing.T) {
 	}
 }
 
-func TestFlushIsFreedInPieces(t *testing.T) {
+func TestFlushedDatabaseIsFreedIncrementally(t *testing.T) {
 	for _, tag := range []string{"", "{one slot}"} {
 		ks := newKeyspace(t)
 		const n = 20000
@@ -350,7 +351,7 @@ func TestFlushIsFreedInPieces(t *testing.T) {
 			before := ks.Arena.Used()
 			ks.Collect(piece)
 			if freed := before - ks.Arena.Used(); freed > 24*(piece+1024) {
-				t.Fatalf("%s: one call of Collect freed %d bytes", tag, freed)
+				t.Fatalf("%s: one call to Collect freed %d bytes", tag, freed)
 			}
 		}
 		if got := get(ks, 0, "new"); got != "v" {
@@ -372,8 +373,8 @@ func TestRandomIsFair(t *testing.T) {
 	for i := range n {
 		put(ks, 0, fmt.Sprintf("{%d}k%d", i%3, i), "v", 0)
 	}
-	put(ks, 0, "gone", "v", start+1)
-	ks.Advance(start + 1)
+	put(ks, 0, "gone", "v", startTime+1)
+	ks.Advance(startTime + 1)
 	state := uint64(1)
 	next := func() uint64 { // a linear congruential generator with a final mix
 		state = state*6364136223846793005 + 1442695040888963407
@@ -393,7 +394,7 @@ func TestRandomIsFair(t *testing.T) {
 	}
 }
 
-func TestFrequencies(t *testing.T) {
+func TestLFUCounterGrowsAndDecays(t *testing.T) {
 	ks := newKeyspace(t)
 	ks.SetAccessPolicy(keyspace.AccessPolicy{LFU: true, LogFactor: 10, DecayMinutes: 1})
 	put(ks, 0, "k", "v", 0)
@@ -407,11 +408,11 @@ func TestFrequencies(t *testing.T) {
 	if fresh != 5 || used < 8 || used > 40 {
 		t.Errorf("frequency is %d for a new key and %d after 1000 accesses", fresh, used)
 	}
-	ks.Advance(start + 3*60_000)
+	ks.Advance(startTime + 3*60_000)
 	if aged := ks.Frequency(ks.Peek(&k)); aged != used-3 {
-		t.Errorf("frequency is %d after three minutes, and was %d", aged, used)
+		t.Errorf("frequency is %d after three minutes, want 3 less than %d", aged, used)
 	}
-	ks.Advance(start + 1000*60_000)
+	ks.Advance(startTime + 1000*60_000)
 	if aged := ks.Frequency(ks.Peek(&k)); aged != 0 {
 		t.Errorf("frequency is %d after a thousand minutes, want 0", aged)
 	}
@@ -419,12 +420,12 @@ func TestFrequencies(t *testing.T) {
 
 func TestHotPathAllocatesNothing(t *testing.T) {
 	ks := newKeyspace(t)
-	put(ks, 0, "k", "value", start+1000)
+	put(ks, 0, "k", "value", startTime+1000)
 	name, val := []byte("k"), []byte("other")
 	var k keyspace.Key
 	n := testing.AllocsPerRun(100, func() {
 		ks.Key(&k, 0, name)
-		copy(ks.PutString(&k, ks.Find(&k), keyspace.Raw, len(val), start+1000), val)
+		copy(ks.PutString(&k, ks.Find(&k), keyspace.Raw, len(val), startTime+1000), val)
 		copy(ks.EditString(&k, ks.Find(&k), 1, 3), "ab")
 	})
 	if n != 0 {

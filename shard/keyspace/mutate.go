@@ -42,8 +42,8 @@ func (ks *Keyspace) notifyNew(k *Key) {
 	}
 }
 
-// AdoptString is like PutString, but takes ownership of the extent that holds val instead of copying it. It does
-// nothing and returns false if val is not in an extent that is available for adoption; see data.Offered.
+// AdoptString sets the key to the string val without copying it, by taking ownership of the extent that holds val. If
+// val is not in an extent that is available for adoption, AdoptString does nothing and returns false; see data.Offered.
 func (ks *Keyspace) AdoptString(k *Key, r data.Ref, val []byte, expiry int64) bool {
 	if !data.Offered(val) {
 		return false
@@ -99,7 +99,7 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	if ks.journal != nil {
 		ks.journal.created = o
 	}
-	newRef := ks.insert(k, tag(o.Kind(), linked), numberBytes, expiry)
+	newRef := ks.insert(k, tag(o.Kind(), linked), objectNumberBytes, expiry)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
 	return newRef
 }
@@ -167,7 +167,7 @@ func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, oldExpiry, expiry int64) da
 	return newRef
 }
 
-// lookup is like Peek, but also finds expired keys.
+// lookup returns the key's record even if the key has expired, or 0 if there is none.
 func (ks *Keyspace) lookup(k *Key) data.Ref {
 	if ks.dbs[k.DB].keys == 0 {
 		return 0

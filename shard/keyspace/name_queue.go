@@ -5,8 +5,8 @@ import (
 	"hash/maphash"
 )
 
-// nameQueue is a FIFO queue of distinct names. Every change to an element of a large value adds a name, so the queue is
-// built to be cheap: it has no per-name pointers, and no index while it is small. The zero value is an empty queue.
+// nameQueue is a FIFO queue of distinct names. Every change to an element of a large value adds a name, so the queue
+// must be cheap: it has no per-name pointers, and no index while it is small. The zero value is an empty queue.
 type nameQueue struct {
 	text []byte // all names, including those already popped
 	ends []int  // end offset of each name in text

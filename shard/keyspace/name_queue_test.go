@@ -18,7 +18,7 @@ func TestNameQueue(t *testing.T) {
 				name := strings.Repeat(string(rune('a'+n%20)), n/20)
 				present := slices.Contains(model, name)
 				if q.has([]byte(name)) != present || q.add([]byte(name)) == present {
-					t.Fatalf("wrong result for %q, whose presence should be %v", name, present)
+					t.Fatalf("has or add is wrong for %q; want present = %v", name, present)
 				}
 				if !present {
 					model = append(model, name)

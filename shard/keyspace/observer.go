@@ -27,16 +27,17 @@ type Observer interface {
 	Renamed(from, to *Key)
 	// Element reports that an element of the key's large value is about to be added, changed or removed. h is the hash
 	// of its name.
-	Element(k *Key, of TableObject, h uint64, name []byte)
-	// Part reports that a part of the key's value is about to be added, changed or removed.
-	Part(k *Key, of OrderedObject, name []byte)
+	Element(k *Key, obj TableObject, h uint64, name []byte)
+	// Part reports that a named part of the key's OrderedObject, such as a stream entry, is about to be added, changed
+	// or removed.
+	Part(k *Key, obj OrderedObject, name []byte)
 	// Inserted reports that val is about to be inserted at index i of the key's large list. i may equal the list's
 	// length.
-	Inserted(k *Key, of ListObject, i int, val []byte)
+	Inserted(k *Key, obj ListObject, i int, val []byte)
 	// Removed reports that n elements are about to be removed from the key's large list, starting at index i.
-	Removed(k *Key, of ListObject, i, n int)
+	Removed(k *Key, obj ListObject, i, n int)
 	// Replaced reports that element i of the key's large list is about to be set to val.
-	Replaced(k *Key, of ListObject, i int, val []byte)
+	Replaced(k *Key, obj ListObject, i int, val []byte)
 	// Flushed reports that all keys of a database are about to be removed. If the flush is rolled back, Flushed is
 	// called again, followed by Key for each restored key.
 	Flushed(db int)
@@ -54,8 +55,8 @@ func (ks *Keyspace) Observe(o Observer) (end func()) {
 	}
 }
 
-// keyForObservers returns the key of a large value, valid until the next report. It returns nil if there are no
-// observers or the value has no key.
+// keyForObservers returns the key under which obj is stored. The result is valid until the next change is reported. It
+// is nil if there are no observers or obj is not stored under a key.
 func (ks *Keyspace) keyForObservers(obj Object) *Key {
 	r := obj.link().ref
 	if len(ks.observers) == 0 || r == 0 {
@@ -76,7 +77,7 @@ func (ks *Keyspace) keyForObservers(obj Object) *Key {
 	panic("keyspace: cannot find the key of a large value")
 }
 
-// copyElement returns a copy of element that is valid until the next report.
+// copyElement returns a copy of element that is valid until the next change is reported.
 func (ks *Keyspace) copyElement(element []byte) []byte {
 	if cap(ks.scratchElement) > maxReusedNameBytes {
 		ks.scratchElement = nil
@@ -88,7 +89,7 @@ func (ks *Keyspace) copyElement(element []byte) []byte {
 // Observed reports whether there is a journal or an observer.
 func (ks *Keyspace) Observed() bool { return ks.observed }
 
-// willChange reports a change to a key whose current record is r, or 0 if it does not exist.
+// willChange reports that a key is about to change. r is the key's current record, or 0 if the key does not exist.
 func (ks *Keyspace) willChange(k *Key, r data.Ref) {
 	if ks.journal != nil {
 		ks.journalKey(k, r)

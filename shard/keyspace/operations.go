@@ -7,20 +7,21 @@ import (
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
-// The data and changes of a keyspace are transferred as operations. A SnapshotScan or a Recorder writes them, and an
-// Import applies them in order. An operation is a one-byte code followed by its arguments: numbers are uvarints, and
-// byte strings are prefixed with their length. The codes must never change, because the two ends of a move may run
+// A keyspace's data and changes are transferred as operations. A SnapshotScan or a Recorder writes them, and an Import
+// applies them in order. An operation is a one-byte code followed by its arguments: numbers are uvarints, and byte
+// strings are prefixed with their length. The codes must never change, because the source and target of a move may run
 // different versions.
 const (
-	// opDatabases is followed by one byte per database: the number of the database that moves there, or emptyDB.
-	// Databases that are not listed are flushed.
+	// opDatabases is followed by one byte per database. Byte i is the number of the database that moves to index i, or
+	// emptyDB. Databases that are not listed are flushed.
 	opDatabases = 1
 	// opDelete is followed by a key.
 	opDelete = 3
 	// opPut is followed by a key, kind and form, expiry, access clock and content.
 	opPut = 4
-	// opOpen is followed by a key, kind and form, expiry, access clock, a byte that is 1 to start a fresh value, and
-	// the fill if the value is a list. Subsequent operations from opBytes to opReplace, and opCount, apply to this key.
+	// opOpen is followed by a key, kind and form, expiry, access clock, a byte that is 1 to start a fresh value, and,
+	// for a list, its ListObject.Fill. It opens the key: subsequent operations from opBytes to opReplace, as well as
+	// opCount, apply to its value.
 	opOpen    = 5
 	opBytes   = 6  // string: offset, bytes
 	opElement = 8  // table: name, value
@@ -76,16 +77,16 @@ type Maker struct {
 // Makers holds the Maker for each Kind except String.
 type Makers [Stream + 1]Maker
 
-// NewReplacement returns an empty keyspace with the same slots and settings as ks, which it is meant to replace. Its
-// time is not set.
+// NewReplacement returns an empty keyspace with the same slots and settings as ks, for use as its replacement. The new
+// keyspace's time is not set.
 func (ks *Keyspace) NewReplacement(seed uint64) *Keyspace {
-	s := New(ks.first, ks.count, seed)
-	s.ActiveExpiryOff, s.accessPolicy, s.uses = ks.ActiveExpiryOff, ks.accessPolicy, ks.uses
-	s.Paused = ks.Paused
-	return s
+	fresh := New(ks.first, ks.count, seed)
+	fresh.ActiveExpiryOff, fresh.accessPolicy, fresh.uses = ks.ActiveExpiryOff, ks.accessPolicy, ks.uses
+	fresh.Paused = ks.Paused
+	return fresh
 }
 
-// Params returns the arguments with which New creates a keyspace that has the same slots and hash function.
+// Params returns the arguments to pass to New to create a keyspace with the same slots and hash function.
 func (ks *Keyspace) Params() (first, count int, seed uint64) { return ks.first, ks.count, ks.seed }
 
 // position returns the key's position in Scan order.
@@ -150,8 +151,8 @@ func (r *opReader) bytes(n int) []byte {
 	return b
 }
 
-// text reads a byte string without copying it.
-func (r *opReader) text() []byte {
+// byteString reads a length-prefixed byte string without copying it.
+func (r *opReader) byteString() []byte {
 	n := r.number()
 	if n == 0 || n > uint64(len(r.rest))+1 {
 		r.fail()

@@ -10,7 +10,8 @@ type NamedObject interface {
 	Drop(name []byte)
 }
 
-// OrderedObject is a large value, such as a stream, whose parts are sorted by name. Len counts parts and is never 0.
+// OrderedObject is a large value that consists of parts sorted by name. For example, the parts of a stream are its
+// metadata, entries, groups, consumers and pending entries. Len returns the number of parts and is never 0.
 type OrderedObject interface {
 	NamedObject
 	// Part returns the value of a part, which is valid until the next call. ok is false if there is no such part.
@@ -65,8 +66,8 @@ func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 	}
 }
 
-// readParts copies the next parts of a value until the operation buffer reaches the length end, and reports whether
-// more parts remain. It always copies at least one part, because the key's name alone may fill the buffer.
+// readParts copies the next parts of o until the operation buffer is at least end bytes long, and reports whether more
+// parts remain. It always copies at least one part, because the key's name alone may fill the buffer.
 func (s *SnapshotScan) readParts(o OrderedObject, end int) (hasMore bool) {
 	vc, from := s.value, len(s.changes.ops)
 	o.Parts(vc.next, func(name, val []byte) bool {

@@ -6,15 +6,15 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// A small collection is a listpack or an intset that is stored in its key's record, like a string. It therefore lives
-// in the arena, where it costs the garbage collector nothing, and the lookup that finds the key also finds the value. A
-// large collection is an Object, and the record holds its number.
+// A small collection is a listpack or an intset that is stored in its key's record, like a string. Because it lives in
+// the arena, it adds no work for the garbage collector, and the lookup that finds the key also finds the value. A large
+// collection is an Object, which the record refers to by number.
 
 // linked is the encoding of a record that holds the number of an Object.
 const linked = Edited + 1
 
-// numberBytes is the size of that number.
-const numberBytes = 4
+// objectNumberBytes is the size of an Object's number in a record.
+const objectNumberBytes = 4
 
 // packedEncodings holds the names that OBJECT ENCODING reports for small collections.
 var packedEncodings = [...]string{
@@ -34,8 +34,9 @@ func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry in
 	return newRef
 }
 
-// EditPacked returns the small collection in record r for modification, with the unused part of its block as spare
-// capacity. The caller must pass the result to StorePacked, or call ConvertToObject, before anything else uses the key.
+// EditPacked returns the small collection in record r for modification. The unused space in the record's block becomes
+// the slice's spare capacity. Before anything else uses the key, the caller must pass the result to StorePacked or call
+// ConvertToObject.
 func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 	if ks.observed {
 		if ks.journal != nil && !ks.journal.hasRecentEntry(k) {
@@ -49,9 +50,9 @@ func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 	return ks.Arena.ValWithCap(r)
 }
 
-// maxSpare is the largest buffer that GrowPacked keeps for reuse, in bytes. Under Redis's default limits, small
-// collections are smaller than that.
-const maxSpare = 128 << 10
+// maxPackedScratchBytes is the largest buffer that GrowPacked keeps for reuse. Under Redis's default limits, every
+// small collection fits in it.
+const maxPackedScratchBytes = 128 << 10
 
 // GrowPacked returns b with capacity for n more bytes. If b lacks that capacity, the result is a copy that is valid
 // until GrowPacked is called for another collection.
@@ -61,7 +62,7 @@ func (ks *Keyspace) GrowPacked(b []byte, n int) []byte {
 	}
 	if need := len(b) + n; need > cap(ks.packedScratch) {
 		grown := make([]byte, 0, 2*need)
-		if cap(grown) > maxSpare {
+		if cap(grown) > maxPackedScratchBytes {
 			return append(grown, b...)
 		}
 		ks.packedScratch = grown
@@ -83,7 +84,7 @@ func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (newRef data.Ref, 
 func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
 	ks.Arena.SetTag(r, tag(o.Kind(), linked))
 	volatile := ks.Arena.Expiry(r) != 0
-	newRef := ks.Arena.Resize(r, numberBytes)
+	newRef := ks.Arena.Resize(r, objectNumberBytes)
 	ks.updateRef(k, r, newRef, volatile)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
 	return newRef

@@ -7,24 +7,25 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A small collection can be tens of kilobytes long, of which a command changes only a few bytes. A Recorder can
-// therefore encode the new value as a patch: ranges copied from the old value, with literal bytes between them. It
-// finds the ranges by comparing the two values, without knowing their format.
+// A small collection can be tens of kilobytes long, yet a command usually changes only a few bytes. A Recorder can
+// therefore encode the new value as a patch: ranges copied from the old value, with literal bytes between them. The
+// ranges are found by comparing the two values, without any knowledge of their format.
 
 const (
 	// PatchFrom is the minimum size in bytes of a value for which a patch pays off.
 	PatchFrom = 256
-	// anchorBytes is the length of the anchor, a piece of the new value that is searched for in the old one. It is
-	// longer than an element under Redis's default limits, because elements often have equal values.
+	// anchorBytes is the length of an anchor: a piece of the new value that locate searches for in the old value. An
+	// anchor is longer than any element under Redis's default limits, because a single element's value often repeats.
 	anchorBytes = 160
-	// maxShift is how far from its expected offset an anchor is searched for, in addition to the difference in length.
+	// maxShift is the search radius around an anchor's expected offset. The difference between the two lengths is added
+	// to it.
 	maxShift = 2 * anchorBytes
 	// maxSplitDepth limits how many times a span that contains differences is split in two.
 	maxSplitDepth = 5
 )
 
-// patcher builds the content of an opPatch. For each range copied from the old value, it writes the literal bytes that
-// precede the range, and the range's offset and length.
+// patcher builds the content of an opPatch. For each range copied from the old value, it writes the preceding literal
+// bytes, followed by the range's offset and length.
 type patcher struct {
 	ops      []byte
 	old, new []byte
@@ -47,7 +48,7 @@ func appendPatch(dst, old, new []byte) []byte {
 	return p.ops
 }
 
-// compare encodes the ranges that the span o of the old value and the span n of the new value have in common.
+// compare encodes the ranges that are common to span o of the old value and span n of the new value.
 func (p *patcher) compare(o, n span, depth int) {
 	if common := commonPrefix(p.old[o.from:o.to], p.new[n.from:n.to]); common > 0 {
 		p.appendCopy(o.from, n.from, common)
@@ -66,8 +67,9 @@ func (p *patcher) compare(o, n span, depth int) {
 	}
 }
 
-// locate returns the offset within the span o of the anchor that starts at offset at of the new value. If the anchor is
-// not found, it returns the same relative offset.
+// locate takes the anchor at offset at in the new value and searches for it in span o of the old value. It returns the
+// anchor's offset in the old value. If there is no match, it returns the offset that lies as far into o as at lies into
+// n.
 func (p *patcher) locate(o, n span, at int) int {
 	anchor, expected, growth := p.new[at:at+anchorBytes], o.from+at-n.from, n.len()-o.len()
 	for _, offset := range [...]int{expected, expected - growth} {
@@ -110,8 +112,8 @@ func commonSuffix(a, b []byte) (n int) {
 	return n
 }
 
-// patch applies an opPatch. It does not validate the elements of the result, which would take ten times as long,
-// because the checksum shows that the result equals the sender's value.
+// patch applies an opPatch. The checksum shows that the result equals the sender's value, so patch does not validate
+// the elements, which would take ten times as long.
 func (imp *Import) patch() bool {
 	imp.closeCurrent()
 	k, ok := imp.key()
@@ -127,7 +129,7 @@ func (imp *Import) patch() bool {
 	size, sum := imp.in.index(len(old)+len(imp.in.rest)), imp.in.number()
 	b := imp.ks.GrowPacked(nil, size)
 	for len(b) < size && !imp.in.failed {
-		text, from := imp.in.text(), imp.in.index(len(old))
+		text, from := imp.in.byteString(), imp.in.index(len(old))
 		b = append(append(b, text...), old[from:from+imp.in.index(len(old)-from)]...)
 	}
 	if imp.in.failed || size == 0 || len(b) != size || xxh3.Hash(b) != sum {
@@ -144,8 +146,9 @@ func (imp *Import) patch() bool {
 	return true
 }
 
-// ReportRepacked reports a change for each key that is a small collection in ks or in old and is encoded differently in
-// the two. It is called when ks replaces old with the same values, because later records depend on the exact encoding.
+// ReportRepacked is called when ks replaces old and holds the same values. It reports a change for each small
+// collection whose encoding differs between the two, including those that are small in only one of them. Observers need
+// to know, because later patches depend on the exact encoding.
 func ReportRepacked(old, ks *Keyspace) {
 	for db := range ks.dbs {
 		for _, k := range ks.allKeys(db) {

@@ -25,7 +25,7 @@ func recordPatch(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
 	return r.Drain(), copied, k
 }
 
-// TestPatch verifies that a patch turns the old value into the new one, however they differ, and is never much longer
+// TestPatch verifies that a patch turns the old value into the new value for arbitrary edits, and is never much longer
 // than the new value.
 func TestPatch(t *testing.T) {
 	text := rapid.SliceOfN(rapid.ByteRange('a', 'c'), 1, 300)
@@ -48,8 +48,8 @@ func TestPatch(t *testing.T) {
 	})
 }
 
-// TestPatchIsShort verifies that adding, removing, changing or moving an element gives a short patch wherever the
-// element is, even if all values are equal.
+// TestPatchIsShort verifies that adding, removing or moving an element at any position produces a short patch, even if
+// all elements have the same value.
 func TestPatchIsShort(t *testing.T) {
 	var elements [][]byte
 	for i := range 500 {

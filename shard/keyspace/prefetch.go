@@ -12,8 +12,8 @@ import (
 const (
 	// MaxPrefetch is the maximum number of keys that are prefetched together.
 	MaxPrefetch = 16
-	// prefetchMinKeys is the number of keys that a database must hold for prefetching to pay off. Fewer keys are in the
-	// CPU caches anyway.
+	// prefetchMinKeys is the number of keys that a database must hold for prefetching to pay off. A smaller database
+	// fits in the CPU caches anyway.
 	prefetchMinKeys = 64
 )
 
@@ -49,7 +49,7 @@ func (p *Prefetcher) AddFirstOp(imp *Import, ops []byte) {
 	if op := in.byte(); op != opPut && op != opDelete && op != opOpen && op != opExpire && op != opPatch {
 		return
 	}
-	db, name := in.index(Databases-1), in.text()
+	db, name := in.index(Databases-1), in.byteString()
 	if keySlot := slot.Of(name); !in.failed && int(keySlot) >= ks.first && int(keySlot) < ks.first+ks.count {
 		p.Add(ks, db, keySlot, name)
 	}
@@ -73,8 +73,7 @@ func (p *Prefetcher) Fetch() {
 	p.n = 0
 }
 
-// PrefetchFields starts loading the fields of the keyspace that every command reads, including those that PrefetchTable
-// reads.
+// PrefetchFields starts loading the Keyspace fields that every command reads. PrefetchTable depends on these fields.
 func (ks *Keyspace) PrefetchFields() { data.PrefetchFields(ks, &ks.dbs[0].expiryCursor) }
 
 // PrefetchWrite starts loading the memory that a write needs in addition to its key's record. Call it some time after

@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Recorder records the changes to a keyspace as operations for an Import. A copy that applies all records is equal to
-// the keyspace.
+// Recorder encodes the changes to a keyspace as operations for an Import. Each call to Drain returns one batch of
+// operations, called a change record. A copy that applies all change records is equal to the keyspace.
 //
-// The Recorder only notes which keys change, and reads their values when Drain builds a record, so a key that a command
-// changes ten times appears in the record once. For a large value, it records only the parts that have changed.
+// The Recorder only notes which keys change, and reads their values when Drain is called. A key that a command changes
+// ten times therefore appears in the change record once. For a large value, only the changed elements are included.
 type Recorder struct {
 	// PatchFrom, if not 0, is the minimum size in bytes at which a changed small collection is encoded as a patch.
 	PatchFrom int
@@ -23,8 +23,8 @@ type Recorder struct {
 	sized         int // number of elements of touched that are included in pendingBytes
 	pendingBytes  int // approximate size of the operations that the touched keys will produce
 	stopObserving func()
-	// locked reports whether a running saga holds the key or, if k is nil, all keys. The saga's changes are written
-	// when it ends; see writeKey. The field is nil if there are no sagas.
+	// locked reports whether a running saga has locked k or, if k is nil, all keys. Such a saga's changes are written
+	// when it ends; see writeKey. locked is nil if there are no sagas.
 	locked func(k *Key) bool
 	// postpone, if not nil, is called before a key is written. If it returns true, the key is not written now.
 	postpone func(t *keyChanges, r data.Ref) bool
@@ -35,7 +35,7 @@ type touchedKey struct {
 	name string
 }
 
-// keyChanges describes the changes to one key since the last record.
+// keyChanges describes the changes to one key since the last Drain.
 type keyChanges struct {
 	key       Key // owns the memory of its name
 	fullValue bool
@@ -49,7 +49,7 @@ type keyChanges struct {
 	written   bool      // writeKey has already written the changes
 }
 
-// NewRecorder starts recording the changes to ks. The first record contains all of its current data.
+// NewRecorder starts recording the changes to ks. The first Drain returns all of the keyspace's current data.
 func NewRecorder(ks *Keyspace) *Recorder {
 	r := NewDetachedRecorder(ks)
 	for db := range ks.dbs {
@@ -89,15 +89,15 @@ func (r *Recorder) Drain() []byte {
 	return ops
 }
 
-// EachTouched calls f for each key that the next record will contain.
+// EachTouched calls f for each key that the next Drain will include.
 func (r *Recorder) EachTouched(f func(k *Key)) {
 	for i := range r.touched {
 		f(&r.touched[i].key)
 	}
 }
 
-// writePending writes the operations for all touched keys. It skips keys that belong to a running saga, unless that
-// saga holds the lock on all keys.
+// writePending writes the operations for all touched keys. It skips keys with uncommitted changes from a running saga,
+// unless that saga holds the lock on all keys.
 func (r *Recorder) writePending() {
 	kept, includeLocked := 0, r.locked == nil || r.locked(nil)
 	for i := range r.touched {
@@ -119,16 +119,16 @@ func (r *Recorder) writePending() {
 		}
 	}
 	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
-	// Discarding the old values is safe, because only locked keys remain pending, and a Recorder that writes patches
-	// never has any.
-	if r.oldValues = r.oldValues[:0]; cap(r.oldValues) > maxSpare {
+	// Discarding the old values is safe. Only locked keys remain pending, and a Recorder that writes patches never has
+	// locked keys.
+	if r.oldValues = r.oldValues[:0]; cap(r.oldValues) > maxPackedScratchBytes {
 		r.oldValues = nil
 	}
 	r.index(0)
 }
 
-// writeKey writes the key's changes now. If locked is true it writes only changes that belong to a saga, and otherwise
-// only those that do not.
+// writeKey writes the key's pending changes immediately. If locked is true, it does so only if they were made by a
+// saga; if locked is false, only if they were not.
 func (r *Recorder) writeKey(k *Key, locked bool) {
 	if t := r.find(k); t != nil && t.locked == locked {
 		r.write(t)
@@ -137,11 +137,11 @@ func (r *Recorder) writeKey(k *Key, locked bool) {
 	}
 }
 
-// maxUnindexedKeys is the number of keys up to which find uses a linear search. It is about as many as a batch of sagas
-// usually touches on one shard.
+// maxUnindexedKeys is the number of keys up to which find uses a linear search. A batch of sagas typically touches
+// about that many keys on one shard.
 const maxUnindexedKeys = 64
 
-// partOverheadBytes is the amount that each part of a value adds to pendingBytes, in addition to its own bytes.
+// partOverheadBytes is the estimated encoding overhead that each changed key or element adds to pendingBytes.
 const partOverheadBytes = 64
 
 // estimatePending returns the approximate number of bytes that writePending would write.
@@ -338,7 +338,7 @@ func (r *Recorder) write(t *keyChanges) {
 	}
 }
 
-// writeParts writes the changed parts of a large value or a string.
+// writeParts writes the changed elements of a large value, or the changed byte range of a string.
 func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 	ks := r.ks
 	r.open(&t.key, ref, 0)

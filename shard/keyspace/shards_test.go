@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// TestManyShardsTakeLittleMore compares the arena memory that a small data set needs in 256 shards and in 16.
-func TestManyShardsTakeLittleMore(t *testing.T) {
+// TestPerShardMemoryOverhead compares the arena memory that a small data set needs in 256 shards and in 16.
+func TestPerShardMemoryOverhead(t *testing.T) {
 	slowtest.Skip(t)
 	const overhead = 16 << 10 // allowed overhead per shard, in bytes
 	value := strings.Repeat("x", 4000)

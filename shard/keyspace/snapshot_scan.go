@@ -6,19 +6,20 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// SnapshotScan copies a keyspace while it keeps serving, as a sequence of operations for an Import. The scan visits all
-// keys in Scan order, and its cursor marks how far it has got. A change to a key behind the cursor is sent as a further
-// operation, while a key ahead of the cursor is simply copied when the scan reaches it. The copy is therefore
+// SnapshotScan copies a keyspace as a sequence of operations for an Import, while the keyspace keeps serving. The scan
+// visits all keys in Scan order, and a cursor marks its progress. A change to a key behind the cursor is sent as an
+// additional operation. A key ahead of the cursor is simply copied when the scan reaches it. The copy is therefore
 // consistent once the cursor has reached the end and Next has nothing more to return.
 //
-// The changes of a running saga are sent when it ends; see KeyUnlocked. Until then the copy keeps the earlier values.
+// The changes of a running saga are sent when the saga ends; see KeyUnlocked. Until then the copy keeps the earlier
+// values.
 //
-// The cursor also moves through large values, where it is an element, an index or an offset; see valueCursor.
+// A large value is copied in pieces, so the cursor can also point inside a value; see valueCursor.
 type SnapshotScan struct {
 	ks      *Keyspace
 	changes *Recorder // changes behind the cursor; also buffers the scan's own operations
 	dbs     [Databases]*cursor
-	value   *valueCursor // the large value that the cursor is in, or nil
+	value   *valueCursor // position inside the large value being copied, or nil
 	// locked reports whether a running saga may have changed the key or, if k is nil, all keys.
 	locked        func(k *Key) bool
 	blocked       bool   // the cursor is waiting inside a large value that is locked
@@ -38,24 +39,24 @@ type cursor struct {
 	// they have then.
 	pending  nameQueue
 	deferred nameQueue           // keys that become pending once the keyspace is frozen; see maxRetries
-	locked   map[string]struct{} // keys that a saga held when the scan passed them; copied when it ends
+	locked   map[string]struct{} // keys that were locked when the scan passed them; copied when the saga ends
 	retries  map[string]int      // how many times each large value has been made pending
 }
 
 const (
-	// scanBatch is the number of keys or elements that the scan reads at a time, and maxBatches limits the number of
-	// batches per call of Next.
+	// scanBatch is the number of keys or elements that the scan reads at a time. maxBatches limits the number of
+	// batches per call to Next.
 	scanBatch  = 128
 	maxBatches = 64
 	// largeValueBytes is the size above which a value is copied in pieces, with the cursor moving through it.
 	largeValueBytes = 64 << 10
-	// maxInlineCopyBytes is the size up to which a changed value is copied in one go, which takes about 100 µs. A
-	// larger value becomes pending.
+	// maxInlineCopyBytes is the size up to which a changed value is copied in a single step, which takes about 100 µs.
+	// A larger value is added to cursor.pending instead.
 	maxInlineCopyBytes = 1 << 20
 	// maxPendingBytes is the estimated size of recorded changes at which CommandDone encodes them as operations.
 	maxPendingBytes = 256 << 10
-	// maxRetries is how many times a large value that has been replaced becomes pending again. After that it is
-	// deferred until the keyspace is frozen, because otherwise the scan might never finish.
+	// maxRetries is how many times the scan restarts the copy of a large value that has been replaced. After that, the
+	// value is deferred until the keyspace is frozen, because otherwise the scan might never finish.
 	maxRetries = 4
 )
 
@@ -85,12 +86,12 @@ func (s *SnapshotScan) CommandDone() {
 	}
 }
 
-// KeyUnlocked must be called for each key that a saga had locked when the saga ends, before another saga can change the
-// key. This ensures that a key is copied even if some saga always holds it.
+// KeyUnlocked must be called for each of a saga's locked keys when the saga ends, before another saga can change the
+// key. This ensures that even a key that is always locked by some saga is eventually copied.
 func (s *SnapshotScan) KeyUnlocked(k *Key) {
 	s.changes.writeKey(k, true)
 	d := s.dbs[k.DB]
-	if _, isPending := d.locked[string(k.Name)]; isPending {
+	if _, wasSkipped := d.locked[string(k.Name)]; wasSkipped {
 		delete(d.locked, string(k.Name))
 		s.copyKey(k)
 	}
@@ -105,7 +106,7 @@ func (s *SnapshotScan) KeyUnlocked(k *Key) {
 // PendingBytes returns the approximate size of the changes that Next has not returned yet.
 func (s *SnapshotScan) PendingBytes() int { return len(s.changes.ops) + s.changes.estimatePending() }
 
-// Sent returns the number of keys copied. A large value counts again each time that it is copied.
+// Sent returns the number of keys copied. A large value is counted again whenever it is recopied.
 func (s *SnapshotScan) Sent() int { return s.sent }
 
 // Remaining estimates the number of keys still to be copied. When it returns 0, only changes remain.
@@ -133,13 +134,14 @@ func (s *SnapshotScan) Generation() uint64 {
 	return 1 + s.flushes
 }
 
-// Next returns the operations for all changes since the last call, followed by those for the next keys of the scan. It
-// copies about targetBytes of keys, or as many bytes as there were changes if that is more, so that the scan finishes
-// however high the write rate is. The operations stay valid during the next call, but not the one after it.
+// Next returns the operations for all changes since the last call, followed by the operations for the scan's next keys.
+// It copies about targetBytes of keys. If the changes were larger than that, it copies as many bytes of keys as of
+// changes, so that the scan finishes even under a high write rate. The returned slice remains valid during the
+// following call to Next, but no longer.
 //
-// frozen means that the keyspace will not change before the scan ends, in which case Next also copies the large values
-// that have changed too often. hasMore reports whether another call would make progress now, that is, whether the scan
-// is unfinished and not blocked by sagas.
+// frozen means that the keyspace will not change before the scan ends. In that case Next also copies the large values
+// that were deferred because they changed too often. hasMore reports whether another call would make progress now, that
+// is, whether the scan is unfinished and not blocked by sagas.
 func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore bool) {
 	if s.locked(nil) {
 		return nil, false
@@ -163,10 +165,10 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 	return ops, hasMore
 }
 
-// Finish copies everything that remains and reports whether the copy is now consistent. The copy is inconsistent while
-// sagas hold keys that the scan has not copied. The keyspace must not change during the call. write receives the
-// operations, which are valid only while it runs. Finish takes a long time if much remains; see Remaining and
-// PendingBytes.
+// Finish copies everything that remains and reports whether the copy is now consistent. It cannot be consistent while
+// sagas have locked keys that the scan has not copied. The keyspace must not change during the call. The operations
+// passed to write are valid only until write returns. Finish can take a long time if much data remains; see Remaining
+// and PendingBytes.
 func (s *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
 	for {
 		ops, hasMore := s.Next(maxInlineCopyBytes, true)
@@ -203,8 +205,8 @@ func (s *SnapshotScan) step(end int) bool {
 	return false
 }
 
-// read advances the cursor over the next keys of a database and copies them, until the operation buffer reaches roughly
-// the length end. Keys that are large or no longer fit become pending.
+// read advances the cursor over the next keys of a database and copies them, until the operation buffer is roughly end
+// bytes long. Keys that are large or no longer fit are added to d.pending.
 func (s *SnapshotScan) read(db int, d *cursor, end int) {
 	r := s.changes
 	before := len(r.ops)
@@ -227,7 +229,7 @@ func (s *SnapshotScan) read(db int, d *cursor, end int) {
 	s.avgKeyBytes = (len(r.ops) - before) / max(len(s.refs), 1)
 }
 
-// deferIfLocked reports whether a saga holds the key and, if so, postpones the key until that saga ends.
+// deferIfLocked reports whether a saga has locked the key. If so, it postpones copying the key until that saga ends.
 func (s *SnapshotScan) deferIfLocked(d *cursor, k *Key) bool {
 	if !s.locked(k) {
 		return false
@@ -257,11 +259,11 @@ func (s *SnapshotScan) copyKey(k *Key) {
 }
 
 // exceeds reports whether the value of record r is larger than the given size and can be copied in pieces.
-func (s *SnapshotScan) exceeds(bytes int, r data.Ref) bool {
+func (s *SnapshotScan) exceeds(size int, r data.Ref) bool {
 	if o := s.ks.Object(r); o != nil {
-		return o.MemBytes() > int64(bytes)
+		return o.MemBytes() > int64(size)
 	}
-	return !s.ks.IsPacked(r) && len(s.ks.Arena.Val(r)) > bytes
+	return !s.ks.IsPacked(r) && len(s.ks.Arena.Val(r)) > size
 }
 
 // postpone makes a key pending if its change is too large to copy in one go, and reports whether it did.

@@ -36,8 +36,8 @@ func (s scanObserver) Key(k *Key) {
 // Packed implements Observer.
 func (s scanObserver) Packed(k *Key, _ []byte) { s.Key(k) }
 
-// Expiry implements Observer. While the cursor is inside the key's value, the change needs no record, because every
-// piece carries the current expiry.
+// Expiry implements Observer. While the key's value is being copied in pieces, the change need not be recorded, because
+// every piece carries the current expiry.
 func (s scanObserver) Expiry(k *Key) {
 	if s.mustRecord(k) && !s.inValue(k) {
 		s.changes.Expiry(k)
@@ -60,7 +60,7 @@ func (s scanObserver) Bytes(k *Key, from, to int) {
 
 // Renamed implements Observer. The copy can replay the rename only if it already has the key's current value.
 func (s scanObserver) Renamed(from, to *Key) {
-	s.changes.writePending() // determines which keys are pending
+	s.changes.writePending() // may add keys to cursor.pending, which affects mustRecord
 	if s.mustRecord(from) && s.mustRecord(to) && !s.inValue(from) && !s.locked(from) && !s.locked(to) {
 		s.changes.Renamed(from, to)
 		return
@@ -121,7 +121,7 @@ func (s scanObserver) Flushed(db int) {
 	}
 }
 
-// Swapped implements Observer. The saga that swaps holds the lock on all keys, so no other saga holds any.
+// Swapped implements Observer. The swapping saga holds the lock on all keys, so no other saga holds a key lock.
 func (s scanObserver) Swapped(a, b int) {
 	s.changes.Swapped(a, b)
 	s.dbs[a], s.dbs[b] = s.dbs[b], s.dbs[a]

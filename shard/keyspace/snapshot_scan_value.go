@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// valueCursor is the position of the cursor inside a large value.
+// valueCursor is the scan's position inside a large value.
 type valueCursor struct {
 	key     Key    // owns the memory of its name
 	destKey *Key   // the key to use in the copy, if it differs
@@ -14,7 +14,7 @@ type valueCursor struct {
 	offset  int    // number of list elements or string bytes copied
 	pos     uint64 // table elements before this scan position have been copied
 	next    []byte // parts of an OrderedObject before this name have been copied
-	batch   int    // number of table elements that take about largeValueBytes
+	batch   int    // number of table elements per piece, totaling about largeValueBytes
 }
 
 func scanPosition(h uint64) uint64 { return h >> (64 - data.ScanBits) }
@@ -27,8 +27,8 @@ func newValueCursor(ks *Keyspace, k Key, r data.Ref) *valueCursor {
 	return vc
 }
 
-// scanValue copies the next piece of a large value, until the operation buffer reaches the length end. Each piece
-// starts with the key and its expiry.
+// scanValue copies the next piece of a large value, until the operation buffer is end bytes long. Each piece starts
+// with the key and its expiry.
 func (s *SnapshotScan) scanValue(end int) {
 	vc, r, hasMore := s.value, s.changes, false
 	ref := s.ks.lookup(&vc.key)

@@ -12,7 +12,7 @@ type index struct {
 	buckets         []*entry // the length is a power of two, and at least the number of entries
 	len             int
 	spare           *entry // free list
-	spares          int
+	spareCount      int
 	ignoredHashBits uint8 // set by tests to force collisions
 }
 
@@ -22,7 +22,8 @@ const (
 	maxReusedNameBytes = 256
 )
 
-// hash ignores the database, because a saga rarely uses the same name in two databases.
+// hash returns the hash of a key's name. It ignores the database, because sagas rarely lock the same name in two
+// databases.
 func (x *index) hash(key Key, seed uint64) uint64 {
 	return xxh3.HashStringSeed(key.Name, seed) >> x.ignoredHashBits
 }
@@ -51,7 +52,7 @@ func (x *index) insert(key Key, hash uint64) *entry {
 	}
 	e := x.spare
 	x.spare = e.next
-	x.spares--
+	x.spareCount--
 	e.name, e.db, e.hash = append(e.name[:0], key.Name...), key.DB, hash
 	x.link(e)
 	x.len++
@@ -82,7 +83,7 @@ func (x *index) makeSpares(nameLen int) {
 		}
 		x.spare = &entries[i]
 	}
-	x.spares = len(entries)
+	x.spareCount = len(entries)
 }
 
 // remove removes an entry that has no holders or waiters.
@@ -98,9 +99,9 @@ func (x *index) remove(e *entry) {
 	if cap(e.name) > maxReusedNameBytes {
 		e.name = nil
 	}
-	if x.spares < maxSpare {
+	if x.spareCount < maxSpare {
 		e.next, x.spare = x.spare, e
-		x.spares++
+		x.spareCount++
 	}
 }
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// maxCheckedKeys is the size of the largest table that checkInvariants inspects, because it visits every lock.
+// maxCheckedKeys is the size of the largest table that checkInvariants inspects. Larger tables are skipped because the
+// check visits every lock.
 const maxCheckedKeys = 64
 
-// checkInvariants panics if a key has conflicting holders, if a lock is missing from the claims of its holder, or if
-// the table's totals do not match its entries. It does not allocate, so that allocation tests pass with invariants
-// enabled.
+// checkInvariants panics if a key has conflicting holders, if a lock is missing from its holder's claims, or if the
+// table's totals do not match its entries. It does not allocate, so that allocation tests pass with invariants enabled.
 func (t *Table) checkInvariants() {
 	if t.keys.len > maxCheckedKeys {
 		return

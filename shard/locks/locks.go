@@ -47,8 +47,8 @@ type Table struct {
 	allDirty bool // all entries count as dirty
 
 	// Spare claims, so that an uncontended saga does not allocate.
-	spare  *claims // free list
-	spares int
+	spare      *claims // free list
+	spareCount int
 }
 
 // maxSpare limits the number of spare entries and of spare claims.
@@ -71,7 +71,7 @@ func (e *entry) heldBy(owner uint64) bool {
 	return e.owner == owner || slices.Contains(e.sharers, owner)
 }
 
-// claims lists the locks that a saga holds and those that it is waiting for.
+// claims lists a saga's locks: those it holds and those it is waiting for.
 type claims struct {
 	keys  []*entry
 	waits []Key
@@ -136,8 +136,9 @@ func (t *Table) Locked(key Key) bool {
 // HasSharedKeys reports whether any key is shared by more than one saga.
 func (t *Table) HasSharedKeys() bool { return t.multiShared > 0 }
 
-// Upgrade ensures that owner is the only holder of a key that it shares. If other sagas share the key too, owner gives
-// up its lock and is queued for an exclusive one, and Upgrade returns false.
+// Upgrade makes owner the sole holder of a key on which it has a shared lock, and reports whether owner may proceed. If
+// other sagas share the key, owner gives up its shared lock and is queued for an exclusive lock, and Upgrade returns
+// false.
 func (t *Table) Upgrade(key Key, owner uint64) bool {
 	e := t.find(key)
 	if e == nil || len(e.sharers) < 2 || !e.heldBy(owner) {
@@ -157,14 +158,14 @@ func (t *Table) Wait(key Key, run func()) {
 	t.enqueue(Waiter{Key: key, Run: run, rank: rank{t.youngest, t.arrivals}})
 }
 
-// Acquire locks key exclusively for a saga. If the saga must wait, Acquire queues it and returns false, and Next
-// returns it once it holds the lock. A lock that the saga already holds is left as it is.
+// Acquire locks key exclusively for the saga owner and reports whether the lock was granted. If it was not, the saga is
+// queued, and Next later returns it with the lock granted. A lock that the saga already holds is left unchanged.
 func (t *Table) Acquire(key Key, owner uint64) bool {
 	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}})
 }
 
-// AcquireShared is like Acquire, but takes a shared lock on one key. A saga's locks must be either all shared or all
-// exclusive.
+// AcquireShared takes a shared lock on a single key, and queues the saga if necessary, as Acquire does. A saga's locks
+// must be either all shared or all exclusive.
 func (t *Table) AcquireShared(key Key, owner uint64) bool {
 	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}, shared: true})
 }
@@ -239,11 +240,11 @@ func (t *Table) Release(owner uint64) {
 		t.removeHolder(e, owner)
 		t.markDirty(e)
 	}
-	if t.spares < maxSpare {
+	if t.spareCount < maxSpare {
 		clear(c.keys)
 		*c = claims{keys: c.keys[:0], next: t.spare}
 		t.spare = c
-		t.spares++
+		t.spareCount++
 	}
 	if invariants.Enabled {
 		t.checkInvariants()
@@ -255,8 +256,9 @@ func (t *Table) MayHaveRunnable() bool {
 	return len(t.dirty) > 0 || t.allDirty || len(t.allKeys.queue) > 0
 }
 
-// Next dequeues and returns the next waiter that can proceed. After releasing locks, call it until ok is false. A
-// returned saga holds its lock. A returned command must be run immediately, before any other call on the table.
+// Next dequeues and returns the next waiter that can proceed. After releasing locks, call Next until ok is false. If
+// the waiter is a saga, it has been granted its lock. If it is a command, the caller must run it immediately, before
+// any other call on the table.
 func (t *Table) Next() (w Waiter, ok bool) {
 	t.expandAllDirty()
 	for t.dirtyAt < len(t.dirty) {

@@ -10,11 +10,11 @@ import (
 
 func key(name string) Key { return Key{Name: name} }
 
-var all = Key{All: true}
+var allKeysLock = Key{All: true}
 
-// granted calls Next until no waiter can proceed and returns those that did, in order: sagas by number and commands by
-// name.
-func granted(t *Table) string {
+// drainRunnable calls Next until no waiter can proceed, and lists the waiters that proceeded, in order. Sagas are shown
+// by number and commands by name.
+func drainRunnable(t *Table) string {
 	var names []string
 	for {
 		w, ok := t.Next()
@@ -44,7 +44,7 @@ func expect(t *testing.T, label, got, want string) {
 // expectEmpty checks that the table is empty after all locks have been released.
 func expectEmpty(t *testing.T, l *Table) {
 	t.Helper()
-	expect(t, "at the end", granted(l), "")
+	expect(t, "at the end", drainRunnable(l), "")
 	if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 {
 		t.Errorf("table is not empty: %+v", l)
 	}
@@ -52,7 +52,7 @@ func expectEmpty(t *testing.T, l *Table) {
 
 func TestQueueOrder(t *testing.T) {
 	var l Table
-	for _, label := range []string{"a free key", "a key that is already held by the same saga"} {
+	for _, label := range []string{"a free key", "a key held by the same saga"} {
 		if !l.Acquire(key("a"), 5) {
 			t.Fatalf("%s was not granted immediately", label)
 		}
@@ -62,14 +62,14 @@ func TestQueueOrder(t *testing.T) {
 		t.Fatal("a locked key was granted")
 	}
 	l.Wait(key("a"), command("y"))
-	expect(t, "while the key is locked", granted(&l), "")
+	expect(t, "while the key is locked", drainRunnable(&l), "")
 	l.Release(5)
-	expect(t, "the older saga goes first", granted(&l), "3")
+	expect(t, "the older saga goes first", drainRunnable(&l), "3")
 	l.Release(3)
 	// x arrived when 5 was the youngest known saga, so it precedes 7. y arrived after 7.
-	expect(t, "then in order of arrival", granted(&l), "x 7")
+	expect(t, "then in order of arrival", drainRunnable(&l), "x 7")
 	l.Release(7)
-	expect(t, "last waiter", granted(&l), "y")
+	expect(t, "last waiter", drainRunnable(&l), "y")
 	expectEmpty(t, &l)
 }
 
@@ -77,7 +77,7 @@ func TestAllKeys(t *testing.T) {
 	var l Table
 	l.Acquire(key("a"), 1)
 	l.Acquire(key("b"), 2)
-	if l.Acquire(all, 3) {
+	if l.Acquire(allKeysLock, 3) {
 		t.Fatal("the lock on all keys was granted while some keys are locked")
 	}
 	if l.Acquire(key("c"), 4) {
@@ -87,34 +87,34 @@ func TestAllKeys(t *testing.T) {
 		t.Fatal("an older saga was blocked by a younger waiter")
 	}
 	l.Wait(key("e"), command("e"))
-	if !l.Blocks(key("e")) || !l.Blocks(all) {
+	if !l.Blocks(key("e")) || !l.Blocks(allKeysLock) {
 		t.Error("later commands are not blocked")
 	}
 	l.Release(1)
-	expect(t, "one key is still locked", granted(&l), "")
+	expect(t, "one key is still locked", drainRunnable(&l), "")
 	l.Release(2)
-	expect(t, "all keys are free", granted(&l), "3")
+	expect(t, "all keys are free", drainRunnable(&l), "3")
 	if !l.Locked(key("zz")) {
 		t.Error("the lock on all keys does not cover a single key")
 	}
 	l.Release(3)
-	expect(t, "after the lock on all keys", granted(&l), "4 e")
+	expect(t, "after the lock on all keys", drainRunnable(&l), "4 e")
 	l.Release(4)
-	expect(t, "no waiters remain", granted(&l), "")
+	expect(t, "no waiters remain", drainRunnable(&l), "")
 }
 
 func TestCanceledWaiters(t *testing.T) {
 	var l Table
 	l.Acquire(key("a"), 1)
-	l.Acquire(all, 2)
+	l.Acquire(allKeysLock, 2)
 	l.Acquire(key("b"), 3)
 	l.Release(2)
-	expect(t, "the saga that the waiter for all keys had blocked", granted(&l), "3")
+	expect(t, "after canceling the all-keys waiter", drainRunnable(&l), "3")
 	l.Acquire(key("a"), 4)
 	l.Release(4)
 	l.Release(1)
 	l.Release(3)
-	if granted(&l); l.Len() != 0 || l.keys.len != 0 {
+	if drainRunnable(&l); l.Len() != 0 || l.keys.len != 0 {
 		t.Errorf("table is not empty: %+v", l)
 	}
 }
@@ -124,7 +124,7 @@ func TestHolders(t *testing.T) {
 	for owner := uint64(9); owner > 3; owner-- {
 		l.Acquire(key(fmt.Sprint("k", owner)), owner)
 	}
-	expect(t, "holders of all keys", fmt.Sprint(l.Holders(nil, all, 5)), "[4 6 7 8 9]")
+	expect(t, "holders of all keys", fmt.Sprint(l.Holders(nil, allKeysLock, 5)), "[4 6 7 8 9]")
 	expect(t, "holders of one key", fmt.Sprint(l.Holders(nil, key("k4"), 5)), "[4]")
 	expect(t, "holders of the saga's own key", fmt.Sprint(l.Holders(nil, key("k5"), 5)), "[]")
 }
@@ -150,14 +150,14 @@ func TestSharedKey(t *testing.T) {
 	expect(t, "conflicting holders", fmt.Sprint(l.Holders(nil, key("a"), 5)), "[4 6]")
 	l.Release(4)
 	l.Release(6)
-	expect(t, "one sharer remains", granted(&l), "")
+	expect(t, "one sharer remains", drainRunnable(&l), "")
 	l.Release(5)
-	expect(t, "the exclusive waiter", granted(&l), "7")
+	expect(t, "the exclusive waiter", drainRunnable(&l), "7")
 	l.AcquireShared(key("a"), 9)
 	l.Release(7)
-	expect(t, "the sharer that preceded the command", granted(&l), "8")
+	expect(t, "the sharer that preceded the command", drainRunnable(&l), "8")
 	l.Release(8)
-	expect(t, "the command and the later sharer", granted(&l), "x 9")
+	expect(t, "the command and the later sharer", drainRunnable(&l), "x 9")
 	l.Release(9)
 	expectEmpty(t, &l)
 }
@@ -176,14 +176,14 @@ func TestUpgrade(t *testing.T) {
 	}
 	l.AcquireShared(key("a"), 6)
 	l.Release(3)
-	expect(t, "one sharer remains", granted(&l), "")
+	expect(t, "one sharer remains", drainRunnable(&l), "")
 	l.Release(7)
-	expect(t, "no sharers remain", granted(&l), "5")
+	expect(t, "no sharers remain", drainRunnable(&l), "5")
 	if !l.Upgrade(key("a"), 5) || l.HasSharedKeys() {
 		t.Error("the saga does not hold the key exclusively")
 	}
 	l.Release(5)
-	expect(t, "the later sharer", granted(&l), "6")
+	expect(t, "the later sharer", drainRunnable(&l), "6")
 	l.Release(6)
 	expectEmpty(t, &l)
 }
@@ -197,26 +197,25 @@ func TestForceAcquireByYoungerSaga(t *testing.T) {
 	if !l.HasOlderWaiter(key("a"), 3) {
 		t.Error("HasOlderWaiter = false while an older saga waits")
 	}
-	expect(t, "while the younger saga holds the key", granted(&l), "")
+	expect(t, "while the younger saga holds the key", drainRunnable(&l), "")
 	l.Release(3)
-	expect(t, "after it releases the key", granted(&l), "2")
+	expect(t, "after it releases the key", drainRunnable(&l), "2")
 	if l.HasOlderWaiter(key("a"), 1) {
 		t.Error("HasOlderWaiter = true without waiters")
 	}
 }
 
-// TestRandom checks the table's invariants under random operations: conflicting locks are never held together, every
-// remaining waiter is blocked by a holder or by a waiter that ranks before it, and the table is empty once all locks
-// are released.
+// TestRandom checks the table's invariants under random operations. Conflicting locks are never held together. Every
+// remaining waiter is blocked by a holder or by an earlier waiter. The table is empty once all locks are released.
 func TestRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		// Odd seeds leave only two distinct hashes.
+		// Odd seeds force hash collisions by keeping only one bit of the hash.
 		l := Table{Seed: seed, keys: index{ignoredHashBits: uint8(seed%2) * 63}}
 		ran, waited := 0, 0
-		random := func() Key {
+		randomKey := func() Key {
 			if rng.IntN(8) == 0 {
-				return all
+				return allKeysLock
 			}
 			return key(string(rune('a' + rng.IntN(4))))
 		}
@@ -224,25 +223,25 @@ func TestRandom(t *testing.T) {
 			owner := uint64(1 + rng.IntN(12))
 			switch rng.IntN(5) {
 			case 0, 1:
-				if k := random(); owner%2 == 0 || k.All {
+				if k := randomKey(); owner%2 == 0 || k.All {
 					l.Acquire(k, owner)
 				} else if l.AcquireShared(k, owner) && rng.IntN(4) == 0 {
 					l.Upgrade(k, owner)
 				}
 			case 2:
-				if k := random(); l.Blocks(k) {
+				if k := randomKey(); l.Blocks(k) {
 					waited++
 					l.Wait(k, func() { ran++ })
 				}
 			default:
 				l.Release(owner)
 			}
-			granted(&l)
+			drainRunnable(&l)
 			checkInvariants(t, &l)
 		}
 		for owner := uint64(1); owner <= 12; owner++ {
 			l.Release(owner)
-			granted(&l)
+			drainRunnable(&l)
 		}
 		if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 || ran != waited {
 			t.Fatalf("seed %d: table is not empty: %+v; %d of %d commands ran", seed, l, ran, waited)
@@ -305,8 +304,8 @@ func BenchmarkUncontended(b *testing.B) {
 	}
 }
 
-// BenchmarkHot measures a command that waits for a key together with a thousand others.
-func BenchmarkHot(b *testing.B) {
+// BenchmarkHotKey measures queueing a command on a key that already has a thousand waiters.
+func BenchmarkHotKey(b *testing.B) {
 	var l Table
 	l.Acquire(key("hot"), 1)
 	for range 1000 {
@@ -325,23 +324,23 @@ func TestRemoveCommands(t *testing.T) {
 	var l Table
 	l.Acquire(key("a"), 5)
 	var ran []string
-	note := func(name string) func() { return func() { ran = append(ran, name) } }
-	l.Wait(key("a"), note("x"))
+	recordRun := func(name string) func() { return func() { ran = append(ran, name) } }
+	l.Wait(key("a"), recordRun("x"))
 	l.Acquire(key("a"), 7)
-	l.Acquire(all, 8)
-	l.Wait(key("b"), note("y"))
-	l.Wait(all, note("z"))
+	l.Acquire(allKeysLock, 8)
+	l.Wait(key("b"), recordRun("y"))
+	l.Wait(allKeysLock, recordRun("z"))
 	for _, run := range l.RemoveCommands() {
 		run()
 	}
 	expect(t, "commands in order of arrival", strings.Join(ran, " "), "x y z")
-	expect(t, "sagas stay queued", granted(&l), "")
+	expect(t, "sagas stay queued", drainRunnable(&l), "")
 	l.Release(5)
-	expect(t, "the first saga proceeds", granted(&l), "7")
+	expect(t, "the first saga proceeds", drainRunnable(&l), "7")
 	l.Release(7)
-	expect(t, "the second saga proceeds", granted(&l), "8")
+	expect(t, "the second saga proceeds", drainRunnable(&l), "8")
 	l.Release(8)
-	expect(t, "no waiters remain", granted(&l), "")
+	expect(t, "no waiters remain", drainRunnable(&l), "")
 	if l.Len() != 0 {
 		t.Errorf("table is not empty: %+v", l)
 	}

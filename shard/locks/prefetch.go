@@ -2,8 +2,9 @@ package locks
 
 import "github.com/troupedb/troupe/shard/data"
 
-// Prefetch starts loading the memory that a saga needs to lock a few keys or to release its locks, depth pointers away
-// from the table. depth starts at 1. The caller must already have prefetched the lower depths.
+// Prefetch starts loading one level of the memory that a saga needs to lock a few keys or release its locks. depth,
+// starting at 1, is the number of pointers between the table and that level. The caller must already have prefetched
+// the lower depths.
 func (t *Table) Prefetch(owner uint64, depth int) {
 	c := t.owners.Get(owner)
 	if c == nil {

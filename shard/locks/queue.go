@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// canGrant reports whether the lock of entry e can be granted to w, considering its holders and any earlier waiter for
-// the lock on all keys. It does not consider the key's own queue.
+// canGrant reports whether the lock on entry e can be granted to w. It considers e's holders and any earlier waiter for
+// the all-keys lock, but not e's own queue.
 func (t *Table) canGrant(e *entry, w *Waiter) bool {
 	switch {
 	case e != nil && (e.owner != 0 || len(e.sharers) > 0 && !w.shared):
@@ -18,9 +18,9 @@ func (t *Table) canGrant(e *entry, w *Waiter) bool {
 	return len(t.allKeys.queue) == 0 || w.rank.before(t.allKeys.queue[0].rank)
 }
 
-// canGrantAll reports whether no saga other than owner, which may be 0, holds a lock. It can ignore the waiters for
-// individual keys: once the dirty queues have been processed, each of them is waiting for a holder or for an earlier
-// waiter for all keys.
+// canGrantAll reports whether the all-keys lock can be granted to owner, which is 0 for a command. That requires that
+// no other saga holds any lock. Waiters on individual keys can be ignored: once the dirty queues have been processed,
+// each such waiter is blocked either by a holder or by an earlier waiter for the all-keys lock.
 func (t *Table) canGrantAll(owner uint64) bool {
 	heldByOwner := 0
 	if c := t.owners.Get(owner); c != nil {
@@ -34,7 +34,7 @@ func (t *Table) claims(owner uint64) *claims {
 	if c == nil {
 		if c = t.spare; c != nil {
 			t.spare, c.next = c.next, nil
-			t.spares--
+			t.spareCount--
 		} else {
 			c = &claims{}
 		}
@@ -155,7 +155,7 @@ func (t *Table) expandAllDirty() {
 		t.dirty = append(t.dirty, e)
 	}
 	slices.SortFunc(t.dirty, func(a, b *entry) int {
-		x, y := a.first(), b.first()
+		x, y := a.firstRank(), b.firstRank()
 		switch {
 		case x.before(y):
 			return -1
@@ -166,8 +166,8 @@ func (t *Table) expandAllDirty() {
 	})
 }
 
-// first returns the rank of the first waiter.
-func (e *entry) first() rank {
+// firstRank returns the rank of the first waiter.
+func (e *entry) firstRank() rank {
 	if len(e.queue) > 0 {
 		return e.queue[0].rank
 	}

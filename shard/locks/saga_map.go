@@ -10,7 +10,7 @@ import (
 const inlineSagas = 4
 
 // SagaMap maps nonzero saga IDs to values. The zero value is an empty map. The first few entries are stored inline, in
-// one cache line. With plain Go maps, the lookups for sagas that visit many shards took an eighth of a node's CPU time.
+// one cache line, because lookups in plain Go maps took an eighth of a node's CPU time when sagas visited many shards.
 type SagaMap[ID ~uint64, V any] struct {
 	ids      [inlineSagas]ID // 0 marks a free entry
 	values   [inlineSagas]*V

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestSagaMapMatchesMap(t *testing.T) {
+func TestSagaMapMatchesBuiltinMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var m SagaMap[uint64, int]
 		model := map[uint64]*int{}

@@ -2,9 +2,9 @@ package reply
 
 import "bytes"
 
-// Counter counts the replies of one connection without storing them or allocating, which is all that a load driver
-// needs. The stream may be split anywhere, because the Counter carries a partial line or payload over to the next
-// chunk. The zero value is ready to use.
+// Counter counts the replies on one connection without storing them or allocating. It is meant for load generators. The
+// input may be split at any byte, because the Counter carries a partial line or payload over to the next chunk. The
+// zero value is ready to use.
 type Counter struct {
 	// Replies is the number of complete top-level replies seen.
 	Replies int64
@@ -50,7 +50,7 @@ func (c *Counter) Feed(p []byte) (int, error) {
 		if c.pending == 0 {
 			c.pending = 1
 		}
-		if isWellFramed(line) && (line[0] == '+' || line[0] == ':') { // the most common replies avoid a call
+		if isWellFramed(line) && (line[0] == '+' || line[0] == ':') { // fast path for the most common replies
 			c.finishElement()
 			continue
 		}

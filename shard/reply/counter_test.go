@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// stream holds one reply of every kind. The expected counts follow it.
-const stream = "+OK\r\n" +
+// allReplyKinds holds one reply of every kind. The constants below it are the expected counts.
+const allReplyKinds = "+OK\r\n" +
 	":-12\r\n" +
 	"$5\r\nhello\r\n" +
 	"$0\r\n\r\n" +
@@ -25,7 +25,7 @@ const (
 	wantNulls   = 2
 )
 
-func check(t *testing.T, c *Counter) {
+func checkCounts(t *testing.T, c *Counter) {
 	t.Helper()
 	if c.Replies != wantReplies || c.Errors != wantErrors || c.Nulls != wantNulls {
 		t.Fatalf("replies %d errors %d nulls %d, want %d %d %d",
@@ -41,30 +41,30 @@ func check(t *testing.T, c *Counter) {
 
 func TestWholeStream(t *testing.T) {
 	var c Counter
-	n, err := c.Feed([]byte(stream))
+	n, err := c.Feed([]byte(allReplyKinds))
 	if err != nil || n != wantReplies {
 		t.Fatalf("completed %d, %v", n, err)
 	}
-	check(t, &c)
+	checkCounts(t, &c)
 }
 
 func TestSplitAtEveryByte(t *testing.T) {
-	for cut := range len(stream) + 1 {
+	for cut := range len(allReplyKinds) + 1 {
 		var c Counter
-		a, errA := c.Feed([]byte(stream[:cut]))
-		b, errB := c.Feed([]byte(stream[cut:]))
+		a, errA := c.Feed([]byte(allReplyKinds[:cut]))
+		b, errB := c.Feed([]byte(allReplyKinds[cut:]))
 		if errA != nil || errB != nil || a+b != wantReplies {
 			t.Fatalf("cut at %d: %d+%d replies, %v, %v", cut, a, b, errA, errB)
 		}
-		check(t, &c)
+		checkCounts(t, &c)
 	}
 }
 
 func TestOneByteAtATime(t *testing.T) {
 	var c Counter
 	total := 0
-	for i := range len(stream) {
-		n, err := c.Feed([]byte(stream[i : i+1]))
+	for i := range len(allReplyKinds) {
+		n, err := c.Feed([]byte(allReplyKinds[i : i+1]))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func TestOneByteAtATime(t *testing.T) {
 	if total != wantReplies {
 		t.Fatalf("%d replies", total)
 	}
-	check(t, &c)
+	checkCounts(t, &c)
 }
 
 func TestTruncatedReplyIsNotCounted(t *testing.T) {

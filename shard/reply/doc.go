@@ -1,10 +1,11 @@
 // Package reply encodes RESP replies. A Writer appends RESP2 or RESP3 values to a byte slice, which is usually the
 // connection's own output buffer, so that a shard's reply is copied only once. The package also defines the error
-// replies that commands share; those that Redis has match its text byte for byte.
+// replies that commands share. Errors that also exist in Redis match its text byte for byte.
 //
 // Some plain RESP2 values are encoded by the redcon library. The RESP3 encoders are Troupe's own.
 //
-// The package also holds the only parser for replies from other servers, because MIGRATE needs it below the gateway
-// layer. Read returns values, Skip discards a reply, and Counter counts replies in a stream without allocating. All
-// three bound what a server can make them store. Parse is for replies that Troupe itself wrote, and checks nothing.
+// The package also holds Troupe's only parser for replies from other servers. The parser lives here because MIGRATE
+// needs it below the gateway layer. Read returns values, Skip discards a reply, and Counter counts replies without
+// allocating. All three limit the memory that a server can make them use. Parse is for replies that Troupe itself
+// wrote, and does no validation.
 package reply

@@ -45,7 +45,7 @@ const (
 	ErrNoSubcommand  Error = "ERR no such subcommand"
 )
 
-// maxEcho is the number of bytes of client input that an error message repeats, as in Redis.
+// maxEcho is the maximum number of bytes of client input that an error message quotes, as in Redis.
 const maxEcho = 128
 
 // WrongArity returns the error for a wrong number of arguments. name is the command's full name, such as "get" or
@@ -90,7 +90,8 @@ func untilNUL(arg []byte) []byte {
 	return arg
 }
 
-// UnknownSubcommand returns the error for a subcommand that container does not have. container may be in any case.
+// UnknownSubcommand returns the error for an unknown subcommand of the named container command. container may be in
+// upper or lower case.
 func UnknownSubcommand(container string, sub []byte) Error {
 	return Error("ERR unknown subcommand '" + echo(sub) + "'. Try " + strings.ToUpper(container) + " HELP.")
 }
@@ -101,7 +102,8 @@ func SubcommandSyntax(container string, sub []byte) Error {
 		container + " HELP.")
 }
 
-// Text returns a client's argument in the form in which an error message may repeat it.
+// Text sanitizes a client's argument for quoting in an error message. It truncates at the first NUL byte and replaces
+// line breaks.
 func Text(arg []byte) string { return oneLine(untilNUL(arg)) }
 
 func echo(arg []byte) string {
@@ -116,6 +118,6 @@ func oneLine(arg []byte) string {
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(string(arg))
 }
 
-// ErrShardFull rejects a command that may add data to a shard that has reached data.Capacity.
+// ErrShardFull is returned for a command that may add data when its shard has reached data.Capacity.
 const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or migrate the " +
 	"data to a cluster with a higher --shards."

@@ -1,9 +1,9 @@
 package reply
 
-// A short request can ask for a reply that is far larger than all data, for example by naming one value many times. The
-// Writer is the one place that bounds such replies. Between Limit and EndLimit it drops whatever does not fit and
-// remembers that it did, so commands need no checks of their own. The code that set the limit discards the incomplete
-// reply.
+// A short request can ask for a reply that is far larger than the whole data set, for example by naming one value many
+// times. The Writer bounds such replies, so commands need no checks of their own. Between Limit and EndLimit, it drops
+// whatever does not fit and records that the limit was exceeded. The code that set the limit then discards the
+// incomplete reply.
 
 const (
 	// ErrTooLarge is the response to a command whose reply exceeds the limit.
@@ -17,10 +17,10 @@ const (
 		"together, exceed 512 bytes"
 )
 
-// Budget is the state of a Writer's limit. The zero value is unlimited. It can be copied to another Writer that
-// continues the same buffer.
+// Budget is the state of a Writer's size limit. The zero value is unlimited. A Budget can be copied to another Writer
+// that appends to the same buffer.
 type Budget struct {
-	end      int  // the length that Buf may reach, 0 if there is no limit, or overflowed
+	end      int  // maximum length of Buf; 0 means no limit; see also overflowed
 	extended bool // one value has already been admitted beyond the limit
 }
 
@@ -30,8 +30,8 @@ const overflowed = -1
 // scalarSize is an upper bound on the encoded size of an integer, a null, a double or a header.
 const scalarSize = 48
 
-// Limit bounds what is appended from now on to n bytes plus one value of any size, so that every stored value can be
-// read whatever the limit is. If n is 0, there is no limit.
+// Limit bounds further output to n bytes plus one value of any size. The extra value ensures that every stored value
+// can be read regardless of the limit. If n is 0, there is no limit.
 func (w *Writer) Limit(n int) {
 	if w.Budget = (Budget{}); n > 0 {
 		w.end = len(w.Buf) + n
@@ -51,7 +51,8 @@ func (w *Writer) Limited() bool { return w.end != 0 }
 // Exceeded reports whether the reply is too large. Long loops use it to stop early.
 func (w *Writer) Exceeded() bool { return w.end != 0 && len(w.Buf) > w.end }
 
-// Exceed marks a limited reply as too large, for callers that know its size before they build it.
+// Exceed marks the reply as too large if a limit is in force. It is for callers that know a reply's size before
+// building it.
 func (w *Writer) Exceed() {
 	if w.end != 0 {
 		w.end = overflowed
@@ -63,7 +64,8 @@ func (w *Writer) fits(n int) bool {
 	return w.end == 0 || len(w.Buf)+n+scalarSize <= w.end || w.extend(n)
 }
 
-// extend admits the first value that does not fit, and marks the reply as too large at the second.
+// extend admits the first value that exceeds the limit. For a second such value, it marks the reply as too large and
+// returns false.
 func (w *Writer) extend(n int) bool {
 	if w.extended || w.Exceeded() {
 		w.end = overflowed

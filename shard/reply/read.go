@@ -38,8 +38,8 @@ const (
 // isWellFramed reports whether a line that ends in LF has a type byte and ends in CRLF.
 func isWellFramed(line []byte) bool { return len(line) >= 3 && line[len(line)-2] == '\r' }
 
-// parseHeader parses the first line of a value, including its CRLF. It is the grammar that Read, Skip and Counter
-// share. An attribute counts the reply that it describes as its last element.
+// parseHeader parses the first line of a value, including its CRLF. Read, Skip and Counter all use it. For a RESP3
+// attribute, n includes the annotated reply as an extra, final element.
 func parseHeader(line []byte) (f form, n int64) {
 	if !isWellFramed(line) {
 		return formInvalid, 0
@@ -107,9 +107,9 @@ func readLine(in *bufio.Reader, limit int) ([]byte, error) {
 	return line, err
 }
 
-// Read reads the next value from a server that is not trusted. As with Parse, the elements of an aggregate follow as
-// separate values. Unlike Parse, Read also returns the digits of an integer in Bulk, counts the reply that an attribute
-// describes as its last element, and returns memory that the caller owns.
+// Read reads the next value from an untrusted server. As with Parse, the elements of an aggregate follow as separate
+// values. Unlike Parse, Read returns memory that the caller owns, also stores an integer's digits in Bulk, and counts
+// the reply that follows a RESP3 attribute as the attribute's last element.
 //
 // Read fails with ErrProtocol if the input is malformed, or if a line or payload is longer than limit bytes.
 func Read(in *bufio.Reader, limit int) (Value, error) {
@@ -147,8 +147,8 @@ func Read(in *bufio.Reader, limit int) (Value, error) {
 }
 
 // Skip discards one complete reply without storing its strings. If the reply is or contains a simple error, Skip
-// returns the first one as an Error, and in remains usable.
-func Skip(in *bufio.Reader) (first error) {
+// returns the first such error as an Error, and the reader remains usable.
+func Skip(in *bufio.Reader) (firstErr error) {
 	for pending := int64(1); pending > 0; pending-- {
 		line, err := readLine(in, maxLineBytes)
 		if err != nil {
@@ -163,9 +163,9 @@ func Skip(in *bufio.Reader) (first error) {
 			if _, err := in.Discard(int(n) + 2); err != nil {
 				return err
 			}
-		case line[0] == '-' && first == nil:
-			first = Error(line[1 : len(line)-2])
+		case line[0] == '-' && firstErr == nil:
+			firstErr = Error(line[1 : len(line)-2])
 		}
 	}
-	return first
+	return firstErr
 }

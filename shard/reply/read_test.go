@@ -30,7 +30,7 @@ func TestReadIsBounded(t *testing.T) {
 }
 
 func TestSkipAndCounterAgree(t *testing.T) {
-	input := stream + "%1\r\n+k\r\n_\r\n|1\r\n+ttl\r\n:1\r\n~1\r\n=6\r\ntxt:hi\r\n"
+	input := allReplyKinds + "%1\r\n+k\r\n_\r\n|1\r\n+ttl\r\n:1\r\n~1\r\n=6\r\ntxt:hi\r\n"
 	var c Counter
 	if n, err := c.Feed([]byte(input)); n != wantReplies+2 || err != nil {
 		t.Fatalf("counted %d replies, %v", n, err)

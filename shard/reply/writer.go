@@ -15,8 +15,8 @@ const (
 	RESP3 = 3
 )
 
-// Writer appends RESP replies to Buf. The zero value writes RESP2. Each method appends one complete value, except for
-// those that write the header of an aggregate, after which the caller must write that many elements.
+// Writer appends RESP replies to Buf. The zero value writes RESP2. Most methods append one complete value. The methods
+// for aggregates append only a header, and the caller must then write the elements.
 type Writer struct {
 	Buf   []byte
 	Proto uint8
@@ -24,8 +24,8 @@ type Writer struct {
 	// WaitForPosition is the log position on which the written replies depend, or 0 if there is none. They must not
 	// leave the node until the log is committed up to that position. See package changelog.
 	WaitForPosition uint64
-	// Borrowed, if not nil, receives views of large strings that a step only reads, so that they are not copied. The
-	// views point into the shard's memory and are valid until the program's next write.
+	// Borrowed, if not nil, receives views of the large strings that a read-only step returns, which avoids copying
+	// them. The views point into the shard's memory and are valid until the saga program's next write.
 	Borrowed *[][]byte
 	Budget
 }
@@ -183,7 +183,7 @@ func (w *Writer) Double(f float64) {
 	w.double(num.AppendFloat17(scratch[:0], f))
 }
 
-// Coordinate is like Double, but formats f the way GEOPOS formats a longitude or latitude.
+// Coordinate appends a double, formatted the way GEOPOS formats a longitude or latitude.
 func (w *Writer) Coordinate(f float64) {
 	var scratch [40]byte
 	w.double(num.AppendHuman(scratch[:0], f))

@@ -8,12 +8,11 @@ import (
 )
 
 const (
-	// A shard with at most compareAllBelow keys is compared in full after every command, and a larger one after every
-	// compareAllInterval commands. In between, only the keys in the record are compared.
+	// A shard with at most compareAllBelow keys is compared in full after every command. A larger shard is compared in
+	// full every compareAllInterval commands; in between, only the changed keys are compared.
 	compareAllBelow    = 64
 	compareAllInterval = 512
-	// maxComparedLen is the number of elements or bytes above which these routine comparisons check only a value's
-	// length.
+	// maxComparedLen is the number of elements or bytes above which Done compares a value only by its length.
 	maxComparedLen = 256
 )
 

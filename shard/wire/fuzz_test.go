@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// fuzzParser verifies that any input that parses is re-encoded in a form that parses to the same value.
+// fuzzParser verifies that every input accepted by the named parser re-encodes to a form that parses to the same value.
 func fuzzParser(f *testing.F, name string) {
 	parse := parsers(newTable(f))[name]
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -22,8 +22,8 @@ func fuzzParser(f *testing.F, name string) {
 func FuzzParseRequest(f *testing.F) {
 	table := newTable(f)
 	f.Add([]byte{})
-	f.Add(wire.AppendRequest(nil, get(table)))
-	set := get(table)
+	f.Add(wire.AppendRequest(nil, getRequest(table)))
+	set := getRequest(table)
 	set.Cmd, set.Proto, set.DB = table.Lookup([]byte("set")), 3, 15
 	set.Args = append(set.Args, []byte("value"), []byte("EX"), []byte("1"))
 	f.Add(wire.AppendRequest(nil, set))
@@ -52,7 +52,7 @@ func FuzzParseSagaRequest(f *testing.F) {
 		}
 		f.Add(wire.AppendSagaRequest(nil, req))
 	}
-	fuzzParser(f, "order")
+	fuzzParser(f, "saga request")
 }
 
 func FuzzParseSagaResponse(f *testing.F) {
@@ -63,5 +63,5 @@ func FuzzParseSagaResponse(f *testing.F) {
 			Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}, DB: 1, Key: []byte("k"), Position: 8,
 		}))
 	}
-	fuzzParser(f, "answer")
+	fuzzParser(f, "saga response")
 }

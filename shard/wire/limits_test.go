@@ -24,21 +24,21 @@ func varints(list ...uint64) (b []byte) {
 	return b
 }
 
-func get(table *command.Table) *wire.Request {
+func getRequest(table *command.Table) *wire.Request {
 	return &wire.Request{
 		Cmd: table.Lookup([]byte("get")), Proto: 2, Epoch: 3, Slot: slot.Of([]byte("key")),
 		Args: [][]byte{[]byte("GET"), []byte("key")},
 	}
 }
 
-// TestMalformedRequests verifies that requests that no node of this version would send are rejected.
+// TestMalformedRequests verifies that the parser rejects requests that no node of this version would send.
 func TestMalformedRequests(t *testing.T) {
 	table := newTable(t)
-	id := func(name string) *command.Info { return table.ByFullName([]byte(name)) }
+	lookup := func(name string) *command.Info { return table.ByFullName([]byte(name)) }
 	for name, change := range map[string]func(r *wire.Request){
-		"a container":                  func(r *wire.Request) { r.Cmd = id("object") },
+		"a container command":          func(r *wire.Request) { r.Cmd = lookup("object") },
 		"a command on the whole shard": func(r *wire.Request) { r.Cmd = table.Internal("~flushall") },
-		"a node-local command":         func(r *wire.Request) { r.Cmd = id("object|help") },
+		"a node-local command":         func(r *wire.Request) { r.Cmd = lookup("object|help") },
 		"too many arguments":           func(r *wire.Request) { r.Args = append(r.Args, nil) },
 		"too few arguments":            func(r *wire.Request) { r.Args = r.Args[:1] },
 		"no arguments":                 func(r *wire.Request) { r.Args = nil },
@@ -49,16 +49,16 @@ func TestMalformedRequests(t *testing.T) {
 		"protocol 1":                   func(r *wire.Request) { r.Proto = 1 },
 		"protocol 4":                   func(r *wire.Request) { r.Proto = 4 },
 	} {
-		r := get(table)
+		r := getRequest(table)
 		change(r)
 		if _, err := reencodeRequest(wire.AppendRequest(nil, r), table); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := reencodeRequest(wire.AppendRequest(nil, get(table)), table); err != nil {
+	if _, err := reencodeRequest(wire.AppendRequest(nil, getRequest(table)), table); err != nil {
 		t.Errorf("unmodified request: %v", err)
 	}
-	unknown := append(varints(command.MaxNumber), wire.AppendRequest(nil, get(table))[1:]...)
+	unknown := append(varints(command.MaxNumber), wire.AppendRequest(nil, getRequest(table))[1:]...)
 	if _, err := reencodeRequest(unknown, table); !errors.Is(err, wire.ErrMalformed) {
 		t.Errorf("unknown command: %v", err)
 	}
@@ -104,7 +104,7 @@ func TestMalformedSagaRequests(t *testing.T) {
 		"key in a whole-shard step": func(_ *engine.SagaRequest, w *engine.Work) {
 			w.Steps[0].Cmd = table.Internal("~flushall")
 		},
-		"container as a step": func(_ *engine.SagaRequest, w *engine.Work) {
+		"container command as a step": func(_ *engine.SagaRequest, w *engine.Work) {
 			w.Steps[0].Cmd = table.Lookup([]byte("object"))
 		},
 		"step with the arguments of another command": func(_ *engine.SagaRequest, w *engine.Work) {
@@ -125,7 +125,7 @@ func TestMalformedSagaRequests(t *testing.T) {
 		}
 		change(req, &req.Work[0])
 		_, err := reencodeSagaRequest(wire.AppendSagaRequest(nil, req), table)
-		if wrong := name != ""; errors.Is(err, wire.ErrMalformed) != wrong || (err != nil) != wrong {
+		if wantErr := name != ""; errors.Is(err, wire.ErrMalformed) != wantErr || (err != nil) != wantErr {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -147,12 +147,12 @@ func TestMalformedSagaResponses(t *testing.T) {
 	}
 }
 
-// maxAllocFactor is the memory that parsing may allocate per byte of input. An empty argument takes one byte of input
-// and a slice header of three machine words, twice over while the list grows.
+// maxAllocFactor is the number of bytes that parsing may allocate per byte of input. In the worst case, an empty
+// argument takes one byte of input but needs a 24-byte slice header, and growing the list doubles that.
 const maxAllocFactor = 64
 
-// TestAllocationIsBoundedByInput verifies that a count is trusted only as far as the input backs it up, so that
-// allocation is proportional to the input size and not to the announced count.
+// TestAllocationIsBoundedByInput verifies that allocation is proportional to the input size and not to a count
+// announced in the input.
 func TestAllocationIsBoundedByInput(t *testing.T) {
 	table := newTable(t)
 	getID, head := uint64(table.Lookup([]byte("get")).Number), []byte{0, 2}
@@ -167,7 +167,7 @@ func TestAllocationIsBoundedByInput(t *testing.T) {
 		head  []byte
 		parse func([]byte) error
 	}{
-		"words": {request, parseRequest}, "processes": {run, parseSagaRequest},
+		"args": {request, parseRequest}, "participants": {run, parseSagaRequest},
 		"work":  {append(run, 0), parseSagaRequest},
 		"locks": {work, parseSagaRequest}, "steps": {append(work[:len(work):len(work)], 0), parseSagaRequest},
 		"ends": {ran, parseSagaResponse},
@@ -225,15 +225,15 @@ func TestRandomBytes(t *testing.T) {
 
 func parsers(table *command.Table) map[string]func([]byte) ([]byte, error) {
 	return map[string]func([]byte) ([]byte, error){
-		"request": func(b []byte) ([]byte, error) { return reencodeRequest(b, table) },
-		"order":   func(b []byte) ([]byte, error) { return reencodeSagaRequest(b, table) },
-		"answer":  reencodeSagaResponse,
+		"request":       func(b []byte) ([]byte, error) { return reencodeRequest(b, table) },
+		"saga request":  func(b []byte) ([]byte, error) { return reencodeSagaRequest(b, table) },
+		"saga response": reencodeSagaResponse,
 	}
 }
 
 func TestRequestsAllocateNothing(t *testing.T) {
 	table := newTable(t)
-	r := get(table)
+	r := getRequest(table)
 	buf := wire.AppendRequest(nil, r)
 	var got wire.Request
 	if n := testing.AllocsPerRun(100, func() {

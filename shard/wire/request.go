@@ -29,7 +29,8 @@ type Request struct {
 	Burst Burst
 }
 
-// Burst identifies the requests that one client sends together, without waiting for their replies. Numbers start at 1.
+// Burst identifies a group of pipelined requests, which one client sends together without waiting for replies. Number
+// starts at 1.
 type Burst struct{ Client, Number uint64 }
 
 // Flags that share a byte with the RESP version.
@@ -96,14 +97,14 @@ func ParseRequest(b []byte, table *command.Table, r *Request) error {
 	return nil
 }
 
-// ParseCall is like ParseRequest, but for a command on several keys of one node or a read-only command on the whole
-// keyspace.
+// ParseCall decodes a request for a multi-key command whose keys are all on one node, or for a read-only command on the
+// whole keyspace. It reuses the memory of r.Args.
 func ParseCall(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
 	}
-	reads := r.Cmd.Route == command.RouteBroadcast && r.Cmd.Flags&command.ReadOnly != 0
-	if r.Cmd.Route != command.RouteSaga && !reads || r.Cmd.Flags&command.Internal != 0 {
+	isKeyspaceRead := r.Cmd.Route == command.RouteBroadcast && r.Cmd.Flags&command.ReadOnly != 0
+	if r.Cmd.Route != command.RouteSaga && !isKeyspaceRead || r.Cmd.Flags&command.Internal != 0 {
 		return ErrMalformed
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// hasTargetFlag is set in the kind of a request whose To field is not 0. That field then follows the kind.
+// hasTargetFlag is set in a request's kind byte if the request's To field is not 0. To is then encoded after the kind.
 const hasTargetFlag = 1 << 6
 
 // AppendSagaRequest appends the encoding of req to dst. For a step's waiter, it encodes only the fields that a shard on
@@ -81,7 +81,7 @@ const (
 	stepNoLoop  = 8
 	stepNoTouch = 16
 	stepClient  = stepTracks | stepNoLoop | stepNoTouch
-	// The bits from this one upward hold the step's engine.Expectation.
+	// The bits at and above stepExpectShift hold the step's engine.Expectation.
 	stepExpectShift = 5
 )
 
@@ -177,8 +177,8 @@ func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	return req, in.end()
 }
 
-// maxReusedItems limits the number of arguments, steps or locks whose memory Release keeps. It is large enough for a
-// full batch of sagas.
+// maxReusedItems is the largest number of arguments, steps or locks for which Release keeps its buffers. It is large
+// enough for a full batch of sagas.
 const maxReusedItems = 2048
 
 // Release drops all references to the frames that were parsed, and frees the buffers if any has grown beyond

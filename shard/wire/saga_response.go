@@ -46,7 +46,8 @@ func ParseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
 	return resp, ParseSagaResponseInto(resp, b, shards)
 }
 
-// ParseSagaResponseInto is like ParseSagaResponse, but decodes into resp and reuses the memory of resp.Ends.
+// ParseSagaResponseInto decodes a participant's response into resp, reusing the memory of resp.Ends. The result points
+// into b.
 func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()

@@ -18,7 +18,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// shards is the number of shards in the cluster of these tests.
+// shards is the number of shards in the test cluster.
 const shards = 16
 
 func newTable(t testing.TB) *command.Table {
@@ -37,11 +37,11 @@ func drawArgs(t *rapid.T, info *command.Info) [][]byte {
 	if info.Arity < 0 {
 		maxArgs += 3
 	}
-	return rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 20), minArgs, maxArgs).Draw(t, "words")
+	return rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 20), minArgs, maxArgs).Draw(t, "args")
 }
 
-// commandOf draws a command for which want returns true.
-func commandOf(t *rapid.T, table *command.Table, want func(*command.Info) bool) *command.Info {
+// drawCommand draws a command for which want returns true.
+func drawCommand(t *rapid.T, table *command.Table, want func(*command.Info) bool) *command.Info {
 	var list []*command.Info
 	for _, info := range table.All() {
 		if len(info.Subs()) == 0 && want(info) {
@@ -51,15 +51,15 @@ func commandOf(t *rapid.T, table *command.Table, want func(*command.Info) bool) 
 	return rapid.SampledFrom(list).Draw(t, "command")
 }
 
-func single(info *command.Info) bool { return info.Route == command.RouteSingle }
+func isSingleKey(info *command.Info) bool { return info.Route == command.RouteSingle }
 
-// step reports whether a command can run as a saga step, which single-key and internal commands can.
-func step(info *command.Info) bool {
-	return single(info) || info.Flags&command.Internal != 0
+// isStepCommand reports whether a command can run as a saga step. Single-key and internal commands can.
+func isStepCommand(info *command.Info) bool {
+	return isSingleKey(info) || info.Flags&command.Internal != 0
 }
 
 func drawRequest(t *rapid.T, table *command.Table) *wire.Request {
-	info := commandOf(t, table, single)
+	info := drawCommand(t, table, isSingleKey)
 	r := &wire.Request{
 		Cmd: info, DB: rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db"),
 		Proto: rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch"),
@@ -84,7 +84,7 @@ func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
 		s.Key, s.Args = 1, [][]byte{{}, drawBytes(t, "key")}
 		return s
 	}
-	s.Cmd = commandOf(t, table, step)
+	s.Cmd = drawCommand(t, table, isStepCommand)
 	s.Key, s.Args = s.Cmd.KeyPos, drawArgs(t, s.Cmd)
 	if s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 && rapid.Bool().Draw(t, "each") {
 		s.Each = []byte{}
@@ -106,18 +106,18 @@ func drawSagaRequest(t *rapid.T, table *command.Table) *engine.SagaRequest {
 	switch req.Kind {
 	case engine.RequestRun:
 		req.Round, req.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
-		req.DiscardReplies = rapid.Bool().Draw(t, "mute")
-		for range rapid.IntRange(0, 3).Draw(t, "prepare") {
+		req.DiscardReplies = rapid.Bool().Draw(t, "discardReplies")
+		for range rapid.IntRange(0, 3).Draw(t, "participants") {
 			req.Participants = append(req.Participants, drawIncarnation(t))
 		}
-		req.ReadOnly = rapid.Bool().Draw(t, "shares")
+		req.ReadOnly = rapid.Bool().Draw(t, "readOnly")
 		drawWork(t, table, req)
 	case engine.RequestDecline:
 		drawWork(t, table, req)
 	case engine.RequestCommit:
-		req.NoResponse, req.RetainOutcome = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "keep")
+		req.NoResponse, req.RetainOutcome = rapid.Bool().Draw(t, "noResponse"), rapid.Bool().Draw(t, "retainOutcome")
 	case engine.RequestAbort:
-		req.NoResponse, req.WillRetry = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
+		req.NoResponse, req.WillRetry = rapid.Bool().Draw(t, "noResponse"), rapid.Bool().Draw(t, "willRetry")
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		req.From = drawIncarnation(t)
 	}
@@ -125,7 +125,7 @@ func drawSagaRequest(t *rapid.T, table *command.Table) *engine.SagaRequest {
 }
 
 func drawIncarnation(t *rapid.T) topology.IncarnationID {
-	return topology.IncarnationID(rapid.IntRange(0, topology.MaxIncarnationID).Draw(t, "process"))
+	return topology.IncarnationID(rapid.IntRange(0, topology.MaxIncarnationID).Draw(t, "incarnation"))
 }
 
 // drawWork adds work on a few shards to a request. A read-only request gets only reads.
@@ -178,7 +178,7 @@ func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 			resp.Ends = append(resp.Ends, end)
 		}
 	case engine.ResponseCommitted:
-		resp.OutcomeRetained = rapid.Bool().Draw(t, "kept")
+		resp.OutcomeRetained = rapid.Bool().Draw(t, "outcomeRetained")
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt:
 		resp.Round = rapid.Uint32().Draw(t, "round")
 	case engine.ResponseKeyOffered:
@@ -226,7 +226,7 @@ func TestSagaRequestRoundTrip(t *testing.T) {
 		if b := wire.AppendSagaRequest(nil, want); !bytes.Equal(wire.AppendSagaRequest(nil, got), b) {
 			t.Fatalf("with a reused parser: got %+v, want %+v", got, want)
 		}
-		if rapid.Bool().Draw(t, "rest") {
+		if rapid.Bool().Draw(t, "release") {
 			reused.Release()
 		}
 	})
@@ -277,11 +277,11 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 			func(t *rapid.T) []byte { return wire.AppendRequest(nil, drawRequest(t, table)) },
 			func(b []byte) ([]byte, error) { return reencodeRequest(b, table) },
 		},
-		"order": {
+		"saga request": {
 			func(t *rapid.T) []byte { return wire.AppendSagaRequest(nil, drawSagaRequest(t, table)) },
 			func(b []byte) ([]byte, error) { return reencodeSagaRequest(b, table) },
 		},
-		"answer": {func(t *rapid.T) []byte {
+		"saga response": {func(t *rapid.T) []byte {
 			return wire.AppendSagaResponse(nil, drawSagaResponse(t))
 		}, reencodeSagaResponse},
 	} {
@@ -307,7 +307,7 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 	}
 }
 
-// checkStable checks that parsing and re-encoding written yields the same bytes.
+// checkStable checks that parsing and re-encoding the bytes in written yields the same bytes.
 func checkStable(t interface{ Fatalf(string, ...any) }, parse func([]byte) ([]byte, error), written []byte) {
 	reencoded, err := parse(written)
 	if err != nil || !bytes.Equal(reencoded, written) {

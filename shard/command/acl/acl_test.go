@@ -63,7 +63,7 @@ func TestRulesFromNewerVersionArePreserved(t *testing.T) {
 	_ = d.Set("u", []string{"+@all", "-new"})
 	_, d = draftOf(t, older, d.Store("secret"))
 	if d.Set("other", nil) != nil || d.Set("u", []string{"on"}) == nil {
-		t.Error("the older node must be able to change other users, but not this one")
+		t.Error("the older node must be able to change other users, but not u")
 	}
 	users, _ := draftOf(t, newer, d.Store("secret"))
 	if u := users.Find("u"); u.MayRun(newer.ByFullName([]byte("new")), nil) ||
@@ -76,8 +76,8 @@ func TestRulesFromNewerVersionArePreserved(t *testing.T) {
 	}
 }
 
-// A node may skip the epoch in which a user did not exist. That user's clients must not inherit a new user with the
-// same name.
+// A node may never see the epoch between a user's deletion and re-creation. The deleted user's clients must still not
+// inherit the new user's permissions.
 func TestRecreatedUserIsDistinct(t *testing.T) {
 	table := tableOf(t, "get")
 	_, d := draftOf(t, table, Stored{})

@@ -8,11 +8,11 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 )
 
-// Reason is the reason why access is denied. If the selectors deny a command for different reasons, the one with the
-// highest value is reported to the client.
+// Reason identifies why access was denied. If a user's selectors deny a command for different reasons, the highest
+// Reason is reported to the client.
 type Reason uint8
 
-// The reasons.
+// The possible outcomes of an access check.
 const (
 	Allowed Reason = iota
 	DeniedCommand
@@ -24,13 +24,13 @@ const (
 // String returns the reason as ACL LOG shows it.
 func (r Reason) String() string { return [...]string{"", "command", "key", "channel", "auth"}[r] }
 
-// maxObject is the length in bytes to which a Denial truncates a key or channel name.
-const maxObject = 1024
+// maxObjectLen is the length in bytes to which a Denial truncates a key or channel name.
+const maxObjectLen = 1024
 
 // Denial explains why a user may not run a command. The zero value means that the command is allowed.
 type Denial struct {
 	Reason Reason
-	Object string // the full name of the command, the key or the channel
+	Object string // the denied command's full name, or the denied key or channel
 }
 
 // Check returns why the user may not run a command, or the zero Denial if it is allowed. args is the whole command and
@@ -50,7 +50,7 @@ func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPo
 	if worst == DeniedCommand {
 		return Denial{worst, info.FullName}
 	}
-	return Denial{worst, string(args[worstPos][:min(len(args[worstPos]), maxObject)])}
+	return Denial{worst, string(args[worstPos][:min(len(args[worstPos]), maxObjectLen)])}
 }
 
 // MayRun reports whether the user may run a command, without checking its keys or channels. args need not satisfy the
@@ -136,18 +136,19 @@ func (s *Selector) mayReadAll() bool {
 		slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&read != 0 })
 }
 
-// mayUseChannel reports whether the selector allows a channel or pattern. A pattern is allowed only if the selector has
-// an identical one.
+// mayUseChannel reports whether the selector allows a channel or, if pattern is true, a channel pattern. A pattern is
+// allowed only if the selector allows all channels or lists exactly the same pattern.
 func (s *Selector) mayUseChannel(name []byte, pattern bool) bool {
 	return s.allChannels || slices.ContainsFunc(s.channels, func(c string) bool {
 		return pattern && c == string(name) || !pattern && glob.Match([]byte(c), name, false)
 	})
 }
 
-// keysOf appends the keys of a command. Key specs look for a keyword without parsing the options before it, so a client
-// can hide a key from them, as in GEORADIUS … STORE mine STORE yours. Such commands are parsed here as well.
+// keysOf appends the positions of a command's keys to keys. Key specs search for a keyword without parsing the options
+// before it, so a client could hide a key from the ACL check, as in GEORADIUS … STORE mine STORE yours. keysOf
+// therefore also parses the options of the commands in keyOptions.
 func keysOf(info *command.Info, args [][]byte, keys []command.KeyPos) []command.KeyPos {
-	keys, _ = command.Keys(info, args, keys) // on error, it still returns all keys that the command could use
+	keys, _ = command.Keys(info, args, keys) // even on error, Keys returns every key that the command could use
 	if info.KeyPos > 0 {
 		return keys
 	}

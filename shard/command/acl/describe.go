@@ -13,7 +13,8 @@ func (s *Selector) Commands() string { return s.commandRules }
 // Keys returns the rules for the selector's keys, separated by spaces.
 func (s *Selector) Keys() string { return s.keyRules("~") }
 
-// keyRules implements Keys. star is the prefix for a "*" pattern with both read and write permission.
+// keyRules returns the selector's key rules. star is the prefix to print before a "*" pattern that has both read and
+// write permission.
 func (s *Selector) keyRules(star string) string {
 	if s.allKeys {
 		return "~*"
@@ -42,7 +43,7 @@ func (s *Selector) Channels() string {
 
 // rules returns the rules that turn an empty selector into s.
 func (s *Selector) rules() string {
-	// "~*" is avoided because no pattern may follow it.
+	// Write a "*" pattern as "%RW~*". "~*" would be parsed as allkeys, after which no further pattern is accepted.
 	parts := []string{s.keyRules("%RW~"), "resetchannels", s.Channels(), s.commandRules}
 	if s.allChannels {
 		parts[1] = ""
@@ -57,8 +58,8 @@ func sign(allowed bool) string {
 	return "-"
 }
 
-// describe computes a short list of rules that yields the selector's commands. Tools compare this text, so it matches
-// Redis 7.0: first +@all or -@all, then the closest categories, then individual commands.
+// describe sets s.commandRules to a short list of rules that yields the selector's commands. Tools compare this text,
+// so it matches Redis 7.0: first +@all or -@all, then the best-matching categories, then individual commands.
 func (s *Selector) describe(table *command.Table) {
 	base := s.commands.hasFutureCommands()
 	rules := []string{sign(base) + "@all"}
@@ -70,12 +71,13 @@ func (s *Selector) describe(table *command.Table) {
 	for i := range categories {
 		categories[i] = InCategory(table, 1<<i)
 	}
-	rest := s.commands
-	for best := closestCategory(categories, &rest, base); best >= 0; best = closestCategory(categories, &rest, base) {
+	remaining := s.commands
+	for best := closestCategory(categories, &remaining, base); best >= 0; best = closestCategory(categories, &remaining,
+		base) {
 		rules = append(rules, sign(!base)+"@"+command.CategoryNames()[best])
 		for _, info := range categories[best] {
 			covered.set(info, !base)
-			rest.set(info, base)
+			remaining.set(info, base)
 		}
 	}
 	for _, info := range table.All() {
@@ -93,8 +95,9 @@ func (s *Selector) describe(table *command.Table) {
 	s.commandRules = strings.Join(rules, " ")
 }
 
-// closestCategory considers the categories in which most commands differ from base, and returns the index of the one
-// with the fewest exceptions, preferring larger categories. It returns -1 if there is none.
+// closestCategory returns the index of the category that best describes how set deviates from base, the default
+// permission. A category qualifies if most of its commands deviate. The one with the fewest exceptions wins, and ties
+// go to the larger category. The result is -1 if no category qualifies.
 func closestCategory(categories [][]*command.Info, set *commandSet, base bool) int {
 	best, fewest := -1, 0
 	for i, list := range categories {

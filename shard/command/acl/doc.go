@@ -2,6 +2,6 @@
 // commands.
 //
 // User and Users are immutable. A change produces a new value, so they can be read from any goroutine without locking.
-// The package uses no clock, randomness or files. Users have two text forms: the one used by ACL LIST and ACL files
-// (see User.Line), and the one kept in the catalog (see Stored).
+// The package uses no clock, randomness or files. Users have two text formats: one for ACL LIST and ACL files (see
+// User.Line), and one for the catalog (see Stored).
 package acl

@@ -7,22 +7,22 @@ import (
 )
 
 // File returns the users in ACL file format.
-func (us *Users) File() string { return file(us.byName) }
+func (us *Users) File() string { return formatFile(us.byName) }
 
 // File returns the draft's users in ACL file format.
-func (d *Draft) File() string { return file(d.byName) }
+func (d *Draft) File() string { return formatFile(d.byName) }
 
-func file(byName map[string]*User) string {
+func formatFile(byName map[string]*User) string {
 	var b strings.Builder
-	for _, u := range sorted(byName) {
+	for _, u := range sortedUsers(byName) {
 		b.WriteString(u.Line() + "\n")
 	}
 	return b.String()
 }
 
 // Load replaces all users with those in an ACL file. If the file does not define the default user, that user is
-// unrestricted and has the password of requirepass. The error lists every invalid line along with the file's name, and
-// never contains a password. Rules for commands of a newer Redis or Valkey are ignored; see Skipped.
+// unrestricted and uses the requirepass password. The error lists every invalid line along with the file's name, and
+// never contains a password. Rules that name commands from newer Redis or Valkey versions are ignored; see Skipped.
 func (d *Draft) Load(name, text string) error {
 	clear(d.byName)
 	d.skipped = nil
@@ -39,7 +39,7 @@ func (d *Draft) Load(name, text string) error {
 		return errors.New(strings.Join(problems, " "))
 	}
 	if d.byName[DefaultName] == nil {
-		d.byName[DefaultName] = withPassword(unrestricted(DefaultName), d.base.RequirePass)
+		d.byName[DefaultName] = withPassword(unrestrictedUser(DefaultName), d.base.RequirePass)
 	}
 	return nil
 }

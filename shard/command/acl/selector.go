@@ -134,7 +134,7 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 	return nil
 }
 
-// spaces holds the characters that separate rules, which names and patterns therefore must not contain.
+// spaces holds the characters that separate rules. Names and patterns must not contain them.
 const spaces = " \t\n\v\f\r\x00"
 
 var permissions = map[string]permission{

@@ -14,8 +14,9 @@ import (
 // Stored is the form in which the catalog stores users. The zero value contains only the default user, who is
 // unrestricted and needs no password.
 type Stored struct {
-	// Text holds the epoch and the secret on its first line. Each further line describes a user: Created, LoginRules
-	// and the rules of each selector, separated by tabs. Unlike an ACL file, this format can represent every pattern.
+	// Text holds the epoch and the secret on its first line. Each subsequent line describes one user with tab-separated
+	// fields: Created, LoginRules, and the rules of each selector. Unlike an ACL file, this format can represent every
+	// pattern.
 	Text string
 	// RequirePass is the default user's only password, unless Superseded is set. If it is empty, any password is
 	// accepted.
@@ -31,11 +32,11 @@ func (s Stored) SameUsers(other Stored) bool {
 	return s == other
 }
 
-// Store returns the draft's users in stored form. random becomes their secret if they have none yet, and must not
-// contain spaces.
+// Store returns the draft's users in stored form. If no signing secret has been stored yet, random becomes the secret.
+// It must not contain spaces.
 func (d *Draft) Store(random string) Stored {
 	b := fmt.Appendf(nil, "%d %s", d.base.Epoch+1, cmp.Or(d.base.secret, random))
-	for _, u := range sorted(d.byName) {
+	for _, u := range sortedUsers(d.byName) {
 		b = fmt.Appendf(b, "\n%d\t%s", u.Created, u.LoginRules())
 		for _, s := range u.Selectors {
 			b = append(append(b, '\t'), s.rules()...)
@@ -47,7 +48,7 @@ func (d *Draft) Store(random string) Stored {
 // Read parses stored users. A user that cannot be parsed is disabled, loses all permissions and is named in the error.
 // The returned Users are valid even if there is an error.
 func Read(table *command.Table, s Stored) (*Users, error) {
-	us := &Users{Stored: s, Default: unrestricted(DefaultName), byName: map[string]*User{}}
+	us := &Users{Stored: s, Default: unrestrictedUser(DefaultName), byName: map[string]*User{}}
 	var errs error
 	if s.Text != "" {
 		lines := strings.Split(s.Text, "\n")
@@ -55,11 +56,11 @@ func Read(table *command.Table, s Stored) (*Users, error) {
 		for _, line := range lines[1:] {
 			u, err := readUser(table, line)
 			if err != nil {
-				u, errs = disabled(u.Name), errors.Join(errs, fmt.Errorf("user %q: %w", u.Name, err))
+				u, errs = disabledUser(u.Name), errors.Join(errs, fmt.Errorf("user %q: %w", u.Name, err))
 			}
 			us.byName[u.Name] = u
 		}
-		us.Default = cmp.Or(us.byName[DefaultName], disabled(DefaultName))
+		us.Default = cmp.Or(us.byName[DefaultName], disabledUser(DefaultName))
 	}
 	if !s.Superseded || s.Text == "" {
 		withPassword(us.Default, s.RequirePass)
@@ -68,14 +69,15 @@ func Read(table *command.Table, s Stored) (*Users, error) {
 	return us, errs
 }
 
-func disabled(name string) *User {
+func disabledUser(name string) *User {
 	return &User{Name: name, Restricted: true, Selectors: []*Selector{{commandRules: "-@all"}}}
 }
 
-// withPassword gives a newly created user the password of requirepass and returns the user.
+// withPassword makes password the only password of the newly created user u, and returns u. As with requirepass, an
+// empty password means that none is required.
 func withPassword(u *User, password string) *User {
 	if u.noPass, u.Passwords = password == "", nil; !u.noPass {
-		u.Passwords = []string{hash(password)}
+		u.Passwords = []string{hashPassword(password)}
 	}
 	return u
 }

@@ -26,7 +26,7 @@ var unsupportedCommands = strings.Fields(`
 // modulePrefixes are the command prefixes of the modules that ship with Redis 8.
 var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}
 
-// isUnsupported reports whether a rule allows or denies something that only newer servers have. Such a rule can be
+// isUnsupported reports whether a rule names a command or category that only newer servers have. Such a rule can be
 // skipped safely, because the command cannot be run here anyway. Other unknown names remain errors, because a
 // misspelled "-flushall" must not leave the command allowed.
 func isUnsupported(rule string) bool {
@@ -55,6 +55,6 @@ func (d *Draft) dropUnsupported(user string, rules []string) (kept []string) {
 	return kept
 }
 
-// Skipped returns the rules that the last call of Load left out because they name commands of a newer Redis or Valkey.
-// Each element is a user's name and a rule, separated by a space.
+// Skipped returns the rules that the last call to Load ignored because they name commands from newer Redis or Valkey
+// versions. Each element is a user name and a rule, separated by a space.
 func (d *Draft) Skipped() []string { return d.skipped }

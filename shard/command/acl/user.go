@@ -10,14 +10,15 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// DefaultName is the name of the user of clients that have not logged in. That user always exists.
+// DefaultName is the name of the default user, which applies to clients that have not logged in. That user always
+// exists.
 const DefaultName = "default"
 
 // User holds a user's name, passwords and permissions. Callers must not modify it.
 type User struct {
 	Name string
-	// Created is the epoch of Users in which the user was created, or 0 for the default user. It distinguishes the user
-	// from a deleted one with the same name.
+	// Created is the Users.Epoch at which the user was created, or 0 for the default user. It distinguishes the user
+	// from a deleted user of the same name.
 	Created uint64
 	// Restricted reports whether any command, key or channel might be denied. Check can be skipped for unrestricted
 	// users.
@@ -27,7 +28,7 @@ type User struct {
 	// Passwords are SHA-256 hashes in hexadecimal.
 	Passwords []string
 
-	on, noPass         bool
+	enabled, noPass    bool
 	sanitize           string // the last sanitize-payload rule; for display only, because payloads are always checked
 	hasUnknownCommands bool   // the rules name commands that this version does not support
 }
@@ -35,14 +36,14 @@ type User struct {
 var (
 	// Node is the user for operations that a node performs on its own behalf. It is unrestricted and is not part of any
 	// Users.
-	Node = unrestricted("(superuser)")
+	Node = unrestrictedUser("(superuser)")
 	// Nobody replaces a client's user when that user is deleted. It has no permissions.
 	Nobody = &User{Name: "(deleted)", Restricted: true}
 )
 
-func unrestricted(name string) *User {
+func unrestrictedUser(name string) *User {
 	all := &Selector{commands: allCommands, allKeys: true, allChannels: true, commandRules: "+@all"}
-	return &User{Name: name, on: true, noPass: true, Selectors: []*Selector{all}}
+	return &User{Name: name, enabled: true, noPass: true, Selectors: []*Selector{all}}
 }
 
 // RuleContext holds the state on which the meaning of ACL rules depends.
@@ -74,7 +75,7 @@ func (u *User) apply(rc RuleContext, rule string) error {
 	switch word := strings.ToLower(rule); {
 	case word == "":
 	case word == "on" || word == "off":
-		u.on = word == "on"
+		u.enabled = word == "on"
 	case word == "nopass" || word == "resetpass":
 		u.noPass, u.Passwords = word == "nopass", nil
 	case word == "sanitize-payload" || word == "skip-sanitize-payload":
@@ -85,7 +86,7 @@ func (u *User) apply(rc RuleContext, rule string) error {
 		*u = *rc.newUser(u.Name, u.Created)
 		u.sanitize = "sanitize-payload"
 	case rule[0] == '>' || rule[0] == '<':
-		return u.setPassword(hash(rule[1:]), rule[0] == '>')
+		return u.setPassword(hashPassword(rule[1:]), rule[0] == '>')
 	case rule[0] == '#' || rule[0] == '!':
 		return u.setPassword(rule[1:], rule[0] == '#')
 	case rule[0] == '(' && rule[len(rule)-1] == ')':
@@ -123,7 +124,7 @@ func joinSelectors(args []string) (rules []string, unmatched string) {
 	return rules, ""
 }
 
-func hash(password string) string {
+func hashPassword(password string) string {
 	sum := sha256.Sum256([]byte(password))
 	return hex.EncodeToString(sum[:])
 }
@@ -149,7 +150,7 @@ func (u *User) accepts(hashed string) bool {
 	for _, p := range u.Passwords {
 		same |= subtle.ConstantTimeCompare([]byte(p), []byte(hashed))
 	}
-	return u.on && (u.noPass || same == 1)
+	return u.enabled && (u.noPass || same == 1)
 }
 
 // NoPass reports whether the user accepts any password.
@@ -158,7 +159,7 @@ func (u *User) NoPass() bool { return u.noPass }
 // Flags returns the rules that ACL GETUSER shows as flags.
 func (u *User) Flags() []string {
 	flags := []string{"off"}
-	if u.on {
+	if u.enabled {
 		flags[0] = "on"
 	}
 	if u.noPass {

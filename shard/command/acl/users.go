@@ -38,33 +38,35 @@ func (us *Users) Current(u *User) *User {
 }
 
 // All returns the users, sorted by name.
-func (us *Users) All() []*User { return sorted(us.byName) }
+func (us *Users) All() []*User { return sortedUsers(us.byName) }
 
-func sorted(byName map[string]*User) []*User {
+func sortedUsers(byName map[string]*User) []*User {
 	return slices.SortedFunc(maps.Values(byName), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // NoAuthRequired reports whether clients can run commands without logging in.
-func (us *Users) NoAuthRequired() bool { return us.Default.on && us.Default.noPass }
+func (us *Users) NoAuthRequired() bool { return us.Default.enabled && us.Default.noPass }
 
 // Authenticate returns the named user if it is enabled and accepts password, and nil otherwise.
 func (us *Users) Authenticate(name, password string) *User {
-	hashed := hash(password) // hash even for an unknown name, so that timing does not reveal which users exist
+	hashed := hashPassword(password) // hash even for an unknown name, so that timing does not reveal which users exist
 	if u := us.byName[name]; u != nil && u.accepts(hashed) {
 		return u
 	}
 	return nil
 }
 
-// SigningKey returns the key that signs a user's login tokens. It changes with the user's passwords. clusterKey must be
-// the same on all nodes and unknown to clients, because otherwise a forged token would test a guessed password.
+// SigningKey returns the key that signs a user's login tokens. The key changes whenever the user's passwords do.
+// clusterKey must be the same on all nodes. It must also be kept from clients, who could otherwise test password
+// guesses by forging tokens.
 func (us *Users) SigningKey(clusterKey []byte, u *User) []byte {
 	mac := hmac.New(sha256.New, clusterKey)
 	fmt.Fprintf(mac, "%q %q %d %q", us.secret, u.Name, u.Created, u.LoginRules())
 	return mac.Sum(nil)
 }
 
-// Draft is the next epoch of Users, under construction. It must not be stored after any of its methods has failed.
+// Draft accumulates changes that will become the next epoch of Users. If any of its methods fails, the draft must be
+// discarded.
 type Draft struct {
 	rules   RuleContext
 	base    *Users
@@ -81,11 +83,12 @@ const (
 	errName      ruleError = "Usernames can't contain spaces or null characters"
 	errDefault   ruleError = "The 'default' user cannot be removed"
 	errTooMany   ruleError = "Too many ACL rules for one user"
-	maxRules               = 4096 // per user and call, because patterns are compared pairwise
+	maxRules               = 4096 // per user and call; bounds the pairwise comparison of patterns
 	maxSelectors           = 256  // per user, because a command may be checked against all of them
 )
 
-// maxUserName limits a user's name, in bytes, because CLIENT LIST, ACL LOG and requests to other nodes repeat it.
+// maxUserName is the maximum length of a user name in bytes. The limit exists because the name is included in CLIENT
+// LIST, ACL LOG and requests to other nodes.
 const maxUserName = 1024
 
 var errLongName = ruleError(fmt.Sprintf("Usernames can't be longer than %d bytes", maxUserName))
@@ -113,11 +116,12 @@ func (d *Draft) Set(name string, args []string) error {
 	return nil
 }
 
-// maxRuleBytes limits the size of the rules in one ACL SETUSER, apart from passwords, which are hashed.
+// maxRuleBytes limits the total size of the rules in one ACL SETUSER. Passwords do not count, because only their hashes
+// are kept.
 const maxRuleBytes = 1 << 20
 
-// tooExpensive reports whether comparing the patterns of these rules with each other would take too long. A selector
-// counts as one rule in applyRules, so the rules in all selectors are counted here.
+// tooExpensive reports whether the pairwise comparison of the patterns in rules would take too long. It counts the
+// rules inside selectors, because applyRules counts each selector as a single rule.
 func tooExpensive(rules []string) bool {
 	size, inSelectors := 0, 0
 	for _, rule := range rules {

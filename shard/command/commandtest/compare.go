@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// CompareRecorded checks that table gives the same COMMAND INFO and COMMAND DOCS replies as redis-server 7.0.15 for
-// each of its commands. Commands that table lacks are ignored. allowed lists the intentional differences, as a map from
-// full command name to reason. A listed command that does not differ is also an error, which keeps the list accurate.
+// CompareRecorded checks that every command in table has the same COMMAND INFO and COMMAND DOCS replies as in
+// redis-server 7.0.15. Commands that table lacks are ignored. allowed lists the intentional differences, as a map from
+// full command name to reason. To keep that list accurate, the test also fails if a listed command does not differ.
 func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]string) {
 	t.Helper()
 	info, docs := recordings(t)
@@ -82,7 +82,7 @@ func withoutMissing(v Value, table Recording) Value {
 	return v
 }
 
-// replyForAll calls write for all commands and returns the parsed RESP3 reply.
+// replyForAll calls write with no command names, which selects all commands, and returns the parsed RESP3 reply.
 func replyForAll(t testing.TB, write func(*reply.Writer, [][]byte)) Value {
 	t.Helper()
 	w := &reply.Writer{Proto: reply.RESP3}

@@ -20,8 +20,8 @@ const mask = "…"
 // proseKeys lists the map keys whose values are prose.
 var proseKeys = []string{"summary", "complexity", "notes", "replaced_by"}
 
-// Recording maps the full name of each command to its recorded value. The value of a container lists only the names of
-// its subcommands, which have entries of their own.
+// Recording maps the full name of each command to its recorded value. The value of a container command lists only the
+// names of its subcommands, which have entries of their own.
 type Recording map[string]Value
 
 // infoSubs is the index of the subcommands in a COMMAND INFO entry.

@@ -34,8 +34,8 @@ func TestRewrite(t *testing.T) {
 	writeFile(t, transcript, b.String())
 }
 
-// transcript is a file of raw replies in both protocol versions, with one line for each request and one for its reply.
-// The notes of key specs are removed.
+// transcript is the file of recorded raw replies in both protocol versions. Each request takes one line, and its reply
+// the next. The notes of key specs are removed.
 const transcript = "testdata/transcript.txt"
 
 func quoteArgs(args []string) string {
@@ -46,8 +46,8 @@ func quoteArgs(args []string) string {
 	return strings.Join(quoted, " ")
 }
 
-// TestRoundTrip verifies that a table built from the recordings reproduces them, which shows that the writers, implied
-// categories and legacy key ranges match Redis.
+// TestRoundTrip verifies that a table built from the recordings reproduces them. This shows that the reply writers,
+// implied categories and legacy key ranges match Redis.
 func TestRoundTrip(t *testing.T) {
 	table, err := command.NewTable(Specs(t))
 	if err != nil {

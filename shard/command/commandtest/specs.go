@@ -128,7 +128,7 @@ func argsOf(v Value) (args []command.Arg) {
 	return args
 }
 
-// flagByName returns the flag for which names yields name, or 0.
+// flagByName returns the single flag with the given name, or 0. names is the flag type's AppendNames method.
 func flagByName[F ~uint16 | ~uint32](name string, names func(F, []string) []string) F {
 	for flag := F(1); flag != 0; flag <<= 1 {
 		if slices.Contains(names(flag, nil), name) {

@@ -26,8 +26,8 @@ func requests() [][]string {
 	return all
 }
 
-// requestLines covers reply formats and errors. It avoids prose, which Troupe words itself, and lists whose order
-// redis-server does not keep stable.
+// requestLines lists requests that exercise reply formats and errors. It avoids replies that contain prose, which
+// differs in Troupe, and lists that redis-server returns in an unstable order.
 const requestLines = `
 COMMAND COUNT
 COMMAND INFO get

@@ -47,7 +47,7 @@ func (v Value) append(b *strings.Builder) {
 		b.WriteByte(v.Kind)
 		b.WriteString(quoteIfNeeded(v.Text))
 	default:
-		b.WriteString(opening[v.Kind])
+		b.WriteString(openBrackets[v.Kind])
 		for i, elem := range v.Elems {
 			if i > 0 {
 				b.WriteByte(' ')
@@ -58,7 +58,7 @@ func (v Value) append(b *strings.Builder) {
 	}
 }
 
-var opening = map[byte]string{'*': "[", '~': "~[", '%': "%["}
+var openBrackets = map[byte]string{'*': "[", '~': "~[", '%': "%["}
 
 func quoteText(s string) string {
 	if s == mask {
@@ -115,12 +115,12 @@ func ParseText(s string) (Value, error) {
 }
 
 func parseText(s string) (Value, string, error) {
-	for kind, open := range opening {
+	for kind, open := range openBrackets {
 		if rest, ok := strings.CutPrefix(s, open); ok {
 			return parseTextElems(kind, rest)
 		}
 	}
-	if s != "" && (s[0] == '+' || s[0] == '-') && !isDigit(s[1:]) {
+	if s != "" && (s[0] == '+' || s[0] == '-') && !startsWithDigit(s[1:]) {
 		text, rest, err := parseWord(s[1:])
 		return Value{Kind: s[0], Text: text}, rest, err
 	}
@@ -135,7 +135,7 @@ func parseText(s string) (Value, string, error) {
 	return Value{Kind: ':', Text: text}, rest, err
 }
 
-func isDigit(s string) bool { return s != "" && s[0] >= '0' && s[0] <= '9' }
+func startsWithDigit(s string) bool { return s != "" && s[0] >= '0' && s[0] <= '9' }
 
 func parseWord(s string) (word, rest string, err error) {
 	if strings.HasPrefix(s, `"`) {

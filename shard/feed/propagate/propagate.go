@@ -27,14 +27,14 @@ type call struct {
 // rule determines which commands are emitted for a call that has changed data.
 type rule struct {
 	emit func(c *call)
-	// detailed means that emit needs to know which keys and parts have changed.
+	// detailed means that emit needs the lists of changed keys and stream parts; see feed.Touched.
 	detailed bool
 	// always means that emit is called even if nothing has changed.
 	always bool
 }
 
-// Handlers wraps the handlers in plain, which are indexed by the table's IDs, so that they report to their shard's
-// feed. The result may be used by only one shard.
+// Handlers returns a copy of plain in which the handlers report their changes to the shard's feed. plain is indexed by
+// the table's command IDs. The result must not be shared between shards.
 func Handlers(table *command.Table, plain []engine.Handler) []engine.Handler {
 	wrapped, scratch := slices.Clone(plain), &call{}
 	for _, info := range table.All() {
@@ -56,9 +56,9 @@ func ruleOf(info *command.Info) rule {
 		return r
 	}
 	if info.Flags&command.Internal != 0 {
-		return rule{emit: changedKeys, detailed: true}
+		return rule{emit: emitChangedKeys, detailed: true}
 	}
-	return rule{emit: verbatim}
+	return rule{emit: emitVerbatim}
 }
 
 // run executes the command and propagates its changes. If the command panics, its changes stay unpropagated, which
@@ -68,14 +68,14 @@ func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.Detailed = r.detailed
 	start, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
-	// Redis also propagates a write that leaves the value as it was.
+	// As in Redis, a write is propagated even if it leaves the value unchanged.
 	isWrite := r.always || ctx.Engine().Changes > changes+c.Expired
 	switch failed := ctx.Out.Errs > errs; {
 	case ctx.Out.Exceeded(): // the reply is incomplete, and the saga will be rolled back
 	case c.Count == 0 && (failed || !isWrite):
 	case failed: // the command failed after a partial change
 		c.Keys = append(c.Keys, c.key)
-		changedKeys(c)
+		emitChangedKeys(c)
 	default:
 		c.reply = ctx.Out.Buf[start:]
 		r.emit(c)
@@ -91,22 +91,23 @@ func (c *call) emit(name string, args ...[]byte) {
 // record returns the key's record, or 0 if the key no longer exists.
 func (c *call) record() data.Ref { return c.ks.PeekIncludingExpired(&c.key) }
 
-func verbatim(c *call) { c.Add(feed.Plain, c.key.DB, c.name, c.args[1:]...) }
+func emitVerbatim(c *call) { c.Add(feed.Plain, c.key.DB, c.name, c.args[1:]...) }
 
-// changedKeys sends the full value of each changed key.
-func changedKeys(c *call) {
+// emitChangedKeys emits the full value of each changed key.
+func emitChangedKeys(c *call) {
 	if c.Databases {
 		c.Break(feed.ErrUnpropagated)
 	}
 	for _, c.key = range c.Keys {
-		wholeKey(c)
+		emitWholeKey(c)
 	}
 }
 
-func wholeKey(c *call) { restore(c, []byte("REPLACE")) }
+func emitWholeKey(c *call) { emitRestore(c, []byte("REPLACE")) }
 
-// restore sends the current value of the call's key as a RESTORE with the given options.
-func restore(c *call, options ...[]byte) {
+// emitRestore emits the current value of the call's key as a RESTORE with the given options, or a DEL if the key no
+// longer exists.
+func emitRestore(c *call, options ...[]byte) {
 	r := c.record()
 	if r == 0 {
 		c.emit("DEL")
@@ -117,14 +118,14 @@ func restore(c *call, options ...[]byte) {
 	for hasMore := rest != nil; hasMore; {
 		value, hasMore = e.More(value, rest, math.MaxInt32)
 	}
-	args := append([][]byte{integer(c.ks.Expiry(r)), rdb.AppendFooter(value)}, options...)
+	args := append([][]byte{formatInt(c.ks.Expiry(r)), rdb.AppendFooter(value)}, options...)
 	if c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("ABSTTL")) {
 		args = append(args, []byte("ABSTTL"))
 	}
 	c.emit("RESTORE", args...)
 }
 
-func integer(n int64) []byte { return num.AppendInt(nil, n) }
+func formatInt(n int64) []byte { return num.AppendInt(nil, n) }
 
 // isKeyword returns a function that matches keyword, ignoring case. keyword must be in upper case.
 func isKeyword(keyword string) func([]byte) bool {

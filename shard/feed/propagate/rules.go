@@ -19,20 +19,20 @@ var rules = map[string]rule{
 	"psetex":       {emit: setWithExpiry(3)},
 	"getset":       {emit: renamedTo("SET", 2, feed.Plain)},
 	"getdel":       {emit: renamedTo("DEL", 1, feed.Plain)},
-	"getex":        {emit: expiry},
-	"expire":       {emit: expiry},
-	"pexpire":      {emit: expiry},
-	"expireat":     {emit: expiry},
-	"pexpireat":    {emit: expiry},
-	"incrbyfloat":  {emit: func(c *call) { c.emit("SET", bulks(c.reply)[0], []byte("KEEPTTL")) }},
-	"hincrbyfloat": {emit: func(c *call) { c.emit("HSET", c.args[2], bulks(c.reply)[0]) }},
-	"spop":         {emit: func(c *call) { c.emit("SREM", bulks(c.reply)...) }},
+	"getex":        {emit: emitExpiry},
+	"expire":       {emit: emitExpiry},
+	"pexpire":      {emit: emitExpiry},
+	"expireat":     {emit: emitExpiry},
+	"pexpireat":    {emit: emitExpiry},
+	"incrbyfloat":  {emit: func(c *call) { c.emit("SET", bulkStrings(c.reply)[0], []byte("KEEPTTL")) }},
+	"hincrbyfloat": {emit: func(c *call) { c.emit("HSET", c.args[2], bulkStrings(c.reply)[0]) }},
+	"spop":         {emit: func(c *call) { c.emit("SREM", bulkStrings(c.reply)...) }},
 	"xadd":         {emit: func(c *call) { c.emit("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
 	"xtrim":        {emit: func(c *call) { c.emit("XTRIM", streamOf(c).ExactTrimArgs()...) }},
-	"xclaim":       {emit: delivered, detailed: true},
-	"xautoclaim":   {emit: delivered, detailed: true},
-	"~xreadgroup":  {emit: delivered, detailed: true},
-	"~xserve":      {emit: delivered, detailed: true},
+	"xclaim":       {emit: emitDeliveries, detailed: true},
+	"xautoclaim":   {emit: emitDeliveries, detailed: true},
+	"~xreadgroup":  {emit: emitDeliveries, detailed: true},
+	"~xserve":      {emit: emitDeliveries, detailed: true},
 
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
 	"~setrawstring": {emit: renamedTo("SET", 2, feed.Plain)},
@@ -56,13 +56,13 @@ var rules = map[string]rule{
 	"~load":        {emit: afterLoad, always: true},
 }
 
-// renamedTo returns a rule that propagates a command under another name, with its first n arguments.
+// renamedTo returns an emit function that propagates a command under another name, keeping its first n arguments.
 func renamedTo(name string, n int, flag feed.Flag) func(*call) {
 	return func(c *call) { c.Add(flag, c.key.DB, name, c.args[1:1+n]...) }
 }
 
-// bulks returns the bulk strings in a reply.
-func bulks(b []byte) (values [][]byte) {
+// bulkStrings returns the bulk strings in a reply.
+func bulkStrings(b []byte) (values [][]byte) {
 	for len(b) > 0 {
 		var v reply.Value
 		if v, b = reply.Parse(b); v.Kind == '$' {
@@ -75,7 +75,7 @@ func bulks(b []byte) (values [][]byte) {
 func setString(c *call) {
 	switch options := c.args[3:]; {
 	case len(options) == 0:
-		verbatim(c)
+		emitVerbatim(c)
 	case c.ks.Expiry(c.record()) != 0 && !slices.ContainsFunc(options, isKeyword("KEEPTTL")):
 		setWithExpiry(2)(c)
 	default:
@@ -83,27 +83,28 @@ func setString(c *call) {
 	}
 }
 
-// setWithExpiry returns the rule for a command that sets a string and a time to live. value is the position of the
-// string among the arguments.
+// setWithExpiry returns the emit function for a command that sets a string and a time to live. valuePos is the position
+// of the string among the arguments.
 func setWithExpiry(valuePos int) func(*call) {
-	return func(c *call) { c.emit("SET", c.args[valuePos], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
+	return func(c *call) { c.emit("SET", c.args[valuePos], []byte("PXAT"), formatInt(c.ks.Expiry(c.record()))) }
 }
 
-func expiry(c *call) {
+func emitExpiry(c *call) {
 	switch r := c.record(); {
 	case r == 0:
 		c.emit("DEL")
 	case c.ks.Expiry(r) == 0:
 		c.emit("PERSIST")
 	case c.name == "GETEX":
-		c.emit("PEXPIREAT", integer(c.ks.Expiry(r)))
+		c.emit("PEXPIREAT", formatInt(c.ks.Expiry(r)))
 	default:
-		c.emit("PEXPIREAT", append([][]byte{integer(c.ks.Expiry(r))}, c.args[3:]...)...)
+		c.emit("PEXPIREAT", append([][]byte{formatInt(c.ks.Expiry(r))}, c.args[3:]...)...)
 	}
 }
 
-// pop returns the rule for a step whose arguments are a key, the end to pop from and an optional count. With a count,
-// the step replies with the key and an array of the popped elements.
+// pop returns the emit function for a pop step. The step's arguments are a key, the end to pop from and an optional
+// count. It is propagated as the command ifMatch if its second argument equals end, and as otherwise if not. With a
+// count, the step's reply holds the key and an array of the popped elements.
 func pop(end, ifMatch, otherwise string) func(*call) {
 	return func(c *call) {
 		name := otherwise
@@ -117,7 +118,7 @@ func pop(end, ifMatch, otherwise string) func(*call) {
 		_, rest := reply.Parse(c.reply)
 		_, rest = reply.Parse(rest)
 		popped, _ := reply.Parse(rest)
-		c.emit(name, integer(int64(popped.Len)))
+		c.emit(name, formatInt(int64(popped.Len)))
 	}
 }
 
@@ -145,20 +146,20 @@ func extendSortedSet(c *call) {
 // afterImportChunk sends the key after the last ~importchunk step, which is the one with an event argument.
 func afterImportChunk(c *call) {
 	if len(c.args) > 3 {
-		wholeKey(c)
+		emitWholeKey(c)
 	}
 }
 
-// afterLoad sends the key after the last ~load step, which is the one with the options of RESTORE.
+// afterLoad emits the whole key after the last ~load step. Only the last step carries the RESTORE options.
 func afterLoad(c *call) {
 	if len(c.args) >= 5 {
-		restore(c, c.args[5:]...)
+		emitRestore(c, c.args[5:]...)
 	}
 }
 
 func streamOf(c *call) *stream.Stream { return c.ks.Object(c.record()).(*stream.Stream) }
 
-func delivered(c *call) {
+func emitDeliveries(c *call) {
 	streamOf(c).PropagateDeliveries(c.key.Name, c.Parts, func(name string, args ...[]byte) {
 		c.Add(feed.Plain, c.key.DB, name, args...)
 	})

@@ -19,8 +19,8 @@ type Branch struct {
 // recorders is shared by all shards, so that a saga that visits many shards finds its recorder in the CPU cache.
 var recorders = sync.Pool{New: func() any { return keyspace.NewDetachedRecorder(nil) }}
 
-// BeginSaga attributes subsequent changes to the saga that will be passed to EndSaga. It first appends a record of
-// earlier changes, because making a record reads the current values of its keys, which would later include the saga's
+// BeginSaga attributes subsequent changes to the saga that will be passed to EndSaga. It first logs any earlier
+// changes. A record is built from the current values of its keys, so logging them later could include the saga's
 // uncommitted changes.
 func (s *Shard) BeginSaga() {
 	s.AppendRecord()
@@ -83,8 +83,9 @@ func (b *Branch) unlink(s *Shard) {
 	b.saga, b.prev, b.next = nil, nil, nil
 }
 
-// Prefetch starts loading the memory that EndSaga or Commit needs, depth pointers away from the engine. depth starts at
-// 1. The caller must already have prefetched the lower depths and b, which may be nil.
+// Prefetch starts loading one level of the memory that EndSaga or Commit needs. depth, starting at 1, is the number of
+// pointers between the engine and that level. The caller must already have prefetched the lower depths and b itself. b
+// may be nil.
 func (b *Branch) Prefetch(s *Shard, depth int) {
 	switch {
 	case depth == 1:

@@ -28,7 +28,7 @@ type Log struct {
 
 	_ [36]byte // padding, so that loads of the fields above do not contend with appends
 
-	// mu guards the fields of this group, which hold the records until they are flushed.
+	// mu guards the fields in this group, which buffer records until they are flushed.
 	mu            sync.Mutex
 	chunk         []byte     // buffer to which new records are appended
 	spareChunk    []byte     // replaces chunk while the readers consume it
@@ -36,7 +36,7 @@ type Log struct {
 	pending       []batch    // records that no reader has seen yet
 	sparePending  []batch    // reusable memory for pending
 	sequences     []sequence // indexed by shard
-	readers       []*Reader  // replaced, never changed, so that a flush can use it without mu
+	readers       []*Reader  // copy-on-write, so that a flush can use it without mu
 	commitWaiters []func()   // called once when the commit position advances
 
 	// flushMu is held while readers consume records, and is acquired before mu.
@@ -60,7 +60,7 @@ type batch struct {
 	end     uint64 // position of the last record
 }
 
-// New returns an empty log. As long as it has no readers, every record is committed immediately.
+// New returns an empty log. Until it has a reader, every record is committed immediately.
 func New() *Log { return &Log{} }
 
 // NewDisabled returns a log to which no shard appends until Enable is called.
@@ -83,7 +83,7 @@ func (l *Log) Disabled() bool { return l == nil || l.disabled.Load() }
 // Last returns the position of the last record.
 func (l *Log) Last() uint64 { return l.last.Load() }
 
-// Committed returns the commit position, up to which all readers have stored the log.
+// Committed returns the commit position: the highest position that every reader has acknowledged.
 func (l *Log) Committed() uint64 { return l.committed.Load() }
 
 // setCommitted advances the commit position. The caller must hold l.mu.
@@ -155,7 +155,7 @@ func (l *Log) assignSeq(p *Part) {
 	p.Seq = n.seq
 }
 
-// sequence is the epoch and sequence number of a shard's most recent part.
+// sequence is the epoch and sequence number of the most recently logged Part of a shard.
 type sequence struct{ epoch, seq uint64 }
 
 // queueUnread moves the records that no reader has seen yet to l.pending. The caller must hold l.mu.
@@ -166,9 +166,9 @@ func (l *Log) queueUnread() {
 	}
 }
 
-// Flush delivers new records to the readers. Event loops call it before they check which output may be sent, and at the
-// end of each iteration. Records that nothing waits for, such as the expiry of a key on an idle node, are therefore
-// flushed in the next iteration. Whichever loop calls Flush delivers the records of all loops.
+// Flush delivers new records to the readers. Event loops call it before checking which output may be sent, and at the
+// end of each iteration. A record that no reply waits for, such as a key's expiry on an idle node, is therefore flushed
+// in the next iteration. Whichever loop calls Flush delivers the records of all loops.
 func (l *Log) Flush() {
 	last := l.last.Load()
 	if l.flushed.Load() >= last {
@@ -179,9 +179,9 @@ func (l *Log) Flush() {
 	l.flushLocked(last)
 }
 
-// FlushUnlessRemoteReader calls Flush unless the log has a remote reader, in which case flushing would not commit
-// anything immediately. The caller must still call Flush at the end of its event loop iteration, so that a remote
-// reader receives the records of a whole iteration in one batch.
+// FlushUnlessRemoteReader calls Flush unless the log has a remote reader. With a remote reader, an early flush would
+// not commit anything immediately, so it is better to send a whole iteration's records in one batch. The caller must
+// still call Flush at the end of its event loop iteration.
 func (l *Log) FlushUnlessRemoteReader() {
 	if !l.hasRemoteReader.Load() {
 		l.Flush()
@@ -191,8 +191,8 @@ func (l *Log) FlushUnlessRemoteReader() {
 // HasUnsent reports whether the log has a remote reader and records that have not been flushed.
 func (l *Log) HasUnsent() bool { return l.hasRemoteReader.Load() && l.flushed.Load() < l.last.Load() }
 
-// Barrier flushes the log and calls f with the flushed position. The readers have received all records up to that
-// position and receive no others until f returns, so f must be quick.
+// Barrier flushes the log and calls f with the flushed position. When f runs, the readers have received all records up
+// to that position. They receive no further records until f returns, so f must be quick.
 func (l *Log) Barrier(f func(position uint64)) {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -251,8 +251,9 @@ type Reader struct {
 	remote    bool   // guarded by log.mu
 }
 
-// AddReader adds a reader. consume receives, in order, all records that are appended from now on, together with the
-// position of the last one. From then on the log's commit position cannot pass the position given to r.Commit.
+// AddReader adds a reader for all records that are appended from now on. consume receives them in order, in batches,
+// together with each batch's end position. From now on, the log's commit position cannot pass the last position given
+// to the reader's Commit method.
 //
 // consume is called by one goroutine at a time, usually an event loop. It must not block for long, and must not use the
 // log other than through r.Commit. The records are valid only during the call.
@@ -266,8 +267,8 @@ func (l *Log) AddReader(consume func(r *Reader, records []byte, end uint64)) *Re
 	return r
 }
 
-// AddReaderAtBarrier is like AddReader, but must be called from a function passed to Barrier. The reader receives all
-// records after the barrier's position.
+// AddReaderAtBarrier adds a reader that receives all records after a barrier's position. It must be called from a
+// function passed to Barrier. See AddReader for the rules that apply to consume.
 func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -280,8 +281,7 @@ func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uin
 // From returns the position after which the reader receives records.
 func (r *Reader) From() uint64 { return r.from }
 
-// DecidedUpTo returns the position up to which every saga that the log records as prepared has committed or aborted.
-// See Log.DecidedUpTo.
+// DecidedUpTo calls Log.DecidedUpTo on the reader's log.
 func (r *Reader) DecidedUpTo() uint64 { return r.log.DecidedUpTo() }
 
 // Commit reports that the reader has stored all records up to position. It may be called from any goroutine, including
@@ -290,8 +290,8 @@ func (r *Reader) Commit(position uint64) {
 	r.log.updateReaders(func() { r.committed = max(r.committed, position) })
 }
 
-// SetRemote sets whether the reader is remote, for example on another machine, so that it cannot commit a record before
-// a response arrives.
+// SetRemote sets whether the reader is remote. A remote reader, such as a replica on another machine, cannot commit a
+// record until a response arrives.
 func (r *Reader) SetRemote(remote bool) { r.log.updateReaders(func() { r.remote = remote }) }
 
 // Close removes the reader, so that output no longer waits for it. A call of its consume function may still be in

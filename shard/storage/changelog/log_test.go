@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// testReader collects the operations that it receives, and commits only when the test says so.
+// testReader collects the operations that it receives. It commits only when the test calls Commit.
 type testReader struct {
 	*Reader
 	t    *testing.T
@@ -139,8 +139,8 @@ func TestSagaIsOneRecord(t *testing.T) {
 	}
 }
 
-// TestPreparedSagas verifies that a saga is logged when it is prepared, even if it changed nothing, and takes effect at
-// its outcome. Until then, the log is needed from its Prepared record onward.
+// TestPreparedSagas verifies that a saga is logged when it is prepared, even if it changed nothing, and that its
+// changes take effect at the record of its outcome. Until then, DecidedUpTo must stay before its Prepared record.
 func TestPreparedSagas(t *testing.T) {
 	l, got := New(), ""
 	l.StartAt(100)
@@ -171,7 +171,7 @@ func TestPreparedSagas(t *testing.T) {
 	l.Decide(committing, true)
 	at := l.Last()
 	if b.end(committing, 2, true) != at || b.end(committing, 1, true) != at {
-		t.Error("the shards' position differs from that of the outcome")
+		t.Error("endBranch did not return the position of the Committed record")
 	}
 	l.Decide(aborting, false)
 	b.end(aborting, 1, false)
@@ -183,7 +183,8 @@ func TestPreparedSagas(t *testing.T) {
 	}
 }
 
-// TestOutputQueue verifies that output is released in order, once its own position and all earlier ones are committed.
+// TestOutputQueue verifies that output is released in order, and only once its own position and those of all earlier
+// output are committed.
 func TestOutputQueue(t *testing.T) {
 	var q OutputQueue
 	q.Add([]byte("a"), 10)
@@ -209,7 +210,7 @@ func TestOutputQueue(t *testing.T) {
 	}
 }
 
-// branches holds the branches of sagas, as engines would.
+// branches holds the Branch of each saga on each shard, standing in for the engines.
 type branches struct {
 	log *Log
 	all map[branchKey]*Branch

@@ -2,24 +2,24 @@ package changelog
 
 import "github.com/troupedb/troupe/shard/data/bulk"
 
-// OutputQueue is a queue of output in which each part waits for the log to be committed up to some position. The zero
-// value is an empty queue.
+// OutputQueue holds output until the log position that it depends on is committed. The output is divided into parts,
+// each with its own position. The zero value is an empty queue.
 type OutputQueue struct {
 	buf      []byte
 	parts    []outputPart
 	released int // bytes of buf that Release has already returned
 }
 
-// Limits sets how much may wait for the log before the node stops reading from connections.
+// Limits bounds how much data may wait for the log to commit before the node stops reading from connections.
 type Limits struct {
 	Output      int    // bytes of output queued for one connection
 	TotalOutput int64  // bytes of output queued for all connections of the node
 	Uncommitted uint64 // bytes of records that are not committed yet
 }
 
-// Exceeded reports whether the node should stop reading from a connection that has output in queue. total is the number
-// of bytes queued for all connections of the node. The node keeps reading from connections without queued output,
-// because they do not add to the backlog.
+// Exceeded reports whether the node should stop reading from a connection, given its output queue. total is the number
+// of bytes queued for all of the node's connections. Only connections with queued output should be checked, because the
+// others do not add to the backlog.
 func (lim Limits) Exceeded(queue *OutputQueue, total int64, l *Log) bool {
 	committed := l.Committed() // loaded first, so that it cannot exceed l.Last()
 	return queue.Len() >= lim.Output || total >= lim.TotalOutput || l.Last()-committed >= lim.Uncommitted
@@ -31,7 +31,7 @@ type outputPart struct {
 	position uint64
 }
 
-// maxReusedQueueBytes is the largest buffer capacity with which a queue is worth reusing.
+// maxReusedQueueBytes is the largest buffer capacity that is kept for reuse.
 const maxReusedQueueBytes = 16 << 10
 
 // Reset empties the queue and reports whether it is small enough to be worth reusing.
@@ -43,8 +43,8 @@ func (q *OutputQueue) Reset() bool {
 // maxParts limits the number of parts. Further output is merged into the last part.
 const maxParts = 64
 
-// Empty reports whether the queue has no parts. A part without bytes, which stands for a suppressed reply, still
-// counts.
+// Empty reports whether the queue has no parts. A suppressed reply adds a part with no bytes, so a queue can be
+// non-empty even if Len is 0.
 func (q *OutputQueue) Empty() bool { return len(q.parts) == 0 }
 
 // Len returns the number of queued bytes.

@@ -10,12 +10,12 @@ import (
 )
 
 // A record consists of its length (4 bytes, little endian, not counting the length itself), its kind (1 byte, see also
-// inheritedFlag) and one part for each shard that it affects. In the records of a prepared saga, the parts are preceded
-// by the saga's ID, its attempt and the participant's metadata.
+// inheritedFlag) and one Part for each affected shard. In the records of a prepared saga, the parts are preceded by the
+// saga's ID, its attempt and the participant's metadata.
 //
 // A part consists of five varints (shard number, epoch, sequence number, time and length of the operations), followed
-// by the operations, which keyspace.Import applies. Sequence numbers count the parts of a shard within an epoch,
-// starting at 1. The time is the shard's, in Unix milliseconds.
+// by the operations, which keyspace.Import applies. Sequence numbers count a shard's parts within an epoch, starting at
+// 1. The time is the shard's time in Unix milliseconds.
 const (
 	recordHeaderSize  = 5
 	maxSagaHeaderSize = 4 * binary.MaxVarintLen64
@@ -30,8 +30,8 @@ const (
 	Changes Kind = iota
 	// Prepared holds the changes of a saga that may still commit or abort.
 	Prepared
-	// Committed records that a prepared saga has committed. Its changes take effect at this record, whose parts have no
-	// operations.
+	// Committed records that a prepared saga has committed. The saga's changes take effect at this record's position.
+	// The record's parts carry no operations, because those are in the Prepared record.
 	Committed
 	// Aborted records that a prepared saga has aborted.
 	Aborted
@@ -47,14 +47,14 @@ const (
 	MoveData
 	// MoveFinished records that all data of a move has arrived. The part's epoch field holds the move number.
 	MoveFinished
-	// OutcomesExpired records that the saga outcomes logged up to Record.Until can no longer be queried, except for
-	// those that have been logged again since. It contains that position (8 bytes, little endian) and no parts.
+	// OutcomesExpired records that the saga outcomes logged up to Record.Until can no longer be queried, unless they
+	// have since been logged again. The record contains only that position (8 bytes, little endian).
 	OutcomesExpired
 	numKinds
 )
 
-// inheritedFlag is set in the kind of a saga's record if Saga.InheritedFrom is not 0. That value then precedes the
-// saga's ID.
+// inheritedFlag is set in the kind byte of a saga record if Saga.InheritedFrom is not 0. InheritedFrom is then encoded
+// before the saga's ID.
 const inheritedFlag Kind = 1 << 7
 
 // hasSaga reports whether records of this kind identify a saga.
@@ -167,7 +167,7 @@ func (r *Record) Parts(f func(p *Part) error) error {
 	return nil
 }
 
-// RecordCopy holds the contents of a Prepared record in memory of its own.
+// RecordCopy is a copy of a Prepared record that owns its memory.
 type RecordCopy struct {
 	Metadata []byte // see Log.Prepare
 	Parts    []Part

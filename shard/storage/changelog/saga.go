@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// The changes of a message-based saga can still be rolled back while other commands change other keys on the same
-// shards, so they are buffered until the saga commits. All its changes on this node then become one record, before the
-// first of its keys is unlocked.
+// A message-based saga can still be rolled back while other commands change other keys on the same shards, so its
+// changes are buffered until it commits. All its changes on this node are then logged as one record, before any of its
+// keys is unlocked.
 //
 // A saga that spans nodes is prepared before it commits, and must be able to commit even if this node's process dies in
 // between. Its changes are therefore logged when it is prepared, and a second record is logged once its outcome is
@@ -17,8 +17,8 @@ import (
 // Saga identifies one attempt of a saga.
 type Saga struct {
 	ID, Attempt uint64
-	// InheritedFrom is the incarnation that originally took part in the saga, if this node took over that part in a
-	// failover. It is 0 for the node's own sagas.
+	// InheritedFrom is the incarnation that originally participated in the saga, if this node has since replaced it in
+	// a failover. It is 0 for the node's own sagas.
 	InheritedFrom uint64
 }
 
@@ -104,8 +104,8 @@ func (l *Log) addSagaChanges(b *Branch, id Saga, p Part) {
 	c.parts = append(c.parts, p)
 }
 
-// endBranch ends a saga on one of its shards. On commit, the first call appends a single record with the changes on all
-// shards, and every call returns the position of that record.
+// endBranch ends a saga on one of its shards. On commit, the first call appends a single record with the saga's changes
+// on all shards, and every call returns that record's position.
 func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -164,12 +164,12 @@ func (l *Log) Decide(id Saga, commit bool) {
 	l.sagas.removeIfFinished(c)
 }
 
-// RewriteCommit logs again that a saga has committed, because the original record may be removed.
+// RewriteCommit logs a saga's commit again, so that the outcome survives the removal of the original record.
 func (l *Log) RewriteCommit(id Saga) { l.writeSaga(Committed, id, nil, nil) }
 
-// ExpireOutcomes logs that all outcomes in the log are obsolete, except for those that needed returns. Without such
-// records, a process that reads the log would have to remember every transaction in it. ExpireOutcomes returns the
-// number of bytes by which the log grew during the call.
+// ExpireOutcomes logs that all saga outcomes logged so far are obsolete, except for those returned by needed. Without
+// such records, a process that replays the log would have to remember every transaction in it. ExpireOutcomes returns
+// the number of bytes by which the log grew during the call.
 func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
 	until := l.Last()
 	for _, id := range needed() {
@@ -178,8 +178,8 @@ func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
 	return l.write(OutcomesExpired, nil, binary.LittleEndian.AppendUint64(nil, until)) - until
 }
 
-// RestorePrepared is like Prepare for a saga whose record a previous incarnation wrote at position. The caller must
-// already have reapplied the saga's changes; see Shard.BeginSaga.
+// RestorePrepared registers a saga as prepared without logging anything, because a previous incarnation already wrote
+// its Prepared record at position. The caller must already have reapplied the saga's changes; see Shard.BeginSaga.
 func (l *Log) RestorePrepared(id Saga, position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -190,7 +190,8 @@ func (l *Log) RestorePrepared(id Saga, position uint64) {
 	}
 }
 
-// DecidedUpTo returns the position up to which every saga that the log records as prepared has committed or aborted.
+// DecidedUpTo returns the highest position at which the log contains no Prepared record of a saga that is still
+// undecided.
 func (l *Log) DecidedUpTo() uint64 {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -210,7 +211,7 @@ func (l *Log) writeSaga(kind Kind, id Saga, metadata []byte, parts []Part) uint6
 	return l.write(kind, parts, head, metadata)
 }
 
-// AppendSaga appends a record of a prepared saga to records, which is a plain buffer and not part of a Log.
+// AppendSaga encodes a saga record and appends it to records, a plain buffer that does not belong to a Log.
 func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Part) []byte {
 	kind, head := appendSagaHeader(nil, kind, id, metadata)
 	b := append(append(append(records, 0, 0, 0, 0, byte(kind)), head...), metadata...)

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// keyBuckets is the number of hash buckets for which a shard tracks the position of the last change. A read waits for
-// the last change to any key in its bucket.
+// keyBuckets is the number of buckets into which a shard hashes its keys. The shard records the position of the last
+// change in each bucket, and a read waits for the position of its key's bucket.
 const keyBuckets = 1024
 
 // Shard collects the changes of one shard and turns them into a log record at the end of each command or transaction.
@@ -65,7 +65,7 @@ func (s *Shard) Attach(ks *keyspace.Keyspace) {
 	s.Observer, s.stopObserving = s.commandRecorder, ks.Observe(s)
 }
 
-// Open logs that the node is the shard's primary under epoch, which the following records carry.
+// Open logs that the node is the shard's primary under epoch. Subsequent records carry that epoch.
 func (s *Shard) Open(epoch uint64, origin Origin, move uint64) {
 	s.epoch = epoch
 	first, slots, seed := s.ks.Params()
@@ -75,7 +75,7 @@ func (s *Shard) Open(epoch uint64, origin Origin, move uint64) {
 	s.all = s.last
 }
 
-// AttachAtEpoch is like Attach, but also sets the epoch without logging an Opened record.
+// AttachAtEpoch sets the epoch and calls Attach. It does not log an Opened record.
 func (s *Shard) AttachAtEpoch(ks *keyspace.Keyspace, epoch uint64) {
 	s.epoch = epoch
 	s.Attach(ks)
@@ -121,8 +121,8 @@ func (s *Shard) LogMoveFinished(move uint64) {
 }
 
 // CaughtUp reports whether all logged changes are final on this shard, so that a snapshot taken now is consistent with
-// the log's position. That is not the case while a saga has committed on another shard, and is therefore in the log,
-// but still holds its keys here.
+// the log's position. It returns false while a saga has committed on another shard but still holds its locks here,
+// because that saga is already in the log.
 func (s *Shard) CaughtUp() bool {
 	l := s.log
 	l.sagas.mu.Lock()

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// fixture is a shard whose log commits only when the test says so.
+// fixture is a shard whose log commits only when the test calls reader.Commit.
 type fixture struct {
 	*enginetest.Harness
 	log    *changelog.Log
@@ -63,8 +63,8 @@ func (f *fixture) replyPosition(args ...string) uint64 {
 	return out.WaitForPosition
 }
 
-// TestReplyDependencies verifies that the reply to a write, and any reply that reveals the write, depends on its
-// record, and that other replies do not.
+// TestReplyDependencies verifies that the reply to a write depends on the write's log record, as does any reply that
+// reveals the write. Other replies must not depend on that record.
 func TestReplyDependencies(t *testing.T) {
 	f := newFixture(t)
 	expect := func(got, want uint64) {
@@ -111,8 +111,8 @@ func TestRecordsReproduceShard(t *testing.T) {
 	}
 }
 
-// TestReloadLogsReencodedValues covers DEBUG RELOAD turning a large collection that has shrunk into a small one. That
-// must be logged, or the next patch would not apply.
+// TestReloadLogsReencodedValues covers a large collection that has shrunk, which DEBUG RELOAD re-encodes as a small
+// collection. The re-encoding must be logged, or the next patch would not apply.
 func TestReloadLogsReencodedValues(t *testing.T) {
 	f := newFixture(t)
 	f.log.EnablePatches(1)

@@ -18,8 +18,8 @@ const (
 	tempSuffix       = ".new"
 )
 
-// checkpointMeta describes the shard in a checkpoint. The checkpoint's first frame has the fields up to Time, and its
-// last frame has all of them.
+// checkpointMeta describes the shard stored in a checkpoint. It is written twice: the first frame sets only the fields
+// up to Time, and the last frame sets all fields.
 type checkpointMeta struct {
 	Shard, First, Slots int
 	Seed                uint64
@@ -68,8 +68,8 @@ func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 	return shard, position, err == nil && checkpointName(shard, position) == name
 }
 
-// checkpoint writes a checkpoint of a shard to a temporary file. It takes effect only when it is published. The error
-// is shard.ErrShardMoved if the shard is not on this node.
+// checkpoint writes a checkpoint of a shard to a temporary file. The checkpoint takes effect only when publish renames
+// the file. The error is shard.ErrShardMoved if the shard is not on this node.
 func (s *Store) checkpoint(
 	ctx context.Context, h *shard.Handle, commandCount func() uint64,
 ) (meta checkpointMeta, size int64, err error) {
@@ -106,7 +106,8 @@ func (s *Store) checkpoint(
 
 func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix) }
 
-// publish gives checkpoints their final names, so that they supersede the previous ones, and returns those names.
+// publish renames checkpoints from their temporary to their final names, so that they supersede the previous
+// checkpoints. It returns the final names.
 func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err error) {
 	for _, meta := range checkpoints {
 		names = append(names, checkpointName(meta.Shard, meta.Position))

@@ -40,8 +40,9 @@ func (s *Store) Stats() Stats {
 // checkpointRetryDelay is the minimum time between the start of a failed checkpoint round and the next attempt.
 const checkpointRetryDelay = 10 * time.Second
 
-// CheckpointDue reports whether a checkpoint round should start. That is the case after a failed sync, or if the log is
-// larger than both minBytes and the given percentage of the last checkpoints. A percent of 0 disables the size trigger.
+// CheckpointDue reports whether a checkpoint round should start. A round is due after a failed sync, or when the log is
+// larger than both minBytes and the given percentage of the last round's total size. A percent of 0 disables the size
+// trigger.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
 	if st.Running || st.Err != nil && now(s.opts.Driver).Sub(st.Started) < checkpointRetryDelay {
@@ -75,9 +76,8 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandC
 	return err
 }
 
-// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion.
-// Afterwards, Truncate must never be called with a position that the log had reached before CheckpointPromoted
-// returned.
+// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. Once it
+// returns, the log must never be truncated to a position before the log's end at that moment; see Truncate.
 func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, commandCount func() uint64) error {
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()
@@ -110,7 +110,7 @@ func (s *Store) checkpointAll(
 			return 0, 0, rewriteErr
 		default:
 			s.syncer.setState(stateRecovering)
-			// Recovery succeeds only if every shard gets a checkpoint that needs nothing from before the rotation.
+			// Recovery succeeds only if every shard gets a checkpoint that needs no records from before the rotation.
 			// Otherwise the damaged part of the log is still needed.
 			defer func() { s.finishRecovery(complete && err == nil && neededFrom == rotatedAt) }()
 		}
@@ -149,7 +149,7 @@ func (s *Store) checkpointAll(
 			return bytes, keys, nil
 		}
 	}
-	// If a shard has left this node, the record of that must be durable before the shard's checkpoint is removed.
+	// If a shard has left this node, its Closed record must be durable before its checkpoint is removed.
 	if err := s.syncTo(s.log.Last()); err != nil {
 		return 0, 0, err
 	}

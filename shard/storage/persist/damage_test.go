@@ -81,7 +81,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// await waits for a condition that the store brings about in the background.
+// await waits until cond is true, and fails the test after a timeout.
 func await(t *testing.T, description string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
@@ -91,8 +91,8 @@ func await(t *testing.T, description string, cond func() bool) {
 	}
 }
 
-// TestFullDisk verifies that while the disk rejects writes, the store reports that it is full and commits nothing, and
-// that no data is lost once the disk recovers.
+// TestFullDisk verifies that the store reports a full disk and commits nothing while writes fail, and that no data is
+// lost once the disk recovers.
 func TestFullDisk(t *testing.T) {
 	slowtest.Skip(t)
 	for _, op := range []string{"write", "create", "truncate"} {
@@ -140,7 +140,7 @@ func TestPreallocationFailure(t *testing.T) {
 		t.Error("writes are accepted although preallocation failed")
 	}
 	n.fs.SetFail(nil)
-	await(t, "room", func() bool { return !n.store.Full() })
+	await(t, "the store to accept writes", func() bool { return !n.store.Full() })
 	n.RandomOp()
 }
 
@@ -151,8 +151,8 @@ func TestFailedSync(t *testing.T) {
 	t.Run("dropped", func(t *testing.T) { failSync(t, true) })
 }
 
-// dropEnd zeroes the last bytes of the log.
-func dropEnd(fs *vfs.Memory) {
+// zeroLogTail zeroes the last bytes of the log.
+func zeroLogTail(fs *vfs.Memory) {
 	names, _ := fs.List()
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 	b, _ := fs.ReadFile(names[len(names)-1])
@@ -186,9 +186,9 @@ func failSync(t *testing.T, dropped bool) {
 			err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
 	}
 	if dropped {
-		dropEnd(n.fs)
+		zeroLogTail(n.fs)
 	}
-	// A prepared saga may still need the damaged part.
+	// Repeat the checkpoint round, because a prepared saga may still need the damaged part of the log.
 	for retry := true; retry; retry = errors.Is(n.store.Sync(), persist.ErrSyncFailed) {
 		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
 			if dropped && n.Log.Committed() != committed {
@@ -284,7 +284,7 @@ func TestSyncWhileWritesFail(t *testing.T) {
 		t.Errorf("Sync while writes fail = %v, want ENOSPC", err)
 	}
 	n.fs.SetFail(nil)
-	await(t, "room", func() bool { return !n.store.Full() })
+	await(t, "the store to accept writes", func() bool { return !n.store.Full() })
 	if err := n.store.Sync(); err != nil {
 		t.Fatal(err)
 	}

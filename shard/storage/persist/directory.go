@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The functions in this file operate on an operating system directory that no Store has open.
+// The functions in this file work directly on a directory in the file system. No Store may have the directory open.
 
 // storeFileName matches the names of all files that a Store creates.
 var storeFileName = regexp.MustCompile(

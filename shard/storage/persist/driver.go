@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Driver replaces a Store's goroutines and clock in the simulator. It calls Store.Maintain and Store.RetryWrites. These
-// calls, and all others that may wait for the disk, run as the Driver's coroutines.
+// Driver replaces a Store's goroutines and clock in the simulator. The Driver is responsible for calling Store.Maintain
+// and Store.RetryWrites. Those calls, and any others that may wait for the disk, run as coroutines under its control.
 type Driver interface {
 	// Locker is held during a sync.
 	sync.Locker
-	// Wake requests a call of Store.Maintain. It must not block.
+	// Wake requests a call to Store.Maintain. It must not block.
 	Wake()
 	Now() time.Time
 	// Sleep and ChunkSize supply the shard.SnapshotOptions of the same names.

@@ -28,7 +28,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Errors returned by Open. They are wrapped with the name of the affected file and, where possible, the offset.
 var (
-	// ErrCorrupt means that data that had been written completely is damaged.
+	// ErrCorrupt means that fully written data has been damaged, as opposed to a torn write.
 	ErrCorrupt = errors.New("damaged")
 	// ErrNewer means that the files were written by a newer version of Troupe.
 	ErrNewer = errors.New("written by a newer version of Troupe")
@@ -98,30 +98,30 @@ func newFrameReader(name, magic string, file io.ReadCloser) (*frameReader, error
 }
 
 // next reads the next frame or returns errNoFrame.
-func (f *frameReader) next() (r frame, err error) {
+func (f *frameReader) next() (fr frame, err error) {
 	head, err := f.in.Peek(frameHeaderSize)
 	if len(head) < frameHeaderSize {
 		if err != nil && !errors.Is(err, io.EOF) {
-			return r, fmt.Errorf("%s: %w", f.name, err)
+			return fr, fmt.Errorf("%s: %w", f.name, err)
 		}
 		f.atEnd = len(head) == 0
-		return r, errNoFrame
+		return fr, errNoFrame
 	}
 	size, sum := int64(binary.LittleEndian.Uint32(head)), binary.LittleEndian.Uint32(head[4:])
-	r.end, r.durable = binary.LittleEndian.Uint64(head[8:]), binary.LittleEndian.Uint64(head[16:])
+	fr.end, fr.durable = binary.LittleEndian.Uint64(head[8:]), binary.LittleEndian.Uint64(head[16:])
 	check := crc32.Update(0, castagnoli, head[8:])
-	if r.end == 0 {
-		return r, errNoFrame // zeros, as in preallocated space
+	if fr.end == 0 {
+		return fr, errNoFrame // zeros, as in preallocated space
 	}
 	_, _ = f.in.Discard(frameHeaderSize)
-	if r.body, err = f.read(size); err != nil {
-		return r, err
+	if fr.body, err = f.read(size); err != nil {
+		return fr, err
 	}
-	if crc32.Update(check, castagnoli, r.body) != sum {
-		return r, errNoFrame
+	if crc32.Update(check, castagnoli, fr.body) != sum {
+		return fr, errNoFrame
 	}
 	f.offset += frameHeaderSize + size
-	return r, nil
+	return fr, nil
 }
 
 // read reads a frame's body. Its buffer grows with the data actually read, so that a corrupt length cannot cause a huge
@@ -162,14 +162,14 @@ func (f *frameReader) read(size int64) ([]byte, error) {
 // maxPositionJump bounds how far a frame's position can plausibly be beyond that of the last valid frame.
 const maxPositionJump = 1 << 40
 
-// isTornWrite reports whether rest, the unreadable tail of a file, can be the result of an unfinished write. end is the
-// position of the last readable frame. If rest contains an intact frame that shows that the log was durable beyond end,
-// the damage is corruption instead.
+// isTornWrite reports whether rest, the unreadable tail of a file, could be the result of an unfinished write. end is
+// the position of the last readable frame. The damage counts as corruption instead if rest contains an intact frame
+// whose durable position is beyond end.
 func isTornWrite(rest []byte, end uint64) bool {
 	for at := 0; at+frameHeaderSize <= len(rest); at++ {
 		h := rest[at:]
-		size, stop := uint64(binary.LittleEndian.Uint32(h)), binary.LittleEndian.Uint64(h[8:])
-		if stop <= end || stop > end+maxPositionJump || size > uint64(len(h)-frameHeaderSize) {
+		size, frameEnd := uint64(binary.LittleEndian.Uint32(h)), binary.LittleEndian.Uint64(h[8:])
+		if frameEnd <= end || frameEnd > end+maxPositionJump || size > uint64(len(h)-frameHeaderSize) {
 			continue
 		}
 		if crc32.Checksum(h[8:frameHeaderSize+size], castagnoli) == binary.LittleEndian.Uint32(h[4:]) &&

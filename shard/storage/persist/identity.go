@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// identityName is the file that holds a directory's random ID, which distinguishes a new, empty directory from the one
-// that held the data.
+// identityName is the name of the file that holds a directory's random ID. The ID distinguishes a new, empty directory
+// from the directory that originally held the node's data.
 const identityName = "identity"
 
 // loadOrCreateID returns the directory's ID, creating one if it has none.

@@ -46,7 +46,7 @@ func Open(opts Options) (*Store, *Restored, error) {
 		if err := syncExisting(opts.FS, seg.name()); err != nil {
 			return nil, nil, err
 		}
-		if seg.size >= int64(magicBytes) { // A process that crashed has not released the space that it had reserved.
+		if seg.size >= int64(magicBytes) { // release any space that a crashed process left reserved
 			if err := opts.FS.Truncate(seg.name(), seg.size); err != nil {
 				return nil, nil, err
 			}
@@ -64,8 +64,8 @@ func Open(opts Options) (*Store, *Restored, error) {
 	return s, restored, s.Sync()
 }
 
-// syncExisting syncs a file that a previous incarnation wrote. That process may have died before syncing it, and
-// everything written from now on depends on it.
+// syncExisting syncs a file that a previous incarnation wrote. That process may have died before syncing the file, and
+// everything written from now on depends on the file's contents.
 func syncExisting(fs vfs.FS, name string) error {
 	f, err := fs.Append(name)
 	if err != nil {
@@ -181,7 +181,7 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 }
 
 // incompleteCheckpoint returns the error for a checkpoint that ends early, or err if reading failed for another reason.
-// A checkpoint gets its final name only once it is complete, so this is always corruption.
+// A checkpoint gets its final name only once it is complete, so an early end always means corruption.
 func incompleteCheckpoint(f *frameReader, err error) error {
 	if err == nil || errors.Is(err, errNoFrame) {
 		return corrupt(f.name, f.offset, "checkpoint is truncated or has an invalid frame")
@@ -189,8 +189,8 @@ func incompleteCheckpoint(f *frameReader, err error) error {
 	return err
 }
 
-// readLog replays the log and truncates any torn write. After a power loss, that may affect more than one segment,
-// because later segments can survive while the end of an earlier one is lost.
+// readLog replays the log and truncates any torn write. After a power loss, the truncation may remove several segments,
+// because later segments can survive while the end of an earlier segment is lost.
 func (l *loader) readLog(restored *Restored) error {
 	r := replay.New(l.opts.Makers, false)
 	defer r.Close()
@@ -284,8 +284,8 @@ func (l *loader) open(seg segment) (*frameReader, error) {
 	return newFrameReader(seg.name(), logMagic, file)
 }
 
-// truncateTail removes everything in the log after the last intact frame of segment i, provided that it can be a torn
-// write.
+// truncateTail removes everything in the log after the last intact frame of segment i. It returns ErrCorrupt instead if
+// the damage cannot be explained by a torn write.
 func (l *loader) truncateTail(i int) error {
 	for k, seg := range l.segments[i:] {
 		file, err := l.opts.FS.Open(seg.name())
@@ -295,10 +295,10 @@ func (l *loader) truncateTail(i int) error {
 		if k == 0 {
 			_, err = io.CopyN(io.Discard, file, seg.size)
 		}
-		rest, err2 := io.ReadAll(file)
+		rest, readErr := io.ReadAll(file)
 		_ = file.Close()
-		if err2 != nil {
-			return err2
+		if readErr != nil {
+			return readErr
 		}
 		if err == nil && !isTornWrite(rest, l.end) {
 			return corrupt(l.segments[i].name(), l.segments[i].size,

@@ -33,13 +33,13 @@ type node struct {
 	store *persist.Store
 	*nodetest.Node
 	epoch uint64
-	// records holds everything that has been in the log, with end positions. committed is the commit position that the
-	// node had reported.
-	records   []records
+	// records holds every batch of records that has been in the log. committed is the last commit position that the
+	// node reported.
+	records   []recordBatch
 	committed uint64
 }
 
-type records struct {
+type recordBatch struct {
 	end  uint64
 	data []byte
 }
@@ -61,9 +61,9 @@ func (n *node) start() {
 	if end := o.Log.Last(); end < n.committed {
 		n.t.Fatalf("the log ends at %d, but was committed up to %d", end, n.committed)
 	}
-	n.records = slices.DeleteFunc(n.records, func(r records) bool { return r.end > o.Log.Last() })
+	n.records = slices.DeleteFunc(n.records, func(r recordBatch) bool { return r.end > o.Log.Last() })
 	o.Log.AddReader(func(r *changelog.Reader, data []byte, end uint64) {
-		n.records = append(n.records, records{end, slices.Clone(data)})
+		n.records = append(n.records, recordBatch{end, slices.Clone(data)})
 		r.Commit(end)
 	})
 	if n.epoch > 0 {
@@ -76,7 +76,7 @@ func (n *node) start() {
 	n.epoch++
 	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
 		if data, ok := restored.Shards[i]; ok {
-			// The epoch may be older than the previous one, if power was lost before the Opened record was durable.
+			// The epoch may be older than n.epoch-1 if power was lost before the Opened record was durable.
 			if data.Epoch >= n.epoch {
 				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
 			}
@@ -96,7 +96,7 @@ func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace, prepared []
 		n.t.Cleanup(ks.Close)
 		keyspaces = append(keyspaces, ks)
 	}
-	waiting := map[changelog.Saga][]changelog.Part{}
+	undecided := map[changelog.Saga][]changelog.Part{}
 	var order []changelog.Saga
 	apply := func(p *changelog.Part) error {
 		in := keyspace.NewImport(keyspaces[p.Shard], shard.Makers())
@@ -113,20 +113,20 @@ func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace, prepared []
 				return r.Parts(apply)
 			case changelog.Prepared:
 				order = append(order, r.Saga)
-				waiting[r.Saga] = []changelog.Part{}
+				undecided[r.Saga] = []changelog.Part{}
 				return r.Parts(func(p *changelog.Part) error {
-					waiting[r.Saga] = append(waiting[r.Saga], *p)
+					undecided[r.Saga] = append(undecided[r.Saga], *p)
 					return nil
 				})
 			case changelog.Committed:
-				for _, p := range waiting[r.Saga] {
+				for _, p := range undecided[r.Saga] {
 					if err := apply(&p); err != nil {
 						return err
 					}
 				}
-				delete(waiting, r.Saga)
+				delete(undecided, r.Saga)
 			case changelog.Aborted:
-				delete(waiting, r.Saga)
+				delete(undecided, r.Saga)
 			}
 			return nil
 		}); err != nil {
@@ -134,7 +134,7 @@ func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace, prepared []
 		}
 	}
 	for _, s := range order {
-		if parts, waits := waiting[s]; waits {
+		if parts, isUndecided := undecided[s]; isUndecided {
 			prepared = append(prepared, fmt.Sprintf("%d/%d", s.ID, len(parts)))
 		}
 	}
@@ -181,8 +181,8 @@ func (n *node) checkpoint() {
 	}
 }
 
-// TestRestarts verifies that after a clean shutdown, a crash or a power loss, a node recovers everything that was
-// committed and nothing that was not logged, with each saga either complete or still prepared.
+// TestRestarts restarts a node after clean shutdowns, crashes and power losses. The node must recover everything that
+// was committed and nothing that was not logged. Each saga must be either complete or still prepared.
 func TestRestarts(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range *seeds {

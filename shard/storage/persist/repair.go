@@ -41,12 +41,12 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 		return nil, err
 	}
 	for n, position := range l.checkpoints { // iteration order does not matter
-		if err := r.checkpoint(n, position); err != nil {
+		if err := r.repairCheckpoint(n, position); err != nil {
 			return r.damage, err
 		}
 	}
 	slices.SortFunc(r.damage, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
-	if err := r.log(l.segments); err != nil {
+	if err := r.repairLog(l.segments); err != nil {
 		return r.damage, err
 	}
 	if dryRun {
@@ -64,7 +64,7 @@ type repair struct {
 }
 
 // intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
-// that the frames carry increasing frame numbers instead of positions.
+// that the frames carry increasing frame numbers instead of log positions.
 func intactFrames(b []byte, magic string, sequential bool) (frames []frame, lost int) {
 	at := 0
 	if bytes.HasPrefix(b, []byte(magic)) {
@@ -88,13 +88,13 @@ func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
 	if len(b) < frameHeaderSize {
 		return f, 0
 	}
-	body := uint64(binary.LittleEndian.Uint32(b))
+	bodySize := uint64(binary.LittleEndian.Uint32(b))
 	f.end, f.durable = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
 	if f.end < last || f.end > last+maxPositionJump || sequential && f.end == last ||
-		body > uint64(len(b)-frameHeaderSize) {
+		bodySize > uint64(len(b)-frameHeaderSize) {
 		return f, 0
 	}
-	size = frameHeaderSize + int(body)
+	size = frameHeaderSize + int(bodySize)
 	if crc32.Checksum(b[8:size], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
 		return f, 0
 	}
@@ -102,8 +102,8 @@ func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
 	return f, size
 }
 
-// checkpoint repairs a checkpoint.
-func (r *repair) checkpoint(n int, position uint64) error {
+// repairCheckpoint drops the unreadable frames from the checkpoint of shard n.
+func (r *repair) repairCheckpoint(n int, position uint64) error {
 	name := checkpointName(n, position)
 	b, err := r.fs.ReadFile(name)
 	if err != nil {
@@ -176,8 +176,8 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 	return err
 }
 
-// log truncates the log at the first damage.
-func (r *repair) log(segments []segment) error {
+// repairLog truncates the log at the first damage.
+func (r *repair) repairLog(segments []segment) error {
 	end, truncated := uint64(0), false
 	if len(segments) > 0 {
 		end = segments[0].start
@@ -230,8 +230,8 @@ func intactPrefix(b []byte, end uint64) (intactLen int, last uint64) {
 	}
 }
 
-// truncate replaces a segment with its readable prefix. If there are checkpoints at later positions, the log continues
-// from the latest one.
+// truncate replaces a segment with its readable prefix. If any checkpoint has a later position, the log continues from
+// the latest checkpoint's position.
 func (r *repair) truncate(seg segment, intact []byte, end uint64) error {
 	if r.dryRun {
 		return nil

@@ -9,12 +9,12 @@ import (
 )
 
 // After a failed sync, the operating system may never write the affected data, but it usually still has the data in its
-// cache. The store therefore reads the affected segments, verifies them and writes them to new files. Only if they are
-// damaged does it need checkpoints of all shards. Checkpoints are the fallback because they wait for sagas, which may
-// in turn be waiting for the log to commit.
+// cache. The store therefore reads the affected segments, verifies them and writes them to new files. If the segments
+// turn out to be damaged, the store takes checkpoints of all shards instead. Checkpoints are only the fallback because
+// they wait for sagas, which may in turn be waiting for the log to commit.
 
-// rewriteSegments rewrites the segments that may not be durable, except for the last one, which must have been started
-// after the failure. It returns ErrCorrupt if a segment is no longer readable.
+// rewriteSegments rewrites the segments that may not be durable. It skips the last segment, which must have been
+// started after the failure. It returns ErrCorrupt if a segment is no longer readable.
 func (s *Store) rewriteSegments() error {
 	sy := &s.syncer
 	sy.syncMu.Lock()
@@ -64,8 +64,8 @@ func rewriteSegment(fs vfs.FS, seg segment) error {
 	return fs.Rename(name, seg.name())
 }
 
-// untilSyncFails returns a context that is canceled when a sync fails, so that a checkpoint does not wait for sagas
-// that can then no longer finish. Only one such context may be in use at a time.
+// untilSyncFails returns a context that is canceled when a sync fails. Sagas cannot finish after such a failure, so a
+// checkpoint must stop waiting for them. Only one such context may be in use at a time.
 func (sy *syncer) untilSyncFails(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	sy.mu.Lock()

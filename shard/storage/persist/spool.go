@@ -10,9 +10,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Spool stores an ordered sequence of byte strings, called pieces, in numbered files in a directory. Its frames carry
-// their number within the file instead of a log position, and every file except the last ends with an empty frame. It
-// is safe for concurrent use.
+// Spool stores an ordered sequence of byte strings, called pieces, in a directory of numbered files. Each piece is one
+// frame, which carries its sequence number within the file instead of a log position. Every file except the last ends
+// with an empty frame. A Spool is safe for concurrent use.
 type Spool struct {
 	fs      vfs.FS
 	syncing sync.Mutex // held while files are synced or closed
@@ -31,9 +31,9 @@ const spoolName = "%08d.copy"
 
 var errSpoolClosed = errors.New("spool is closed")
 
-// OpenSpool calls each for every piece stored in the directory, and returns a Spool that appends after them. each may
-// retain the pieces. A torn write is truncated; any other damage results in ErrCorrupt.
-func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
+// OpenSpool passes every piece stored in the directory to onPiece, and returns a Spool that appends after them. onPiece
+// may retain the pieces. A torn write is truncated; any other damage results in ErrCorrupt.
+func OpenSpool(fs vfs.FS, onPiece func(piece []byte) error) (*Spool, error) {
 	names, err := fs.List()
 	s, continues := &Spool{fs: fs}, true
 	for _, name := range names {
@@ -43,7 +43,7 @@ func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
 		}
 		if continues = continues && (s.first == 0 || n == s.last+1); continues {
 			s.first, s.last = cmp.Or(s.first, n), n
-			if continues, err = s.read(name, each); err == nil {
+			if continues, err = s.read(name, onPiece); err == nil {
 				err = syncExisting(fs, name)
 			}
 		} else {
@@ -66,8 +66,8 @@ func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
 	return s, err
 }
 
-// read reads one file and reports whether the spool continues in another.
-func (s *Spool) read(name string, each func([]byte) error) (continues bool, err error) {
+// read reads one file and reports whether the spool continues in the next file.
+func (s *Spool) read(name string, onPiece func([]byte) error) (continues bool, err error) {
 	file, err := s.fs.Open(name)
 	if err != nil {
 		return false, err
@@ -79,7 +79,7 @@ func (s *Spool) read(name string, each func([]byte) error) (continues bool, err 
 		if next, err = f.next(); err == nil && len(next.body) == 0 {
 			return true, nil
 		} else if err == nil {
-			s.frames, s.size, err = next.end, f.offset, each(next.body)
+			s.frames, s.size, err = next.end, f.offset, onPiece(next.body)
 		}
 	}
 	if !errors.Is(err, errNoFrame) {

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// TestSpool verifies that after a power loss a spool has a gapless sequence of pieces that reaches at least the last
-// sync.
+// TestSpool verifies that after a power loss, a spool holds a gapless sequence of pieces that includes everything that
+// was synced.
 func TestSpool(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range 10 * *seeds {

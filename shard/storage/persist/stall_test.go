@@ -7,14 +7,14 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// TestStalledDisk verifies that commands continue while a write or sync of the log hangs, so that no holder of a
-// mailbox lock waits for the disk. During a hanging sync, their records are still written.
+// TestStalledDisk verifies that commands continue while a log write or sync hangs, which shows that no holder of a
+// mailbox lock waits for the disk. While a sync hangs, new records must still be written.
 func TestStalledDisk(t *testing.T) {
 	slowtest.Skip(t)
 	for _, op := range []string{"write", "sync"} {
 		n := populatedNode(t, 11)
 		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })
-		stalled, resume, worked := make(chan struct{}), make(chan struct{}), make(chan struct{})
+		stalled, resume, commandsDone := make(chan struct{}), make(chan struct{}), make(chan struct{})
 		stall := sync.OnceFunc(func() { close(stalled) })
 		n.fs.SetFail(func(o, _ string) error {
 			if o == op {
@@ -29,7 +29,7 @@ func TestStalledDisk(t *testing.T) {
 		go n.Log.Flush()
 		<-stalled
 		go func() {
-			defer close(worked)
+			defer close(commandsDone)
 			for from := n.Log.Last(); n.Log.Last() < from+3<<19; { // more than one chunk of the log
 				if n.RandomOp(); op == "sync" {
 					n.Log.Flush()
@@ -38,7 +38,7 @@ func TestStalledDisk(t *testing.T) {
 		}()
 		await(t, "commands to finish during a stalled "+op, func() bool {
 			select {
-			case <-worked:
+			case <-commandsDone:
 				return true
 			default:
 				return false

@@ -31,8 +31,8 @@ const (
 const (
 	// segmentBytes is the default size at which the log starts a new segment.
 	segmentBytes = 64 << 20
-	// reserveBytes is the amount of disk space that is preallocated at a time, which happens whenever less than
-	// reserveBelow remains. If that fails, new writes are rejected while there is still space for those in progress.
+	// The store preallocates reserveBytes of disk space whenever less than reserveBelow remains. If that fails, new
+	// writes are rejected while there is still space for the writes in progress.
 	reserveBytes = 16 << 20
 	reserveBelow = 8 << 20
 	// maxReusedBufferBytes is the largest frame buffer that is kept for reuse.
@@ -50,17 +50,18 @@ type Options struct {
 	// Progress, if not nil, is called several times per second with the number of bytes that Open has read. It must not
 	// block.
 	Progress func(done int64)
-	// Outcomes, if not nil, returns the sagas that have committed on this node and whose outcome may still be queried.
+	// Outcomes, if not nil, returns the sagas that have committed on this node and may still be queried for their
+	// outcome.
 	Outcomes func() []changelog.Saga
 	// Full, if not nil, is called when the disk runs out of space for the log, and again when space becomes available.
-	// In between, writes must be rejected before they are executed. It must not block.
+	// In between, writes must be rejected before they are executed. Full must not block.
 	Full func(full bool)
-	// AwaitRecoveryPoint, if not nil, blocks until the log written so far can no longer be truncated, that is, until
-	// Truncate is guaranteed never to be called with an earlier position.
+	// AwaitRecoveryPoint, if not nil, blocks until the log written so far is covered by a recovery point, so that
+	// Truncate will never be called with an earlier position.
 	AwaitRecoveryPoint func(context.Context) error
-	// PromotedData, if not nil, returns the data with which this node was promoted to primary of a shard, given the
-	// shard's previous epoch, or nil if that data is lost. Open calls it if the process died before CheckpointPromoted
-	// finished.
+	// PromotedData, if not nil, returns the replica data that this node held when it was promoted to primary of a
+	// shard. epoch is the shard's epoch before the promotion. The result is nil if that data is lost. Open calls
+	// PromotedData if the process died before CheckpointPromoted finished.
 	PromotedData func(shard int, epoch uint64) *keyspace.Keyspace
 	// KeepHandedOff makes Open fill in replay.State.HandedOff.
 	KeepHandedOff bool
@@ -123,8 +124,8 @@ func start(opts Options, segments []segment, end uint64) (*Store, error) {
 	return s, nil
 }
 
-// SwitchDirectory continues in another directory, which must be empty, and closes the files in the old one. The node
-// must not have held any shard yet. It returns the new directory's ID; see Restored.ID.
+// SwitchDirectory moves the store to another directory, which must be empty, and closes the files in the old directory.
+// The node must not have held any shard yet. SwitchDirectory returns the new directory's ID; see Restored.ID.
 func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if id, err = loadOrCreateID(fs, nil); err != nil {
 		return 0, err
@@ -261,8 +262,8 @@ func (s *Store) Close() error {
 	return s.opts.FS.Truncate(last.name(), last.size) // releases the preallocated space
 }
 
-// writeCloseMarker writes an empty frame that declares the log durable up to its end, and closes the file. Corruption
-// of the last records then cannot be mistaken for a torn write.
+// writeCloseMarker writes an empty frame that declares the whole log durable, and closes the file. The marker ensures
+// that later corruption of the last records is not mistaken for a torn write.
 func (s *Store) writeCloseMarker() error {
 	if s.syncer.durable.Load() != s.end {
 		return s.file.Close()
@@ -284,8 +285,8 @@ func (s *Store) Bytes() (size int64) {
 	return size
 }
 
-// rotate starts a new segment, unless the current one is empty, and returns the position at which the last segment
-// starts.
+// rotate starts a new segment, unless the current segment is empty, and returns the starting position of the last
+// segment.
 func (s *Store) rotate() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

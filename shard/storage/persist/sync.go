@@ -13,7 +13,7 @@ import (
 // syncInterval is the time between syncs under EverySecond.
 const syncInterval = time.Second
 
-// syncer syncs the log on a goroutine of its own.
+// syncer syncs the log on a dedicated goroutine.
 type syncer struct {
 	durable      atomic.Uint64 // position up to which the log is durable
 	lastDuration atomic.Int64  // in nanoseconds; 0 if the last sync had nothing to do

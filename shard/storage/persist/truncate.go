@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Truncate cuts off the log in a directory at position, which must be the end of a frame. New records get positions
-// after end, the log's previous last position. No Store may have the directory open. A crash during Truncate is
+// Truncate truncates the log in a directory at position, which must be the end of a frame. end is the log's previous
+// last position; new records get positions after it. No Store may have the directory open. A crash during Truncate is
 // harmless, provided that Truncate is called again.
 func Truncate(fs vfs.FS, position, end uint64) error {
 	names, err := fs.List()
@@ -20,7 +20,7 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if err := l.find(names); err != nil {
 		return err
 	}
-	for n, at := range l.checkpoints { // iteration order does not matter, because any such checkpoint is an error
+	for n, at := range l.checkpoints { // iteration order does not matter
 		if at > position {
 			return fmt.Errorf("checkpoint %s is newer than position %d", checkpointName(n, at), position)
 		}
@@ -39,7 +39,7 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	return nil
 }
 
-// truncateSegment truncates what is now the last segment.
+// truncateSegment truncates seg at position. All later segments must already have been removed.
 func (l *loader) truncateSegment(seg segment, position, end uint64) error {
 	f, err := l.open(seg)
 	if f != nil {

@@ -12,16 +12,16 @@ const retryInterval = 200 * time.Millisecond
 // them. The buffer stays small, because the node stops reading from the affected clients and rejects new writes.
 type writeFailure struct {
 	err     error // nil if no write has failed
-	records []unwritten
+	records []unwrittenBatch
 }
 
-type unwritten struct {
+type unwrittenBatch struct {
 	records []byte
 	end     uint64
 }
 
 func (f *writeFailure) buffer(records []byte, end uint64) {
-	f.records = append(f.records, unwritten{slices.Clone(records), end})
+	f.records = append(f.records, unwrittenBatch{slices.Clone(records), end})
 }
 
 // startRetrying records a failed write and starts retrying it in the background.

@@ -8,11 +8,12 @@ import (
 // Accounts holds the node-wide counters to which a Replay charges its memory; see engine.Memory. Any of them may be
 // nil.
 type Accounts struct {
-	// Data is charged with the bytes of the shards that the log's primary serves.
+	// Data is charged with the size of the shards that the primary serves. The primary is the node whose log is
+	// replayed.
 	Data *atomic.Int64
-	// Transit is charged with the bytes of shards that are moving to the primary or that it has handed off.
+	// Transit is charged with the size of the shards that are moving to the primary or have been handed off by it.
 	Transit *atomic.Int64
-	// Freeing counts the shards in Data that have deleted values whose memory has not been freed yet.
+	// Freeing counts the shards charged to Data that are still freeing deleted values.
 	Freeing *atomic.Int64
 }
 
@@ -34,8 +35,8 @@ func (a Accounts) add(u usage) {
 	add(a.Freeing, u.freeing)
 }
 
-// ledger is the total that a Replay has charged. It is withdrawn as a whole when the Replay ends, so that no error path
-// can leave bytes behind in the node's accounts. It is safe for concurrent use.
+// ledger is the total that a Replay has charged to its Accounts. The whole total is subtracted when the Replay ends, so
+// that no error path can leak bytes in the node's accounting. A ledger is safe for concurrent use.
 type ledger struct {
 	mu       sync.Mutex
 	total    usage
@@ -64,8 +65,8 @@ func (l *ledger) moveTo(accounts Accounts, final bool) {
 	l.accounts, l.closed = accounts, final
 }
 
-// ChargeTo moves the memory of the shards to other accounts, which are kept up to date until Close or Finish. It may be
-// called from any goroutine.
+// ChargeTo transfers the shards' memory charges to the given accounts, and keeps those accounts up to date until Close
+// or Finish. It may be called from any goroutine.
 func (r *Replay) ChargeTo(accounts Accounts) { r.workers.ledger.moveTo(accounts, false) }
 
 // Used returns the total size of the shards in bytes. It may be called from any goroutine.
@@ -95,14 +96,14 @@ func (d *Data) charge(l *ledger, granularity int64) {
 	}
 }
 
-// uncharge removes data that the Replay no longer holds from the ledger.
+// uncharge subtracts d's charges from the ledger. It is called when the Replay gives up d.
 func (d *Data) uncharge(l *ledger) {
 	l.add(usage{}.minus(d.charged))
 	d.charged = usage{}
 }
 
-// setInTransit moves the data of shard n between Accounts.Data and Accounts.Transit, once the operations that were sent
-// before have been applied.
+// setInTransit moves the charges for shard n's data between Accounts.Data and Accounts.Transit. The move takes effect
+// after all operations queued so far have been applied.
 func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {
 	if d == nil {
 		return

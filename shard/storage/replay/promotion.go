@@ -12,9 +12,9 @@ func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
 	return &Data{KS: ks, importer: keyspace.NewImport(ks, makers), Unsaved: true}
 }
 
-// ApplyPromotion mirrors a failover in which the primary of this log is promoted in place of failedIncarnation. src is
-// the result of replaying failedIncarnation's log. r receives the shards listed in epochs, under those epochs, and all
-// sagas. The rest of src is freed. position is the current position of r's log.
+// ApplyPromotion mirrors a failover in which the primary that r replicates is promoted in place of failedIncarnation.
+// src is the result of replaying failedIncarnation's log. r takes all of src's sagas, and the shards listed in epochs
+// under the given epochs. The rest of src is freed. position is the current position of r's log.
 func (r *Replay) ApplyPromotion(src *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
 	for n, epoch := range epochs { // iteration order does not matter
 		if s, ok := src.Shards[n]; ok {
@@ -35,8 +35,8 @@ func (r *Replay) ApplyPromotion(src *State, failedIncarnation uint64, epochs map
 	src.Close()
 }
 
-// MarkHandedOff stops applying records to a shard, as Detach does, but keeps its data as that of a shard that was
-// handed off.
+// MarkHandedOff stops applying records to shard n and marks its data as handed off. Unlike Detach, it keeps the data in
+// the Replay.
 func (r *Replay) MarkHandedOff(n int) {
 	if s := r.shards[n]; s != nil && s.data != nil {
 		r.drop(n, &s.handedOff)
@@ -46,7 +46,7 @@ func (r *Replay) MarkHandedOff(n int) {
 }
 
 // Peek returns the Shard that Finish would return for n, but without its data. The result is the zero value if Finish
-// would return none.
+// would omit the shard.
 func (r *Replay) Peek(n int) Shard {
 	switch s := r.shards[n]; {
 	case s == nil:
@@ -61,8 +61,7 @@ func (r *Replay) Peek(n int) Shard {
 // Outcomes returns the saga outcomes that r still remembers. The slice belongs to r.
 func (r *Replay) Outcomes() []Outcome { return r.outcomes }
 
-// EncodeSagas returns records from which another Replay can restore the prepared and committed sagas that r knows
-// about.
+// EncodeSagas encodes r's prepared and committed sagas as log records, which RestoreSagas can load into another Replay.
 func (r *Replay) EncodeSagas() (records []byte) {
 	for _, o := range r.outcomes {
 		if o.Committed {
@@ -100,7 +99,8 @@ func (r *Replay) MarkUnsaved() {
 	}
 }
 
-// DoAndWait is like Do, but waits until f has run. If the replay has failed, it returns the error and f does not run.
+// DoAndWait runs f in order with shard n's operations, as Do does, and waits for it to finish. If the replay has
+// failed, DoAndWait returns the error and f does not run.
 func (r *Replay) DoAndWait(n int, f func()) error {
 	if err := r.workers.err(); err != nil {
 		return err

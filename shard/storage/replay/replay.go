@@ -33,10 +33,10 @@ type Replay struct {
 
 // shard is the replay state of one shard.
 type shard struct {
-	data     *Data // nil if the log's node does not serve the shard or its data is unavailable
+	data     *Data // nil if the primary does not serve the shard or its data is unavailable
 	epoch    uint64
 	position uint64 // data already includes the records up to this position
-	missing  bool   // the log's node serves the shard, but its data has yet to arrive; see Install
+	missing  bool   // the primary serves the shard, but its data has yet to arrive; see Install
 	// changesWithoutData means that the log changed the shard while it had no data. That is an error unless the shard
 	// is closed later.
 	changesWithoutData bool
@@ -45,8 +45,8 @@ type shard struct {
 	finishedMove       uint64 // number of that move, or 0 while it is incomplete
 }
 
-// New starts a replay. The caller must call Close or Finish. partial means that the log started before the first record
-// that will be applied, so shards are missing until Install provides them.
+// New starts a replay. The caller must call Close or Finish. partial means that the replay starts in the middle of the
+// log, so shards count as missing until Install provides them.
 func New(makers *keyspace.Makers, partial bool) *Replay {
 	r := &Replay{makers: makers, partial: partial, shards: map[int]*shard{}, sagas: map[changelog.Saga]int{}}
 	r.workers.start()
@@ -91,8 +91,8 @@ func (r *Replay) Epochs() map[int]uint64 {
 	return epochs
 }
 
-// Arriving returns the shards that are moving to the log's node and whose data has been received from the start of the
-// move.
+// Arriving returns the shards that are moving to the primary. It includes only moves that the Replay has seen from
+// their start.
 func (r *Replay) Arriving() (shards []int) {
 	for n, s := range r.shards {
 		if s.arriving != nil {
@@ -112,9 +112,9 @@ func (r *Replay) Data(n int, epoch uint64) *Data {
 	return nil
 }
 
-// Detach waits until all received operations on a shard have been applied, and then removes the shard from the replay
-// and returns it. It is used when the primary has handed the shard off, whether or not the log says so yet. KS is nil
-// if the data is not present.
+// Detach waits until all received operations on shard n have been applied, then removes the shard from the replay and
+// returns it. It is used when the primary has handed the shard off, even if the Closed record has not arrived yet. The
+// result's KS is nil if the data is not present.
 func (r *Replay) Detach(n int) (Shard, error) {
 	s := r.shards[n]
 	if s == nil || s.data == nil && s.handedOff == nil {
@@ -132,8 +132,7 @@ func (r *Replay) Detach(n int) (Shard, error) {
 	})
 }
 
-// FreeHandedOff frees the data of the shards that the primary handed off under an epoch older than the one that
-// currentEpoch returns.
+// FreeHandedOff frees the data of each handed-off shard whose epoch is older than currentEpoch(n).
 func (r *Replay) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	for n, s := range r.shards {
 		if s.handedOff != nil && s.epoch < currentEpoch(n) {
@@ -219,8 +218,8 @@ func (r *Replay) Apply(records []byte, end uint64) error {
 	})
 }
 
-// TryApplyInline is like Apply, but applies a few records on the calling goroutine and does not retain their memory. It
-// does nothing and returns false if earlier records are still being applied, or if these records commit a large saga.
+// TryApplyInline applies a few records on the calling goroutine. Unlike Apply, it does not retain their memory. It does
+// nothing and returns false if earlier records are still being applied, or if these records commit a large saga.
 func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err error) {
 	if !r.workers.idle() || r.commitsLargeSaga(records) {
 		return false, nil
@@ -238,9 +237,9 @@ func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err erro
 // collectBatch is the number of elements per shard that Collect frees, which takes about 100 µs.
 const collectBatch = 2000
 
-// Collect frees part of the memory of deleted values on the calling goroutine, and reports whether more remains.
-// Applying records also frees memory, but a shard may receive none for a long time. Collect does nothing while records
-// are being applied.
+// Collect frees one batch of deleted values per shard on the calling goroutine, and reports whether more remain.
+// Applying records also frees memory, but a shard may go a long time without receiving any records. Collect does
+// nothing while records are being applied.
 func (r *Replay) Collect() (hasMore bool) {
 	if r.closed || !r.workers.idle() {
 		return false
@@ -262,7 +261,7 @@ func (r *Replay) Flush() error {
 	return r.workers.err()
 }
 
-// applyPart applies one part of a record that is not a Prepared, Committed or Aborted record.
+// applyPart applies one shard's Part of a record. Saga records are handled by prepare and applyOutcome.
 func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint64) error {
 	s := r.shard(p.Shard)
 	if kind == changelog.Closed {
@@ -310,9 +309,9 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 
 var errNoShard = errors.New("the log changes a shard whose data is missing")
 
-// checkComplete returns an error if the node serves a shard at the end of the log but the shard's data is missing.
-// Missing data is expected for a shard that left the node earlier: it has no checkpoint, although the log may still
-// contain its last changes.
+// checkComplete returns an error if the primary serves a shard at the end of the log but the shard's data is missing.
+// Missing data is normal for a shard that left the node earlier: such a shard has no checkpoint, although the log may
+// still contain its last changes.
 func (r *Replay) checkComplete() error {
 	for _, n := range slices.Sorted(maps.Keys(r.shards)) {
 		if r.shards[n].changesWithoutData {

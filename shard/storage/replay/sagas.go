@@ -17,13 +17,13 @@ func (r *Replay) prepare(rec *changelog.Record, position uint64) error {
 	return nil
 }
 
-// copyPool keeps the memory of decided sagas for reuse by sagas that are prepared later.
+// copyPool keeps the buffers of decided sagas for reuse by sagas that are prepared later.
 type copyPool struct {
 	list []changelog.RecordCopy
 	free int // list[:free] can be reused; the operations of the rest have yet to be applied
 }
 
-// The pool keeps up to maxSpares copies of up to spareBytes each, which is enough for several batches of calls.
+// The pool keeps up to maxSpares buffers of up to spareBytes each, which is enough for several batches of sagas.
 const (
 	maxSpares  = 8
 	spareBytes = 128 << 10
@@ -68,7 +68,7 @@ func (r *Replay) applyOutcome(rec *changelog.Record, position uint64) error {
 	i, known := r.sagas[rec.Saga]
 	r.outcomes = append(r.outcomes, Outcome{rec.Saga, rec.Kind == changelog.Committed, position})
 	if !known {
-		return nil // prepared before the snapshots, which already contain its changes
+		return nil // prepared before the snapshots were taken, so they contain its changes
 	}
 	p := r.prepared[i]
 	r.prepared[i] = Prepared{}
@@ -90,8 +90,8 @@ func (r *Replay) applyOutcome(rec *changelog.Record, position uint64) error {
 	return nil
 }
 
-// maxInlineCommitBytes limits the operations of prepared sagas that TryApplyInline applies. That many bytes take a few
-// milliseconds.
+// maxInlineCommitBytes limits the total size of the prepared operations that TryApplyInline commits. Applying that many
+// bytes takes a few milliseconds.
 const maxInlineCommitBytes = 256 << 10
 
 // commitsLargeSaga reports whether records commit prepared sagas with more than maxInlineCommitBytes of operations. A
@@ -124,8 +124,8 @@ func (r *Replay) compact() {
 	}
 }
 
-// ExpireOutcomes drops the outcomes that were logged up to position. They can no longer be queried, or have been logged
-// again since.
+// ExpireOutcomes drops the outcomes that were logged up to position. Each of them either can no longer be queried or
+// has since been logged again.
 func (r *Replay) ExpireOutcomes(position uint64) {
 	n, _ := slices.BinarySearchFunc(r.outcomes, position+1, func(o Outcome, at uint64) int {
 		switch {
@@ -140,8 +140,9 @@ func (r *Replay) ExpireOutcomes(position uint64) {
 }
 
 // ReadableKeyspace returns the keyspace of a shard, which may be read until r is used again. It returns nil if the
-// shard is not present under this epoch, if operations are still being applied, or if a prepared saga has changed the
-// shard, because that saga's client may already have its reply.
+// shard is not present under this epoch or if operations are still being applied. It also returns nil if a prepared
+// saga has changed the shard, because the saga's client may already have its reply and a read must not miss those
+// changes.
 func (r *Replay) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	d := r.Data(n, epoch)
 	if d == nil || !r.workers.idle() || r.workers.err() != nil {

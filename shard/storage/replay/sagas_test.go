@@ -20,15 +20,15 @@ func TestLargeCommitIsNotAppliedInline(t *testing.T) {
 		commit := changelog.AppendSaga(nil, changelog.Committed, id, nil, nil)
 		if done, err := r.TryApplyInline(commit, uint64(len(prepared)+len(commit))); err != nil ||
 			done != (size <= maxInlineCommitBytes) {
-			t.Errorf("%d bytes: done = %v, error %v", size, done, err)
+			t.Errorf("%d bytes: TryApplyInline = %v, %v", size, done, err)
 		}
 		r.Close()
 	}
 }
 
-// A partitioned node may lose a shard on which a saga is prepared, and learn of the commit only afterwards. Applying
-// that commit is the job of the shard's new primary.
-func TestCommitAfterItsShardHasLeft(t *testing.T) {
+// A partitioned node may lose a shard on which a saga is prepared, and learn of the commit only afterwards. The replay
+// must ignore that shard's changes, because the shard's new primary applies them.
+func TestCommitAfterShardMovedAway(t *testing.T) {
 	for _, partial := range []bool{false, true} {
 		r, id, log := New(nil, partial), changelog.Saga{ID: 1, Attempt: 1}, changelog.New()
 		log.AddReader(func(_ *changelog.Reader, records []byte, end uint64) {
@@ -44,8 +44,8 @@ func TestCommitAfterItsShardHasLeft(t *testing.T) {
 		s.AttachAtEpoch(ks, 1)
 		s.Close()
 		log.Flush()
-		if found, err := r.Finish(); err != nil || len(found.Outcomes) != 1 {
-			t.Errorf("partial %v: %+v, %v", partial, found, err)
+		if state, err := r.Finish(); err != nil || len(state.Outcomes) != 1 {
+			t.Errorf("partial %v: %+v, %v", partial, state, err)
 		}
 	}
 }
@@ -68,12 +68,12 @@ func TestExpiredOutcomesAreNotRecovered(t *testing.T) {
 	})
 	log.RewriteCommit(later)
 	log.Flush()
-	found, err := r.Finish()
+	state, err := r.Finish()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []changelog.Saga
-	for _, o := range found.Outcomes {
+	for _, o := range state.Outcomes {
 		got = append(got, o.Saga)
 	}
 	if want := []changelog.Saga{concurrent, needed, later}; !slices.Equal(got, want) {

@@ -7,8 +7,8 @@ import (
 
 // Shard is the replayed data of one shard.
 type Shard struct {
-	Epoch uint64 // the last epoch under which the node served it; 0 if it arrived by a move whose outcome is unknown
-	Move  uint64 // the number of that move
+	Epoch uint64 // last epoch in which the node served the shard; 0 if it arrived by an undecided move
+	Move  uint64 // the number of that move, if Epoch is 0
 	KS    *keyspace.Keyspace
 }
 
@@ -29,7 +29,7 @@ type Outcome struct {
 // State is the result of replaying a log.
 type State struct {
 	Shards    map[int]Shard
-	HandedOff map[int]Shard // the data that shards had when the node handed them off
+	HandedOff map[int]Shard // the data of handed-off shards, as of the handoff
 	Prepared  []Prepared    // in log order
 	Outcomes  []Outcome     // in log order
 }

@@ -44,8 +44,8 @@ type change struct {
 }
 
 const (
-	// workBytes and workChanges limit the size of a worker's batch, and workQueue limits the number of batches that may
-	// wait for it.
+	// workBytes and workChanges limit the size of a worker's batch. workQueue limits the number of batches queued for a
+	// worker.
 	workBytes   = 256 << 10
 	workChanges = 4096
 	workQueue   = 8
@@ -79,8 +79,8 @@ func (w *worker) applyBatch(changes []change) {
 	}
 }
 
-// containPanic turns a panic into an error of the replay. Every replica applies the same records, so a record that
-// triggers a bug would otherwise crash all of them, and take down the shards for which they are the primary.
+// containPanic turns a panic into a replay error. Every replica applies the same records, so a record that triggers a
+// bug would otherwise crash all replica nodes, along with the shards that they serve as primaries.
 func (w *worker) containPanic() {
 	if p := recover(); p != nil {
 		w.err.CompareAndSwap(nil, new(fmt.Errorf("panic while applying a log record: %v\n%s", p, debug.Stack())))

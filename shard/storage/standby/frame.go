@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// A frame consists of its kind (1 byte), its header fields (8 bytes each, little endian) and its body. The comments
-// below list the header fields and then the body. The values must never change, because the two nodes may run different
-// versions.
+// A frame consists of its kind (1 byte), its header fields (8 bytes each, little endian) and its body. The comment on
+// each kind lists the header fields and, after a semicolon, the body. The values must never change, because the two
+// nodes may run different versions.
 const (
 	frameRecords       = iota + 1 // end position; log records
 	frameSnapshotBegin            // shard; a changelog.OpenInfo
@@ -21,7 +21,7 @@ const (
 	frameDigest         // shard, epoch, slot, and the slot's digest on the primary
 	// These kinds appear only on disk; see Standby.Save.
 	frameSagas // position; records that hold the complete saga state
-	frameLocal // 0; a frame of a snapshot that the standby took of its own data
+	frameLocal // 0; a nested frame from the standby's snapshot of its own data
 )
 
 // headerFields is the number of header fields for each kind of frame.
@@ -29,9 +29,9 @@ var headerFields = [...]int{frameRecords: 1, frameSnapshotBegin: 1, frameSnapsho
 	frameExpireOutcomes: 1, frameDigest: 4, frameSagas: 1, frameLocal: 1}
 
 const (
-	numberBytes = 8
+	fieldBytes = 8
 	// MaxHeaderSize is the size in bytes of the longest frame header.
-	MaxHeaderSize = 1 + 4*numberBytes
+	MaxHeaderSize = 1 + 4*fieldBytes
 )
 
 var errFrame = errors.New("standby: malformed frame")
@@ -57,12 +57,12 @@ type frame struct {
 
 func parse(b []byte) (f frame, err error) {
 	if len(b) == 0 || int(b[0]) >= len(headerFields) || headerFields[b[0]] == 0 ||
-		len(b) < 1+numberBytes*headerFields[b[0]] {
+		len(b) < 1+fieldBytes*headerFields[b[0]] {
 		return f, errFrame
 	}
 	f.kind, f.body = b[0], b[1:]
 	for i := range headerFields[f.kind] {
-		f.fields[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[numberBytes:]
+		f.fields[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[fieldBytes:]
 	}
 	if f.kind != frameRecords && f.kind != frameExpireOutcomes && f.kind != frameSagas && f.fields[0] >= slot.Count {
 		return f, errFrame

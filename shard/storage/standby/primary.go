@@ -12,20 +12,21 @@ import (
 type Link interface {
 	// Send sends a frame, which is valid only during the call. It may block.
 	Send(frame []byte) error
-	// Enqueue is like Send, but never blocks and takes ownership of the frame's memory.
+	// Enqueue queues a frame for sending. Unlike Send, it never blocks, and it takes ownership of the frame's memory.
 	Enqueue(frame []byte)
 }
 
 // undecidedPollInterval is how often FullSync checks whether the prepared sagas have been decided.
 const undecidedPollInterval = 5 * time.Millisecond
 
-// fullSyncPauseFactor is the PauseFactor of a full sync. It is higher than the default because a chunk costs the
-// standby about 50% more than it costs the primary, and the standby's node has clients too.
+// fullSyncPauseFactor is the shard.SnapshotOptions.PauseFactor of a full sync. It is higher than the default because
+// applying a chunk costs the standby about 50% more than producing it costs the primary, and the standby's node serves
+// clients too.
 const fullSyncPauseFactor = 20
 
 // FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The standby must
-// be receiving the records of log over the same link. commandCount is used as shard.SnapshotOptions.CommandCount. The
-// error is shard.ErrShardMoved or comes from ctx or the link.
+// already be receiving log's records over the same link. commandCount is used as shard.SnapshotOptions.CommandCount.
+// The error is shard.ErrShardMoved or comes from ctx or the link.
 func FullSync(
 	ctx context.Context, h *shard.Handle, log *changelog.Reader, link Link, commandCount func() uint64,
 ) error {
@@ -66,13 +67,13 @@ func SnapshotBeginFrame(n int, state shard.State) []byte {
 		encodeParams(state.FirstSlot, state.Slots, state.Seed)...)
 }
 
-// AppendSnapshotData appends a frame with operations of a snapshot of shard n.
+// AppendSnapshotData appends a frame that carries snapshot operations for shard n.
 func AppendSnapshotData(dst []byte, n int, ops []byte) []byte {
 	return append(appendHeader(dst, frameSnapshotData, uint64(n)), ops...)
 }
 
-// SnapshotEndFrame returns the frame with the last operations of a snapshot, which make it consistent at the given log
-// position.
+// SnapshotEndFrame returns the frame that ends a snapshot of shard n. ops holds the final operations, which make the
+// snapshot consistent at the given log position.
 func SnapshotEndFrame(n int, state shard.State, ops []byte, position uint64) []byte {
 	return append(appendHeader(make([]byte, 0, MaxHeaderSize+len(ops)), frameSnapshotEnd, uint64(n), state.Epoch,
 		uint64(state.Time), position), ops...)

@@ -8,11 +8,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A replica is stored on disk as the frames from which it was built. For shards that arrived in another way, the
-// standby takes its own snapshots and interleaves their frames with the others. It periodically does the same for all
-// shards, so that older frames can be removed.
+// A replica is stored on disk as the frames from which it was built. Some shards arrive without frames, for example
+// through a promotion. The standby takes its own snapshots of those shards and interleaves the snapshot frames with the
+// frames it receives. It periodically snapshots all shards in the same way, so that older frames can be removed.
 
-// saveChunk is the approximate number of bytes of a shard that are saved at a time, which takes about 100 µs.
+// saveChunk is the approximate number of bytes of a shard that are saved at a time. One chunk takes about 100 µs.
 const saveChunk = 64 << 10
 
 // saveState is the progress of the shard that is being saved.
@@ -28,8 +28,8 @@ func (s *Standby) SagasFrame() []byte {
 	return append(appendHeader(nil, frameSagas, s.position), s.replay.EncodeSagas()...)
 }
 
-// MarkUnsaved makes Save save all shards again. Once that is done and SagasFrame has been written, no frame from before
-// the call is needed.
+// MarkUnsaved marks all shards as unsaved, so that Save snapshots them again. Once Save has finished and SagasFrame has
+// been written, the frames from before the call are no longer needed.
 func (s *Standby) MarkUnsaved() {
 	s.endSaving()
 	s.replay.MarkUnsaved()
@@ -38,8 +38,8 @@ func (s *Standby) MarkUnsaved() {
 	}
 }
 
-// Save returns the next snapshot frame for the shards that are not on disk yet, or nil if all are. The frame must be
-// written after all frames that have been applied so far, and before any others.
+// Save returns the next snapshot frame of a shard that is not on disk yet, or nil if all shards are saved. The caller
+// must write the frame after all frames that have been applied so far, and before any later frames.
 func (s *Standby) Save() (frame []byte, err error) {
 	if s.err != nil {
 		return nil, s.err
@@ -150,7 +150,7 @@ func (l *Loader) Apply(b []byte) error {
 		}
 	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) &&
 		l.s.snapshots[snapshotKey{int(f.fields[0]), local}] == nil:
-		return nil // the snapshot's start was removed, so the shard was saved again later
+		return nil // the snapshot's first frame was removed, so a later snapshot supersedes it
 	}
 	return l.s.applyFrame(&f, local)
 }

@@ -175,7 +175,7 @@ func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	return s.replay.ReadableKeyspace(n, epoch)
 }
 
-// Epochs returns the epoch of each shard of which the standby has a consistent copy.
+// Epochs returns the epoch of each shard for which the standby has consistent data.
 func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
 
 // Retained describes the data that Finish would return for shard n.
@@ -201,18 +201,18 @@ func (s *Standby) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	}
 }
 
-// Collect frees part of the memory of deleted values and reports whether more remains; see replay.Replay.Collect.
+// Collect frees one batch of deleted values and reports whether more remain; see replay.Replay.Collect.
 func (s *Standby) Collect() (hasMore bool) { return s.err == nil && s.replay.Collect() }
 
 // Used returns the size of the replica in bytes. It may be called from any goroutine.
 func (s *Standby) Used() int64 { return s.replay.Used() }
 
-// ChargeTo moves the replica's memory to other accounts; see replay.Replay.ChargeTo. It may be called from any
-// goroutine.
+// ChargeTo transfers the replica's memory charges to the given accounts; see replay.Replay.ChargeTo. It may be called
+// from any goroutine.
 func (s *Standby) ChargeTo(accounts replay.Accounts) { s.replay.ChargeTo(accounts) }
 
-// Arriving returns the shards that are moving to the primary and whose data the standby has received from the start of
-// the move.
+// Arriving returns the shards that are moving to the primary. It includes only moves that the standby has seen from
+// their start.
 func (s *Standby) Arriving() []int { return s.replay.Arriving() }
 
 // Close frees the replica. It does nothing after Finish.

@@ -40,8 +40,8 @@ func (l *directLink) Enqueue(frame []byte) {
 	}
 }
 
-// move moves a shard to another node and back, while the other shards keep changing.
-func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
+// moveAwayAndBack moves a shard to another node and back, while the other shards keep changing.
+func moveAwayAndBack(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 	t.Helper()
 	remote := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
 	localEngine := n.Clients[i].Engine
@@ -71,8 +71,8 @@ func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 	}
 }
 
-// TestStandby verifies that a replica that was started at any point equals its primary at any later point, with
-// prepared sagas kept separate, even after shards have moved.
+// TestStandby starts a replica at a random point and compares it with its primary later. The two must hold the same
+// data and the same prepared sagas, even after shards have moved.
 func TestStandby(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range *seeds {
@@ -86,7 +86,8 @@ func TestStandby(t *testing.T) {
 			log.Flush()
 		}
 		work(2000)
-		// FullSync waits for sagas that were prepared earlier, and nothing would decide them while it does.
+		// Decide all prepared sagas first. FullSync waits for them, and nothing in this test would decide them in the
+		// meantime.
 		n.DecideAll(true)
 		s := standby.New(shard.Makers(), nil)
 		l := &directLink{t, s}
@@ -107,7 +108,7 @@ func TestStandby(t *testing.T) {
 		work(1000)
 		if r.IntN(2) == 0 {
 			for k := range uint64(1 + r.IntN(2)) {
-				move(t, n, r.IntN(3), 10+2*k, 10+2*k)
+				moveAwayAndBack(t, n, r.IntN(3), 10+2*k, 10+2*k)
 				work(300)
 			}
 		}

@@ -25,7 +25,7 @@ type Memory struct {
 	Fail func(op, name string) error
 }
 
-// memFile is a file in a Memory. Its first synced bytes survive a power loss.
+// memFile is a file in a Memory. data[:synced] survives a power loss.
 type memFile struct {
 	data   []byte
 	synced int
@@ -190,9 +190,11 @@ func (m *Memory) AfterProcessExit() *Memory {
 	return after
 }
 
-// AfterPowerLoss returns a state that could remain after a power loss. It contains everything that was synced, plus a
-// part of the rest chosen by seed: a prefix of the directory operations, and a prefix of each file's unsynced data,
-// which may end at any byte and may lack a whole sector. It does not modify m.
+// AfterPowerLoss returns a state that could remain after a power loss. It does not modify m.
+//
+// The state contains everything that was synced, and seed determines how much of the rest survives. A prefix of the
+// unsynced directory operations is applied. Each file keeps a prefix of its unsynced data, which may end at any byte
+// and may have one sector zeroed.
 func (m *Memory) AfterPowerLoss(seed uint64) *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
