@@ -93,6 +93,12 @@ func (m *Memory) Reclaim(locked *Handle, cfg *engine.Eviction) MemoryState {
 	return result
 }
 
+// Exhausted reports whether the node is over maxmemory and has nothing left to free or evict. Unlike Reclaim, it has no
+// side effects.
+func (m *Memory) Exhausted(cfg *engine.Eviction) bool {
+	return m.OverLimit() && !m.Freeing() && (cfg.Policy == keyspace.NoEviction || m.NothingToEvict())
+}
+
 // maxFreeTime is how long one call of Reclaim may spend freeing deleted values.
 const maxFreeTime = 500 * time.Microsecond
 

@@ -140,7 +140,7 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 			c.logs[i].contains("acknowledge-loss 1 --host 127.0.0.1 --port")
 	})
 	f := c.finding(i, "data_lost")
-	if f == nil || f.Action != "TROUPE ACKNOWLEDGE-LOSS 1" {
+	if f == nil || len(f.Actions) != 1 || f.Actions[0].Redis != "TROUPE ACKNOWLEDGE-LOSS 1" {
 		t.Fatalf("health reports %+v", f)
 	}
 	if err := c.clients[i].Do(t.Context(), "TROUPE", "ACKNOWLEDGE-LOSS", 2).Err(); err == nil {

@@ -55,10 +55,7 @@ func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes [
 		default:
 			f.Summary = v.style.Good(f.Summary)
 		}
-		if f.Action != "" {
-			f.Detail += fmt.Sprintf("\n%s: `%s`.", f.ActionLabel, f.Command)
-		}
-		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Detail, v.out))
+		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Advice(), v.out))
 	}
 }
 

@@ -35,19 +35,41 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	if v.node != nil {
 		nodes, err = fetchStats(v.node, now)
 	}
+	updateKeyCounts(st, nodes)
 	v.printHealth(w, st, nodes, now)
 	if err != nil {
 		fmt.Fprintf(w, "Memory, disk and client checks were skipped: %v\n", err)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	v.printNodes(t, st, now)
+	v.printNodes(t, st, nodes, now)
 	showMoves(t, st)
 	showFailovers(t, st, now)
 	if v.listShards {
 		showCatalog(t, st)
-		showShards(t, st, now)
+		showShards(t, st, nodes, now)
 	}
 	return t.Flush()
+}
+
+// updateKeyCounts replaces the key counts in st, which date from each node's last heartbeat, with the current ones from
+// the nodes that have reported.
+func updateKeyCounts(st *control.ClusterStatus, reports []stats.Node) {
+	for i := range reports {
+		n := st.Node(topology.MemberNumber(reports[i].Number))
+		if n == nil {
+			continue
+		}
+		shards, keys := 0, int64(0)
+		for _, s := range reports[i].Shards {
+			if s.Shard < len(st.Shards) && st.Shards[s.Shard].Primary == n.Number {
+				st.Shards[s.Shard].Keys = s.Keys
+				shards, keys = shards+1, keys+s.Keys
+			}
+		}
+		if shards == n.Shards {
+			n.Keys = keys
+		}
+	}
 }
 
 func showCatalog(w io.Writer, st *control.ClusterStatus) {
@@ -68,7 +90,7 @@ func showCatalog(w io.Writer, st *control.ClusterStatus) {
 
 // printNodes writes the table of nodes. The state is the last column, because its color codes would distort the column
 // widths.
-func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, now time.Time) {
+func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports []stats.Node, now time.Time) {
 	hasZones := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Zone != "" })
 	zoneColumn := func(text string) string {
 		if !hasZones {
@@ -84,7 +106,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, now time
 	}
 	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
 	for _, n := range sortedNodes(st.Nodes) {
-		state := nodeState(n, now)
+		state := nodeState(st, n, now)
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
 			state = v.style.Bad(state)
 		}
@@ -101,15 +123,25 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, now time
 			state += ", this node"
 		}
 		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
-			formatCount(n.Keys), replicasColumn(replicaList(st, n)), state)
+			formatCount(n.Keys), replicasColumn(replicaList(st, reports, n)), state)
 	}
 }
 
-// replicaList names a node's in-sync replicas and the replicas that are still syncing.
-func replicaList(st *control.ClusterStatus, n *control.NodeStatus) string {
+// replicaList names a node's in-sync replicas and the replicas that are still syncing. A node without shards has
+// nothing to replicate, so its list is empty.
+func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.NodeStatus) string {
+	if n.Shards == 0 {
+		return ""
+	}
 	var names []string
 	for _, replica := range n.InSync {
-		names = append(names, nameOf(st, replica))
+		name := nameOf(st, replica)
+		if slices.ContainsFunc(reports, func(r stats.Node) bool {
+			return r.Number == int(replica) && slices.Contains(r.Vitals.MemoryOnlyReplicas, n.Number)
+		}) {
+			name += " (memory only)"
+		}
+		names = append(names, name)
 	}
 	until := ""
 	if n.SyncETA != 0 {
@@ -159,7 +191,11 @@ func sortedNodes(nodes []control.NodeStatus) (sorted []*control.NodeStatus) {
 }
 
 // nodeState formats a node's state. For a node that is not up, it adds how long the node has been in that state.
-func nodeState(n *control.NodeStatus, now time.Time) string {
+// A node that has finished draining is shown as drained.
+func nodeState(st *control.ClusterStatus, n *control.NodeStatus, now time.Time) string {
+	if n.State == topology.Leaving.String() && !n.Restarting && st.Drained(n) {
+		return "drained"
+	}
 	if n.State == topology.Up.String() || n.Since == 0 {
 		return n.State
 	}
@@ -197,7 +233,7 @@ func movePercent(m *control.MoveStatus) string {
 	if done, known := moveFraction(m); known {
 		return fmt.Sprintf("%.0f%%", 100*done)
 	}
-	return "?"
+	return "in progress"
 }
 
 func moveBar(m *control.MoveStatus) string {
@@ -211,7 +247,7 @@ func moveBar(m *control.MoveStatus) string {
 // the same state share a line.
 const maxUngroupedShards = 32
 
-func showShards(w io.Writer, st *control.ClusterStatus, now time.Time) {
+func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.Node, now time.Time) {
 	replicasColumn := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
@@ -236,7 +272,7 @@ func showShards(w io.Writer, st *control.ClusterStatus, now time.Time) {
 		}
 		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n",
 			shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
-			replicasColumn(shardReplicas(st, first)), epoch, formatCount(keys), shardState(st, first, now))
+			replicasColumn(shardReplicas(st, reports, first)), epoch, formatCount(keys), shardState(st, first, now))
 	}
 }
 
@@ -247,17 +283,17 @@ func sameShardState(a, b *control.ShardStatus) bool {
 
 // shardReplicas lists a shard's replicas. If the shard is under-replicated after a failover, every replica is shown as
 // syncing.
-func shardReplicas(st *control.ClusterStatus, s *control.ShardStatus) string {
+func shardReplicas(st *control.ClusterStatus, reports []stats.Node, s *control.ShardStatus) string {
 	n := st.Node(s.Primary)
 	switch {
 	case n == nil:
 		return ""
 	case !s.UnderReplicated:
-		return replicaList(st, n)
+		return replicaList(st, reports, n)
 	}
 	syncing := *n
 	syncing.InSync, syncing.Syncing = nil, slices.Concat(n.InSync, n.Syncing)
-	return replicaList(st, &syncing)
+	return replicaList(st, reports, &syncing)
 }
 
 func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time) string {

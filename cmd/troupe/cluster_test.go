@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 const testTime = 1_700_000_000_000 // Unix milliseconds
@@ -53,7 +54,8 @@ func threeNodeStatus() *control.ClusterStatus {
 }
 
 const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no " +
-	"replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\n" +
+	"replica and is not on disk, so restarting or removing it empties its 1 shard.\n" +
+	"Remove node-3 and lose all keys in its 1 shard: `troupe cluster remove node-3`.\n\n" +
 	"NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this " +
 	"node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\n" +
 	"node-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\n" +
@@ -92,7 +94,7 @@ func TestStatusShowsDataOnDisk(t *testing.T) {
 	if err := (&statusView{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Restart it: its data is on its disk", "down for 60 min, data on disk\n"} {
+	for _, want := range []string{"Restart node-3: its data is on its disk", "down for 60 min, data on disk\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
 		}
@@ -126,6 +128,26 @@ func TestStatusShowsReplicas(t *testing.T) {
 	}
 }
 
+// The table shows current key counts, replicas that are not on disk, and drained nodes.
+func TestNodeTableUsesReports(t *testing.T) {
+	st := threeNodeStatus()
+	st.ReplicationFactor, st.Voters = 2, []topology.MemberNumber{1}
+	st.Nodes[0].InSync, st.Nodes[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{1}
+	st.Nodes[1].Shards = 0
+	reports := []stats.Node{
+		{Number: 1, Shards: []stats.Shard{{Shard: 0, Keys: 40}, {Shard: 1, Keys: 2}}},
+		{Number: 2, Vitals: stats.Vitals{MemoryOnlyReplicas: []topology.MemberNumber{1}}},
+	}
+	updateKeyCounts(st, reports)
+	var out strings.Builder
+	new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
+	for _, want := range []string{"\t2\t42\tnode-2 (memory only)\tup", "\t0\t0\t-\tdrained\n", "\t187,497\t"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing:\n%s", want, out.String())
+		}
+	}
+}
+
 // The first line of the status summarizes the cluster's health.
 func TestHealthSummary(t *testing.T) {
 	makeHealthy := func(st *control.ClusterStatus) {
@@ -133,8 +155,8 @@ func TestHealthSummary(t *testing.T) {
 		st.Nodes[2].State, st.Shards[3].Up = "up", true
 	}
 	for want, change := range map[string]func(*control.ClusterStatus){
-		"The cluster is healthy.": makeHealthy,
-		"The cluster is healthy. No action is needed.": func(st *control.ClusterStatus) {
+		"The cluster is healthy": makeHealthy,
+		"The cluster is healthy, but replication is off.": func(st *control.ClusterStatus) {
 			moves := st.Moves
 			makeHealthy(st)
 			st.Moves = moves
@@ -150,7 +172,7 @@ func TestHealthSummary(t *testing.T) {
 		st := threeNodeStatus()
 		change(st)
 		var out strings.Builder
-		new(statusView).printHealth(&out, st, nil, time.UnixMilli(testTime))
+		new(statusView).printHealth(&out, st, []stats.Node{{Number: 1}, {Number: 3}}, time.UnixMilli(testTime))
 		if got := out.String(); !strings.HasPrefix(got, want) ||
 			allShardsAvailable(st) != strings.Contains(want, "healthy") {
 			t.Errorf("%+v, want %s", got, want)
@@ -405,9 +427,9 @@ func TestNumberFormatting(t *testing.T) {
 		}
 	}
 	for m, want := range map[*control.MoveStatus]string{
-		{KeysLeft: -1, BytesLeft: -1}: "?", {KeysSent: 1, KeysLeft: 3}: "25%",
+		{KeysLeft: -1, BytesLeft: -1}: "in progress", {KeysSent: 1, KeysLeft: 3}: "25%",
 		{KeysLeft: -1, Bytes: 1, BytesLeft: 1}: "50%",
-		{}:                                     "?", {KeysSent: 5}: "100%",
+		{}:                                     "in progress", {KeysSent: 5}: "100%",
 	} {
 		if got := movePercent(m); got != want {
 			t.Errorf("%+v: %s, want %s", m, got, want)

@@ -121,6 +121,7 @@ func (dm diskManager) handleError(replica *localReplica, err error) {
 	}
 	_ = replica.disk.files.close() // would report the same error
 	replica.disk = diskState{failedAt: time.Now()}
+	replica.memoryOnly.Store(true)
 	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "primary",
 		replica.primary.Member,
 		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID))))
@@ -303,6 +304,7 @@ func (dm diskManager) save(replica *localReplica, topo *topology.Topology) {
 		case hasMore && replica.position != lastPosition:
 			lastPosition, pause = replica.position, savePauseFactor*time.Since(began)
 		case !hasMore && replica.disk.files != nil:
+			replica.memoryOnly.Store(false)
 			// Keep the old files until this node's shards are durable, because they may be the only copy of shards that
 			// were switched over to this node.
 			if dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) {

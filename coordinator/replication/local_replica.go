@@ -38,6 +38,8 @@ type localReplica struct {
 	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
 	// failed holds the error that made the replica unusable, or nil.
 	failed atomic.Pointer[error]
+	// memoryOnly is set from a disk error until all of the replica's shards are on disk again.
+	memoryOnly atomic.Bool
 
 	mu sync.Mutex
 

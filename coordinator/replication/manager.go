@@ -101,6 +101,9 @@ type Stats struct {
 	Resumed        uint64 // replication links that resumed from the replica's position
 	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
 	ReplicaReads   uint64 // commands served from a replica
+
+	// MemoryOnly lists the primaries whose in-sync replicas on this node are not on disk because of a disk error.
+	MemoryOnly []topology.MemberNumber
 }
 
 // Stats returns the node's replication statistics.
@@ -112,6 +115,11 @@ func (mgr *Manager) Stats() Stats {
 	}
 	for _, p := range mgr.SyncProgress() {
 		st.Sent, st.Unsent = st.Sent+p.Keys, st.Unsent+p.KeysLeft
+	}
+	for _, replica := range (diskManager{mgr}).countedReplicas(mgr.opts.Topology.Load()) {
+		if replica.memoryOnly.Load() {
+			st.MemoryOnly = append(st.MemoryOnly, replica.primary.Member)
+		}
 	}
 	return st
 }

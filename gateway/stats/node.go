@@ -1,5 +1,7 @@
 package stats
 
+import "github.com/troupedb/troupe/actors/topology"
+
 // Node is a node's report about itself. Its JSON field names are a stable interface.
 type Node struct {
 	Number         int      `json:"node"`
@@ -38,6 +40,12 @@ type Vitals struct {
 	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in Node.HotKeys are
 	// relative to it.
 	KeyTime float64 `json:"key_time"`
+	// ReplaceAfter is the replace-after setting, in seconds.
+	ReplaceAfter int `json:"replace_after"`
+	// SaveBlocksWrites is true if writes are refused because of SaveFailed and stop-writes-on-bgsave-error.
+	SaveBlocksWrites bool `json:"save_blocks_writes"`
+	// MemoryOnlyReplicas lists the primaries whose replicas the node has failed to write to its disk.
+	MemoryOnlyReplicas []topology.MemberNumber `json:"memory_only_replicas,omitempty"`
 
 	Memory MemoryVitals `json:"memory"`
 
@@ -58,6 +66,8 @@ type MemoryVitals struct {
 	Policy    string `json:"policy"`    // maxmemory-policy
 	Container int64  `json:"container"` // the cgroup limit
 	Resident  int64  `json:"resident"`  // the process's RSS
+	// Exhausted is true if the node refuses writes, because it is over maxmemory and has nothing to evict.
+	Exhausted bool `json:"exhausted"`
 	// FullestShard is the shard that is closest to data.Capacity, and ShardUtilization is the fraction of that capacity
 	// that it uses.
 	FullestShard     int     `json:"fullest_shard"`

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ type alert struct {
 	Cluster string `json:"cluster"`
 	State   string `json:"state"` // "firing" or "resolved"
 	At      int64  `json:"at"`    // Unix milliseconds
-	Text    string `json:"text"`  // a one-line summary, which chat services such as Slack and Mattermost display
+	Text    string `json:"text"`  // the whole message, which chat services such as Slack and Mattermost display
 	health.Finding
 }
 
@@ -58,7 +59,7 @@ func (a *alertState) active() []health.Finding {
 }
 
 // update compares the current findings with the previous ones and returns the state changes. New alerts fire only if
-// mayRaise is set.
+// mayRaise is set. A warning that becomes critical fires again.
 func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool) (changes []alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -67,7 +68,10 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 	}
 	present := map[string]bool{}
 	for _, f := range found {
-		if _, firing := a.firing[f.Name]; firing {
+		if previous, firing := a.firing[f.Name]; firing {
+			if f.Level == health.Critical && previous.Level != health.Critical {
+				changes = append(changes, alert{State: "firing", At: now.UnixMilli(), Finding: f})
+			}
 			a.firing[f.Name], present[f.Name] = f, true
 			continue
 		}
@@ -103,12 +107,9 @@ func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
 			a.Text = cluster + ": resolved: " + a.Summary
 			log.Warn("alert resolved", "alert", a.Name, "summary", a.Summary)
 		} else {
-			a.Text = cluster + ": " + a.Summary + " " + a.Detail
-			if a.Command != "" {
-				a.Text += " " + a.ActionLabel + ": `" + a.Command + "`"
-			}
-			log.Warn("alert firing", "alert", a.Name, "severity", a.Level, "summary", a.Summary, "detail", a.Detail,
-				"action", a.Command)
+			a.Text = cluster + ": " + a.Summary + " " + a.Advice()
+			log.Warn("alert firing", "alert", a.Name, "severity", a.Level, "summary", a.Summary,
+				"detail", strings.ReplaceAll(a.Advice(), "\n", " "))
 		}
 		if webhook != "" {
 			go postWebhook(webhook, a, log)

@@ -183,7 +183,7 @@ func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	rc := http.NewResponseController(w)
-	c.watcher.pollNodes(time.Now())
+	c.watcher.refreshReports(r.Context())
 	for v := c.currentView(r); ; {
 		user := c.guard.authenticate(r)
 		if user == nil || !c.guard.mayView(user) {
@@ -211,14 +211,10 @@ func (c *Console) currentView(r *http.Request) []byte {
 
 // handleView sends a single view as JSON.
 func (c *Console) handleView(w http.ResponseWriter, r *http.Request) {
-	c.watcher.pollNodes(time.Now())
-	time.Sleep(viewDelay)
+	c.watcher.refreshReports(r.Context())
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(redactView(userOf(r), c.currentView(r))) // the client may have disconnected
 }
-
-// viewDelay is how long handleView waits for the stats of other nodes.
-const viewDelay = 50 * time.Millisecond
 
 // handleHistory sends the cluster-wide stats history at a resolution of ?step=1, 10 or 60 seconds.
 func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {

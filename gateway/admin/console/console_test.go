@@ -112,6 +112,7 @@ func TestAlerts(t *testing.T) {
 		{[]health.Finding{down, slow}, "firing high_latency"},
 		{[]health.Finding{slow}, "resolved down"},
 		{[]health.Finding{slow}, ""},
+		{[]health.Finding{{Name: slow.Name, Level: health.Critical, Summary: "Worse."}}, "firing high_latency"},
 		{nil, "resolved high_latency"},
 	} {
 		changes := a.update(step.found, now.Add(time.Duration(i)*alertDelay/2), true)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -23,6 +24,8 @@ const (
 	// statusTimeout is how long to wait for the status from the catalog leader, which alone knows the progress of shard
 	// moves.
 	statusTimeout = 300 * time.Millisecond
+	// reportTimeout is how long the first view of a console waits for the stats of the other nodes.
+	reportTimeout = 500 * time.Millisecond
 	// lookbackSeconds is how many seconds of stats each poll requests. Polls overlap because a response may be late.
 	lookbackSeconds = 4
 	// ticksPerSecond is how often the watcher checks this node's local state.
@@ -41,7 +44,7 @@ type watcher struct {
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
 	reports map[topology.MemberNumber]*statsReport
-	pending map[topology.MemberNumber]bool // nodes with an outstanding request
+	pending map[topology.MemberNumber]chan struct{} // outstanding requests; each is closed when it ends
 	tasks   taskTracker
 }
 
@@ -56,7 +59,7 @@ func newWatcher(cfg *Config) *watcher {
 	return &watcher{
 		cfg: cfg, srv: cfg.Server, done: make(chan struct{}),
 		statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|stats")), viewers: map[chan []byte]bool{},
-		reports: map[topology.MemberNumber]*statsReport{}, pending: map[topology.MemberNumber]bool{},
+		reports: map[topology.MemberNumber]*statsReport{}, pending: map[topology.MemberNumber]chan struct{}{},
 	}
 }
 
@@ -160,8 +163,10 @@ func (w *watcher) pollNodes(now time.Time) {
 	w.storeReport(w.cfg.Info.NodeStats(args))
 	for _, n := range w.srv.Peers() {
 		w.mu.Lock()
-		pending := w.pending[n]
-		w.pending[n] = true
+		_, pending := w.pending[n]
+		if !pending {
+			w.pending[n] = make(chan struct{})
+		}
 		w.mu.Unlock()
 		if pending {
 			continue
@@ -169,9 +174,27 @@ func (w *watcher) pollNodes(now time.Time) {
 		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(replies session.PeerReplies) {
 			eachNode(replies, w.storeReport)
 			w.mu.Lock()
+			close(w.pending[n])
 			delete(w.pending, n)
 			w.mu.Unlock()
 		})
+	}
+}
+
+// refreshReports polls the nodes and waits for their stats, for at most reportTimeout. A new viewer needs this, because
+// the nodes are not polled regularly while no console is open.
+func (w *watcher) refreshReports(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	w.pollNodes(time.Now())
+	w.mu.Lock()
+	requests := slices.Collect(maps.Values(w.pending))
+	w.mu.Unlock()
+	for _, ended := range requests {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
 	}
 }
 

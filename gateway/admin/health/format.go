@@ -32,41 +32,60 @@ func Plural(n, noun string) string {
 	return n + " " + noun + "s"
 }
 
+// joinWords joins words into an English list, such as "a, b and c".
+func joinWords(words []string) string {
+	if last := len(words) - 1; last > 0 {
+		return strings.Join(words[:last], ", ") + " and " + words[last]
+	}
+	return strings.Join(words, "")
+}
+
 func joinNames(nodes []*control.NodeStatus) string {
 	var names []string
 	for _, n := range nodes {
 		names = append(names, DisplayName(n))
 	}
-	return strings.Join(names, ", ")
+	return joinWords(names)
 }
 
-func unresponsiveNodes(st *control.ClusterStatus) (nodes []*control.NodeStatus) {
+// namesAre returns the names of the nodes, followed by "is" or "are".
+func namesAre(nodes []*control.NodeStatus) string {
+	if len(nodes) == 1 {
+		return joinNames(nodes) + " is"
+	}
+	return joinNames(nodes) + " are"
+}
+
+func selectNodes(st *control.ClusterStatus, match func(*control.NodeStatus) bool) (nodes []*control.NodeStatus) {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == topology.Down.String() || n.State == control.Unreachable {
+		if n := &st.Nodes[i]; match(n) {
 			nodes = append(nodes, n)
 		}
 	}
 	return nodes
+}
+
+func unresponsiveNodes(st *control.ClusterStatus) []*control.NodeStatus {
+	return selectNodes(st, func(n *control.NodeStatus) bool {
+		return n.State == topology.Down.String() || n.State == control.Unreachable
+	})
 }
 
 // dataNodeCount returns the number of nodes that are not witnesses.
-func dataNodeCount(st *control.ClusterStatus) (nodes int) {
-	for i := range st.Nodes {
-		if !st.Nodes[i].Witness {
-			nodes++
-		}
-	}
-	return nodes
+func dataNodeCount(st *control.ClusterStatus) int {
+	return len(selectNodes(st, func(n *control.NodeStatus) bool { return !n.Witness }))
 }
 
 // upDataNodes returns the nodes that are up and are not witnesses.
-func upDataNodes(st *control.ClusterStatus) (nodes []*control.NodeStatus) {
-	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == topology.Up.String() && !n.Witness {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
+func upDataNodes(st *control.ClusterStatus) []*control.NodeStatus {
+	return selectNodes(st, func(n *control.NodeStatus) bool { return n.State == topology.Up.String() && !n.Witness })
+}
+
+// leavingNodes returns the data nodes that are draining or drained, as opposed to restarting.
+func leavingNodes(st *control.ClusterStatus) []*control.NodeStatus {
+	return selectNodes(st, func(n *control.NodeStatus) bool {
+		return n.State == topology.Leaving.String() && !n.Restarting && !n.Witness
+	})
 }
 
 // promotionCandidates returns the comma-separated names of n's reachable in-sync replicas.

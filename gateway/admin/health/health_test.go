@@ -30,6 +30,24 @@ func threeNodeStatus(replicationFactor int) *control.ClusterStatus {
 	return st
 }
 
+// reporting returns a cluster in which every node that is up has reported that it has no problems.
+func reporting(st *control.ClusterStatus) *Cluster {
+	c := &Cluster{Status: st, Now: 100_000}
+	for _, n := range upDataNodes(st) {
+		c.Nodes = append(c.Nodes, stats.Node{Number: int(n.Number), Shards: []stats.Shard{{Keys: 1}}})
+	}
+	return c
+}
+
+// commands returns the Redis commands that a finding suggests.
+func commands(f *Finding) string {
+	var list []string
+	for _, a := range f.Actions {
+		list = append(list, a.Redis)
+	}
+	return strings.Join(list, "; ")
+}
+
 // failSecondNode makes the second node unreachable.
 func failSecondNode(st *control.ClusterStatus) {
 	st.Nodes[1].State, st.Nodes[1].LastHeartbeat = control.Unreachable, 98_000
@@ -54,9 +72,11 @@ func TestEvaluate(t *testing.T) {
 		"just bootstrapped": {2, func(st *control.ClusterStatus) {
 			st.Voters = []topology.MemberNumber{1, 2}
 		}, OK, []string{"until more nodes become voters"}, ""},
-		"second replica syncing": {3, func(st *control.ClusterStatus) {
+		"replacement replica syncing": {2, func(st *control.ClusterStatus) {
 			st.Nodes[0].Syncing = []topology.MemberNumber{3}
 		}, OK, []string{"still syncing"}, ""},
+		"second replica missing": {3, func(*control.ClusterStatus) {}, Warn,
+			[]string{"12 shards are under-replicated", "fewer than the replication factor"}, ""},
 		"two nodes and a witness": {2, func(st *control.ClusterStatus) {
 			st.Nodes[2] = control.NodeStatus{
 				Number: 3, Name: "c", State: "up", NodeData: control.NodeData{Witness: true},
@@ -67,7 +87,7 @@ func TestEvaluate(t *testing.T) {
 		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node can fail"}, ""},
 		"replication off": {1, func(*control.ClusterStatus) {}, OK,
-			[]string{"No action is needed", "Replication is off"}, "CONFIG SET replication-factor 2"},
+			[]string{"but replication is off"}, "CONFIG SET replication-factor 2"},
 		"failed with a replica": {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable",
 			"b stopped responding 2 s ago", "c has an in-sync replica and will take over", "No action is needed"}, ""},
 		"failed without a replica": {1, failSecondNode, Critical, []string{"4 of 12 shards", "has no replica"},
@@ -75,7 +95,7 @@ func TestEvaluate(t *testing.T) {
 		"failed with data on disk": {1, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].OnDisk = true
-		}, Critical, []string{"Restart it", "disk"}, "TROUPE REMOVE b"},
+		}, Critical, []string{"Restart b: its data is on its disk", "empties its 4 shards"}, "TROUPE REMOVE b"},
 		"failed together with its replica": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[2].State = control.Unreachable
@@ -106,14 +126,14 @@ func TestEvaluate(t *testing.T) {
 			if strings.HasPrefix(c.action, "TROUPE REMOVE") { // Only a node that is down can be removed.
 				st.Nodes[1].State = topology.Down.String()
 			}
-			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
+			f := Evaluate(reporting(st))[0]
 			for _, want := range c.want {
 				if !strings.Contains(f.Summary+" "+f.Detail, want) {
 					t.Errorf("%q, %q does not contain %q", f.Summary, f.Detail, want)
 				}
 			}
-			if f.Level != c.level || f.Action != c.action {
-				t.Errorf("got %s with action %q, want %s with %q", f.Level, f.Action, c.level, c.action)
+			if f.Level != c.level || commands(&f) != c.action {
+				t.Errorf("got %s with action %q, want %s with %q", f.Level, commands(&f), c.level, c.action)
 			}
 		})
 	}
@@ -144,9 +164,9 @@ func TestGracefulRestart(t *testing.T) {
 				t.Errorf("%s: %s is reported as syncing to %v", state, n.Name, n.Syncing)
 			}
 		}
-		findings := Evaluate(&Cluster{Status: st})
+		findings := Evaluate(&Cluster{Status: st, Nodes: []stats.Node{{Vitals: stats.Vitals{ReplaceAfter: 90}}}})
 		if len(findings) != 1 || findings[0].Name != "node_restarting" ||
-			!strings.Contains(findings[0].Detail, "3 shards are under-replicated") {
+			!strings.Contains(findings[0].Detail, "down for 90 s (replace-after). Until then, 3 shards are under") {
 			t.Errorf("%s: %+v", state, findings)
 		}
 	}
@@ -167,7 +187,18 @@ func TestVitals(t *testing.T) {
 		},
 		"9,000 client connections; the limit is 10,000": func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has 20 MB of unread output":                    func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
+		"b cannot write to its disk":                    func(n *node) { n.Vitals.DiskFull = true },
+		"b is out of memory and refusing writes": func(n *node) {
+			n.MemoryLimit, n.Vitals.Memory.Exhausted, n.Vitals.AlertSilence = 90, true, "out_of_memory:200"
+		},
+		"b cannot write its replica of a to disk": func(n *node) {
+			n.Vitals.MemoryOnlyReplicas = []topology.MemberNumber{1}
+		},
+		"refused, because the last snapshot": func(n *node) {
+			n.Vitals.SaveFailed, n.Vitals.SaveBlocksWrites, n.Vitals.AlertSilence = true, true, "save_failed:200"
+		},
 		"b is refusing writes": func(n *node) {
+			n.Shards = []stats.Shard{{}}
 			n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200"
 		},
 		"Writes are refused": func(n *node) { n.Vitals.TooFewReplicas = true },
@@ -279,10 +310,10 @@ func TestFindingsCoverAllNodes(t *testing.T) {
 	nodes[0].Vitals.DiskUsage, nodes[1].Vitals.DiskFull, nodes[2].Vitals.DiskUsage = 0.9, true, 0.95
 	var text string
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {
-		text += f.Summary + " " + f.Detail + " " + f.Command + "\n"
+		text += f.Summary + " " + f.Advice() + "\n"
 	}
 	for _, want := range []string{
-		"disk of a", "b is refusing writes", "disk of c", "d is down", "e is down", "remove d", "remove e",
+		"disk of a", "b cannot write", "disk of c", "d and e are down", "remove d", "remove e",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)

@@ -23,7 +23,7 @@ func TestImportOffersItsNextStep(t *testing.T) {
 		c.report.Local = true
 		other := stats.Node{Vitals: stats.Vitals{Import: &stats.Import{Following: true}}}
 		f := checkImport(&Cluster{Nodes: []stats.Node{other, {Vitals: stats.Vitals{Import: &c.report}}, other}})
-		if f.Level != c.level || f.Action != c.action {
+		if f.Level != c.level || commands(f) != c.action {
 			t.Errorf("%+v: %+v", c.report, f)
 		}
 	}

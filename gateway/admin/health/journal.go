@@ -97,10 +97,14 @@ func describeChange(before, after *topology.Member) string {
 		return "restarted"
 	case before.State == after.State:
 		return ""
+	case after.State == topology.Down && after.Restarting:
+		return "stopped"
 	case after.State == topology.Down:
 		return "went down"
-	case after.State == topology.Leaving:
-		return "started draining"
+	case after.State == topology.Leaving && after.Restarting:
+		return "began a graceful shutdown"
+	case after.State == topology.Leaving: // It is being drained, or it has no disk and is shutting down.
+		return "began to leave the cluster"
 	}
 	return "is back up"
 }
@@ -112,8 +116,8 @@ func restarted(before, after *topology.Member) bool {
 }
 
 func describeFailover(after, before *topology.Topology, failover *topology.Failover) string {
-	summary := fmt.Sprintf("%s took over %d shards from %s",
-		memberName(after, before, failover.To), failover.Shards, memberName(after, before, failover.From))
+	summary := fmt.Sprintf("%s took over %s from %s", memberName(after, before, failover.To),
+		Plural(fmt.Sprint(failover.Shards), "shard"), memberName(after, before, failover.From))
 	if failover.UnresponsiveMillis > 0 {
 		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(failover.UnresponsiveMillis)/1000)
 	}

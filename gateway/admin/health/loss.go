@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,10 +23,52 @@ func checkDataLoss(c *Cluster) *Finding {
 		details = append(details,
 			fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
 	}
-	details = append(details, "Check the data and restore what is missing. This is reported until you acknowledge it.")
+	if shards, slots := lostRanges(c.Status); shards != "" {
+		details = append(details, fmt.Sprintf("Affected shards: %s (slots %s).", shards, slots))
+	}
+	details = append(details, "To get the missing keys back, restore a backup into a separate cluster and copy them "+
+		"from there. This is reported until you acknowledge it.")
 	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " ")}
 	return f.withAction("Acknowledge the loss",
 		"TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))
+}
+
+// lostRanges returns the numbers and the slots of the shards that the unacknowledged losses affected, as lists of
+// ranges. It returns empty strings unless it can list them all: shards record only their latest loss, and do not record
+// a power failure.
+func lostRanges(st *control.ClusterStatus) (shards, slots string) {
+	unlisted := 0
+	for _, loss := range st.Losses {
+		unlisted += loss.Shards
+	}
+	lost := func(i int) bool {
+		return i < len(st.Shards) && st.Shards[i].LostAt != 0 &&
+			slices.ContainsFunc(st.Losses, func(l control.LossStatus) bool { return l.At == st.Shards[i].LostAt })
+	}
+	var shardRanges, slotRanges []string
+	for i := 0; i < len(st.Shards); i++ {
+		if !lost(i) {
+			continue
+		}
+		first := i
+		for lost(i + 1) {
+			i++
+		}
+		unlisted -= i - first + 1
+		shardRanges = append(shardRanges, formatRange(first, i))
+		slotRanges = append(slotRanges, formatRange(st.Shards[first].FirstSlot, st.Shards[i].LastSlot))
+	}
+	if unlisted > 0 {
+		return "", ""
+	}
+	return strings.Join(shardRanges, ", "), strings.Join(slotRanges, ", ")
+}
+
+func formatRange(first, last int) string {
+	if first == last {
+		return strconv.Itoa(first)
+	}
+	return fmt.Sprintf("%d-%d", first, last)
 }
 
 // DescribeLoss describes a data loss, as a sentence without the final period.

@@ -9,9 +9,24 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
+// checkOutOfMemory reports the nodes that are refusing writes because they have reached maxmemory.
+func checkOutOfMemory(c *Cluster) *Finding {
+	full := c.nodesReporting(func(v *stats.Vitals) bool { return v.Memory.Exhausted })
+	if len(full) == 0 {
+		return nil
+	}
+	return &Finding{Name: "out_of_memory", Level: Critical,
+		Summary: namesAre(full) + " out of memory and refusing writes.",
+		Detail: "Writes that need memory there fail with an OOM error, because maxmemory is reached and no key can " +
+			"be evicted. Reads and deletions still work. Raise maxmemory, delete keys, or add a node."}
+}
+
 // checkMemory warns about a node that is running out of memory, and says what will happen when it does.
 func checkMemory(n *nodeStats) *Finding {
 	m := &n.Vitals.Memory
+	if m.Exhausted {
+		return nil // checkOutOfMemory reports it.
+	}
 	used, limit, detail := float64(n.last[stats.Memory]), float64(n.MemoryLimit), maxMemoryDetail(m.Policy)
 	// maxmemory protects the node only if it is below the physical limit: the container's limit or the machine's
 	// memory.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -24,15 +25,17 @@ const (
 // nodeStats is the input to a per-node check.
 type nodeStats struct {
 	*stats.Node
-	name string
-	last stats.Values // the most recent second
+	status *control.ClusterStatus
+	name   string
+	last   stats.Values // the most recent second
 }
 
 // perNode turns a per-node check into a cluster check that merges the findings for all nodes.
 func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
-			n := nodeStats{Node: &c.Nodes[i], name: NameOf(c.Status, topology.MemberNumber(c.Nodes[i].Number))}
+			n := nodeStats{Node: &c.Nodes[i], status: c.Status}
+			n.name = NameOf(c.Status, topology.MemberNumber(n.Number))
 			if last := n.History.Last(); last != nil {
 				n.last = last.Values
 			}
@@ -44,12 +47,6 @@ func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 
 func warning(name, summary, detail string) *Finding {
 	return &Finding{Name: name, Level: Warn, Summary: summary, Detail: detail}
-}
-
-// withAction sets the suggested command and its button label.
-func (f *Finding) withAction(label, action string) *Finding {
-	f.ActionLabel, f.Action = label, action
-	return f
 }
 
 func checkLatency(n *nodeStats) *Finding {
@@ -89,6 +86,11 @@ func checkDiskFull(n *nodeStats) *Finding {
 	if !n.Vitals.DiskFull {
 		return nil
 	}
+	if len(n.Shards) == 0 {
+		return &Finding{Name: "disk_full", Level: Critical, Summary: n.name + " cannot write to its disk.",
+			Detail: n.name + " is not the primary of any shard, so this can affect only the writes of clients that " +
+				"are connected to it. Free up space on that disk."}
+	}
 	return &Finding{Name: "disk_full", Level: Critical,
 		Summary: n.name + " is refusing writes, because it cannot write to its disk.",
 		Detail:  "Reads still work. Free up space on that disk, and writes resume automatically."}
@@ -109,7 +111,8 @@ func checkDiskUsage(n *nodeStats) *Finding {
 		return nil
 	}
 	return warning("disk", fmt.Sprintf("The disk of %s is %.0f%% full.", n.name, 100*n.Vitals.DiskUsage),
-		"The node refuses writes when its disk is full. Free up space, or add a node to take over some of its keys.")
+		"If the disk fills up, the node keeps its replicas only in memory, and refuses writes once its own log cannot "+
+			"grow. Free up space, or add a node to take over some of its keys.")
 }
 
 func checkSyncTime(n *nodeStats) *Finding {
@@ -125,9 +128,12 @@ func checkLastSave(n *nodeStats) *Finding {
 	if !n.Vitals.SaveFailed {
 		return nil
 	}
-	return warning("save_failed", "The last snapshot could not be saved.",
-		"See the log for the cause. If save points and stop-writes-on-bgsave-error are set, writes are refused until "+
-			"a save succeeds.").withAction("Retry the save", "BGSAVE")
+	f := warning("save_failed", "The last snapshot could not be saved.", "See the log for the cause.")
+	if n.Vitals.SaveBlocksWrites {
+		f.Level, f.Summary = Critical, "Writes are refused, because the last snapshot could not be saved."
+		f.Detail += " Writes resume when a save succeeds, or when you turn off stop-writes-on-bgsave-error."
+	}
+	return f.withAction("Retry the save", "BGSAVE")
 }
 
 // checkUnloadedSnapshot reports a snapshot file that holds data missing from the cluster. This typically happens when

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"runtime"
+	"strconv"
 	"strings"
 	"time"
 
@@ -149,6 +150,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 	srv := rp.Server
 	limits, s := srv.Admission.Limits(), srv.Samples
 	_, unsent := s.Buffers()
+	replaceAfter, _ := strconv.Atoi(rp.Settings.Value("replace-after")) // The setting accepts only integers.
 	return stats.Vitals{
 		Import: rp.Importer.Stats(), TooFewReplicas: srv.Admission.TooFewReplicas(limits),
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
@@ -156,9 +158,11 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full,
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(), AlertSilence: rp.Settings.Value("alert-silence"),
-		Memory:       rp.memoryVitals(),
-		Unloaded:     saves.Unloaded,
-		Connectivity: stats.Connectivity{CertExpiry: s.CertExpiry.Load(), Unreachable: unreachablePeers(srv)},
+		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave,
+		MemoryOnlyReplicas: replicationStats(rp.Server).MemoryOnly,
+		Memory:             rp.memoryVitals(),
+		Unloaded:           saves.Unloaded,
+		Connectivity:       stats.Connectivity{CertExpiry: s.CertExpiry.Load(), Unreachable: unreachablePeers(srv)},
 	}
 }
 
@@ -210,6 +214,7 @@ func (rp *Reporter) memoryVitals() stats.MemoryVitals {
 	v := stats.MemoryVitals{
 		MaxMemory: srv.Admission.Limits().MaxMemory, Policy: rp.Settings.Value("maxmemory-policy"),
 		Container: rp.Memory.ContainerLimit(), Resident: process.Sample().resident,
+		Exhausted: srv.Env.Memory.Exhausted(&srv.Env.Config.Load().Eviction),
 	}
 	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {

@@ -7,7 +7,7 @@ import {
   darkMode, writable, headline, followCluster, navigate, logIn,
 } from './state.js'
 import { CommandLine, outputOpen } from './command-line.js'
-import { StatusIcon, Tabs, onEnter } from './components.js'
+import { Prose, StatusIcon, Tabs, onEnter } from './components.js'
 import { capitalize, formatBytes, formatCount, formatMillis, formatRate, formatSeconds } from './format.js'
 import { Overview, ShardMap, FindingActions } from './overview.js'
 import { Cluster } from './cluster.js'
@@ -104,7 +104,8 @@ function Banner() {
       <span class=${finding.level == 'ok' ? 'text-ok' : ''}><${StatusIcon} level=${finding.level}/></span>
       <div>
         <h1>${finding.summary}</h1>
-        ${expanded && html`<div class="detail">${finding.detail}<${FindingActions} finding=${finding}/></div>`}
+        ${expanded && html`
+          <div class="detail"><${Prose} text=${finding.detail}/><${FindingActions} finding=${finding}/></div>`}
       </div>
       ${expanded ? html`<${ShardMap}/>` : html`<${Vitals} stats=${view.value.last_second}/>`}
     </section>`

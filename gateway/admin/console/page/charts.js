@@ -19,7 +19,10 @@ const CHARTS = [
   {
     name: 'Commands', baseline: 'commands', lines: data => [data.values.commands], format: formatRate,
     value: stats => formatRate(stats.commands) + '/s',
-    caption: stats => stats.commands ? formatPercent(stats.reads / stats.commands) + ' reads' : 'idle',
+    caption: stats => {
+      if (stats.commands) return formatPercent(stats.reads / stats.commands) + ' reads'
+      return stats.errors ? formatRate(stats.errors) + ' errors/s' : 'idle'
+    },
   },
   {
     name: 'Latency, p99', baseline: 'p99', logarithmic: true, lines: data => [data.p99, data.p50], format: formatMillis,

@@ -40,6 +40,9 @@ export const FilterInput = ({ placeholder, filter }) => html`
   <input class="filter" placeholder=${placeholder} aria-label="Filter" value=${filter.value}
     onInput=${event => { filter.value = event.target.value }}/>`
 
+// Prose shows a message from a node, in which commands are enclosed in backticks.
+export const Prose = ({ text }) => text.split('`').map((part, i) => i % 2 ? html`<code>${part}</code>` : part)
+
 export const KeyLink = ({ name, children }) => html`
   <a class="mono key-link" href=${'#keys/' + encodeURIComponent(name)}>${children || name}</a>`
 

@@ -4,7 +4,7 @@ import { view, runCommand } from './state.js'
 import { CommandButton, PrefillButton, runAndShow } from './command-line.js'
 import { Charts } from './charts.js'
 import { isResponsive } from './cluster.js'
-import { EventRow, ProgressBar, StatusIcon, squareGrid } from './components.js'
+import { EventRow, ProgressBar, Prose, StatusIcon, squareGrid } from './components.js'
 import { formatSeconds, formatTimeOrDate } from './format.js'
 import { sumOf } from './lists.js'
 
@@ -52,10 +52,10 @@ async function silenceAlert(name, seconds) {
 }
 
 export function FindingActions({ finding }) {
-  const { name, level, action, key } = finding, silenced = level == 'silenced'
+  const { name, level, actions = [], key } = finding, silenced = level == 'silenced'
   return html`
     <div class="actions">
-      ${action && html`<${CommandButton} command=${action}>${finding.action_label}<//><code>${action}</code>`}
+      ${actions.map(({ label, redis }) => html`<${CommandButton} command=${redis}>${label}<//><code>${redis}</code>`)}
       ${key && html`<a class="button safe" href=${'#keys/' + encodeURIComponent(key)}>Open key</a>`}
       ${(level == 'warn' || silenced) && html`
         <button data-command=${`CONFIG SET alert-silence ${name}:UNIX-TIME`}
@@ -70,7 +70,7 @@ const Finding = ({ finding }) => html`
     <span class=${{ critical: 'text-critical', warn: 'text-warn' }[finding.level] || 'muted'}>
       <${StatusIcon} level=${finding.level == 'critical' ? 'critical' : 'warn'}/>
     </span>
-    <div><b>${finding.summary}</b><br/><span class="muted">${finding.detail}</span></div>
+    <div><b>${finding.summary}</b><br/><span class="muted"><${Prose} text=${finding.detail}/></span></div>
     <${FindingActions} finding=${finding}/>
   </div>`
 

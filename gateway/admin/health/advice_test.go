@@ -1,0 +1,120 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
+)
+
+// withoutShards gives a node's shards to the third node, and puts the node into the given state.
+func withoutShards(st *control.ClusterStatus, number topology.MemberNumber, state topology.State) {
+	n := st.Node(number)
+	st.Nodes[2].Shards += n.Shards
+	n.State, n.Shards = state.String(), 0
+	for i := range st.Shards {
+		if st.Shards[i].Primary == number {
+			st.Shards[i].Primary = 3
+		}
+	}
+}
+
+// Each case starts from a healthy cluster, and lists what the operator must and must not be told.
+func TestAdviceFitsTheSituation(t *testing.T) {
+	const reassurance = "No action is needed"
+	for name, tc := range map[string]struct {
+		change func(*Cluster, *control.ClusterStatus)
+		want   []string
+		avoid  string
+	}{
+		"all but one node drained": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Leaving)
+			withoutShards(st, 2, topology.Leaving)
+			st.Nodes[2].InSync, st.Voters = nil, []topology.MemberNumber{3}
+		}, []string{"warn: The replication factor is 2, but only 1 node", "a and b are leaving"}, "healthy"},
+		"drained node holds a needed replica": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Leaving)
+			st.Nodes[2].Syncing, st.Voters = []topology.MemberNumber{2}, []topology.MemberNumber{3}
+		}, []string{"Do not stop a yet"}, "safe to stop"},
+		"replication factor above the node count": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.ReplicationFactor = 5
+		}, []string{"only 3 nodes can hold data", "Add 2 nodes", "replication-factor 3"}, "healthy"},
+		"single node": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			withoutShards(st, 2, topology.Down)
+			st.Nodes, st.Voters = st.Nodes[2:], []topology.MemberNumber{3}
+			st.Nodes[0].InSync = nil
+		}, []string{"ok: The cluster is healthy."}, "warn"},
+		"two nodes": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			st.Nodes, st.Voters = st.Nodes[1:], []topology.MemberNumber{3}
+		}, []string{"but losing c would lose quorum", "Add a third node"}, reassurance},
+		"most voters in one zone": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone = "x", "x", "y"
+		}, []string{"but losing zone x would lose quorum"}, reassurance},
+		"all nodes in one zone": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone = "x", "x", "x"
+		}, []string{reassurance}, "zone"},
+		"a node has not reported": {func(c *Cluster, _ *control.ClusterStatus) {
+			c.Nodes = c.Nodes[:2]
+		}, []string{"checks are incomplete", "from c."}, "healthy"},
+		"a zone is down": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			withoutShards(st, 2, topology.Down)
+			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].InSync = "x", "x", nil
+		}, []string{"a and b are down. No node in zone x is up.", "\nRemove a: `", "\nRemove b: `",
+			"No other node is up to hold a replica"}, "maxmemory"},
+		"replica on a node that has just failed": {func(c *Cluster, st *control.ClusterStatus) {
+			st.Nodes[1].InSync, c.Nodes = nil, c.Nodes[:2]
+			c.Nodes[0].Vitals.Memory.MaxMemory = 1 << 30
+		}, []string{"served by b", "c is not responding"}, "maxmemory"},
+		"replica on a full disk": {func(c *Cluster, st *control.ClusterStatus) {
+			st.Nodes[1].InSync, c.Nodes[2].Vitals.DiskFull = nil, true
+		}, []string{"Free up disk space on c"}, "maxmemory"},
+		"replica may not fit": {func(c *Cluster, st *control.ClusterStatus) {
+			st.Nodes[1].InSync, c.Nodes[2].Vitals.Memory.MaxMemory = nil, 1<<30
+		}, []string{"raise maxmemory"}, "disk"},
+		"primary is down and its replica has restarted": {func(_ *Cluster, st *control.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].State, st.Nodes[1].OnDisk, st.Nodes[1].InSync = topology.Down.String(), true, nil
+		}, []string{"ago. Restart b:", "removing it empties its 4 shards", "Remove b and lose all keys"}, reassurance},
+		"shards restarted empty": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Losses = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}
+			for _, i := range []int{1, 2, 11} {
+				st.Shards[i].LostAt, st.Shards[i].FirstSlot, st.Shards[i].LastSlot = 7, 10*i, 10*i+9
+			}
+			st.Shards[5].LostAt = 3 // already acknowledged
+		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119)."}, reassurance},
+		"lost shards are not all known": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Losses, st.Shards[1].LostAt = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}, 7
+		}, []string{"Data was lost."}, "Affected shards"},
+	} {
+		c := reporting(threeNodeStatus(2))
+		tc.change(c, c.Status)
+		text := ""
+		for _, f := range Evaluate(c) {
+			text += string(f.Level) + ": " + f.Summary + " " + f.Advice() + "\n"
+		}
+		for _, want := range tc.want {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: %q is missing:\n%s", name, want, text)
+			}
+		}
+		if strings.Contains(text, tc.avoid) {
+			t.Errorf("%s: %q must not appear:\n%s", name, tc.avoid, text)
+		}
+	}
+}
+
+func TestGracefulShutdownIsNotCalledADrainOrAFailure(t *testing.T) {
+	before := &topology.Member{Status: topology.Status{State: topology.Up}}
+	for state, want := range map[topology.State]string{
+		topology.Leaving: "began a graceful shutdown", topology.Down: "stopped",
+	} {
+		after := &topology.Member{Status: topology.Status{State: state, Restarting: true}}
+		if got := describeChange(before, after); got != want {
+			t.Errorf("%v: got %q, want %q", state, got, want)
+		}
+	}
+}

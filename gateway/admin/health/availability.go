@@ -1,0 +1,172 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
+)
+
+func checkQuorum(c *Cluster) *Finding {
+	st := c.Status
+	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(unresponsiveNodes(st)) == 0 {
+		return nil // A stalled node gives up its lease deliberately, and checkStalledNodes reports that.
+	}
+	missing := joinNames(unresponsiveNodes(st))
+	if missing == "" && st.Missing != nil {
+		missing = strings.Join(st.Missing.Nodes, ", ")
+	}
+	const summary = "This node has lost quorum."
+	if missing == "" {
+		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
+			Detail: "It is not serving any keys. No node is known to be down, so a leader election is in progress or " +
+				"the machines are overloaded."}
+	}
+	f := &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
+		Detail: "It will not serve any keys until enough of these nodes return: " + missing + ". Start them, or " +
+			"repair the network. Recover without them only if they are permanently lost, because that can lose data."}
+	return f.withAction("Recover without them", "TROUPE RECOVER")
+}
+
+func checkUnavailableShards(c *Cluster) *Finding {
+	st, down := c.Status, 0
+	for i := range st.Shards {
+		if !st.Shards[i].Up && !c.partitionedFrom(st.Shards[i].Primary) {
+			down++
+		}
+	}
+	if down == 0 || !st.Quorum {
+		return nil
+	}
+	f := &Finding{Name: "shards_unavailable", Level: Critical,
+		Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
+	var details []string
+	for _, n := range unresponsiveNodes(st) {
+		if n.Shards == 0 || c.partitionedFrom(n.Number) {
+			continue
+		}
+		advice, removal := recoveryAdvice(st, n)
+		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+advice)
+		if removal != "" {
+			f.suggestRemoval(removal, n)
+		}
+	}
+	f.Detail = strings.Join(details, " ")
+	return f
+}
+
+// recoveryAdvice says how the shards of the unresponsive primary n become available again. removal is the label of the
+// action that removes n, or "" if the operator should not consider that.
+func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, removal string) {
+	name, shards := DisplayName(n), Plural(strconv.Itoa(n.Shards), "shard")
+	restart := "Restart " + name + ": its data is on its disk and will be recovered."
+	stored, stale := st.Node(n.StoredAt), st.Node(n.StaleAt)
+	switch candidates := promotionCandidates(st, n); {
+	case candidates != "":
+		return candidates + " has an in-sync replica and will take over shortly. No action is needed: commands " +
+			"wait, and no data is lost.", ""
+	case len(n.InSync) > 0 && n.OnDisk:
+		return "Its replicas are not responding either. " + restart, ""
+	case len(n.InSync) > 0:
+		return "Its replicas are not responding either.", ""
+	case stored != nil:
+		return fmt.Sprintf("Restart %s. If it is permanently lost, %s has a replica of its data on disk.",
+			name, DisplayName(stored)), "Remove " + name + " and use the on-disk replica"
+	case stale != nil && n.OnDisk:
+		return fmt.Sprintf("%s Removing it instead promotes a stale replica on %s, which lacks the latest writes.",
+			restart, DisplayName(stale)), "Remove " + name + " and lose its latest writes"
+	case stale != nil:
+		return fmt.Sprintf("%s has a stale replica, which lacks the latest writes. That replica is promoted when %s "+
+			"is restarted or removed.", DisplayName(stale), name), "Remove " + name + " and lose its latest writes"
+	case n.OnDisk:
+		advice = restart + " Remove it only if that disk is permanently lost, because removing it empties its " +
+			shards + "."
+		if st.ReplicationFactor > 1 {
+			advice += " No replica can take over, not even one that has restarted with its disk intact."
+		}
+	default:
+		advice = "Its data has no replica and is not on disk, so restarting or removing it empties its " + shards + "."
+	}
+	return advice, "Remove " + name + " and lose all keys in its " + shards
+}
+
+// suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down
+// cannot be removed.
+func (f *Finding) suggestRemoval(label string, n *control.NodeStatus) {
+	if n.State == topology.Down.String() {
+		f.withAction(label, "TROUPE REMOVE "+DisplayName(n))
+	}
+}
+
+// checkDownNodes reports unresponsive nodes that no longer have any shards.
+func checkDownNodes(c *Cluster) *Finding {
+	st := c.Status
+	down := slices.DeleteFunc(unresponsiveNodes(st), func(n *control.NodeStatus) bool {
+		return n.Shards > 0 || n.Restarting || c.partitionedFrom(n.Number)
+	})
+	if len(down) == 0 || !st.Quorum {
+		return nil
+	}
+	f := &Finding{Name: "node_down", Level: Warn, Summary: namesAre(down) + " down."}
+	for _, zone := range downZones(st) {
+		f.Summary += " No node in zone " + zone + " is up."
+	}
+	if checkUnavailableShards(c) == nil {
+		f.Summary += " All data is available."
+	}
+	for _, n := range down {
+		f.Detail += DisplayName(n) + " has not responded" + forSuffix(c, n) + ". "
+		f.suggestRemoval("Remove "+DisplayName(n), n)
+	}
+	if len(down) == 1 {
+		f.Detail += "Restart it, or remove it if it will not return."
+	} else {
+		f.Detail += "Restart them, or remove those that will not return."
+	}
+	if quorumCriticalNode(st) != nil {
+		f.Detail += " Until then, one more failure could lose quorum."
+	}
+	f.Detail += " A node that is running but cannot rejoin logs the reason. If it has lost its data directory, it " +
+		"can rejoin only after you remove it."
+	return f
+}
+
+// downZones returns the zones in which no node is responding.
+func downZones(st *control.ClusterStatus) (zones []string) {
+	unresponsive := unresponsiveNodes(st)
+	for _, n := range unresponsive {
+		responding := selectNodes(st, func(other *control.NodeStatus) bool {
+			return other.Zone == n.Zone && !slices.Contains(unresponsive, other)
+		})
+		if n.Zone != "" && len(responding) == 0 && !slices.Contains(zones, n.Zone) {
+			zones = append(zones, n.Zone)
+		}
+	}
+	return zones
+}
+
+// checkRestartingNodes reports nodes that shut down gracefully and whose shards other nodes serve until they return.
+func checkRestartingNodes(c *Cluster) *Finding {
+	st := c.Status
+	stopped := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting && n.Shards == 0 })
+	if len(stopped) == 0 || !st.Quorum {
+		return nil
+	}
+	f := warning("node_restarting", namesAre(stopped)+" stopped and expected to restart.",
+		"Restart "+joinNames(stopped)+". Other nodes are serving the keys.")
+	if checkUnavailableShards(c) == nil {
+		f.Summary += " All data is available."
+	}
+	if len(c.Nodes) > 0 {
+		f.Detail += fmt.Sprintf(" Re-replication starts once a node has been down for %d s (replace-after).",
+			c.Nodes[0].Vitals.ReplaceAfter)
+	}
+	if count, _ := underReplicated(st, func(*control.NodeStatus) bool { return true }); count > 0 {
+		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.",
+			countIs(count, "shard"))
+	}
+	return f
+}

@@ -1,0 +1,138 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+// underReplicated counts the available shards that have no in-sync replica, or fewer than the nodes that are up could
+// provide, and returns their primaries. It considers a shard only if include returns true for the shard's primary.
+func underReplicated(
+	st *control.ClusterStatus, include func(primary *control.NodeStatus) bool,
+) (shards int, primaries []*control.NodeStatus) {
+	if st.ReplicationFactor < 2 {
+		return 0, nil
+	}
+	wanted := max(1, min(st.ReplicationFactor, len(upDataNodes(st)))-1)
+	for i := range st.Shards {
+		s := &st.Shards[i]
+		if n := st.Node(s.Primary); n != nil && include(n) && s.Up && (len(n.InSync) < wanted || s.UnderReplicated) {
+			if shards++; !slices.Contains(primaries, n) {
+				primaries = append(primaries, n)
+			}
+		}
+	}
+	return shards, primaries
+}
+
+// checkUnderReplicated reports shards that lack in-sync replicas. It leaves those that are waiting for a restarting
+// node to checkRestartingNodes, and a cluster with no second node to checkNodeCount.
+func checkUnderReplicated(c *Cluster) *Finding {
+	st := c.Status
+	restartPending := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Restarting })
+	count, primaries := underReplicated(st, func(primary *control.NodeStatus) bool {
+		return !restartPending || len(primary.Syncing) > 0
+	})
+	if count == 0 || dataNodeCount(st)-len(leavingNodes(st)) < 2 {
+		return nil
+	}
+	risk := "If their primary failed now, they could become unavailable or lose writes."
+	if !slices.ContainsFunc(primaries, func(n *control.NodeStatus) bool { return len(n.InSync) == 0 }) &&
+		!slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return s.UnderReplicated }) {
+		risk = "They have an in-sync replica, but fewer than the replication factor requires."
+	}
+	return warning("under_replicated", countIs(count, "shard")+" under-replicated.",
+		"They are served by "+joinNames(primaries)+". "+risk+" "+replicationAdvice(c))
+}
+
+// replicationAdvice names the most likely cause of under-replication, and says what to do about it.
+func replicationAdvice(c *Cluster) string {
+	const automatic = "Re-replication is automatic; do not stop any node until it finishes."
+	st := c.Status
+	fullDisks := c.nodesReporting(func(v *stats.Vitals) bool { return v.DiskFull })
+	limited := c.nodesReporting(func(v *stats.Vitals) bool { return v.Memory.MaxMemory > 0 })
+	switch failed, unreported := unresponsiveNodes(st), c.unreportedNodes(); {
+	case len(c.partitions()) > 0:
+		return "A primary cannot sync a replica that it cannot reach; do not stop any node until the partition is " +
+			"resolved."
+	case len(failed) > 0 && len(upDataNodes(st)) < 2:
+		return "No other node is up to hold a replica. Restart " + joinNames(failed) + ", or add a node."
+	case len(unreported) > 0 && len(c.Nodes) > 0:
+		return namesAre(unreported) + " not responding and may have just failed. " + automatic
+	case len(fullDisks) > 0:
+		return "Free up disk space on " + joinNames(fullDisks) + ", and do not stop any node until re-replication " +
+			"finishes."
+	case len(failed) > 0 && len(limited) > 0:
+		return namesAre(failed) + " not responding. " + automatic + " If this persists, the replicas may not fit " +
+			"within maxmemory on the remaining nodes."
+	case len(failed) > 0:
+		return namesAre(failed) + " not responding. " + automatic
+	case len(limited) > 0:
+		return automatic + " A replica is created only on a node where it fits within maxmemory, so if this " +
+			"persists, raise maxmemory or add a node."
+	}
+	return automatic
+}
+
+// checkNodeCount reports a cluster that has too few data nodes for its replication factor, once the nodes that are
+// leaving have gone. A cluster of one node is exempt, because that is how every cluster starts.
+func checkNodeCount(c *Cluster) *Finding {
+	st := c.Status
+	leaving := leavingNodes(st)
+	staying := dataNodeCount(st) - len(leaving)
+	if dataNodeCount(st) < 2 || staying == 0 || staying >= st.ReplicationFactor {
+		return nil
+	}
+	f := warning("too_few_nodes", fmt.Sprintf("The replication factor is %d, but only %s can hold data.",
+		st.ReplicationFactor, Plural(strconv.Itoa(staying), "node")), "")
+	if len(leaving) > 0 {
+		f.Detail = namesAre(leaving) + " leaving the cluster. "
+	}
+	if staying == 1 {
+		f.Detail += "No shard can have a replica, so if the remaining node fails, all keys become unavailable or " +
+			"are lost."
+	} else {
+		f.Detail += fmt.Sprintf("Each shard is stored on at most %d nodes.", staying)
+		f.withAction("Lower the replication factor", "CONFIG SET replication-factor "+strconv.Itoa(staying))
+	}
+	f.Detail += " Add " + Plural(strconv.Itoa(st.ReplicationFactor-staying), "node")
+	if len(leaving) > 0 {
+		f.Detail += ", or restart a drained node to return it to service"
+	}
+	f.Detail += "."
+	return f
+}
+
+// checkReplicasOnDisk reports replicas that a node keeps only in memory because it failed to write them to its disk.
+func checkReplicasOnDisk(n *nodeStats) *Finding {
+	var primaries []string
+	for _, number := range n.Vitals.MemoryOnlyReplicas {
+		primaries = append(primaries, NameOf(n.status, number))
+	}
+	if len(primaries) == 0 {
+		return nil
+	}
+	return warning("replica_not_on_disk",
+		fmt.Sprintf("%s cannot write its replica of %s to disk.", n.name, joinWords(primaries)),
+		"The replica is kept in memory and can still take over, but the data is on one disk fewer. Free up space or "+
+			"repair the disk, and the replica is written again automatically.")
+}
+
+// checkShardCount reports a cluster with more data nodes than shards.
+func checkShardCount(c *Cluster) *Finding {
+	shards, nodes := len(c.Status.Shards), dataNodeCount(c.Status)
+	if shards == 0 || nodes <= shards {
+		return nil
+	}
+	return &Finding{
+		Name: "too_few_shards", Level: Warn,
+		Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.",
+			nodes-shards, nodes),
+		Detail: "The number of shards cannot be changed. Create a new cluster with a higher --shards, run `troupe " +
+			"backup DIR`, and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
+	}
+}

@@ -1,0 +1,158 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
+)
+
+// healthyFinding returns the finding for a cluster that raises no alert, which describes the failures that it
+// tolerates. It says that no action is needed only if it has no reservation and suggests nothing.
+func healthyFinding(c *Cluster) Finding {
+	const available = "All data is available."
+	st := c.Status
+	shards, nodes := countIs(len(st.Shards), "shard"), len(upDataNodes(st))
+	replicated := fmt.Sprintf("%s available and replicated on %d of %d nodes.", shards, nodes, dataNodeCount(st))
+	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}
+	switch voter, zone := quorumCriticalNode(st), quorumCriticalZone(st); {
+	case drainMessage(st) != "":
+		f.Summary, f.Detail = available, drainMessage(st)+" "+shards+" served by the other nodes."
+	case dataNodeCount(st) < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
+		return Finding{Name: "empty", Level: Unused, Summary: "The cluster is ready and empty.",
+			Detail: "Connect with any Redis client. A single node has no redundancy; start a second node to enable " +
+				"replication."}
+	case dataNodeCount(st) < 2:
+		f.Summary = "The cluster is healthy."
+		f.Detail = shards + " served by a single node. Start a second node to enable replication."
+	case st.ReplicationFactor < 2:
+		f.Summary = "The cluster is healthy, but replication is off."
+		f.Detail = shards + " available. If a node fails, its keys become unavailable or are lost."
+		f.withAction("Enable replication", "CONFIG SET replication-factor 2")
+	case slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return len(n.Syncing) > 0 }):
+		f.Summary, f.Detail = available, replicated+" New replicas are still syncing."
+	case voter != nil && len(st.Nodes) > 2:
+		f.Summary = available
+		f.Detail = fmt.Sprintf("%s Losing %s would lose quorum until more nodes become voters, which happens "+
+			"automatically.", replicated, DisplayName(voter))
+	case voter != nil:
+		f.Summary = "The cluster is healthy, but losing " + DisplayName(voter) + " would lose quorum."
+		f.Detail = fmt.Sprintf("%s Add a third node, or a witness with `%s --witness`.", replicated, st.JoinCommand)
+	case zone != "":
+		f.Summary = "The cluster is healthy, but losing zone " + zone + " would lose quorum."
+		f.Detail = replicated + " Any one node can fail without data loss. To tolerate the loss of a zone, spread " +
+			"the nodes evenly over at least three zones."
+	default:
+		f.Detail = replicated + " Any one node can fail without data loss."
+	}
+	if unreported := c.unreportedNodes(); len(unreported) > 0 {
+		f.Summary = "No problems were found, but some checks are incomplete."
+		f.Detail += " There is no recent report on memory, disk and clients from " + joinNames(unreported) + "."
+	}
+	return f
+}
+
+// drainMessage says which drained nodes are safe to stop and which are not yet. It returns "" if no node is drained.
+func drainMessage(st *control.ClusterStatus) string {
+	var safe, needed []*control.NodeStatus
+	for _, n := range leavingNodes(st) {
+		awaitsReplacement := func(primary control.NodeStatus) bool {
+			return primary.Shards > 0 && slices.Contains(primary.InSync, n.Number) && len(primary.Syncing) > 0
+		}
+		switch {
+		case n.Shards == 0 && slices.ContainsFunc(st.Nodes, awaitsReplacement):
+			needed = append(needed, n)
+		case st.Drained(n):
+			safe = append(safe, n)
+		}
+	}
+	var sentences []string
+	if len(safe) > 0 {
+		sentences = append(sentences, namesAre(safe)+" drained and safe to stop.")
+	}
+	if len(needed) > 0 {
+		sentences = append(sentences,
+			"Do not stop "+joinNames(needed)+" yet: the replicas there are needed until their replacements have synced.")
+	}
+	return strings.Join(sentences, " ")
+}
+
+func (c *Cluster) totalKeys() (keys int64) {
+	for i := range c.Nodes {
+		for _, s := range c.Nodes[i].Shards {
+			keys += s.Keys
+		}
+	}
+	return keys
+}
+
+// quorumCriticalNode returns a voter whose loss would leave the catalog without quorum, or nil if there is none.
+func quorumCriticalNode(st *control.ClusterStatus) *control.NodeStatus {
+	var voters []*control.NodeStatus
+	for _, n := range st.Voters {
+		if v := st.Node(n); v != nil && v.State == topology.Up.String() {
+			voters = append(voters, v)
+		}
+	}
+	if len(voters) == 0 || len(voters)-1 > len(st.Voters)/2 {
+		return nil
+	}
+	return voters[0]
+}
+
+// quorumCriticalZone returns a zone whose loss would leave the catalog without quorum. It returns "" if there is none,
+// or if all nodes are in that zone, because such a cluster is not meant to outlive it.
+func quorumCriticalZone(st *control.ClusterStatus) string {
+	voters := map[string]int{}
+	for _, number := range st.Voters {
+		n := st.Node(number)
+		if n == nil || n.Zone == "" {
+			continue
+		}
+		elsewhere := func(other control.NodeStatus) bool { return other.Zone != n.Zone }
+		if voters[n.Zone]++; 2*voters[n.Zone] >= len(st.Voters) && slices.ContainsFunc(st.Nodes, elsewhere) {
+			return n.Zone
+		}
+	}
+	return ""
+}
+
+// StopAdvice says whether it is safe to stop a node now, and why.
+func StopAdvice(c *Cluster) (summary, reason string) {
+	st := c.Status
+	alive, unreplicated := upDataNodes(st), 0
+	for _, n := range alive {
+		if n.Shards > 0 && len(n.InSync) == 0 {
+			unreplicated++
+		}
+	}
+	switch {
+	case drainMessage(st) != "":
+		return drainMessage(st), "The other nodes serve all keys"
+	case dataNodeCount(st) < 2:
+		return "Single node: there is no replication.", "Start a second node"
+	case len(c.partitions()) > 0:
+		return "Do not stop any node.", "Some nodes cannot reach each other"
+	case len(alive) < dataNodeCount(st) || len(unresponsiveNodes(st)) > 0:
+		return "Do not stop another node.", "A node is already down or leaving"
+	case st.ReplicationFactor < 2:
+		return "Any node can be stopped gracefully; it hands off its keys first.",
+			"Replication is off, so a crash can lose a node's keys"
+	case unreplicated > 0:
+		return "Do not stop any node.",
+			fmt.Sprintf("Re-replication is in progress: %s no in-sync replica", nodesHave(unreplicated))
+	case quorumCriticalNode(st) != nil:
+		return "Do not power off " + DisplayName(quorumCriticalNode(st)) + ".",
+			"The cluster would lose quorum. A graceful shutdown is safe"
+	}
+	return "Any one node can be stopped now.", ""
+}
+
+func nodesHave(nodes int) string {
+	if nodes == 1 {
+		return "one node has"
+	}
+	return fmt.Sprintf("%d nodes have", nodes)
+}
