@@ -241,8 +241,9 @@ type Topology struct {
 // Failover records that one member was promoted to primary for another member's shards.
 type Failover struct {
 	From, To           MemberNumber
-	At                 int64 // Unix milliseconds
-	UnresponsiveMillis int64 // how long From had been unresponsive, or 0 if unknown
+	FromName, ToName   string // recorded because either member may since have been removed
+	At                 int64  // Unix milliseconds
+	UnresponsiveMillis int64  // how long From had been unresponsive, or 0 if unknown
 	Shards             int
 }
 

@@ -173,8 +173,8 @@ func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 			suffix = ", which had been unresponsive for " +
 				formatDuration(time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
 		}
-		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(failover.At, now), nameOf(st, failover.To),
-			plural(failover.Shards, "shard"), nameOf(st, failover.From), suffix)
+		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(failover.At, now), failover.ToName,
+			plural(failover.Shards, "shard"), failover.FromName, suffix)
 	}
 }
 

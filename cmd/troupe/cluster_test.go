@@ -109,7 +109,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 	st.Shards[1].UnderReplicated = true
 	st.Failovers = []control.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9},
-		{From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
+		{FromName: "removed", ToName: "node-1", At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
 	var out strings.Builder
 	if err := (&statusView{listShards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
@@ -118,7 +118,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 	for _, want := range []string{
 		"KEYS       REPLICAS          STATE\n", "1,234,567  node-2            up, this node\n",
 		"10         node-1 (syncing)  leaving", "187,497    -  ",
-		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been unresponsive for 2.6 s\n\nCluster",
+		"\n\n60 s ago: node-1 took over 1 shard from removed, which had been unresponsive for 2.6 s\n\nCluster",
 		"up, under-replicated\n",
 		"SLOTS        NODE    REPLICAS          EPOCH",
 	} {

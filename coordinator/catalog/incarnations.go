@@ -80,6 +80,7 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	for _, failover := range h.failovers {
 		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
 			From: uint32(failover.From), To: uint32(failover.To), At: failover.At,
+			FromName: []byte(failover.FromName), ToName: []byte(failover.ToName),
 			UnresponsiveMillis: failover.UnresponsiveMillis,
 			Shards:             uint32(failover.Shards),
 		})
@@ -103,12 +104,13 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	h.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())
 	for _, failover := range e.GetFailovers() {
 		if failover.GetFrom() > MaxMembers || failover.GetTo() > MaxMembers || failover.GetShards() > MaxShards ||
+			max(len(failover.GetFromName()), len(failover.GetToName())) > MaxText ||
 			len(h.failovers) >= maxFailoverHistory {
 			return false
 		}
 		h.failovers = append(h.failovers, topology.Failover{
 			From: topology.MemberNumber(failover.GetFrom()), To: topology.MemberNumber(failover.GetTo()),
-			At:                 failover.GetAt(),
+			FromName: string(failover.GetFromName()), ToName: string(failover.GetToName()), At: failover.GetAt(),
 			UnresponsiveMillis: failover.GetUnresponsiveMillis(), Shards: int(failover.GetShards()),
 		})
 	}

@@ -228,7 +228,8 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
-		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(),
+		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number,
+			FromName: failed.Name, ToName: promoted.Name, At: e.GetAt(),
 			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount})
 	}
 	for i := range s.shards {

@@ -71,9 +71,11 @@ type ReplicationStatus struct {
 
 // FailoverStatus describes a failover from one node to another.
 type FailoverStatus struct {
-	From topology.MemberNumber `json:"from"`
-	To   topology.MemberNumber `json:"to"`
-	At   int64                 `json:"at"`
+	From     topology.MemberNumber `json:"from"`
+	To       topology.MemberNumber `json:"to"`
+	FromName string                `json:"from_name"`
+	ToName   string                `json:"to_name"`
+	At       int64                 `json:"at"`
 	// How long From had been unresponsive, or 0 if unknown.
 	UnresponsiveMillis int64 `json:"unresponsive_ms"`
 	Shards             int   `json:"shards"`

@@ -267,7 +267,9 @@ func TestJournal(t *testing.T) {
 		topo.Members[1].State = topology.Down
 	}), 3000)
 	j.Observe(topologyAt(5, func(topo *topology.Topology) {
-		topo.Failovers = []topology.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
+		topo.Failovers = []topology.Failover{
+			{From: 2, To: 1, FromName: "b", ToName: "a", At: 4000, UnresponsiveMillis: 2600, Shards: 3},
+		}
 		topo.Members[1].Incarnation = 0
 		for i := range 3 {
 			topo.Assignments[i].PromotedFrom, topo.Assignments[i].Epoch = 7, 1

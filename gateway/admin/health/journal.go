@@ -71,7 +71,7 @@ func (j *Journal) Observe(topo *topology.Topology, now int64) []Event {
 	}
 	for _, failover := range topo.Failovers {
 		if !slices.Contains(before.Failovers, failover) {
-			j.add(Event{At: now, Message: describeFailover(topo, before, &failover)})
+			j.add(Event{At: now, Message: describeFailover(&failover)})
 		}
 	}
 	for _, loss := range topo.Losses {
@@ -115,9 +115,9 @@ func restarted(before, after *topology.Member) bool {
 	return before.Incarnation != after.Incarnation && after.State != topology.Down
 }
 
-func describeFailover(after, before *topology.Topology, failover *topology.Failover) string {
-	summary := fmt.Sprintf("%s took over %s from %s", memberName(after, before, failover.To),
-		Plural(fmt.Sprint(failover.Shards), "shard"), memberName(after, before, failover.From))
+func describeFailover(failover *topology.Failover) string {
+	summary := fmt.Sprintf("%s took over %s from %s", failover.ToName,
+		Plural(fmt.Sprint(failover.Shards), "shard"), failover.FromName)
 	if failover.UnresponsiveMillis > 0 {
 		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(failover.UnresponsiveMillis)/1000)
 	}

@@ -74,7 +74,7 @@ func drainMessage(st *control.ClusterStatus) string {
 	}
 	if len(needed) > 0 {
 		sentences = append(sentences,
-			"Do not stop "+joinNames(needed)+" yet: the replicas there are needed until their replacements have synced.")
+			"Do not stop "+joinNames(needed)+" yet: the replicas there are needed until new ones have synced.")
 	}
 	return strings.Join(sentences, " ")
 }

@@ -3743,8 +3743,11 @@ type CatalogFailoverEvent struct {
 	At                 int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
 	UnresponsiveMillis int64                  `protobuf:"varint,4,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
 	Shards             uint32                 `protobuf:"varint,5,opt,name=shards,proto3" json:"shards,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The members' names, because the event outlives a member that is removed.
+	FromName      []byte `protobuf:"bytes,6,opt,name=from_name,json=fromName,proto3" json:"from_name,omitempty"`
+	ToName        []byte `protobuf:"bytes,7,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogFailoverEvent) Reset() {
@@ -3810,6 +3813,20 @@ func (x *CatalogFailoverEvent) GetShards() uint32 {
 		return x.Shards
 	}
 	return 0
+}
+
+func (x *CatalogFailoverEvent) GetFromName() []byte {
+	if x != nil {
+		return x.FromName
+	}
+	return nil
+}
+
+func (x *CatalogFailoverEvent) GetToName() []byte {
+	if x != nil {
+		return x.ToName
+	}
+	return nil
 }
 
 // CatalogPreviousIncarnation is an incarnation that has stopped.
@@ -4191,13 +4208,15 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x12\n" +
 	"\x04keys\x18\x06 \x01(\x03R\x04keys\"2\n" +
 	"\x16CatalogAcknowledgeLoss\x12\x18\n" +
-	"\athrough\x18\x01 \x01(\x04R\athrough\"\x93\x01\n" +
+	"\athrough\x18\x01 \x01(\x04R\athrough\"\xc9\x01\n" +
 	"\x14CatalogFailoverEvent\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12/\n" +
 	"\x13unresponsive_millis\x18\x04 \x01(\x03R\x12unresponsiveMillis\x12\x16\n" +
-	"\x06shards\x18\x05 \x01(\rR\x06shards\"\xbc\x01\n" +
+	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x1b\n" +
+	"\tfrom_name\x18\x06 \x01(\fR\bfromName\x12\x17\n" +
+	"\ato_name\x18\a \x01(\fR\x06toName\"\xbc\x01\n" +
 	"\x1aCatalogPreviousIncarnation\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\rR\x06member\x12\x1f\n" +
