@@ -51,7 +51,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	return t.Flush()
 }
 
-// updateKeyCounts replaces the key counts in st, which date from each node's last heartbeat, with the current ones from
+// updateKeyCounts replaces the key counts in st, which date from each node's last heartbeat, with the fresher ones from
 // the nodes that have reported.
 func updateKeyCounts(st *control.ClusterStatus, reports []stats.Node) {
 	for i := range reports {

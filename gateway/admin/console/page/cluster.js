@@ -85,7 +85,7 @@ function NodeCard({ node, styles }) {
         <span class="muted">Load</span>
         <span><b>${formatRate(stats.commands)}</b>/s</span>
         <span class="right">
-          ${down && html`<${CommandButton} command=${'TROUPE REMOVE ' + node.name}>Remove node<//>`}
+          ${node.state == 'down' && html`<${CommandButton} command=${'TROUPE REMOVE ' + node.name}>Remove node<//>`}
           ${nodes.length > 1 && node.state == 'up' && html`
             <${CommandButton} command=${'TROUPE DRAIN ' + node.name}>Drain<//>`}
         </span>
@@ -121,12 +121,13 @@ function ShardCard() {
 function CatalogCard() {
   const { nodes } = view.value, voters = nodes.filter(node => node.is_voter), up = voters.filter(isResponsive).length
   const spare = up - Math.floor(voters.length / 2) - 1
+  const noSpare = spare < 0 && voters.length ? 'Quorum is lost.' : 'Losing any voter would lose quorum.'
   return html`
     <div class="card minor">
       <h3>Catalog</h3>
       <p>Leader: ${nodes.find(node => node.is_leader)?.name || 'none'}. Voters up: ${up} of ${voters.length}.</p>
       <p class="muted">
-        ${spare > 0 ? `Quorum survives the loss of ${plural(spare, 'voter')}.` : 'Losing any voter would lose quorum.'}
+        ${spare > 0 ? `Quorum survives the loss of ${plural(spare, 'voter')}.` : noSpare}
       </p>
     </div>`
 }
