@@ -31,16 +31,12 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", plural(len(nodes), "node"))
 				return nil
 			}
-			// Start all drains first, so that no shard moves to a node that is also leaving.
+			var ids []string
 			for _, n := range nodes[keep:] {
-				if _, err := node.call("TROUPE", "DRAIN", n.ID); err != nil {
-					return err
-				}
+				ids = append(ids, n.ID)
 			}
-			for _, n := range nodes[keep:] {
-				if err := drain(c.Context(), node, n.ID, c.OutOrStdout()); err != nil {
-					return err
-				}
+			if err := drain(c.Context(), node, st, ids, c.OutOrStdout()); err != nil {
+				return err
 			}
 			return c.Context().Err()
 		},

@@ -27,6 +27,9 @@ func (h *handlers) troupeMove(s *session.Session, r *session.LocalCall) {
 	switch {
 	case assigned.Primary == m.Number && assigned.MoveTarget == 0:
 		r.Out.OK()
+	case m.State == topology.Leaving:
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is leaving and cannot accept shards: restart it to undo the "+
+			"drain", displayName(m))))
 	case m.State != topology.Up:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and cannot accept shards", displayName(m), m.State)))
 	case primary == nil || primary.State == topology.Down:
