@@ -9,16 +9,19 @@ import (
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 )
 
+const repairWarning = "A repair permanently discards the acknowledged writes in the unreadable part, even if a " +
+	"replica still has them, and no alert reports the loss.\n" + lifecycle.UseReplicaAdvice
+
 func repairCommand() *cobra.Command {
 	var confirmer confirmation
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "repair",
 		Short: "Salvage data from a corrupt data directory",
-		Long: "A node with corrupt files in its --dir refuses to start, because keys would be missing or wrong. If " +
-			"you have no better\ncopy of the data, this command reports how much is unreadable and, after " +
-			"confirmation, discards that part. The corrupt\nfiles are kept under another name. The node must not be " +
-			"running.",
+		Long: "A node with corrupt files in its --dir refuses to start, because keys would be missing or wrong. " +
+			lifecycle.UseReplicaAdvice + "\n\nOtherwise, this command reports how much is unreadable and, after " +
+			"confirmation, discards that part, including the acknowledged writes in it. The corrupt files are kept " +
+			"under another name. The node must not be running.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if dir == "" {
@@ -39,14 +42,14 @@ func repairCommand() *cobra.Command {
 			for _, d := range found {
 				fmt.Fprintf(&report, "%s is corrupt: %s.\n", d.File, d.Description)
 			}
-			if err := confirmer.confirm(c, report.String()+"The remaining data can be salvaged."); err != nil {
+			if err := confirmer.confirm(c, report.String()+repairWarning); err != nil {
 				return err
 			}
 			if _, err := lifecycle.Repair(dir, false); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged. You can start the node again.\n",
-				report.String())
+			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged, and the writes in the unreadable part "+
+				"were discarded. You can start the node again.\n", report.String())
 			return nil
 		},
 	}

@@ -169,6 +169,12 @@ func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Sag
 	return s.load()
 }
 
+// UseReplicaAdvice tells an operator how to replace corrupt data without loss. It does not put the status command in
+// backquotes, because it would then be completed with the address of this node, which is not running.
+const UseReplicaAdvice = "If another node has a replica, no data needs to be lost: leave this node stopped, run " +
+	"\"troupe cluster status\" against another node, and remove this node with the command that it prints. That " +
+	"command asks first if it would lose data. Then start this node with an empty --dir."
+
 // load reads the node's data from disk and starts appending to the on-disk log.
 func (s *Storage) load() error {
 	o := s.options
@@ -178,8 +184,9 @@ func (s *Storage) load() error {
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
-		return fmt.Errorf("load data from %s: %w. If you have no better copy, run `%s` to salvage the readable data",
-			filepath.Join(s.dir, dataDir), err, s.repairCommand)
+		return fmt.Errorf("load data from %s: %w.\n%s\nOnly if there is no replica, run `%s`, which keeps the "+
+			"readable data and discards the acknowledged writes in the rest",
+			filepath.Join(s.dir, dataDir), err, UseReplicaAdvice, s.repairCommand)
 	case err != nil:
 		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
