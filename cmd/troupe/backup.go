@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,7 +50,7 @@ func backupCommand() *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&b.interval, "every", 0, "keep running and take a backup at this `interval`, such as 15m")
 	cmd.Flags().IntVar(&b.keep, "keep", 0,
-		"keep only this `number` of the newest backups in DIR; by default all are kept")
+		"keep only this `number` of the newest backups in DIR, and the newest that has keys; by default all are kept")
 	node.addFlags(cmd.Flags())
 	return cmd
 }
@@ -105,8 +106,7 @@ func (b *backupRun) backUpOnce() error {
 			formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
 	})
 	if err != nil {
-		return cmp.Or(b.ctx.Err(), fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are "+
-			"available and none is moving", err))
+		return cmp.Or(b.ctx.Err(), snapshotError(b.node.addr(), err))
 	}
 	e, err := b.store.Add(st.Name, b.began, io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}))
 	if err != nil {
@@ -115,9 +115,32 @@ func (b *backupRun) backUpOnce() error {
 	b.printf("Saved %s to %s in %s.",
 		formatKeys(e.Keys), filepath.Join(b.dir, e.File), formatDuration(time.Since(b.began)))
 	if b.keep > 0 {
-		return b.store.Prune(b.keep)
+		return b.prune()
 	}
 	return nil
+}
+
+// snapshotError adds advice to the error with which the node at addr failed to take a snapshot.
+func snapshotError(addr string, err error) error {
+	if strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The node's error arrives as text.
+		return fmt.Errorf("the node at %s cannot take a snapshot: %w; free disk space for twice the size of the "+
+			"data, or select another node with --host and --port", addr, err)
+	}
+	return fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are available and none is moving",
+		err)
+}
+
+// prune applies --keep, and says what it has deleted or spared.
+func (b *backupRun) prune() error {
+	deleted, spared, err := b.store.Prune(b.keep)
+	for _, e := range deleted {
+		b.printf("Deleted %s (%s) because of --keep %d.", filepath.Join(b.dir, e.File), formatKeys(e.Keys), b.keep)
+	}
+	if spared != nil {
+		b.printf("Kept %s (%s) despite --keep %d, because all newer backups are empty.",
+			filepath.Join(b.dir, spared.File), formatKeys(spared.Keys), b.keep)
+	}
+	return err
 }
 
 // totalKeys returns the number of keys that the nodes have reported, or control.Unknown.
@@ -180,6 +203,11 @@ func restore(run *importRun, path string) error {
 			"load any other RDB file", path))
 	}
 	e := entries[len(entries)-1]
+	if earlier := backup.NewestWithKeys(entries); e.Keys == 0 && earlier != nil {
+		return fmt.Errorf("nothing was restored, because the newest backup, %s, has no keys; to restore the newest "+
+			"one with keys (%s), run `troupe restore %s`", filepath.Join(dir, e.File), formatCount(earlier.Keys),
+			suggest.Quote(filepath.Join(dir, earlier.File)))
+	}
 	run.printf("The backup taken at %s contains %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
 	if err := e.Verify(dir); err != nil {
 		return fmt.Errorf("%w; pass the file of an earlier backup instead", err)
@@ -189,8 +217,9 @@ func restore(run *importRun, path string) error {
 		if nonEmpty, err := hasKeys(run.node); err != nil || !nonEmpty {
 			return err
 		}
-		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace its keys, run `troupe "+
-			"import %s`", suggest.Quote(path))
+		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace all of its keys, "+
+			"and lose every write since the backup, run `troupe import %s`. To restore only some shards, see "+
+			"\"Restore lost shards\" in docs/operating/backup.md", suggest.Quote(path))
 	})
 }
 

@@ -109,18 +109,39 @@ func (s *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, e
 	return e, s.writeIndex(append(s.entries, e))
 }
 
-// Prune removes all but the newest keep backups.
-func (s *Store) Prune(keep int) error {
-	old := s.entries[:max(0, len(s.entries)-keep)]
-	if err := s.writeIndex(s.entries[len(old):]); err != nil {
-		return err
-	}
-	for _, e := range old {
-		if err := s.fs.Remove(e.File); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
+// NewestWithKeys returns the last of the entries that has any keys, or nil if none does.
+func NewestWithKeys(entries []Entry) *Entry {
+	for _, e := range slices.Backward(entries) {
+		if e.Keys > 0 {
+			return &e
 		}
 	}
 	return nil
+}
+
+// Prune removes all but the newest keep backups, and returns those that it has deleted. If the backups to keep are all
+// empty, it also spares the newest one with keys, because that one is needed to undo an accidental FLUSHALL.
+func (s *Store) Prune(keep int) (deleted []Entry, spared *Entry, err error) {
+	old := s.entries[:max(0, len(s.entries)-keep)]
+	kept := s.entries[len(old):]
+	if NewestWithKeys(kept) == nil {
+		if spared = NewestWithKeys(old); spared != nil {
+			kept = append([]Entry{*spared}, kept...)
+		}
+	}
+	if err := s.writeIndex(kept); err != nil {
+		return nil, nil, err
+	}
+	for _, e := range old {
+		if spared != nil && e.File == spared.File {
+			continue
+		}
+		if err := s.fs.Remove(e.File); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return deleted, spared, err
+		}
+		deleted = append(deleted, e)
+	}
+	return deleted, spared, nil
 }
 
 // writeIndex replaces the index.
