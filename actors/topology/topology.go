@@ -273,6 +273,17 @@ func (t *Topology) Member(n MemberNumber) *Member {
 	return nil
 }
 
+// NameOf returns the name by which messages refer to member n.
+func (t *Topology) NameOf(n MemberNumber) string {
+	if m := t.Member(n); m != nil {
+		return m.Name
+	}
+	return RemovedMemberName
+}
+
+// RemovedMemberName stands for the name of a member that has been removed, which the catalog no longer records.
+const RemovedMemberName = "a removed node"
+
 // ByID returns the member with the given node ID, or nil if there is none.
 func (t *Topology) ByID(id string) *Member {
 	for i := range t.Members {

@@ -29,7 +29,8 @@ func importCommand() *cobra.Command {
 			"SOURCE can be redis://[[user]:password@]host[:port] (rediss:// for TLS), naming a Redis server or any " +
 			"node of a Redis Cluster. The cluster copies its keys and then replicates every change, even after this " +
 			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
-			"switch`.\n\nSOURCE can also be local files: one or more RDB files, an AOF, or an appendonlydir.",
+			"switch`.\n\nSOURCE can also be local files: an RDB file, an AOF, an appendonlydir, or several " +
+			"files that have no key in common.",
 		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n" +
 			"  troupe import /var/lib/redis/dump.rdb",
 		Args: cobra.ArbitraryArgs,
@@ -38,7 +39,8 @@ func importCommand() *cobra.Command {
 			imp := newImportRun(c, node)
 			switch {
 			case len(args) == 0:
-				return errors.New("missing source; run `troupe import redis://HOST:PORT` or `troupe import dump.rdb`")
+				return errors.New("missing source; pass a server, such as redis://old:6379, or a file, such as " +
+					"dump.rdb")
 			case len(args) == 1 && strings.Contains(args[0], "://"):
 				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer) })
 			}
@@ -318,6 +320,11 @@ func (r *importRun) switchOver() error {
 }
 
 func (r *importRun) stop() error {
+	// STATUS fails if the importing node is down, and stopping the import is the remedy for that.
+	if st, err := r.call("STATUS"); err == nil && st.Phase == upstream.None {
+		r.printf("%s", describeImport(&st))
+		return nil
+	}
 	_, err := r.call("STOP")
 	if err == nil {
 		r.printf("The import is stopped. The cluster accepts writes.")

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/snapshot/backup"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/argbuf"
 )
 
@@ -116,8 +118,7 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 	if entries, err := os.ReadDir(manifest); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
 		if len(entries) != 1 {
-			return nil,
-				fmt.Errorf("%s is not an appendonlydir with exactly one manifest; specify a file in it", manifest)
+			return nil, directoryError(manifest)
 		}
 		manifest = filepath.Join(manifest, entries[0].Name())
 	}
@@ -135,6 +136,17 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 		return nil, fmt.Errorf("%s is corrupt: %w", manifest, err)
 	}
 	return files, nil
+}
+
+// directoryError explains what to pass instead of a directory that is not an appendonlydir.
+func directoryError(dir string) error {
+	if backups, err := backup.List(dir); err == nil && len(backups) > 0 {
+		newest := filepath.Join(dir, backups[len(backups)-1].File)
+		return fmt.Errorf("%s is a directory of backups; to import the newest one, run `troupe import %s`",
+			dir, suggest.Quote(newest))
+	}
+	return fmt.Errorf("%s is a directory, but not an appendonlydir with exactly one manifest; pass the RDB file, AOF "+
+		"or manifest to import", dir)
 }
 
 // parseManifest parses an AOF manifest and returns the base file followed by the incremental files. File names are

@@ -86,7 +86,7 @@ func (s *Sources) requestAll(ctx context.Context, req request) ([][]byte, error)
 	for i, node := range s.nodes {
 		wg.Go(func() {
 			if responses[i], errs[i] = s.requestOne(ctx, node, req); errs[i] != nil && node != s.topo.Self {
-				errs[i] = fmt.Errorf("cannot read part of the snapshot: %w (node %d)", errs[i], node)
+				errs[i] = fmt.Errorf("cannot read part of the snapshot from %s: %w", s.topo.NameOf(node), errs[i])
 			}
 		})
 	}

@@ -155,6 +155,7 @@ func clusterSection(w *infoReport) {
 	}
 	w.fields(
 		"cluster_enabled", clusterEnabled, "troupe_cluster_mode_port", w.srv.Ports.ClusterMode.Number,
+		"troupe_cluster_id", w.srv.Env.Topology.Load().ClusterID,
 		"troupe_peer_port_refused", w.srv.PeerNet.Refused(),
 		"troupe_gossip_port_refused", rejected.GossipNodes, "troupe_gossip_port_bad_input", rejected.GossipInput,
 		"troupe_actor_port_refused", rejected.Control, "troupe_actor_messages_dropped", rejected.ControlLost,

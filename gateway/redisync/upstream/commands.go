@@ -6,8 +6,10 @@ import (
 	"net"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -106,12 +108,22 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
+	case isMemberAddress(s.Server.Env.Topology.Load(), u.Hostname(), int(port)):
+		r.Out.Error(reply.Error("ERR " + ownNodeError(u.Host).Error()))
 	case m != nil && m.EffectiveState(s.Server.Env.Topology.Load()) == redisync.UpstreamUp &&
 		m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
 		runAsync(s, r, func() error { return im.follow(u, requestedBy) }, (*reply.Writer).OK)
 	}
+}
+
+// isMemberAddress reports whether a member advertises the given client address. REPLICAOF replies without contacting
+// the source, so a member's other addresses are recognized only when the job inspects it.
+func isMemberAddress(topo *topology.Topology, host string, port int) bool {
+	return port != 0 && slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
+		return m.Host == host && (m.ClientPort == port || m.ClusterModePort == port)
+	})
 }
 
 // runAsync runs work on its own goroutine. If work fails, runAsync replies with the error; otherwise it calls

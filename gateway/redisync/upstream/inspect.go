@@ -44,6 +44,8 @@ func (d *dialer) inspect(ctx context.Context, fallbacks []string) (*sourceInfo, 
 	}
 	source := &sourceInfo{Source: Source{Address: d.url.Host}, isTroupe: info["troupe_version"] != ""}
 	switch {
+	case source.isTroupe && d.isOwnNode(info):
+		return nil, ownNodeError(s.addr)
 	case source.isTroupe:
 		source.Product, source.Version = "Troupe", info["troupe_version"]
 	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
@@ -72,6 +74,18 @@ func (d *dialer) inspect(ctx context.Context, fallbacks []string) (*sourceInfo, 
 		source.add(info, d.srv.Table)
 	}
 	return source, nil
+}
+
+// isOwnNode reports whether a reply to INFO comes from a node of this cluster. A standalone node has no cluster ID.
+func (d *dialer) isOwnNode(info map[string]string) bool {
+	id := d.srv.Env.Topology.Load().ClusterID
+	return info["run_id"] == d.srv.RunID || id != "" && info["troupe_cluster_id"] == id
+}
+
+// ownNodeError returns the error for a source that is a node of this cluster.
+func ownNodeError(addr string) error {
+	return fatalError{fmt.Errorf("%s is a node of this cluster, which cannot import from itself; specify the server "+
+		"that has the data", addr)}
 }
 
 // sentinelError returns the error for a source that turns out to be a Sentinel. The error lists the masters from the

@@ -31,7 +31,7 @@ type peerResponse struct {
 	Error  string
 }
 
-var errNoImport = errors.New("no import is in progress; start one with `troupe import redis://HOST:PORT`")
+var errNoImport = errors.New("no import is in progress; see `troupe import --help` for how to start one")
 
 // callJobNode performs an operation on the node that runs the job.
 func (im *Importer) callJobNode(op string) (Status, error) {
@@ -55,8 +55,8 @@ func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, re
 			fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
 	}
 	if err != nil {
-		return Status{}, fmt.Errorf("the import is stalled, because %w (node %d); restart that node, or run `troupe "+
-			"import stop` and start over", err, node)
+		return Status{}, fmt.Errorf("the import is stalled, because it runs on %s (%w); restart that node, or run "+
+			"`troupe import stop` and start over", im.Server.Env.Topology.Load().NameOf(node), err)
 	}
 	var response peerResponse
 	if err = json.Unmarshal(text, &response); err == nil && response.Error != "" {

@@ -184,7 +184,9 @@ func (j *job) confirmKeyCount() error {
 		keys += replyInt(r[1])
 	}
 	if keys != loaded.Keys {
-		return fatalError{fmt.Errorf("the source has %d keys, of which %d are distinct", loaded.Keys, keys)}
+		return fatalError{fmt.Errorf("the files or masters of the source overlap: they have %d keys, of which only "+
+			"%d are distinct. Each key may appear once, so if the files are backups of the same data, pass just one",
+			loaded.Keys, keys)}
 	}
 	return nil
 }
