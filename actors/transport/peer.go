@@ -238,7 +238,8 @@ func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
 	p.mu.Unlock()
 	t.requests.fail(p, err)
 	if shouldLog {
-		t.config.Logger.Warn("node unreachable on its control port: check that --actor-port is open", "address", p.addr)
+		t.config.Logger.Warn("node unreachable: it has stopped, or the network blocks its --actor-port",
+			"address", p.addr)
 	}
 	t.config.Logger.Debug("control connection lost", "peer", p.addr, "error", err)
 }

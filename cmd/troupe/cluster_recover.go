@@ -17,17 +17,19 @@ import (
 // find each other within seconds.
 const recoverTimeout = 30 * time.Second
 
+const splitBrainWarning = "Make sure that the missing nodes are really stopped. If they are only unreachable from " +
+	"here, you will end up with two clusters that both accept writes (split brain)."
+
 func recoverCommand(node *nodeClient) *cobra.Command {
 	var confirmer confirmation
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from a permanent loss of quorum",
 		Long: "A cluster that has lost its majority of voters stops serving keys, because the missing nodes might " +
-			"still be serving them.\nIf those nodes will never return, run this command against a surviving node. " +
-			"The survivors continue with the keys that they\nhave, and the shards of the missing nodes restart " +
-			"empty. The command shows what will be lost and asks for confirmation.\n\n" +
-			"Make sure that the missing nodes are really stopped. If they are only unreachable from here, you will " +
-			"end up with two clusters (split brain).",
+			"still be serving them. If those nodes will never return, run this command against a surviving node. " +
+			"The shards of the missing nodes fail over to replicas on the survivors, and those without such a " +
+			"replica restart empty. The command shows what will be lost and asks for confirmation.\n\n" +
+			splitBrainWarning,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
@@ -50,7 +52,8 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	}
 	if err := confirmer.confirm(c,
 		fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.\n"+
-			"Recovering without them permanently loses these keys, even if the nodes come back.",
+			"Recovering without them permanently loses these keys, even if the nodes come back.\n"+
+			splitBrainWarning,
 			strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys))); err != nil {
 		return err
 	}

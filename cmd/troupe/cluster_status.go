@@ -323,7 +323,7 @@ func nameOf(st *control.ClusterStatus, number topology.MemberNumber) string {
 	if n := st.Node(number); n != nil {
 		return nodeName(n)
 	}
-	return fmt.Sprintf("node %d", number)
+	return topology.RemovedMemberName
 }
 
 // nodeName returns a node's name, or its address if it has none.

@@ -371,7 +371,7 @@ func TestRecoverCommand(t *testing.T) {
 		false, &control.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
 	out, err := runCommand(context.Background(), "cluster", "recover", "--port", port)
 	if want := "Missing nodes: node-2, node-3, with 2 shards and 187,507 keys that no other node has."; err == nil ||
-		!strings.Contains(err.Error(), want) {
+		!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "split brain") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if calls := f.takeCalls(); calls != "" {

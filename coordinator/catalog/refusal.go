@@ -66,7 +66,7 @@ var refusals = [numRefusals]string{
 	NotDown:          "member is not down",
 	NotLeaving:       "member is not leaving",
 	OwnsShards:       "member still has shards",
-	NoEligibleMember: "no other member can accept the shards",
+	NoEligibleMember: "no other node can take the shards: each is down, leaving or a witness",
 	UnknownShard:     "no such shard",
 	StaleEpoch:       "stale epoch",
 	StalePlan:        "planned shard assignments are no longer valid",

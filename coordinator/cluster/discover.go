@@ -212,7 +212,7 @@ func flattenErrors(err error) []error {
 func oneLineError(err error) error {
 	var messages []string
 	for _, e := range flattenErrors(err) {
-		if !errors.Is(e, membership.ErrSelf) {
+		if !errors.Is(e, membership.ErrSelf) && !slices.Contains(messages, e.Error()) {
 			messages = append(messages, e.Error())
 		}
 	}

@@ -134,11 +134,12 @@ func (ld *localData) initialEpochs(bootstrap bool) (epochs []uint64) {
 }
 
 // diskMissingError explains what to do when the node's directory does not contain the data that the catalog expects.
-func (ld *localData) diskMissingError() error {
+// otherMember holds the flags that direct a command to another node.
+func (ld *localData) diskMissingError(otherMember string) error {
 	return fmt.Errorf("--dir %s no longer contains this node's %d shards: restore the data. If it is permanently "+
-		"lost, run `troupe cluster remove %s --host HOST --port PORT` against another node, which promotes a replica "+
+		"lost, run `troupe cluster remove %s %s` against another node, which promotes a replica "+
 		"if there is one, and then restart this node. If there is no other node, use a different --dir",
-		ld.opts.Dir, ld.store.shardCount(), ld.opts.Name)
+		ld.opts.Dir, ld.store.shardCount(), ld.opts.Name, otherMember)
 }
 
 var errTruncate = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide " +

@@ -120,7 +120,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 			case errors.Is(err, catalog.UnclaimedShards):
 				progress = "this node received shards just before it stopped: searching for them on disk"
 			case errors.Is(err, catalog.DiskMissing):
-				return j.data.diskMissingError()
+				return j.data.diskMissingError(j.net.otherMemberFlags())
 			case errors.Is(err, catalog.PreviousMayServe):
 				progress = "this node's previous process is unresponsive but may still be serving: waiting for its " +
 					"lease to expire"
@@ -207,6 +207,7 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 // joinProgress explains why the node is not a member yet.
 func (j *joiner) joinProgress(err error) string {
 	progress := j.raft.quorumProgress()
+	namesMissingNodes := progress != ""
 	if j.data.isOrphan() {
 		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for another node of the cluster. "+
 			"If none remains, run `troupe cluster recover` to continue with this node's data", j.opts.Dir)
@@ -214,13 +215,17 @@ func (j *joiner) joinProgress(err error) string {
 	if progress == "" {
 		progress = "trying to join the cluster: " + err.Error()
 		if strings.Contains(progress, errNoLeader.Error()) {
-			progress += ". If they are permanently lost, run `troupe cluster recover --host HOST --port PORT` " +
-				"against a surviving node"
+			progress += ". Start the missing nodes. Only if they are permanently lost, run `troupe cluster recover " +
+				j.net.otherMemberFlags() + "`"
 		}
 	}
-	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil &&
-		j.discovery.attempts.err() != nil {
-		progress += " (" + oneLineError(j.discovery.attempts.err()).Error() + ")"
+	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil {
+		errs := slices.DeleteFunc(flattenErrors(j.discovery.attempts.err()), func(err error) bool {
+			return namesMissingNodes && errors.Is(err, membership.ErrNoNode)
+		})
+		if text := oneLineError(errors.Join(errs...)).Error(); text != "" {
+			progress += " (" + text + ")"
+		}
 	}
 	return progress
 }

@@ -82,9 +82,11 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 		!restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
+		leader, _ := p.store.selfMember()
 		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently "+
-			"lost, run `troupe cluster remove %[1]s --host HOST --port PORT` against a member; otherwise start this "+
-			"node with a different --name", existing.Name, addr)
+			"lost, run `troupe cluster remove %[1]s --host %[3]s --port %[4]d`, and this node will then join in "+
+			"its place; otherwise start this node with a different --name",
+			existing.Name, addr, leader.Host, leader.ClientPort)
 	case restarted && p.opts.OnLoopback():
 		join.Ended = existing.Incarnation
 	}

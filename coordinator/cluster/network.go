@@ -234,6 +234,18 @@ func (n *network) handleCheckName(context.Context, transport.From, []byte) ([]by
 	return binary.AppendUvarint(nil, n.self.incarnation), nil
 }
 
+// otherMemberFlags returns the flags that direct a suggested command to another live node of the cluster. They contain
+// placeholders if this node knows of none.
+func (n *network) otherMemberFlags() string {
+	self := n.gossip.Self().ID
+	for _, m := range n.gossip.Members() {
+		if m.Status == membership.Alive && m.ClusterID != "" && m.ID != self && m.ClientPort != 0 {
+			return fmt.Sprintf("--host %s --port %d", m.Addr, m.ClientPort)
+		}
+	}
+	return "--host HOST --port PORT"
+}
+
 // describeMember returns a member's name and gossip address, for logs and progress messages.
 func describeMember(m *topology.Member) string {
 	return fmt.Sprintf("%s at %s", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))

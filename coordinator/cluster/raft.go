@@ -215,8 +215,9 @@ func (g *raftGroup) quorumProgress() string {
 		return progress
 	}
 	slices.Sort(absent)
-	return fmt.Sprintf("the catalog needs %d of its %d voters, but %s missing: %s. If that is permanent, run `troupe "+
-		"cluster recover`",
+	return fmt.Sprintf("waiting for quorum: the catalog needs %d of its %d voters (1, 3 or 5 nodes vote), but %s "+
+		"missing: %s. Start the missing nodes. Only if they are permanently lost, run `troupe cluster recover`, which "+
+		"discards the data that only they have",
 		quorum, len(st.Conf.Voters), countWithVerb(len(absent)), strings.Join(absent, "; "))
 }
 

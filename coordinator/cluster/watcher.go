@@ -193,18 +193,17 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 
 // logFailovers logs the failovers that have occurred since the last topology.
 func (w *catalogWatcher) logFailovers(topo *topology.Topology) {
-	name := func(n topology.MemberNumber) string {
-		if m := topo.Member(n); m != nil {
-			return m.Name
-		}
-		return "" // The member has since been removed.
-	}
 	for _, failover := range topo.Failovers {
-		if w.last != nil && !slices.Contains(w.last.Failovers, failover) {
-			w.opts.Logger.Warn("failover complete", "node", name(failover.To), "from", name(failover.From),
-				"shards", failover.Shards, "unresponsive_for",
-				time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
+		if w.last == nil || slices.Contains(w.last.Failovers, failover) {
+			continue
 		}
+		// The failed node is looked up in the previous topology, because removing it can be what caused the failover.
+		log := w.opts.Logger.With(
+			"node", topo.NameOf(failover.To), "from", w.last.NameOf(failover.From), "shards", failover.Shards)
+		if failover.UnresponsiveMillis > 0 {
+			log = log.With("unresponsive_for", time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
+		}
+		log.Warn("failover complete")
 	}
 }
 

@@ -158,8 +158,8 @@ func TestSourceAborts(t *testing.T) {
 	s.Chunk([]byte("1"), true, nil, remaining(0), 20)
 	s.Frame(frame(FrameAck, 2), 30)
 	s.Tick(SealTimeout, 0)
-	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: the shard was sealed for too long")
-	expect(t, "stays sealed", s.Tick(10+SealTimeout+ProposeInterval, 0), "abort: the shard was sealed for too long")
+	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: the cutover timed out")
+	expect(t, "stays sealed", s.Tick(10+SealTimeout+ProposeInterval, 0), "abort: the cutover timed out")
 	expect(t, "commit wins the race", s.Assigned(committed, 9999), "Drop")
 
 	for _, done := range []bool{false, true} {

@@ -240,7 +240,7 @@ func (s *Source) Tick(now int64, backlog int) []Action {
 		}
 	}
 	if (s.phase == sealed || s.phase == deciding) && now-s.sealedAt >= SealTimeout {
-		s.abort("the shard was sealed for too long", now)
+		s.abort("the cutover timed out", now)
 	}
 	return s.takeActions()
 }

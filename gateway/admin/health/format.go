@@ -136,7 +136,10 @@ func FormatSeconds(seconds int64) string {
 
 // NameOf returns the display name of the node with the given number.
 func NameOf(st *control.ClusterStatus, number topology.MemberNumber) string {
-	return DisplayName(cmp.Or(st.Node(number), &control.NodeStatus{Number: number}))
+	if n := st.Node(number); n != nil {
+		return DisplayName(n)
+	}
+	return topology.RemovedMemberName
 }
 
 // FormatCount formats a non-negative number with thousands separators.

@@ -128,7 +128,7 @@ func memberName(after, before *topology.Topology, n topology.MemberNumber) strin
 	if m := cmp.Or(after.Member(n), before.Member(n)); m != nil && m.Name != "" {
 		return m.Name
 	}
-	return fmt.Sprint("node ", n)
+	return topology.RemovedMemberName
 }
 
 // recordMoves records the shards that moved between live nodes.

@@ -39,12 +39,21 @@ func (h *handlers) troupeRemove(s *session.Session, r *session.LocalCall) {
 	}
 }
 
+const errRemoveWithoutQuorum reply.Error = "ERR no node can be removed, because this node has lost quorum: restart " +
+	"the nodes that `troupe cluster status` shows as unreachable. Only if they are permanently lost, run `troupe " +
+	"cluster recover`"
+
 // removeNode removes a member from the cluster. The member must be down, and the client must have confirmed the removal
 // if it would lose keys.
 func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, confirmed bool) {
-	if m.State != topology.Down {
+	switch {
+	case m.State != topology.Down && s.Server.Lease.Fenced(): // Without quorum, no node can be marked as down.
+		r.Out.Error(s.Server.Suggest(errRemoveWithoutQuorum))
+		return
+	case m.State != topology.Down:
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be removed only when it is "+
-			"down: run `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
+			"down: run `troupe cluster drain %[1]s`, then stop it. If it has just failed, retry in a few seconds",
+			displayName(m), m.State))))
 		return
 	}
 	runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
@@ -93,7 +102,8 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 				return nil, err
 			} else if m := st.Missing; m != nil && m.Shards > 0 {
 				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost "+
-					"by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm",
+					"by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm. If they are "+
+					"still running, there will be two clusters (split brain)",
 					strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
 			}
 		}
