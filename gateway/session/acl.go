@@ -67,7 +67,7 @@ func (srv *Server) UsersChanged() {
 		return
 	}
 	for _, s := range srv.Clients.List() {
-		s.poster.postIfOpen(s.Refresh)
+		s.poster.PostIfOpen(s.Refresh)
 	}
 }
 
@@ -88,7 +88,7 @@ func (s *Session) refreshUser(users *acl.Users) {
 func isACL(info *command.Info) bool { return info.Parent != nil && info.Parent.Name == "acl" }
 
 func (s *Session) closeDeletedUser() {
-	if !s.Conn.Paused() && s.Replies.len() == 0 {
+	if !s.Conn.Paused() && s.Replies.Len() == 0 {
 		s.Conn.CloseAfterReply()
 	}
 }
@@ -168,7 +168,7 @@ func deniedInScript(client saga.Local, user *acl.User, d acl.Denial) {
 }
 
 func (s *Session) logDenial(d acl.Denial, context, user string) {
-	if !s.poster.closed.Load() { // after the connection has closed, this may run off the event loop
+	if !s.poster.Closed() { // after the connection has closed, this may run off the event loop
 		s.UpdateInfo(0)
 	}
 	s.Server.Denials.Add(auth.LogEntry{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -51,20 +52,20 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 			// A list move may wake another client when the destination shard commits.
 			if b.rerunDone(); block.Resume && othersBlocked {
 				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() {
-					s.Server.handoffs.end(handoff)
+					s.Server.routing.Handoffs.End(handoff)
 				})
 			} else {
-				s.Server.handoffs.end(handoff)
+				s.Server.routing.Handoffs.End(handoff)
 			}
 		})
 		w.Handoff = func(db int, key []byte, position uint64) {
-			handoff = s.Server.handoffs.begin()
+			handoff = s.Server.routing.Handoffs.Begin()
 			b.call.Now = time.Now().UnixMilli()
 			begin(db, key, position)
 		}
 		s.Server.Sagas.RegisterWaiter(w)
 	}
-	if s.poster.closed.Load() {
+	if s.poster.Closed() {
 		b.cancel()
 		return
 	}
@@ -86,7 +87,7 @@ func (b *blockedCommand) prepareRerun(call *saga.Call) {
 	if b.block.Args != nil {
 		owned.Args = b.block.Args
 	}
-	owned.Post, owned.Resumed = b.s.poster.postAlways, true
+	owned.Post, owned.Resumed = b.s.poster.PostAlways, true
 	owned.Block = func(block *saga.Blocked) {
 		b.cleanUp()
 		b.s.block(b.waitStart, owned, block)
@@ -125,7 +126,7 @@ func (b *blockedCommand) start() {
 // reply ends the wait with the given reply. The caller must have claimed the waiter. It may be called from any
 // goroutine.
 func (b *blockedCommand) reply(out []byte) {
-	b.s.poster.postIfOpen(func() {
+	b.s.poster.PostIfOpen(func() {
 		b.cleanUp()
 		w := reply.Writer{Buf: out}
 		if len(out) > 0 && out[0] == '-' {
@@ -180,4 +181,14 @@ func (s *Session) Unblock(withError bool) bool {
 	}
 	b.reply(out)
 	return true
+}
+
+// afterQueued calls f once a shard has processed the messages sent to it so far, or immediately if the shard is idle.
+func afterQueued(h *shard.Handle, f func()) {
+	if !h.TryLock() {
+		h.Ping(f)
+		return
+	}
+	h.Unlock()
+	f()
 }

@@ -48,7 +48,7 @@ func rerunBlocked(waits []*blockedCommand) {
 		return
 	}
 	b := waits[0]
-	b.s.poster.postAlways(func() {
+	b.s.poster.PostAlways(func() {
 		b.next = func() { rerunBlocked(waits[1:]) }
 		if b.s.blocked != b { // the connection has closed
 			b.next()

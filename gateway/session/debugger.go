@@ -41,7 +41,7 @@ func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.E
 			return true
 		}
 	}
-	s.router.unlockShard()
+	s.router.UnlockShard()
 	s.Debugger.Handle(s, &LocalCall{Cmd: s.last, Args: args, Out: &s.Conn.W, DB: &s.DB})
 	return true
 }
@@ -51,7 +51,7 @@ func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.E
 // once, when the reply is in call.Out.
 func (s *Session) Submitter() func(call *saga.Call, done func()) {
 	var template saga.Call
-	s.router.prepareCall(&template, nil)
+	s.prepareCall(&template, nil)
 	return func(call *saga.Call, done func()) {
 		if s.Server.Lease.Fenced() {
 			call.Out.Error(admission.ErrFenced)
@@ -60,7 +60,7 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 		}
 		call.Now, call.Client, call.NodeScope, call.Policy =
 			time.Now().UnixMilli(), template.Client, template.NodeScope, template.Policy
-		call.Local, call.Post = s, s.poster.postAlways
+		call.Local, call.Post = s, s.poster.PostAlways
 		s.Server.Sagas.Submit(nil, call, done)
 	}
 }

@@ -2,9 +2,7 @@
 // share, and a Session represents one client. A Session consists of the following parts:
 //
 //   - input parses commands and reads their large arguments.
-//   - router dispatches each command according to the Route in its spec.
-//   - inflight tracks the commands that run elsewhere: on other nodes, on busy shards, or as sagas that the event loop
-//     coordinates.
+//   - dispatch runs local commands, and passes commands that need shards to the session's router.Router.
 //   - Replies keeps the replies in command order.
 //   - transaction holds the state of MULTI and WATCH.
 //   - blockedCommand holds the state of a blocked command.

@@ -43,7 +43,7 @@ func (s *Session) closeIfIdle(waited time.Duration) {
 	switch b := s.blocked; {
 	case b != nil && b.block.Waiter.Claim():
 		b.cleanUp()
-	case s.input.held && s.Replies.len() == 0: // held by CLIENT PAUSE
+	case s.input.held && s.Replies.Len() == 0: // held by CLIENT PAUSE
 	case s.Conn.Paused(), waited <= drainIdleTime, s.tx.inProgress() && waited <= 2*drainIdleTime:
 		return
 	}
@@ -53,7 +53,7 @@ func (s *Session) closeIfIdle(waited time.Duration) {
 // closeIfDone closes the connection after its current replies, if the client has no pending command or open
 // transaction. It is used during DrainClients.
 func (s *Session) closeIfDone() {
-	if !s.Conn.Paused() && s.Replies.len() == 0 && !s.tx.inProgress() {
+	if !s.Conn.Paused() && s.Replies.Len() == 0 && !s.tx.inProgress() {
 		s.Conn.CloseAfterReply()
 	}
 }

@@ -38,13 +38,13 @@ const crlfLen = 2
 
 // beginLargeArg checks whether rest, an incomplete command, ends in a large argument. If so, it starts reading the
 // argument into memory that a shard can adopt.
-func (in *input) beginLargeArg(c *eventloop.Conn, w *worker, rest []byte) (consumed int) {
+func (in *input) beginLargeArg(s *Session, rest []byte) (consumed int) {
 	prefix, size := in.parser.Detach(rest, &in.limits)
 	if size == 0 {
 		return 0
 	}
-	w.stats.NetIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
-	in.largeArg.Begin(c, prefix, size+crlfLen, &w.srv.Stats.PartialArgBytes)
+	s.w.stats.NetIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
+	in.largeArg.Begin(s.Conn, prefix, size+crlfLen, &s.Server.Stats.PartialArgBytes)
 	return len(rest)
 }
 

@@ -5,8 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -22,29 +21,9 @@ type Tracking struct {
 
 // Tracker sends invalidations to clients that use client-side caching.
 type Tracker interface {
+	router.Tracker
 	// RemoveSession turns off tracking for a session.
 	RemoveSession(s *Session)
-	// Active reports whether any client of this node has tracking enabled.
-	Active() bool
-	// Batch collects the invalidations for the given keys so that they are delivered together, in the order of keys.
-	// They are delivered when the returned function is called, or after a short timeout. Batch returns nil if it cannot
-	// start a batch.
-	Batch(keys []string) (flush func())
-}
-
-// batchInvalidations starts an invalidation batch for the keys of a call that may write. It returns nil if no batch was
-// started.
-func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
-	if tracker := w.srv.tracker; tracker == nil || !tracker.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
-		return nil
-	}
-	var keys []string
-	for _, q := range append([]saga.Queued{{Cmd: call.Cmd, Args: call.Args}}, call.Queue...) {
-		for _, k := range w.keysOf(q.Cmd, q.Args) {
-			keys = append(keys, string(q.Args[k.Pos]))
-		}
-	}
-	return w.srv.tracker.Batch(keys)
 }
 
 // detach ends the session's subscriptions, tracking and debugging.
@@ -93,7 +72,7 @@ type invalidationQueue struct {
 // Invalidate queues an invalidation for the client. It is delivered after all replies that are in flight, because those
 // may contain values read before the change. It may be called from any goroutine.
 func (s *Session) Invalidate(inv Invalidation) {
-	q := &s.poster.invalidations
+	q := &s.invalidations
 	q.mu.Lock()
 	if q.keys += len(inv.Keys); inv.Keys == nil && inv.BrokenRedirect == 0 || q.keys > maxPendingInvalidations {
 		inv.Redirected = inv.Redirected ||
@@ -104,7 +83,7 @@ func (s *Session) Invalidate(inv Invalidation) {
 	first := q.pending.CompareAndSwap(false, true)
 	q.mu.Unlock()
 	if first {
-		s.poster.postIfOpen(func() {
+		s.poster.PostIfOpen(func() {
 			s.Conn.BorrowBuffer()
 			s.flushInvalidations()
 			s.enforceLimits()
@@ -115,24 +94,23 @@ func (s *Session) Invalidate(inv Invalidation) {
 // flushInvalidations writes the queued invalidations. If they cannot be ordered after a reply that the client is
 // waiting for, it does nothing, and endIteration writes them after that reply.
 func (s *Session) flushInvalidations() {
-	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) ||
-		r.len() == 0 && s.Conn.Paused() && !s.isParked() {
+	if r := &s.Replies; r.Len() > 0 && r.Suppressing() || r.Len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
 	}
-	q := &s.poster.invalidations
+	q := &s.invalidations
 	q.mu.Lock()
 	list := q.list
 	q.list, q.keys = nil, 0
 	q.pending.Store(false)
 	q.mu.Unlock()
 	s.Conn.AwaitCommit()
-	out := s.Replies.out()
+	out := s.Replies.Out()
 	start := len(out.Buf)
 	for i := range list {
 		list[i].write(out, s.Subs > 0)
 	}
 	s.w.stats.NetOut += uint64(len(out.Buf) - start)
-	if s.Replies.markImmediate(); s.Replies.len() == 0 {
+	if s.Replies.MarkImmediate(); s.Replies.Len() == 0 {
 		s.Replies.ProtectOutput()
 	}
 }

@@ -16,7 +16,7 @@ import (
 // endIteration finishes the session's work in this event loop iteration. It writes pending invalidations, updates Info,
 // and closes the connection if it exceeds its limits.
 func (s *Session) endIteration() {
-	if s.poster.invalidations.pending.Load() {
+	if s.invalidations.pending.Load() {
 		s.flushInvalidations()
 	}
 	if s.User == acl.Nobody {
@@ -26,6 +26,7 @@ func (s *Session) endIteration() {
 	s.enforceLimits()
 }
 
+// enforceLimits closes the connection if it has too much unsent output, and otherwise accounts for its memory.
 func (s *Session) enforceLimits() {
 	if !s.Link.Is(redisync.RoleClient) {
 		return // a downstream server's pending output is limited in its replication stream
@@ -34,11 +35,29 @@ func (s *Session) enforceLimits() {
 	if s.Subs > 0 || s.Monitors {
 		class = admission.ClassPubSub
 	}
-	if s.Replies.overLimit(class) {
+	if s.overOutputLimit(class) {
 		s.Conn.Close()
 	} else {
 		s.accountMemory()
 	}
+}
+
+// overOutputLimit reports whether the unsent output exceeds client-output-buffer-limit for this client class. If so, it
+// counts a disconnection, and the caller must close the connection.
+func (s *Session) overOutputLimit(class int) bool {
+	l := &s.Server.Admission.Limits().Output[class]
+	unsent := max(int64(len(s.Conn.W.Buf)), s.Conn.Unsent())
+	if l.Soft == 0 || unsent <= l.Soft {
+		s.overSoftLimitSince = 0
+	} else if s.overSoftLimitSince == 0 {
+		s.overSoftLimitSince = s.w.routing.Now()
+	}
+	exceeded := l.Hard > 0 && unsent > l.Hard ||
+		s.overSoftLimitSince > 0 && s.w.routing.Now()-s.overSoftLimitSince > int64(l.SoftSeconds)*1000
+	if exceeded && !s.Conn.Closing() {
+		s.Server.Stats.OutputDisconnects.Add(1)
+	}
+	return exceeded
 }
 
 // checkRestrictions returns an error if the command must not run now, and "" otherwise. As in Redis, keys are evicted
@@ -48,16 +67,15 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 		return reason
 	}
 	l := s.input.settings
-	if s.router.outOfMemory, s.router.oom = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
-		r := &s.router
-		if r.outOfMemory = s.Server.Admission.OutOfMemory(r.locked); r.outOfMemory {
-			r.oom = reply.ErrOOM
+	if s.current.outOfMemory, s.current.scriptOOM = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
+		if s.current.outOfMemory = s.Server.Admission.OutOfMemory(s.router.LockedShard()); s.current.outOfMemory {
+			s.current.scriptOOM = reply.ErrOOM
 		}
-		if s.poster.invalidations.pending.Load() {
+		if s.invalidations.pending.Load() {
 			s.flushInvalidations() // invalidations for evicted keys precede the reply
 		}
 		switch {
-		case r.outOfMemory && s.tx.queue != nil && info.Flags&command.Immediate == 0:
+		case s.current.outOfMemory && s.tx.queue != nil && info.Flags&command.Immediate == 0:
 			// Queuing any command consumes memory.
 			return reply.ErrOOM
 		case info.Flags&command.DenyOOM != 0:
@@ -65,7 +83,7 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 				return reason
 			}
 		case info.Flags&command.MayReplicate != 0: // a script, which may call commands that need memory
-			r.oom = s.checkMemory(info, args)
+			s.current.scriptOOM = s.checkMemory(info, args)
 		}
 	}
 	return s.Server.Admission.CheckWritable(l, info.Flags)
@@ -76,23 +94,23 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 // sent to its primary, which makes its own decision.
 func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	controller, fullShards := s.Server.Admission, s.input.settings.FullShards
-	now := s.w.clock()
-	if !s.router.outOfMemory && !controller.AnyPeerFull(now) && fullShards == nil {
+	now := s.w.routing.Now()
+	if !s.current.outOfMemory && !controller.AnyPeerFull(now) && fullShards == nil {
 		return ""
 	}
-	env, keys := s.Server.Env, s.w.keysOf(info, args)
+	env, keys := s.Server.Env, s.w.routing.KeysOf(info, args)
 	checkedByPrimary := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
 		index := env.Slots.Shard(slot.Of(args[k.Pos]))
 		switch primary := env.Shards[index].RemotePrimary(); {
-		case primary == 0 && s.router.outOfMemory,
+		case primary == 0 && s.current.outOfMemory,
 			primary != 0 && !checkedByPrimary && controller.PeerFull(primary, now):
 			return reply.ErrOOM
 		case !checkedByPrimary && slices.Contains(fullShards, index):
 			return reply.ErrShardFull
 		}
 	}
-	if len(keys) == 0 && s.router.outOfMemory {
+	if len(keys) == 0 && s.current.outOfMemory {
 		return reply.ErrOOM
 	}
 	return ""
@@ -101,7 +119,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 // scriptCheck returns a function that checks the commands of the current script. Given a command's flags, the function
 // returns an error if the command must not run.
 func (s *Session) scriptCheck() func(command.Flag) reply.Error {
-	l, oom, readOnly, stale := s.input.settings, s.router.oom, s.writesForbidden(), s.upstreamDown()
+	l, oom, readOnly, stale := s.input.settings, s.current.scriptOOM, s.writesForbidden(), s.upstreamDown()
 	return func(flags command.Flag) reply.Error {
 		if stale && flags&command.Stale == 0 {
 			return errStaleScript
@@ -136,7 +154,7 @@ func (srv *Server) ReapIdle(now int64) {
 		}
 	})
 	for _, s := range candidates {
-		s.poster.postIfOpen(func() {
+		s.poster.PostIfOpen(func() {
 			if s.shared.info.authExpired(srv.Admission.Limits(), now) {
 				s.Conn.Close()
 			}
@@ -166,7 +184,7 @@ func (s *Session) Kill() {
 func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
 	s.Conn.Pause()
 	return func(write func(*reply.Writer)) {
-		s.poster.postIfOpen(func() {
+		s.poster.PostIfOpen(func() {
 			out := &reply.Writer{Proto: s.Conn.W.Proto}
 			write(out)
 			s.replyAndResume(out)

@@ -96,7 +96,7 @@ func exec(s *Session, r *LocalCall) {
 		r.Out.Error(errExecNoMulti)
 		return
 	}
-	if !q.failed && s.router.fetchScripts(r.Cmd, r.Args, q.commands) {
+	if !q.failed && s.fetchScripts(r.Cmd, r.Args, q.commands) {
 		return
 	}
 	reason := s.checkQueueRestrictions(q)
@@ -128,8 +128,8 @@ func exec(s *Session, r *LocalCall) {
 	t.recordCommands(q.commands)
 	if len(watches) == 0 && len(postponedCmds) == 0 {
 		s.countQueue(q.commands, db)
-		ticket, start, replyStart, errs := s.Replies.nextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
-		s.router.runCall(call, nil) // runCall copies any data that it needs after returning
+		ticket, start, replyStart, errs := s.Replies.NextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
+		s.runCall(call, nil) // runCall copies any data that it needs after returning
 		if r.Out.Errs > errs {
 			t.countFailed(r.Out.Buf[replyStart:])
 		}
@@ -141,7 +141,7 @@ func exec(s *Session, r *LocalCall) {
 	}
 	start := s.w.stats.LastStart()
 	// The shards must keep the watches until the saga has checked them.
-	s.router.runCall(call, func(out *reply.Writer) {
+	s.runCall(call, func(out *reply.Writer) {
 		s.Server.unwatch(watches)
 		if v, _ := reply.Parse(out.Buf); !v.Null() {
 			s.countQueue(q.commands, db)
@@ -207,7 +207,7 @@ func watch(s *Session, r *LocalCall) {
 	db, keys := s.DB, argbuf.Clone(r.Args[1:])
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Env.Find(saga.WatchName), Args: r.Args, DB: db}
-	s.router.runCall(call, func(out *reply.Writer) {
+	s.runCall(call, func(out *reply.Writer) {
 		var failure reply.Error
 		if v, _ := reply.Parse(out.Buf); v.IsError() {
 			failure = reply.Error(v.Bulk)

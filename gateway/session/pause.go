@@ -60,10 +60,10 @@ func (srv *Server) syncShardPause() {
 func (srv *Server) resumePaused() {
 	srv.syncShardPause()
 	for _, s := range srv.Clients.List() {
-		s.poster.postIfOpen(func() {
+		s.poster.PostIfOpen(func() {
 			held := s.input.held
 			s.input.clearHeld(s)
-			if !held || s.Replies.len() > 0 { // the last pending reply resumes the connection
+			if !held || s.Replies.Len() > 0 { // the last pending reply resumes the connection
 				return
 			}
 			if s.Conn.Resume(); s.input.heldArgs != nil {

@@ -99,7 +99,7 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 		s.User, s.Authed = user, true
 		s.UpdateInfo(0)
 	}
-	if !srv.Clients.admit(s, limits, s.w.clock()) {
+	if !srv.Clients.admit(s, limits, s.w.routing.Now()) {
 		srv.Stats.Rejected.Add(1)
 		c.W.Error(errMaxClients)
 		return nil

@@ -67,7 +67,7 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 	if n < len(in) && len(args) > 0 && s.Server.Env.Cold.Load() && s.tx.queue == nil &&
 		l.addKey(s.Server.Env, s.DB, args) {
 		l.parse(s, in[n:])
-		s.router.unlockShard()
+		s.router.UnlockShard()
 		l.keys.Fetch()
 	}
 	return args, n, err

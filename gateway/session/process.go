@@ -18,10 +18,10 @@ func (s *Session) Data(in []byte) (consumed int) {
 		defer s.Server.Loading.Release()
 	}
 	s.Refresh()
-	s.w.clockRead = false
+	s.w.routing.ExpireClock()
 	s.input.clearHeld(s)
-	s.input.lastActive = s.w.clock()
-	if s.poster.invalidations.pending.Load() {
+	s.input.lastActive = s.w.routing.Now()
+	if s.invalidations.pending.Load() {
 		s.flushInvalidations() // invalidations that predate the commands must precede their replies
 	}
 	start := len(s.Conn.W.Buf)
@@ -38,15 +38,15 @@ func (s *Session) Data(in []byte) (consumed int) {
 		n, done = s.runCommands(in[consumed:])
 		consumed += n
 	}
-	if s.Replies.len() > 0 {
-		s.Replies.pauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
+	if s.Replies.Len() > 0 {
+		s.Replies.PauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
 	}
 	if s.Server.Admission.Draining() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
 	}
 	s.w.stats.NetIn += uint64(consumed)
 	s.w.stats.NetOut += uint64(max(0, len(s.Conn.W.Buf)-start))
-	s.router.unlockShard()
+	s.router.UnlockShard()
 	s.w.lookahead.reset()
 	s.input.size = 0
 	s.endIteration()
@@ -63,10 +63,10 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		}
 	}()
 	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < eventloop.SoftOutputLimit {
-		s.Replies.flushReady()
+		s.Replies.FlushReady()
 		args, n, err := s.nextCommand(in[consumed:])
-		if s.Replies.len() > 0 && (err != nil || len(args) > 0 && !s.inflight.canPipeline(args)) {
-			s.Replies.pauseUntilDrained() // the command is parsed again once all earlier replies have arrived
+		if s.Replies.Len() > 0 && (err != nil || len(args) > 0 && !s.canPipeline(args)) {
+			s.Replies.PauseUntilDrained() // the command is parsed again once all earlier replies have arrived
 			return consumed, true
 		}
 		if s.Server.pause.current.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
@@ -78,14 +78,14 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			break
 		}
 		if len(args) == 0 {
-			consumed += s.input.beginLargeArg(s.Conn, s.w, in[consumed:])
+			consumed += s.input.beginLargeArg(s, in[consumed:])
 			break
 		}
 		if resp.IsCrossProtocol(args[0]) && s.Server.Table.Lookup(args[0]) == nil {
 			s.rejectHTTP(in)
 			return consumed, true
 		}
-		pos = s.Replies.position()
+		pos = replyPosition{len(s.Replies.Out().Buf), s.Replies.NextTicket()}
 		s.handleCommand(args)
 		if len(s.input.extents) > 0 {
 			s.input.releaseLargeArgs()
@@ -111,9 +111,8 @@ func (s *Session) protocolError(err *resp.ProtocolError) {
 
 // handleCommand runs one command. CLIENT REPLY determines whether the client receives the reply.
 func (s *Session) handleCommand(args [][]byte) {
-	out := s.Replies.out()
+	out := s.Replies.StartCommand()
 	start, errs := len(out.Buf), out.Errs
-	s.Replies.start, s.Replies.muted = start, s.Replies.Mode != ReplyOn
 	info, err := s.resolve(args)
 	if s.Debugger != nil && s.routeToDebugger(info, args, err) {
 		info = nil
@@ -129,12 +128,12 @@ func (s *Session) handleCommand(args [][]byte) {
 		s.w.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
 	}
 	if !s.Conn.Paused() { // otherwise replyAndResume applies the mode
-		s.Replies.applyReplyMode()
+		s.Replies.ApplyMode()
 	}
 	if s.Caching && s.tx.queue == nil && (info == nil || !strings.HasPrefix(info.FullName, "client|")) {
 		s.Caching = false // CLIENT CACHING applies to a single command
 	}
-	s.Replies.markImmediate()
+	s.Replies.MarkImmediate()
 }
 
 const (
@@ -203,7 +202,7 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 			s.tx.watchError = err
 		}
 	}
-	s.Replies.out().Error(err)
+	s.Replies.Out().Error(err)
 }
 
 func errExecAbort(err reply.Error) reply.Error {

@@ -264,6 +264,12 @@ func (r *LocalCall) QueryNodes(
 	}, func(r *LocalCall, v any) { respond(r, v.(PeerReplies)) })
 }
 
+// The delay between the queries of QueryUntil doubles from minRequeryDelay up to maxRequeryDelay.
+const (
+	minRequeryDelay = time.Millisecond
+	maxRequeryDelay = 50 * time.Millisecond
+)
+
 // QueryUntil queries all other nodes repeatedly, until satisfied returns true for their responses or queryTimeout has
 // elapsed.
 func (r *LocalCall) QueryUntil(
@@ -281,10 +287,10 @@ func (r *LocalCall) QueryUntil(
 					done(replies)
 					return
 				}
-				time.AfterFunc(wait, func() { query(min(2*wait, maxRetryDelay)) })
+				time.AfterFunc(wait, func() { query(min(2*wait, maxRequeryDelay)) })
 			})
 		}
-		query(minRetryDelay)
+		query(minRequeryDelay)
 	}, func(r *LocalCall, v any) { respond(r, v.(PeerReplies)) })
 }
 
@@ -302,7 +308,7 @@ func (r *LocalCall) Async(s *Session, start func(done func(any)), respond func(r
 	r.async = true
 	s.Conn.Pause()
 	start(func(v any) {
-		s.poster.postAlways(func() {
+		s.poster.PostAlways(func() {
 			if respond(owned, v); !owned.async {
 				owned.done(owned.Out)
 			}
@@ -326,7 +332,7 @@ func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Durati
 	r.Async(s, func(done func(any)) {
 		var poll func()
 		poll = func() {
-			if ready() || timeout > 0 && time.Since(began) >= timeout || s.poster.closed.Load() {
+			if ready() || timeout > 0 && time.Since(began) >= timeout || s.poster.Closed() {
 				done(nil)
 				return
 			}
@@ -349,5 +355,5 @@ func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Durati
 // transaction or script.
 func (r *LocalCall) Delegate(s *Session, call *saga.Call) {
 	r.async = true
-	s.router.runCall(call, r.done)
+	s.runCall(call, r.done)
 }

@@ -17,43 +17,32 @@ type replyPosition struct {
 	ticket uint64 // the next ticket at the time the command started
 }
 
-// position returns where the reply of the next command belongs.
-func (r *Replies) position() replyPosition { return replyPosition{len(r.out().Buf), r.nextTicket()} }
-
 // handlePanic replies with an error, at the given position, to the command that panicked. If no command was running,
 // the input cannot be trusted, so the connection is closed after the error. If the command was already sent elsewhere
 // or has paused the connection, a second reply could follow, so the connection is closed immediately.
 func (s *Session) handlePanic(p any, pos replyPosition) {
 	s.Server.Stats.RecordPanic(p)
 	switch {
-	case s.Conn.Paused() || pos.start != noCommand && s.Replies.nextTicket() != pos.ticket,
-		pos.start == noCommand && s.Replies.len() > 0:
-		s.router.unlockShard()
+	case s.Conn.Paused() || pos.start != noCommand && s.Replies.NextTicket() != pos.ticket,
+		pos.start == noCommand && s.Replies.Len() > 0:
+		s.router.UnlockShard()
 		s.Conn.Close()
 	case pos.start == noCommand:
-		s.router.replaceWithError(&s.Conn.W, len(s.Conn.W.Buf), reply.ErrInternal)
+		s.router.ReplaceWithError(&s.Conn.W, len(s.Conn.W.Buf), reply.ErrInternal)
 		s.Conn.CloseAfterReply()
 	default:
-		out := s.Replies.out()
-		s.router.replaceWithError(out, pos.start, reply.ErrInternal)
+		out := s.Replies.Out()
+		s.router.ReplaceWithError(out, pos.start, reply.ErrInternal)
 		s.w.stats.CountErrors(s.last, out.Buf[pos.start:], 1)
-		s.Replies.applyReplyMode()
-		s.Replies.markImmediate()
+		s.Replies.ApplyMode()
+		s.Replies.MarkImmediate()
 	}
-}
-
-// replaceWithError discards the output that a failed handler wrote from offset start, and writes an error instead.
-func (r *router) replaceWithError(out *reply.Writer, start int, reason reply.Error) {
-	r.unlockShard()
-	out.EndLimit()
-	out.Buf = out.Buf[:start]
-	out.Error(reason)
 }
 
 // Abandon implements eventloop.Disposable. It releases the shard lock and the prefetched commands, which Data would
 // have released had it returned normally.
 func (s *Session) Abandon() {
-	s.router.unlockShard()
+	s.router.UnlockShard()
 	s.w.lookahead.reset()
 }
 

@@ -37,10 +37,9 @@ func scriptBodyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 
 // fetchScripts queries the other nodes for scripts that the command needs and this node lacks. It returns true if the
 // command is waiting for them and will be dispatched again. queue holds the queued commands if the command is EXEC.
-func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Queued) bool {
-	s := r.s
+func (s *Session) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Queued) bool {
 	// If commands are in flight, canPipeline has already verified that this node has the script.
-	if r.scriptsFetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 {
+	if s.current.scriptsFetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.Len() > 0 {
 		return false
 	}
 	var missing map[string]bool
@@ -62,7 +61,7 @@ func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Que
 	}
 	s.Conn.Pause()
 	owned := argbuf.Clone(args)
-	s.Server.fetchScripts(missing, func() { s.poster.postIfOpen(func() { r.redispatch(cmd, owned) }) })
+	s.Server.fetchScripts(missing, func() { s.poster.PostIfOpen(func() { s.redispatch(cmd, owned) }) })
 	return true
 }
 
@@ -118,20 +117,21 @@ func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 }
 
 // redispatch runs a command that was waiting for its scripts.
-func (r *router) redispatch(cmd *command.Info, args [][]byte) {
-	s, w := r.s, &r.s.Conn.W
+func (s *Session) redispatch(cmd *command.Info, args [][]byte) {
+	w := &s.Conn.W
 	s.Conn.Resume()
 	start, errs := len(w.Buf), w.Errs
-	s.Replies.start, r.scriptsFetched = start, true
-	r.dispatch(cmd, args)
-	r.scriptsFetched = false
+	s.Replies.ProtectOutput()
+	s.current.scriptsFetched = true
+	s.dispatch(cmd, args)
+	s.current.scriptsFetched = false
 	if w.Errs > errs {
 		s.w.stats.CountErrors(cmd, w.Buf[start:], w.Errs-errs)
 	}
 	s.w.stats.NetOut += uint64(max(0, len(w.Buf)-start))
-	r.unlockShard()
+	s.router.UnlockShard()
 	if !s.Conn.Paused() {
-		s.Replies.applyReplyMode()
+		s.Replies.ApplyMode()
 	}
 	s.endIteration()
 }

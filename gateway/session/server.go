@@ -6,27 +6,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Sagas runs calls as message-driven sagas.
+// Sagas runs calls as message-driven sagas, and manages the waiters and watches that they leave on shards.
 type Sagas interface {
-	// Submit runs the call, which must own its memory. done is called once, on any goroutine, when the
-	// reply is in call.Out or the call has blocked.
-	Submit(d coordinator.Driver, call *saga.Call, done func())
-	// Drive is like Submit, but the saga is coordinated by the event loop of d.
-	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
-	// NewBatcher returns a batcher, which combines calls from one event loop into a single saga.
-	NewBatcher() *coordinator.Batcher
-	// Handoff prepares a blocked call to continue as its waiter's saga. done is called as in Submit.
+	router.Sagas
+	// Handoff prepares a blocked call to continue as its waiter's saga. done is called as in router.Sagas.Submit.
 	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
 	// RegisterWaiter registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter
 	// removes a waiter from the queues of its keys.
@@ -82,7 +76,7 @@ type Server struct {
 	commands       []Command // indexed by command ID; the zero value for non-local commands
 	logins         auth.LoginLimiter
 	pause          pauseState
-	handoffs       handoffs
+	routing        router.Node
 	reapingPaused  atomic.Bool // disables ReapIdle; set by DEBUG PAUSE-CRON
 }
 
@@ -108,6 +102,10 @@ func NewServer(o Options) *Server {
 		Denials: &auth.DenialLog{}, Started: time.Now(), RunID: newRunID(),
 		hub: o.Hub, tracker: o.Tracker, describeClient: o.DescribeClient,
 		commands: make([]Command, env.Table.Len()),
+	}
+	srv.routing = router.Node{
+		Env: env, Sagas: o.Sagas, Peers: o.PeerNet, Lease: o.Lease, Loading: o.Loading, Membership: o.Membership,
+		Tracker: o.Tracker, Stats: o.Stats,
 	}
 	srv.Ports.init(srv, o.Ports)
 	srv.Register(Commands)

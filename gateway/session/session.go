@@ -8,6 +8,8 @@ import (
 
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -22,18 +24,31 @@ type Session struct {
 	Port   *Port // the port that the client connected to
 	Conn   *eventloop.Conn
 	ConnSettings
-	Replies Replies
+	Replies replies.Queue
 
-	w        *worker
-	input    input
-	router   router
-	inflight inflight
-	tx       transaction
-	blocked  *blockedCommand // the command that the client is blocked in, or nil
-	last     *command.Info
-	timing   *stats.Timing // timing of the command that the client is waiting for, or nil
-	poster   loopPoster
-	shared   sharedState
+	w       *worker
+	input   input
+	router  router.Router
+	current commandState
+	tx      transaction
+	blocked *blockedCommand // the command that the client is blocked in, or nil
+	last    *command.Info   // the running command, or else the previous one
+	timing  *stats.Timing   // timing of the command that the client is waiting for, or nil
+	// overSoftLimitSince is when the output exceeded its soft limit, in Unix milliseconds, or 0 if it is within it.
+	overSoftLimitSince int64
+
+	// Other goroutines also use these fields.
+	poster        eventloop.Poster
+	invalidations invalidationQueue
+	shared        sharedState
+}
+
+// commandState holds what a session remembers about its running command.
+type commandState struct {
+	outOfMemory    bool        // the node was out of memory when the command started
+	scriptOOM      reply.Error // the error for script commands that add data, or "" if they are allowed
+	scriptsFetched bool        // peers have already been queried for the command's scripts
+	pendingMonitor [][]byte    // the EXEC to send to MONITOR clients once it has finished
 }
 
 // ConnSettings holds the per-connection state that a client controls. RESET restores the defaults.
@@ -91,10 +106,14 @@ type ClientInfo struct {
 
 func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
 	s := &Session{ID: p.server.newClientID(), Server: p.server, Port: p, Conn: c, w: w}
-	s.Replies.conn, s.Replies.w, s.Replies.pools = c, w, &w.pools
-	s.poster.conn, s.poster.server = c, s.Server
-	s.router.s, s.inflight.s, s.tx.s = s, s, s
-	s.input.lastActive, s.shared.info.Since = w.clock(), time.Now()
+	s.Replies.Init(c, &w.pools, w.stats)
+	s.poster.Init(c, s.Server.Stats)
+	s.router.Init(router.Options{
+		Loop: w.routing, Conn: c, Poster: &s.poster, Replies: &s.Replies, Client: (*routerClient)(s),
+		ClusterMode: p.ClusterMode,
+	})
+	s.tx.s = s
+	s.input.lastActive, s.shared.info.Since = w.routing.Now(), time.Now()
 	s.resetSettings()
 	return s
 }
@@ -106,7 +125,7 @@ func (s *Session) resetSettings() {
 	s.Conn.W.Proto = reply.RESP2
 	s.shared.mu.Lock()
 	if s.shared.info.Authed || s.shared.info.authStart == 0 { // RESET must not extend the time to authenticate
-		s.shared.info.authStart = s.w.clock()
+		s.shared.info.authStart = s.w.routing.Now()
 	}
 	s.shared.mu.Unlock()
 	s.UpdateInfo(0)
@@ -117,7 +136,7 @@ func (s *Session) Reset() {
 	s.tx.queue = nil
 	s.tx.unwatch()
 	s.detach()
-	s.Replies.Mode = ReplyOn
+	s.Replies.Mode = replies.On
 	s.resetSettings()
 	s.Refresh()
 }
@@ -126,7 +145,7 @@ func (s *Session) Reset() {
 // iteration.
 func (s *Session) Refresh() {
 	l := s.Server.Admission.Limits()
-	if l != s.input.settings && !s.poster.closed.Load() {
+	if l != s.input.settings && !s.poster.Closed() {
 		s.refreshUser(l.Users)
 	}
 	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && !s.Server.Loading.Active())
@@ -183,13 +202,11 @@ func (s *Session) InputBytes() int { return s.input.size }
 
 // Closed implements eventloop.Session.
 func (s *Session) Closed() {
-	s.poster.close()
+	s.poster.Close()
 	s.input.releaseLargeArgs()
 	s.input.clearHeld(s)
-	if s.Replies.len() > 0 {
-		s.w.waiting--
-	}
-	s.poster.runGuarded(func() {
+	s.router.Close()
+	s.poster.RunGuarded(func() {
 		if s.blocked != nil {
 			s.blocked.cancel()
 		}

@@ -25,12 +25,12 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		loop.SampleFastKey(info, args)
 	}
 	if loop.Sampled(info) {
-		s.router.dispatch(info, args)
+		s.dispatch(info, args)
 		loop.Count(info)
 		return
 	}
-	ticket, start := s.Replies.nextTicket(), loop.StartTimer()
-	s.router.dispatch(info, args)
+	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
+	s.dispatch(info, args)
 	took := max(time.Since(start), 1)
 	loop.Count(info)
 	loop.RecordSample(info, took, s.pendingTiming(ticket, start))
@@ -43,8 +43,8 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 		loggedArgs = stats.AppendLoggedArgs(nil, info, args)
 	}
 	loop := s.w.stats
-	ticket, start := s.Replies.nextTicket(), loop.StartTimer()
-	s.router.dispatch(info, args)
+	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
+	s.dispatch(info, args)
 	took := max(time.Since(start), 1)
 	loop.Count(info)
 	loop.RecordCall(&s.input.settings.Slow, info, took, s.pendingTiming(ticket, start))
@@ -64,8 +64,8 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 // It returns nil if the command has completed.
 func (s *Session) pendingTiming(ticket uint64, start time.Time) *stats.Timing {
 	t := &s.timing
-	if pending := s.Replies.find(ticket); pending != nil {
-		t = &pending.timing
+	if pending := s.Replies.Find(ticket); pending != nil {
+		t = &pending.Timing
 	} else if !s.Conn.Paused() {
 		return nil
 	}

@@ -49,10 +49,10 @@ type batchedChange struct {
 	broadcast bool
 }
 
-// Active implements session.Tracker.
+// Active implements router.Tracker.
 func (s *batches) Active() bool { return s.active.Load() }
 
-// Batch implements session.Tracker.
+// Batch implements router.Tracker.
 func (s *batches) Batch(keys []string) (flush func()) {
 	b := s.open(keys)
 	if b == nil {

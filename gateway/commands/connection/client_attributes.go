@@ -2,6 +2,7 @@ package connection
 
 import (
 	"fmt"
+	"github.com/troupedb/troupe/gateway/replies"
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
@@ -177,15 +178,15 @@ func setOnOff(r *session.LocalCall, setting *bool) {
 func clientReply(s *session.Session, r *session.LocalCall) {
 	switch {
 	case handler.ArgIs(r, 2, "on"):
-		s.Replies.Mode = session.ReplyOn
+		s.Replies.Mode = replies.On
 		r.Out.OK()
 	case handler.ArgIs(r, 2, "off"):
-		s.Replies.Mode = session.ReplyOff
+		s.Replies.Mode = replies.Off
 	case !handler.ArgIs(r, 2, "skip"):
 		r.Out.Error(reply.ErrSyntax)
-	case s.Replies.Mode == session.ReplyOn:
-		s.Replies.Mode = session.ReplySkip
-	case s.Replies.Mode == session.ReplySkip: // the reply to this command is itself being skipped
-		s.Replies.Mode = session.ReplySkipNext
+	case s.Replies.Mode == replies.On:
+		s.Replies.Mode = replies.Skip
+	case s.Replies.Mode == replies.Skip: // the reply to this command is itself being skipped
+		s.Replies.Mode = replies.SkipNext
 	}
 }

@@ -3,6 +3,7 @@ package downstream
 import (
 	"bytes"
 	"fmt"
+	"github.com/troupedb/troupe/gateway/replies"
 	"slices"
 	"strings"
 	"time"
@@ -99,7 +100,7 @@ func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 			call.Out.Simple("FULLRESYNC " + f.stream.id + " 0")
 		}
 		s.Replies.ProtectOutput()
-		s.Replies.Mode = session.ReplyOff
+		s.Replies.Mode = replies.Off
 		x.spawn(func() { f.serve(resumed, next-1) })
 	}
 }

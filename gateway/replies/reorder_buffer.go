@@ -1,4 +1,4 @@
-package session
+package replies
 
 import (
 	"time"
@@ -13,31 +13,32 @@ import (
 
 // reorderBuffer keeps a client's replies in command order while some of the commands are running elsewhere.
 type reorderBuffer struct {
-	pending        []pendingReply // pending[head:] is outstanding, in command order
+	pending        []Pending // pending[head:] is outstanding, in command order
 	head           int
-	first          uint64        // ticket of pending[head]
-	immediate      reply.Writer  // replies of inline commands that are queued behind a pending reply
-	immediateMoved int           // bytes of immediate already moved to ready
-	stash          []byte        // replies that arrived out of order
-	earlyBytes     int           // bytes in stash that are still waiting for earlier replies
-	pools          *reorderPools // shared by all reorder buffers of the event loop
-	ready          []byte        // replies that are in order and can be sent
+	first          uint64       // ticket of pending[head]
+	immediate      reply.Writer // replies of inline commands that are queued behind a pending reply
+	immediateMoved int          // bytes of immediate already moved to ready
+	stash          []byte       // replies that arrived out of order
+	earlyBytes     int          // bytes in stash that are still waiting for earlier replies
+	pools          *Pools       // shared by all reorder buffers of the event loop
+	ready          []byte       // replies that are in order and can be sent
 }
 
-// pendingReply is the placeholder for the reply to one in-flight command.
-type pendingReply struct {
-	info     *command.Info
+// Pending is the placeholder for the reply to one in-flight command. Its exported fields hold the state of that command
+// for the Queue's user.
+type Pending struct {
+	Cmd      *command.Info
+	Sent     bool // the command has been sent to its shard
+	Deferred bool // waiting for the client to read earlier replies; see peer.ReplyHandler
+	// Allowance is engine.Probation if the command was in flight when the connection to its node broke.
+	Allowance          engine.LimitClass
+	Deadline           time.Time     // when to stop retrying if the shard was not where the topology said
+	Timing             *stats.Timing // nil if the command is not timed
+	FlushInvalidations func()        // ends the command's batch of invalidations; may be nil
+
 	arrived  bool // the reply arrived out of order
 	from, to int  // its range in stash, if arrived is true
 	end      int  // end offset in immediate of the replies that directly follow it
-
-	sent     bool // the command has been sent to its shard
-	deferred bool // waiting for the client to read earlier replies; see peer.ReplyHandler
-	// allowance is engine.Probation if the command was in flight when the connection to its node broke.
-	allowance          engine.LimitClass
-	deadline           time.Time     // when to stop retrying if the shard was not where the topology said
-	timing             *stats.Timing // nil if the command is not timed
-	flushInvalidations func()        // ends the command's batch (see Tracker.Batch); may be nil
 }
 
 // These limits apply to the reorder buffer of each connection.
@@ -48,12 +49,11 @@ const (
 	maxEarlyBytes = eventloop.SoftOutputLimit
 )
 
-// reorderPools holds the free lists that the reorder buffers of an event loop share. A reorder buffer with no pending
-// replies holds no memory.
-type reorderPools struct {
-	lists   freeList[[]pendingReply]
+// Pools holds the free lists that the Queues of an event loop share, so that a Queue with no pending replies holds no
+// memory. The zero value is ready to use.
+type Pools struct {
+	lists   freeList[[]Pending]
 	buffers freeList[[]byte]
-	keys    freeList[keySet] // cleared sets
 }
 
 // freeList is a stack of reusable values.
@@ -81,41 +81,37 @@ func (l *freeList[T]) put(v T) {
 }
 
 // putBuffer keeps a buffer for reuse. The buffer must no longer be referenced.
-func (p *reorderPools) putBuffer(b []byte) {
+func (p *Pools) putBuffer(b []byte) {
 	if cap(b) > 0 && cap(b) <= maxReusedBufferBytes {
 		p.buffers.put(b[:0])
 	}
 }
 
 // putList keeps a cleared list for reuse.
-func (p *reorderPools) putList(l []pendingReply) {
+func (p *Pools) putList(l []Pending) {
 	if cap(l) > 0 && cap(l) <= maxReusedPending {
 		p.lists.put(l[:0])
 	}
 }
 
-func (p *reorderPools) putKeySet(set keySet) {
-	if set.bits != nil {
-		set.clear()
-		p.keys.put(set)
-	}
-}
+// Len returns the number of pending replies.
+func (b *reorderBuffer) Len() int { return len(b.pending) - b.head }
 
-// len returns the number of pending replies.
-func (b *reorderBuffer) len() int { return len(b.pending) - b.head }
+// FirstTicket returns the ticket of the oldest pending reply.
+func (b *reorderBuffer) FirstTicket() uint64 { return b.first }
 
-// nextTicket returns the ticket that the next call to push will assign.
-func (b *reorderBuffer) nextTicket() uint64 { return b.first + uint64(b.len()) }
+// NextTicket returns the ticket that the next call to Push will assign.
+func (b *reorderBuffer) NextTicket() uint64 { return b.first + uint64(b.Len()) }
 
-// markImmediate orders everything written to immediate so far after the last pending reply.
-func (b *reorderBuffer) markImmediate() {
-	if b.len() > 0 {
+// MarkImmediate orders everything written to immediate so far after the last pending reply.
+func (b *reorderBuffer) MarkImmediate() {
+	if b.Len() > 0 {
 		b.pending[len(b.pending)-1].end = len(b.immediate.Buf)
 	}
 }
 
-// push adds a pending reply for a command and returns its ticket.
-func (b *reorderBuffer) push(info *command.Info) uint64 {
+// Push adds a pending reply for a command and returns its ticket.
+func (b *reorderBuffer) Push(info *command.Info) uint64 {
 	if b.pending == nil {
 		b.pending, b.immediate.Buf = b.pools.lists.get(), b.pools.buffers.get()
 	}
@@ -124,15 +120,15 @@ func (b *reorderBuffer) push(info *command.Info) uint64 {
 		clear(b.pending[n:])
 		b.pending, b.head = b.pending[:n], 0
 	}
-	b.pending = append(b.pending, pendingReply{info: info, end: len(b.immediate.Buf)})
-	return b.nextTicket() - 1
+	b.pending = append(b.pending, Pending{Cmd: info, end: len(b.immediate.Buf)})
+	return b.NextTicket() - 1
 }
 
-// complete stores the reply for a ticket and moves all replies that are now in order to ready. It returns false if the
+// Complete stores the reply for a ticket and moves all replies that are now in order to ready. It returns false if the
 // ticket is not pending.
-func (b *reorderBuffer) complete(ticket uint64, reply []byte) bool {
+func (b *reorderBuffer) Complete(ticket uint64, reply []byte) bool {
 	index := ticket - b.first
-	if index >= uint64(b.len()) {
+	if index >= uint64(b.Len()) {
 		return false
 	}
 	if index > 0 {
@@ -151,7 +147,7 @@ func (b *reorderBuffer) complete(ticket uint64, reply []byte) bool {
 	}
 	b.ready = bulk.Append(b.ready, reply)
 	b.shift()
-	for b.len() > 0 && b.pending[b.head].arrived {
+	for b.Len() > 0 && b.pending[b.head].arrived {
 		entry := &b.pending[b.head]
 		b.ready = append(b.ready, b.stash[entry.from:entry.to]...)
 		b.earlyBytes -= entry.to - entry.from
@@ -160,7 +156,7 @@ func (b *reorderBuffer) complete(ticket uint64, reply []byte) bool {
 	if b.earlyBytes == 0 {
 		b.stash = b.stash[:0]
 	}
-	if b.len() == 0 {
+	if b.Len() == 0 {
 		b.release()
 	}
 	return true
@@ -172,7 +168,7 @@ func (b *reorderBuffer) shift() {
 	entry := &b.pending[b.head]
 	b.ready = append(b.ready, b.immediate.Buf[b.immediateMoved:entry.end]...)
 	b.immediateMoved = entry.end
-	*entry = pendingReply{}
+	*entry = Pending{}
 	b.head++
 	b.first++
 }
@@ -193,9 +189,9 @@ func (b *reorderBuffer) emitted() {
 	b.ready = nil
 }
 
-// find returns the pending reply for a ticket, or nil if the ticket is no longer pending.
-func (b *reorderBuffer) find(ticket uint64) *pendingReply {
-	if index := ticket - b.first; index < uint64(b.len()) {
+// Find returns the pending reply for a ticket, or nil if the ticket is no longer pending.
+func (b *reorderBuffer) Find(ticket uint64) *Pending {
+	if index := ticket - b.first; index < uint64(b.Len()) {
 		return &b.pending[b.head+int(index)]
 	}
 	return nil

@@ -1,18 +1,17 @@
-package session
+package router
 
 import (
 	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// handoffs tracks the blocked clients of this node to which a shard has handed a ready key, and whose commands are
+// Handoffs tracks the blocked clients of this node to which a shard has handed a ready key, and whose commands are
 // being rerun as sagas. The client that made the key ready receives its reply only after those sagas end. As in Redis,
-// it therefore observes all the consequences of its command.
-type handoffs struct {
+// it therefore observes all the consequences of its command. Handoffs is safe for concurrent use.
+type Handoffs struct {
 	started atomic.Uint64
 
 	mu      sync.Mutex
@@ -27,8 +26,8 @@ type handoffWaiter struct {
 	f        func()
 }
 
-// begin registers a handoff and returns its sequence number.
-func (h *handoffs) begin() uint64 {
+// Begin registers a handoff and returns its sequence number.
+func (h *Handoffs) Begin() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n := h.started.Add(1)
@@ -36,8 +35,8 @@ func (h *handoffs) begin() uint64 {
 	return n
 }
 
-// end records that the client of a handoff has been served or has blocked again.
-func (h *handoffs) end(n uint64) {
+// End records that the client of a handoff has been served or has blocked again.
+func (h *Handoffs) End(n uint64) {
 	h.mu.Lock()
 	h.active = slices.DeleteFunc(h.active, func(other uint64) bool { return other == n })
 	due := h.takeReady()
@@ -49,7 +48,7 @@ func (h *handoffs) end(n uint64) {
 
 // after calls f after two rounds of handoffs have ended: first those that have already started, and then those that
 // started during the first round. It does not wait for later ones, because there may never be a time without handoffs.
-func (h *handoffs) after(f func()) {
+func (h *Handoffs) after(f func()) {
 	h.mu.Lock()
 	h.waiting = append(h.waiting, handoffWaiter{upTo: h.started.Load(), followUp: true, f: f})
 	due := h.takeReady()
@@ -60,7 +59,7 @@ func (h *handoffs) after(f func()) {
 }
 
 // takeReady removes the waiters whose handoffs have ended and returns their callbacks.
-func (h *handoffs) takeReady() (due []func()) {
+func (h *Handoffs) takeReady() (due []func()) {
 	ended := func(w *handoffWaiter) bool { return len(h.active) == 0 || slices.Min(h.active) > w.upTo }
 	h.waiting = slices.DeleteFunc(h.waiting, func(w handoffWaiter) bool {
 		if ended(&w) && !w.followUp {
@@ -80,30 +79,19 @@ func (h *handoffs) takeReady() (due []func()) {
 	return due
 }
 
-// afterQueued calls f once a shard has processed the messages sent to it so far, or immediately if the shard is idle.
-func afterQueued(h *shard.Handle, f func()) {
-	if !h.TryLock() {
-		h.Ping(f)
-		return
-	}
-	h.Unlock()
-	f()
-}
-
 // deferReplyForHandoffs holds back the reply of a command that ran inline, which begins at offset start, until the
 // clients that it woke have been served.
-func (r *router) deferReplyForHandoffs(info *command.Info, start int) {
-	s := r.s
-	out := s.Replies.out()
+func (rt *Router) deferReplyForHandoffs(info *command.Info, start int) {
+	out := rt.replies.Out()
 	reply, position := slices.Clone(out.Buf[start:]), out.WaitForPosition
 	out.Buf = out.Buf[:start]
-	r.unlockShard()
-	ticket := s.inflight.begin(info)
-	s.Replies.pauseUntilDrained()
-	s.Server.handoffs.after(func() {
-		s.poster.postIfOpen(func() {
-			s.Conn.W.WaitForPosition = max(s.Conn.W.WaitForPosition, position)
-			s.inflight.complete(ticket, reply)
+	rt.UnlockShard()
+	ticket := rt.begin(info)
+	rt.replies.PauseUntilDrained()
+	rt.node.Handoffs.after(func() {
+		rt.poster.PostIfOpen(func() {
+			rt.conn.W.WaitForPosition = max(rt.conn.W.WaitForPosition, position)
+			rt.complete(ticket, reply)
 		})
 	})
 }

@@ -1,4 +1,4 @@
-package session
+package router
 
 import (
 	"github.com/troupedb/troupe/gateway/control"
@@ -11,17 +11,18 @@ import (
 // An in-sync replica contains every acknowledged write, and possibly writes that are about to be acknowledged. If the
 // catalog removes the replica from the in-sync set, this node learns of that before its lease expires. A reply is
 // therefore never stale by more than the lease duration.
-func (s *Session) readFromReplica(c keyCommand) bool {
-	replicas, ok := s.Server.Membership.Cluster().(control.ReplicaSource)
+func (rt *Router) readFromReplica(c keyCommand) bool {
+	replicas, ok := rt.node.Membership.Cluster().(control.ReplicaSource)
 	// An earlier in-flight command could still change the key.
-	if !ok || s.w.fenced || s.Tracking != nil || s.Replies.len() > 0 {
+	if !ok || rt.loop.fenced || rt.replies.Len() > 0 {
 		return false
 	}
-	env := s.Server.Env
+	env := rt.env
 	return replicas.ViewReplica(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
-		s.w.req = engine.Request{
-			Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: s.Replies.out(), Now: s.w.clock(),
+		rt.loop.req = engine.Request{
+			Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: rt.replies.Out(),
+Now: rt.loop.Now(),
 		}
-		return env.ReadFromReplica(ks, &s.w.req)
+		return env.ReadFromReplica(ks, &rt.loop.req)
 	})
 }

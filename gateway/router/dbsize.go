@@ -1,4 +1,4 @@
-package session
+package router
 
 import (
 	"slices"
@@ -17,7 +17,7 @@ import (
 // of the two rounds may have been run for earlier clients. If the tallies keep changing, a saga counts the keys
 // instead.
 type dbSizer struct {
-	w         *worker
+	loop      *Loop
 	queued    []dbSizeRequest // requests waiting for a new round to start
 	current   []dbSizeRequest // requests served by the round in progress
 	rounds    int             // rounds run so far for the current requests
@@ -28,7 +28,7 @@ type dbSizer struct {
 
 // dbSizeRequest is a pending DBSIZE command.
 type dbSizeRequest struct {
-	f      *inflight
+	rt     *Router
 	ticket uint64
 	db     int
 }
@@ -45,8 +45,8 @@ type nodeTally struct {
 const maxDBSizeRounds = 5
 
 // isClusterDBSize reports whether the command is a cluster-wide DBSIZE that dbSizer can serve.
-func (f *inflight) isClusterDBSize(cmd *command.Info) bool {
-	return cmd == f.s.Server.Env.DBSize && !f.s.Port.NodeScoped(cmd) && f.s.w.loop != nil
+func (rt *Router) isClusterDBSize(cmd *command.Info) bool {
+	return cmd == rt.env.DBSize && !(rt.clusterMode && cmd.NodeScoped) && rt.loop.peers != nil
 }
 
 // begin starts a round for the queued requests, unless one is in progress. It is called at the end of an iteration.
@@ -58,9 +58,9 @@ func (sizer *dbSizer) begin() {
 }
 
 func (sizer *dbSizer) poll() {
-	w := sizer.w
-	w.clock()
-	topo := w.srv.Env.Topology.Load()
+	l := sizer.loop
+	l.Now()
+	topo := l.env.Topology.Load()
 	sizer.prevTallies, sizer.tallies = sizer.tallies, sizer.prevTallies[:0]
 	sizer.rounds++
 	sizer.remaining = 1 // keeps the round open until all requests have been sent
@@ -72,11 +72,11 @@ func (sizer *dbSizer) poll() {
 		}):
 			continue
 		case tally.node != topo.Self:
-			if w.loop.RequestKeyCounts(tally.node, sizer, uint64(len(sizer.tallies))) {
+			if l.peers.RequestKeyCounts(tally.node, sizer, uint64(len(sizer.tallies))) {
 				sizer.remaining++
 			}
-		case !w.fenced:
-			if v, ok := w.srv.Env.LiveKeyCounter.Snapshot(); ok {
+		case !l.fenced:
+			if v, ok := l.env.LiveKeyCounter.Snapshot(); ok {
 				tally.epoch, tally.counts = topo.Epoch, v
 			}
 		}
@@ -97,7 +97,7 @@ func (sizer *dbSizer) onResponse() {
 		sizer.poll()
 	default:
 		for _, req := range sizer.takeCurrent() {
-			req.f.s.poster.runGuarded(func() { req.f.dbSizeBySaga(req) })
+			req.rt.poster.RunGuarded(func() { req.rt.dbSizeBySaga(req) })
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (sizer *dbSizer) coversAllShards() bool {
 			return false
 		}
 	}
-	return openShards == int64(sizer.w.srv.Env.Slots.Shards())
+	return openShards == int64(sizer.loop.env.Slots.Shards())
 }
 
 // takeCurrent removes and returns the requests that were waiting for this round.
@@ -129,7 +129,7 @@ func (sizer *dbSizer) reply() {
 		}
 		out.Buf = out.Buf[:0]
 		out.Int(sum)
-		req.f.s.poster.runGuarded(func() { (*driver)(req.f).Done(req.ticket, out.Buf) })
+		req.rt.poster.RunGuarded(func() { (*driver)(req.rt).Done(req.ticket, out.Buf) })
 	}
 }
 
@@ -152,29 +152,28 @@ func (sizer *dbSizer) Unknown(uint64, []byte) { sizer.onResponse() }
 
 // isKeyspaceRead reports whether the command is a keyless read, such as DBSIZE or SCAN, that may be in flight together
 // with others of its kind.
-func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
-	if f.isClusterDBSize(cmd) {
+func (rt *Router) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
+	if rt.isClusterDBSize(cmd) {
 		return true
 	}
-	_, hasStartSlot := f.s.Server.Env.StartSlot(&saga.Call{Cmd: cmd, Args: args})
-	return hasStartSlot && !f.s.Port.ClusterMode
+	_, hasStartSlot := rt.env.StartSlot(&saga.Call{Cmd: cmd, Args: args})
+	return hasStartSlot && !rt.clusterMode
 }
 
 // queueDBSize queues a DBSIZE for the next round.
-func (f *inflight) queueDBSize(call *saga.Call, ticket uint64) {
-	sizer := &f.s.w.dbSize
-	sizer.w = f.s.w
-	sizer.queued = append(sizer.queued, dbSizeRequest{f, ticket, call.DB})
+func (rt *Router) queueDBSize(call *saga.Call, ticket uint64) {
+	sizer := &rt.loop.dbSize
+	sizer.queued = append(sizer.queued, dbSizeRequest{rt, ticket, call.DB})
 }
 
 // dbSizeBySaga runs a DBSIZE as a saga.
-func (f *inflight) dbSizeBySaga(req dbSizeRequest) {
-	if f.s.poster.closed.Load() {
-		f.s.w.coordinating--
+func (rt *Router) dbSizeBySaga(req dbSizeRequest) {
+	if rt.poster.Closed() {
+		rt.loop.coordinating--
 		return
 	}
-	cmd := f.s.Server.Env.DBSize
+	cmd := rt.env.DBSize
 	call := &saga.Call{Cmd: cmd, Args: [][]byte{[]byte(cmd.Name)}, DB: req.db}
-	f.s.router.prepareCall(call, &reply.Writer{Proto: f.s.Conn.W.Proto})
-	f.coordinate(call, req.ticket)
+	rt.client.PrepareCall(call, &reply.Writer{Proto: rt.conn.W.Proto})
+	rt.coordinate(call, req.ticket)
 }

@@ -1,4 +1,4 @@
-package session
+package router
 
 import "hash/maphash"
 
@@ -56,4 +56,26 @@ func (s *keySet) clear() {
 		clear(s.bits[:])
 	}
 	s.keys = 0
+}
+
+// maxPooledKeySets limits the size of a keySetPool.
+const maxPooledKeySets = 128
+
+// keySetPool holds empty sets whose memory can be reused.
+type keySetPool []keySet
+
+// get returns an empty set.
+func (p *keySetPool) get() (set keySet) {
+	if n := len(*p) - 1; n >= 0 {
+		set, *p = (*p)[n], (*p)[:n]
+	}
+	return set
+}
+
+// put keeps the memory of a set that is no longer used.
+func (p *keySetPool) put(set keySet) {
+	if set.bits != nil && len(*p) < maxPooledKeySets {
+		set.clear()
+		*p = append(*p, set)
+	}
 }

@@ -1,4 +1,4 @@
-package session
+package router
 
 import (
 	"fmt"
@@ -38,5 +38,20 @@ func TestKeySet(t *testing.T) {
 				t.Fatalf("after adding %d keys and clearing, a bit is still set", keys)
 			}
 		}
+	}
+}
+
+func TestKeySetPoolIsBoundedAndReturnsEmptySets(t *testing.T) {
+	var pool keySetPool
+	for range 2 * maxPooledKeySets {
+		var set keySet
+		set.add([]byte("key"))
+		pool.put(set)
+	}
+	if len(pool) != maxPooledKeySets {
+		t.Errorf("the pool holds %d sets", len(pool))
+	}
+	if set := pool.get(); set.bits == nil || set.mayContain([]byte("key")) {
+		t.Error("the pool did not return a cleared set")
 	}
 }

@@ -1,4 +1,4 @@
-package session
+package replies
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ type fakeConn struct {
 	n         int
 }
 
-func newFakeConn(pools *reorderPools) *fakeConn {
+func newFakeConn(pools *Pools) *fakeConn {
 	return &fakeConn{reorderBuffer: reorderBuffer{pools: pools}, replies: map[uint64][]byte{}}
 }
 
@@ -36,8 +36,8 @@ func (c *fakeConn) nextReply(padding int) []byte {
 
 // forward simulates a command that runs elsewhere.
 func (c *fakeConn) forward(padding int) {
-	ticket := c.push(&command.Info{})
-	c.markImmediate()
+	ticket := c.Push(&command.Info{})
+	c.MarkImmediate()
 	c.inFlight = append(c.inFlight, ticket)
 	c.replies[ticket] = c.nextReply(padding)
 }
@@ -45,19 +45,19 @@ func (c *fakeConn) forward(padding int) {
 // run simulates a command that runs inline.
 func (c *fakeConn) run(padding int) {
 	reply := c.nextReply(padding)
-	if c.reorderBuffer.len() == 0 {
+	if c.reorderBuffer.Len() == 0 {
 		c.out = append(c.out, reply...)
 	} else {
 		c.immediate.Raw(reply)
 	}
-	c.markImmediate()
+	c.MarkImmediate()
 }
 
 // arrive delivers the reply to the i-th in-flight command.
 func (c *fakeConn) arrive(i int) bool {
 	ticket := c.inFlight[i]
 	c.inFlight = append(c.inFlight[:i], c.inFlight[i+1:]...)
-	return c.complete(ticket, c.replies[ticket])
+	return c.Complete(ticket, c.replies[ticket])
 }
 
 func (c *fakeConn) emit() {
@@ -69,7 +69,7 @@ func (c *fakeConn) emit() {
 // even though their buffers share pooled memory.
 func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		pools := &reorderPools{}
+		pools := &Pools{}
 		conns := []*fakeConn{newFakeConn(pools), newFakeConn(pools), newFakeConn(pools)}
 		padding := rapid.SampledFrom([]int{0, 0, 3, 600})
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
@@ -78,7 +78,7 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 			case step <= 1:
 				c.forward(padding.Draw(t, "padding"))
 			case step <= 3:
-				if c.reorderBuffer.len() == 0 {
+				if c.reorderBuffer.Len() == 0 {
 					c.emit() // the real connection also emits before it runs more commands
 				}
 				c.run(padding.Draw(t, "padding"))
@@ -104,7 +104,7 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 			c.checkIdle(t)
 		}
 		for _, list := range pools.lists {
-			if slices.ContainsFunc(list[:cap(list)], func(a pendingReply) bool {
+			if slices.ContainsFunc(list[:cap(list)], func(a Pending) bool {
 				return !reflect.ValueOf(a).IsZero()
 			}) {
 				t.Errorf("a pooled list was not cleared: %v", list[:cap(list)])
@@ -115,9 +115,9 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 
 // checkIdle checks that a buffer without pending replies retains no state or memory.
 func (c *fakeConn) checkIdle(t interface{ Errorf(string, ...any) }) {
-	if c.reorderBuffer.len() != 0 || c.earlyBytes != 0 || c.immediateMoved != 0 || len(c.immediate.Buf) != 0 {
+	if c.reorderBuffer.Len() != 0 || c.earlyBytes != 0 || c.immediateMoved != 0 || len(c.immediate.Buf) != 0 {
 		t.Errorf("an idle buffer has %d pending replies, %d early bytes, %d moved bytes and %d immediate bytes",
-			c.reorderBuffer.len(), c.earlyBytes, c.immediateMoved, len(c.immediate.Buf))
+			c.reorderBuffer.Len(), c.earlyBytes, c.immediateMoved, len(c.immediate.Buf))
 	}
 	if c.pending != nil || c.immediate.Buf != nil || c.stash != nil || c.ready != nil {
 		t.Errorf("an idle buffer retains memory")
@@ -126,7 +126,7 @@ func (c *fakeConn) checkIdle(t interface{ Errorf(string, ...any) }) {
 
 // Out-of-order replies are counted until the earlier replies arrive.
 func TestReorderBufferCountsEarlyReplies(t *testing.T) {
-	c := newFakeConn(&reorderPools{})
+	c := newFakeConn(&Pools{})
 	for range 100 {
 		c.forward(10)
 	}
@@ -149,8 +149,8 @@ func TestReorderBufferCountsEarlyReplies(t *testing.T) {
 }
 
 func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
-	c := newFakeConn(&reorderPools{})
-	if c.complete(0, []byte("+x\r\n")) || c.find(0) != nil {
+	c := newFakeConn(&Pools{})
+	if c.Complete(0, []byte("+x\r\n")) || c.Find(0) != nil {
 		t.Error("an empty buffer accepted a ticket")
 	}
 	c.forward(0)
@@ -158,7 +158,7 @@ func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
 	first := c.inFlight[0]
 	c.arrive(0)
 	for _, ticket := range []uint64{first, first + 2, first - 1, 1 << 63} {
-		if c.complete(ticket, []byte("+x\r\n")) || c.find(ticket) != nil {
+		if c.Complete(ticket, []byte("+x\r\n")) || c.Find(ticket) != nil {
 			t.Errorf("unknown ticket %d was accepted", ticket)
 		}
 	}
@@ -172,21 +172,21 @@ func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
 // A reorder buffer does not allocate in steady state, with one command in flight or many, even if replies arrive out of
 // order.
 func TestReorderBufferDoesNotAllocate(t *testing.T) {
-	pools := &reorderPools{}
+	pools := &Pools{}
 	buffers := []reorderBuffer{{pools: pools}, {pools: pools}}
 	info, reply := &command.Info{}, []byte("$5\r\nvalue\r\n")
 	for _, inFlight := range []uint64{1, 16, 64} {
 		if n := testing.AllocsPerRun(100, func() {
 			for i := range buffers {
 				p := &buffers[i]
-				first := p.nextTicket()
+				first := p.NextTicket()
 				for range inFlight {
-					p.push(info)
+					p.Push(info)
 					p.immediate.Raw(reply)
-					p.markImmediate()
+					p.MarkImmediate()
 				}
 				for i := range inFlight {
-					if !p.complete(first+inFlight-1-i, reply) {
+					if !p.Complete(first+inFlight-1-i, reply) {
 						t.Fatal("a pending ticket was rejected")
 					}
 				}
@@ -203,17 +203,15 @@ func TestReorderBufferDoesNotAllocate(t *testing.T) {
 
 // The pools of an event loop stay within their limits on item count and item size.
 func TestReorderPoolsAreBounded(t *testing.T) {
-	pools := &reorderPools{}
+	pools := &Pools{}
 	for range 3 * maxFreeListItems {
 		pools.putBuffer(make([]byte, 10, maxReusedBufferBytes))
 		pools.putBuffer(make([]byte, 0, maxReusedBufferBytes+1))
-		pools.putList(make([]pendingReply, 0, maxReusedPending))
-		pools.putList(make([]pendingReply, 0, maxReusedPending+1))
-		pools.putKeySet(keySet{bits: new([keySetWords]uint64)})
+		pools.putList(make([]Pending, 0, maxReusedPending))
+		pools.putList(make([]Pending, 0, maxReusedPending+1))
 	}
-	if len(pools.buffers) != maxFreeListItems || len(pools.lists) != maxFreeListItems ||
-		len(pools.keys) != maxFreeListItems {
-		t.Errorf("%d buffers, %d lists, %d sets", len(pools.buffers), len(pools.lists), len(pools.keys))
+	if len(pools.buffers) != maxFreeListItems || len(pools.lists) != maxFreeListItems {
+		t.Errorf("%d buffers, %d lists", len(pools.buffers), len(pools.lists))
 	}
 	for _, b := range pools.buffers {
 		if len(b) != 0 || cap(b) > maxReusedBufferBytes {

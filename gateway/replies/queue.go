@@ -1,0 +1,146 @@
+package replies
+
+import (
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Queue sends replies to a client in command order, suppressing them as CLIENT REPLY requests.
+type Queue struct {
+	// Mode is the client's current CLIENT REPLY mode.
+	Mode Mode
+
+	reorderBuffer
+	conn  *eventloop.Conn
+	stats *stats.Loop
+
+	start    int  // offset in conn.W of the reply that CLIENT REPLY may suppress
+	muted    bool // CLIENT REPLY suppresses the reply of the running command
+	paused   bool // the connection is paused until no reply is pending
+	emitting bool // a call to Emit is pending
+}
+
+// Init prepares a zero Queue for use with conn. pools and counters belong to the connection's event loop.
+func (q *Queue) Init(conn *eventloop.Conn, pools *Pools, counters *stats.Loop) {
+	q.conn, q.pools, q.stats = conn, pools, counters
+}
+
+// Mode is a mode of CLIENT REPLY.
+type Mode uint8
+
+// These are the reply modes. SkipNext becomes Skip after the current command, and so suppresses the reply of
+// the next one.
+const (
+	On Mode = iota
+	Off
+	SkipNext
+	Skip
+)
+
+// Out returns the writer for the reply of a command that runs inline.
+func (q *Queue) Out() *reply.Writer {
+	if q.Len() == 0 {
+		return &q.conn.W
+	}
+	q.immediate.Proto = q.conn.W.Proto
+	return &q.immediate
+}
+
+// FlushReady writes the ready replies to the output before another command runs. This is needed because a call that is
+// rejected immediately completes while the session is still processing its input.
+func (q *Queue) FlushReady() {
+	if len(q.ready) > 0 && q.Len() == 0 {
+		q.Write(q.ready)
+		q.emitted()
+	}
+}
+
+// PauseUntilDrained pauses the connection until no reply is pending.
+func (q *Queue) PauseUntilDrained() {
+	q.paused = true
+	q.conn.Pause()
+}
+
+// Write appends replies that were produced elsewhere to the output.
+func (q *Queue) Write(replies []byte) {
+	q.ProtectOutput()
+	q.conn.W.Buf = bulk.Append(q.conn.W.Buf, replies)
+	q.conn.W.WaitForPosition = max(q.conn.W.WaitForPosition, q.immediate.WaitForPosition)
+	q.stats.NetOut += uint64(len(replies))
+}
+
+// ProtectOutput exempts everything written so far from suppression by CLIENT REPLY, which does not apply to push
+// messages.
+func (q *Queue) ProtectOutput() { q.start = len(q.conn.W.Buf) }
+
+// ApplyMode discards the reply of the last command if CLIENT REPLY suppresses it, and advances the mode. CLIENT
+// REPLY ON always receives a reply.
+func (q *Queue) ApplyMode() {
+	if (!q.muted || q.Mode == On) && q.Mode != Off {
+		return
+	}
+	if len(q.conn.W.Buf) > q.start {
+		q.conn.W.Buf = q.conn.W.Buf[:q.start]
+	}
+	switch q.Mode {
+	case SkipNext:
+		q.Mode = Skip
+	case Skip:
+		q.Mode = On
+	}
+}
+
+// StartCommand marks the start of a command's reply, for ApplyMode. It returns the same writer as Out.
+func (q *Queue) StartCommand() *reply.Writer {
+	out := q.Out()
+	q.start, q.muted = len(out.Buf), q.Mode != On
+	return out
+}
+
+// Suppressing reports whether CLIENT REPLY suppresses the reply of the running command or of the next one.
+func (q *Queue) Suppressing() bool { return q.muted || q.Mode != On }
+
+// NeedsEmit reports whether the caller must arrange for Emit to be called, because replies are ready and no such call
+// is pending yet.
+func (q *Queue) NeedsEmit() bool {
+	if q.emitting || len(q.ready) == 0 && q.Len() > 0 {
+		return false
+	}
+	q.emitting = true
+	return true
+}
+
+// Emit writes the replies that are ready to the output. If the connection was paused for the last of them, Emit resumes
+// it and returns true.
+func (q *Queue) Emit() (resumed bool) {
+	q.emitting = false
+	q.conn.BorrowBuffer()
+	q.Write(q.ready)
+	q.emitted()
+	if q.Len() > 0 || !q.paused {
+		return false
+	}
+	q.paused = false
+	q.conn.Resume()
+	q.ApplyMode()
+	return true
+}
+
+// Full reports whether so many replies are pending, or waiting for earlier ones, that no more commands may start.
+func (q *Queue) Full() bool {
+	return q.Len() >= maxInFlight || q.earlyBytes+len(q.immediate.Buf) >= maxEarlyBytes
+}
+
+// Backlogged reports whether a deferred request must keep waiting. inOrder means that all earlier replies have arrived
+// or are in flight, so this request's reply will not have to wait for a deferred one.
+func (q *Queue) Backlogged(inOrder bool) bool {
+	return q.unsent() >= eventloop.SoftOutputLimit || !inOrder && len(q.stash) >= maxEarlyBytes
+}
+
+// Buffered returns the size of the replies that have arrived but have not been sent, whether or not they are in order.
+func (q *Queue) Buffered() int { return q.unsent() + len(q.stash) }
+
+// unsent returns the size of the replies that are in order but have not been sent.
+func (q *Queue) unsent() int { return max(int(q.conn.Unsent()), len(q.conn.W.Buf)) + len(q.ready) }

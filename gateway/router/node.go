@@ -1,0 +1,44 @@
+package router
+
+import (
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+// Node holds what all routers of a node share. Its fields must not change once a Loop has been created.
+type Node struct {
+	Env        *saga.Env
+	Sagas      Sagas
+	Peers      *peer.Network // nil if the node never has peers
+	Lease      *admission.Lease
+	Loading    *admission.Loading
+	Membership *control.Membership
+	Tracker    Tracker // nil if client-side caching is unavailable
+	Stats      *stats.Counters
+	Handoffs   Handoffs
+}
+
+// Sagas runs calls as message-driven sagas.
+type Sagas interface {
+	// Submit runs the call, which must own its memory. done is called once, on any goroutine, when the reply is in
+	// call.Out or the call has blocked.
+	Submit(d coordinator.Driver, call *saga.Call, done func())
+	// Drive is like Submit, but the saga is coordinated by the event loop of d.
+	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
+	// NewBatcher returns a batcher, which combines calls from one event loop into a single saga.
+	NewBatcher() *coordinator.Batcher
+}
+
+// Tracker sends invalidations to clients that use client-side caching.
+type Tracker interface {
+	// Active reports whether any client of this node has tracking enabled.
+	Active() bool
+	// Batch collects the invalidations for the given keys so that they are delivered together, in the order of keys.
+	// They are delivered when the returned function is called, or after a short timeout. Batch returns nil if it cannot
+	// start a batch.
+	Batch(keys []string) (flush func())
+}

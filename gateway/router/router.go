@@ -1,0 +1,249 @@
+package router
+
+import (
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// Client is the session that a Router works for. Its methods are called on the session's event loop, and only for
+// commands that do not run inline.
+type Client interface {
+	// ClientID returns the client's ID, which is unique in the cluster.
+	ClientID() uint64
+	// CurrentCommand returns the command that is being routed, as the client named it. For example, it is MGET if an
+	// MGET of one key is routed as a single-key command.
+	CurrentCommand() *command.Info
+	// MayReadReplica reports whether a replica on this node may serve the client's reads.
+	MayReadReplica() bool
+	// MayDelegate reports whether another node may run a whole call for the client.
+	MayDelegate() bool
+	// PrepareCall fills in the client's fields of a call that the router has rebuilt, and directs its reply to out.
+	PrepareCall(call *saga.Call, out *reply.Writer)
+	// RecordReply adds the reply to an in-flight command to the statistics.
+	RecordReply(pending *replies.Pending, out []byte)
+	// Resumed is called when the connection has been resumed because no more replies are pending.
+	Resumed()
+	// Flushed is called after replies to in-flight commands have been passed to the connection.
+	Flushed()
+}
+
+// Options connects a Router to its client.
+type Options struct {
+	Loop    *Loop
+	Conn    *eventloop.Conn
+	Poster  *eventloop.Poster
+	Replies *replies.Queue
+	Client  Client
+	// ClusterMode is true if the client is on a cluster-mode port, where node-scoped commands cover only this node.
+	ClusterMode bool
+}
+
+// Router routes the commands of one client. It must be used only on the client's event loop.
+type Router struct {
+	node        *Node
+	env         *saga.Env
+	loop        *Loop
+	conn        *eventloop.Conn
+	poster      *eventloop.Poster
+	replies     *replies.Queue
+	client      Client
+	clusterMode bool
+
+	locked *shard.Handle // the shard whose mailbox lock the router holds, or nil
+
+	// The remaining fields describe the in-flight commands. Each has a ticket, which is its position in replies.
+
+	// topo is used to route all in-flight commands, so that commands on the same key take the same path and stay in
+	// order.
+	topo          *topology.Topology
+	keys          keySet // keys of all commands started since the client last had none in flight
+	sagas         int    // how many of those commands were sagas
+	keyspaceReads int    // how many of those commands were DBSIZE or SCAN
+	sagaBytes     int    // total size of the replies of those sagas
+	// anyKey is true if an in-flight command may access any key. Until it completes, only scripts that join the same
+	// batch may start.
+	anyKey bool
+	sent   int // commands sent to their shards, excluding those in retries
+	// burst numbers each set of requests that are in flight together. See wire.Burst.
+	burst   uint64
+	retries *retryQueue
+	post    func(func()) // poster.PostAlways, cached for passing to sagas
+}
+
+// Init prepares a zero Router for use.
+func (rt *Router) Init(o Options) {
+	*rt = Router{
+		node: o.Loop.node, env: o.Loop.env, loop: o.Loop, conn: o.Conn, poster: o.Poster, replies: o.Replies,
+		client: o.Client, clusterMode: o.ClusterMode,
+	}
+}
+
+// Close must be called once when the connection has closed. The replies to in-flight commands are then discarded.
+func (rt *Router) Close() {
+	if rt.replies.Len() > 0 {
+		rt.loop.waiting--
+	}
+}
+
+// RunSingle runs a single-key command in database db. If the router can lock the shard's mailbox, the command runs
+// inline and the lock is kept for the next command. Otherwise the command is posted to the shard, or forwarded if the
+// shard is remote. client may be the zero value unless the client tracks keys or has set NO-TOUCH.
+//
+// RunSingle returns false, without any effect, if the command is a read that is too long for an event loop. The caller
+// must then run it as a call of programs.LongRead.
+func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client engine.Client) bool {
+	env, l := rt.env, rt.loop
+	key := info.KeyPos
+	keySlot := slot.Of(args[key])
+	h := env.Shards[env.Slots.Shard(keySlot)]
+	if primary := h.RemotePrimary(); primary != 0 {
+		rt.UnlockShard()
+		rt.forward(primary, keyCommand{info, db, keySlot, args, client})
+		return true
+	}
+	out := rt.replies.Out()
+	if l.fenced {
+		out.Error(admission.ErrFenced)
+		return true
+	}
+	req := &l.req
+	*req = engine.Request{
+		Cmd: info, DB: db, Slot: keySlot, Key: key, Args: args, Out: out, Now: l.Now(),
+		Client: client, MaxElements: env.Chunks.MaxInline,
+	}
+	if rt.topo != nil {
+		req.Epoch = rt.topo.Assignments[h.Index].Epoch
+	}
+	if h != rt.locked && !rt.lockShard(h) {
+		rt.postToShard(h, req)
+		return true
+	}
+	start, handoffsBefore := len(out.Buf), rt.node.Handoffs.started.Load()
+	switch ok := h.Execute(req); {
+	case !ok:
+		rt.ReplaceWithError(out, start, reply.ErrInternal)
+	case req.Refused:
+		rt.UnlockShard()
+		rt.reroute(keyCommand{info, db, keySlot, args, client})
+	case req.Waits && req.OverBudget && info.Flags&command.ReadOnly != 0:
+		rt.UnlockShard()
+		return false
+	case req.Waits:
+		rt.UnlockShard()
+		rt.postToShard(h, req)
+	default:
+		l.stats.InlineCommands++
+		if info.Flags&command.Write != 0 && rt.node.Handoffs.started.Load() != handoffsBefore {
+			rt.deferReplyForHandoffs(info, start)
+		}
+	}
+	return true
+}
+
+// Outcome tells what RunCall did with a call.
+type Outcome uint8
+
+const (
+	// Completed means that the call ran inline or was rejected. Its reply, if it has not blocked, is in call.Out.
+	Completed Outcome = iota
+	// InFlight means that the call has started, and that its reply will reach the client in order.
+	InFlight
+	// NeedsActor means that the call has not started. The caller must pass a copy of it to Submit.
+	NeedsActor
+)
+
+// RunCall runs a multi-shard call, inline if all of its shards are idle. It puts the call in flight only if
+// replyToClient is true, which means that the caller does not need to see the reply. The router must not hold a mailbox
+// lock.
+func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
+	switch {
+	case rt.loop.fenced:
+		call.Out.Error(admission.ErrFenced)
+		return Completed
+	case replyToClient && rt.chain(call):
+		return InFlight
+	case rt.runInline(call):
+		return Completed
+	}
+	rt.node.Stats.MessageSagas.Add(1)
+	if replyToClient && rt.runOnLoop(call) {
+		return InFlight
+	}
+	return NeedsActor
+}
+
+// Submit pauses the connection and passes a call, which must own its memory, to a coordinator actor. When the reply is
+// in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
+func (rt *Router) Submit(call *saga.Call, done func()) {
+	call.Post = rt.poster.PostAlways
+	rt.conn.Pause()
+	var loop coordinator.Driver
+	if call.Block != nil && rt.loop.peers != nil && rt.env.LoopSafe(call) {
+		loop = (*driver)(rt)
+	}
+	rt.node.Sagas.Submit(loop, call, func() { rt.poster.PostIfOpen(done) })
+}
+
+// runInline tries to run the call on this goroutine and reports whether it completed. A panic in the program results in
+// an internal error reply.
+func (rt *Router) runInline(call *saga.Call) (done bool) {
+	l, start := rt.loop, len(call.Out.Buf)
+	defer func() {
+		if p := recover(); p != nil {
+			rt.node.Stats.RecordPanic(p)
+			reason := reply.ErrInternal
+			if l.runner != nil && l.runner.RolledBack() {
+				reason = saga.ErrRolledBack
+			}
+			rt.ReplaceWithError(call.Out, start, reason)
+			done = true
+		}
+	}()
+	runner := l.runner
+	if runner == nil {
+		runner = l.env.NewRunner()
+		if !rt.node.Loading.Active() { // a runner created while loading has no shards and must not be cached
+			l.runner = runner
+		}
+	}
+	return runner.Inline(call)
+}
+
+// ReplaceWithError discards the output that a failed handler wrote from offset start, and writes an error instead.
+func (rt *Router) ReplaceWithError(out *reply.Writer, start int, reason reply.Error) {
+	rt.UnlockShard()
+	out.EndLimit()
+	out.Buf = out.Buf[:start]
+	out.Error(reason)
+}
+
+// lockShard releases the mailbox lock that the router holds, if any, and tries to lock the mailbox of h.
+func (rt *Router) lockShard(h *shard.Handle) bool {
+	rt.UnlockShard()
+	if !h.TryLockSpin() {
+		return false
+	}
+	rt.locked = h
+	return true
+}
+
+// UnlockShard releases the mailbox lock that the router holds, if any. It must be called before any system call and
+// before starting a saga.
+func (rt *Router) UnlockShard() {
+	if rt.locked != nil {
+		rt.locked.Unlock()
+		rt.locked = nil
+	}
+}
+
+// LockedShard returns the shard whose mailbox lock the router holds, or nil.
+func (rt *Router) LockedShard() *shard.Handle { return rt.locked }

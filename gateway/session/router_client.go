@@ -1,0 +1,44 @@
+package session
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// routerClient is a session as its router sees it. It implements router.Client.
+type routerClient Session
+
+func (c *routerClient) ClientID() uint64 { return c.ID }
+
+func (c *routerClient) CurrentCommand() *command.Info { return c.last }
+
+// MayReadReplica excludes clients that track keys, because only the primary sends invalidations.
+func (c *routerClient) MayReadReplica() bool { return c.ReadOnly && c.Tracking == nil }
+
+// MayDelegate excludes sessions with restrictions that another node could not enforce on a script.
+func (c *routerClient) MayDelegate() bool {
+	s := (*Session)(c)
+	return !s.writesForbidden() && !s.upstreamDown() && s.input.settings.FullShards == nil
+}
+
+func (c *routerClient) PrepareCall(call *saga.Call, out *reply.Writer) {
+	(*Session)(c).prepareCall(call, out)
+}
+
+func (c *routerClient) RecordReply(pending *replies.Pending, out []byte) {
+	s := (*Session)(c)
+	s.finishTiming(pending.Timing)
+	if len(out) > 0 && out[0] == '-' {
+		s.w.stats.CountErrors(pending.Cmd, out, 1)
+	} else if isExec(pending.Cmd) {
+		if n := s.tx.countFailed(out); n > 0 {
+			s.w.stats.CountErrors(nil, out, n)
+		}
+	}
+}
+
+func (c *routerClient) Resumed() { (*Session)(c).endIteration() }
+
+func (c *routerClient) Flushed() { (*Session)(c).enforceLimits() }
