@@ -101,8 +101,12 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 	n.peers = n.newPeerNetwork(cfg, controller, lease, counters)
 	n.hub = pubsub.New(env, n.peers, controller)
 	n.tracker = tracking.New(env, n.peers, clients)
+	var sagas session.Sagas = n.sagas
+	if wrap := cfg.Test.WrapSagas; wrap != nil {
+		sagas = wrap(sagas)
+	}
 	n.Server = session.NewServer(session.Options{
-		Env: env, Sagas: n.sagas, PeerNet: n.peers, Admission: controller, Lease: lease, Loading: &admission.Loading{},
+		Env: env, Sagas: sagas, PeerNet: n.peers, Admission: controller, Lease: lease, Loading: &admission.Loading{},
 		Membership: &n.membership, Clients: clients, Stats: counters, Hub: n.hub, Tracker: n.tracker,
 		DescribeClient: connection.DescribeClient,
 		Ports: session.PortOptions{

@@ -31,8 +31,8 @@ type Config struct {
 	// ClusterModePort is set.
 	ClusterEnabled bool
 	Shards         int
-	Loops          int // number of event loops; 0 means DefaultLoops
-	Portable       bool
+	Loops          int  // number of event loops; 0 means DefaultLoops
+	Portable       bool // see eventloop.Options
 	ColdKeys       int  // see coordinator.Options
 	DedicatedProcs bool // see eventloop.Options
 	ClientConfig
@@ -67,6 +67,8 @@ type TestHooks struct {
 	Commands []session.Command
 	// Programs are added to the multi-shard commands.
 	Programs []saga.Command
+	// WrapSagas, if not nil, returns the implementation of sagas that sessions use instead of the real one.
+	WrapSagas func(session.Sagas) session.Sagas
 }
 
 // ConsoleConfig configures the HTTP port that serves the web console and the monitoring endpoints. The zero value
@@ -150,14 +152,14 @@ func DefaultLoops() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
 // ClusterConfig configures a node's cluster membership.
 type ClusterConfig struct {
-	Name, Cluster, Zone string
+	Name, Cluster, Zone string // the names of this node, its cluster and its zone
 	// Host is the address at which peers and clients reach this node.
 	Host                            string
 	PeerPort, GossipPort, ActorPort int
-	Dir                             string
-	Join                            []string
-	Expect                          int
-	ReplicationFactor               int // applies if this node bootstraps the cluster; 0 means the default
+	Dir                             string   // the data directory, or "" if the node keeps nothing on disk
+	Join                            []string // gossip addresses of other nodes
+	Expect                          int      // see cluster.Options
+	ReplicationFactor               int      // applies if this node bootstraps the cluster; 0 means the default
 	Witness                         bool
 	Discoverable                    bool // see cluster.Options
 	Secret                          nodeauth.Secret

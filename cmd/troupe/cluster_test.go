@@ -201,7 +201,7 @@ func TestStatusGroupsAdjacentShards(t *testing.T) {
 	}
 }
 
-// fakeCluster is a session.Cluster that records the calls made to it. During a drain, each status request moves one
+// fakeCluster is a control.Cluster that records the calls made to it. During a drain, each status request moves one
 // shard off the node; once the node is empty, the next request transfers its vote.
 type fakeCluster struct {
 	mu    sync.Mutex

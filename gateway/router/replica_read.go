@@ -21,7 +21,7 @@ func (rt *Router) readFromReplica(c keyCommand) bool {
 	return replicas.ViewReplica(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
 		rt.loop.req = engine.Request{
 			Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: rt.replies.Out(),
-Now: rt.loop.Now(),
+			Now: rt.loop.Now(),
 		}
 		return env.ReadFromReplica(ks, &rt.loop.req)
 	})

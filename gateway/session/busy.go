@@ -1,6 +1,7 @@
 package session
 
 import (
+	"log/slog"
 	"slices"
 	"strconv"
 
@@ -39,4 +40,21 @@ func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 		}
 	}
 	w.OK()
+}
+
+// WatchScripts detects scripts that have run for longer than busy-reply-threshold. Most commands are rejected until
+// those scripts end. It is called a few times per second. now is in Unix milliseconds.
+func (srv *Server) WatchScripts(now int64) {
+	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Admission.Limits().BusyMillis) {
+		slog.Warn("slow script detected", "client", slow.Client, "elapsed_ms", slow.Millis,
+			"stop_with", slow.Kind.KillCommand())
+	}
+	if busy, changed := srv.Env.ScriptTracker.Announcement(); changed {
+		srv.broadcastBusy(busy)
+	}
+	if srv.Env.ScriptTracker.Busy() {
+		for _, h := range srv.Env.Shards {
+			h.RejectWaiters() // fail the commands that are waiting for the script's keys
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admission"
 )
 
@@ -95,4 +96,17 @@ func (c *Clients) renumber(f func(*Session)) {
 		f(s)
 		c.byID[s.ID] = s
 	}
+}
+
+// clientNodeBits is the number of low bits of a client ID that hold the node number.
+const clientNodeBits = 10
+
+// newClientID returns an ID that is unique in the cluster and greater than all IDs that this node has issued before.
+func (srv *Server) newClientID() uint64 {
+	return srv.Clients.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
+}
+
+// NodeOfClient returns the number of the node that a client is connected to.
+func NodeOfClient(id int64) topology.MemberNumber {
+	return topology.MemberNumber(id & (1<<clientNodeBits - 1))
 }

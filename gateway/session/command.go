@@ -1,28 +1,10 @@
 package session
 
-import (
-	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/reply"
-)
+import "github.com/troupedb/troupe/shard/command"
 
 // LocalHandler runs a command of RouteLocal. It either appends one reply to r.Out, or pauses the connection and replies
 // later.
 type LocalHandler func(s *Session, r *LocalCall)
-
-// LocalCall is one invocation of a local command.
-type LocalCall struct {
-	Cmd  *command.Info
-	Args [][]byte
-	Out  *reply.Writer
-	// Tx is the transaction or script in which the command runs, or nil.
-	Tx *saga.Tx
-	// DB points to the index of the selected database.
-	DB *int
-
-	async bool                    // the reply will be written later
-	done  func(out *reply.Writer) // receives an asynchronous reply; if nil, it goes to the client
-}
 
 // Command pairs a command spec with its handlers.
 type Command struct {

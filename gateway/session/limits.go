@@ -1,7 +1,6 @@
 package session
 
 import (
-	"log/slog"
 	"math"
 	"slices"
 
@@ -170,41 +169,3 @@ func (srv *Server) ReapIdle(now int64) {
 
 // PauseReaping disables or re-enables ReapIdle.
 func (srv *Server) PauseReaping(paused bool) { srv.reapingPaused.Store(paused) }
-
-// Kill closes the session's connection from another session or goroutine. The session immediately disappears from
-// Server.Clients, and no more of its input is processed.
-func (s *Session) Kill() {
-	s.shared.killed.Store(true)
-	s.Server.Clients.remove(s)
-	s.Conn.Post(s.Conn.Close)
-}
-
-// Postpone pauses the connection. The caller must call respond exactly once, from any goroutine, to send the reply and
-// resume the connection.
-func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
-	s.Conn.Pause()
-	return func(write func(*reply.Writer)) {
-		s.poster.PostIfOpen(func() {
-			out := &reply.Writer{Proto: s.Conn.W.Proto}
-			write(out)
-			s.replyAndResume(out)
-		})
-	}
-}
-
-// WatchScripts detects scripts that have run for longer than busy-reply-threshold. Most commands are rejected until
-// those scripts end. It is called a few times per second. now is in Unix milliseconds.
-func (srv *Server) WatchScripts(now int64) {
-	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Admission.Limits().BusyMillis) {
-		slog.Warn("slow script detected", "client", slow.Client, "elapsed_ms", slow.Millis,
-			"stop_with", slow.Kind.KillCommand())
-	}
-	if busy, changed := srv.Env.ScriptTracker.Announcement(); changed {
-		srv.broadcastBusy(busy)
-	}
-	if srv.Env.ScriptTracker.Busy() {
-		for _, h := range srv.Env.Shards {
-			h.RejectWaiters() // fail the commands that are waiting for the script's keys
-		}
-	}
-}

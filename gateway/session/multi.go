@@ -1,6 +1,7 @@
 package session
 
 import (
+	"bytes"
 	"cmp"
 	"time"
 
@@ -259,3 +260,36 @@ func (srv *Server) unwatch(watches []saga.Watch) {
 func (q *multiQueue) appendSlowlogArgs(dst argbuf.Packed) argbuf.Packed {
 	return stats.AppendLoggedQueue(dst, q.commands)
 }
+
+// recordCommands saves the commands of a transaction that is about to run, for use by countFailed.
+func (t *transaction) recordCommands(queue []saga.Queued) {
+	if t.running = t.running[:0]; cap(t.running) > maxReusedCommands {
+		t.running = nil
+	}
+	for i := range queue {
+		t.running = append(t.running, queue[i].Cmd)
+	}
+}
+
+// countFailed records a failure for each command of the last transaction whose element in the EXEC reply is an error.
+// It returns the number of failures.
+func (t *transaction) countFailed(exec []byte) (failed uint64) {
+	if !bytes.Contains(exec, []byte("\r\n-")) {
+		return 0
+	}
+	v, rest := reply.Parse(exec)
+	if v.Kind != '*' || v.Len != len(t.running) {
+		return 0
+	}
+	for _, info := range t.running {
+		if rest[0] == '-' {
+			t.s.w.stats.CountFailed(info)
+			failed++
+		}
+		rest = skipValue(rest)
+	}
+	return failed
+}
+
+// isExec reports whether info is the saga command that runs a transaction.
+func isExec(info *command.Info) bool { return info != nil && info.Name == saga.ExecName }

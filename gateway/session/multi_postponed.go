@@ -26,8 +26,8 @@ func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 	return c.ForPeer != nil && (c.ClusterWide == nil || c.ClusterWide(args))
 }
 
-// postpone returns the commands of a transaction that involve all nodes and must run after it. A node started with
-// --isolated has no peers to wait for, so it postpones them only if one of them is asynchronous or changes state.
+// postpone returns the commands of a transaction that involve all nodes and must run after it. A node that is not in
+// a cluster has no peers to wait for, so it postpones them only if one of them is asynchronous or changes state.
 // Function libraries and ACL users must not change while the transaction can still be rolled back.
 func (t *transaction) postpone(queue []saga.Queued) (postponedCmds []postponed) {
 	s := t.s

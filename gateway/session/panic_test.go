@@ -106,10 +106,9 @@ func (panickingSagas) NewBatcher() *coordinator.Batcher                         
 // order.
 func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tc := newTestCluster(t, 2, portable)
-		srv := tc.nodes[0].Server
-		srv.Sagas = panickingSagas{srv.Sagas}
-		srv.Clients.List() // acquires the server's mutex, which publishes the change to new sessions
+		tc := newTestCluster(t, 2, portable, func(cfg *server.Config) {
+			cfg.Test.WrapSagas = func(sagas session.Sagas) session.Sagas { return panickingSagas{sagas} }
+		})
 		for _, busy := range []bool{true, false} {
 			c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
 			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)),

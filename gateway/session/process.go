@@ -13,9 +13,9 @@ import (
 // Data implements eventloop.Session. It runs the commands in the input until no complete command remains, the
 // connection is paused, or there is too much unsent output.
 func (s *Session) Data(in []byte) (consumed int) {
-	if s.Server.Loading.Active() {
-		s.Server.Loading.Hold()
-		defer s.Server.Loading.Release()
+	if loading := s.Server.Loading; loading.Active() {
+		loading.Hold()
+		defer loading.Release()
 	}
 	s.Refresh()
 	s.w.routing.ExpireClock()
@@ -139,9 +139,8 @@ func (s *Session) handleCommand(args [][]byte) {
 const (
 	errNotInMulti      reply.Error = "ERR Command not allowed inside a transaction"
 	errDebugNotAllowed reply.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to " +
-		"\"local\", " +
-		"you can run it from a local connection, otherwise you need to set this option in the configuration file, " +
-		"and then restart the server."
+		"\"local\", you can run it from a local connection, otherwise you need to set this option in the " +
+		"configuration file, and then restart the server."
 )
 
 func errSubscribed(name string) reply.Error {

@@ -8,11 +8,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands called by a script or transaction are counted on the client's node, like all other commands.
+// Commands called by a script are counted on the client's node, like all other commands.
 
 // topicScriptCalls is the topic of the piggybacked messages that list the commands called by a delegated script. Each
 // entry holds the command's number, its outcome, and the length-prefixed error code from ScriptCall.Error.
@@ -92,36 +90,3 @@ func (srv *Server) scriptCallsListener() peer.Listener {
 		return nil
 	}
 }
-
-// recordCommands saves the commands of a transaction that is about to run, for use by countFailed.
-func (t *transaction) recordCommands(queue []saga.Queued) {
-	if t.running = t.running[:0]; cap(t.running) > maxReusedCommands {
-		t.running = nil
-	}
-	for i := range queue {
-		t.running = append(t.running, queue[i].Cmd)
-	}
-}
-
-// countFailed records a failure for each command of the last transaction whose element in the EXEC reply is an error.
-// It returns the number of failures.
-func (t *transaction) countFailed(exec []byte) (failed uint64) {
-	if !bytes.Contains(exec, []byte("\r\n-")) {
-		return 0
-	}
-	v, rest := reply.Parse(exec)
-	if v.Kind != '*' || v.Len != len(t.running) {
-		return 0
-	}
-	for _, info := range t.running {
-		if rest[0] == '-' {
-			t.s.w.stats.CountFailed(info)
-			failed++
-		}
-		rest = skipValue(rest)
-	}
-	return failed
-}
-
-// isExec reports whether info is the saga command that runs a transaction.
-func isExec(info *command.Info) bool { return info != nil && info.Name == saga.ExecName }

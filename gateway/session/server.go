@@ -48,7 +48,8 @@ type Options struct {
 	Ports          PortOptions
 }
 
-// Server holds what the sessions of a node share. Its exported fields are set by NewServer and never change.
+// Server holds what the sessions of a node share. NewServer sets its dependencies, and they never change.
+// Components that only commands need are not here; their handlers receive them from package commands.
 type Server struct {
 	// These dependencies are described in Options.
 	Env        *saga.Env

@@ -224,3 +224,11 @@ func isLocal(c *eventloop.Conn) bool {
 	a, err := netip.ParseAddrPort(c.Remote)
 	return c.IsUnix() || err == nil && a.Addr().Unmap().IsLoopback()
 }
+
+// Kill closes the session's connection from another session or goroutine. The session immediately disappears from
+// Server.Clients, and no more of its input is processed.
+func (s *Session) Kill() {
+	s.shared.killed.Store(true)
+	s.Server.Clients.remove(s)
+	s.Conn.Post(s.Conn.Close)
+}
