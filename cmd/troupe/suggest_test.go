@@ -137,10 +137,11 @@ func TestSuggestedCommands(t *testing.T) {
 	if out, err := runAsUser(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
-	placeholders := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s",
-		"drain n2", "SHARD", "0",
-		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
-		"HOST:PORT", source, "old:6379", source,
+	flags := strings.TrimPrefix(target.Troupe(""), "troupe  ")
+	placeholders := strings.NewReplacer(
+		"remove %s %s", "remove n2 "+flags, "--host %[3]s --port %[4]d", flags, "--host HOST --port PORT", flags,
+		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
+		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
 	for _, action := range actions {
 		runSuggestion(t, target.Shell(placeholders.Replace(action)))
