@@ -9,21 +9,21 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// gatewayActor owns one event loop, and through it the sessions of the loop's clients and the worker state that they
-// share. The loop runs only while the actor does. It has its own goroutine, so commands never pass through the actor's
-// mailbox, which carries only lifecycle messages and ticks.
+// gatewayActor owns one event loop, along with the loop's client sessions and their shared worker state. The loop runs
+// only while the actor does, but on a separate goroutine. Commands therefore never pass through the actor's mailbox,
+// which carries only lifecycle messages and ticks.
 //
 // A panic on the loop is handled at the narrowest level that is safe:
 //
-//  1. A panic in a command, a saga or a peer's request is recovered there, and the loop does not notice.
-//  2. Any other panic while a client's session is running fails the loop, which disconnects its clients and peers. That
-//     releases their locks, watches and subscriptions as any disconnect does, and peers dial again. The actor then
-//     fails too, and the supervisor restarts it. The worker survives, as a shard's engine survives a restart of the
-//     shard actor, because the sagas that it coordinates hold locks on other nodes and must finish.
-//  3. Every other panic ends the process. It may have interrupted the start of a batch of sagas, a frame for a peer, a
-//     flush of the log, the closing of a session, or the nested replication loop. Continuing could then apply a write
-//     twice, acknowledge one that was not replicated, or leave a key locked, whereas a crash is a failure that
-//     replication and recovery are designed for.
+//  1. A panic in a command, a saga or a peer's request is recovered where it happens, and the loop keeps running.
+//  2. Any other panic in a client's session fails the loop, which disconnects its clients and peers. As with any
+//     disconnect, their locks, watches and subscriptions are released, and the peers redial. The actor then fails
+//     too, and the supervisor restarts it. The worker state survives the restart, because the sagas that it
+//     coordinates hold locks on other nodes and must finish.
+//  3. Every other panic ends the process. The loop may have been starting a batch of sagas, writing a peer frame,
+//     flushing the log, closing a session, or running the nested replication loop. Continuing could then apply a
+//     write twice, acknowledge an unreplicated write, or leave a key locked. A crash is safer, because replication
+//     and recovery are designed for it.
 type gatewayActor struct {
 	loop        eventloop.Runner
 	server      *session.Server
@@ -56,7 +56,8 @@ func (a *gatewayActor) Receive(ctx actor.Context) {
 	}
 }
 
-// startLoop runs the loop on a new goroutine, unless it is still running because only the actor has failed.
+// startLoop runs the loop on a new goroutine. It does nothing if the loop is still running, which happens when the
+// actor restarts without the loop having failed.
 func (a *gatewayActor) startLoop(ctx actor.Context) {
 	if a.run != nil {
 		return
@@ -72,7 +73,8 @@ func (a *gatewayActor) startLoop(ctx actor.Context) {
 	}()
 }
 
-// stopLoop stops the loop and waits until its sessions are closed. A loop that has failed must run again to do so.
+// stopLoop stops the loop and waits until its sessions are closed. A failed loop is restarted first, because only a
+// running loop can shut down.
 func (a *gatewayActor) stopLoop(ctx actor.Context) {
 	a.loop.Stop()
 	for {
@@ -92,8 +94,8 @@ func (a *gatewayActor) recordFailure(ctx actor.Context, f *eventloop.Failure) {
 		"client", f.Client, "connections", f.Closed, "panic", f.Panic, "stack", string(f.Stack))
 }
 
-// fencedDisconnectTicks is how many ticks a fenced node waits before it disconnects clients whose writes no replica has
-// acknowledged. The node is partitioned or its peers are down, so the outcome of those writes is unknown.
+// fencedDisconnectTicks is how many ticks a fenced node waits before disconnecting clients with uncommitted writes. The
+// node is partitioned or its peers are down, so the outcome of those writes is unknown.
 const fencedDisconnectTicks = int(2500 * time.Millisecond / TickInterval)
 
 // disconnectIfFenced is called on every tick. While the node is fenced, it periodically disconnects the loop's clients

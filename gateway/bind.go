@@ -126,14 +126,15 @@ func listenUnix(path, perm string) (net.Listener, error) {
 		}
 	}
 	mode, _ := strconv.ParseUint(perm, 8, 9) // config validation rejects invalid modes
-	restrict := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
 			if mode != 0 {
-				_ = syscall.Fchmod(int(fd), uint32(mode)) // on Linux, the file is then never more permissive than mode
+				// On Linux, this ensures that the file is never more permissive than mode.
+				_ = syscall.Fchmod(int(fd), uint32(mode))
 			}
 		})
 	}}
-	l, err := restrict.Listen(context.Background(), "unix", path)
+	l, err := lc.Listen(context.Background(), "unix", path)
 	switch {
 	case errors.Is(err, syscall.ENOENT):
 		return nil, fmt.Errorf("directory %s does not exist", filepath.Dir(path))
@@ -147,6 +148,7 @@ func listenUnix(path, perm string) (net.Listener, error) {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
-	l.(*net.UnixListener).SetUnlinkOnClose(false) // the driver closes the listener when it takes over the socket
+	// The driver closes the listener when it takes over the socket, so closing must not remove the file.
+	l.(*net.UnixListener).SetUnlinkOnClose(false)
 	return l, nil
 }

@@ -1,6 +1,6 @@
-// Package gateway is where clients enter a node. Listen opens the sockets, and Start spawns the gateway actors: one per
-// event loop, each owning the client sessions on its loop, under a Supervisor that restarts a loop that fails. Periodic
-// work that concerns the whole node runs in a separate actor; see Maintenance.
+// Package gateway accepts and serves a node's client connections. Listen opens the sockets, and Start spawns one
+// gateway actor per event loop. Each actor owns the client sessions on its loop, and a Supervisor restarts it if the
+// loop fails. Node-wide periodic work runs in a separate actor; see Maintenance.
 //
-// The subpackages implement the Redis protocol, and the commands that concern a connection or a node rather than a key.
+// The subpackages implement the Redis protocol and the connection-level and node-level commands.
 package gateway

@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// ListenConfig specifies where a node accepts client connections. As in Redis, Port 0 combined with TLSPort or Socket
-// disables plaintext TCP. On its own, it picks a free port.
+// ListenConfig specifies where a node accepts client connections. As in Redis, a Port of 0 disables plaintext TCP if
+// TLSPort or Socket is set. Otherwise a Port of 0 picks a free port.
 type ListenConfig struct {
 	Bind         string // see BindAddresses
 	Port         int
@@ -84,16 +84,16 @@ func (l *Listeners) listen(cfg ListenConfig) (err error) {
 		}
 		l.Socket, l.listeners = cfg.Socket, append(l.listeners, listener{Listener: socket})
 	}
-	secure := &net.TCPAddr{IP: net.ParseIP(l.Hosts[0])}
+	tlsAddr := &net.TCPAddr{IP: net.ParseIP(l.Hosts[0])}
 	if cfg.TLSPort != 0 {
-		secure, err = l.open(listener{tls: true}, "tls-port", cfg.TLSPort, false)
+		tlsAddr, err = l.open(listener{tls: true}, "tls-port", cfg.TLSPort, false)
 	} else if cfg.TLSOnly {
-		secure, err = l.open(listener{tls: true}, "port", cfg.Port, !cfg.PortExplicit)
+		tlsAddr, err = l.open(listener{tls: true}, "port", cfg.Port, !cfg.PortExplicit)
 	}
 	if err != nil {
 		return err
 	}
-	l.Addr, l.TLSPort = secure, secure.Port
+	l.Addr, l.TLSPort = tlsAddr, tlsAddr.Port
 	if len(l.listeners) == 0 || !cfg.TLSOnly && cfg.Port != 0 && cfg.Port != l.TLSPort {
 		if l.Addr, err = l.open(listener{}, "port", cfg.Port, !cfg.PortExplicit); err != nil {
 			return err
@@ -103,13 +103,13 @@ func (l *Listeners) listen(cfg ListenConfig) (err error) {
 	l.FixedPort = cfg.Port != 0 || l.TLSPort != 0 && !cfg.TLSOnly
 	l.ClusterModeTLS = l.Port == 0 && l.TLSPort != 0 || cfg.ClusterModeTLS
 	if l.ClusterModeAddr = l.Addr; l.ClusterModeTLS {
-		l.ClusterModeAddr = secure
+		l.ClusterModeAddr = tlsAddr
 	}
 	return l.listenClusterMode(cfg)
 }
 
-// listenClusterMode opens a separate port for cluster-mode clients if one is configured, or if no open port can serve
-// them.
+// listenClusterMode opens a separate port for cluster-mode clients if such a port is configured, or if no open port can
+// serve those clients.
 func (l *Listeners) listenClusterMode(cfg ListenConfig) (err error) {
 	port := cfg.ClusterModePort
 	needed := l.Addr.Port != 0 && (!cfg.ClusterEnabled || l.ClusterModeAddr.Port == 0)

@@ -32,8 +32,8 @@ func StartMaintenance(sys *system.System, work func(now time.Time, n int)) (*Mai
 	return &Maintenance{root: sys.Root, pid: pid, stopTicker: startTicker(sys.Root, pid)}, nil
 }
 
-// Stop waits for a running tick to finish and stops the actor. Call it before closing anything that the work uses. It
-// fails if the tick does not finish in time.
+// Stop waits for a running tick to finish and stops the actor. Call it before closing anything that the work function
+// uses. It returns an error if the tick does not finish in time.
 func (m *Maintenance) Stop() error {
 	m.stopTicker()
 	return m.root.StopFuture(m.pid).Wait()

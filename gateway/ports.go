@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// portOffsets gives the distance of each default port from the client port. With client port 6379 the ports are 7579,
-// 7946 (memberlist's usual port), 8609, 8729 and 9121 (redis_exporter's).
+// portOffsets gives the offset of each default port from the client port. With client port 6379 the ports are 7579,
+// 7946 (memberlist's usual port), 8609, 8729 and 9121 (redis_exporter's usual port).
 //
 // The offsets are at least 120 apart, so two nodes whose client ports differ by less than 120 never collide. No two
 // offsets differ by a round number, so nodes on ports such as 7000 and 8000 do not collide either. The offsets are
@@ -35,7 +35,8 @@ func (l *ListenInfo) DerivePort(flag, host string) (int, error) {
 	return port, nil
 }
 
-// portProblem describes why a port cannot be used, or returns "". Other failures are reported when the port is opened.
+// portProblem returns a description if a port is out of range or in use, and "" otherwise. Other failures are reported
+// when the port is opened.
 func portProblem(host string, port int) string {
 	if port > math.MaxUint16 {
 		return "is out of range"

@@ -23,12 +23,12 @@ type Options struct {
 	System *system.System
 	Server *session.Server
 	Loops  eventloop.Options
-	// Escalate is called when a loop keeps failing. It must begin to shut the node down, without blocking, and may be
-	// called more than once. The loop is still restarted, because the node needs it to hand off its shards.
+	// Escalate is called when a loop keeps failing, possibly more than once. It must start a node shutdown and must not
+	// block. The loop is still restarted, because the node needs it to hand off its shards.
 	Escalate func(error)
 }
 
-// Supervisor is the running parent of a node's gateway actors.
+// Supervisor controls the parent actor of a node's gateway actors.
 type Supervisor struct {
 	driver     eventloop.Driver
 	root       *actor.RootContext
@@ -50,13 +50,14 @@ func Start(o Options) (*Supervisor, error) {
 		loops: driver.Runners(), server: o.Server, escalate: o.Escalate, started: started, stopped: s.stopped,
 	}
 	s.pid = s.root.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return parent }), "gateways")
-	// Spawning reads the actor system's address, which changes when the caller goes on to join a cluster.
+	// Wait for the children, because spawning reads the actor system's address, which changes when the node joins a
+	// cluster.
 	<-started
 	s.stopTicker = startTicker(s.root, s.pid)
 	return s, nil
 }
 
-// Driver returns the driver through which connections are handed to the loops. Use Stop instead of closing it.
+// Driver returns the driver that hands connections to the loops. Do not close it; call Stop instead.
 func (s *Supervisor) Driver() eventloop.Driver { return s.driver }
 
 // Stop stops the gateway actors, which flush pending replies, and waits until all sessions are closed.
@@ -81,7 +82,7 @@ func (s *supervisorActor) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		for i, loop := range s.loops {
-			child := &gatewayActor{loop: loop, server: s.server} // shared by all incarnations of the actor
+			child := &gatewayActor{loop: loop, server: s.server} // reused across restarts of the actor
 			ctx.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return child }), "gateway-"+strconv.Itoa(i))
 		}
 		close(s.started)
@@ -105,7 +106,7 @@ func (s *supervisorActor) HandleFailure(
 		return // the child has been told to stop, and a restart would revive it
 	}
 	if history.NumberOfFailures(failureWindow) == 0 {
-		history.Reset() // bounds the history
+		history.Reset() // keeps the history from growing without bound
 	}
 	history.Fail()
 	parent.RestartChildren(child)

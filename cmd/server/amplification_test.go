@@ -13,7 +13,7 @@ import (
 )
 
 // numbered returns n arguments, formatted with the numbers 0 to n-1.
-func numbered(format string, n int) []any {
+func numberedArgs(format string, n int) []any {
 	args := make([]any, n)
 	for i := range args {
 		args[i] = fmt.Sprintf(format, i)
@@ -26,12 +26,12 @@ func TestPatternWorkIsLimited(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "notify-keyspace-events", "K$")
-	run, long := strings.Repeat("a", 500), strings.Repeat("a", 1<<20)
+	filler, long := strings.Repeat("a", 500), strings.Repeat("a", 1<<20)
 	subscribe := func(format string, n int) (receive func() error) {
 		sub := clients[0].PSubscribe(t.Context())
 		t.Cleanup(func() { _ = sub.Close() })
 		receive = func() error { _, err := sub.Receive(t.Context()); return err }
-		for _, p := range numbered(format, n) {
+		for _, p := range numberedArgs(format, n) {
 			if err := sub.PSubscribe(t.Context(), p.(string)); err != nil {
 				t.Fatal(err)
 			}
@@ -41,44 +41,45 @@ func TestPatternWorkIsLimited(t *testing.T) {
 		}
 		return receive
 	}
-	suffixes := subscribe("*"+run+"%d", 200)
+	receiveSuffix := subscribe("*"+filler+"%d", 200)
 	for _, c := range clients {
 		expect(t, c, "0", "PUBLISH", long, "x")
 		expect(t, c, "1", "PUBLISH", long+"7", "x")
-		if err := suffixes(); err != nil { // Receive the message now, so that it cannot match the patterns added below.
+		// Receive the message now, so that it cannot match the patterns added below.
+		if err := receiveSuffix(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	expensive, cheap := subscribe("*"+run+"%d*", 20), subscribe("__key*@%d__:*", 1)
+	receiveExpensive, receiveCheap := subscribe("*"+filler+"%d*", 20), subscribe("__key*@%d__:*", 1)
 	for _, c := range clients {
 		expect(t, c, "0", "PUBLISH", long[:600], "x")
 		wantError(t, c, "ERR too many pattern subscriptions",
-			append([]any{"PSUBSCRIBE"}, numbered("*p%d*", 1025)...)...)
+			append([]any{"PSUBSCRIBE"}, numberedArgs("*p%d*", 1025)...)...)
 		wantError(t, c, "ERR too many pattern subscriptions",
-			append([]any{"PSUBSCRIBE"}, numbered(long+"*%d*", 1)...)...)
+			append([]any{"PSUBSCRIBE"}, numberedArgs(long+"*%d*", 1)...)...)
 		wantError(t, c, "ERR too many patterns", repeated([]any{"CONFIG", "GET"}, 257, "*")...)
-		wantError(t, c, reply.ErrPatternTooComplex, "CONFIG", "GET", "*"+run+run)
-		wantError(t, c, reply.ErrPatternTooComplex, "KEYS", strings.Repeat("["+run+"]", 2))
+		wantError(t, c, reply.ErrPatternTooComplex, "CONFIG", "GET", "*"+filler+filler)
+		wantError(t, c, reply.ErrPatternTooComplex, "KEYS", strings.Repeat("["+filler+"]", 2))
 		wantError(t, c, "exceed 256 KiB", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", long)
-		wantError(t, c, "The pattern is too complex", "ACL", "SETUSER", "u", "~*"+run+run)
-		wantError(t, c, "The pattern is too complex", "ACL", "SETUSER", "u", "&*"+run+run)
+		wantError(t, c, "The pattern is too complex", "ACL", "SETUSER", "u", "~*"+filler+filler)
+		wantError(t, c, "The pattern is too complex", "ACL", "SETUSER", "u", "&*"+filler+filler)
 	}
 	expect(t, clients[1], "OK", "SET", long, "v")
-	if err := cheap(); err != nil {
+	if err := receiveCheap(); err != nil {
 		t.Errorf("the subscriber of a cheap pattern did not get the event: %v", err)
 	}
-	if expensive() == nil {
+	if receiveExpensive() == nil {
 		t.Error("the subscriber of expensive patterns was not disconnected")
 	}
 }
 
-// TestLargeValueIsProcessedOnce sends requests that time out if a large value is processed again for each argument.
+// TestLargeValueIsProcessedOnce sends requests that would time out if a large value were processed once per argument.
 // It does not run in parallel, because a node that is starved of CPU during such a request appears to be down.
 func TestLargeValueIsProcessedOnce(t *testing.T) {
 	skipLargeRequests(t)
 	const n = 20000
 	nodes, clients := startStaticCluster(t, 2, 4, false)
-	large, small := strings.Repeat("m", 4<<20), numbered("small%d", n/10)
+	large, small := strings.Repeat("m", 4<<20), numberedArgs("small%d", n/10)
 	resultOf(t, clients[0], "ZADD", "z", 1, large)
 	resultOf(t, clients[0], "SADD", "s", large)
 	resultOf(t, clients[0], "SETBIT", "bits", 64<<20, 1)
@@ -98,11 +99,11 @@ func TestLargeValueIsProcessedOnce(t *testing.T) {
 				}
 			}
 		}
-		expect(t, c, "1", append([]any{"ZDIFFSTORE", "out", n + 1, "z"}, numbered("missing%d", n)...)...)
+		expect(t, c, "1", append([]any{"ZDIFFSTORE", "out", n + 1, "z"}, numberedArgs("missing%d", n)...)...)
 		expect(t, c, "1", append([]any{"ZDIFFSTORE", "out", len(small) + 1, "z"}, small...)...)
 		expect(t, c, "0", append([]any{"ZINTERCARD", len(small) + 1, "z"}, small...)...)
 		expect(t, c, "1", append([]any{"SDIFFSTORE", "out", "s"}, small...)...)
-		expect(t, c, "8388609", append([]any{"BITOP", "AND", "out", "bits"}, numbered("missing%d", n)...)...)
+		expect(t, c, "8388609", append([]any{"BITOP", "AND", "out", "bits"}, numberedArgs("missing%d", n)...)...)
 		expect(t, c, "0", "BITCOUNT", "out")
 		resultOf(t, c, append(repeated([]any{"XCLAIM", "x", "g", "c", 0}, n, "1-1"), "JUSTID")...)
 	}
@@ -151,8 +152,8 @@ func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 	}
 }
 
-// skipLargeRequests skips a test of very large requests under -short and under the race detector, which slows these
-// requests down so much that nodes consider each other failed.
+// skipLargeRequests skips the test under -short and under the race detector. The race detector slows very large
+// requests enough that nodes suspect each other of having failed.
 func skipLargeRequests(t *testing.T) {
 	t.Helper()
 	slowtest.Skip(t)

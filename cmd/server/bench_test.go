@@ -81,32 +81,32 @@ type loadConn struct {
 	batches [][]byte
 }
 
-func (w *loadConn) send(b *testing.B, i int) {
-	if _, err := w.conn.Write(w.batches[i%len(w.batches)]); err != nil {
+func (c *loadConn) send(b *testing.B, i int) {
+	if _, err := c.conn.Write(c.batches[i%len(c.batches)]); err != nil {
 		b.Fatal(err)
 	}
 }
 
 // receive reads n replies.
-func (w *loadConn) receive(b *testing.B, n int) {
+func (c *loadConn) receive(b *testing.B, n int) {
 	for range n {
-		if err := reply.Skip(w.in); err != nil {
+		if err := reply.Skip(c.in); err != nil {
 			b.Fatal(err)
 		}
 	}
 }
 
-func appendCommand(dst []byte, r *rand.Rand, name string, keys int, pair bool, space int) []byte {
+func appendCommand(dst []byte, r *rand.Rand, name string, keys int, withValues bool, keyRange int) []byte {
 	w := reply.Writer{Buf: dst}
 	args := 1 + keys
-	if pair {
+	if withValues {
 		args += keys
 	}
 	w.Array(args)
 	w.Bulk([]byte(name))
 	for range keys {
-		w.Bulk(fmt.Appendf(nil, "key:%012d", r.IntN(space)))
-		if pair {
+		w.Bulk(fmt.Appendf(nil, "key:%012d", r.IntN(keyRange)))
+		if withValues {
 			w.Bulk(make([]byte, 64))
 		}
 	}
@@ -129,8 +129,8 @@ func BenchmarkSort(b *testing.B) {
 				do := func(args ...string) {
 					w := reply.Writer{}
 					w.Array(len(args))
-					for _, word := range args {
-						w.Bulk([]byte(word))
+					for _, arg := range args {
+						w.Bulk([]byte(arg))
 					}
 					c.batches = [][]byte{w.Buf}
 					c.send(b, 0)

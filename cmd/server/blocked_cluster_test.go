@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// A client blocked on keys of several nodes is served from the key that becomes ready, even if the other keys have been
-// set to another type in the meantime.
+// A client blocked on keys that span several nodes is served from the key that becomes ready, even if the other keys
+// have been set to another type in the meantime.
 func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -116,7 +116,7 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 			}
 		}()
 	}
-	times := map[string]int{}
+	deliveries := map[string]int{}
 	for i := range entries {
 		if err := clients[i%3].XAdd(ctx,
 			&redis.XAddArgs{Stream: streams[i%5], Values: []any{"n", i}}).Err(); err != nil {
@@ -126,18 +126,18 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	for range entries {
 		select {
 		case n := <-got:
-			times[n]++
+			deliveries[n]++
 		case reason := <-ended:
 			t.Fatal(reason)
 		}
 	}
-	if len(times) != entries {
-		t.Errorf("got %d distinct entries, want %d", len(times), entries)
+	if len(deliveries) != entries {
+		t.Errorf("got %d distinct entries, want %d", len(deliveries), entries)
 	}
-	for waits := int64(0); waits < consumers; time.Sleep(time.Millisecond) {
-		waits = 0
+	for blocked := int64(0); blocked < consumers; time.Sleep(time.Millisecond) {
+		blocked = 0
 		for _, c := range clients {
-			waits += int64(infoInt(t, c, "blocked_clients"))
+			blocked += int64(infoInt(t, c, "blocked_clients"))
 		}
 	}
 	if err := clients[0].XGroupDestroy(ctx, streams[3], "group").Err(); err != nil {
@@ -151,8 +151,8 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	}
 }
 
-// When a transaction fills two keys of one shard, the clients blocked on both drain the first key before any of them is
-// served from the second, on every node.
+// When a transaction pushes to two keys in one shard, clients blocked on both keys drain the first key before any
+// client is served from the second. This holds whichever node the clients are connected to.
 func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -189,8 +189,8 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 	}
 }
 
-// A client lists its queues in priority order. If a transaction fills all of them, the client is served from the first,
-// no matter which node wakes it.
+// A client lists its queues in priority order. If a transaction pushes to all of them, the client is served from the
+// first queue, no matter which node wakes it.
 func TestBlockedClientsRespectKeyOrder(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()

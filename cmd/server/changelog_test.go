@@ -36,18 +36,18 @@ func dialRaw(t *testing.T, node *server.Node) *rawClient {
 	return &rawClient{c, t}
 }
 
-func (l *rawClient) send(commands string) {
-	if _, err := l.Write([]byte(strings.ReplaceAll(commands, "; ", "\r\n") + "\r\n")); err != nil {
-		l.t.Fatal(err)
+func (c *rawClient) send(commands string) {
+	if _, err := c.Write([]byte(strings.ReplaceAll(commands, "; ", "\r\n") + "\r\n")); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
-// read appends input to got until it ends with end or the timeout expires, and returns the result.
-func (l *rawClient) read(got, end string, within time.Duration) string {
+// read appends input to got until got has the suffix end or the timeout expires, and returns the result.
+func (c *rawClient) read(got, end string, timeout time.Duration) string {
 	b := make([]byte, 4096)
-	_ = l.SetReadDeadline(time.Now().Add(within))
+	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	for !strings.HasSuffix(got, end) {
-		n, err := l.Read(b)
+		n, err := c.Read(b)
 		if got += strings.ReplaceAll(string(b[:n]), "\r\n", " "); err != nil {
 			break
 		}
@@ -56,7 +56,8 @@ func (l *rawClient) read(got, end string, within time.Duration) string {
 }
 
 const (
-	// How long to wait for something that must not happen. A longer wait would only make the test stricter.
+	// quietPeriod is how long to wait for something that must not happen. A longer wait would only make the test
+	// stricter.
 	quietPeriod = 30 * time.Millisecond
 	longTimeout = 20 * time.Second
 )
@@ -66,16 +67,16 @@ func commitDelay(d time.Duration) func(*server.Config) {
 	return func(c *server.Config) { c.Test.CommitDelay = &d }
 }
 
-// TestOutputGate verifies that output that depends on a change is held until the change is committed, and that other
-// output is not.
+// TestOutputGate verifies that a reply is held until the changes it depends on are committed, and that unrelated
+// replies are not held.
 func TestOutputGate(t *testing.T) {
 	slowtest.Skip(t)
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 2, 2, portable, commitDelay(0))
 		for _, c := range []struct {
-			change, look string // k and other are keys on the first node, and far is on the second
-			waits        bool
-			want         string
+			change, probe string // k and other are keys on the first node, and far is a key on the second
+			waits         bool
+			want          string
 		}{
 			{"SET k 1", "GET k", true, "$1 1 "},
 			{"SET k 1", "GET other", false, "$-1 "},
@@ -95,11 +96,11 @@ func TestOutputGate(t *testing.T) {
 			{"RPUSH k 1", "", true, "*2 $1 k $1 1 "},
 		} {
 			for from, node := range nodes {
-				name := fmt.Sprintf("portable=%v/%s/%s/node %d", portable, c.change, c.look, from+1)
+				name := fmt.Sprintf("portable=%v/%s/%s/node %d", portable, c.change, c.probe, from+1)
 				t.Run(name, func(t *testing.T) {
 					const tries = 10 // on a busy shard, a reply may be held unnecessarily
 					for try := 1; ; try++ {
-						got := observeGated(t, nodes, node, expandKeys(c.change), expandKeys(c.look), c.waits,
+						got := observeGated(t, nodes, node, expandKeys(c.change), expandKeys(c.probe), c.waits,
 							expandKeys(c.want))
 						if strings.HasSuffix(got, expandKeys(c.want)) {
 							return
@@ -127,7 +128,7 @@ func observeGated(
 	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, probeNode)
 	writer.send("FLUSHALL")
 	writer.read("", "+OK ", longTimeout)
-	awaitSagas(t, nodes) // otherwise their final records would be uncommitted
+	awaitSagas(t, nodes) // otherwise the sagas' final records would stay uncommitted
 	switch {
 	case strings.Contains(change, "PUBLISH"):
 		reader.send("SUBSCRIBE ch")
@@ -213,13 +214,13 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		})
 		defer r.Close()
 	}
-	var commandCount sync.WaitGroup
+	var writers sync.WaitGroup
 	for i := range 8 {
-		commandCount.Go(func() {
+		writers.Go(func() {
 			writeRandom(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i))))
 		})
 	}
-	commandCount.Wait()
+	writers.Wait()
 	awaitSagas(t, nodes)
 	for i, node := range nodes {
 		node.Log().Flush()
@@ -276,7 +277,8 @@ func activeSagas(node *server.Node) (n int) {
 	return n
 }
 
-// awaitSagas waits until no shard takes part in a saga. Sagas commit after the client has its reply.
+// awaitSagas waits until no shard takes part in a saga. This is needed because a saga commits after its client has
+// received the reply.
 func awaitSagas(t *testing.T, nodes []*server.Node) {
 	for _, node := range nodes {
 		for end := time.Now().Add(longTimeout); activeSagas(node) > 0; time.Sleep(time.Millisecond) {

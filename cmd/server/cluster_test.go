@@ -173,7 +173,7 @@ func TestSagasAcrossNodes(t *testing.T) {
 	}
 }
 
-// A client blocked on keys of several nodes is served by whichever is ready first.
+// A client blocked on keys that span several nodes is served from whichever key is ready first.
 func TestBlockedAcrossNodes(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()

@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestCommandNumbers guards the numbers by which nodes of all versions identify commands. Lines in testdata/numbers.txt
-// must never be changed or removed, even if their command is. A new command gets a new line at the end.
+// TestCommandNumbers guards the numbers that identify commands between nodes, which must be stable across versions.
+// Lines in testdata/numbers.txt must never be changed or removed, even if the command is removed. A new command gets a
+// new line at the end.
 func TestCommandNumbers(t *testing.T) {
 	text, err := os.ReadFile("testdata/numbers.txt")
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestConsoleAddressesAreInTheCatalog verifies that a node knows the console ports of the others without polling them.
+// TestConsoleAddressesAreInTheCatalog verifies that a node knows the other nodes' console ports without polling them.
 func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 	slowtest.Skip(t)
 	configs := bootstrapConfigs(t, 2)

@@ -40,22 +40,22 @@ func fetch(t *testing.T, method, url, body string, headers ...string) (int, stri
 			r.Host = headers[i+1]
 		}
 	}
-	got, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer got.Body.Close()
-	text, err := io.ReadAll(got.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return got.StatusCode, string(text)
+	return resp.StatusCode, string(text)
 }
 
 // TestConsoleCommands verifies that the console allows reads, and allows writes only after it is unlocked.
 func TestConsoleCommands(t *testing.T) {
 	_, base := startWithConsole(t, "")
-	for _, c := range []struct{ order, want string }{
+	for _, c := range []struct{ body, want string }{
 		{`{"line":"SET a 1"}`, `"locked":true`},
 		{`{"line":"EVAL \"return redis.call('set','a',1)\" 0"}`, `"locked":true`},
 		{`{"line":"SHUTDOWN"}`, `"locked":true`},
@@ -73,8 +73,8 @@ func TestConsoleCommands(t *testing.T) {
 		{`{"line":"FLUSHALL troupe","unlocked":true}`, `"value":"OK"`},
 		{`{"line":"DBSIZE"}`, `"value":0`},
 	} {
-		if _, got := fetch(t, "POST", base+"/run", c.order); !strings.Contains(got, c.want) {
-			t.Errorf("%s: got %s, want %s", c.order, got, c.want)
+		if _, got := fetch(t, "POST", base+"/run", c.body); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", c.body, got, c.want)
 		}
 	}
 }
@@ -122,16 +122,16 @@ func TestConsoleAccessControl(t *testing.T) {
 		t.Errorf("wrong password: got status %d, want 403", code)
 	}
 	_, text := fetch(t, "POST", base+"/login", `{"password":"secret"}`)
-	var in struct{ Token string }
-	if err := json.Unmarshal([]byte(text), &in); err != nil || in.Token == "" {
+	var login struct{ Token string }
+	if err := json.Unmarshal([]byte(text), &login); err != nil || login.Token == "" {
 		t.Fatalf("%v: %s", err, text)
 	}
-	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+in.Token); code != http.StatusOK ||
+	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+login.Token); code != http.StatusOK ||
 		!strings.Contains(text, "The cluster is ready and empty") {
 		t.Errorf("logged in: %d %s", code, text)
 	}
 	if _, text := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Authorization",
-		"Bearer "+in.Token); !strings.Contains(text, "(integer) 0") {
+		"Bearer "+login.Token); !strings.Contains(text, "(integer) 0") {
 		t.Errorf("logged in: %s", text)
 	}
 	for i := 0; ; i++ {
@@ -144,19 +144,19 @@ func TestConsoleAccessControl(t *testing.T) {
 	}
 }
 
-// TestHotKeys verifies that the most frequently used key is detected automatically, at any position in a pipeline, and
-// so is a key whose commands are slow.
+// TestHotKeys verifies that the most frequently used key is reported as hot, at any position in a pipeline. A key whose
+// commands are slow must be reported too.
 func TestHotKeys(t *testing.T) {
 	slowtest.Skip(t)
 	node, base := startWithConsole(t, "")
 	c := dialRaw(t, node)
 	c.send("RPUSH long" + strings.Repeat(" x", 4000))
 	c.read("", ":4000 ", longTimeout)
-	look := func(name string, ask func(i int)) {
+	awaitHot := func(name string, send func(i int)) {
 		want := `"hot_keys":[{"name":"` + name + `"`
 		for end := time.Now().Add(longTimeout); ; {
 			for i := range 300 {
-				ask(i)
+				send(i)
 			}
 			if _, text := fetch(t, "GET", base+"/view", ""); strings.Contains(text, want) {
 				return
@@ -165,11 +165,11 @@ func TestHotKeys(t *testing.T) {
 			}
 		}
 	}
-	look("often", func(i int) {
+	awaitHot("often", func(i int) {
 		c.send(fmt.Sprintf("GET first; GET often; GET k%d; GET often; GET j%d; GET often; GET i%d; GET often", i, i, i))
 		c.read("", strings.Repeat("$-1 ", 8), longTimeout)
 	})
-	look("long", func(i int) {
+	awaitHot("long", func(i int) {
 		c.send(fmt.Sprintf("GET often; LINDEX long 2000; LPOS long y; GET k%d", i))
 		c.read("", "$-1 $1 x $-1 $-1 ", longTimeout)
 	})

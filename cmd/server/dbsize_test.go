@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// TestPipelinedDBSize verifies that DBSIZE counts the earlier writes in its pipeline and none of the later ones, on
-// whichever nodes the keys are.
+// TestPipelinedDBSize verifies that DBSIZE counts all earlier writes in its pipeline and no later writes, whichever
+// nodes hold the keys.
 func TestPipelinedDBSize(t *testing.T) {
 	slowtest.Skip(t)
 	for _, portable := range []bool{false, true} {
@@ -46,10 +46,10 @@ func TestDBSizeIsAtomic(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	var writers sync.WaitGroup
-	var over atomic.Bool
+	var stop atomic.Bool
 	for w := range 3 {
 		writers.Go(func() {
-			for i := 0; !over.Load(); i++ {
+			for i := 0; !stop.Load(); i++ {
 				a, b := fmt.Sprint("a", w, "-", i%7), fmt.Sprint("b", w, "-", i%7)
 				if err := clients[w].MSet(ctx, a, 1, b, 2).Err(); err != nil {
 					t.Error(err)
@@ -66,7 +66,7 @@ func TestDBSizeIsAtomic(t *testing.T) {
 			break
 		}
 	}
-	over.Store(true)
+	stop.Store(true)
 	writers.Wait()
 }
 
@@ -80,9 +80,9 @@ func TestConcurrentScans(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var walks sync.WaitGroup
+	var scans sync.WaitGroup
 	for w := range 12 {
-		walks.Go(func() {
+		scans.Go(func() {
 			for range 5 {
 				found := map[string]bool{}
 				for cursor, first := uint64(0), true; cursor != 0 || first; first = false {
@@ -102,5 +102,5 @@ func TestConcurrentScans(t *testing.T) {
 			}
 		})
 	}
-	walks.Wait()
+	scans.Wait()
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// TestCallsAreDelegated verifies that a multi-key command or script whose keys are all on one other node runs there in
-// a single step. A call that cannot do so runs exactly once, as a saga.
+// TestCallsAreDelegated verifies that a multi-key command or script runs remotely in a single step if all its keys are
+// on the same remote node. A call that cannot be delegated runs exactly once, as a saga.
 func TestCallsAreDelegated(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
@@ -24,7 +24,7 @@ func TestCallsAreDelegated(t *testing.T) {
 			nodes[primary].Coordinator.Env.Shards[shardIndex].TestingCall(func(e *engine.Engine) { n = e.Commands })
 			return n
 		}
-		other := 0
+		earlierIncrs := 0
 		for key := "x"; ; key += "x" { // find a key on a different node than "limiter"
 			if shard := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != primary {
 				expect(t, clients[0], "OK", "SET", key, 0)
@@ -32,14 +32,14 @@ func TestCallsAreDelegated(t *testing.T) {
 					// The script accesses an undeclared key on another node.
 					expect(t, c, fmt.Sprint(i+1), "EVAL",
 						"redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])", 1, "limiter", key)
-					other++
+					earlierIncrs++
 				}
 				break
 			}
 		}
 		for i, c := range clients {
 			before := commands()
-			expect(t, c, fmt.Sprint(other+i+1), "EVAL", incr, 1, "limiter")
+			expect(t, c, fmt.Sprint(earlierIncrs+i+1), "EVAL", incr, 1, "limiter")
 			if ran := commands() - before; ran != 1 {
 				t.Errorf("a one-command script sent to node %d ran %d commands on its shard", i+1, ran)
 			}
@@ -56,7 +56,7 @@ func TestCallsAreDelegated(t *testing.T) {
 		body := "return redis.call('INCR', KEYS[1]) + 0"
 		expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 		for i, c := range clients {
-			expect(t, c, fmt.Sprint(other+len(clients)+i+1), "EVALSHA", sha(body), 1, "limiter")
+			expect(t, c, fmt.Sprint(earlierIncrs+len(clients)+i+1), "EVALSHA", sha(body), 1, "limiter")
 		}
 	})
 }

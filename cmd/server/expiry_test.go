@@ -10,7 +10,7 @@ import (
 )
 
 // TestTickUsesItsWholeBudget verifies that a single tick removes all expired keys and frees all deleted values if its
-// time budget allows. One round per shard and tick would only handle 4,000 keys a second.
+// time budget allows. If a tick made only one pass over each shard, it would handle just 4,000 keys a second.
 func TestTickUsesItsWholeBudget(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 1, 2, false)
 	c := clients[0]
@@ -35,17 +35,19 @@ func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 		configs[i].Cluster.ReplicationFactor = 2
 	}
 	_, clients := joinAll(t, configs)
-	const much = 1 << 20
-	for batch := range 60 { // far more keys per shard than applying one record frees
+	const threshold = 1 << 20
+	for batch := range 60 { // far more keys per shard than a replica frees while applying one record
 		args := []any{"MSET"}
 		for i := range 1000 {
 			args = append(args, batch*1000+i, strings.Repeat("x", 100))
 		}
 		expect(t, clients[0], "OK", args...)
 	}
-	eventually(t, "a copy", func() bool { return infoInt(t, clients[0], "troupe_replica_memory") > much })
+	eventually(t, "the keys to be replicated", func() bool {
+		return infoInt(t, clients[0], "troupe_replica_memory") > threshold
+	})
 	expect(t, clients[0], "OK", "FLUSHALL")
 	eventually(t, "the replica to be freed", func() bool {
-		return infoInt(t, clients[0], "troupe_replica_memory") < much/100
+		return infoInt(t, clients[0], "troupe_replica_memory") < threshold/100
 	})
 }

@@ -33,5 +33,5 @@ func (n *Node) BreakConns(to topology.MemberNumber) {
 	n.peers.Suspect(to, false)
 }
 
-// ActiveMovers returns the number of moves of which this node is the source or the target.
+// ActiveMovers returns the number of shard moves that have this node as their source or target.
 func (n *Node) ActiveMovers() int { return n.movers.Active() }

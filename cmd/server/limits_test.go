@@ -47,7 +47,8 @@ func wantError(t *testing.T, c *redis.Client, want reply.Error, args ...any) {
 	}
 }
 
-// TestReplyLimit sends requests that amplify stored data, both to the key's primary and to another node.
+// TestReplyLimit sends requests whose replies would be far larger than the stored data. Each request goes both to the
+// key's primary and to another node.
 func TestReplyLimit(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -132,13 +133,13 @@ func TestReplyLimitLosesNoData(t *testing.T) {
 		}
 		expect(t, c, "2", "EXISTS", keys[0], keys[1])
 		if got := resultOf(t, c, "LPOP", "list", 5).([]any); len(got) != 2 || got[1] != value {
-			t.Errorf("LPOP returns %d elements", len(got))
+			t.Errorf("LPOP returned %d elements, want the 2 large values", len(got))
 		}
 	}
 }
 
-// TestForwardedPipelineHasBackpressure verifies that the primary stops executing the pipeline of a client that does not
-// read, that other clients are served in the meantime, and that all commands still run once and in order.
+// TestForwardedPipelineHasBackpressure verifies that the primary stops executing a pipeline while its client is not
+// reading. Other clients must be served in the meantime, and all commands must still run once and in order.
 func TestForwardedPipelineHasBackpressure(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -166,7 +167,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 		}
 		count := func() int { n, _ := clients[0].Get(t.Context(), tag+"count").Int(); return n }
 		eventually(t, "the first commands to run", func() bool { return count() > 0 })
-		time.Sleep(100 * time.Millisecond) // this can only make the test stricter
+		time.Sleep(100 * time.Millisecond) // a longer sleep would only make the test stricter
 		if n := count(); n > rounds/2 {
 			t.Errorf("%s: %d of %d replies were produced for a client that has read none", read, n, rounds)
 		}
@@ -180,7 +181,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 			case line == fmt.Sprintf(":%d\r\n", next):
 				next++
 			case line[0] == ':':
-				t.Fatalf("%s: INCR number %d returns %q", read, next, line)
+				t.Fatalf("%s: INCR number %d returned %q", read, next, line)
 			}
 		}
 	}
@@ -219,7 +220,7 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		expect(t, c, "1", "DEL", keys[0])
 		wantError(t, c, "ERR too many elements", repeated([]any{"ZUNION", 1000}, 1000, "zset")...)
 		if got := resultOf(t, c, "ZRANDMEMBER", "zset", -10000, "WITHSCORES").([]any); len(got) != 10000 {
-			t.Errorf("ZRANDMEMBER in slices returns %d elements", len(got))
+			t.Errorf("ZRANDMEMBER returned %d elements, want 10000", len(got))
 		}
 	}
 	for range 4 {
@@ -257,14 +258,14 @@ func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 	t.Parallel()
 	node, _ := startWithConsole(t, "secret")
 	configureAll(t, []*server.Node{node}, "maxclients", "4")
-	var strangers []net.Conn
+	var unauthenticated []net.Conn
 	for range 4 {
 		conn, err := net.Dial("tcp", node.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		strangers = append(strangers, conn)
+		unauthenticated = append(unauthenticated, conn)
 	}
 	eventually(t, "the unauthenticated clients to connect", func() bool { return node.Server.Clients.Count() == 4 })
 	c := redis.NewClient(&redis.Options{Addr: node.Addr().String(), Password: "secret", MaxRetries: -1, PoolSize: 1})
@@ -272,7 +273,7 @@ func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 	eventually(t, "an authenticated client to be admitted", func() bool { return c.Ping(t.Context()).Err() == nil })
 	id := resultOf(t, c, "CLIENT", "ID")
 	node.Server.ReapIdle(time.Now().Add(time.Minute).UnixMilli())
-	for _, conn := range strangers {
+	for _, conn := range unauthenticated {
 		_ = conn.SetReadDeadline(time.Now().Add(clusterTimeout))
 		if _, err := io.ReadAll(conn); err != nil {
 			t.Errorf("a client that never authenticated is still connected: %v", err)

@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestLoading verifies that a node answers LOADING while it waits for peers, and that retrying clients are served once
-// it is ready, whatever they were doing at that moment.
+// TestLoading verifies that a node returns LOADING while it waits for peers. Clients that keep retrying must be served
+// once the node is ready, whichever command they are running at that moment.
 func TestLoading(t *testing.T) {
 	slowtest.Skip(t)
 	for _, portable := range []bool{false, true} {
@@ -52,12 +52,12 @@ func TestLoading(t *testing.T) {
 	}
 }
 
-// retryUntilServed retries a command until it succeeds. It calls refused on the first LOADING error.
-func retryUntilServed(t *testing.T, addr string, i int, refused func()) {
+// retryUntilServed retries a command until it succeeds. It calls onLoading on the first LOADING error.
+func retryUntilServed(t *testing.T, addr string, i int, onLoading func()) {
 	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer c.Close()
-	told := sync.OnceFunc(refused)
-	defer told()
+	notifyOnce := sync.OnceFunc(onLoading)
+	defer notifyOnce()
 	for end := time.Now().Add(clusterTimeout); ; {
 		err := c.Set(t.Context(), fmt.Sprint("k", i), i, 0).Err()
 		switch {
@@ -67,7 +67,7 @@ func retryUntilServed(t *testing.T, addr string, i int, refused func()) {
 			}
 			return
 		case strings.HasPrefix(err.Error(), "LOADING "):
-			told()
+			notifyOnce()
 		case !strings.Contains(err.Error(), "refused") || time.Now().After(end):
 			t.Error(err)
 			return
@@ -110,9 +110,9 @@ func TestConsoleWhileLoading(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	go join(configs[1])
-	var lookers sync.WaitGroup
+	var pollers sync.WaitGroup
 	for _, path := range []string{"/metrics", "/view", "/key-patterns", "/commands"} {
-		lookers.Go(func() {
+		pollers.Go(func() {
 			for status("/ready") != http.StatusOK {
 				if code := status(path); code != http.StatusOK || time.Now().After(end) {
 					t.Errorf("%s: got status %d while the node was not ready", path, code)
@@ -121,7 +121,7 @@ func TestConsoleWhileLoading(t *testing.T) {
 			}
 		})
 	}
-	lookers.Wait()
+	pollers.Wait()
 	for range 2 {
 		if node := <-joined; node != nil {
 			defer node.Stop()

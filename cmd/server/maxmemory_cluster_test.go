@@ -42,7 +42,7 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 			expect(t, c, "a", "GET", k[1])
 		}
 		for i, c := range clients {
-			until(t, "all nodes to know that one is full", func() bool {
+			waitUntil(t, "all nodes to know that the second node is full", func() bool {
 				return do(t, c, "MSET", k[0], "b", k[1], "a", k[2], "b") == oom
 			})
 			expect(t, c, "[b a b]", "MGET", k[0], k[1], k[2])
@@ -59,12 +59,12 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 
 		// Only the full node evicts.
 		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-		until(t, "the full node to evict", func() bool { return do(t, clients[0], "EXISTS", k[1]) == "0" })
+		waitUntil(t, "the full node to evict", func() bool { return do(t, clients[0], "EXISTS", k[1]) == "0" })
 		expect(t, clients[2], "[b <nil> b]", "MGET", k[0], k[1], k[2])
 		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory", "0")
 		for _, c := range clients {
 			expect(t, c, "OK", "SET", k[1], "c")
-			until(t, "all nodes to know that it is no longer full", func() bool {
+			waitUntil(t, "all nodes to know that the second node is no longer full", func() bool {
 				return do(t, c, "MSET", k[0], "b", k[1], "c") == "OK"
 			})
 		}

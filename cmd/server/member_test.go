@@ -50,11 +50,11 @@ func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Node, clien
 	errs := make([]error, n)
 	ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout)
 	defer cancel()
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range n {
-		wait.Go(func() { nodes[i], errs[i] = server.Join(ctx, configs[i]) })
+		wg.Go(func() { nodes[i], errs[i] = server.Join(ctx, configs[i]) })
 	}
-	wait.Wait()
+	wg.Wait()
 	for i, node := range nodes {
 		if errs[i] != nil {
 			t.Errorf("node %d: %v", i+1, errs[i])
@@ -123,8 +123,8 @@ func TestQuorumWarning(t *testing.T) {
 	}
 }
 
-// TestClusterMembership verifies that three nodes form one cluster, that each knows the status of all, that settings
-// reach every node, and that a node can leave without losing data.
+// TestClusterMembership verifies that three nodes form one cluster, that each node knows the status of all others, that
+// settings reach every node, and that a node can leave without losing data.
 func TestClusterMembership(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 3)
@@ -151,7 +151,7 @@ func TestClusterMembership(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range clients {
-		eventually(t, "a setting", func() bool {
+		eventually(t, "the setting to propagate", func() bool {
 			return c.ConfigGet(t.Context(), "hash-max-listpack-entries").Val()["hash-max-listpack-entries"] == "77"
 		})
 	}
@@ -165,7 +165,7 @@ func TestClusterMembership(t *testing.T) {
 			}
 		}
 	}
-	if about := nodes[1].Membership(); !strings.HasPrefix(about, t.Name()+", 2 nodes; this node is n2") {
-		t.Error(about)
+	if description := nodes[1].Membership(); !strings.HasPrefix(description, t.Name()+", 2 nodes; this node is n2") {
+		t.Error(description)
 	}
 }

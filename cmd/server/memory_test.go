@@ -42,8 +42,8 @@ func countedMemory(t *testing.T, c *redis.Client) int64 {
 	return used - notCounted
 }
 
-// Neither a downstream Redis server that has stopped reading nor a client's queued transaction is data, so neither may
-// cause evictions.
+// Memory buffered for a stalled downstream Redis server or for a client's queued transaction is overhead, not data, so
+// it must not cause evictions.
 func TestOverheadEvictsNothing(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -65,7 +65,7 @@ func TestOverheadEvictsNothing(t *testing.T) {
 		queuing.send("SET k " + strings.Repeat("x", 50_000))
 		queuing.expect("+QUEUED")
 	}
-	eventually(t, "both to be reported", func() bool {
+	eventually(t, "INFO to report the overhead", func() bool {
 		return infoInt(t, c, "mem_clients_normal") > limit && infoInt(t, c, "mem_not_counted_for_evict") > 3*limit
 	})
 
@@ -76,8 +76,8 @@ func TestOverheadEvictsNothing(t *testing.T) {
 	}
 }
 
-// Client memory does not count toward maxmemory, so maxmemory implies a separate limit for it. Long names and empty
-// arguments must not bypass that limit.
+// Client memory does not count toward maxmemory, so setting maxmemory also sets a separate limit on client memory. Long
+// names and empty arguments must not bypass that limit.
 func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 1, 4, false)
@@ -87,7 +87,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 	}
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
 	long := strings.Repeat("x", 50_000)
-	for evicted, tc := range []struct{ first, command, rest string }{
+	for evictedSoFar, tc := range []struct{ first, command, rest string }{
 		{"PING", "WATCH", long},
 		{"PING", "SUBSCRIBE", long},
 		{"PING", "CLIENT TRACKING ON BCAST PREFIX", long},
@@ -106,7 +106,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 			w.readReply()
 		}
 		eventually(t, "the client to be evicted: "+tc.command, func() bool {
-			return infoInt(t, clients[0], "evicted_clients") > int64(evicted)
+			return infoInt(t, clients[0], "evicted_clients") > int64(evictedSoFar)
 		})
 	}
 }
@@ -151,7 +151,7 @@ func awaitBalanced(t *testing.T, node *server.Node, nodes int) {
 	})
 }
 
-// Three nodes are at 85% of maxmemory. A fourth joins and then fails. No key may be evicted and no counter may
+// Three nodes are at 85% of maxmemory when a fourth node joins and then fails. No key may be evicted. No counter may
 // decrease, either in the cluster's INFO or in the per-node stats that /metrics exports.
 func TestMaintenanceEvictsNothing(t *testing.T) {
 	slowtest.Skip(t)
@@ -177,19 +177,19 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	})
 	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", peak*100/85, "maxmemory-policy", "allkeys-lru")
 
-	lastOwn := make([]int, len(nodes))
+	lastLocalHits := make([]int, len(nodes))
 	check := func(phase string, hits int64) {
 		t.Helper()
 		if got := infoInt(t, c, "keyspace_hits"); got != hits {
 			t.Errorf("%s: keyspace_hits is %d, want %d", phase, got, hits)
 		}
 		for i, node := range nodes {
-			owned := 0
-			fmt.Sscan(node.Info.LocalFields()["keyspace_hits"], &owned)
-			if owned < lastOwn[i] {
-				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", phase, i+1, lastOwn[i], owned)
+			localHits := 0
+			fmt.Sscan(node.Info.LocalFields()["keyspace_hits"], &localHits)
+			if localHits < lastLocalHits[i] {
+				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", phase, i+1, lastLocalHits[i], localHits)
 			}
-			lastOwn[i] = owned
+			lastLocalHits[i] = localHits
 		}
 		expect(t, c, fmt.Sprint(keys), "DBSIZE")
 	}
@@ -200,7 +200,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	}
 	read()
 	check("initially", 200)
-	read() // INFO does not see these before the shards move.
+	read() // No INFO call sees these hits before the shards move.
 
 	fourth, _ := joinAll(t, configs[3:])
 	awaitBalanced(t, nodes[0], 4)
@@ -214,7 +214,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	check("after the failover", 600)
 
 	expect(t, c, "OK", "CONFIG", "RESETSTAT")
-	clear(lastOwn)
+	clear(lastLocalHits)
 	check("after CONFIG RESETSTAT", 0)
 }
 
@@ -264,7 +264,7 @@ func TestFullShardRefusesWrites(t *testing.T) {
 		}
 	}
 	for i, c := range clients {
-		until(t, "transactions to be refused", func() bool {
+		waitUntil(t, "transactions to be refused", func() bool {
 			return do(t, c, "MSET", "{full}0", value, "{full}1", value) == oom
 		})
 		expect(t, c, oom, "MSET", others[0], "v", "{full}new", "v")
@@ -285,7 +285,7 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	}
 	expect(t, clients[0], "OK", "SET", "{full}new", "v")
 	for _, c := range clients {
-		until(t, "transactions to be accepted", func() bool {
+		waitUntil(t, "transactions to be accepted", func() bool {
 			return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK"
 		})
 		if n := infoInt(t, c, "troupe_recovered_panics"); n != 0 {

@@ -16,7 +16,7 @@ import (
 // keyAt returns a key whose primary is the given node.
 func (s *moveFixture) keyAt(node topology.MemberNumber, name string) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprint(name, i); s.assigned(s.shardOf(key)).Primary == node {
+		if key := fmt.Sprint(name, i); s.assignment(s.shardOf(key)).Primary == node {
 			return key
 		}
 	}
@@ -58,8 +58,8 @@ func (s *moveFixture) expectServed(got chan popped, key, value string) {
 	}
 }
 
-// A client that is blocked on a key whose shard moves is served exactly once from the new primary. The test moves the
-// shard to the client's node, away from it, and between two other nodes, while the client's other key stays in place.
+// If a client is blocked on a key whose shard moves, the new primary serves it exactly once. The test moves the shard
+// to the client's node, away from that node, and between two other nodes. The client's other key stays in place.
 func TestBlockedWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
 	s := newMoveFixture(t, 3, 6)
@@ -94,13 +94,13 @@ func TestBlockedWhileMoving(t *testing.T) {
 // Clients that are blocked on one key are served in arrival order, even if its shard moves.
 func TestBlockedInOrderWhileMoving(t *testing.T) {
 	s := newMoveFixture(t, 2, 2)
-	key, clients := s.keyAt(1, "key"), s.clients[0]
+	key, client := s.keyAt(1, "key"), s.clients[0]
 	const n = 8
-	var waits []chan popped
+	var results []chan popped
 	for i := range n {
 		clientKey := fmt.Sprintf("{%s}%d", key, i)
-		waits = append(waits, pop(t.Context(), clients, 0, key, clientKey))
-		s.awaitBlocked(clients, int64(i+1))
+		results = append(results, pop(t.Context(), client, 0, key, clientKey))
+		s.awaitBlocked(client, int64(i+1))
 	}
 	for to := topology.MemberNumber(2); to > 0; to-- {
 		s.moveShard(s.shardOf(key), to)
@@ -108,7 +108,7 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 			return s.blockedKeys(s.shardOf(key)) == n+1
 		})
 	}
-	for i, got := range waits {
+	for i, got := range results {
 		s.clients[1].RPush(t.Context(), key, i)
 		s.expectServed(got, key, fmt.Sprint(i))
 	}
@@ -161,7 +161,7 @@ func TestTimeoutWhileMoving(t *testing.T) {
 	}
 }
 
-// A client that is blocked on a key of a node that goes down gets an error. Other clients stay blocked.
+// When a node goes down, clients blocked on its keys get an error. Other clients stay blocked.
 func TestBlockedOnNodeThatGoesDown(t *testing.T) {
 	s := newMoveFixture(t, 3, 6)
 	lost, kept := s.keyAt(3, "lost"), s.keyAt(2, "kept")

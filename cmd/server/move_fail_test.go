@@ -50,7 +50,7 @@ func TestMovesAborted(t *testing.T) {
 	l := newWorkload(s)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup
-	moving.Go(func() { s.shuffle(10*time.Millisecond, stop) })
+	moving.Go(func() { s.moveRandomly(10*time.Millisecond, stop) })
 	moves := func() (commit, abort int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -74,15 +74,15 @@ func TestMovesAborted(t *testing.T) {
 }
 
 // A move continues after the connections between its source and target break. Commands that were in flight have an
-// unknown outcome, but no others may be lost or run twice.
+// unknown outcome, but no other command may be lost or run twice.
 func TestMovesOverBrokenConnections(t *testing.T) {
 	slowtest.Skip(t)
 	s := newMoveFixture(t, 3, 16)
 	n := s.fill(50_000)
 	stop := make(chan struct{})
 	var done sync.WaitGroup
-	done.Go(func() { s.shuffle(30*time.Millisecond, stop) })
-	var sure, tried [3]atomic.Int64
+	done.Go(func() { s.moveRandomly(30*time.Millisecond, stop) })
+	var acked, tried [3]atomic.Int64
 	for i, c := range s.clients {
 		done.Go(func() {
 			for {
@@ -94,7 +94,7 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 				tried[i].Add(1)
 				switch err := c.Incr(context.Background(), fmt.Sprint("count", i)).Err(); {
 				case err == nil:
-					sure[i].Add(1)
+					acked[i].Add(1)
 				case !strings.HasPrefix(err.Error(), "UNKNOWN") && !strings.HasPrefix(err.Error(), "CLUSTERDOWN"):
 					t.Error(err)
 					return
@@ -112,8 +112,8 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 	s.settle()
 	for i := range tried {
 		got, _ := s.clients[0].Get(t.Context(), fmt.Sprint("count", i)).Int64()
-		if got < sure[i].Load() || got > tried[i].Load() {
-			t.Errorf("count%d is %d, want %d to %d", i, got, sure[i].Load(), tried[i].Load())
+		if got < acked[i].Load() || got > tried[i].Load() {
+			t.Errorf("count%d is %d, want %d to %d", i, got, acked[i].Load(), tried[i].Load())
 		}
 	}
 	s.expectKeys(n + len(tried))
@@ -122,7 +122,7 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 	}
 }
 
-// If the catalog does not decide a move in time, no node serves the shard until it does.
+// If the catalog does not commit or abort a move in time, the shard stays unavailable until the move is decided.
 func TestMoveUndecided(t *testing.T) {
 	slowtest.Skip(t)
 	s := newMoveFixture(t, 2, 2)
@@ -140,7 +140,7 @@ func TestMoveUndecided(t *testing.T) {
 	go func() { set <- s.clients[1].Set(t.Context(), key, 1, 0).Err() }()
 	select {
 	case err := <-set:
-		t.Fatalf("a sealed shard answered: %v", err)
+		t.Fatalf("SET on a sealed shard returned instead of waiting: %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
 	s.mu.Lock()
@@ -150,8 +150,8 @@ func TestMoveUndecided(t *testing.T) {
 	if err := <-set; err != nil {
 		t.Error(err)
 	}
-	if s.aborts != 1 || s.assigned(s.shardOf(key)).Primary != 1 {
-		t.Errorf("unexpected assignment %+v", s.assigned(s.shardOf(key)))
+	if s.aborts != 1 || s.assignment(s.shardOf(key)).Primary != 1 {
+		t.Errorf("unexpected assignment %+v", s.assignment(s.shardOf(key)))
 	}
 	s.expectKeys(n + 1)
 	s.moveShard(s.shardOf(key), 2)
@@ -159,7 +159,7 @@ func TestMoveUndecided(t *testing.T) {
 }
 
 // If a shard's primary fails and loses its data in the middle of a move, the shard opens empty on the node that the
-// catalog chooses, and no state of the move remains.
+// catalog chooses, and the move leaves no state behind.
 func TestMoveOfLostShard(t *testing.T) {
 	slowtest.Skip(t)
 	for _, successor := range []topology.MemberNumber{1, 2, 3} {
@@ -195,7 +195,7 @@ func TestMoveOfLostShard(t *testing.T) {
 	}
 }
 
-// The reported status of a move is accurate.
+// The source reports a move's progress until the move ends, and the target does not report it.
 func TestMoveStatus(t *testing.T) {
 	slowtest.Skip(t)
 	s := newMoveFixture(t, 2, 1)
@@ -210,7 +210,7 @@ func TestMoveStatus(t *testing.T) {
 	})
 	m := s.nodes[0].Moves()[0]
 	if m.ID != move || m.From != 1 || m.To != 2 || m.KeysSent != 5000 || m.KeysLeft != 0 || m.Bytes < 500_000 {
-		t.Errorf("%+v", m)
+		t.Errorf("unexpected move status %+v", m)
 	}
 	if len(s.nodes[1].Moves()) != 0 {
 		t.Error("the target also reports the move")
@@ -234,7 +234,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s.dropProposals = true // keeps the shard sealed
 	s.mu.Unlock()
 	var index int
-	for s.assigned(index).Primary != 1 {
+	for s.assignment(index).Primary != 1 {
 		index++
 	}
 	phase := func(want string) func() bool {
@@ -256,7 +256,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s.dropProposals = false
 	s.mu.Unlock()
 	s.settle()
-	if p := s.assigned(index); p.Primary != 1 || p.MoveTarget != 0 {
+	if p := s.assignment(index); p.Primary != 1 || p.MoveTarget != 0 {
 		t.Errorf("unexpected assignment %+v", p)
 	}
 	s.expectKeys(1000)

@@ -22,31 +22,31 @@ func (l *workload) pop(ctx context.Context, c *redis.Client, clientID, _ int) er
 	if err != nil {
 		return err
 	}
-	if _, twice := l.popped.LoadOrStore(v[1], true); twice {
+	if _, duplicate := l.popped.LoadOrStore(v[1], true); duplicate {
 		return fmt.Errorf("%s was popped twice", v[1])
 	}
 	return nil
 }
 
-// No element is lost when a list's last elements are popped while its shard moves. An element that a saga removes and
-// then restores must move too.
+// No element is lost when a list's last elements are popped while its shard moves. If a saga removes an element and
+// then restores it, the move must transfer that element too.
 func TestPopsWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
 	s := newMoveFixture(t, 3, 16)
 	l := newWorkload(s)
 	for i, c := range s.clients {
-		l.client(i, c, l.pop)
+		l.startClient(i, c, l.pop)
 	}
 	l.runWithMoves()
 }
 
-// When moves race with clients that block and with pushes, each client is served exactly once and no element is lost.
+// When shard moves race with blocking pops and pushes, each client is served exactly once and no element is lost.
 func TestBlockedRaces(t *testing.T) {
 	slowtest.Skip(t)
 	s := newMoveFixture(t, 3, 6)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup
-	moving.Go(func() { s.shuffle(40*time.Millisecond, stop) })
+	moving.Go(func() { s.moveRandomly(40*time.Millisecond, stop) })
 	for i := range 60 {
 		key := fmt.Sprint("race", i%7)
 		got := pop(t.Context(), s.clients[i%3], 0, key, "never")

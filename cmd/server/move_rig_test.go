@@ -28,8 +28,8 @@ type moveFixture struct {
 	topo          *topology.Topology
 	lag           time.Duration // maximum delay before a node receives a topology
 	updates       []chan struct{}
-	move          uint64
-	dropProposals bool // proposals are dropped
+	lastMoveID    uint64
+	dropProposals bool // makes EndMove fail, as if the proposal were lost
 	commits       int
 	aborts        int
 	done          sync.WaitGroup
@@ -49,9 +49,9 @@ func newMoveFixture(t testing.TB, n, shards int) *moveFixture {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.nodes, s.clients, s.topo, s.ctx = nodes, clients, &topo, ctx
 	for i := range nodes {
-		told := make(chan struct{}, 1)
-		s.updates = append(s.updates, told)
-		s.done.Go(func() { s.deliverTopology(i, told) })
+		updated := make(chan struct{}, 1)
+		s.updates = append(s.updates, updated)
+		s.done.Go(func() { s.deliverTopology(i, updated) })
 	}
 	t.Cleanup(func() {
 		cancel()
@@ -60,12 +60,12 @@ func newMoveFixture(t testing.TB, n, shards int) *moveFixture {
 	return s
 }
 
-func (s *moveFixture) deliverTopology(i int, told chan struct{}) {
+func (s *moveFixture) deliverTopology(i int, updated chan struct{}) {
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
-		case <-told:
+		case <-updated:
 		}
 		s.mu.Lock()
 		lag := s.lag
@@ -82,7 +82,7 @@ func (s *moveFixture) deliverTopology(i int, told chan struct{}) {
 	}
 }
 
-// change publishes a new topology, as modified by f.
+// change applies f to a copy of the topology and publishes the result.
 func (s *moveFixture) change(f func(topo *topology.Topology)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,31 +96,31 @@ func (s *moveFixture) changeLocked(f func(topo *topology.Topology)) {
 	topo.Epoch++
 	f(&topo)
 	s.topo = &topo
-	for _, told := range s.updates {
+	for _, updated := range s.updates {
 		select {
-		case told <- struct{}{}:
+		case updated <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// begin starts a move and returns its ID. It returns 0 if the shard is already on that node or is moving.
+// begin starts a move and returns its ID. It returns 0 if the shard is already on the target node or is moving.
 func (s *moveFixture) begin(shard int, to topology.MemberNumber) (move uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.topo.Assignments[shard]; p.MoveTarget != 0 || p.Primary == to {
 		return 0
 	}
-	s.move++
+	s.lastMoveID++
 	s.changeLocked(func(topo *topology.Topology) {
-		topo.Assignments[shard].MoveTarget, topo.Assignments[shard].MoveID = to, s.move
+		topo.Assignments[shard].MoveTarget, topo.Assignments[shard].MoveID = to, s.lastMoveID
 	})
-	return s.move
+	return s.lastMoveID
 }
 
 var (
-	errLost      = errors.New("proposal dropped")
-	errNotMoving = errors.New("no such move")
+	errProposalDropped = errors.New("proposal dropped")
+	errNotMoving       = errors.New("no such move")
 )
 
 // EndMove implements the catalog's side of ending a move.
@@ -129,7 +129,7 @@ func (s *moveFixture) EndMove(_ context.Context, shard int, move uint64, commit 
 	defer s.mu.Unlock()
 	switch p := s.topo.Assignments[shard]; {
 	case s.dropProposals:
-		return errLost
+		return errProposalDropped
 	case p.MoveID != move || move == 0:
 		return errNotMoving
 	}
@@ -163,7 +163,7 @@ func (s *moveFixture) abortAll() {
 	}
 }
 
-func (s *moveFixture) assigned(shard int) topology.Assignment {
+func (s *moveFixture) assignment(shard int) topology.Assignment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.topo.Assignments[shard]
@@ -205,13 +205,13 @@ func (s *moveFixture) moveShard(shard int, to topology.MemberNumber) {
 		s.t.Fatalf("shard %d cannot move to %d", shard, to)
 	}
 	s.settle()
-	if primary := s.assigned(shard).Primary; primary != to {
+	if primary := s.assignment(shard).Primary; primary != to {
 		s.t.Fatalf("shard %d is on node %d, want %d", shard, primary, to)
 	}
 }
 
-// shuffle starts random moves, on average one per pause, until stop is closed.
-func (s *moveFixture) shuffle(pause time.Duration, stop chan struct{}) {
+// moveRandomly starts random moves, on average one per pause, until stop is closed.
+func (s *moveFixture) moveRandomly(pause time.Duration, stop chan struct{}) {
 	for {
 		select {
 		case <-stop:
@@ -223,9 +223,9 @@ func (s *moveFixture) shuffle(pause time.Duration, stop chan struct{}) {
 	}
 }
 
-// blockedKeys returns the number of keys in a shard on which clients are blocked.
+// blockedKeys returns the number of keys in a shard that have blocked clients.
 func (s *moveFixture) blockedKeys(index int) (n int) {
-	node := s.nodes[s.assigned(index).Primary-1]
+	node := s.nodes[s.assignment(index).Primary-1]
 	done := make(chan struct{})
 	node.Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
 		n = e.Waiting()

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// workload runs clients on all nodes that write as fast as they can, and tracks the expected final state.
+// workload runs clients that write to all nodes as fast as they can, and tracks the expected final state.
 type workload struct {
 	s       *moveFixture
 	stop    chan struct{}
@@ -34,17 +34,19 @@ func newWorkload(s *moveFixture) *workload {
 		s.clients[0].Set(ctx, fmt.Sprint("account", i), 1000, 0)
 	}
 	for i, c := range s.clients {
-		l.client(i, c, l.count)
-		l.client(i, c, l.transfer)
-		l.client(i, c, l.incrPair)
-		l.client(i, c, l.readOwnWrites)
-		l.client(i, c, l.push)
+		l.startClient(i, c, l.incrCounter)
+		l.startClient(i, c, l.transfer)
+		l.startClient(i, c, l.incrPair)
+		l.startClient(i, c, l.readOwnWrites)
+		l.startClient(i, c, l.push)
 	}
 	return l
 }
 
-// client calls f in a loop until the workload stops.
-func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, clientID, n int) error) {
+// startClient calls f in a loop on a new goroutine until the workload stops.
+func (l *workload) startClient(
+	i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, clientID, n int) error,
+) {
 	l.done.Go(func() {
 		for n := 0; ; n++ {
 			select {
@@ -61,7 +63,7 @@ func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c 
 	})
 }
 
-func (l *workload) count(ctx context.Context, c *redis.Client, clientID, n int) error {
+func (l *workload) incrCounter(ctx context.Context, c *redis.Client, clientID, n int) error {
 	i := (n*7 + clientID) % loadKeys
 	l.counted[i].Add(1)
 	return c.Incr(ctx, fmt.Sprint("counter", i)).Err()
@@ -101,9 +103,9 @@ func (l *workload) readOwnWrites(ctx context.Context, c *redis.Client, clientID,
 	if _, err := p.Exec(ctx); err != nil {
 		return err
 	}
-	for i, node := range gets {
-		if node.Val() != fmt.Sprint(n) {
-			return fmt.Errorf("own%d:%d is %s, want %d", clientID, i, node.Val(), n)
+	for i, get := range gets {
+		if get.Val() != fmt.Sprint(n) {
+			return fmt.Errorf("own%d:%d is %s, want %d", clientID, i, get.Val(), n)
 		}
 	}
 	return nil
@@ -163,7 +165,7 @@ func (l *workload) stopAndVerify() {
 func (l *workload) runWithMoves() {
 	s, stop := l.s, make(chan struct{})
 	var moving sync.WaitGroup
-	moving.Go(func() { s.shuffle(10*time.Millisecond, stop) })
+	moving.Go(func() { s.moveRandomly(10*time.Millisecond, stop) })
 	time.Sleep(4 * time.Second)
 	close(stop)
 	moving.Wait()
@@ -212,7 +214,7 @@ func TestMoveTransfersAllData(t *testing.T) {
 	a.ZAdd(ctx, tagged("zset"), redis.Z{Score: 1.5, Member: "m"})
 	for range 2 {
 		for to := range topology.MemberNumber(2) {
-			if s.assigned(s.shardOf(key)).Primary == to+1 {
+			if s.assignment(s.shardOf(key)).Primary == to+1 {
 				continue
 			}
 			s.moveShard(s.shardOf(key), to+1)

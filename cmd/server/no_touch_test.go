@@ -22,18 +22,18 @@ func TestNoTouch(t *testing.T) {
 	if err := clients[0].RPush(ctx, "list", keys...).Err(); err != nil {
 		t.Fatal(err)
 	}
-	used := func(line ...any) (total int64) {
+	accessesAfter := func(line ...any) (total int64) {
 		t.Helper()
-		const initial = 5 // the initial LFU counter, from which the first access always increments
+		const initial = 5 // the initial LFU counter; the first access always increments it
 		if err := clients[1].Do(ctx, "CONFIG", "SET", "lfu-decay-time", 0).Err(); err != nil {
 			t.Fatal(err)
 		}
-		quiet := clients[0].Conn()
-		defer quiet.Close()
-		if err := quiet.Do(ctx, "CLIENT", "NO-TOUCH", "ON").Err(); err != nil {
+		noTouch := clients[0].Conn()
+		defer noTouch.Close()
+		if err := noTouch.Do(ctx, "CLIENT", "NO-TOUCH", "ON").Err(); err != nil {
 			t.Fatal(err)
 		}
-		if err := quiet.Do(ctx, line...).Err(); err != nil {
+		if err := noTouch.Do(ctx, line...).Err(); err != nil {
 			t.Fatal(err)
 		}
 		for _, k := range keys {
@@ -51,11 +51,11 @@ func TestNoTouch(t *testing.T) {
 		append([]any{"EVAL", script, len(keys)}, keys...),
 		{"SORT", "list", "BY", "nosort", "GET", "*"}, {"STRLEN", "f"},
 	} {
-		if n := used(line...); n != 0 {
+		if n := accessesAfter(line...); n != 0 {
 			t.Errorf("%v counted as %d accesses, want 0", line, n)
 		}
 	}
-	if n := used(append([]any{"TOUCH"}, keys...)...); n != int64(len(keys)) {
+	if n := accessesAfter(append([]any{"TOUCH"}, keys...)...); n != int64(len(keys)) {
 		t.Errorf("TOUCH counted as %d accesses, want %d", n, len(keys))
 	}
 }

@@ -35,20 +35,20 @@ func TestClusterWidePause(t *testing.T) {
 	}
 }
 
-// TestPauseDefersExpiry verifies that data does not change during a pause. An expired key is hidden, but only deleted
-// afterwards.
+// TestPauseDefersExpiry verifies that data does not change during a pause. An expired key is hidden, but is not deleted
+// until the pause ends.
 func TestPauseDefersExpiry(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	w, key := dialRESP(t, nodes[0]), keysOn(nodes, 0)[1]
 	// Retry if the key expired before the pause began.
-	for life := 200; do(t, clients[0], "EXISTS", key) == "0"; life *= 2 {
+	for ttl := 200; do(t, clients[0], "EXISTS", key) == "0"; ttl *= 2 {
 		expect(t, clients[0], "OK", "CLIENT", "UNPAUSE")
-		expect(t, clients[0], "OK", "SET", key, 1, "PX", life)
+		expect(t, clients[0], "OK", "SET", key, 1, "PX", ttl)
 		w.send("UNWATCH", "WATCH "+key, "CLIENT PAUSE 100000 WRITE")
 		w.expect("+OK", "+OK", "+OK")
 	}
-	until(t, "the key to expire", func() bool { return do(t, clients[0], "EXISTS", key) == "0" })
+	waitUntil(t, "the key to expire", func() bool { return do(t, clients[0], "EXISTS", key) == "0" })
 	time.Sleep(300 * time.Millisecond) // a few ticks
 	expect(t, clients[2], "1", "DBSIZE")
 	w.send("MULTI", "PING", "EXEC")
@@ -59,5 +59,5 @@ func TestPauseDefersExpiry(t *testing.T) {
 	}
 	expect(t, clients[1], "OK", "CLIENT", "UNPAUSE")
 	expect(t, clients[0], "OK", "SET", key, 2, "PX", 1)
-	until(t, "keys to expire again", func() bool { return do(t, clients[0], "DBSIZE") == "0" })
+	waitUntil(t, "keys to expire again", func() bool { return do(t, clients[0], "DBSIZE") == "0" })
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// clusterModeClients returns a plain client for the cluster-mode port of each node.
+// clusterModeClients returns one non-cluster client per node, connected to the node's cluster-mode port.
 func clusterModeClients(t *testing.T, nodes []*server.Node) (clients []*redis.Client) {
 	t.Helper()
 	for _, node := range nodes {
@@ -46,24 +46,24 @@ func scanAll(t *testing.T, c *redis.Client) (keys []string) {
 	return keys
 }
 
-// TestClusterModeKeyspaceIsPerNode verifies that on the cluster-mode port each node reports only its own keys, so that
-// clients that query all nodes see each key once. On the client port each node reports the whole cluster.
+// TestClusterModeKeyspaceIsPerNode verifies that each node reports only its own keys on the cluster-mode port, so that
+// a client sees each key once when it queries all nodes. On the client port, each node reports the whole cluster.
 func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, plain := startStaticCluster(t, 3, 16, false)
-	slots := clusterModeClients(t, nodes)
+	clusterMode := clusterModeClients(t, nodes)
 	ctx := t.Context()
 	var all []string
 	for i := range 100 {
 		all = append(all, fmt.Sprint("key:", i))
-		if err := slots[i%3].Set(ctx, all[i], i, 0).Err(); err != nil { // any node accepts any key
+		if err := clusterMode[i%3].Set(ctx, all[i], i, 0).Err(); err != nil { // any node accepts any key
 			t.Fatal(err)
 		}
 	}
 	sort.Strings(all)
 	var size int64
 	var scanned, listed []string
-	for i, c := range slots {
+	for i, c := range clusterMode {
 		n, err := c.DBSize(ctx).Result()
 		if err != nil || n == 0 {
 			t.Errorf("node %d has %d keys, %v", i, n, err)
@@ -101,8 +101,8 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 			t.Errorf("the client port reports %d keys (node %d)", n, i)
 		}
 	}
-	emptied := slots[1].DBSize(ctx).Val()
-	if err := slots[1].FlushAll(ctx).Err(); err != nil {
+	emptied := clusterMode[1].DBSize(ctx).Val()
+	if err := clusterMode[1].FlushAll(ctx).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if left := plain[0].DBSize(ctx).Val(); left != size-emptied {
@@ -117,11 +117,11 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 // and that the cluster-mode port reports only the node's own subscribers and clients.
 func TestClusterModeSubscribersArePerNode(t *testing.T) {
 	nodes, plain := startStaticCluster(t, 3, 16, false)
-	slots := clusterModeClients(t, nodes)
+	clusterMode := clusterModeClients(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var subs []*redis.PubSub
-	for i, c := range []*redis.Client{slots[0], slots[1], plain[1], plain[2]} {
+	for i, c := range []*redis.Client{clusterMode[0], clusterMode[1], plain[1], plain[2]} {
 		sub := c.Subscribe(ctx, "news")
 		t.Cleanup(func() { sub.Close() })
 		if _, err := sub.Receive(ctx); err != nil {
@@ -129,22 +129,22 @@ func TestClusterModeSubscribersArePerNode(t *testing.T) {
 		}
 		subs = append(subs, sub)
 	}
-	var counted, listening, clients int64
-	for i, c := range slots {
-		counted += c.PubSubNumSub(ctx, "news").Val()["news"]
-		listening += int64(len(c.PubSubChannels(ctx, "*").Val()))
+	var subscriptions, channels, clients int64
+	for i, c := range clusterMode {
+		subscriptions += c.PubSubNumSub(ctx, "news").Val()["news"]
+		channels += int64(len(c.PubSubChannels(ctx, "*").Val()))
 		clients += int64(strings.Count(c.ClientList(ctx).Val(), "cmd=subscribe"))
 		if n := c.PubSubNumPat(ctx).Val(); n != 0 {
 			t.Errorf("node %d has %d patterns", i, n)
 		}
 	}
-	if counted != 4 || listening != 3 || clients != 4 {
-		t.Errorf("the nodes add up to %d subscriptions, %d channels, %d subscribers", counted, listening, clients)
+	if subscriptions != 4 || channels != 3 || clients != 4 {
+		t.Errorf("the nodes add up to %d subscriptions, %d channels, %d subscribers", subscriptions, channels, clients)
 	}
 	if n := plain[0].PubSubNumSub(ctx, "news").Val()["news"]; n != 4 {
 		t.Errorf("the client port reports %d subscriptions, want 4", n)
 	}
-	for i, c := range append(slots, plain...) {
+	for i, c := range append(clusterMode, plain...) {
 		if n, err := c.Publish(ctx, "news", i).Result(); err != nil || n != 4 {
 			t.Errorf("message %d reached %d subscribers, want 4 (error %v)", i, n, err)
 		}
@@ -156,8 +156,8 @@ func TestClusterModeSubscribersArePerNode(t *testing.T) {
 	}
 }
 
-// TestClusterModeEventsArePerNode verifies that a cluster-mode client that subscribes to keyspace events on every node
-// gets each event once. On the client port, one subscription gets all events.
+// TestClusterModeEventsArePerNode verifies that a cluster-mode client gets each keyspace event once when it subscribes
+// on every node. On the client port, one subscription gets all events.
 func TestClusterModeEventsArePerNode(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, plain := startStaticCluster(t, 3, 16, false)
@@ -191,20 +191,20 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 		}
 	}
 	sort.Strings(all)
-	// A node delivers its own events before any later message, so all events have arrived once the "end" messages have.
-	heard := func(sub *redis.PubSub, enough func(key string) bool) {
+	// A node delivers its own events before any later message, so the "end" messages arrive after all events.
+	receiveUntil := func(sub *redis.PubSub, done func(key string) bool) {
 		for {
 			m, err := sub.ReceiveMessage(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if enough(m.Payload) {
+			if done(m.Payload) {
 				return
 			}
 		}
 	}
 	var got []string
-	heard(plainSub, func(key string) bool { got = append(got, key); return len(got) == len(all) })
+	receiveUntil(plainSub, func(key string) bool { got = append(got, key); return len(got) == len(all) })
 	if !slices.Equal(sorted(got), all) {
 		t.Errorf("events on the client port: %q", got)
 	}
@@ -216,7 +216,7 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 	got = nil
 	for _, sub := range nodeSubs {
 		ends := 0
-		heard(sub, func(key string) bool {
+		receiveUntil(sub, func(key string) bool {
 			if key == "" {
 				ends++
 			} else {
@@ -250,13 +250,13 @@ func TestClientPortRejectsClusterCommands(t *testing.T) {
 // working while nodes join and leave.
 func TestClusterModeInfoIsLocal(t *testing.T) {
 	nodes, _ := startStaticCluster(t, 2, 4, false)
-	c, asked := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.MessageSagas
+	c, remoteSagas := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.MessageSagas
 	for deadline := time.Now().Add(10 * time.Second); ; { // retry, because a local shard may be briefly busy
-		before := asked.Load()
+		before := remoteSagas.Load()
 		if err := c.Info(t.Context()).Err(); err != nil {
 			t.Fatal(err)
 		}
-		if asked.Load() == before {
+		if remoteSagas.Load() == before {
 			return
 		}
 		if time.Now().After(deadline) {

@@ -33,7 +33,7 @@ type pubsubCluster struct {
 	topo    topology.Topology
 	members []topology.Member // includes nodes that have not joined yet
 	loops   int
-	refused [3]uint64 // connections refused before their nodes were members
+	refused [3]uint64 // per node: connections refused before the cluster was fully connected
 }
 
 // newPubsubCluster starts n nodes. The members parameter is how many of them initially form the cluster.
@@ -45,7 +45,7 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 		loops = 1 // the portable driver has one connection per peer
 	}
 	c := &pubsubCluster{t: t, loops: loops, topo: topology.Topology{
-		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), ClusterName: "choir",
+		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), ClusterName: "pubsub",
 		Assignments: make([]topology.Assignment, shards),
 	}}
 	for i := range c.topo.Assignments {
@@ -112,7 +112,7 @@ func (c *pubsubCluster) awaitConnected(members int) {
 	c.t.Helper()
 	for i, node := range c.nodes[:members] {
 		loops := c.loops
-		c.until(fmt.Sprintf("the peer connections of node %d", i+1), func() bool {
+		c.waitUntil(fmt.Sprintf("the peer connections of node %d", i+1), func() bool {
 			up := 0
 			for _, l := range node.Server.PeerNet.Links() {
 				if l.Up {
@@ -125,7 +125,7 @@ func (c *pubsubCluster) awaitConnected(members int) {
 	}
 }
 
-func (c *pubsubCluster) until(desc string, ok func() bool) {
+func (c *pubsubCluster) waitUntil(desc string, ok func() bool) {
 	c.t.Helper()
 	for end := time.Now().Add(pubsubTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -136,11 +136,12 @@ func (c *pubsubCluster) until(desc string, ok func() bool) {
 
 func (c *pubsubCluster) hub(node int) *pubsub.Hub { return c.nodes[node].Hub() }
 
-// awaitSubscriptionSync waits until no node forwards messages that have no subscribers.
+// awaitSubscriptionSync waits until every node knows the others' subscriptions. It detects this by publishing to a
+// channel without subscribers until the message is no longer forwarded.
 func (c *pubsubCluster) awaitSubscriptionSync() {
 	c.t.Helper()
 	for i, from := range c.clients {
-		c.until("subscription lists to propagate", func() bool {
+		c.waitUntil("subscription lists to propagate", func() bool {
 			before, _ := c.hub(i).PeerMessageCounts()
 			if err := from.Publish(c.t.Context(), "no subscribers", "").Err(); err != nil {
 				c.t.Fatal(err)
@@ -174,20 +175,20 @@ func dialRESP(t testing.TB, node *server.Node) *respClient {
 	return &respClient{conn, t, bufio.NewReader(conn)}
 }
 
-func (w *respClient) send(lines ...string) {
-	w.t.Helper()
-	if _, err := io.WriteString(w, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
-		w.t.Fatal(err)
+func (c *respClient) send(lines ...string) {
+	c.t.Helper()
+	if _, err := io.WriteString(c, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
 // readReply reads one reply and returns its elements on a single line.
-func (w *respClient) readReply() string {
-	w.t.Helper()
-	v, err := reply.Read(w.in, math.MaxInt)
+func (c *respClient) readReply() string {
+	c.t.Helper()
+	v, err := reply.Read(c.in, math.MaxInt)
 	switch {
 	case err != nil:
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	case v.Kind == '_':
 		return "_"
 	case v.Kind == '$' && v.Null():
@@ -199,22 +200,22 @@ func (w *respClient) readReply() string {
 	}
 	var elements []string
 	for range v.Len {
-		elements = append(elements, w.readReply())
+		elements = append(elements, c.readReply())
 	}
 	return strings.Join(elements, " ")
 }
 
-func (w *respClient) do(command string, want ...string) {
-	w.t.Helper()
-	w.send(command)
-	w.expect(want...)
+func (c *respClient) do(command string, want ...string) {
+	c.t.Helper()
+	c.send(command)
+	c.expect(want...)
 }
 
-func (w *respClient) expect(want ...string) {
-	w.t.Helper()
+func (c *respClient) expect(want ...string) {
+	c.t.Helper()
 	for _, s := range want {
-		if got := w.readReply(); got != s {
-			w.t.Fatalf("got %q, want %q", got, s)
+		if got := c.readReply(); got != s {
+			c.t.Fatalf("got %q, want %q", got, s)
 		}
 	}
 }
@@ -270,7 +271,7 @@ func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 		subs[0].Close()
 		subs[2].Close()
 		for _, p := range pubs {
-			c.until("the subscriptions of closed clients to be removed", func() bool {
+			c.waitUntil("the subscriptions of closed clients to be removed", func() bool {
 				p.send("PUBLISH news x", "PUBSUB CHANNELS", "PUBSUB SHARDCHANNELS", "PUBSUB NUMPAT")
 				return p.readReply()+p.readReply()+p.readReply()+p.readReply() == ":0:0"
 			})
@@ -283,29 +284,29 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 	c := newPubsubCluster(t, 3, 3, false)
 	c.awaitSubscriptionSync()
 	var prev [3]uint64
-	moved := func(want ...uint64) {
+	expectReceived := func(want ...uint64) {
 		t.Helper()
 		for i := range 3 {
-			c.until(fmt.Sprintf("%d messages on node %d", want[i], i+1), func() bool {
-				_, taken := c.hub(i).PeerMessageCounts()
-				return taken-prev[i] >= want[i]
+			c.waitUntil(fmt.Sprintf("%d messages on node %d", want[i], i+1), func() bool {
+				_, received := c.hub(i).PeerMessageCounts()
+				return received-prev[i] >= want[i]
 			})
-			_, taken := c.hub(i).PeerMessageCounts()
-			if taken-prev[i] != want[i] {
-				t.Fatalf("node %d received %d messages, want %d", i+1, taken-prev[i], want[i])
+			_, received := c.hub(i).PeerMessageCounts()
+			if received-prev[i] != want[i] {
+				t.Fatalf("node %d received %d messages, want %d", i+1, received-prev[i], want[i])
 			}
-			prev[i] = taken
+			prev[i] = received
 		}
 	}
-	// resetCounts waits for in-flight messages to arrive and restarts the counts from there.
+	// resetCounts waits for in-flight messages to arrive and then resets the baseline counts.
 	resetCounts := func() {
-		c.until("in-flight messages to arrive", func() bool {
-			var under uint64
+		c.waitUntil("in-flight messages to arrive", func() bool {
+			var inFlight uint64
 			for i := range prev {
-				sent, taken := c.hub(i).PeerMessageCounts()
-				prev[i], under = taken, under+sent-taken
+				sent, received := c.hub(i).PeerMessageCounts()
+				prev[i], inFlight = received, inFlight+sent-received
 			}
-			return under == 0
+			return inFlight == 0
 		})
 	}
 	resetCounts()
@@ -313,7 +314,7 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 	for range 10 {
 		p.do("PUBLISH ch x", ":0")
 	}
-	moved(0, 0, 0)
+	expectReceived(0, 0, 0)
 	a, b := c.dial(1), c.dial(1)
 	a.do("SUBSCRIBE ch", "subscribe ch :1")
 	b.do("SUBSCRIBE ch", "subscribe ch :1")
@@ -323,29 +324,29 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 		p.do("PUBLISH d x", ":0")
 		p.do("SPUBLISH ch x", ":0")
 	}
-	moved(0, 10, 0)
+	expectReceived(0, 10, 0)
 	third := c.dial(2)
 	third.do("PSUBSCRIBE c?", "psubscribe c? :1")
 	p.do("PUBLISH ch x", ":4")
 	p.do("PUBLISH chx x", ":1")
-	moved(0, 2, 1)
+	expectReceived(0, 2, 1)
 	b.Close()
-	a.do("PING", "message ch x") // the first message that was queued for it
-	c.until("the subscriber count to drop", func() bool { p.send("PUBLISH chx x"); return p.readReply() == ":0" })
+	a.do("PING", "message ch x") // the reply is preceded by the messages that were already queued
+	c.waitUntil("the subscriber count to drop", func() bool { p.send("PUBLISH chx x"); return p.readReply() == ":0" })
 	resetCounts()
 	p.do("PUBLISH chx x", ":0")
 	p.do("PUBLISH ch x", ":2")
-	moved(0, 1, 1)
+	expectReceived(0, 1, 1)
 }
 
-func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
+func TestPerPublisherOrderAcrossNodes(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		const publishers, messages = 6, 600
 		c := newPubsubCluster(t, 3, 3, portable)
 		ctx, cancel := context.WithTimeout(t.Context(), pubsubTimeout)
 		defer cancel()
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range 6 {
 			var sub *redis.PubSub
 			switch client := c.clients[i%3]; i / 3 {
@@ -358,7 +359,7 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 			if _, err := sub.Receive(ctx); err != nil {
 				t.Fatal(err)
 			}
-			all.Go(func() {
+			wg.Go(func() {
 				var next [publishers]int
 				for range publishers * messages {
 					m, err := sub.ReceiveMessage(ctx)
@@ -377,9 +378,9 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 			})
 		}
 		for p := range publishers {
-			all.Go(func() { publishBursts(ctx, t, c.nodes[p%3], p, messages) })
+			wg.Go(func() { publishBursts(ctx, t, c.nodes[p%3], p, messages) })
 		}
-		all.Wait()
+		wg.Wait()
 	})
 }
 
@@ -418,8 +419,8 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)
 		stop := make(chan struct{})
-		var all, others sync.WaitGroup
-		others.Go(func() { // constant churn keeps subscription updates in flight
+		var wg, churn sync.WaitGroup
+		churn.Go(func() { // constant churn keeps subscription updates in flight
 			busy := c.dial(1)
 			for i := 0; ; i++ {
 				select {
@@ -433,7 +434,7 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 			}
 		})
 		for nodeIndex := range 3 {
-			all.Go(func() {
+			wg.Go(func() {
 				sub, pubs := c.dial(nodeIndex), []*respClient{c.dial(0), c.dial(1), c.dial(2)}
 				for i := range 120 {
 					name := fmt.Sprintf("ch%d:%d", nodeIndex, i%40)
@@ -449,7 +450,8 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 						p.do(publish+" "+name+" late", ":1")
 					}
 					want := map[string]int{fmt.Sprintf("%s %s late", message, name): len(pubs)}
-					if early == ":1" { // from another publisher, so it may arrive later
+					// The early message was delivered, possibly after the late messages of other publishers.
+					if early == ":1" {
 						want[fmt.Sprintf("%s %s early", message, name)]++
 					}
 					for len(want) > 0 {
@@ -462,15 +464,15 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 							delete(want, got)
 						}
 					}
-					end := strings.Replace(kind, "SUB", "UNSUB", 1)
-					sub.do(end, fmt.Sprintf("%s %s :0", strings.ToLower(end), name))
+					unsubscribe := strings.Replace(kind, "SUB", "UNSUB", 1)
+					sub.do(unsubscribe, fmt.Sprintf("%s %s :0", strings.ToLower(unsubscribe), name))
 					pubs[(i+1)%3].do(publish+" "+name+" gone", ":0")
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		close(stop)
-		others.Wait()
+		churn.Wait()
 	})
 }
 
@@ -494,18 +496,18 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 		}
 	}
 	for nodeIndex, s := range subs {
-		seen, localCount := map[string]int{}, 0
+		seen, k7Events := map[string]int{}, 0
 		for range keys + 1 {
 			switch m := strings.Fields(s.readReply()); {
 			case m[0] == "message" && m[2] == "set":
-				localCount++
+				k7Events++
 			case m[0] == "pmessage":
 				seen[m[3]]++
 			}
 		}
-		if len(seen) != keys || localCount != 1 {
+		if len(seen) != keys || k7Events != 1 {
 			t.Errorf("node %d: got events for %d keys, and %d keyspace events for k7",
-				nodeIndex+1, len(seen), localCount)
+				nodeIndex+1, len(seen), k7Events)
 		}
 	}
 	// The events of one shard arrive in order.
@@ -568,7 +570,7 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 		t.Fatalf("got %q", got)
 	}
 	p := c.dial(2)
-	c.until("the subscription to reach another node", func() bool {
+	c.waitUntil("the subscription to reach another node", func() bool {
 		p.send("PUBLISH in x")
 		return p.readReply() == ":1"
 	})
@@ -607,8 +609,8 @@ func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 	late.expect("message late y")
 }
 
-// The subscriptions of a node that is down are forgotten, and are learned again when it returns.
-func TestSubscriptionsOfReturningPeer(t *testing.T) {
+// When a node goes down, its peers forget its subscriptions. They learn them again when it comes back up.
+func TestSubscriptionsAreRelearnedAfterPeerReturns(t *testing.T) {
 	c := newPubsubCluster(t, 3, 3, false)
 	sub, localSub, p := c.dial(2), c.dial(0), c.dial(0)
 	sub.do("SUBSCRIBE ch", "subscribe ch :1")
@@ -631,7 +633,10 @@ func TestSubscriptionsOfReturningPeer(t *testing.T) {
 		for _, nodeIndex := range []int{0, 1} {
 			c.setState(nodeIndex, 2, topology.Up)
 		}
-		c.until("the subscriber on node 3", func() bool { p.send("PUBSUB NUMSUB ch"); return p.readReply() == "ch :2" })
+		c.waitUntil("the subscriber on node 3", func() bool {
+			p.send("PUBSUB NUMSUB ch")
+			return p.readReply() == "ch :2"
+		})
 		c.awaitConnected(3)
 		p.do("PUBLISH ch again", ":2")
 		localSub.expect("message ch again")
@@ -654,9 +659,9 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 		}
 	}
 	stop := make(chan struct{})
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, from := range []int{0, 2} {
-		all.Go(func() {
+		wg.Go(func() {
 			for n := 0; ; n++ {
 				select {
 				case <-stop:
@@ -667,7 +672,7 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 			}
 		})
 	}
-	all.Go(func() {
+	wg.Go(func() {
 		defer close(stop)
 		churn := c.dial(1)
 		for i := range 12 {
@@ -679,9 +684,9 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 			time.Sleep(5 * time.Millisecond)
 		}
 	})
-	got := make(chan int)
+	done := make(chan int)
 	go func() {
-		defer close(got)
+		defer close(done)
 		last := [3]int{-1, -1, -1}
 		for {
 			m, err := sub.ReceiveMessage(ctx)
@@ -700,20 +705,20 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 			last[p] = n
 		}
 	}()
-	all.Wait()
+	wg.Wait()
 	c.awaitConnected(3)
 	c.awaitSubscriptionSync()
 	for nodeIndex := range 3 {
 		p := c.dial(nodeIndex)
 		for i := range 12 {
-			c.until("the subscriptions made in the meantime", func() bool {
+			c.waitUntil("the new subscriptions to propagate", func() bool {
 				p.send(fmt.Sprintf("PUBLISH churn%d x", i))
 				return p.readReply() == ":1"
 			})
 		}
 	}
 	c.clients[0].Publish(ctx, "end", "")
-	<-got
+	<-done
 }
 
 // setState changes the state that one node's topology records for another node.

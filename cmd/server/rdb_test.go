@@ -22,16 +22,16 @@ type messageLog struct {
 	lines []string
 }
 
-func (w *messageLog) add(message string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lines = append(w.lines, message)
+func (l *messageLog) add(message string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, message)
 }
 
-func (w *messageLog) text() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return strings.Join(w.lines, "\n")
+func (l *messageLog) text() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Join(l.lines, "\n")
 }
 
 // rdbConfig returns the configuration of a node that saves its keys to dump.rdb in dir.
@@ -64,8 +64,8 @@ func stopGracefully(node *server.Node) {
 	node.Stop()
 }
 
-// TestKeysSurviveRestart verifies that a standalone node's keys are loaded by the next node in the same directory, even
-// with a different number of shards.
+// TestKeysSurviveRestart verifies that a standalone node reloads its keys after a restart, even with a different number
+// of shards.
 func TestKeysSurviveRestart(t *testing.T) {
 	slowtest.Skip(t)
 	dir, output := t.TempDir(), &messageLog{}
@@ -86,7 +86,7 @@ func TestKeysSurviveRestart(t *testing.T) {
 		}
 	}
 	if n := c.DBSize(t.Context()).Val(); n != keys+1 || c.HGet(t.Context(), "h", "f").Val() != "v" {
-		t.Errorf("got %d keys, or the hash is wrong", n)
+		t.Errorf("got %d keys, want 501 including an intact hash", n)
 	}
 	for _, want := range []string{"Saved 501 keys to dump.rdb.", "Loaded 501 keys from dump.rdb."} {
 		if !strings.Contains(output.text(), want) {
@@ -99,7 +99,7 @@ func TestKeysSurviveRestart(t *testing.T) {
 // another name instead.
 func TestForeignFileIsPreserved(t *testing.T) {
 	slowtest.Skip(t)
-	for name, appears := range map[string]func(path string){
+	for name, writeForeign := range map[string]func(path string){
 		"appeared": func(path string) { os.WriteFile(path, []byte("mine"), 0o600) },
 		"changed": func(path string) {
 			os.Remove(path)
@@ -115,7 +115,7 @@ func TestForeignFileIsPreserved(t *testing.T) {
 				stopGracefully(node)
 				node, _ = startNode(t, rdbConfig(dir, output))
 			}
-			appears(path)
+			writeForeign(path)
 			stopGracefully(node)
 			if text, err := os.ReadFile(path); string(text) != "mine" {
 				t.Errorf("the file now contains %q (error %v)", text, err)
@@ -135,8 +135,8 @@ func TestForeignFileIsPreserved(t *testing.T) {
 	}
 }
 
-// TestUnreadableDataPreventsStart verifies that a node refuses to start next to data that it cannot read, explains the
-// options, and changes nothing.
+// TestUnreadableDataPreventsStart verifies that a node refuses to start if its directory holds unreadable data. It must
+// explain the options and change nothing.
 func TestUnreadableDataPreventsStart(t *testing.T) {
 	for name, put := range map[string]func(dir string) error{
 		"foreign": func(dir string) error {
@@ -204,8 +204,8 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	}
 }
 
-// TestLastNodeSaves verifies that nodes that all shut down at once leave one file with all keys, which the next cluster
-// loads.
+// TestLastNodeSaves verifies that a simultaneous shutdown of all nodes leaves one file with all keys, and that the next
+// cluster loads it.
 func TestLastNodeSaves(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel() // mostly waiting
@@ -262,8 +262,8 @@ func savedKeys(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// TestClusterSave verifies that the node that receives SAVE writes one file with the keys of all nodes while clients
-// are writing, and that each shard is saved at a single point in time.
+// TestClusterSave verifies that SAVE on one node writes the keys of all nodes to one file while clients are writing.
+// Each shard must be saved at a single point in time.
 func TestClusterSave(t *testing.T) {
 	slowtest.Skip(t)
 	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
@@ -286,12 +286,12 @@ func TestClusterSave(t *testing.T) {
 	}
 	// Each pair of keys is in one shard and always has equal values.
 	var writers sync.WaitGroup
-	over := make(chan struct{})
+	stop := make(chan struct{})
 	for i := range 8 {
 		writers.Go(func() {
 			for n := 0; ; n++ {
 				select {
-				case <-over:
+				case <-stop:
 					return
 				default:
 					clients[i%3].MSet(t.Context(), fmt.Sprintf("{%d}a", i), n, fmt.Sprintf("{%d}b", i), n)
@@ -302,7 +302,7 @@ func TestClusterSave(t *testing.T) {
 	if err := clients[1].Save(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
-	background := func(want string, do func(c redis.Cmdable) *redis.StatusCmd) {
+	expectSaveReply := func(want string, do func(c redis.Cmdable) *redis.StatusCmd) {
 		t.Helper()
 		var got *redis.StatusCmd
 		eventually(t, "the running save to finish", func() bool {
@@ -313,16 +313,18 @@ func TestClusterSave(t *testing.T) {
 			t.Errorf("BGSAVE: %v", got)
 		}
 	}
-	background("Background saving started", func(c redis.Cmdable) *redis.StatusCmd { return c.BgSave(t.Context()) })
-	background("Background saving scheduled", func(c redis.Cmdable) (got *redis.StatusCmd) {
+	expectSaveReply("Background saving started", func(c redis.Cmdable) *redis.StatusCmd {
+		return c.BgSave(t.Context())
+	})
+	expectSaveReply("Background saving scheduled", func(c redis.Cmdable) (got *redis.StatusCmd) {
 		_, _ = c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
 			got = p.BgSave(t.Context())
 			return nil
 		})
 		return got
 	})
-	background("OK", func(c redis.Cmdable) *redis.StatusCmd { return c.Save(t.Context()) })
-	close(over)
+	expectSaveReply("OK", func(c redis.Cmdable) *redis.StatusCmd { return c.Save(t.Context()) })
+	close(stop)
 	writers.Wait()
 	if lastSave := clients[2].LastSave(t.Context()).Val(); time.Since(time.Unix(lastSave, 0)) > time.Minute {
 		t.Errorf("LASTSAVE on another node is outdated: %d", lastSave)
@@ -402,8 +404,8 @@ func TestShutdownSave(t *testing.T) {
 	}
 }
 
-// TestFileWithLostShardsIsPreserved verifies that a cluster that has lost shards does not overwrite the file that holds
-// them, and saves the remaining keys to another file.
+// TestFileWithLostShardsIsPreserved verifies that a cluster does not overwrite the snapshot file after losing shards,
+// because the file still holds their keys. The remaining keys are saved to another file.
 func TestFileWithLostShardsIsPreserved(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel() // mostly waiting

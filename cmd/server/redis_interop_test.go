@@ -176,25 +176,25 @@ func TestMigrate(t *testing.T) {
 // TestMigrateBlocksOnlyItsKeys verifies that while the target is unresponsive, only commands on the migrating key wait.
 func TestMigrateBlocksOnlyItsKeys(t *testing.T) {
 	_, clients := startStaticCluster(t, 1, 1, false)
-	ours, ctx := clients[0], t.Context()
+	client, ctx := clients[0], t.Context()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	ours.MSet(ctx, "a", 1, "b", 2)
+	client.MSet(ctx, "a", 1, "b", 2)
 	host, port, _ := net.SplitHostPort(silent.Addr().String())
 	moved := make(chan error)
-	go func() { moved <- ours.Do(ctx, "MIGRATE", host, port, "a", 0, 60000).Err() }()
+	go func() { moved <- client.Do(ctx, "MIGRATE", host, port, "a", 0, 60000).Err() }()
 	conn, err := silent.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := ours.Get(ctx, "b").Val(); got != "2" {
+	if got := client.Get(ctx, "b").Val(); got != "2" {
 		t.Errorf("b is %q", got)
 	}
 	read := make(chan string)
-	go func() { read <- ours.Get(ctx, "a").Val() }()
+	go func() { read <- client.Get(ctx, "a").Val() }()
 	select {
 	case got := <-read:
 		t.Errorf("GET returned %q while the key was migrating", got)

@@ -86,7 +86,7 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all := func() (n int64) {
+	replicaBytes := func() (n int64) {
 		for _, node := range nodes {
 			m := node.Coordinator.Env.Memory
 			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
@@ -95,13 +95,13 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, "all keys to be counted as replica memory", func() bool { return all() >= keys*size })
+	eventually(t, "all keys to be counted as replica memory", func() bool { return replicaBytes() >= keys*size })
 	expect(t, clients[0], "OK", "FLUSHALL")
-	eventually(t, "replica memory to be released", func() bool { return all() < keys*size/10 })
+	eventually(t, "replica memory to be released", func() bool { return replicaBytes() < keys*size/10 })
 }
 
-// TestReplicasNeedMemoryHeadroom verifies that a replica is only created where it fits, and is dropped when it outgrows
-// the available memory. Its primary keeps serving.
+// TestReplicasNeedMemoryHeadroom verifies that a replica is only created on a node with enough memory, and is dropped
+// when it outgrows that memory. Its primary keeps serving.
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 3)
@@ -140,7 +140,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 		write(next, i)
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 2)
-	eventually(t, "the replica's node to be replicated itself", func() bool { return replicated(next) })
+	eventually(t, "the second node's own shards to be replicated", func() bool { return replicated(next) })
 	if replicated(topo.Self) || replicaMemory.Replicas.Load() > mb {
 		t.Fatalf("a replica of %d bytes was created without enough memory", replicaMemory.Replicas.Load())
 	}
@@ -162,7 +162,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 }
 
 // TestSupersededPrimaryKeepsReplicaIntact covers a paused primary that learns of its failover before the promotion
-// candidate does. The records for closing its shards must not reach the candidate's replica.
+// candidate does. The primary's shard-closed records must not reach the candidate's replica.
 func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, _ := startCluster(t, 2)
@@ -199,11 +199,11 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 	nodes, clients := startCluster(t, 2)
 	mutateKeys(t, clients[0], 1, 500)
 	setReplicationFactor(t, nodes, 2)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range 4 {
-		all.Go(func() { mutateKeys(t, clients[i%2], uint64(i+2), 1500) })
+		wg.Go(func() { mutateKeys(t, clients[i%2], uint64(i+2), 1500) })
 	}
-	all.Wait()
+	wg.Wait()
 	time.Sleep(200 * time.Millisecond) // let the remaining keys expire
 	topo := nodes[0].Coordinator.Env.Topology.Load()
 	for i, node := range nodes {

@@ -18,12 +18,13 @@ import (
 )
 
 // Write lets a messageLog collect log output.
-func (w *messageLog) Write(line []byte) (int, error) {
-	w.add(string(line))
+func (l *messageLog) Write(line []byte) (int, error) {
+	l.add(string(line))
 	return len(line), nil
 }
 
-// unloadedSnapshot returns the explanation of the health finding about a snapshot that was not loaded, or "".
+// unloadedSnapshot returns the detail text of the snapshot_not_loaded health warning, or "" if there is no such
+// warning.
 func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 	t.Helper()
 	var nodes []stats.Node
@@ -42,7 +43,7 @@ func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 	return ""
 }
 
-// startInOrder starts one node in each directory. The first one bootstraps the cluster, and the others join it.
+// startInOrder starts one node in each directory. The first node bootstraps the cluster, and the others join it.
 func startInOrder(t *testing.T, log *messageLog, dirs ...string) (clients []*redis.Client, crash func()) {
 	t.Helper()
 	var nodes []*server.Node
@@ -147,7 +148,7 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 	mustDo(t, clients[0], "SET", "k", "v")
 	mustDo(t, clients[0], "SAVE")
 	nodes[0].Stop()
-	// It does not load the file, so the same cluster continues without its keys.
+	// The restarted node does not load the file, so the same cluster continues without its keys.
 	nodes, clients = joinAll(t, configs)
 	defer nodes[0].Stop()
 	mustDo(t, clients[0], "SAVE")
@@ -198,7 +199,7 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 		mustDo(t, c, "SAVE")
 		mustDo(t, c, "FLUSHALL")
 		if len(savedKeys(t, dir)) != 1 {
-			t.Error("FLUSHALL changed the file although there are no save points, unlike Redis")
+			t.Error("FLUSHALL changed the file even though no save points are configured")
 		}
 	})
 	t.Run("cluster", func(t *testing.T) {

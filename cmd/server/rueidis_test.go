@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestRueidis covers a client that detects Redis Cluster automatically, and panics if the server is inconsistent about
-// it (a cross-slot MSET on a node that answers CLUSTER SLOTS). It must choose standalone mode on the client port, and
-// cluster mode on the cluster-mode port.
+// TestRueidis covers the rueidis client, which detects Redis Cluster automatically. It panics if the server is
+// inconsistent, for example by accepting a cross-slot MSET while also supporting CLUSTER SLOTS. It must choose
+// standalone mode on the client port, and cluster mode on the cluster-mode port.
 func TestRueidis(t *testing.T) {
 	slowtest.Skip(t)
 	for _, count := range []int{1, 3} {
@@ -62,7 +62,7 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
-	for i, r := range c.DoMulti(ctx, gets(c, keys)...) {
+	for i, r := range c.DoMulti(ctx, getCommands(c, keys)...) {
 		if v, err := r.ToString(); err != nil || v != fmt.Sprint(i) {
 			t.Fatalf("%s is %q, %v", keys[i], v, err)
 		}
@@ -94,14 +94,17 @@ func TestRueidisCaches(t *testing.T) {
 						t.Errorf("%s was not served from the cache", key)
 					}
 					expect(t, clients[(i+1)%len(clients)], "OK", "SET", key, 2)
-					until(t, "the cache to be invalidated", func() bool { v, _ := get().ToString(); return v == "2" })
+					waitUntil(t, "the cache to be invalidated", func() bool {
+						v, _ := get().ToString()
+						return v == "2"
+					})
 				}
 			}
 		}
 	})
 }
 
-func gets(c rueidis.Client, keys []string) (all rueidis.Commands) {
+func getCommands(c rueidis.Client, keys []string) (all rueidis.Commands) {
 	for _, key := range keys {
 		all = append(all, c.B().Get().Key(key).Build())
 	}

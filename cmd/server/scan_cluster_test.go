@@ -50,17 +50,17 @@ func TestScanIsDelegated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for nodeIndex, r := range replies {
+			for replyIndex, r := range replies {
 				scan, ok := r.(*redis.ScanCmd)
 				if !ok {
 					continue
 				}
 				want := 1000 - i
-				if nodeIndex > 20 {
+				if replyIndex > 20 {
 					want--
 				}
 				if keys, _ := scan.Val(); len(keys) != want {
-					t.Errorf("SCAN %d on node %d: got %d keys, want %d", nodeIndex, i+1, len(keys), want)
+					t.Errorf("SCAN %d on node %d: got %d keys, want %d", replyIndex, i+1, len(keys), want)
 				}
 			}
 			if size := replies[len(replies)-1].(*redis.IntCmd).Val(); size != int64(1000-i-1) {

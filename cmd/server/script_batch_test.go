@@ -14,7 +14,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// counterScripts increment both of their keys and return the first. Only the first script can run in a batch.
+// counterScripts increment both of their keys and return the first key's new value. Only the first script can run in a
+// batch.
 var counterScripts = []string{
 	"redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) redis.call('GET', 'undeclared' .. #redis.call('GET', KEYS[2])) return " +
@@ -29,14 +30,14 @@ var counterScripts = []string{
 func TestPipelinedScripts(t *testing.T) {
 	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
-		const each, depth, rounds = 3, 20, 20
+		const clientsPerNode, depth, rounds = 3, 20, 20
 		shared := keysOn(nodes, 100)
-		var all sync.WaitGroup
-		for i := range each * len(nodes) {
+		var wg sync.WaitGroup
+		for i := range clientsPerNode * len(nodes) {
 			clientKey, r := keysOn(nodes, i)[i%len(nodes)], rand.New(rand.NewPCG(uint64(i), 0))
-			all.Go(func() {
+			wg.Go(func() {
 				for round := range rounds {
-					pipe := clients[i/each].Pipeline()
+					pipe := clients[i/clientsPerNode].Pipeline()
 					for n := range depth {
 						script := counterScripts[0]
 						// Use a unique body, because a script that failed to batch is not batched again for a while.
@@ -61,20 +62,20 @@ func TestPipelinedScripts(t *testing.T) {
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		sum := 0
 		for _, key := range shared {
 			n, _ := strconv.Atoi(do(t, clients[0], "GET", key))
 			sum += n
 		}
-		if want := each * len(nodes) * depth * rounds; sum != want {
+		if want := clientsPerNode * len(nodes) * depth * rounds; sum != want {
 			t.Errorf("%d scripts ran, want %d", sum, want)
 		}
 	})
 }
 
-// TestScriptsShareASaga verifies that a pipeline of cross-node scripts needs far fewer saga requests than one per
-// script, and that a script's own error is not mistaken for a failure of its batch.
+// TestScriptsShareASaga verifies that a pipeline of cross-node scripts needs far fewer saga requests than scripts. It
+// also verifies that a script's own error is not mistaken for a failure of its batch.
 func TestScriptsShareASaga(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
@@ -92,8 +93,8 @@ func TestScriptsShareASaga(t *testing.T) {
 	if _, err := pipe.Exec(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if orders := nodes[1].Server.PeerNet.Served(); orders > scripts/2 {
-		t.Errorf("%d saga requests for %d scripts", orders, scripts)
+	if requests := nodes[1].Server.PeerNet.Served(); requests > scripts/2 {
+		t.Errorf("%d saga requests for %d scripts", requests, scripts)
 	}
 }
 
@@ -106,10 +107,10 @@ func TestBusyQueueSharesSagas(t *testing.T) {
 	k := keysOn(nodes, 0)
 	expect(t, clients[0], "OK", "EVAL", "for i = 1, ARGV[1] do redis.call('LPUSH', KEYS[1], i) end return 'OK'", 1,
 		k[1], workers*depth*rounds)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range workers {
 		w := dialRESP(t, nodes[0])
-		all.Go(func() {
+		wg.Go(func() {
 			for range rounds {
 				w.send(slices.Repeat([]string{"RPOPLPUSH " + k[1] + " " + k[2]}, depth)...)
 				for range depth {
@@ -118,10 +119,10 @@ func TestBusyQueueSharesSagas(t *testing.T) {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	expect(t, clients[0], fmt.Sprint(workers*depth*rounds), "LLEN", k[2])
-	orders := nodes[1].Server.PeerNet.Served()
-	if t.Log(orders, " orders"); orders > workers*depth*rounds/3 {
-		t.Errorf("%d saga requests for %d moves", orders, workers*depth*rounds)
+	requests := nodes[1].Server.PeerNet.Served()
+	if t.Log(requests, " saga requests"); requests > workers*depth*rounds/3 {
+		t.Errorf("%d saga requests for %d moves", requests, workers*depth*rounds)
 	}
 }

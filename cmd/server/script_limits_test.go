@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// scriptStat returns a numeric field of INFO.
-func scriptStat(t *testing.T, c *redis.Client, name string) int {
+// infoStat returns a numeric field from the memory or stats section of INFO.
+func infoStat(t *testing.T, c *redis.Client, name string) int {
 	t.Helper()
 	match := regexp.MustCompile(`(?m)^` + name + `:(\d+)`).FindStringSubmatch(do(t, c, "INFO", "memory", "stats"))
 	if match == nil {
@@ -39,23 +39,24 @@ func TestEvalScriptsAreEvicted(t *testing.T) {
 		}
 	}
 	expect(t, c, "[1 1 0 1]", "SCRIPT", "EXISTS", sha(loaded), sha(frequent), sha("return 0"), sha("return 699"))
-	cached, evicted := scriptStat(t, c, "number_of_cached_scripts"), scriptStat(t, c, "evicted_scripts")
-	if bytes := scriptStat(t, c, "used_memory_scripts"); cached != 501 || evicted != 201 || bytes > 2000*cached {
+	cached, evicted := infoStat(t, c, "number_of_cached_scripts"), infoStat(t, c, "evicted_scripts")
+	if bytes := infoStat(t, c, "used_memory_scripts"); cached != 501 || evicted != 201 || bytes > 2000*cached {
 		t.Errorf("%d scripts take %d bytes, and %d were evicted", cached, bytes, evicted)
 	}
 	expect(t, c, "OK", "SCRIPT", "FLUSH")
-	if bytes := scriptStat(t, c, "used_memory_scripts"); bytes != 0 {
+	if bytes := infoStat(t, c, "used_memory_scripts"); bytes != 0 {
 		t.Errorf("%d bytes remain after SCRIPT FLUSH", bytes)
 	}
 }
 
-func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
+func TestNoOpCommandsAddNoCatalogEntries(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	_, clients := startCluster(t, 1)
 	c, padding := clients[0], strings.Repeat("x", 40_000)
 	repeat := func() {
-		for _, body := range []string{"--" + padding, "--" + strings.Repeat(padding, 15)} { // The second is too large.
+		// The second script is too large for the catalog.
+		for _, body := range []string{"--" + padding, "--" + strings.Repeat(padding, 15)} {
 			expect(t, c, sha(body), "SCRIPT", "LOAD", body)
 		}
 		expect(t, c, "lib", "FUNCTION", "LOAD", "REPLACE",
@@ -64,13 +65,13 @@ func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
 		expect(t, c, "OK", "ACL", "SETUSER", "user", "on", "~"+padding, "+get")
 	}
 	repeat()
-	before := scriptStat(t, c, "troupe_catalog_log_index")
+	before := infoStat(t, c, "troupe_catalog_log_index")
 	const rounds = 20
 	for range rounds {
 		repeat()
 	}
 	// The cluster may add a few entries of its own meanwhile.
-	if added := scriptStat(t, c, "troupe_catalog_log_index") - before; added >= rounds {
+	if added := infoStat(t, c, "troupe_catalog_log_index") - before; added >= rounds {
 		t.Errorf("%d rounds of commands that change nothing added %d entries", rounds, added)
 	}
 }

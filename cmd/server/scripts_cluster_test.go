@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestRestartedScriptNotifiesOnce verifies that a script that starts on one node and has to restart across several
-// emits each keyspace event once.
+// TestRestartedScriptNotifiesOnce verifies that a script emits each keyspace event once, even if it starts on one node
+// and has to be rerun across several nodes.
 func TestRestartedScriptNotifiesOnce(t *testing.T) {
 	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
@@ -39,8 +39,8 @@ func TestRestartedScriptNotifiesOnce(t *testing.T) {
 	})
 }
 
-// TestScriptsInTransactions verifies that commands in a transaction see the effects of an earlier SCRIPT LOAD or SCRIPT
-// FLUSH in it.
+// TestScriptsInTransactions verifies that commands see the effects of an earlier SCRIPT LOAD or SCRIPT FLUSH in the
+// same transaction.
 func TestScriptsInTransactions(t *testing.T) {
 	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
@@ -74,14 +74,14 @@ func TestBusyIsClusterWide(t *testing.T) {
 			waiting.send("GET k")
 		}
 		for _, c := range clients {
-			until(t, "the node to reply BUSY", func() bool {
+			waitUntil(t, "the node to reply BUSY", func() bool {
 				return strings.HasPrefix(do(t, c, "GET", "other"), "BUSY ")
 			})
 		}
 		expect(t, clients[0], "OK", "SCRIPT", "KILL")
 		looping.readReply()
 		for _, c := range clients {
-			until(t, "the node to stop replying BUSY", func() bool {
+			waitUntil(t, "the node to stop replying BUSY", func() bool {
 				return !strings.HasPrefix(do(t, c, "GET", "k"), "BUSY ")
 			})
 		}

@@ -227,26 +227,26 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 	})
 }
 
-// Cluster-wide commands fail with CLUSTERDOWN if they depend on a node that is up but unresponsive. Nodes that are down
-// are ignored.
+// Cluster-wide commands fail with CLUSTERDOWN if they depend on a node that is marked up but does not respond. Nodes
+// that are marked down are ignored.
 func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	topoStore := nodes[0].Server.Env.Topology
-	follow := func(change func(topo *topology.Topology)) {
+	applyTopology := func(change func(topo *topology.Topology)) {
 		topo := *topoStore.Load()
 		topo.Epoch++
 		topo.Members = slices.Clone(topo.Members)
 		change(&topo)
 		nodes[0].ApplyTopology(&topo)
 	}
-	follow(func(topo *topology.Topology) { // a member that is marked up, but has no listener
+	applyTopology(func(topo *topology.Topology) { // a member that is marked up, but has no listener
 		topo.Members = append(topo.Members, topology.Member{
 			Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1,
 		})
 	})
 	const body = "return 1"
-	elsewhere := clientIDByName(t, clients[1], "") // any client of another node
+	remoteID := clientIDByName(t, clients[1], "") // any client of another node
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 	expect(t, clients[0], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[0], noScript, "EVALSHA", sha("no"), 0)
@@ -256,16 +256,16 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 		{"CLIENT", "KILL", "ID", 1<<10 | 4},
 		{"CLIENT", "UNBLOCK", 1<<10 | 4}, {"SCRIPT", "FLUSH"}, {"SCRIPT", "KILL"}, {"CONFIG", "RESETSTAT"},
 	} {
-		if got := do(t, clients[0], args...); !strings.HasPrefix(got, "CLUSTERDOWN no answer from mute") {
+		if got := do(t, clients[0], args...); !strings.HasPrefix(got, "CLUSTERDOWN no response from mute") {
 			t.Errorf("%v: %s", args, got)
 		}
 	}
-	expect(t, clients[0], "0", "CLIENT", "UNBLOCK", elsewhere)
+	expect(t, clients[0], "0", "CLIENT", "UNBLOCK", remoteID)
 	if got := do(t, clients[0], "INFO", "cluster_totals"); !strings.Contains(got,
 		"cluster_nodes_counted:3\r\ncluster_nodes_unresponsive:1\r\n") {
 		t.Error(got)
 	}
-	follow(func(topo *topology.Topology) {
+	applyTopology(func(topo *topology.Topology) {
 		topo.Members[2].State, topo.Members[3].State = topology.Down, topology.Down
 	})
 	for _, args := range [][]any{

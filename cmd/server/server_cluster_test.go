@@ -21,11 +21,11 @@ import (
 // waitTimeout bounds waits for events that must happen.
 const waitTimeout = 20 * time.Second
 
-func until(t *testing.T, desc string, holds func() bool) {
+func waitUntil(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("never: ", desc)
+			t.Fatal("timed out waiting for ", desc)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestScriptsAreClusterWide(t *testing.T) {
 		expect(t, clients[0], sha(loaded), "SCRIPT", "LOAD", loaded)
 		for i, node := range nodes {
 			if !node.Coordinator.Env.Scripts.Exists(sha(loaded)) {
-				t.Errorf("SCRIPT LOAD answered before node %d had the script", i+1)
+				t.Errorf("SCRIPT LOAD returned before node %d had the script", i+1)
 			}
 			expect(t, clients[i], "[k a]", "EVALSHA", sha(loaded), 1, "k", "a")
 		}
@@ -83,14 +83,14 @@ func TestScriptsAreClusterWide(t *testing.T) {
 		for _, c := range clients {
 			expect(t, c, "[1 0 1]", "SCRIPT", "EXISTS", sha(evaluated), sha("nothing"), sha(loaded))
 		}
-		know := 0 // only the key's primary, which ran the script, should have it
+		nodesWithScript := 0 // only the key's primary, which ran the script, should have it
 		for _, node := range nodes {
 			if node.Coordinator.Env.Scripts.Exists(sha(evaluated)) {
-				know++
+				nodesWithScript++
 			}
 		}
-		if know != 1 {
-			t.Errorf("%d nodes have the script after one EVAL, want 1", know)
+		if nodesWithScript != 1 {
+			t.Errorf("%d nodes have the script after one EVAL, want 1", nodesWithScript)
 		}
 		expect(t, clients[2], "value", "EVALSHA_RO", strings.ToUpper(sha(evaluated)), 1, "key1")
 		if !nodes[2].Coordinator.Env.Scripts.Exists(sha(evaluated)) {
@@ -148,11 +148,11 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	for _, nodeIndex := range []int{1, 2, 0} {
 		ended := make(chan error)
 		go func() { ended <- clients[nodeIndex].Eval(context.Background(), endless, nil).Err() }()
-		until(t, "killed", func() bool { return do(t, clients[0], "SCRIPT", "KILL") == "OK" })
+		waitUntil(t, "SCRIPT KILL to succeed", func() bool { return do(t, clients[0], "SCRIPT", "KILL") == "OK" })
 		if err := <-ended; err == nil || !strings.Contains(err.Error(), "Script killed by user") {
 			t.Errorf("got %v, want the error for a killed script", err)
 		}
-		until(t, "over", func() bool { return do(t, clients[1], "SCRIPT", "KILL") == notBusy })
+		waitUntil(t, "the script to end", func() bool { return do(t, clients[1], "SCRIPT", "KILL") == notBusy })
 	}
 	// SCRIPT KILL stops scripts that exceed the busy threshold before any others.
 	for _, c := range clients {
@@ -160,12 +160,12 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	}
 	spared, slow := make(chan error), make(chan error)
 	go func() { spared <- clients[1].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "runs", func() bool {
+	waitUntil(t, "the first script to start", func() bool {
 		return nodes[1].Coordinator.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1
 	})
 	expect(t, clients[2], "OK", "CONFIG", "SET", "busy-reply-threshold", 1)
 	go func() { slow <- clients[2].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "slow", nodes[2].Coordinator.Env.ScriptTracker.Busy)
+	waitUntil(t, "the second script to become busy", nodes[2].Coordinator.Env.ScriptTracker.Busy)
 	expect(t, clients[0], "OK", "SCRIPT", "KILL")
 	if err := <-slow; err == nil {
 		t.Error("the busy script was not killed")
@@ -238,7 +238,7 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 				{"TIMEOUT", "<nil>"}, {"ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK"},
 			} {
 				got := doAsync(t, others[nodeIndex], "BLPOP", "nothing", 0)
-				until(t, "unblocked", func() bool {
+				waitUntil(t, "the client to be unblocked", func() bool {
 					return do(t, clients[1], "CLIENT", "UNBLOCK", ids[nodeIndex], tc.word) == "1"
 				})
 				if v := <-got; v != tc.want {
@@ -288,7 +288,7 @@ func TestClusterWideInfo(t *testing.T) {
 		for _, args := range [][]any{{"INFO", "everything"}, {"INFO", "Cluster_Totals"}} {
 			var got map[string]string
 			// Loops publish their counters at the end of an iteration.
-			until(t, "all connections to be counted", func() bool {
+			waitUntil(t, "all connections to be counted", func() bool {
 				got = section(clients[1], args...)
 				return got["cluster_total_connections_received"] == "3"
 			})
@@ -345,8 +345,8 @@ func TestClusterWideDebug(t *testing.T) {
 			t.Error(got)
 		}
 	}
-	for word, off := range map[string]bool{"0": true, "1": false} {
-		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", word)
+	for arg, off := range map[string]bool{"0": true, "1": false} {
+		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", arg)
 		for i, node := range nodes {
 			for _, h := range node.Coordinator.Env.Shards {
 				h.TestingCall(func(e *engine.Engine) {

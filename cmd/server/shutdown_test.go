@@ -9,9 +9,9 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// busyShard locks the mailbox of one of the node's shards, so that the shard cannot be handed off, and returns the
-// function that unlocks it.
-func busyShard(t *testing.T, node *server.Node) (release func()) {
+// lockOneShard locks the mailbox of one of the node's shards, so that the shard cannot be handed off. It returns a
+// function that unlocks the mailbox.
+func lockOneShard(t *testing.T, node *server.Node) (release func()) {
 	t.Helper()
 	for _, h := range node.Coordinator.Env.Shards {
 		if h.RemotePrimary() == 0 {
@@ -37,7 +37,7 @@ func TestShutdownHandsOff(t *testing.T) {
 		st := status(t, clients[0])
 		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
 	})
-	release := busyShard(t, nodes[1])
+	release := lockOneShard(t, nodes[1])
 	ended := make(chan error, 1)
 	shutdown := func() { ended <- clients[1].Do(t.Context(), "SHUTDOWN").Err() }
 	go shutdown()

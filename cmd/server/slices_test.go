@@ -40,46 +40,46 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	}
 }
 
-// minConcurrentCommands is the minimum number of commands that other clients must complete during a long one. The long
-// command runs in a few hundred short slices. If it held a shard or an event loop throughout, only about two commands
-// would complete.
+// minConcurrentCommands is the minimum number of commands that other clients must complete during a long command. The
+// long command runs in a few hundred short slices. If it held a shard or an event loop throughout, only about two
+// commands would complete.
 const minConcurrentCommands = 20
 
-// runAlongside runs a long command, which must reply want, while other clients send commands. size is the command that
-// returns the size of its result.
-func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want int64) {
+// runAlongside runs a long command while other clients send commands, and checks that its reply is want. sizeCmd is a
+// command that returns the size of the long command's result.
+func runAlongside(t *testing.T, clients []*redis.Client, longCmd, sizeCmd []any, want int64) {
 	ctx, other := context.Background(), clients[len(clients)-1]
-	var over atomic.Bool
-	sizes := make(chan struct{})
+	var stop atomic.Bool
+	pollerDone := make(chan struct{})
 	go func() {
-		defer close(sizes)
-		for !over.Load() {
-			if n, err := other.Do(ctx, size...).Int64(); err != nil || n != 0 && n != want {
+		defer close(pollerDone)
+		for !stop.Load() {
+			if n, err := other.Do(ctx, sizeCmd...).Int64(); err != nil || n != 0 && n != want {
 				t.Errorf("a client saw a partial result of %d elements (error %v)", n, err)
 			}
 		}
 	}()
 	ended := make(chan error)
 	go func() {
-		n, err := clients[0].Do(ctx, long...).Int64()
+		n, err := clients[0].Do(ctx, longCmd...).Int64()
 		if err == nil && n != want {
 			err = fmt.Errorf("unexpected reply %d", n)
 		}
 		ended <- err
 	}()
-	for done := 0; ; done++ {
+	for completed := 0; ; completed++ {
 		select {
 		case err := <-ended:
-			if over.Store(true); err != nil {
+			if stop.Store(true); err != nil {
 				t.Error(err)
 			}
-			<-sizes
-			if t.Logf("%d concurrent commands", done); done < minConcurrentCommands {
-				t.Errorf("only %d concurrent commands completed", done)
+			<-pollerDone
+			if t.Logf("%d concurrent commands", completed); completed < minConcurrentCommands {
+				t.Errorf("only %d concurrent commands completed", completed)
 			}
 			return
 		default: // keys in all shards, including the slot of the result
-			if err := other.Get(ctx, fmt.Sprintf("{%v}%d", long[1+done%2], done)).Err(); err != redis.Nil {
+			if err := other.Get(ctx, fmt.Sprintf("{%v}%d", longCmd[1+completed%2], completed)).Err(); err != redis.Nil {
 				t.Error(err)
 			}
 		}
@@ -88,10 +88,10 @@ func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want 
 
 // fillCollection creates a collection of n consecutive numbers, starting at first.
 func fillCollection(t *testing.T, c *redis.Client, add, key string, first, n int) {
-	const together = 10_000
-	for ; n > 0; n, first = n-together, first+together {
+	const batchSize = 10_000
+	for ; n > 0; n, first = n-batchSize, first+batchSize {
 		args := []any{add, key}
-		for i := first; i < first+together; i++ {
+		for i := first; i < first+batchSize; i++ {
 			if args = append(args, i); add == "ZADD" {
 				args = append(args, i)
 			}
@@ -139,7 +139,7 @@ func TestCopyInSlices(t *testing.T) {
 		do("XGROUP", "CREATE", "XADD", "group", "0")
 		do("XREADGROUP", "GROUP", "group", "me", "COUNT", 20, "STREAMS", "XADD", ">")
 		for _, kind := range []string{"SADD", "ZADD", "HSET", "RPUSH", "XADD"} {
-			look := func(key string) string {
+			describe := func(key string) string {
 				args := map[string][]any{
 					"SADD": {"SORT", key, "ALPHA"}, "ZADD": {"ZRANGE", key, 0, -1, "WITHSCORES"},
 					"HSET":  {"HGETALL", key},
@@ -148,7 +148,7 @@ func TestCopyInSlices(t *testing.T) {
 				return fmt.Sprint(do("OBJECT", "ENCODING", key), do("PEXPIRETIME", key), do(args...))
 			}
 			do("PEXPIREAT", kind, 99_999_999_999_999)
-			want := look(kind)
+			want := describe(kind)
 			do("SET", kind+":1", "in the way")
 			do("COPY", kind, kind+":1", "REPLACE")
 			do("COPY", kind, kind+":2")
@@ -159,12 +159,12 @@ func TestCopyInSlices(t *testing.T) {
 				t.Errorf("%s: the source still exists after RENAME", kind)
 			}
 			do("SWAPDB", 0, 1)
-			if got := look(kind) == want && look(kind+":1") == want; !got {
-				t.Errorf("%d nodes: a copy of the %s in another database differs", nodes, kind)
+			if got := describe(kind) == want && describe(kind+":1") == want; !got {
+				t.Errorf("%d nodes: the %s value differs after being copied to another database", nodes, kind)
 			}
 			do("SWAPDB", 0, 1)
-			if look(kind+":3") != want || look(kind) != want {
-				t.Errorf("%d nodes: a copy of the %s differs", nodes, kind)
+			if describe(kind+":3") != want || describe(kind) != want {
+				t.Errorf("%d nodes: the %s value differs after COPY and RENAME", nodes, kind)
 			}
 		}
 	}

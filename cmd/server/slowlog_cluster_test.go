@@ -45,18 +45,18 @@ func TestClusterWideSlowlog(t *testing.T) {
 	}
 	// Events in the same second are merged.
 	if list, err := clients[1].Do(ctx, "LATENCY", "HISTORY", "command").Slice(); len(list) < 2 || err != nil {
-		t.Errorf("latencies %v, %v", list, err)
+		t.Errorf("LATENCY HISTORY: got %v, want at least 2 samples (error %v)", list, err)
 	}
 	if n, err := clients[1].Do(ctx, "LATENCY", "RESET").Int(); n != 1 || err != nil {
-		t.Errorf("%d events reset, %v", n, err)
+		t.Errorf("LATENCY RESET: got %d, want 1 (error %v)", n, err)
 	}
 	if list, err := clients[0].Do(ctx, "LATENCY", "LATEST").Slice(); len(list) > 0 || err != nil {
-		t.Errorf("latencies %v, %v after RESET", list, err)
+		t.Errorf("LATENCY LATEST after RESET: got %v, want none (error %v)", list, err)
 	}
 	if err := clients[2].Do(ctx, "SLOWLOG", "RESET").Err(); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := clients[1].Do(ctx, "SLOWLOG", "LEN").Int(); n > 0 || err != nil {
-		t.Errorf("%d entries after RESET, %v", n, err)
+		t.Errorf("SLOWLOG LEN after RESET: got %d, want 0 (error %v)", n, err)
 	}
 }

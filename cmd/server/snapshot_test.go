@@ -25,8 +25,8 @@ const (
 	openingBalance = 1000
 )
 
-// startTransfers opens the accounts and moves amounts between them in transactions. Another client alternately loads
-// version n of a library and sets the key "version" to n. The returned function stops all clients.
+// startTransfers creates the accounts and starts clients that move amounts between them in transactions. Another client
+// alternately loads version n of a library and sets the key "version" to n. The returned function stops all clients.
 func startTransfers(t *testing.T, clients []*redis.Client) (stop func()) {
 	t.Helper()
 	ctx := t.Context()
@@ -91,7 +91,7 @@ func checkPointInTime(t *testing.T, writer string, file []byte) {
 	}
 	key, _ := c.Get(t.Context(), "version").Int()
 	if library, err := c.FCall(t.Context(), "version", nil).Int(); err != nil || library != key && library != key+1 {
-		t.Errorf("%s: the library has version %d (%v), but the keys are of version %d", writer, library, err, key)
+		t.Errorf("%s: the library has version %d (%v), but the version key is %d", writer, library, err, key)
 	}
 }
 

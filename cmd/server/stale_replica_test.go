@@ -104,7 +104,7 @@ func (c *observedCluster) fill(i int) (keys []string) {
 func (c *observedCluster) awaitKeys(i int, keys []string) {
 	for _, key := range keys {
 		var got *redis.StringCmd
-		eventually(c.t, "an answer for "+key, func() bool {
+		eventually(c.t, "a reply for "+key, func() bool {
 			got = c.clients[i].Get(c.t.Context(), key)
 			return got.Err() == nil || got.Err() == redis.Nil
 		})
@@ -118,7 +118,7 @@ func (c *observedCluster) get(i int, path string) (int, string) {
 	return fetch(c.t, "GET", "http://"+c.nodes[i].ConsoleAddr().String()+path, "")
 }
 
-// finding returns the health finding with this name, as node i sees it, or nil.
+// finding returns the named health finding as node i sees it, or nil.
 func (c *observedCluster) finding(i int, name string) *health.Finding {
 	found := health.Evaluate(&health.Cluster{Status: status(c.t, c.clients[i])})
 	if i := slices.IndexFunc(found, func(f health.Finding) bool { return f.Name == name }); i >= 0 {
@@ -128,7 +128,7 @@ func (c *observedCluster) finding(i int, name string) *health.Finding {
 }
 
 // acknowledgeLoss checks that node i reports a data loss in its metrics, log and health findings, and that the
-// suggested command clears it.
+// suggested command clears the report.
 func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 	t := c.t
 	reported := func(count string) bool {
@@ -156,11 +156,11 @@ func (c *observedCluster) removeNode(i, dead int) {
 	})
 }
 
-// TestStaleReplicaIsPreferredToNothing stops a primary that has no disk while its replica is out of the in-sync set.
-// The stale replica must be promoted.
+// TestStaleReplicaIsPreferredToNothing stops a diskless primary while its replica is out of the in-sync set. The stale
+// replica must be promoted.
 func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []string{"restart", "forget"} {
+	for _, mode := range []string{"restart", "remove"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			c := startObserved(t, 3, 2)

@@ -17,8 +17,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// allocated returns the disk space that the files in dir occupy, including space that is reserved beyond their ends.
-func allocated(dir string) (bytes int64) {
+// allocatedBytes returns the disk space used by the files in dir, including space preallocated past the end of a file.
+func allocatedBytes(dir string) (bytes int64) {
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return nil
@@ -40,7 +40,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	nodes, clients := joinAll(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
 	nodes[0].Stop()
-	// A process that is killed leaves its reservation behind.
+	// Simulate a killed process, which leaves its preallocated space behind.
 	segment, err := os.OpenFile(filepath.Join(dir, "data", "0000000000000000.log"), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	nodes, clients = joinAll(t, configs)
 	mustDo(t, clients[0], "GET", "k")
 	nodes[0].Stop()
-	if n := allocated(filepath.Join(dir, "data")); n > reserved/2 {
+	if n := allocatedBytes(filepath.Join(dir, "data")); n > reserved/2 {
 		t.Errorf("one key occupies %d bytes", n)
 	}
 }

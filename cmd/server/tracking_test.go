@@ -35,8 +35,8 @@ func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Node,
 	}
 }
 
-// TestTracking verifies that a client on any node gets one invalidation when a key that it has read changes on any
-// node. For its own writes, the invalidation follows the reply.
+// TestTracking verifies that a client gets one invalidation when a key that it has read changes, whichever nodes the
+// client and the key are on. For the client's own writes, the invalidation follows the reply.
 func TestTracking(t *testing.T) {
 	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
@@ -82,17 +82,17 @@ func TestTracking(t *testing.T) {
 func TestTrackingModes(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		last := len(nodes) - 1
-		w, wide, other := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[last]), clients[len(nodes)/2]
-		wide.do("CLIENT TRACKING ON BCAST PREFIX u: PREFIX v: NOLOOP", "+OK")
+		w, bcast, other := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[last]), clients[len(nodes)/2]
+		bcast.do("CLIENT TRACKING ON BCAST PREFIX u: PREFIX v: NOLOOP", "+OK")
 		for k := range 12 {
 			key := fmt.Sprint("u:", k)
 			expect(t, other, "OK", "SET", key, 1)
-			wide.expect("invalidate " + key)
-			wide.do("SET "+key+" 2", "+OK")
+			bcast.expect("invalidate " + key)
+			bcast.do("SET "+key+" 2", "+OK")
 			expect(t, other, "OK", "SET", fmt.Sprint("x:", k), 1)
 		}
-		wide.send("CLIENT ID")
-		id := wide.readReply()[1:]
+		bcast.send("CLIENT ID")
+		id := bcast.readReply()[1:]
 		w.do("CLIENT TRACKING ON NOLOOP REDIRECT "+id, "+OK")
 		w.do("CLIENT GETREDIR", ":"+id)
 		for k := range 12 {
@@ -101,11 +101,11 @@ func TestTrackingModes(t *testing.T) {
 			w.do("SET "+key+" 2", "+OK")
 			w.do("GET "+key, "2")
 			expect(t, other, "OK", "SET", key, 3)
-			wide.expect("invalidate " + key)
+			bcast.expect("invalidate " + key)
 		}
 		w.do("GET x:1", "3")
-		wide.do("QUIT", "+OK")
-		until(t, "the redirect target to disconnect", func() bool {
+		bcast.do("QUIT", "+OK")
+		waitUntil(t, "the redirect target to disconnect", func() bool {
 			return do(t, other, "CLIENT", "LIST", "ID", id) == ""
 		})
 		expect(t, other, "OK", "SET", "x:1", 1)
@@ -139,14 +139,14 @@ func (c *cachingClient) listen() {
 		push := kind[0] == '>' // check now, because the next read overwrites the buffer
 		text := c.readReply()
 		c.mu.Lock()
-		switch key, stale := strings.CutPrefix(text, "invalidate "); {
+		switch key, isInvalidation := strings.CutPrefix(text, "invalidate "); {
 		case !push && len(c.pending) == 0:
 			c.t.Errorf("unsolicited reply %q", text)
 		case !push:
 			if key := <-c.pending; text[0] != '-' { // errors are expected while a node is unreachable
 				c.cache[key] = text
 			}
-		case !stale:
+		case !isInvalidation:
 			c.t.Errorf("unexpected push %q", text)
 		case key == "_":
 			clear(c.cache)
@@ -172,17 +172,17 @@ func (c *cachingClient) read(key string) {
 	}
 }
 
-// outdated describes a cached value that differs from the server's, or returns "" if there is none.
-func (c *cachingClient) outdated(other *redis.Client) string {
+// findStale describes a cached value that differs from the server's value, or returns "" if there is none.
+func (c *cachingClient) findStale(other *redis.Client) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, copied := range c.cache {
-		now, err := other.Get(context.Background(), key).Result()
+	for key, cached := range c.cache {
+		current, err := other.Get(context.Background(), key).Result()
 		if err == redis.Nil {
-			now = "_"
+			current = "_"
 		}
-		if now != copied {
-			return fmt.Sprintf("%s is %q, but cached as %q", key, now, copied)
+		if current != cached {
+			return fmt.Sprintf("%s is %q, but cached as %q", key, current, cached)
 		}
 	}
 	return ""
@@ -218,7 +218,7 @@ func TestClientCachesConverge(t *testing.T) {
 		}
 		writing.Go(func() { changeKeys(s.clients[i], uint64(i), keys) })
 	}
-	reading.Go(func() { s.shuffle(30*time.Millisecond, stop) })
+	reading.Go(func() { s.moveRandomly(30*time.Millisecond, stop) })
 	writing.Go(func() {
 		for i := range s.nodes {
 			time.Sleep(200 * time.Millisecond)
@@ -230,8 +230,8 @@ func TestClientCachesConverge(t *testing.T) {
 	reading.Wait()
 	s.settle()
 	for i, c := range caches {
-		until(t, "all caches to be up to date", func() bool {
-			reason := c.outdated(s.clients[(i+1)%3])
+		waitUntil(t, "all caches to be up to date", func() bool {
+			reason := c.findStale(s.clients[(i+1)%3])
 			if reason != "" {
 				time.Sleep(10 * time.Millisecond)
 			}
@@ -280,15 +280,15 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 }
 
 // TestInvalidationOrder verifies that once a write is acknowledged, clients on the same node get its invalidation
-// before any later reply. BCAST clients get one message per transaction, on whichever nodes the keys are.
+// before any later reply. BCAST clients get one message per transaction, whichever nodes hold the keys.
 func TestInvalidationOrder(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
-	w, wide := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
+	w, bcast := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
 	w.do("CLIENT TRACKING ON", "+OK")
-	wide.do("CLIENT TRACKING ON BCAST PREFIX key1:", "+OK")
+	bcast.do("CLIENT TRACKING ON BCAST PREFIX key1:", "+OK")
 	k := keysOn(nodes, 1)
-	var inOrder, together int
+	var inOrder, inOneMessage int
 	const rounds = 200
 	for range rounds {
 		key := keysOn(nodes, 0)[1]
@@ -300,15 +300,16 @@ func TestInvalidationOrder(t *testing.T) {
 			inOrder++
 		}
 		expect(t, clients[0], "OK", "MSET", k[0], 1, k[1], 1, k[2], 1)
-		for told := 0; told < len(k); {
-			keys := strings.Fields(wide.readReply())[1:]
-			if told += len(keys); slices.Equal(keys, k) {
-				together++
+		for received := 0; received < len(k); {
+			keys := strings.Fields(bcast.readReply())[1:]
+			if received += len(keys); slices.Equal(keys, k) {
+				inOneMessage++
 			}
 		}
 	}
-	if inOrder < rounds/2 || together < rounds/2 { // best effort: a busy shard or a stalled machine can break the order
+	// Best effort: a busy shard or a stalled machine can break the order.
+	if inOrder < rounds/2 || inOneMessage < rounds/2 {
 		t.Errorf("of %d rounds, %d invalidations arrived before the next reply and %d in a single message",
-			rounds, inOrder, together)
+			rounds, inOrder, inOneMessage)
 	}
 }

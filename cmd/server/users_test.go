@@ -39,29 +39,29 @@ func dialAs(t *testing.T, node *server.Node, auth ...string) textClient {
 	return v
 }
 
-func flat(v resp.Value) string {
+func flatten(v resp.Value) string {
 	parts := []string{string(v.Text)}
 	for _, e := range v.Elems {
-		parts = append(parts, flat(e))
+		parts = append(parts, flatten(e))
 	}
 	return strings.TrimSpace(strings.Join(parts, " "))
 }
 
 // expect sends an inline command, unless line is empty, and checks that the next reply contains want. A closed
 // connection counts as the reply "closed".
-func (v textClient) expect(line, want string) string {
-	v.t.Helper()
+func (c textClient) expect(line, want string) string {
+	c.t.Helper()
 	if line != "" {
-		_ = v.SendRaw([]byte(line + "\r\n"))
+		_ = c.SendRaw([]byte(line + "\r\n"))
 	}
 	began := time.Now()
-	reply, err := v.Read(longTimeout)
-	got := flat(reply)
+	reply, err := c.Read(longTimeout)
+	got := flatten(reply)
 	if err != nil && time.Since(began) < longTimeout {
 		got = "closed"
 	}
 	if !strings.Contains(got, want) {
-		v.t.Errorf("%s: got %q, want %q", line, got, want)
+		c.t.Errorf("%s: got %q, want %q", line, got, want)
 	}
 	return got
 }
@@ -92,14 +92,14 @@ func TestClusterWideUsers(t *testing.T) {
 	late, _ := joinAll(t, configs[2:])
 	t.Cleanup(late[0].Stop)
 	nodes = append(nodes, late[0])
-	first := dialAs(t, late[0]) // this node's aclfile is outdated
-	first.expect("GET app:1", "NOAUTH")
-	first.expect("AUTH old o", "WRONGPASS")
-	first.expect("AUTH app p", "OK")
+	lateClient := dialAs(t, late[0]) // this node's aclfile is outdated
+	lateClient.expect("GET app:1", "NOAUTH")
+	lateClient.expect("AUTH old o", "WRONGPASS")
+	lateClient.expect("AUTH app p", "OK")
 
 	for i := range 10 { // a change is in effect on all nodes once it is acknowledged
 		admin.expect("ACL SETUSER app "+[]string{"-echo", "+echo"}[i%2], "OK")
-		first.expect("ECHO allowed", []string{"NOPERM", "allowed"}[i%2])
+		lateClient.expect("ECHO allowed", []string{"NOPERM", "allowed"}[i%2])
 	}
 	checkConcurrentACLChanges(t, nodes)
 	checkScriptACLs(t, nodes)
@@ -109,30 +109,30 @@ func TestClusterWideUsers(t *testing.T) {
 		strings.Contains(string(text), "user old") {
 		t.Errorf("another node's file after ACL SAVE:\n%s", text)
 	}
-	listens, waits := dialAs(t, nodes[1], "app", "p"), dialAs(t, nodes[1], "app", "p")
-	listens.expect("SUBSCRIBE news", "subscribe")
-	waits.expect("PING\r\nBLPOP app:list 0", "PONG")
+	subscriber, blocked := dialAs(t, nodes[1], "app", "p"), dialAs(t, nodes[1], "app", "p")
+	subscriber.expect("SUBSCRIBE news", "subscribe")
+	blocked.expect("PING\r\nBLPOP app:list 0", "PONG")
 	admin.expect("ACL SETUSER app resetchannels", "OK")
-	listens.expect("", "closed")
-	first.expect("ACL DELUSER app", "1")
-	first.expect("", "closed")
-	waits.expect("", "closed")
+	subscriber.expect("", "closed")
+	lateClient.expect("ACL DELUSER app", "1")
+	lateClient.expect("", "closed")
+	blocked.expect("", "closed")
 	admin.expect("ACL LOAD", "OK")
 	dialAs(t, nodes[2], "app", "p")
 }
 
 // checkConcurrentACLChanges verifies that no update is lost when all nodes change the same user concurrently.
 func checkConcurrentACLChanges(t *testing.T, nodes []*server.Node) {
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for n, node := range nodes {
 		c := dialAs(t, node, "admin", "a")
-		all.Go(func() {
+		wg.Go(func() {
 			for i := range 5 {
 				c.expect(fmt.Sprintf("ACL SETUSER many (~key%d%d)", n, i), "OK")
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	if got := dialAs(t, nodes[0], "admin", "a").expect("ACL GETUSER many", ""); strings.Count(got,
 		"~key") != 5*len(nodes) {
 		t.Errorf("got %s", got)
@@ -140,17 +140,17 @@ func checkConcurrentACLChanges(t *testing.T, nodes []*server.Node) {
 }
 
 // checkScriptACLs verifies that a script is subject to its user's rules whether it runs on the client's node, on
-// another node or across several. It must run once and be logged once.
+// another node or across several nodes. Each script must run once, and each denial must be logged once.
 func checkScriptACLs(t *testing.T, nodes []*server.Node) {
 	admin := dialAs(t, nodes[0], "admin", "a")
 	admin.expect("ACL LOG RESET", "OK")
 	const steal = `EVAL "redis.call('incr', KEYS[1]) return redis.call('get', '{' .. KEYS[1] .. '}')"`
 	admin.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('steal', function(k) return redis.call('get', `+
 		`'{' .. k[1] .. '}') end)"`, "l")
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range 12 {
 		c := dialAs(t, nodes[i%2], "app", "p")
-		all.Go(func() {
+		wg.Go(func() {
 			key := fmt.Sprint("app:", i)
 			c.expect(steal+" 1 "+key, "can't access")
 			c.expect(steal+" 3 "+key+" app:x app:y", "can't access")
@@ -163,7 +163,7 @@ func checkScriptACLs(t *testing.T, nodes []*server.Node) {
 			c.expect("SORT "+key+"l GET {"+key+"l}*", "insufficient ACL")
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	if got := admin.expect("ACL LOG 100", "user=app"); strings.Count(got, "count 4 reason key context lua") != 12 {
 		t.Errorf("got %s", got)
 	}
@@ -185,8 +185,8 @@ func startStandalone(t *testing.T, cfg server.Config) *server.Node {
 	return node
 }
 
-// TestUsersSurviveRestart verifies that users persist in the on-disk catalog, and that a single node prefers its
-// configured users, as Redis does.
+// TestUsersSurviveRestart verifies that users persist in the on-disk catalog. As in Redis, a single node's configured
+// users take precedence over them.
 func TestUsersSurviveRestart(t *testing.T) {
 	slowtest.Skip(t)
 	cfg := bootstrapConfigs(t, 1)[0]
@@ -267,14 +267,14 @@ func TestConsoleUsers(t *testing.T) {
 	admin := dialAs(t, node, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
-	var in struct{ Token string }
+	var login struct{ Token string }
 	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text),
-		&in) != nil {
+		&login) != nil {
 		t.Fatal(text)
 	}
-	ask := func(path, line string) (int, string) {
+	request := func(path, line string) (int, string) {
 		method := map[bool]string{true: "GET", false: "POST"}[line == ""]
-		return fetch(t, method, base+path, fmt.Sprintf(`{"line":%q}`, line), "Authorization", "Bearer "+in.Token)
+		return fetch(t, method, base+path, fmt.Sprintf(`{"line":%q}`, line), "Authorization", "Bearer "+login.Token)
 	}
 	for _, c := range [][2]string{
 		{"/view"}, {"/key-patterns"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"},
@@ -283,12 +283,12 @@ func TestConsoleUsers(t *testing.T) {
 			for i := range 200 {
 				admin.expect([]string{"SET bank:1 x", "SET shop:1 x"}[i%2], "OK")
 			}
-			if _, text = ask(c[0], c[1]); strings.Contains(text, "bank") || time.Now().After(end) {
+			if _, text = request(c[0], c[1]); strings.Contains(text, "bank") || time.Now().After(end) {
 				t.Fatalf("%s: %s", c, text)
 			}
 		}
 	}
-	if _, text := ask("/run", "GET bank:1"); !strings.Contains(text, "NOPERM") {
+	if _, text := request("/run", "GET bank:1"); !strings.Contains(text, "NOPERM") {
 		t.Error(text)
 	}
 	for _, c := range []struct {
@@ -302,13 +302,14 @@ func TestConsoleUsers(t *testing.T) {
 		{"on resetpass >q", "/view", http.StatusUnauthorized},
 	} {
 		admin.expect("ACL SETUSER one "+c.rules, "OK")
-		if code, text := ask(c.path, ""); code != c.want {
+		if code, text := request(c.path, ""); code != c.want {
 			t.Errorf("%s after %q: %d %s", c.path, c.rules, code, text)
 		}
 	}
 }
 
-// TestConsoleHidesForeignKeys tries the commands that can reveal a key without taking it as an argument.
+// TestConsoleHidesForeignKeys verifies that a console user cannot see keys outside its ACL. It uses commands that can
+// reveal a key without taking it as an argument.
 func TestConsoleHidesForeignKeys(t *testing.T) {
 	node, base := startWithConsole(t, "secret")
 	admin := dialAs(t, node, "secret")
@@ -318,9 +319,9 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 	admin.expect("SET bank:1 x", "OK")
 	admin.expect("EVAL return(ARGV[1]) 1 shop:1 bank:1", "bank:1")
 	admin.expect("SORT shop:1 BY bank:* STORE shop:2", "0")
-	var in struct{ Token string }
+	var login struct{ Token string }
 	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text),
-		&in) != nil {
+		&login) != nil {
 		t.Fatal(text)
 	}
 	for _, line := range []string{
@@ -328,8 +329,9 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 		`EVAL "return redis.call('KEYS', '*')" 0`, `EVAL_RO "return redis.call('RANDOMKEY')" 1 shop:1`,
 		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE STATS 1 0 PATTERNS", "HOTKEYS GET", "CLIENT LIST",
 	} {
-		order := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
-		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text,
+		body := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
+		if _, text := fetch(t, "POST", base+"/run", body, "Authorization",
+			"Bearer "+login.Token); strings.Contains(text,
 			"bank") {
 			t.Errorf("%s: %s", line, text)
 		}

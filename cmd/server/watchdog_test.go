@@ -11,7 +11,7 @@ import (
 )
 
 func (c *observedCluster) awaitReady(i, want int) (text string) {
-	eventually(c.t, "/ready to answer "+http.StatusText(want), func() bool {
+	eventually(c.t, "/ready to return "+http.StatusText(want), func() bool {
 		var code int
 		code, text = c.get(i, "/ready")
 		return code == want
@@ -41,7 +41,7 @@ func TestBlockedLoopFailsOver(t *testing.T) {
 	})
 	c.awaitKeys(other, keys)
 	if f := c.finding(other, "data_lost"); f != nil {
-		t.Errorf("%+v", f)
+		t.Errorf("unexpected data loss: %+v", f)
 	}
 }
 

@@ -1,4 +1,5 @@
-// Package functions shares the function libraries of FUNCTION LOAD among the nodes of a cluster through the catalog.
+// Package functions distributes function libraries (FUNCTION LOAD) to all nodes of a cluster by storing them in the
+// catalog.
 package functions
 
 import (
@@ -20,7 +21,7 @@ type Store struct {
 	log     *slog.Logger
 }
 
-// NewStore returns a Store that installs the libraries of c in scripts.
+// NewStore returns a Store that reads the libraries from c's catalog and installs them in the script engine.
 func NewStore(c *cluster.Cluster, scripts *script.Engine, log *slog.Logger) *Store {
 	return &Store{cluster: c, scripts: scripts, log: log}
 }
@@ -66,8 +67,8 @@ func encodeLibraries(prev, next *script.Functions) (encoded []*troupev1.CatalogL
 	return encoded
 }
 
-// Install installs the catalog's function libraries on this node. It must be fast, because the node's lease is not
-// valid until it returns, so it does not compile them.
+// Install installs the catalog's function libraries on this node. It does not compile them: the node's lease is not
+// valid until Install returns, so it must be fast.
 func (s *Store) Install(e *catalog.Functions) {
 	prev := s.scripts.Functions()
 	if e.GetVersion() <= prev.Version {

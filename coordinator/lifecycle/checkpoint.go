@@ -29,13 +29,13 @@ const (
 	// expireOutcomesAfter is how many bytes the log grows between two calls to changelog.Log.ExpireOutcomes. It limits
 	// the number of finished transactions that a restarted node has to remember.
 	expireOutcomesAfter = 4 << 20
-	// expiryCostFactor limits the overhead of expiry: the interval is at least this many times the number of bytes that
-	// the last call wrote.
+	// expiryCostFactor limits the overhead of expiry. If a call to ExpireOutcomes writes n bytes, the log must grow by
+	// at least expiryCostFactor*n bytes before the next call.
 	expiryCostFactor = 4
 )
 
-// expireOutcomes marks the outcomes of old transactions in the log on disk as obsolete, if that is due. It is called
-// about once a second.
+// expireOutcomes marks old transaction outcomes in the on-disk log as obsolete, once the log has grown enough since the
+// last expiry. It is called about once a second.
 func (s *Storage) expireOutcomes() {
 	if s.store == nil || s.store.Full() {
 		return
@@ -57,11 +57,11 @@ func (s *Storage) StartCheckpoint(shards []*shard.Handle, commandCount func() ui
 	if s.store == nil {
 		return true
 	}
-	if !s.rewriting.CompareAndSwap(false, true) {
+	if !s.checkpointing.CompareAndSwap(false, true) {
 		return false
 	}
 	s.wg.Go(func() {
-		defer s.rewriting.Store(false)
+		defer s.checkpointing.Store(false)
 		err := s.store.Checkpoint(s.ctx, shards, commandCount)
 		if err != nil && s.ctx.Err() == nil && !errors.Is(err, persist.ErrRunning) {
 			s.logger.Error("checkpoint failed; the on-disk log keeps growing", "error", err)

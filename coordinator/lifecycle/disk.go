@@ -16,7 +16,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// cleanShutdownFile is a file in --dir that records the last incarnation that synced its entire log before it exited.
+// cleanShutdownFile is a file in --dir. It holds the ID of the last incarnation that synced its entire log before
+// exiting.
 const cleanShutdownFile = "clean-shutdown"
 
 // ID implements cluster.Disk.
@@ -66,12 +67,12 @@ func (s *Storage) MoveAside() (path string, err error) {
 // RestartInfo implements cluster.Disk.
 func (s *Storage) RestartInfo() catalog.RestartInfo {
 	text, _ := os.ReadFile(filepath.Join(s.dir, cleanShutdownFile)) // a missing file means no known clean shutdown
-	closed, _ := strconv.ParseUint(string(text), 10, 64)
+	cleanIncarnation, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return catalog.RestartInfo{
 		ReplicaLogs: replication.StoredReplicas(filepath.Join(s.dir, replicasDir)),
-		BootID:      recovery.BootID(), CleanShutdown: closed, TruncatedAt: s.truncatedAt,
+		BootID:      recovery.BootID(), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
 	}
 }
 
@@ -90,7 +91,7 @@ func (s *Storage) ClaimSwitchoverShards(oldPrimary topology.IncarnationID, epoch
 	return errors.Join(err, s.Sync())
 }
 
-// Truncate implements cluster.Disk. If it truncates the log, it reloads all data.
+// Truncate implements cluster.Disk. If the log extends past position, Truncate cuts it there and reloads all data.
 func (s *Storage) Truncate(position uint64) error {
 	s.mu.Lock()
 	store, end := s.store, s.log.Last()
@@ -135,8 +136,9 @@ func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
 	}
 }
 
-// RetainHandedOff gives the replication manager the on-disk data of the shards that this node handed off for a graceful
-// restart, so that only the changes made since then have to be sent back.
+// RetainHandedOff passes the shards that this node handed off before a graceful restart to the replication manager. The
+// manager starts from their restored data, so their temporary primary only has to send the changes made since the
+// handoff.
 func (s *Storage) RetainHandedOff(topo *topology.Topology, replicas *replication.Manager) {
 	if !s.Durable() {
 		return

@@ -16,17 +16,17 @@ import (
 const (
 	// switchoverTimeout is how long a graceful restart waits for a replica that holds all of the node's shards.
 	switchoverTimeout = 10 * time.Second
-	// pendingFailoverTimeout is how long a graceful restart first waits for this node to be promoted in place of a
-	// failed node. Without the promotion, that node's keys would be unavailable until one of the two returns.
+	// pendingFailoverTimeout is how long a graceful restart waits for this node to be promoted in place of a failed
+	// node. If this node stopped first, the failed node's keys would be unavailable until one of the two restarts.
 	pendingFailoverTimeout = 5 * time.Second
 	// switchoverRetryDelay is the delay before retrying a switchover that failed, for example because a transaction
 	// held locks.
 	switchoverRetryDelay = 20 * time.Millisecond
 )
 
-// prepareRestart switches the node's shards over to a replica and disconnects its clients. If no other node stays
-// up, the shards are retained instead. After an error the node keeps running, without the shards that it has already
-// switched over.
+// prepareRestart switches the node's shards over to a replica and disconnects its clients. If no other node is staying
+// up, the shards remain on this node's disk instead. After an error the node keeps running, but does not take back the
+// shards that it has already switched over.
 func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, error) {
 	replicas := m.Replication
 	if topo := m.Topology(); !s.storage.Durable() || topo.ReplicationFactor < 2 || len(topo.Members) < 2 {
@@ -78,8 +78,8 @@ func announce(m *Member, result outcome) (outcome, error) {
 	return result, nil
 }
 
-// localShards returns the shards that belong on this node, and the number of shards that it serves temporarily for
-// their preferred primaries.
+// localShards classifies the shards that this node serves. owned lists its own shards, and borrowed counts the shards
+// that it serves temporarily for a preferred primary.
 func localShards(topo *topology.Topology) (owned []int, borrowed int) {
 	for i, a := range topo.Assignments {
 		switch {

@@ -36,7 +36,8 @@ func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.Recovere
 		p.log.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
 	}
 	if found == nil {
-		if err == nil { // a previous incarnation of this node was promoted, and its log holds the prepare records
+		// A previous incarnation of this node was already promoted, and its log holds the prepare records.
+		if err == nil {
 			p.sagas.AdoptWithoutVotes(primary)
 		}
 		return nil
@@ -45,7 +46,8 @@ func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.Recovere
 		return a.PromotedFrom == primary && a.FromStaleReplica()
 	})
 	if stale {
-		// The other participants have decided these transactions without this replica, and may have forgotten them.
+		// The other participants have decided these transactions without this replica, and may have forgotten the
+		// outcomes.
 		found.Prepared, found.Outcomes = nil, nil
 	}
 	recovered, err := coordinator.NewRecoveredState(primary, found)
@@ -82,8 +84,8 @@ type ReplicationCatalog struct {
 	Applied *topology.Store
 }
 
-// Switchover implements replication.Catalog. After a failure it waits until this node has applied the topology that
-// settles the outcome.
+// Switchover implements replication.Catalog. If the proposal fails, it waits until this node has applied a topology
+// that shows whether the switchover took effect.
 func (c ReplicationCatalog) Switchover(
 	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
 ) error {

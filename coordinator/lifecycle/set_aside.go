@@ -12,22 +12,24 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// A node whose shards were failed over or given up moves its data directory aside when it returns (see
-// Storage.MoveAside). Troupe never reads that directory again, but it may hold the last copy of keys that the cluster
-// has lost.
+// If a node restarts and finds that its shards were failed over or abandoned, it moves its data directory aside (see
+// Storage.MoveAside). Troupe never reads that directory again, but keeps it because it may hold the last copy of keys
+// that the cluster has lost.
 
-// maxSetAside is the number of such directories that a node keeps.
+// maxSetAside is the maximum number of set-aside directories that a node keeps.
 const maxSetAside = 2
 
 // setAsideDirectory is a data directory that was moved aside.
 type setAsideDirectory struct {
 	path    string
 	created time.Time
-	// redundant is true if the shards in it were failed over, and no shard has lost data since it was created.
+	// redundant is true if, since the directory was created, this node's shards have been failed over and no shard has
+	// lost data.
 	redundant bool
 }
 
-// listSetAside returns the directories in the order in which they may be removed: redundant ones first, then by age.
+// listSetAside returns the set-aside directories in removal order: redundant directories first, and oldest first within
+// each group.
 func listSetAside(dir string, topo *topology.Topology) (dirs []setAsideDirectory) {
 	entries, _ := os.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
 	for _, e := range entries {
@@ -54,8 +56,8 @@ func listSetAside(dir string, topo *topology.Topology) (dirs []setAsideDirectory
 	return dirs
 }
 
-// pruneSetAside removes, in the background, the redundant directories once every shard has a replica again, and any
-// directories beyond maxSetAside. It is called about once a second.
+// pruneSetAside removes set-aside directories in the background. It removes redundant directories once every shard has
+// a replica again, and keeps at most maxSetAside in any case. It is called about once a second.
 func (s *Storage) pruneSetAside(topo *topology.Topology) {
 	if s.dir == "" || topo.LocalMember() == nil || !s.pruning.CompareAndSwap(false, true) {
 		return

@@ -52,7 +52,7 @@ type Saver interface {
 	HasSavePoints() bool
 	// SaveAndWait saves the keys of the whole cluster, while clients continue to be served.
 	SaveAndWait(ctx context.Context) error
-	// SealAndSave seals this node's shards and saves their keys. The shards stay sealed unless it fails.
+	// SealAndSave seals this node's shards and saves their keys. The shards stay sealed if the save succeeds.
 	SealAndSave(ctx context.Context) error
 }
 
@@ -91,7 +91,7 @@ func NewShutdown(n Node) *Shutdown {
 	}
 }
 
-// outcome is what became of the node's shards in a handoff that succeeded.
+// outcome describes where the node's shards are after a successful handoff.
 type outcome int
 
 const (
@@ -121,7 +121,7 @@ type handoff struct {
 	cancel    context.CancelCauseFunc
 	options   ShutdownOptions // merged from all shutdown requests
 	began     time.Time
-	onFailure []func(reply.Error) // callbacks of the waiting clients
+	onCancel  []func(reply.Error) // called if the shutdown is cancelled; one per waiting client
 	cancelled bool                // the handoff failed or was aborted, and the node is staying in the cluster
 	done      chan struct{}       // closed when the attempt has finished
 }
@@ -170,8 +170,8 @@ func (s *Shutdown) Superseded() bool {
 	return s.superseded
 }
 
-// Elapsed returns how long the current shutdown has been running or, within forceWindow of a failed save, how
-// long ago that save failed. Otherwise it returns 0.
+// Elapsed returns how long the current shutdown has been running. If none is running but a final save failed within
+// forceWindow, it returns the time since that failure. Otherwise it returns 0.
 func (s *Shutdown) Elapsed() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,8 +184,8 @@ func (s *Shutdown) Elapsed() time.Duration {
 	return 0
 }
 
-// Begin starts a shutdown, or adds its options to the one in progress, and returns immediately. If the shutdown is
-// cancelled, it calls onCancel, which may be nil, on another goroutine.
+// Begin starts a shutdown and returns immediately. If a shutdown is already in progress, Begin merges o into its
+// options. If the shutdown is cancelled, onCancel is called on another goroutine. onCancel may be nil.
 func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,7 +208,7 @@ func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 	}
 	s.current.mergeOptions(o)
 	if onCancel != nil {
-		s.current.onFailure = append(s.current.onFailure, onCancel)
+		s.current.onCancel = append(s.current.onCancel, onCancel)
 	}
 }
 
@@ -260,14 +260,14 @@ func (s *Shutdown) run(ctx context.Context, h *handoff, m *Member) {
 			s.saveFailedAt = time.Now()
 		}
 	}
-	for _, f := range h.onFailure {
+	for _, f := range h.onCancel {
 		f(reason)
 	}
 }
 
-// handOffOrSave saves the keys if SAVE was requested, and moves the node's shards to other nodes. If no node can take
-// them, it saves the local keys instead, unless they are already in the on-disk log. It returns the number of shards
-// that the node held.
+// handOffOrSave saves the cluster's keys if SAVE was requested, and then moves the node's shards to other nodes. If no
+// node can accept the shards and there is no on-disk log, it saves the local keys instead. shards is the number of
+// shards that the node held.
 func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (result outcome, shards int, err error) {
 	if m != nil && isWitness(m.Topology()) {
 		result, err = s.leaveAsWitness(ctx, m)
@@ -316,13 +316,14 @@ func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (re
 	return nothingHandedOff, shards, nil
 }
 
-// openTimeout is how long the final save waits for shards to open. A shard whose data is missing never opens.
-const openTimeout = 10 * time.Second
+// shardOpenTimeout is how long the final save waits for shards to open. The wait is bounded because a shard whose data
+// is missing never opens.
+const shardOpenTimeout = 10 * time.Second
 
-// finalSave seals and saves the node's shards. It first waits for all shards that the catalog assigns to this node to
-// open, because some may have only just arrived.
+// finalSave seals and saves the node's shards. Some of them may have only just been assigned to this node, so it first
+// waits for all of them to open.
 func (s *Shutdown) finalSave(ctx context.Context, m *Member) error {
-	for began := time.Now(); m != nil && ctx.Err() == nil && time.Since(began) < openTimeout; {
+	for began := time.Now(); m != nil && ctx.Err() == nil && time.Since(began) < shardOpenTimeout; {
 		topo := m.Topology()
 		closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 		if !slices.ContainsFunc(s.env.Shards, closed) {

@@ -25,21 +25,22 @@ import (
 // Storage holds a node's change log and, if the node has a data directory, its on-disk log and checkpoints. It is safe
 // for concurrent use once Restore has returned.
 type Storage struct {
-	log           *changelog.Log // nil if nothing will ever read the log
+	log           *changelog.Log // nil if the log can never have a reader
 	dir           string         // "" if there is no on-disk log
 	repairCommand string
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
 	awaitPoint    func(context.Context) error // see StorageOptions.AwaitRecoveryPoint
-	stopDelay     func()                      // stops the reader for StorageOptions.CommitDelay; may be nil
+	// Stops the log reader that implements StorageOptions.CommitDelay; may be nil.
+	stopDelay func()
 
 	ctx    context.Context // cancelled by Stop
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	rewriting  atomic.Bool   // a checkpoint of all shards is running or about to start
-	nextExpiry atomic.Uint64 // the log position at which expireOutcomes is next due
-	pruning    atomic.Bool   // pruneSetAside is running, or has nothing left to do
+	checkpointing atomic.Bool   // a checkpoint of all shards is running or about to start
+	nextExpiry    atomic.Uint64 // the log position at which expireOutcomes is next due
+	pruning       atomic.Bool   // pruneSetAside is running, or has nothing left to do
 
 	mu            sync.Mutex
 	options       persist.Options
@@ -78,7 +79,7 @@ const (
 	dataDir = "data"
 	// replicasDir is the subdirectory of --dir that holds replicas of other nodes' shards.
 	replicasDir = "replicas"
-	// setAsidePrefix is the prefix of the name that dataDir is renamed to when the cluster no longer uses its data.
+	// setAsidePrefix starts the new name of a dataDir that is moved aside because the cluster no longer uses its data.
 	setAsidePrefix = "data-set-aside-"
 )
 
@@ -108,7 +109,7 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 	return s, nil
 }
 
-// Log returns the node's change log, or nil if nothing will ever read it.
+// Log returns the node's change log, or nil if the node has neither an on-disk log nor a cluster to replicate to.
 func (s *Storage) Log() *changelog.Log { return s.log }
 
 // Dir returns the directory that holds the on-disk log, or "" if there is none.
@@ -130,7 +131,7 @@ func (s *Storage) RestoreParticipants(sagas *coordinator.Coordinators) {
 	}
 }
 
-// CheckNoLog returns an error if a node with appendonly yes has stored its data in dir.
+// CheckNoLog returns an error if dir contains an append-only log.
 func CheckNoLog(dir string) error {
 	if _, ok := persist.Created(filepath.Join(dir, dataDir)); ok {
 		return errLogIgnored(dir)
@@ -196,7 +197,7 @@ func (s *Storage) load() error {
 	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
 		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
-	found.Outcomes = nil // s.recoveredTxns holds the ones that are still needed.
+	found.Outcomes = nil // s.recoveredTxns holds the outcomes that are still needed.
 	if s.restored.TruncatedBytes > 0 {
 		s.logger.Warn("truncated an incomplete log tail left by a crash", "bytes", s.restored.TruncatedBytes)
 	}
@@ -220,7 +221,7 @@ func Repair(dir string, dryRun bool) ([]persist.Damage, error) {
 	return persist.Repair(fs, dryRun)
 }
 
-// TakeShard returns the data restored from disk for a shard and passes its ownership to the caller. It implements
+// TakeShard returns a shard's restored data, which the caller then owns. It implements
 // coordinator.Options.RecoverShard.
 func (s *Storage) TakeShard(shard int) coordinator.RecoveredShard {
 	s.mu.Lock()
@@ -286,7 +287,7 @@ func (s *Storage) Status() (st LogStatus) {
 	defer s.mu.Unlock()
 	if s.store != nil {
 		st = LogStatus{On: true, Full: s.store.Full(), Bytes: s.store.Bytes(), Stats: s.store.Stats()}
-		st.Running = s.rewriting.Load() // true as soon as a checkpoint has been requested
+		st.Running = s.checkpointing.Load() // true as soon as a checkpoint has been requested
 	}
 	return st
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 )
 
-// A witness is a member that votes in the catalog but stores no keys. It lets a cluster of two data nodes survive the
-// loss of either one. It serves clients like any other gateway, so they need not know that it is a witness.
+// A witness is a member that votes in the catalog but stores no keys. It lets a cluster with two data nodes survive the
+// loss of either. It forwards client commands like any other node, so clients need not know that it is a witness.
 
 // leaveAsWitness shuts down a witness. A witness with a --dir remains a member. It has no data to lose, so the shutdown
 // succeeds even if the cluster does not respond.

@@ -1,4 +1,4 @@
-// Package notice formats the messages about loads, saves and shutdowns that a node prints for its operator.
+// Package notice formats operator-facing messages about loads, saves and shutdowns.
 package notice
 
 import (
@@ -28,7 +28,7 @@ func Count(n int64, noun string) string {
 	return text + " " + noun + "s"
 }
 
-// CountIs is like Count, but appends "is" or "are".
+// CountIs formats n and the noun followed by "is" or "are", as in "1,200 keys are".
 func CountIs(n int64, noun string) string {
 	if n == 1 {
 		return Count(n, noun) + " is"

@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// Storage is the part of a node's storage that a Driver uses.
+// Storage lets a Driver sync and checkpoint the node's data.
 type Storage interface {
 	// Durable reports whether the node has an on-disk log.
 	Durable() bool
@@ -48,7 +48,7 @@ type DriverOptions struct {
 // Driver connects a cluster member's disk to the recovery point protocol. It syncs the log and the replicas for each
 // recovery point, and checkpoints newly promoted shards. It implements Disk.
 type Driver struct {
-	o       DriverOptions
+	opts    DriverOptions
 	node    *Node
 	flusher Flusher
 
@@ -72,7 +72,7 @@ func BootID() uint64 {
 
 // NewDriver returns the Driver of a node that has joined a cluster.
 func NewDriver(o DriverOptions) *Driver {
-	dr := &Driver{o: o}
+	dr := &Driver{opts: o}
 	dr.flusher.Flush = dr.flush
 	dr.ctx, dr.cancel = context.WithCancel(context.Background())
 	dr.node = &Node{Disk: dr, Catalog: o.Cluster}
@@ -91,17 +91,17 @@ func (dr *Driver) Stop() {
 	dr.wg.Wait()
 }
 
-// ApplyTopology starts checkpointing the shards that were promoted on this node between before and topo. They need a
+// ApplyTopology starts checkpointing the shards that were promoted on this node since the topology prev. They need a
 // checkpoint because their data came from a replica, so the node's own log holds only later changes.
-func (dr *Driver) ApplyTopology(before, topo *topology.Topology) {
-	if !dr.o.Storage.Durable() {
+func (dr *Driver) ApplyTopology(prev, topo *topology.Topology) {
+	if !dr.opts.Storage.Durable() {
 		return
 	}
 	var promoted []*shard.Handle
 	for i, a := range topo.Assignments {
 		if a.Primary == topo.Self && a.PromotedFrom != 0 &&
-			(i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
-			promoted = append(promoted, dr.o.Env.Shards[i])
+			(i >= len(prev.Assignments) || prev.Assignments[i].Epoch != a.Epoch) {
+			promoted = append(promoted, dr.opts.Env.Shards[i])
 		}
 	}
 	if len(promoted) > 0 {
@@ -123,13 +123,13 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 		h.Ping(opened.Done)
 	}
 	for opened.Wait(); dr.ctx.Err() == nil; {
-		err := dr.o.Storage.CheckpointPromoted(dr.ctx, promoted, dr.o.CommandCount)
+		err := dr.opts.Storage.CheckpointPromoted(dr.ctx, promoted, dr.opts.CommandCount)
 		if err == nil {
 			dr.checkpointing.Add(-1)
 			return
 		}
 		if dr.ctx.Err() == nil {
-			dr.o.Logger.Error("cannot checkpoint promoted shards; will retry", "error", err)
+			dr.opts.Logger.Error("cannot checkpoint promoted shards; will retry", "error", err)
 		}
 		select {
 		case <-dr.ctx.Done():
@@ -138,42 +138,43 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 	}
 }
 
-// ShardsDurable reports whether the node's own data directory holds every shard for which it is the primary in the
-// given layout version.
+// ShardsDurable reports whether all of this node's primary shards in the given layout version are stored in its own
+// data directory.
 func (dr *Driver) ShardsDurable(layout uint64) bool {
-	topo := dr.o.Env.Topology.Load()
+	topo := dr.opts.Env.Topology.Load()
 	closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 	return dr.layout.Load() == layout && dr.checkpointing.Load() == 0 &&
-		!slices.ContainsFunc(dr.o.Env.Shards, closed)
+		!slices.ContainsFunc(dr.opts.Env.Shards, closed)
 }
 
 // RecoveryPointsEnabled implements Disk.
 func (dr *Driver) RecoveryPointsEnabled() bool {
-	return dr.o.Storage.Durable() && dr.o.Storage.Policy() == persist.EverySecond
+	return dr.opts.Storage.Durable() && dr.opts.Storage.Policy() == persist.EverySecond
 }
 
 // Ready implements Disk.
 func (dr *Driver) Ready(incarnation topology.IncarnationID, layout uint64) bool {
-	return dr.o.Storage.Durable() && dr.o.Env.Incarnation() == incarnation && dr.ShardsDurable(layout)
+	return dr.opts.Storage.Durable() && dr.opts.Env.Incarnation() == incarnation && dr.ShardsDurable(layout)
 }
 
 // SyncTo implements Disk.
-func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicas bool, err error) {
-	dr.o.Logger.Debug("syncing log for recovery point", "position", point.PositionOf(dr.o.Env.Incarnation()).Position)
-	if err := dr.o.Storage.Sync(); err != nil {
+func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicasDurable bool, err error) {
+	dr.opts.Logger.Debug("syncing log for recovery point", "position",
+		point.PositionOf(dr.opts.Env.Incarnation()).Position)
+	if err := dr.opts.Storage.Sync(); err != nil {
 		return false, err
 	}
-	return dr.o.SyncReplicas(ctx, point)
+	return dr.opts.SyncReplicas(ctx, point)
 }
 
 // flush implements Flusher.Flush.
 func (dr *Driver) flush() Durability {
-	durable, err := Flush(dr.ctx, dr.o.Cluster, dr.o.Env.Topology.Load())
+	durable, err := Flush(dr.ctx, dr.opts.Cluster, dr.opts.Env.Topology.Load())
 	if err != nil {
-		dr.o.Logger.Debug("cannot make changes durable yet", "error", err)
+		dr.opts.Logger.Debug("cannot make changes durable yet", "error", err)
 	}
 	return durable
 }
 
-// Flusher returns the Flusher with which clients wait for their writes to become durable.
+// Flusher returns the Flusher that clients use to wait for their writes to become durable.
 func (dr *Driver) Flusher() *Flusher { return &dr.flusher }

@@ -10,17 +10,16 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Durability describes where changes would survive a power loss.
+// Durability describes which disks hold a set of changes.
 type Durability struct {
-	Primaries bool // They are on the disks of all primaries.
-	Replicas  int  // They are on the disks of at least this many replicas.
+	Primaries bool // The changes are on the disks of all primaries.
+	Replicas  int  // The changes are on the disks of at least this many replicas.
 }
 
 // flushTimeout limits the duration of a Flush.
 const flushTimeout = 3 * maxAge
 
-// Flush makes all changes from before the call durable on every node that has a disk, and reports the durability that
-// was achieved.
+// Flush makes all earlier changes durable on every node that has a disk, and returns the durability achieved.
 func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
@@ -36,18 +35,18 @@ func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability,
 	if err != nil {
 		return Durability{}, err
 	}
-	replicas := map[topology.MemberNumber]bool{}
+	replicasDurable := map[topology.MemberNumber]bool{}
 	for i, resp := range responses {
-		replicas[nodes[i].Number] = resp.ReplicasDurable
+		replicasDurable[nodes[i].Number] = resp.ReplicasDurable
 	}
 	durability := Durability{Primaries: true, Replicas: topology.MaxReplicationFactor - 1}
 	for i := range topo.Members {
 		if n := topo.Members[i].Number; slices.ContainsFunc(topo.Assignments, func(resp topology.Assignment) bool {
 			return resp.Primary == n
 		}) {
-			_, synced := replicas[n]
+			_, synced := replicasDurable[n]
 			durable := slices.DeleteFunc(topo.InSyncReplicas(n), func(m *topology.Member) bool {
-				return !replicas[m.Number]
+				return !replicasDurable[m.Number]
 			})
 			durability = Durability{durability.Primaries && synced, min(durability.Replicas, len(durable))}
 		}
@@ -55,18 +54,19 @@ func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability,
 	return durability, nil
 }
 
-// Flusher shares flushes among any number of clients, running one at a time. Its Flush field must be set before use.
+// Flusher lets any number of clients share flushes, and runs one flush at a time. Its Flush field must be set before
+// use.
 type Flusher struct {
 	Flush func() Durability
 
 	mu                sync.Mutex
-	started, finished uint64 // flush counters
+	started, finished uint64 // numbers of flushes started and finished
 	last              Durability
 }
 
-// Watch returns a function that reports the known durability of the changes made before Watch was called, and whether
-// that satisfies wanted. If it does not, the function arranges another flush. The function never blocks and must not be
-// called concurrently.
+// Watch returns a function for polling the durability of the changes made before Watch was called. The function returns
+// their known durability and whether it satisfies wanted. If not, the function starts another flush when one is due. It
+// never blocks and must not be called concurrently.
 func (f *Flusher) Watch(wanted Durability) func() (durability Durability, enough bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -33,15 +33,15 @@ type Cluster interface {
 
 const (
 	// pointInterval is the time between recovery points. The shorter retryInterval applies after a failed attempt or
-	// while a node is waiting for one.
+	// while a node is waiting for a new recovery point.
 	pointInterval = time.Second
 	retryInterval = 100 * time.Millisecond
 	// minHold is how long a node initially holds back output while it waits for the others. The time doubles, up to
 	// maxHold, whenever it proves too short.
 	minHold = 50 * time.Millisecond
 	maxHold = 400 * time.Millisecond
-	// maxAge is how long a recovery point stays valid while no newer one can be created. Returning to an older one
-	// would lose too much data.
+	// maxAge is how long a recovery point stays valid if it cannot be replaced. Rolling back any further would lose too
+	// much data.
 	maxAge = 5 * time.Second
 )
 
@@ -92,8 +92,8 @@ func (l *leader) invalidate(ctx context.Context) bool {
 	return l.SetPoint(ctx, catalog.RecoveryPoint{}) == nil
 }
 
-// createPoint creates a recovery point unless nothing has changed. The result wanted reports whether a node is waiting
-// for one.
+// createPoint creates a recovery point if any log has changed or a node is waiting for one. wanted reports whether a
+// node was waiting.
 func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.Witness || m.State == topology.Down

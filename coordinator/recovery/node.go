@@ -18,11 +18,12 @@ type Request struct {
 	Step  int                    `json:"step"`
 	To    topology.IncarnationID `json:"to"`
 	Round uint64                 `json:"round"` // identifies the attempt
-	Hold  time.Duration          `json:"hold"`  // the longest time that output may be held back
-	Point catalog.RecoveryPoint  `json:"point"` // the previous point's number and, in the last step, the positions
+	Hold  time.Duration          `json:"hold"`  // maximum time that output may be held back
+	// The previous point's number and, for the sync steps, the log positions.
+	Point catalog.RecoveryPoint `json:"point"`
 }
 
-// The steps of a recovery point, followed by those of Flush.
+// Values of Request.Step. The first three create a recovery point, and the last two implement Flush.
 const (
 	StepProbe = iota
 	StepHold
@@ -44,8 +45,8 @@ type Response struct {
 type Disk interface {
 	// RecoveryPointsEnabled reports whether the node takes part in recovery points.
 	RecoveryPointsEnabled() bool
-	// Ready reports whether this node is incarnation p and its disk holds every shard that it is primary of in the
-	// given layout version.
+	// Ready reports whether this node is incarnation p, and all of its primary shards in the given layout version are
+	// on its disk.
 	Ready(p topology.IncarnationID, layout uint64) bool
 	// SyncTo makes the log and the replicas durable up to the recovery point. Its first result is false if any replica
 	// exists only in memory.
@@ -66,7 +67,7 @@ type Node struct {
 	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
 	mu         sync.Mutex
-	maxStarted uint64            // the highest number that a recovery point already in progress can be assigned
+	maxStarted uint64            // upper bound on the number of any recovery point that is already in progress
 	round      uint64            // the round for which output is held back
 	outputHold *changelog.Reader // a log reader that never commits, or nil if no output is held back
 }
@@ -86,8 +87,8 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	case !n.Disk.Ready(r.To, r.Point.LayoutVersion):
 		return Response{}, errNotReady
 	case r.Step == StepSync, r.Step == stepFlushSync:
-		replicas, err := n.Disk.SyncTo(ctx, &r.Point)
-		return Response{ReplicasDurable: replicas}, err
+		replicasDurable, err := n.Disk.SyncTo(ctx, &r.Point)
+		return Response{ReplicasDurable: replicasDurable}, err
 	case r.Step == stepFlushAdvance:
 		return Response{Position: n.Log.Last()}, n.AwaitNewPoint(ctx)
 	}
@@ -99,8 +100,8 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	if n.outputHold != nil {
 		n.outputHold.Close()
 	}
-	// Adding a reader also ends the current chunk of records for the other readers, so a frame on disk ends exactly at
-	// this position.
+	// Adding a reader also flushes the pending records to the other readers, so a frame on disk ends exactly at this
+	// position.
 	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
 		n.After(hold, release)
@@ -110,7 +111,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	return Response{Position: n.outputHold.From(), Boot: n.Boot}, nil
 }
 
-// release releases the output that was held back for a round. It returns false if that was already released.
+// release releases the output that was held back for a round. It returns false if the hold has already ended.
 func (n *Node) release(round uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -125,9 +126,9 @@ func (n *Node) release(round uint64) bool {
 // pollInterval is how often AwaitNewPoint checks the catalog.
 const pollInterval = 10 * time.Millisecond
 
-// AwaitNewPoint returns nil once recovery can no longer roll the cluster back to a time before the call. That takes
-// about a second, and is immediate if the cluster has no recovery points. If no new recovery point arrives within
-// maxAge, it invalidates the latest one.
+// AwaitNewPoint blocks until recovery can no longer roll the cluster back to a time before the call. It usually takes
+// about a second, and returns immediately if the cluster has no recovery points. If no new recovery point arrives
+// within maxAge, it invalidates the latest recovery point.
 func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Lock()
 	old := n.maxStarted // Recovery points up to this number may predate the call.

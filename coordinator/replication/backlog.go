@@ -27,7 +27,7 @@ type backlog struct {
 	start      uint64            // log position at which the first chunk starts
 	bytes      int
 	spare      [][]byte // buffers of dropped chunks, kept for reuse
-	sharedUpTo uint64   // records up to here were returned by since or all, so their memory must not be reused
+	sharedUpTo uint64   // records up to this position have been handed to callers, so their buffers must not be reused
 }
 
 // chunk holds a run of whole records. Existing bytes never change, but the last chunk may be appended to.
@@ -36,7 +36,7 @@ type chunk struct {
 	end     uint64
 }
 
-// attach starts recording log, unless the backlog already does.
+// attach starts recording log. Calls after the first have no effect.
 func (b *backlog) attach(log *changelog.Log) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -52,8 +52,8 @@ func (b *backlog) onRecords(r *changelog.Reader, records []byte, end uint64) {
 	b.add(records, end, maxBacklog)
 }
 
-// add appends records that end at position end, and drops old chunks to stay within limit bytes. If the records do not
-// follow on from the existing ones, those are discarded.
+// add appends records that end at position end, and drops old chunks to stay within limit bytes. If the new records are
+// not contiguous with the backlog, it discards the backlog first.
 func (b *backlog) add(records []byte, end uint64, limit int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -129,7 +129,8 @@ func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 	return list, true
 }
 
-// bytesSince is like since, but returns a single slice, which is empty if some of the records have been dropped.
+// bytesSince returns the records after position in a single slice. The slice is empty if some of them have been
+// dropped.
 func (b *backlog) bytesSince(position uint64) (records []byte) {
 	list, _ := b.since(position)
 	for _, c := range list {
@@ -146,12 +147,15 @@ func (b *backlog) all() []chunk {
 	return slices.Clone(b.chunks)
 }
 
-// start begins streaming the log to the replica. It resumes from the replica's position if the replica has one from an
-// earlier link and the backlog still covers it. Otherwise it resets the replica and streams from the current position.
-// If returning is set, a reset replica also gets the whole backlog, because it is a preferred primary that still has
-// its shards as of the switchover. expired is true if the replica had a position that the backlog no longer covers.
+// start begins streaming the log to the replica. If the replica has a position from an earlier link and the backlog
+// still covers it, streaming resumes there. Otherwise the replica is reset and streaming starts at the current
+// position.
+//
+// forSwitchback is set if the replica is a preferred primary, which still has its shards as of the switchover. Such a
+// replica also receives the whole backlog after a reset. expired is true if the replica had a position that the backlog
+// no longer covers.
 func (l *replicaLink) start(
-	ctx context.Context, log *changelog.Log, b *backlog, returning bool,
+	ctx context.Context, log *changelog.Log, b *backlog, forSwitchback bool,
 ) (resumed, expired bool, err error) {
 	replicaPos, err := l.requestUint64(ctx, frameGetPosition)
 	if err != nil {
@@ -164,14 +168,14 @@ func (l *replicaLink) start(
 		if l.position, resumed, expired = replicaPos, replicaPos > 0 && available, replicaPos > 0 &&
 			!available; !resumed {
 			l.send(make([]byte, lengthBytes), []byte{frameReset}, true)
-			if l.position, missed = position, nil; returning {
+			if l.position, missed = position, nil; forSwitchback {
 				missed = b.all()
 			}
 		}
 		for _, c := range missed {
 			l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), c.end), c.records, true)
 		}
-		// Tells the replica its position.
+		// An empty records frame tells the replica its position.
 		l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), position), nil, true)
 		l.log = log.AddReaderAtBarrier(l.onRecords)
 	})

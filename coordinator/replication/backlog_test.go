@@ -16,11 +16,11 @@ func TestBacklogDoesNotReuseSharedMemory(t *testing.T) {
 		add := func(n byte) { b.add(bytes.Repeat([]byte{n}, backlogChunk), uint64(n)*backlogChunk, 2*backlogChunk) }
 		add(1)
 		add(2)
-		given := get(&b)
+		shared := get(&b)
 		for n := range byte(4) {
 			add(3 + n)
 		}
-		for i, p := range given {
+		for i, p := range shared {
 			if p.records[0] != byte(i+1) {
 				t.Errorf("%s: chunk %d was overwritten by chunk %d", name, i+1, p.records[0])
 			}

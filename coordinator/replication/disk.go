@@ -19,11 +19,11 @@ type DiskOptions struct {
 	Dir string // if "", replicas are kept in memory only and the other fields are unused
 	// Policy returns the current fsync policy.
 	Policy func() persist.Policy
-	// MinRewriteSize returns the size in bytes above which a replica's files are rewritten, provided that they are also
-	// more than twice as large as its data.
+	// MinRewriteSize returns the size in bytes above which a replica's files may be rewritten. The files must also be
+	// more than twice as large as the replica's data.
 	MinRewriteSize func() int64
-	// ShardsDurable reports whether the node's own data directory holds every shard for which it is the primary in the
-	// given layout version.
+	// ShardsDurable reports whether all of this node's primary shards in the given layout version are stored in its own
+	// data directory.
 	ShardsDurable func(layout uint64) bool
 	// AwaitRecoveryPoint blocks until recovery can no longer truncate the log to before the current position; see
 	// recovery.Node.AwaitNewPoint.
@@ -36,8 +36,8 @@ const (
 	syncInterval        = time.Second
 	// diskRetryDelay is how long to wait after a disk error before writing a replica to disk again.
 	diskRetryDelay = 10 * time.Second
-	// savePauseFactor is the pause after saving a chunk of a shard while the primary is taking writes, as a multiple of
-	// the time that the chunk took.
+	// savePauseFactor throttles saving while the primary is accepting writes. After each chunk of a shard, saving
+	// pauses for this multiple of the time that the chunk took.
 	savePauseFactor = 3
 )
 
@@ -47,8 +47,9 @@ type diskState struct {
 	failedAt       time.Time     // time of the last disk error, or zero
 	completeLayout uint64        // last layout version in which the files held all of the primary's shards
 	savedBytes     int64         // shard bytes saved since the last rewrite began
-	obsoleteBefore int           // files before this one can be deleted once all shards are saved; 0 if none
-	switchedOver   bool          // this node took shards from the replica in a switchover
+	// Files numbered below this can be deleted once all shards are saved; 0 if there are none.
+	obsoleteBefore int
+	switchedOver   bool // this node took shards from the replica in a switchover
 }
 
 // diskManager maintains the files of a node's local replicas.
@@ -58,13 +59,14 @@ type diskManager struct{ *Manager }
 // files instead of starting empty. It runs on the replica's apply goroutine.
 func (dm diskManager) open(replica *localReplica, reload bool) {
 	replica.mu.Lock()
-	done := dm.opts.Disk.Dir == "" || replica.disk != diskState{}
+	skip := dm.opts.Disk.Dir == "" || replica.disk != diskState{}
 	replica.mu.Unlock()
 	path := replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID)
-	if done {
+	if skip {
 		return
 	}
-	if _, promoted := promotedAt(path); promoted { // a stale link from a failed primary; its files may still be needed
+	// The link is from a failed primary. Leave its files alone, because they may still be needed.
+	if _, promoted := promotedAt(path); promoted {
 		return
 	}
 	var f *replicaFiles
@@ -88,7 +90,7 @@ func (dm diskManager) open(replica *localReplica, reload bool) {
 	dm.handleError(replica, err)
 }
 
-// write appends received frames to the replica's files. reset indicates that one of them is a frameReset. The caller
+// write appends received frames to the replica's files. reset is true if the frames include a frameReset. The caller
 // must hold replica.mu.
 func (dm diskManager) write(replica *localReplica, frames []byte, reset bool) {
 	f := replica.disk.files
@@ -129,23 +131,23 @@ func (dm diskManager) handleError(replica *localReplica, err error) {
 
 // run saves, rewrites, syncs and removes replica files until the node stops.
 func (dm diskManager) run() {
-	for synced := time.Now(); sleep(dm.ctx, maintenanceInterval); {
+	for lastSync := time.Now(); sleep(dm.ctx, maintenanceInterval); {
 		topo := dm.opts.Topology.Load()
 		dm.saveForSwitchback(topo)
-		for _, replica := range dm.countedReplicas(topo) {
+		for _, replica := range dm.inSyncReplicas(topo) {
 			replica.mu.Lock()
-			due, prev := dm.rewriteDue(replica), replica.disk
+			due, disk := dm.rewriteDue(replica), replica.disk
 			replica.mu.Unlock()
 			if due {
 				replica.whenApplied(func() { dm.rewrite(replica, topo) })
 			}
-			if due || prev.obsoleteBefore != 0 ||
-				prev.files != nil && prev.completeLayout != topo.LayoutVersion() && isInSync(topo, replica) {
+			if due || disk.obsoleteBefore != 0 ||
+				disk.files != nil && disk.completeLayout != topo.LayoutVersion() && isInSync(topo, replica) {
 				dm.save(replica, topo)
 			}
 		}
-		if time.Since(synced) >= syncInterval {
-			if synced = time.Now(); dm.opts.Disk.Policy() != persist.Never {
+		if time.Since(lastSync) >= syncInterval {
+			if lastSync = time.Now(); dm.opts.Disk.Policy() != persist.Never {
 				_, _ = dm.Sync(dm.ctx, &catalog.RecoveryPoint{}) // the next write reports any error
 			}
 			dm.removeObsolete()
@@ -163,8 +165,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// countedReplicas returns the local replicas that the catalog lists in their primary's in-sync set.
-func (dm diskManager) countedReplicas(topo *topology.Topology) (replicas []*localReplica) {
+// inSyncReplicas returns the local replicas that the catalog lists in their primary's in-sync set.
+func (dm diskManager) inSyncReplicas(topo *topology.Topology) (replicas []*localReplica) {
 	for i := range topo.Members {
 		if m, me := &topo.Members[i], topo.LocalMember(); me != nil && m.HasInSyncReplica(me) {
 			if replica := dm.findLocal(m.IncarnationID); replica != nil {
@@ -175,8 +177,8 @@ func (dm diskManager) countedReplicas(topo *topology.Topology) (replicas []*loca
 	return replicas
 }
 
-// saveForSwitchback saves the replicas of the nodes that hold shards whose preferred primary is this node. Those nodes
-// do not switch the shards back until they are on disk here.
+// saveForSwitchback saves this node's replicas of the nodes that are temporarily serving its shards. Those nodes do not
+// switch the shards back until the shards are on this node's disk.
 func (dm diskManager) saveForSwitchback(topo *topology.Topology) {
 	for i := range topo.Members {
 		m := &topo.Members[i]
@@ -256,8 +258,8 @@ func (dm diskManager) rewriteDue(replica *localReplica) bool {
 	return !replica.disk.failedAt.IsZero() && time.Since(replica.disk.failedAt) > diskRetryDelay
 }
 
-// rewrite is like startRewrite, but first records whether the current files hold all shards, so that a switchover need
-// not wait for the new files. It must be called from whenApplied.
+// rewrite starts writing a replica to new files. It first records whether the current files hold all shards, so that a
+// switchover need not wait for the new files. It must be called from whenApplied.
 func (dm diskManager) rewrite(replica *localReplica, topo *topology.Topology) {
 	if replica.disk.files != nil && isInSync(topo, replica) && replica.standby.UnsavedCount() == 0 {
 		replica.disk.completeLayout = topo.LayoutVersion()
@@ -278,8 +280,8 @@ func (dm diskManager) startRewrite(replica *localReplica) {
 	dm.appendFrame(replica, replica.standby.SagasFrame())
 }
 
-// saveChunk writes the next chunk of the shards that are missing from a replica's files, and returns false if there is
-// none. It must be called from whenApplied.
+// saveChunk writes the next chunk of unsaved shard data to a replica's files, and returns false if nothing is left to
+// save. It must be called from whenApplied.
 func (dm diskManager) saveChunk(replica *localReplica) bool {
 	if replica.disk.files == nil {
 		replica.standby.MarkUnsaved() // cancels the snapshot scan
@@ -319,7 +321,7 @@ func (dm diskManager) save(replica *localReplica, topo *topology.Topology) {
 		time.Sleep(pause)
 	}
 	if prev.obsoleteBefore != 0 && dm.opts.Disk.AwaitRecoveryPoint(dm.ctx) == nil {
-		// On failure, they are deleted next time or with their directory.
+		// On failure, the files are deleted by the next rewrite or along with their directory.
 		_ = prev.files.RemoveBefore(prev.obsoleteBefore)
 	}
 }
@@ -331,9 +333,9 @@ func (dm diskManager) removeObsolete() {
 		dm.swapMu.Lock()
 		topo := dm.opts.Topology.Load()
 		m := topo.ByIncarnation(primary)
-		awaited := m != nil && (m.DiskReplica == topo.Self || replicates(topo, m.Number))
+		needed := m != nil && (m.DiskReplica == topo.Self || replicates(topo, m.Number))
 		var err error
-		if !awaited && topo.LocalMember() != nil && dm.findLocal(primary) == nil &&
+		if !needed && topo.LocalMember() != nil && dm.findLocal(primary) == nil &&
 			dm.opts.Disk.ShardsDurable(topo.LayoutVersion()) && dm.ctx.Err() == nil {
 			// Deleting can be slow, so it is done outside the lock.
 			err = os.Rename(replicaDir(dm.opts.Disk.Dir, primary), trash)
@@ -345,12 +347,12 @@ func (dm diskManager) removeObsolete() {
 	}
 }
 
-// Sync waits until each local replica that the catalog lists as in sync has received its primary's log up to the
-// recovery point, and syncs its files. complete is false if any of those replicas is not completely on disk.
+// Sync makes this node's in-sync replicas durable up to a recovery point. For each replica, it waits for the primary's
+// log to reach that point and then syncs the files. complete is false if any replica is not completely on disk.
 func (mgr *Manager) Sync(ctx context.Context, point *catalog.RecoveryPoint) (complete bool, err error) {
 	complete = true
 	topo := mgr.opts.Topology.Load()
-	for _, replica := range (diskManager{mgr}).countedReplicas(topo) {
+	for _, replica := range (diskManager{mgr}).inSyncReplicas(topo) {
 		replica.mu.Lock()
 		for replica.position < point.PositionOf(replica.primary.IncarnationID).Position {
 			replica.mu.Unlock()

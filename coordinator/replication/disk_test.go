@@ -41,20 +41,20 @@ func TestReplicaOnDisk(t *testing.T) {
 		p := newPair(t, seed, onDisk(dir))
 		p.work(3000)
 		p.primary.ApplyTopology(p.topo.Load())
-		p.until("the replica to be in sync", p.synced)
-		k, replica := diskManager{p.replica}, p.replica.findLocal(1)
+		p.workUntil("the replica to be in sync", p.synced)
+		dm, replica := diskManager{p.replica}, p.replica.findLocal(1)
 		for round := range seed {
 			p.work(500)
 			replica.whenApplied(func() {
 				if round == 1 {
-					k.handleError(replica, errors.New("the disk is full"))
+					dm.handleError(replica, errors.New("the disk is full"))
 				}
-				k.startRewrite(replica)
+				dm.startRewrite(replica)
 			})
 			for hasMore := true; hasMore; p.work(100) {
-				replica.whenApplied(func() { hasMore = k.saveChunk(replica) })
+				replica.whenApplied(func() { hasMore = dm.saveChunk(replica) })
 			}
-			k.save(replica, p.topo.Load())
+			dm.save(replica, p.topo.Load())
 		}
 		p.work(500)
 		p.awaitCommit()
@@ -70,26 +70,26 @@ func TestReplicaOnDisk(t *testing.T) {
 	}
 }
 
-// TestBaseLoader verifies that a node that stops before it has checkpointed promoted shards finds their data in its
-// replica files.
+// TestBaseLoader verifies that a node finds the data of promoted shards in its replica files if it stopped before
+// checkpointing them.
 func TestBaseLoader(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.work(1000)
 	p.awaitCommit()
 	p.promoteAndCompare()
-	o, found := BaseLoader{Dir: dir, Logger: slog.Default()}, &replay.State{Shards: map[int]replay.Shard{}}
-	defer o.Close()
+	loader, found := BaseLoader{Dir: dir, Logger: slog.Default()}, &replay.State{Shards: map[int]replay.Shard{}}
+	defer loader.Close()
 	for n := range shards {
-		found.Shards[n] = replay.Shard{KS: o.Base(n, 1)}
+		found.Shards[n] = replay.Shard{KS: loader.Base(n, 1)}
 	}
 	p.compare(found, nil)
 }
 
 // TestSwitchedOverShardStaysOnDisk verifies that a replica's files keep a switched-over shard until it is checkpointed,
-// even if they are rewritten first. That is likely, because the replica has just shrunk.
+// even if the files are rewritten first. A rewrite is likely at that point, because the replica has just shrunk.
 func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	dir, durable := t.TempDir(), new(atomic.Bool)
 	p := newPair(t, 1, onDisk(dir), func(o *Options) {
@@ -97,18 +97,18 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	})
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	p.node.Shards[0].TestingCall((*engine.Engine).Close)
 	p.awaitCommit()
-	handed, err := p.replica.AcceptSwitchover(1, []int{0})
-	if err != nil || handed[0].KS == nil {
+	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
+	if err != nil || extracted[0].KS == nil {
 		t.Fatal("the shard was not switched over: ", err)
 	}
-	defer handed[0].KS.Close()
-	k, replica := diskManager{p.replica}, p.replica.findLocal(1)
-	replica.whenApplied(func() { k.startRewrite(replica) })
-	k.save(replica, p.topo.Load())
+	defer extracted[0].KS.Close()
+	dm, replica := diskManager{p.replica}, p.replica.findLocal(1)
+	replica.whenApplied(func() { dm.startRewrite(replica) })
+	dm.save(replica, p.topo.Load())
 
 	crashed := t.TempDir()
 	replica.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
@@ -119,12 +119,12 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 		t.Fatal("the shard is missing after a restart: ", err)
 	}
 	defer ks.Close()
-	if diff := ks.Differences(handed[0].KS, math.MaxInt); diff != "" {
+	if diff := ks.Differences(extracted[0].KS, math.MaxInt); diff != "" {
 		t.Error(diff)
 	}
 
 	durable.Store(true)
-	k.save(replica, p.topo.Load())
+	dm.save(replica, p.topo.Load())
 	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 		t.Errorf("after the checkpoint: got files %v, want one", names)
 	}
@@ -137,41 +137,42 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	p := newPair(t, 1, onDisk(dir))
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	p.awaitCommit()
-	handed, err := p.replica.AcceptSwitchover(1, []int{0})
-	if err != nil || handed[0].KS == nil {
+	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
+	if err != nil || extracted[0].KS == nil {
 		t.Fatal("the shard was not switched over: ", err)
 	}
-	defer handed[0].KS.Close()
+	defer extracted[0].KS.Close()
 	p.replica.Stop()
-	o := BaseLoader{Dir: dir, Logger: slog.Default()}
-	defer o.Close()
-	ks := o.Base(0, 1)
+	loader := BaseLoader{Dir: dir, Logger: slog.Default()}
+	defer loader.Close()
+	ks := loader.Base(0, 1)
 	if ks == nil {
 		t.Fatal("the shard is missing after a restart")
 	}
 	defer ks.Close()
-	if diff := ks.Differences(handed[0].KS, math.MaxInt); diff != "" {
+	if diff := ks.Differences(extracted[0].KS, math.MaxInt); diff != "" {
 		t.Error(diff)
 	}
 }
 
-// TestSwitchoverIsDurable verifies that a shard is only switched over once it is in the replica's files, and that these
-// are synced before it opens. Otherwise the new primary's log could survive a crash without the data that it modifies.
+// TestSwitchoverIsDurable verifies that a shard is switched over only once it is in the replica's files, and that the
+// files are synced before the shard opens. Otherwise the new primary's log could survive a crash without the data that
+// it modifies.
 func TestSwitchoverIsDurable(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) {
 		o.Disk.Policy = func() persist.Policy { return persist.EverySecond }
 	})
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	topo := *p.topo.Load()
 	topo.Epoch++
 	p.topo.Advance(&topo)
-	k, replica, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
+	dm, replica, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
 	replica.whenApplied(func() {
 		_ = replica.disk.files.Close()
 		replica.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
@@ -182,16 +183,16 @@ func TestSwitchoverIsDurable(t *testing.T) {
 	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("switchover should wait while the files lack the shard: ", err)
 	}
-	k.save(replica, p.topo.Load())
-	if k.unsavedShards(replica) != 0 || fs.Syncs() == 0 {
+	dm.save(replica, p.topo.Load())
+	if dm.unsavedShards(replica) != 0 || fs.Syncs() == 0 {
 		t.Error("the replica reported its files as saved before syncing them")
 	}
 	before := fs.Syncs()
-	handed, err := p.replica.AcceptSwitchover(1, []int{0})
+	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if handed[0].KS.Close(); fs.Syncs() == before {
+	if extracted[0].KS.Close(); fs.Syncs() == before {
 		t.Error("the shard was returned before its last changes were synced")
 	}
 }
@@ -202,39 +203,39 @@ func TestRewriteDoesNotDelaySwitchover(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()))
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	topo := *p.topo.Load()
 	topo.Self, topo.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 	topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
-	k, replica := diskManager{p.replica}, p.replica.findLocal(1)
-	for _, lacks := range []uint64{shards, 0} {
+	dm, replica := diskManager{p.replica}, p.replica.findLocal(1)
+	for _, wantUnsaved := range []uint64{shards, 0} {
 		replica.whenApplied(func() {
-			if replica.disk.completeLayout = 0; lacks > 0 {
+			if replica.disk.completeLayout = 0; wantUnsaved > 0 {
 				replica.standby.MarkUnsaved()
 			}
-			k.rewrite(replica, &topo)
+			dm.rewrite(replica, &topo)
 		})
-		if got := k.unsavedShards(replica); got != lacks {
-			t.Errorf("got %d unsaved shards, want %d", got, lacks)
+		if got := dm.unsavedShards(replica); got != wantUnsaved {
+			t.Errorf("got %d unsaved shards, want %d", got, wantUnsaved)
 		}
-		k.save(replica, &topo)
+		dm.save(replica, &topo)
 	}
 }
 
-// TestSwitchedOverReplicaIsNotReset verifies that the primary may only reset a replica once the shards switched over
-// from it are in the new primary's own data directory.
+// TestSwitchedOverReplicaIsNotReset verifies that a replica cannot be reset while it may hold the only durable copy of
+// switched-over shards. It reports epoch 0 until those shards are in the new primary's own data directory.
 func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
 	var durable atomic.Bool
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) {
 		o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() }
 	})
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
-	handed, err := p.replica.AcceptSwitchover(1, []int{0})
+	p.workUntil("the replica to be in sync", p.synced)
+	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer handed[0].KS.Close()
+	defer extracted[0].KS.Close()
 	p.replica.releaseUnneeded(p.topo.Load())
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	for _, want := range []uint64{0, p.topo.Load().Epoch} {
@@ -253,17 +254,19 @@ func TestBaseLoaderPrefersNewest(t *testing.T) {
 	}
 	for _, newest := range []*replay.State{{Shards: shardsAt(2)}, {HandedOff: shardsAt(2)}} {
 		want := cmp.Or(newest.Shards[0].KS, newest.HandedOff[0].KS)
-		o := BaseLoader{loaded: true, replicas: []*replay.State{{Shards: shardsAt(1)}, newest, {Shards: shardsAt(3)}}}
-		got := o.Base(0, 2)
+		loader := BaseLoader{
+			loaded: true, replicas: []*replay.State{{Shards: shardsAt(1)}, newest, {Shards: shardsAt(3)}},
+		}
+		got := loader.Base(0, 2)
 		if got != want {
 			t.Error("the shard was restored without its last primary's changes")
 		}
 		got.Close()
-		o.Close()
+		loader.Close()
 	}
 }
 
-// TestFailedSyncBlocksSwitchover verifies that no shard is switched over to a replica whose fsync has failed, until it
+// TestFailedSyncBlocksSwitchover verifies that after a failed fsync, no shard is switched over to the replica until it
 // has written new files.
 func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) {
@@ -271,18 +274,18 @@ func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	})
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	topo := *p.topo.Load()
 	topo.Epoch++
 	p.topo.Advance(&topo)
-	k, replica, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
+	dm, replica, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
 	replica.whenApplied(func() {
 		_ = replica.disk.files.Close()
 		replica.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
 		replica.standby.MarkUnsaved()
 	})
-	k.save(replica, &topo)
+	dm.save(replica, &topo)
 	fs.SetFail(func(op, _ string) error {
 		if op == "sync" {
 			return errors.New("input/output error")
@@ -294,14 +297,14 @@ func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("switchover should wait after a failed sync: ", err)
 	}
-	if k.unsavedShards(replica) == 0 {
+	if dm.unsavedShards(replica) == 0 {
 		t.Fatal("a replica without files counts as saved")
 	}
 	replica.whenApplied(func() { replica.disk.failedAt = replica.disk.failedAt.Add(-diskRetryDelay) })
-	temporary := topo
-	temporary.Self, temporary.Assignments = 2, []topology.Assignment{{Primary: 1, PreferredPrimary: 2}}
-	temporary.Members = []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
-	if k.saveForSwitchback(&temporary); k.unsavedShards(replica) != 0 {
+	switchbackTopo := topo
+	switchbackTopo.Self, switchbackTopo.Assignments = 2, []topology.Assignment{{Primary: 1, PreferredPrimary: 2}}
+	switchbackTopo.Members = []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
+	if dm.saveForSwitchback(&switchbackTopo); dm.unsavedShards(replica) != 0 {
 		t.Error("the replica was not saved for the switchback after the disk recovered")
 	}
 }

@@ -3,12 +3,15 @@
 //
 // On the primary, each replica is a remoteReplica with its own replicaLink. The link carries the log records (see
 // package changelog), interleaved with snapshots of the shards during a full sync (see package standby). On the
-// replica, a localReplica reads the link on an event loop that runs no commands, acknowledges frames as soon as they
-// arrive, and applies them afterwards.
+// replica, a localReplica reads the link on a dedicated event loop. It acknowledges frames as soon as they arrive and
+// applies them afterwards.
 //
 // Once a replica holds every shard, the catalog adds it to the in-sync set, which makes it eligible for promotion.
-// Invariant: the primary's output waits for a replica's acknowledgements from before it proposes adding the replica
-// until it knows that the catalog has removed it. Every in-sync replica therefore holds every acknowledged write.
+// Invariant: every in-sync replica holds every acknowledged write. To maintain it, the primary starts waiting for a
+// replica's acknowledgements before it proposes adding the replica, and stops only when it knows that the catalog has
+// removed the replica.
 //
-// A replica becomes the primary by failover (Manager.Promote) or by a planned switchover (Manager.Switchover).
+// A replica becomes the primary by failover (Manager.Promote) or by a planned switchover (Manager.Switchover). A
+// switchover can be temporary, as in a graceful restart. The old primary then remains the shards' preferred primary,
+// and a second switchover, called a switchback, returns the shards to it.
 package replication

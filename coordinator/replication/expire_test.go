@@ -11,11 +11,11 @@ import (
 // A disconnected replica is freed after its retention period even without a topology change, unless the catalog lists
 // it as in sync.
 func TestExpire(t *testing.T) {
-	for _, counted := range []bool{false, true} {
+	for _, inSync := range []bool{false, true} {
 		p := newPair(t, 1)
 		topo := *p.topo.Load()
 		topo.Self, topo.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
-		if counted {
+		if inSync {
 			topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
 		}
 		sock, _ := net.Pipe()
@@ -27,8 +27,8 @@ func TestExpire(t *testing.T) {
 			t.Fatal("the replica was freed too early")
 		}
 		replica.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
-		if p.replica.Expire(); (p.replica.findLocal(1) != nil) != counted {
-			t.Errorf("in sync: %t, but kept: %t", counted, !counted)
+		if p.replica.Expire(); (p.replica.findLocal(1) != nil) != inSync {
+			t.Errorf("in sync = %t, but replica kept = %t", inSync, !inSync)
 		}
 	}
 }

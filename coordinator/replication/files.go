@@ -20,11 +20,11 @@ import (
 )
 
 // A node with a data directory also stores its replicas on disk, each in a directory named after the primary's
-// incarnation. The files contain the frames of the link, which are written before they are acknowledged. They are read
-// after a graceful restart, and when the node is promoted but no longer has the replica in memory.
+// incarnation. The files contain the replication link's frames, each written before it is acknowledged. The node reads
+// the files after a graceful restart, and when it is promoted but no longer has the replica in memory.
 
-// promotedMarker is the name format of a file that marks a replica as promoted on this node. The name includes the log
-// position of the promotion.
+// promotedMarker is the format string for the name of a marker file, which shows that a replica was promoted on this
+// node. The argument is the log position at promotion.
 const promotedMarker = "promoted-%d"
 
 // replicaFiles holds the open files of one replica.
@@ -105,7 +105,7 @@ func (f *replicaFiles) close() error {
 	return errors.Join(f.Close(), f.fs.Close())
 }
 
-// closePromoted is like close, but first records that the replica was promoted at the given log position.
+// closePromoted records that the replica was promoted at the given log position, and closes the files. f may be nil.
 func (f *replicaFiles) closePromoted(position uint64) error {
 	if f == nil {
 		return nil
@@ -117,7 +117,8 @@ func (f *replicaFiles) closePromoted(position uint64) error {
 	return errors.Join(err, f.close())
 }
 
-// promotedAt returns the position that closePromoted recorded in a directory, and whether there is one.
+// promotedAt reports whether the replica in the directory at path was promoted, and at which log position; see
+// closePromoted.
 func promotedAt(path string) (position uint64, promoted bool) {
 	entries, _ := os.ReadDir(path) // loadFiles reports any error
 	promoted = slices.ContainsFunc(entries, func(e os.DirEntry) bool {
@@ -127,8 +128,8 @@ func promotedAt(path string) (position uint64, promoted bool) {
 	return position, promoted
 }
 
-// LoadSwitchedOver loads, from the replica of primary stored in dir, the shards that primary switched over to a
-// previous incarnation of this node. epochs maps each shard to its epoch after the switchover.
+// LoadSwitchedOver loads the shards that primary switched over to a previous incarnation of this node. It reads them
+// from the replica files in dir. epochs maps each shard to its epoch after the switchover.
 func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int]uint64) (map[int]replay.Shard, error) {
 	if !slices.Contains(StoredReplicas(dir), primary) {
 		return nil, nil
@@ -154,8 +155,8 @@ func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int
 	return found, f.close()
 }
 
-// BaseLoader finds the data that promoted shards started from, by reading the replica files. It is needed if the node
-// stopped before it had checkpointed those shards in its own data directory.
+// BaseLoader reads the replica files to find the data that promoted shards had at promotion. It is needed if the node
+// stopped before checkpointing those shards in its own data directory.
 type BaseLoader struct {
 	Dir      string // DiskOptions.Dir
 	Logger   *slog.Logger
@@ -190,7 +191,7 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 	return ks
 }
 
-// load reads one replica. Unless the replica was promoted on this node, it keeps only the shards that the primary has
+// load reads one replica. If the replica was not promoted on this node, load keeps only the shards that its primary
 // handed off.
 func (b *BaseLoader) load(path string) error {
 	until, promoted := promotedAt(path)

@@ -14,8 +14,8 @@ import (
 // fullSync sends missing shards until the replica has them all, and returns the replica's inventory.
 func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInventory, error) {
 	for {
-		// The replica may acquire a shard as soon as it receives the log record of the shard's opening, so check for
-		// open shards before requesting its inventory.
+		// The replica may create a shard as soon as it receives the shard-opened record, so check that the shards are
+		// open before requesting its inventory.
 		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
 		r.mgr.opts.Log.Flush()
 		b, err := l.request(ctx, frameGetInventory)
@@ -59,8 +59,8 @@ func (r *remoteReplica) shardsOpen() bool {
 	})
 }
 
-// missingShards returns the local shards that the replica does not hold. wait is true if more shards are about to open
-// whose data the replica will not receive completely through the log.
+// missingShards returns the local shards that the replica does not hold. wait is true if a shard that is not open yet
+// may also need a full sync.
 func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.Handle, wait bool) {
 	topo := r.mgr.opts.Topology.Load()
 	for i, s := range r.mgr.opts.Shards {
@@ -87,7 +87,7 @@ func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.H
 type syncProgress struct {
 	began              time.Time
 	shard              int           // the shard being sent
-	keysSent, keysLeft int64         // keys in the shards already sent, and in the remaining ones
+	keysSent, keysLeft int64         // keys in the completed shards and in the remaining shards
 	took               time.Duration // time spent on the shards already sent
 }
 

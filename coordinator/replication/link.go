@@ -14,18 +14,20 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// Each frame on a link is preceded by its length as a 4-byte little-endian integer. The primary sends the frames of
-// package standby and the requests below. The replica sends frameAck and frameResponse.
+// Each frame on a link is preceded by its length as a 4-byte little-endian integer. The replica sends frameAck and
+// frameResponse. The primary sends the frames of package standby and all other frames below, except frameSwitchedOver,
+// which is never sent.
 const (
 	lengthBytes = 4
-	// frameGetInventory requests the replica's shardInventory, after it has applied all earlier frames.
+	// frameGetInventory requests the replica's shardInventory. The replica responds after applying all earlier frames.
 	frameGetInventory = 64 + iota
 	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each.
 	frameAck
 	// frameResponse carries the response to a request.
 	frameResponse
 	// frameGetPosition requests the log position that the replica reached over an earlier link, or 0 if there was none.
-	// The replica resumes from there unless frameReset follows, which makes it discard its data.
+	// The replica resumes from there unless frameReset follows. frameReset makes it start over with no data and keeps
+	// the link open.
 	frameGetPosition
 	frameReset
 	// frameReload may precede frameGetPosition. It makes a replica that has restarted gracefully load its data from
@@ -34,15 +36,15 @@ const (
 	// frameTail and frameMerge carry a failover.Message, as do their responses.
 	frameTail
 	frameMerge
-	// frameGetHeadroom requests the number of additional bytes that the replica can hold, as 8 bytes. frameFree makes
-	// the replica free its data.
+	// frameGetHeadroom requests the number of additional bytes that the replica can hold, as 8 bytes. frameFree tells a
+	// replica that is short of memory to close the link and give up its data.
 	frameGetHeadroom
 	frameFree
 	// frameGetEpoch requests the epoch of the last topology that the replica applied, as 8 bytes; see
 	// diskManager.appliedEpoch.
 	frameGetEpoch
-	// frameSwitchedOver appears only in replica files. It marks the point at which this node became a shard's primary.
-	// The shard index follows as 4 bytes.
+	// frameSwitchedOver is never sent on a link. A replica writes it to its own files to mark the point at which its
+	// node became a shard's primary. The shard index follows as 4 bytes.
 	frameSwitchedOver
 	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
 	// of 0 also means that its files were synced, unless appendfsync is no.
@@ -91,13 +93,13 @@ type replicaLink struct {
 
 	sent          uint64        // total bytes sent
 	received      uint64        // bytes that the replica has acknowledged
-	silentTicks   int           // ticks since received last grew
+	silentTicks   int           // ticks since the last acknowledgement of new bytes
 	slowestAck    int           // longest recent wait for an acknowledgement, in ticks
 	decayIn       int           // ticks until slowestAck is halved
 	position      uint64        // log position that the replica has acknowledged
 	synchronous   bool          // the commit position waits for this replica
 	catchUpTarget uint64        // position that the replica must reach to count as in sync
-	caughtUp      chan struct{} // closed when it reaches catchUpTarget
+	caughtUp      chan struct{} // closed when the replica reaches catchUpTarget
 	unresponsive  chan struct{} // signaled when the replica has been silent for too long
 
 }
@@ -122,7 +124,7 @@ func (l *replicaLink) fail(err error) {
 	l.failLocked(err)
 }
 
-// failLocked is like fail, but the caller must hold l.mu.
+// failLocked closes the link with the given error, unless it has already failed. The caller must hold l.mu.
 func (l *replicaLink) failLocked(err error) {
 	if l.err != nil {
 		return
@@ -305,9 +307,9 @@ func (l *replicaLink) checkLiveness(suspected bool) {
 	}
 }
 
-// These constants limit how many ticks a replica may go without acknowledging outstanding data. A replica that is not
-// suspected to be down gets maxTimeoutTicks. A suspected one gets suspectedTimeoutTicks or three times its slowest
-// recent acknowledgement, whichever is longer, up to maxTimeoutTicks. That allows for busy machines.
+// These constants limit how many ticks a replica may go without acknowledging outstanding data. The limit is normally
+// maxTimeoutTicks. If the replica is suspected to be down, it drops to suspectedTimeoutTicks. To allow for busy
+// machines, it is then extended to three times the slowest recent acknowledgement, up to maxTimeoutTicks.
 //
 // Progress is measured in bytes, not records, because a large value takes a long time to send. Time is measured in
 // ticks, because this node may itself have been paused.
@@ -392,7 +394,7 @@ func (l *replicaLink) cause() error {
 	return l.err
 }
 
-// requestUint64 is like request, for a response that is a little-endian uint64.
+// requestUint64 sends a request and decodes the response as a little-endian uint64.
 func (l *replicaLink) requestUint64(ctx context.Context, frame byte) (uint64, error) {
 	b, err := l.request(ctx, frame)
 	switch {

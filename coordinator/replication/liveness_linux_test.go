@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// A replica whose machine does not acknowledge packets is removed as quickly as one that gossip suspects. A replica
-// that has merely stopped reading is not.
+// A replica whose machine does not acknowledge packets is removed as quickly as a replica that gossip suspects. A
+// replica that has merely stopped reading gets the longer timeout.
 func TestUnreachableMachine(t *testing.T) {
 	slowtest.Skip(t)
 	p := newPair(t, 0)
@@ -20,11 +20,11 @@ func TestUnreachableMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	ours, err := net.Dial("tcp", listener.Addr().String())
+	local, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ours.Close()
+	defer local.Close()
 	remote, err := listener.AcceptTCP()
 	if err != nil {
 		t.Fatal(err)
@@ -32,14 +32,14 @@ func TestUnreachableMachine(t *testing.T) {
 	defer remote.Close()
 	opts := p.primary.opts
 	opts.Network = NewTestNetwork(t, true)
-	l, o := newLink(opts.Network.NewWriter(ours)), &remoteReplica{mgr: New(opts)}
-	defer o.mgr.Stop()
+	l, replica := newLink(opts.Network.NewWriter(local)), &remoteReplica{mgr: New(opts)}
+	defer replica.mgr.Stop()
 	defer l.fail(errClosed)
-	o.mgr.opts.Suspected, l.synchronous = neverSuspected, true
-	o.link.Store(l)
+	replica.mgr.opts.Suspected, l.synchronous = neverSuspected, true
+	replica.link.Store(l)
 	dropped := func() bool {
 		for range suspectedTimeoutTicks + 1 {
-			o.tick()
+			replica.tick()
 		}
 		return len(l.unresponsive) > 0
 	}
@@ -56,12 +56,12 @@ func TestUnreachableMachine(t *testing.T) {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
 	l.Enqueue([]byte{frameGetInventory})
-	if p.until("the kernel to retransmit", l.sock.Retransmitting); !dropped() {
+	if p.workUntil("the kernel to retransmit", l.sock.Retransmitting); !dropped() {
 		t.Error("the unreachable replica was not removed")
 	}
 	l.synchronous = false // after removal, the replica would continue to receive the log
-	p.until("the link to fail, so that it is redialed", func() bool {
-		o.tick()
+	p.workUntil("the link to fail, so that it is redialed", func() bool {
+		replica.tick()
 		return l.cause() != nil
 	})
 }

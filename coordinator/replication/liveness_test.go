@@ -13,7 +13,7 @@ import (
 // A replica that was wrongly suspected, for example on a busy machine, gets a longer timeout afterwards, up to a limit.
 func TestAdaptiveTimeout(t *testing.T) {
 	l := &replicaLink{synchronous: true, catchUpTarget: targetReached, unresponsive: make(chan struct{}, 1)}
-	dropped := func(suspected bool) (ticks int) {
+	ticksUntilDropped := func(suspected bool) (ticks int) {
 		for l.sent++; len(l.unresponsive) == 0; ticks++ {
 			l.checkLiveness(suspected)
 		}
@@ -24,26 +24,26 @@ func TestAdaptiveTimeout(t *testing.T) {
 	for i, want := range []int{
 		suspectedTimeoutTicks + 1, 3*suspectedTimeoutTicks + 1, maxTimeoutTicks + 1, maxTimeoutTicks + 1,
 	} {
-		if got := dropped(true); got != want {
+		if got := ticksUntilDropped(true); got != want {
 			t.Errorf("%d: removed after %d ticks, want %d", i, got, want)
 		}
 	}
 	for range 10 * slowAckHalfLife { // a long period without delays
 		l.checkLiveness(true)
 	}
-	if got := dropped(true); got != suspectedTimeoutTicks+1 {
+	if got := ticksUntilDropped(true); got != suspectedTimeoutTicks+1 {
 		t.Errorf("after the timeout should have decayed: removed after %d ticks", got)
 	}
-	if got := dropped(false); got != maxTimeoutTicks+1 {
+	if got := ticksUntilDropped(false); got != maxTimeoutTicks+1 {
 		t.Errorf("not suspected: removed after %d ticks", got)
 	}
 }
 
 // The queue for a replica that does not read is bounded, and the link fails at the limit. Senders never block.
 func TestUnsentIsBounded(t *testing.T) {
-	ours, remote := net.Pipe()
+	local, remote := net.Pipe()
 	defer remote.Close()
-	l, frame := newLink(NewTestNetwork(t, true).NewWriter(ours)), make([]byte, 1<<20)
+	l, frame := newLink(NewTestNetwork(t, true).NewWriter(local)), make([]byte, 1<<20)
 	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes are queued", sent)
@@ -60,51 +60,51 @@ func TestUnsentIsBounded(t *testing.T) {
 func TestUnresponsiveLinkIsRedialed(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errUnresponsive)
-	p.until("the replica to sync over a new link", func() bool { return p.links.Load() > 1 && p.synced() })
+	p.workUntil("the replica to sync over a new link", func() bool { return p.links.Load() > 1 && p.synced() })
 }
 
-// A replica that becomes unresponsive during a request or a full sync is removed as it would be at any other time.
+// A replica that becomes unresponsive during a request or a full sync is still removed from the in-sync set.
 func TestUnresponsiveDuringRequest(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.awaitCommit()
-	p.mute.Store(true)
-	defer p.mute.Store(false)
+	p.stalled.Store(true)
+	defer p.stalled.Store(false)
 	topo := *p.topo.Load()
 	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
 	topo.Assignments[0].UnderReplicated = true
 	p.topo.Advance(&topo)
 	p.primary.ApplyTopology(&topo)
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
-	p.until("a request to be in flight", func() bool {
+	p.workUntil("a request to be in flight", func() bool {
 		idle := l.requestMu.TryLock()
 		if idle {
 			l.requestMu.Unlock()
 		}
 		return !idle
 	})
-	p.until("the replica to be removed", func() bool {
+	p.workUntil("the replica to be removed", func() bool {
 		p.primary.Tick()
 		return !p.synced()
 	})
 }
 
-// A new link does not touch the replica's data until the replica has applied the primary's topology, because it may
-// still have to take shards from that data.
+// A new link does not touch the replica's data until the replica's node has applied the primary's topology, because
+// that node may still need to promote shards from the data.
 func TestLinkWaitsForTopology(t *testing.T) {
 	p := newPair(t, 0)
 	topo := *p.topo.Load()
 	topo.Epoch++
 	p.topo.Advance(&topo)
 	p.primary.ApplyTopology(&topo)
-	p.until("a link to open", func() bool { return p.replica.findLocal(1) != nil })
+	p.workUntil("a link to open", func() bool { return p.replica.findLocal(1) != nil })
 	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() !=
 		nil {
 		t.Fatal("the link started too early")
 	}
 	p.replica.releaseUnneeded(&topo)
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// maxApplyQueue is how many bytes of frames may be queued for applying. Beyond that, reading from the link is paused.
+// maxApplyQueue is how many bytes of frames may be waiting to be applied. Beyond that, reading from the link is paused.
 const maxApplyQueue = 64 << 20
 
 // drainPauseDelay is how long a caller of whenApplied waits for the queue to drain before reading from the link is
@@ -36,28 +36,29 @@ type localReplica struct {
 	primary        topology.Replica
 	sock           LinkWriter
 	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
-	// failed holds the error that made the replica unusable, or nil.
-	failed atomic.Pointer[error]
+	// failure holds the error that made the replica unusable, or nil.
+	failure atomic.Pointer[error]
 	// memoryOnly is set from a disk error until all of the replica's shards are on disk again.
 	memoryOnly atomic.Bool
 
 	mu sync.Mutex
 
-	standby    *standby.Standby                // owned by the apply goroutine while applying is set
-	standbyRef atomic.Pointer[standby.Standby] // the same value, for memory accounting without the lock
+	standby *standby.Standby // owned by the apply goroutine while applying is set
+	// Mirrors standby, so that memory accounting can read it without the lock.
+	standbyRef atomic.Pointer[standby.Standby]
 	disk       diskState
 	tail       backlog
 
 	resumePosition uint64 // log position reached over an earlier link
 	closed         bool   // promoted or dropped; nothing more is acknowledged
 	frozen         bool   // the primary has failed; nothing more is acknowledged
-	partialBytes   int    // bytes received of an incomplete frame
+	partialBytes   int    // bytes received so far of an incomplete frame
 
 	queue        [][]byte
 	queuedBytes  int // includes the frames that are being applied
 	applying     bool
 	waiters      int       // number of callers blocked in whenApplied
-	waitingSince time.Time // when the first of them started waiting
+	waitingSince time.Time // when the first waiter started waiting
 	idle         sync.Cond
 	paused       FlowControl // non-nil while reading from the link is paused
 
@@ -73,10 +74,12 @@ func (r *localReplica) setStandby(s *standby.Standby) {
 }
 
 func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *localReplica {
-	c := &localReplica{primary: primary, sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}, mgr: mgr}
-	c.setStandby(standby.New(shard.Makers(), mgr.baseKeyspace))
-	c.idle.L = &c.mu
-	return c
+	replica := &localReplica{
+		primary: primary, sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}, mgr: mgr,
+	}
+	replica.setStandby(standby.New(shard.Makers(), mgr.baseKeyspace))
+	replica.idle.L = &replica.mu
+	return replica
 }
 
 // OnData implements LinkReader. It writes the complete frames to disk, acknowledges them, and then applies or queues
@@ -100,9 +103,10 @@ func (r *localReplica) OnData(flow FlowControl, in []byte) (used int, err error)
 	r.received += uint64(len(in) - r.partialBytes)
 	r.partialBytes = len(in) - used
 	ackErr := r.acknowledge()
-	for b := range splitFrames(in) { // even if the ack failed, because the next link resumes after these frames
+	// Apply them even if the ack failed, because the next link resumes after these frames.
+	for b := range splitFrames(in) {
 		if err := r.applyOrQueue(b); err != nil {
-			r.failed.Store(&err)
+			r.failure.Store(&err)
 			return 0, err
 		}
 	}
@@ -163,7 +167,7 @@ func (r *localReplica) applyQueued() {
 		for _, b := range frames {
 			size += len(b)
 			if err := r.applyFrame(b); err != nil {
-				r.failed.Store(&err) // a failed standby rejects all further frames
+				r.failure.Store(&err) // a failed standby rejects all further frames
 				r.sock.Disconnect()
 			}
 		}
@@ -180,7 +184,7 @@ func (r *localReplica) applyQueued() {
 }
 
 // collect frees some of the values that the primary has deleted, and reports whether more remain. It does nothing if
-// the replica is in use.
+// the replica is busy.
 func (r *localReplica) collect() (hasMore bool) {
 	if !r.mu.TryLock() {
 		return false
@@ -189,12 +193,12 @@ func (r *localReplica) collect() (hasMore bool) {
 	return !r.applying && !r.closed && r.standby.Collect()
 }
 
-// resumeFrom takes over the data, position and files of prev, the replica that was fed by an earlier link.
+// resumeFrom takes over the data, position and files of prev, the same primary's replica from an earlier link.
 func (r *localReplica) resumeFrom(prev *localReplica) {
 	if !prev.stop() {
 		return // already promoted or dropped
 	}
-	if prev.failed.Load() != nil {
+	if prev.failure.Load() != nil {
 		prev.free()
 		return
 	}
@@ -260,7 +264,7 @@ func (r *localReplica) applyFrame(b []byte) error {
 
 // OnClose implements LinkReader. The replica keeps its data.
 func (r *localReplica) OnClose(error) {
-	if err := r.failed.Load(); err != nil && !errors.Is(*err, errFull) {
+	if err := r.failure.Load(); err != nil && !errors.Is(*err, errFull) {
 		r.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", r.primary.Member, "error",
 			*err)
 	}
@@ -337,12 +341,12 @@ func (r *localReplica) extractShards(shards []int) (result map[int]replay.Shard,
 	return result, err
 }
 
-// dropMovedShards frees the shards that topo no longer assigns to the primary. This node must already have extracted
-// the shards that topo assigns to it.
+// dropMovedShards frees the shards that topo no longer assigns to the primary. Any shards that moved to this node must
+// already have been extracted.
 func (r *localReplica) dropMovedShards(topo *topology.Topology) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.applying { // not whenApplied, because this is not worth pausing the link for
+	for r.applying { // Unlike whenApplied, this wait never pauses the link, because freeing is not urgent.
 		r.idle.Wait()
 	}
 	if !r.closed {

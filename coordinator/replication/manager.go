@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Catalog is the subset of cluster.Cluster that records this node's in-sync set and its switchovers.
+// Catalog records this node's in-sync set and switchovers. See the methods of the same names on cluster.Cluster.
 type Catalog interface {
 	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
 	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
@@ -43,7 +43,7 @@ type Options struct {
 	Network Network
 	// CommandCount returns the number of commands served. A full sync slows down while it rises.
 	CommandCount func() uint64
-	// Outcomes returns the transactions that have committed on this node and that other nodes may still ask about.
+	// Outcomes returns the transactions committed on this node whose outcome other nodes may still query.
 	Outcomes func() []changelog.Saga
 	// Suspected reports whether gossip suspects that a member is down.
 	Suspected func(topology.MemberNumber) bool
@@ -74,11 +74,11 @@ type Manager struct {
 	retained map[int]retainedShard                    // shards that this node has switched over
 	// retainedBytes is the memory that updateAccounts has charged for retained.
 	retainedBytes int64
-	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is not
-	// trimmed while there are any.
+	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is trimmed
+	// only while this map is empty.
 	restarting map[topology.MemberNumber]topology.IncarnationID
-	// applied is the last topology passed to ApplyTopology. Every promotion that it assigns to this node has already
-	// happened.
+	// applied is the last topology passed to ApplyTopology. This node has completed all of its promotions in that
+	// topology.
 	applied *topology.Topology
 }
 
@@ -97,7 +97,7 @@ type Stats struct {
 	Sent, Unsent int64
 
 	FullSyncs      uint64 // shards of this node that were sent to a replica by full sync
-	Adopted        uint64 // replicas that started from the data this node held as their previous primary
+	Adopted        uint64 // shard replicas that reused data already on this node instead of a full sync
 	Resumed        uint64 // replication links that resumed from the replica's position
 	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
 	ReplicaReads   uint64 // commands served from a replica
@@ -116,7 +116,7 @@ func (mgr *Manager) Stats() Stats {
 	for _, p := range mgr.SyncProgress() {
 		st.Sent, st.Unsent = st.Sent+p.Keys, st.Unsent+p.KeysLeft
 	}
-	for _, replica := range (diskManager{mgr}).countedReplicas(mgr.opts.Topology.Load()) {
+	for _, replica := range (diskManager{mgr}).inSyncReplicas(mgr.opts.Topology.Load()) {
 		if replica.memoryOnly.Load() {
 			st.MemoryOnly = append(st.MemoryOnly, replica.primary.Member)
 		}
@@ -149,8 +149,8 @@ func (mgr *Manager) Stop() {
 	}
 	mgr.retained = nil
 	mgr.mu.Unlock()
-	for _, c := range replicas { // iteration order does not matter
-		c.drop()
+	for _, replica := range replicas { // iteration order does not matter
+		replica.drop()
 	}
 	mgr.wg.Wait()
 	mgr.opts.Network.Close()
@@ -176,7 +176,7 @@ func (mgr *Manager) CloseLinks() {
 	}
 }
 
-// selectReplicas starts replicating to the nodes that topo calls for. Replicas that are no longer wanted are kept until
+// selectReplicas starts replicating to the nodes that topo requires. Replicas that are no longer wanted are kept until
 // their replacements are in sync.
 func (mgr *Manager) selectReplicas(topo *topology.Topology) {
 	mgr.mu.Lock()
@@ -213,8 +213,9 @@ func (mgr *Manager) selectReplicas(topo *topology.Topology) {
 	}
 }
 
-// wantedReplicas returns the nodes that should receive this node's log. The value is false for a node that only
-// receives it for a switchback. For each unreachable replica, the next node in the ring is included as well.
+// wantedReplicas returns the nodes that should receive this node's log. The value is true for a regular replica, and
+// false for a preferred primary that only needs the log for a switchback. For each unreachable replica, the next node
+// in the ring is included as well.
 func wantedReplicas(topo *topology.Topology, remote map[topology.Replica]*remoteReplica) map[topology.Replica]bool {
 	wanted := map[topology.Replica]bool{}
 	if topo.LocalMember() == nil {
@@ -254,8 +255,8 @@ func (mgr *Manager) removeReplica(replica *remoteReplica) {
 // It is not freed immediately because the catalog may be about to list it.
 const disconnectedRetention = 10 * time.Second
 
-// outcomeRetention is how long a replica is kept for its transaction outcomes; see failover.HoldsOutcomes. It is far
-// longer than two failovers take.
+// outcomeRetention is how long a replica is kept only for its transaction outcomes; see failover.HoldsOutcomes. It
+// comfortably covers two consecutive failovers.
 const outcomeRetention = time.Minute
 
 // releaseUnneeded frees the replica data that is no longer needed in topo.
@@ -292,8 +293,8 @@ func (mgr *Manager) Expire() {
 	}
 }
 
-// prune frees the local replicas that can no longer be promoted, and the retained shards that no replica will build on.
-// The caller must hold mgr.mu.
+// prune frees the local replicas that can no longer be promoted, and the retained shards that can no longer serve as
+// the base of a replica. The caller must hold mgr.mu.
 func (mgr *Manager) prune(topo *topology.Topology) {
 	me := topo.LocalMember()
 	for n, prev := range mgr.retained {
@@ -328,23 +329,23 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	for _, replica := range mgr.local {
 		backlogBytes += replica.tail.size()
 	}
-	needed := mgr.opts.Log.Last()
+	oldestNeeded := mgr.opts.Log.Last()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		replica.tick()
 		if l := replica.link.Load(); l != nil {
-			needed = min(needed, l.ackedPosition())
+			oldestNeeded = min(oldestNeeded, l.ackedPosition())
 		} else if lastPosition := replica.lastPosition.Load(); lastPosition > 0 {
-			needed = min(needed, lastPosition)
+			oldestNeeded = min(oldestNeeded, lastPosition)
 		}
 	}
 	if len(mgr.restarting) == 0 && len(borrowedShards(mgr.opts.Topology.Load(), 0)) == 0 {
-		mgr.backlog.trim(needed)
+		mgr.backlog.trim(oldestNeeded)
 	}
 	return backlogBytes + mgr.backlog.size()
 }
 
-// Collect frees deleted values in the local replicas for up to budget. It works in small steps, so that the links can
-// be read in between.
+// Collect spends at most budget freeing deleted values in the local replicas. It works in small steps, so that it does
+// not delay reading from the links.
 func (mgr *Manager) Collect(budget time.Duration) {
 	mgr.mu.Lock()
 	replicas := slices.Collect(maps.Values(mgr.local))
@@ -400,13 +401,13 @@ func (mgr *Manager) AcceptSwitchover(primary topology.IncarnationID, shards []in
 	if replica == nil {
 		return nil, nil
 	}
-	handed, err := replica.extractShards(shards)
+	extracted, err := replica.extractShards(shards)
 	replica.mu.Lock()
 	f := replica.disk.files
 	replica.mu.Unlock()
-	// The base data must be durable before this node's log changes it; the next write reports any error.
+	// The shards' data must be durable before this node logs changes on top of it. The next write reports any error.
 	_ = diskManager{mgr}.flush(f)
-	return handed, err
+	return extracted, err
 }
 
 // Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and

@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A node cannot evict keys from a replica. It therefore only receives a replica that fits within its maxmemory, and
-// loses one that outgrows it. Otherwise the failure of one node could make the others run out of memory.
+// A node cannot evict keys from a replica. It therefore accepts a replica only if it fits within maxmemory, and drops a
+// replica that outgrows that limit. Otherwise the failure of one node could make the others run out of memory.
 
 // minGrowthAllowance is how many bytes a replica may always grow while its node is full; see growthBaseline.exceeded.
 const minGrowthAllowance = 16 << 20
@@ -30,9 +30,10 @@ type Memory struct {
 	Node *engine.Memory
 }
 
-// accounts returns where the memory of a replica is charged. The replica counts as data if the topology places it on
-// this node. Otherwise it is in transit: it is only kept until its replacement is in sync or its shards have been
-// promoted, and evicting keys for it would be a permanent loss for a temporary need.
+// accounts returns the accounts to charge for the replica's memory. The replica counts as data if the topology places
+// it on this node. Otherwise it counts as in transit, because it is kept only until its replacement is in sync or its
+// shards have been promoted. Memory in transit does not cause eviction, since keys would be lost permanently to meet a
+// temporary need.
 func (r *localReplica) accounts() replay.Accounts {
 	node, topo := r.mgr.opts.Memory.Node, r.mgr.opts.Topology.Load()
 	if node == nil {
@@ -62,28 +63,30 @@ func (mgr *Manager) updateAccounts() {
 	mgr.retainedBytes = retained
 }
 
-// FreeDeleted frees a bounded part of the deleted values in this node's replicas, and reports whether calling it again
-// can free more. It does not block, so that an event loop can call it before it refuses a write or evicts a key.
+// FreeDeleted frees a bounded batch of deleted values in this node's replicas, and reports whether another call may
+// free more. It never blocks, so an event loop can call it before refusing a write or evicting a key.
 func (mgr *Manager) FreeDeleted() (hasMore bool) {
 	if !mgr.mu.TryLock() {
 		return true
 	}
 	replicas := slices.Collect(maps.Values(mgr.local))
 	mgr.mu.Unlock()
-	for _, c := range replicas {
-		if !c.mu.TryLock() {
+	for _, replica := range replicas {
+		if !replica.mu.TryLock() {
 			hasMore = true
 			continue
 		}
-		hasMore = !c.applying && !c.closed && c.standby.Collect() || hasMore
-		c.mu.Unlock()
+		hasMore = !replica.applying && !replica.closed && replica.standby.Collect() || hasMore
+		replica.mu.Unlock()
 	}
 	return hasMore
 }
 
-// checkHeadroom returns errFull unless the replica has enough memory for the given shards. If margin is set, it
-// requires an extra eighth.
-func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards []*shard.Handle, margin bool) error {
+// checkHeadroom returns errFull unless the replica has enough memory for the given shards. If withMargin is set, it
+// requires an extra eighth of their size.
+func checkHeadroom(
+	ctx context.Context, r *remoteReplica, l *replicaLink, shards []*shard.Handle, withMargin bool,
+) error {
 	switch {
 	case len(shards) == 0 || r.switchbackOnly: // a preferred primary has held these shards before
 		return nil
@@ -94,7 +97,7 @@ func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards
 	for _, s := range shards {
 		need += s.UsedMemory()
 	}
-	if margin {
+	if withMargin {
 		need += need / 8
 	}
 	headroom, err := l.requestUint64(ctx, frameGetHeadroom)
@@ -104,25 +107,25 @@ func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards
 	return err
 }
 
-// growthBaseline is the size in bytes of this node's shards when a replica's node became full, or 0 if that node is not
-// full.
+// growthBaseline is the size in bytes that this node's shards had when the replica's node reached maxmemory. It is 0
+// while the replica's node has headroom.
 type growthBaseline int64
 
 // exceeded reports whether this node's shards have grown by more than an eighth since the replica's node became full.
-// Until then the replica is kept, because its node may be full due to its own keys or a lowered limit.
+// The replica is not dropped before then, because the cause may be that node's own keys or a lowered maxmemory.
 func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 	if r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
 		*g = 0
 		return false
 	}
-	now := growthBaseline(1)
+	size := growthBaseline(1)
 	for _, s := range r.mgr.opts.Shards {
-		now += growthBaseline(s.Stats().Resident.Load())
+		size += growthBaseline(s.Stats().Resident.Load())
 	}
 	if *g == 0 {
-		*g = now
+		*g = size
 	}
-	return now-*g > max(*g/8, minGrowthAllowance)
+	return size-*g > max(*g/8, minGrowthAllowance)
 }
 
 // warnFull logs that the replica is short of memory. It does not log again until the replica has been back in sync.

@@ -11,7 +11,7 @@ import (
 type Network interface {
 	// NewWriter returns the writer for sock. It must be called before Adopt.
 	NewWriter(sock net.Conn) LinkWriter
-	// Adopt takes ownership of sock, even if it fails, and passes the socket's input to r.
+	// Adopt passes the socket's input to r. It takes ownership of sock even if it returns an error.
 	Adopt(sock net.Conn, r LinkReader) error
 	// Close closes all adopted sockets, and waits until their readers have been notified.
 	Close()

@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// This file adapts replicas and links to the interfaces of package failover. A failover.Message is rare, so it is
-// encoded as JSON. An empty response is a refusal.
+// This file adapts replicas and links to the interfaces of package failover. Failovers are rare, so a failover.Message
+// is simply encoded as JSON. An empty response means that the request was refused.
 
 const (
 	// maxTail is how many bytes of recent log records a replica keeps, so that it can bring other replicas up to date
@@ -41,7 +41,8 @@ func (mgr *Manager) Promote(primary topology.IncarnationID) (state *replay.State
 	return failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks())
 }
 
-// promoteFromDisk is like Promote, for a replica that a previous incarnation of this node left on disk.
+// promoteFromDisk promotes a replica that a previous incarnation of this node left on disk. It returns nil if there is
+// none.
 func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
 	epochs := failover.PromotedShards(topo, primary, 0)
 	i := slices.IndexFunc(topo.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
@@ -89,8 +90,8 @@ func (p promoter) survivorLinks() failover.Links {
 	return links
 }
 
-// handleReconcile answers a promotion candidate's request on behalf of a surviving replica. replica is this node's
-// replica of the candidate, and the call runs on its apply goroutine.
+// handleReconcile responds to a promotion candidate's request when this node is a surviving replica. The argument
+// replica is this node's replica of the candidate, and the call runs on that replica's apply goroutine.
 func (p promoter) handleReconcile(replica *localReplica, kind byte, request []byte) []byte {
 	var msg failover.Message
 	if json.Unmarshal(request, &msg) != nil || msg.Failed == replica.primary.IncarnationID {

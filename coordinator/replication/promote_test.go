@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// failoverFixture has a primary that fails, a promotion candidate that holds its log, and a surviving replica that
-// holds the logs of both.
+// failoverFixture has three nodes: a primary that fails, a promotion candidate that holds the primary's log, and a
+// surviving replica that holds both of their logs.
 type failoverFixture struct {
 	*pair
 	candidate, survivor *Manager
@@ -35,8 +35,8 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 	return l
 }
 
-// newFailoverFixture returns a fixture whose primary has failed before its last records reached one replica. behind
-// selects that replica: 0 for the candidate and 1 for the survivor.
+// newFailoverFixture returns a fixture in which the primary has failed and one replica is missing its last records.
+// behind selects that replica: 0 for the candidate and 1 for the survivor.
 func newFailoverFixture(t *testing.T, behind int) *failoverFixture {
 	r := &failoverFixture{pair: newPair(t, 0)}
 	r.assign(1, 1, 0)
@@ -65,12 +65,14 @@ func newFailoverFixture(t *testing.T, behind int) *failoverFixture {
 }
 
 // assign makes a member the primary of all shards, and switches the topology to that member's view.
-func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
+func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, promotedFrom topology.IncarnationID) {
 	topo := *r.topo.Load()
 	topo.Epoch, topo.Self, topo.ReplicationFactor = topo.Epoch+1, primary, 3
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: primary, SourceLog: promoted}}
+	topo.PreviousIncarnations = []topology.PreviousIncarnation{
+		{IncarnationID: 1, Member: primary, SourceLog: promotedFrom},
+	}
 	a := topology.Assignment{
-		Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true,
+		Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promotedFrom, UnderReplicated: true,
 	}
 	a.SurvivingReplicas[0] = 3
 	topo.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
@@ -81,22 +83,22 @@ func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, pr
 // sync, whichever of the two had more of the failed primary's log.
 func TestSurvivorCanBePromoted(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		behind int
-		shares bool
+		name     string
+		behind   int
+		promoted bool
 	}{{"candidate is behind", 0, true}, {"survivor is behind", 1, true}, {"candidate fails immediately", 0, false}} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFailoverFixture(t, c.behind)
-			if r.assign(2, 2, 1); c.shares {
-				all, err := r.candidate.Promote(1)
+			if r.assign(2, 2, 1); c.promoted {
+				state, err := r.candidate.Promote(1)
 				if errors.Is(r.link.cause(), errUnresponsive) {
 					t.Skip("the machine is too busy")
 				}
-				if err != nil || r.link.cause() != nil || len(all.Prepared) != len(r.node.Prepared()) {
+				if err != nil || r.link.cause() != nil || len(state.Prepared) != len(r.node.Prepared()) {
 					t.Fatal(err, r.link.cause())
 				}
-				all.Prepared = nil // they have been aborted by the time of the comparison
-				defer r.compare(all, nil)
+				state.Prepared = nil // they have been aborted by the time of the comparison
+				defer r.compare(state, nil)
 			}
 			r.assign(3, 3, 2)
 			r.compare(r.survivor.Promote(2))
@@ -104,8 +106,9 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 	}
 }
 
-// TestOutcomesSurviveTwoFailovers covers a node without shards, which has no surviving replicas. If its successor fails
-// immediately, the next one must still know its committed transactions.
+// TestOutcomesSurviveTwoFailovers covers the failure of a node without shards, which therefore has no surviving
+// replicas. If its successor also fails immediately, the next successor must still know the first node's committed
+// transactions.
 func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 	r := newPair(t, 0)
 	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
@@ -131,8 +134,8 @@ func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 		SourceLog: 2},
 		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
 	r.topo.Advance(&topo)
-	all, err := r.replica.Promote(2)
-	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
-		t.Fatalf("%+v, %v", all, err)
+	state, err := r.replica.Promote(2)
+	if id.InheritedFrom = 1; err != nil || len(state.Outcomes) != 1 || state.Outcomes[0].Saga != id {
+		t.Fatalf("%+v, %v", state, err)
 	}
 }

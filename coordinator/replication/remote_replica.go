@@ -20,8 +20,8 @@ type remoteReplica struct {
 	mgr    *Manager
 	id     topology.Replica
 	member topology.Member
-	// switchbackOnly is set if the node is not a regular replica, and only receives the log in order to take back the
-	// shards for which it is the preferred primary.
+	// switchbackOnly is set if the node is a preferred primary but not a regular replica. It receives the log only so
+	// that its shards can be switched back to it.
 	switchbackOnly  bool
 	cancel          context.CancelFunc
 	topologyChanged chan struct{} // signaled when the topology changes
@@ -39,7 +39,7 @@ type remoteReplica struct {
 // States of a remoteReplica.
 const (
 	stateIdle    int32 = iota // not connected, or receiving the log only for a switchback
-	stateDialing              // being dialed, or the last dial failed
+	stateDialing              // a dial is in progress, or the last dial failed
 	stateSyncing              // catching up, by full sync if necessary
 	stateInSync               // holds all shards and is in the catalog's in-sync set
 )
@@ -49,8 +49,8 @@ const (
 	// maxBackoffFactor times its initial value.
 	defaultRetryDelay = 100 * time.Millisecond
 	maxBackoffFactor  = 50
-	// unreachableTicks is the number of ticks without a response after which another member is added as a replica. A
-	// node that has really failed is marked down by then.
+	// unreachableTicks is the number of ticks without a response after which another member is added as a replica. It
+	// is long enough that a crashed node is marked down first.
 	unreachableTicks = 50
 	// pollInterval is the delay between checks while waiting for a replica or for the topology to change.
 	pollInterval = 20 * time.Millisecond
@@ -103,7 +103,7 @@ func (r *remoteReplica) tick() {
 		received, outstanding := l.ackedBytes()
 		silent, r.lastAcked = outstanding && received == r.lastAcked, received
 		l.checkLiveness(r.mgr.opts.Suspected(r.id.Member) || l.sock.Retransmitting())
-		// TCP backs off to two minutes between retries, so redialing recovers sooner.
+		// TCP backs off to two minutes between retransmissions, so it is faster to close the link and redial.
 		if l.sock.Unreachable() {
 			l.fail(errUnresponsive)
 		}
@@ -197,8 +197,8 @@ func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
 	return err
 }
 
-// syncAndMaintain brings the replica in sync and maintains it for as long as it responds. added reports whether the
-// replica was proposed for the in-sync set, in which case it has been removed again on return.
+// syncAndMaintain brings the replica in sync and maintains it until it fails or ctx is done. added reports whether the
+// replica may have joined the in-sync set. If so, syncAndMaintain removes it from the set before returning.
 func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (added bool, err error) {
 	began := time.Now()
 	r.state.Store(stateSyncing)
@@ -277,11 +277,11 @@ func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topolog
 // maintain serves an in-sync replica until it fails or ctx is done. It handles topology changes and switchover
 // requests, compares digests, and expires old transaction outcomes.
 func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
-	relogged := uint64(0)
-	expiry := time.NewTicker(outcomeExpiryInterval)
-	defer expiry.Stop()
-	compare := time.NewTicker(digestInterval)
-	defer compare.Stop()
+	reloggedUpTo := uint64(0)
+	expiryTicker := time.NewTicker(outcomeExpiryInterval)
+	defer expiryTicker.Stop()
+	digestTicker := time.NewTicker(digestInterval)
+	defer digestTicker.Stop()
 	slot, baseline := rand.IntN(topology.SlotCount), growthBaseline(0)
 	if err := r.switchBack(ctx, l); err != nil {
 		return err
@@ -303,7 +303,7 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 			if req.done <- err; l.cause() != nil {
 				return l.cause()
 			}
-		case <-compare.C:
+		case <-digestTicker.C:
 			if baseline.exceeded(r) {
 				return errFull
 			}
@@ -311,23 +311,23 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 				standby.SendDigest(r.mgr.opts.Shards[topo.Shard(uint16(slot))], slot, r.mgr.opts.Log, l)
 			}
 			slot = (slot + 1) % topology.SlotCount
-		case <-expiry.C:
+		case <-expiryTicker.C:
 			r.wake() // retry replicatePromoted, in case the replica has memory headroom now
 			log := r.mgr.opts.Log
-			if from := log.Last(); from != relogged {
+			if from := log.Last(); from != reloggedUpTo {
 				for _, id := range r.mgr.opts.Outcomes() {
 					log.RewriteCommit(id)
 				}
 				log.Flush()
 				standby.SendExpireOutcomes(from, l)
-				relogged = log.Last()
+				reloggedUpTo = log.Last()
 			}
 		}
 	}
 }
 
-// replicatePromoted sends the replica the under-replicated shards that were promoted on this node. Once all replicas
-// hold them, it marks them as replicated in the catalog.
+// replicatePromoted sends the replica any shards that are under-replicated after their promotion on this node. Once all
+// replicas hold a shard, the shard is marked as replicated in the catalog.
 func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) error {
 	topo := r.mgr.opts.Topology.Load()
 	underReplicated := func(a topology.Assignment) bool {
@@ -341,7 +341,7 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 		r.warnFull()
 		return nil
 	}
-	// It counts as a surviving replica until the others hold the shards too.
+	// Record the replica's shards now, so that it counts as a surviving replica while the other replicas catch up.
 	if err == nil && topo.ReplicationFactor > 2 {
 		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 	}
@@ -361,7 +361,8 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 	return r.mgr.opts.Catalog.MarkReplicated(ctx, replicated)
 }
 
-// onAllReplicas reports whether every replica that may be in the in-sync set holds the shard at the given epoch.
+// onAllReplicas reports whether every synchronous replica holds the shard at the given epoch. The synchronous replicas
+// include all replicas that may be in the in-sync set.
 func (mgr *Manager) onAllReplicas(shard int, epoch uint64) bool {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()

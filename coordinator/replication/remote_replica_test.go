@@ -34,7 +34,7 @@ type pair struct {
 	primary *Manager
 	replica *Manager
 	breaks  chan int64  // for each upcoming link, the number of bytes after which it breaks
-	mute    atomic.Bool // the replica receives nothing
+	stalled atomic.Bool // while set, the replica receives nothing
 	links   atomic.Int64
 
 	mu                 sync.Mutex
@@ -78,7 +78,7 @@ type faultyConn struct {
 }
 
 func (c *faultyConn) Write(b []byte) (int, error) {
-	for c.pair.mute.Load() {
+	for c.pair.stalled.Load() {
 		time.Sleep(time.Millisecond)
 	}
 	if left := c.left.Load(); left > 0 {
@@ -171,8 +171,8 @@ func (p *pair) work(limit int) {
 	p.node.Log.Flush()
 }
 
-// until keeps running the workload until the condition holds.
-func (p *pair) until(desc string, cond func() bool) {
+// workUntil keeps running the workload until the condition holds.
+func (p *pair) workUntil(desc string, cond func() bool) {
 	p.t.Helper()
 	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -196,18 +196,18 @@ func (p *pair) promoteAndCompare() {
 }
 
 // compare checks that a replica's state matches the primary's.
-func (p *pair) compare(all *replay.State, err error) {
+func (p *pair) compare(state *replay.State, err error) {
 	p.t.Helper()
-	if err != nil || all == nil {
+	if err != nil || state == nil {
 		p.t.Fatal("no replica state: ", err)
 	}
-	defer all.Close()
-	if n := len(p.node.Prepared()); n != len(all.Prepared) {
-		p.t.Errorf("got %d prepared sagas, want %d", len(all.Prepared), n)
+	defer state.Close()
+	if n := len(p.node.Prepared()); n != len(state.Prepared) {
+		p.t.Errorf("got %d prepared sagas, want %d", len(state.Prepared), n)
 	}
 	p.node.DecideAll(false)
 	for i, c := range p.node.Clients {
-		if diff := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); diff != "" {
+		if diff := c.Engine.KS.Differences(state.Shards[i].KS, math.MaxInt); diff != "" {
 			p.t.Fatalf("shard %d: %s", i, diff)
 		}
 	}
@@ -232,7 +232,7 @@ func TestInSyncReplicaIsComplete(t *testing.T) {
 			p := newPair(t, seed)
 			p.work(3000)
 			p.primary.ApplyTopology(p.topo.Load())
-			p.until("the replica to be in sync", p.synced)
+			p.workUntil("the replica to be in sync", p.synced)
 			p.work(2000)
 			p.awaitCommit()
 			p.promoteAndCompare()
@@ -240,7 +240,7 @@ func TestInSyncReplicaIsComplete(t *testing.T) {
 	}
 }
 
-// TestBrokenLinks breaks links at random points. Nothing may be committed that an in-sync replica lacks, and the final
+// TestBrokenLinks breaks links at random points. An in-sync replica must hold every committed change, and the final
 // link must produce a complete replica.
 func TestBrokenLinks(t *testing.T) {
 	slowtest.Skip(t)
@@ -251,19 +251,19 @@ func TestBrokenLinks(t *testing.T) {
 		p.breaks <- 1 + p.node.Rand.Int64N(1<<(5+n/2))
 	}
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to sync over an intact link", func() bool { return p.synced() && p.links.Load() > links })
+	p.workUntil("the replica to sync over an intact link", func() bool { return p.synced() && p.links.Load() > links })
 	p.awaitCommit()
 	p.promoteAndCompare()
 }
 
-// TestUnresponsiveReplica verifies that commits wait for an unresponsive in-sync replica until the catalog has removed
-// it.
+// TestUnresponsiveReplica verifies that commits wait for an unresponsive replica until the catalog has removed it from
+// the in-sync set.
 func TestUnresponsiveReplica(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.awaitCommit()
-	p.mute.Store(true)
+	p.stalled.Store(true)
 	p.work(100)
 	p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
 	p.node.Log.Flush()
@@ -282,8 +282,8 @@ func TestUnresponsiveReplica(t *testing.T) {
 		t.Fatal("records were committed without the replica while it was in the in-sync set")
 	}
 	p.work(1000)
-	p.mute.Store(false)
-	p.until("the replica to be in sync again", p.synced)
+	p.stalled.Store(false)
+	p.workUntil("the replica to be in sync again", p.synced)
 	if p.links.Load() != 1 {
 		t.Error("the replica was reconnected instead of catching up")
 	}
@@ -291,12 +291,12 @@ func TestUnresponsiveReplica(t *testing.T) {
 	p.promoteAndCompare()
 }
 
-// TestLargeValue verifies that a value of many megabytes arrives intact, and that its transfer does not count as
-// silence.
+// TestLargeValue verifies that a value of many megabytes arrives intact, and that the replica is not considered
+// unresponsive during the transfer.
 func TestLargeValue(t *testing.T) {
 	p := newPair(t, 1)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	const tries = 50 // this goroutine may not be scheduled often enough during one transfer
@@ -329,32 +329,32 @@ func TestParseInventory(t *testing.T) {
 	if _, err := parseInventory(make([]byte, 17)); err == nil {
 		t.Error("a 17-byte inventory was accepted")
 	}
-	h, err := parseInventory(
+	inventory, err := parseInventory(
 		slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
-	if err != nil || h.epochs[0] != 7 || !h.importing[1] {
-		t.Error(h, err)
+	if err != nil || inventory.epochs[0] != 7 || !inventory.importing[1] {
+		t.Error(inventory, err)
 	}
 }
 
-// TestLinksResume verifies that after a link breaks, the next one resumes from the replica's position without a full
+// TestLinksResume verifies that after a link breaks, the next link resumes from the replica's position without a full
 // sync.
 func TestLinksResume(t *testing.T) {
 	for seed := range uint64(6) {
 		p := newPair(t, seed)
 		p.work(1000)
 		p.primary.ApplyTopology(p.topo.Load())
-		p.until("the replica to be in sync", p.synced)
+		p.workUntil("the replica to be in sync", p.synced)
 		const breaks = 8
 		for n := range breaks {
 			p.work(300)
 			p.primary.Tick()
 			before := p.primary.Stats()
 			p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
-			p.until("a new link to resume", func() bool {
+			p.workUntil("a new link to resume", func() bool {
 				return p.primary.Stats().Resumed > before.Resumed && p.synced()
 			})
-			if now := p.primary.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
-				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
+			if stats := p.primary.Stats(); stats.FullSyncs != shards || stats.ResumeFailures != 0 {
+				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, stats)
 			}
 		}
 		p.awaitCommit()

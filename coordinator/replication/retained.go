@@ -19,8 +19,8 @@ type retainedShard struct {
 	at    time.Time
 }
 
-// Retain takes ownership of the data of a shard that this node has switched over. epoch is the shard's last epoch on
-// this node. The data is freed if this node will not be replicating the shard.
+// Retain takes ownership of a shard's data after this node has switched the shard over. epoch is the shard's last epoch
+// on this node. The data is freed unless this node is the shard's preferred primary or a replica of its new primary.
 func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
@@ -36,12 +36,12 @@ func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	mgr.retained[shard] = retainedShard{epoch, ks, time.Now()}
 }
 
-// retainedShardTimeout is how long a replica waits for this node to learn that it has switched a shard over.
+// retainedShardTimeout is how long baseKeyspace waits for this node to learn that it has switched a shard over.
 const retainedShardTimeout = time.Second
 
 // baseKeyspace returns the data that a switched-over shard had at the given epoch, or nil if this node does not have
-// it. It is the callback that replay.Replay uses for that purpose. It may wait, because the new primary's log can
-// arrive before this node learns of the switchover.
+// it. A local replica calls it to get the base on which it replays the new primary's log. It may block, because that
+// log can arrive before this node learns of the switchover.
 func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil &&
 		time.Now().Before(end); time.Sleep(time.Millisecond) {
@@ -64,8 +64,8 @@ func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	return nil
 }
 
-// baseFromOtherReplica is like baseKeyspace, for a switchover between two other nodes when this node is a replica of
-// both. It takes the shard from the replica of the old primary. wait is true if the data may become available soon.
+// baseFromOtherReplica takes a shard's base data from this node's replica of the old primary. It handles a switchover
+// between two other nodes when this node is a replica of both. wait is true if the data may become available soon.
 func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
 	topo := mgr.opts.Topology.Load()
 	if topo.ReplicationFactor <= 2 || topo.LocalMember() == nil {
@@ -83,7 +83,8 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 	if replica.applying || replica.closed {
 		return nil, !replica.closed
 	}
-	s, err := replica.standby.Detach(shard) // complete, because the log was committed before the switchover
+	// The shard is complete, because the log was committed before the switchover.
+	s, err := replica.standby.Detach(shard)
 	if s.KS == nil || err != nil {
 		return nil, false
 	}

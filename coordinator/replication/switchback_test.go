@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A shard whose preferred primary is a third node is included in a full sync once it is no longer marked
-// under-replicated, because the catalog accepts no replica without it.
+// A full sync must include a shard that is being served for a third node, its preferred primary, unless the shard is
+// marked under-replicated. The catalog would otherwise reject the replica as incomplete.
 func TestBorrowedShardIsSynced(t *testing.T) {
 	p := newPair(t, 1)
 	topo := *p.topo.Load()
@@ -16,7 +16,7 @@ func TestBorrowedShardIsSynced(t *testing.T) {
 	p.replica.releaseUnneeded(&topo)
 	p.work(1000)
 	p.primary.ApplyTopology(&topo)
-	p.until("the replica to be in sync", p.synced)
+	p.workUntil("the replica to be in sync", p.synced)
 	p.awaitCommit()
 	if !t.Failed() {
 		p.promoteAndCompare()

@@ -16,15 +16,15 @@ import (
 // the meantime.
 
 const (
-	// sealTimeout is how long a switchover blocks clients while it waits for running transactions. After that it gives
-	// up and the shard resumes serving.
+	// sealTimeout is how long a switchover blocks clients while waiting for running transactions. After that, the
+	// switchover is abandoned and the shard resumes serving.
 	sealTimeout = 50 * time.Millisecond
 	// catchUpTimeout is how long a replica may take to apply the last changes before a switchover.
 	catchUpTimeout = 500 * time.Millisecond
 	// flushTimeout is how long a replica may take to sync its files before a switchover.
 	flushTimeout = 5 * time.Second
 	// reverseLinkTimeout is how long a switchback waits for this node to become an in-sync replica of the preferred
-	// primary. If it is one, the shards' local data can be reused as the replica.
+	// primary. This node can then keep the shards' data as its replica and avoid a full sync.
 	reverseLinkTimeout = time.Second
 )
 
@@ -72,7 +72,7 @@ func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber
 // member that appears to have failed.
 func (mgr *Manager) FailoverPending() bool {
 	topo := mgr.opts.Topology.Load()
-	return slices.ContainsFunc(diskManager{mgr}.countedReplicas(topo), func(replica *localReplica) bool {
+	return slices.ContainsFunc(diskManager{mgr}.inSyncReplicas(topo), func(replica *localReplica) bool {
 		n := replica.primary.Member
 		return isInSync(topo, replica) && len(topo.InSyncReplicas(n)) == 1 &&
 			(replica.disconnectedFor(0) || mgr.opts.Suspected(n) || topo.Member(n).State == topology.Down) &&
@@ -80,7 +80,7 @@ func (mgr *Manager) FailoverPending() bool {
 	})
 }
 
-// serveSwitchback serves a switchback-only replica. It returns the replica's shards to it, and runs until the link
+// serveSwitchback switches shards back to a preferred primary that is not a regular replica. It runs until the link
 // closes or ctx is cancelled.
 func (r *remoteReplica) serveSwitchback(ctx context.Context, l *replicaLink) error {
 	for {
@@ -97,8 +97,8 @@ func (r *remoteReplica) serveSwitchback(ctx context.Context, l *replicaLink) err
 	}
 }
 
-// borrowedShards returns the shards that this node serves on behalf of the given preferred primary, or of any preferred
-// primary if that is 0.
+// borrowedShards returns the shards that this node serves on behalf of the given preferred primary. If preferred is 0,
+// it matches any preferred primary.
 func borrowedShards(topo *topology.Topology, preferred topology.MemberNumber) (shards []int) {
 	for i, a := range topo.Assignments {
 		if a.Primary == topo.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
@@ -108,7 +108,8 @@ func borrowedShards(topo *topology.Topology, preferred topology.MemberNumber) (s
 	return shards
 }
 
-// switchBack returns the shards whose preferred primary is this replica, once the replica has caught up on them.
+// switchBack hands shards back to this replica if it is their preferred primary. It first waits for the replica to
+// catch up.
 func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 	for attempts, began := 0, time.Now(); ; attempts++ {
 		topo := r.mgr.opts.Topology.Load()
@@ -171,8 +172,9 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes 
 	return err
 }
 
-// awaitTopology waits until the replica has applied this node's current topology and made the result durable. Until
-// then its replica data may be the only copy of shards that were switched over to it, and must not be reset or freed.
+// awaitTopology waits until the replica's node has applied this node's current topology and made any promoted shards
+// durable. Until then, the replica may hold the only copy of shards that were switched over to its node, so it must not
+// be reset or freed.
 func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error {
 	for topo := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
 		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= topo.Epoch {
@@ -181,11 +183,11 @@ func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error 
 	}
 }
 
-// awaitSaved waits until the replica's files hold all its shards and are synced, or until wanted returns false. If the
-// replica was a shard's previous primary, that shard starts from data in its memory, which is not in these files yet.
-// Without this wait, the shard would be lost if the replica crashed between the switchover and its first checkpoint.
-func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted func() bool) error {
-	for wanted() {
+// awaitSaved waits until the replica's files hold all its shards and are synced, or until stillNeeded returns false. A
+// replica that was a shard's previous primary starts from data in its memory, which is not in the files yet. Without
+// this wait, the shard would be lost if the replica crashed between the switchover and its first checkpoint.
+func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, stillNeeded func() bool) error {
+	for stillNeeded() {
 		reqCtx, cancel := context.WithTimeoutCause(ctx, flushTimeout, errUnresponsive)
 		unsaved, err := l.requestUint64(reqCtx, frameGetUnsaved)
 		if cancel(); err != nil || unsaved == 0 {
@@ -210,9 +212,9 @@ func (req switchoverRequest) run(ctx context.Context, r *remoteReplica, l *repli
 	return r.switchover(req.ctx, l, req.shards, req.temporary)
 }
 
-// awaitCatchUp waits until the replica has applied all changes to the given shards at the given epochs, and the whole
-// log so far is committed. Without the commit, the new primary could expose its part of a transaction whose other parts
-// can still be lost.
+// awaitCatchUp waits until the replica has applied all changes to the given shards at the given epochs, and the log is
+// committed up to its current end. Without the commit, the new primary could expose one part of a transaction while the
+// other parts could still be lost.
 func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs []topology.StoredShard) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
 	defer cancel()

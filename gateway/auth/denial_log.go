@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// A new entry is merged with an identical one that is among the last mergeDepth entries and at most
+	// Add merges a new entry with an identical one if that entry is among the last mergeDepth entries and is at most
 	// mergeWindowMillis old.
 	mergeDepth        = 10
 	mergeWindowMillis = 60_000
@@ -23,7 +23,7 @@ type LogEntry struct {
 	Denial
 	Count  int64
 	At     int64  // time of the latest occurrence, in Unix milliseconds
-	Client string // CLIENT LIST line of the latest client to be denied
+	Client string // CLIENT LIST line of the most recently denied client
 }
 
 // DenialLog holds the most recent denials. The zero value is an empty log, and a DenialLog is safe for concurrent use.

@@ -13,8 +13,8 @@ const (
 	failureWindow = time.Minute
 	// maxAddresses limits the number of tracked addresses. At the limit, a new address evicts an arbitrary one.
 	maxAddresses = 10_000
-	// hostBits is the length of the IPv6 prefix that usually belongs to a single machine.
-	hostBits = 64
+	// hostPrefixBits is the length of the IPv6 prefix that usually belongs to a single host.
+	hostPrefixBits = 64
 )
 
 // LoginLimiter limits the rate at which passwords can be guessed. Repeating the same wrong password counts only once,
@@ -27,7 +27,7 @@ type LoginLimiter struct {
 
 type failures struct {
 	since  time.Time
-	hashes []uint64 // one hash per distinct user name and password
+	hashes []uint64 // one hash per distinct pair of user name and password
 }
 
 var seed = maphash.MakeSeed()
@@ -37,12 +37,12 @@ var seed = maphash.MakeSeed()
 func addressPrefix(remote string) netip.Prefix {
 	addr, _ := netip.ParseAddrPort(remote)
 	ip := addr.Addr().Unmap()
-	p, _ := ip.Prefix(min(ip.BitLen(), hostBits))
+	p, _ := ip.Prefix(min(ip.BitLen(), hostPrefixBits))
 	return p
 }
 
-// Blocked reports whether logins from remote ("ip:port") are blocked because that address has tried limit distinct
-// wrong passwords within failureWindow. A limit of 0 disables blocking.
+// Blocked reports whether logins from remote ("ip:port") are blocked. An address is blocked once its number of distinct
+// wrong passwords within failureWindow reaches limit. A limit of 0 disables blocking.
 func (l *LoginLimiter) Blocked(remote string, limit int, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,7 +28,8 @@ func TestLoginLimiterBlocksByAddress(t *testing.T) {
 	}
 }
 
-// An attempt that overlaps with the one that reaches the limit must not reveal whether its password was correct.
+// If a concurrent attempt reaches the limit while a password is being verified, the result of that verification must
+// not be revealed.
 func TestOverlappingAttemptsCannotExceedTheLimit(t *testing.T) {
 	const remote = "127.0.0.1:1"
 	for _, correct := range []bool{false, true} {

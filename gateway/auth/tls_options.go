@@ -137,7 +137,8 @@ var cipherSuites = map[string]uint16{
 	"ECDHE-RSA-CHACHA20-POLY1305":   tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// These are the OpenSSL cipher groups that include all of cipherSuites, and those that include none of them.
+// fullCipherGroups lists the OpenSSL cipher groups that include every entry of cipherSuites. emptyCipherGroups lists
+// the groups that include none.
 var (
 	fullCipherGroups  = strings.Fields("DEFAULT HIGH ALL ECDHE EECDH")
 	emptyCipherGroups = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 " +

@@ -22,8 +22,7 @@ type TLSSource struct {
 	loadedAt      time.Time  // time of the last load attempt
 }
 
-// NewTLSSource loads the initial configuration and returns a TLSSource. It fails with the *TLSError from
-// TLSOptions.Load.
+// NewTLSSource loads the initial configuration and returns a TLSSource. Any error is a *TLSError.
 func NewTLSSource(o TLSOptions, log *slog.Logger) (s *TLSSource, err error) {
 	s = &TLSSource{log: log, loadedOptions: o, stamps: o.fileStamps(), loadedAt: time.Now()}
 	s.Set(o)
@@ -36,10 +35,13 @@ func NewTLSSource(o TLSOptions, log *slog.Logger) (s *TLSSource, err error) {
 // Set changes the options for subsequent handshakes.
 func (s *TLSSource) Set(o TLSOptions) { s.options.Store(&o) }
 
-// Config returns the configuration for one handshake. The caller must not modify it. Config reloads the files if they
-// have changed, and keeps the previous configuration while the new files are unusable, for example when a certificate
-// has been written but its key has not. TLS sessions cannot be resumed across a reload, so they expire when the CA
-// changes, and after SessionCacheTimeout.
+// Config returns the configuration for one handshake. The caller must not modify it.
+//
+// Config reloads the files if they have changed. It keeps the previous configuration while the new files are unusable,
+// for example when a certificate has been written but its key has not.
+//
+// TLS sessions cannot be resumed across a reload, so a CA change invalidates them. To expire old sessions, Config also
+// reloads once SessionCacheTimeout has elapsed.
 func (s *TLSSource) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
-// DBSIZE reads a tally that the shards maintain. The tally must agree with KEYS after every kind of command that adds
-// or removes keys.
+// DBSIZE reads key counts that the shards maintain. It must agree with KEYS after every kind of command that adds or
+// removes keys.
 func TestDBSizeMatchesKeys(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	for _, line := range []string{
@@ -31,8 +31,8 @@ func TestDBSizeMatchesKeys(t *testing.T) {
 			keys := c.Read()
 			c.Send("DBSIZE")
 			size := c.Read()
-			names := strings.Count(keys, `"`) / 2
-			if size != fmt.Sprint(":", names) {
+			keyCount := strings.Count(keys, `"`) / 2
+			if size != fmt.Sprint(":", keyCount) {
 				t.Errorf("after %s: DBSIZE in database %d is %s, but KEYS returns %s", line, db*3, size, keys)
 			}
 		}

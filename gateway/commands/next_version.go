@@ -54,7 +54,7 @@ func nextCount(t *saga.Tx) {
 
 // nextNodes queries every node and replies with the number of nodes.
 func nextNodes(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { r.Out.Int(1 + a.Sum()) })
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { r.Out.Int(1 + replies.Sum()) })
 }
 
 func nextNodesForPeer(_ *session.Server, _ [][]byte, w *reply.Writer) { w.Int(1) }

@@ -24,13 +24,14 @@ func encodeCommand(line string) string {
 	return b.String()
 }
 
-// stream writes the pieces, followed by an end marker, and returns the raw replies up to and including the marker's.
-func stream(c *servertest.Client, pieces []string) string {
+// roundTrip writes the pieces, followed by an ECHO that serves as an end marker. It returns all raw replies, including
+// the marker.
+func roundTrip(c *servertest.Client, pieces []string) string {
 	c.T.Helper()
-	const endMarker = "$8\r\nthat_all\r\n"
+	const endMarker = "$8\r\nend_mark\r\n"
 	go func() { // write concurrently, because the node may stop reading until its output is consumed
 		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"),
-			encodeCommand("ECHO that_all")) {
+			encodeCommand("ECHO end_mark")) {
 			if _, err := io.WriteString(c.Conn, p); err != nil {
 				return // the reader reports the failure
 			}
@@ -49,7 +50,7 @@ func stream(c *servertest.Client, pieces []string) string {
 	return string(got)
 }
 
-// Prefetching does not change the replies, regardless of the commands and of how the input is split.
+// Prefetching does not change the replies, whatever the commands are and however the input is split.
 func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 	plain := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
 	prefetching := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
@@ -79,15 +80,16 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
 		for _, c := range []*servertest.Client{plain, prefetching} {
-			stream(c, []string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
+			roundTrip(c, []string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
 		}
-		if want, got := stream(plain, pieces), stream(prefetching, pieces); got != want {
+		if want, got := roundTrip(plain, pieces), roundTrip(prefetching, pieces); got != want {
 			t.Fatalf("input %q\ngot  %q\nwant %q", pieces, got, want)
 		}
 	})
 }
 
-// When a command changes the parser's limits, the new limits apply to the following commands even with prefetching.
+// When a command such as AUTH or RESET changes the parser's limits, the new limits apply to the following commands even
+// with prefetching.
 func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
 	long := strings.Repeat("x", 20000) // exceeds the limit for unauthenticated clients

@@ -35,7 +35,7 @@ func TestRetainedStringsHaveLengthLimits(t *testing.T) {
 	}
 }
 
-func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
+func TestErrorCodesInInfoAndMetrics(t *testing.T) {
 	t.Parallel()
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
@@ -55,7 +55,7 @@ func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
 	}
 }
 
-func TestMonitorShortensLargeCommands(t *testing.T) {
+func TestMonitorTruncatesLargeCommands(t *testing.T) {
 	t.Parallel()
 	node := servertest.Start(t)
 	c, monitor := servertest.Dial(t, node), servertest.Dial(t, node)
@@ -66,7 +66,8 @@ func TestMonitorShortensLargeCommands(t *testing.T) {
 		t.Errorf("the line has %d bytes and ends with %s", len(got), got[max(0, len(got)-60):])
 	}
 
-	// Empty arguments count toward the memory that a script may keep for MONITOR.
+	// The arguments buffered for MONITOR during a script are limited in size. Even empty arguments count toward that
+	// limit.
 	c.SendArgs("EVAL", `local t = {} for i = 1, 5000 do t[i] = "" end
 		for i = 1, 150 do redis.call("hmget", KEYS[1], unpack(t)) end`, "1", "h")
 	c.Read()
@@ -75,6 +76,6 @@ func TestMonitorShortensLargeCommands(t *testing.T) {
 		last = monitor.Read()
 	}
 	if !strings.HasSuffix(last, `lua] "hmget"`) {
-		t.Errorf("the script kept all arguments of its last call: %d bytes", len(last))
+		t.Errorf("the MONITOR line for the script's last call was not truncated: %d bytes", len(last))
 	}
 }

@@ -1,8 +1,8 @@
-// Package config holds the settings that CONFIG GET and CONFIG SET operate on, under their Redis names.
+// Package config holds the settings for CONFIG GET and CONFIG SET, under their Redis names.
 //
 // A single table defines the type, default and scope of each parameter. A parameter is either cluster-wide and stored
-// in the catalog, or local to one node. The table also records how Troupe treats it: the value takes effect, is
-// accepted without effect, or cannot be changed because accepting it would be misleading.
+// in the catalog, or local to one node. The table also marks the parameters that have no effect in Troupe. Some of
+// those accept any value. The others cannot be changed, because accepting a new value would be misleading.
 //
 // A Store validates all values of a CONFIG SET before it applies any, and then passes the complete configuration to its
 // node. Sessions and shards read immutable snapshots.

@@ -19,7 +19,7 @@ type Description struct {
 	Name, Alias string
 	// Doc describes the parameter in one sentence. It is empty if the parameter has no effect.
 	Doc string
-	// NoEffectReason explains why the parameter has no effect. It is empty if the parameter has one.
+	// NoEffectReason explains why the parameter has no effect. It is empty if the parameter takes effect.
 	NoEffectReason string
 	// Fixed is true if the node uses the default value regardless of the value given at startup.
 	Fixed bool
@@ -38,7 +38,7 @@ func All() (all []Description) {
 	return all
 }
 
-// fileState tracks the settings that the node's configuration file reflects.
+// fileState tracks the values that the node's configuration file is assumed to contain.
 type fileState struct {
 	mu     sync.Mutex           // held while the file is being written
 	values map[*parameter]value // the values at startup or at the last rewrite
@@ -64,7 +64,7 @@ func (s *Store) Changes() []conf.Change {
 	return changes
 }
 
-// changesSince returns the differences between previous and the current values, and the current values themselves.
+// changesSince returns the settings that differ from previous, along with all current values.
 func (s *Store) changesSince(previous map[*parameter]value) (changes []conf.Change, current map[*parameter]value) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

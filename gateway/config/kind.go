@@ -11,15 +11,15 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// value is the value of a parameter. text is the form that CONFIG GET returns, and n is the numeric form of a number or
+// value is a parameter's value. text is the form that CONFIG GET returns, and n is the numeric form of a number or
 // boolean.
 type value struct {
 	text string
 	n    int64
 }
 
-// kind is the type of a parameter. Its parse method receives the current value, because some inputs change only part of
-// it, and returns a reason if the input is invalid.
+// kind is the type of a parameter. Its parse method returns the new value, or a non-empty reason if text is invalid.
+// The method receives the current value, because some inputs change only part of it.
 type kind interface {
 	parse(current value, text string) (v value, reason string)
 }
@@ -145,10 +145,10 @@ func (shutdownFlags) parse(_ value, text string) (value, string) {
 	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
 }
 
-// percentiles is the kind for a list of at most maxPercentiles percentiles.
+// percentiles is the kind for a list of percentiles, with at most maxPercentiles entries.
 type percentiles struct{}
 
-// maxPercentiles limits the list of percentiles, because INFO repeats it for every command.
+// maxPercentiles limits the number of percentiles, because INFO prints each one for every command.
 const maxPercentiles = 100
 
 func (percentiles) parse(_ value, text string) (value, string) {

@@ -2,8 +2,8 @@ package config
 
 import "log/slog"
 
-// levels maps the values of loglevel, most verbose first, to slog levels. "verbose" and "notice" are equivalent.
-var levels = [...]struct {
+// logLevels maps the values of loglevel, most verbose first, to slog levels. "verbose" and "notice" are equivalent.
+var logLevels = [...]struct {
 	word  string
 	level slog.Level
 }{
@@ -18,7 +18,7 @@ func LogLevel(word string) (level slog.Level, ok bool) {
 	case "warn":
 		return slog.LevelWarn, true
 	}
-	for _, l := range levels {
+	for _, l := range logLevels {
 		if l.word == word {
 			return l.level, true
 		}
@@ -28,8 +28,8 @@ func LogLevel(word string) (level slog.Level, ok bool) {
 
 // LevelName returns the loglevel value for a slog level.
 func LevelName(level slog.Level) string {
-	word := levels[0].word
-	for _, l := range levels {
+	word := logLevels[0].word
+	for _, l := range logLevels {
 		if l.level <= level {
 			word = l.word
 		}
@@ -38,7 +38,7 @@ func LevelName(level slog.Level) string {
 }
 
 func levelNames() (names enum) {
-	for _, l := range levels {
+	for _, l := range logLevels {
 		names = append(names, l.word)
 	}
 	return names

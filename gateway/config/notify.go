@@ -6,12 +6,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// notifyModule is the class of module events. Troupe has no modules, but it accepts and reports the letter because
+// notifyModule is the class of module events, "d". Troupe has no modules, but it accepts and reports the class because
 // clients set it.
 const notifyModule engine.Class = 1 << 15
 
-// eventClasses lists the classes that "A" stands for, in the order in which CONFIG GET prints them. eventTargets lists
-// the remaining flags, which are printed after them.
+// eventClasses lists the classes that "A" stands for, in the order in which CONFIG GET prints them. The remaining
+// flags, which are printed after them, are in eventTargets.
 var eventClasses = []struct {
 	letter rune
 	class  engine.Class
@@ -28,7 +28,8 @@ var eventTargets = []struct {
 	{'K', engine.NotifyKeyspace}, {'E', engine.NotifyKeyevent}, {'m', engine.NotifyMiss},
 }
 
-// newKeyLetter is the only class that is printed with eventClasses but is not included in "A".
+// newKeyLetter selects new-key events. It is the only class that is printed along with eventClasses but is not included
+// in "A".
 const newKeyLetter = 'n'
 
 // keyspaceEvents is the kind for notify-keyspace-events.

@@ -15,8 +15,8 @@ var outputClasses = [...]string{
 	admission.ClassPubSub:  "pubsub",
 }
 
-// outputLimits is the kind for client-output-buffer-limit. The input is "<class> <hard> <soft> <seconds>" for any
-// number of classes, and classes that are not mentioned keep their limits.
+// outputLimits is the kind for client-output-buffer-limit. The input consists of one or more groups of "<class> <hard>
+// <soft> <seconds>". Classes that are not mentioned keep their limits.
 type outputLimits struct{}
 
 func (outputLimits) parse(current value, text string) (value, string) {

@@ -13,16 +13,16 @@ import (
 type parameter struct {
 	name, alias  string
 	kind         kind
-	defaultValue string // used unless another value is given at startup
-	immutable    bool   // CONFIG SET rejects it, as in Redis
+	defaultValue string // used unless a value is given at startup
+	immutable    bool   // CONFIG SET rejects the parameter, as in Redis
 	scope        scope
 	// doc describes the parameter in one sentence for the configuration reference. It is required unless the parameter
 	// is internal or has no effect.
 	doc string
 	// fixedReason, if not empty, explains why CONFIG SET accepts only the current value.
 	fixedReason string
-	// noEffectReason, if not empty, explains why the parameter has no effect. Its value is accepted anyway, because it
-	// would have no effect on a comparable Redis server either.
+	// noEffectReason, if not empty, explains why the parameter has no effect. Unless fixedReason is also set, any value
+	// is still accepted, because it would have no effect on a comparable Redis server either.
 	noEffectReason string
 	// internal parameters cannot be read or set by clients.
 	internal bool
@@ -53,19 +53,20 @@ const (
 
 // These internal settings are used to share state between nodes.
 const (
-	SnapshotLineage = "snapshot-lineage" // the snapshots that the cluster's data descends from
+	SnapshotLineage = "snapshot-lineage" // the snapshot history of the cluster's data; see dump.Lineage
 	LastSave        = "last-save"        // in the format of SaveRecord.String
 )
 
-// DefaultStallTimeout is the default of stall-timeout, in seconds. It is far longer than any ordinary command blocks an
-// event loop or shard, even on an overloaded machine, because an unnecessary failover restarts the node.
+// DefaultStallTimeout is the default value of stall-timeout, in seconds. An unnecessary failover restarts the node, so
+// the value is generous. No ordinary command blocks an event loop or shard for nearly this long, even on an overloaded
+// host.
 const DefaultStallTimeout = 20
 
 // CatalogOnly lists the settings that only the catalog uses. A value given at startup takes effect only on the node
 // that bootstraps the cluster.
 var CatalogOnly = []string{"replace-after", "rebalance-min-ops"}
 
-// Defaults returns pairs of name and default value for the named settings.
+// Defaults returns the default values of the named settings, as alternating names and values.
 func Defaults(names []string) (pairs []string) {
 	for i := range parameters {
 		if p := &parameters[i]; slices.Contains(names, p.name) {
@@ -82,8 +83,8 @@ var (
 	anyBytes = integer{min: 0, max: math.MaxInt64, memory: true}
 )
 
-// parameters lists every parameter. Node-local ones, such as addresses, threads and logging, are marked with scopeNode,
-// and all others are cluster-wide.
+// parameters lists every parameter. Node-local parameters, such as addresses, threads and logging, are marked with
+// scopeNode. All others are cluster-wide.
 var parameters = slices.Concat([]parameter{
 	// Access control and per-client limits.
 	{name: "bind", scope: scopeNode, kind: plainText{}, defaultValue: "127.0.0.1", fixedReason: reasonFixedAddress,

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// DefaultSave holds the default save points of Redis: after an hour if there was any change, after five minutes if
-// there were 100 changes, and after one minute if there were 10,000.
+// DefaultSave holds Redis's default save points: after an hour if there was any change, after five minutes if there
+// were 100 changes, and after one minute if there were 10,000.
 const DefaultSave = "3600 1 300 100 60 10000"
 
 // Persistence holds the settings and state for snapshots and the on-disk log.
@@ -31,11 +31,11 @@ type LogSettings struct {
 	GrowthPercent, MinBytes int64
 }
 
-// SaveRecord describes the last successful save by any node of the cluster.
+// SaveRecord describes the last successful save on any node in the cluster.
 type SaveRecord struct {
 	At       int64  // Unix seconds, or 0 if there has been no save
-	Changes  uint64 // the sum of the shards' change counters and the version of the function libraries
-	Sequence int64  // orders the snapshots of the cluster, even if the clocks of its nodes disagree
+	Changes  uint64 // sum of all shards' change counters, plus the function library version
+	Sequence int64  // orders the cluster's snapshots even if the nodes' clocks disagree
 	Failed   bool   // a later save attempt has failed
 }
 
@@ -72,7 +72,7 @@ func (savePoints) parse(_ value, text string) (value, string) {
 	return value{text: text}, ""
 }
 
-// SavePoint triggers a save once Seconds have passed since the last save and there have been at least Changes changes.
+// SavePoint triggers a save when both the time and the number of changes since the last save reach its thresholds.
 type SavePoint struct{ Seconds, Changes int64 }
 
 // ParseSavePoints parses a value of the save setting.

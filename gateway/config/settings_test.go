@@ -143,8 +143,8 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 	}
 }
 
-// readOnDemand lists the parameters that are not part of a Snapshot, because they are read where they are needed: by
-// the catalog, the console, INFO, and connections to other servers.
+// readOnDemand lists the parameters that are not part of a Snapshot. Their users, such as the catalog, the console and
+// INFO, read them directly when needed.
 var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true,
 	"alert-silence": true, "rebalance-min-ops": true,
 	"stall-timeout":      true,
@@ -164,14 +164,14 @@ func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 		s, node := newStore(t, nil)
 		before := node.last
 		effective := false
-		for _, other := range otherValues(p) {
-			args := []string{p.name, other}
+		for _, candidate := range candidateValues(p) {
+			args := []string{p.name, candidate}
 			if p.name == "min-replicas-max-lag" { // has an effect only together with min-replicas-to-write
 				set(s, "min-replicas-to-write", "1")
 				before = node.last
 			}
 			if err := set(s, args...); err != "" {
-				t.Errorf("%s %s: %s", p.name, other, err)
+				t.Errorf("%s %s: %s", p.name, candidate, err)
 				continue
 			}
 			effective = effective || !reflect.DeepEqual(before, node.last)
@@ -182,7 +182,7 @@ func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 	}
 }
 
-func otherValues(p *parameter) []string {
+func candidateValues(p *parameter) []string {
 	switch k := p.kind.(type) {
 	case boolean:
 		return []string{map[string]string{"yes": "no", "no": "yes"}[p.defaultValue]}
@@ -226,7 +226,7 @@ func TestAliasSetsSameParameter(t *testing.T) {
 		t.Fatal(err)
 	}
 	if node.last.Engine.HashMaxEntries != 3 || s.Value("hash-max-listpack-entries") != "3" {
-		t.Errorf("HashMaxEntries = %d and CONFIG GET returns %s, want 3",
+		t.Errorf("HashMaxEntries = %d and CONFIG GET returned %s, want 3",
 			node.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
 	}
 }
@@ -262,7 +262,7 @@ func TestEventFlags(t *testing.T) {
 	}
 }
 
-func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
+func TestOutputLimitsKeepOtherClasses(t *testing.T) {
 	s, node := newStore(t, nil)
 	if err := set(s, "client-output-buffer-limit", "pubsub 1mb 1k 5 replica 0 0 0"); err != "" {
 		t.Fatal(err)
@@ -277,7 +277,7 @@ func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
 	}
 }
 
-func TestStartValues(t *testing.T) {
+func TestInitialValues(t *testing.T) {
 	s, node := newStore(t, map[string]string{"requirepass": "secret", "enable-debug-command": "local"})
 	if node.last.Users.RequirePass != "secret" || node.last.Limits.Debug != admission.DebugLocal {
 		t.Errorf("limits %+v", node.last.Limits)
@@ -297,7 +297,8 @@ func TestDefaultsMatchEngineDefaults(t *testing.T) {
 	}
 }
 
-// Addresses, threads, logging and the settings that are fixed at startup are node-local. The others are cluster-wide.
+// Addresses, threads, logging and the settings that are fixed at startup are node-local. All other settings are
+// cluster-wide.
 func TestScopes(t *testing.T) {
 	s, _ := newStore(t, nil)
 	for want, names := range map[scope]string{
@@ -374,7 +375,8 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-// A node that cannot support the cluster's maxclients adopts the setting anyway, and applies it up to its own capacity.
+// A node that cannot support the cluster's maxclients adopts the setting anyway, but caps the effective limit at its
+// own capacity.
 func TestAdoptMaxClientsAboveCapacity(t *testing.T) {
 	s, node := newStore(t, nil)
 	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || node.last.Limits.MaxClients != clientCapacity ||

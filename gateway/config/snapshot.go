@@ -20,14 +20,15 @@ type Snapshot struct {
 	TLS         auth.TLSOptions
 	Users       acl.Stored // the subscriber derives Limits.Users from this
 	// Ineffective lists the settings that have just changed but have no effect. CONFIG SET accepts them for
-	// compatibility with existing tools. Its reply cannot carry a warning, so the node logs one.
+	// compatibility with existing tools. The command's reply cannot carry a warning, so the node logs one instead.
 	Ineffective []Description
 }
 
 func (s *Store) snapshot() *Snapshot {
 	return &Snapshot{
-		Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Persistence: s.persistence(),
-		Users: s.storedUsers(), TLS: s.tlsOptions(s.values),
+		Limits: s.limits(), Engine: s.engine(), Level: logLevels[s.number("loglevel")].level,
+		Persistence: s.persistence(),
+		Users:       s.storedUsers(), TLS: s.tlsOptions(s.values),
 	}
 }
 
@@ -57,8 +58,8 @@ func (s *Store) limits() *admission.Limits {
 	}
 }
 
-// minReplicas returns the number of in-sync replicas that every key needs before writes are accepted. A lagging replica
-// is never in sync, so the only effect of min-replicas-max-lag is that 0 disables the check.
+// minReplicas returns the number of in-sync replicas that every shard must have for writes to be accepted. A lagging
+// replica is never in sync, so min-replicas-max-lag matters only when it is 0, which disables the check.
 func (s *Store) minReplicas() int {
 	if s.number("min-replicas-max-lag") == 0 {
 		return 0
@@ -66,12 +67,13 @@ func (s *Store) minReplicas() int {
 	return int(s.number("min-replicas-to-write"))
 }
 
-// minImpliedClientMemory is the lowest limit on total client memory when maxmemory is set and maxmemory-clients is not.
+// minImpliedClientMemory is the lower bound on the client memory limit that is derived from maxmemory when
+// maxmemory-clients is not set.
 const minImpliedClientMemory = 64 << 20
 
-// clientMemory returns the limit on total client memory in bytes, or 0 for no limit. Client memory does not count
-// toward maxmemory, so a node with maxmemory always has a separate limit for it.
-func (s *Store) clientMemory() int64 {
+// clientMemoryLimit returns the limit on total client memory in bytes, or 0 for no limit. Client memory does not count
+// toward maxmemory, so setting maxmemory implies a separate client memory limit.
+func (s *Store) clientMemoryLimit() int64 {
 	const minBytes = 128 << 10 // as in Redis; a lower limit would make the node unusable
 	n := s.number("maxmemory-clients")
 	if n < 0 {
@@ -86,8 +88,9 @@ func (s *Store) clientMemory() int64 {
 	return 0
 }
 
-// maxReply returns the reply limit in bytes. Unless proto-max-reply-len is set, it is a quarter of maxmemory within
-// fixed bounds, because a growing reply briefly takes up to three times its size.
+// maxReply returns the maximum reply size in bytes. If proto-max-reply-len is not set, the limit is a quarter of
+// maxmemory, clamped to fixed bounds. It is only a quarter because a growing reply briefly occupies up to three times
+// its size.
 func (s *Store) maxReply() int {
 	const minBytes, maxBytes = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
 	if n := s.number("proto-max-reply-len"); n > 0 {
@@ -126,7 +129,7 @@ func (s *Store) engine() *engine.Config {
 		Eviction: engine.Eviction{
 			MaxMemory: s.number("maxmemory"), Policy: policy,
 			Samples: int(s.number("maxmemory-samples")), Tenacity: int(s.number("maxmemory-eviction-tenacity")),
-			MaxClients: s.clientMemory(),
+			MaxClients: s.clientMemoryLimit(),
 		},
 	}
 }

@@ -69,7 +69,7 @@ type Metadata struct {
 	Default string `json:"default"`
 	PerNode bool   `json:"per_node"` // each node has its own value
 	Fixed   bool   `json:"fixed"`    // CONFIG SET cannot change it
-	Ignored string `json:"ignored"`  // why it has no effect, or "" if it has one
+	Ignored string `json:"ignored"`  // why the setting has no effect, or "" if it takes effect
 }
 
 // Describe returns the metadata of all settings by name, excluding aliases.
@@ -144,7 +144,7 @@ func (s *Store) Get(patterns [][]byte) []Pair {
 func (s *Store) Set(pairs [][]byte) reply.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, values, err := s.applyPairs(pairs)
+	_, values, err := s.previewPairs(pairs)
 	if err != "" {
 		return err
 	}
@@ -173,7 +173,7 @@ func (s *Store) apply(values map[*parameter]value) {
 func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err reply.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changes, values, err := s.applyPairs(pairs)
+	changes, values, err := s.previewPairs(pairs)
 	if err != "" {
 		return nil, nil, err
 	}
@@ -228,9 +228,9 @@ func (s *Store) adopt(pairs []string) error {
 	return errors.Join(errs...)
 }
 
-// applyPairs validates pairs against a copy of the current values. It returns the affected parameters in argument
-// order, and the resulting values.
-func (s *Store) applyPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
+// previewPairs validates pairs and applies them to a copy of the current values, leaving the store unchanged. It
+// returns the affected parameters in argument order, and the copy.
+func (s *Store) previewPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
 	if len(pairs)%2 != 0 {
 		return nil, nil, reply.ErrSyntax
 	}
@@ -284,8 +284,8 @@ func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 	return found, ""
 }
 
-// checkCapacity returns the name of a setting whose new value the machine cannot support, and the reason. Both are
-// empty if there is none.
+// checkCapacity checks that the host can support the new values. It returns the name of the offending setting and the
+// reason, or two empty strings.
 func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string) {
 	clients := s.params["maxclients"]
 	if n := values[clients].n; values[clients] != s.values[clients] && s.clientCapacity(n) < n {

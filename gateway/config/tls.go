@@ -70,8 +70,8 @@ func (s *Store) tlsOptions(values map[*parameter]value) auth.TLSOptions {
 	}
 }
 
-// validateTLS tries to load the new TLS settings if the node uses TLS and one of them is being changed. It returns the
-// name of an unusable setting and the reason, or empty strings.
+// validateTLS checks that the new TLS settings can be loaded. It returns the name of the offending setting and the
+// reason, or two empty strings. The check is skipped if the node does not use TLS or no TLS setting is changing.
 func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, reason string) {
 	if !s.enabled("tls-port") && !s.enabled("tls-cluster") ||
 		!slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {

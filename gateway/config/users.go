@@ -11,7 +11,7 @@ import (
 // it.
 const requirepassSuperseded = "requirepass-superseded"
 
-// UserSettings returns the settings that store the ACL users, as pairs of name and value.
+// UserSettings returns the settings that store the ACL users, as alternating names and values.
 func UserSettings(s acl.Stored) []string {
 	flag := ""
 	if s.Superseded {

@@ -12,14 +12,14 @@ type Pool struct {
 	size  int
 	grace time.Duration
 
-	mu        sync.Mutex
-	conns     []*Conn        // oldest first
-	byHost    map[string]int // number of unprotected connections per remote host
-	protected int
+	mu           sync.Mutex
+	conns        []*Conn        // oldest first
+	byHost       map[string]int // number of unprotected connections per remote host
+	numProtected int
 }
 
-// New returns a pool that holds up to size connections, of which half may be protected. A connection is never evicted
-// during its grace period.
+// New returns a pool that holds up to size connections. At most half of them may be protected from eviction (see
+// Conn.Protect). A new connection is not evicted until the grace period has elapsed.
 func New(size int, grace time.Duration) *Pool {
 	return &Pool{size: size, grace: grace, byHost: map[string]int{}}
 }
@@ -34,9 +34,9 @@ type Conn struct {
 	protected, released bool
 }
 
-// Admit adds a connection. If the pool is full, it closes the oldest unprotected connection of the host that has the
-// most connections, so that a flood from one host does not affect other hosts. It blocks while that connection is still
-// within its grace period.
+// Admit adds a connection. If the pool is full, Admit evicts a connection from the host that has the most unprotected
+// connections, so that a flood from one host does not affect the others. It chooses that host's oldest unprotected
+// connection, and blocks until that connection's grace period has ended.
 func (p *Pool) Admit(sock net.Conn) *Conn {
 	c := &Conn{Conn: sock, pool: p}
 	if a, ok := sock.RemoteAddr().(*net.TCPAddr); ok {
@@ -86,7 +86,7 @@ func (p *Pool) adjustHostCount(host string, delta int) {
 // evict closes the connection, unless it has been protected or released since it was chosen.
 func (c *Conn) evict() {
 	c.pool.mu.Lock()
-	evicted := !c.protected && c.remove()
+	evicted := !c.protected && c.removeLocked()
 	c.pool.mu.Unlock()
 	if evicted {
 		_ = c.Conn.Close() // its owner gets an error from the next read or write
@@ -98,11 +98,11 @@ func (c *Conn) evict() {
 func (c *Conn) Release() bool {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
-	return c.remove()
+	return c.removeLocked()
 }
 
-// remove is Release for a caller that holds pool.mu.
-func (c *Conn) remove() bool {
+// removeLocked implements Release. The caller must hold pool.mu.
+func (c *Conn) removeLocked() bool {
 	if c.released {
 		return false
 	}
@@ -121,17 +121,17 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Protect exempts the connection from eviction until Unprotect. It returns false if half of the pool is protected
-// already, because the other half must remain available to new connections.
+// Protect exempts the connection from eviction until Unprotect is called. It returns false if half of the pool is
+// already protected, because the other half must remain available to new connections.
 func (c *Conn) Protect() bool {
 	p := c.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.released || c.protected || p.protected >= p.size/2 {
+	if c.released || c.protected || p.numProtected >= p.size/2 {
 		return false
 	}
 	c.protected = true
-	p.protected++
+	p.numProtected++
 	p.adjustHostCount(c.host, -1)
 	return true
 }
@@ -146,7 +146,7 @@ func (c *Conn) Unprotect() {
 func (c *Conn) unprotect() {
 	if c.protected {
 		c.protected = false
-		c.pool.protected--
+		c.pool.numProtected--
 		c.pool.adjustHostCount(c.host, 1)
 	}
 }

@@ -1,15 +1,15 @@
 // Package eventloop moves bytes between sockets and protocol sessions.
 //
 // A Driver owns the connections and passes their input to a Session. There are two drivers: Epoll runs a fixed number
-// of event loops on Linux, and Portable uses goroutines per connection. A session is only called on its connection's
-// loop, one call at a time, so it needs no locks. Other goroutines reach it through Conn.Post.
+// of event loops on Linux, and Portable gives each connection its own goroutines. A session is only called on its
+// connection's loop, one call at a time, so it needs no locks. Other goroutines reach it through Conn.Post.
 //
 // With Epoll, the connections of a loop share one read buffer and one write buffer, so an idle connection holds no
-// buffer. Input that a session does not consume, and output that a slow client does not read, are buffered per
-// connection. Once unsent output reaches SoftOutputLimit, the session receives no more input until the client catches
-// up. A slow client never blocks the loop.
+// buffer. Only unconsumed input and unsent output are buffered per connection. Once unsent output reaches
+// SoftOutputLimit, the driver stops reading from the connection until the client catches up. A slow client never blocks
+// the loop.
 //
-// A loop can be run under supervision, and restarted after a client's session has panicked; see Runner.
+// A loop can run under supervision and be restarted after a client's session has panicked; see Runner.
 //
 // Output that depends on uncommitted changes is held back by the OutputGate.
 package eventloop

@@ -69,9 +69,9 @@ func (d *Epoll) Serve(l net.Listener, open Opener) error {
 	if err != nil {
 		return fmt.Errorf("adopt listener: %w", err)
 	}
-	first := d.loops[0]
+	acceptor := d.loops[0]
 	done := make(chan error, 1)
-	if !first.post(func() { done <- first.listen(listener{fd, open}) }) {
+	if !acceptor.post(func() { done <- acceptor.listen(listener{fd, open}) }) {
 		unix.Close(fd)
 		return net.ErrClosed
 	}
@@ -172,7 +172,7 @@ func (d *Epoll) Close() {
 	d.wg.Wait()
 }
 
-// loop is one event loop. Except for the fields that post uses, its state belongs to the goroutine that runs it.
+// loop is one event loop. Its fields may be used only by the loop's goroutine, except for the fields that post uses.
 type loop struct {
 	driver         *Epoll
 	worker         any
@@ -190,14 +190,14 @@ type loop struct {
 	stopping       bool
 	yielder        yielder
 	batch          readBatch
-	// serving is the connection whose session is being called, and closesInProgress counts the calls to close that have
-	// not returned. After a panic, they tell where it happened.
+	// serving is the connection whose session is running, and closesInProgress counts the calls to close that have not
+	// returned. Together they show where a panic happened.
 	serving          *epollConn
 	closesInProgress int
 
 	mu          sync.Mutex
 	posted      []func()
-	postedSpare []func() // the functions that are being run, each set to nil as it starts; then kept for reuse
+	postedSpare []func() // the batch being run, in which each function is set to nil as it starts; reused afterwards
 	closed      bool
 	wakePending atomic.Bool // a wakeup has been signaled but not yet handled
 }
@@ -293,8 +293,8 @@ func (l *loop) run() {
 	l.driver.wg.Done()
 }
 
-// iterate runs one iteration. It handles the first n events and any more that pollMore finds. Posted functions run
-// first, so a message posted before a client sent its next command is delivered before that command's reply.
+// iterate runs one iteration. It handles the first n events, and any further events that pollMore finds. Posted
+// functions run first, so a message posted before a client sends a command is delivered before that command's reply.
 func (l *loop) iterate(n int) {
 	for handled := 0; ; {
 		l.runPosted()
@@ -334,10 +334,10 @@ func (l *loop) wait() int {
 	return max(n, 0)
 }
 
-// rawWaitMillis is how long a loop waits in a raw system call before it switches to one that the Go runtime knows
-// about. While any goroutine is in a regular system call, the runtime's monitor thread polls every 20 µs, which cost a
-// tenth of a loaded node's CPU. The runtime can still preempt the goroutine, because its preemption signal interrupts
-// the wait.
+// rawWaitMillis is how long a loop waits in a raw system call before switching to a regular system call. While any
+// goroutine is in a regular system call, the Go runtime's monitor thread polls every 20 µs. That polling was measured
+// at a tenth of a loaded node's CPU time. The runtime can still preempt a goroutine in a raw wait, because the
+// preemption signal interrupts it.
 const rawWaitMillis = 10
 
 // poll waits up to timeout milliseconds in a raw system call. It stores events in l.events starting at offset, which
@@ -483,7 +483,8 @@ func (l *loop) pauseAccept(listener int) {
 	time.AfterFunc(acceptBackoff, func() {
 		l.post(func() {
 			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(listener)}
-			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) // allocates nothing, so it cannot fail
+			// EPOLL_CTL_MOD allocates nothing, so it cannot fail.
+			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev)
 		})
 	})
 }

@@ -65,7 +65,7 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 	}
 	l.lastGeneration = max(l.lastGeneration+1, 1) // 0 is reserved for descriptors that are not connections
 	c := &epollConn{loop: l, sock: fd, generation: l.lastGeneration}
-	c.drv, c.worker, c.gate, c.flushesPerIteration = c, l.worker, &l.driver.gate, true
+	c.drv, c.worker, c.gate, c.loopFlushesLog = c, l.worker, &l.driver.gate, true
 	if tls != nil {
 		c.tls, tls.sock = tls, fd
 		c.readable = true // the handshake may have buffered input
@@ -88,7 +88,7 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 	}
 	c.flushAndRequeue()
 	if !c.closed && l.register(fd, allEvents, c.index, c.generation) != nil {
-		c.close() // the kernel has no memory to poll the socket
+		c.close() // the kernel is out of memory for the epoll set
 	}
 }
 
@@ -152,8 +152,8 @@ func (c *epollConn) process() {
 	}
 }
 
-// processInput is like process, but does not send the replies. It returns false if there is nothing more to do because
-// the connection has ended.
+// processInput passes buffered input, or the result of one read, to the session without sending the replies. It returns
+// false if the connection has ended.
 func (c *epollConn) processInput() bool {
 	fresh := c.batchInput
 	c.batchInput = nil
@@ -173,13 +173,13 @@ func (c *epollConn) processInput() bool {
 		if c.target != nil && c.readable && !c.closed && !c.inputBlocked(0) {
 			return c.readIntoTarget()
 		}
-	case len(fresh) > 0: // input was blocked after serveBatch had read it
+	case len(fresh) > 0: // The connection became blocked after serveBatch read this input.
 		c.in, c.unprocessed = append(c.in, fresh...), true
 	}
 	return !c.closed
 }
 
-// serve is like deliver, but records which session is running.
+// serve delivers input to the session, and records the connection in loop.serving for panic recovery.
 func (c *epollConn) serve(fresh []byte) {
 	c.loop.serving = c
 	c.deliver(fresh)
@@ -307,8 +307,8 @@ func (c *epollConn) flush() {
 	}
 }
 
-// consumeOutput removes n sent bytes from the output. Any remainder is moved to a private buffer. From then on the
-// buffer is resliced, so that long output is not copied after every write.
+// consumeOutput removes n sent bytes from the output. Any remainder moves to a private buffer. Later calls reslice that
+// buffer, so that long output is not copied after every write.
 func (c *epollConn) consumeOutput(n int) {
 	rest := c.W.Buf[n:]
 	switch {
@@ -351,7 +351,7 @@ func (c *epollConn) close() {
 	c.loop.closesInProgress++
 	c.loop.remove(c)
 	if c.tls != nil {
-		_ = c.tls.tls.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
+		_ = c.tls.conn.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
 	}
 	unix.Close(c.sock)
 	c.returnBuffer()
@@ -371,7 +371,7 @@ func (c *epollConn) detach() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Both descriptors refer to the same socket, so closing ours would not remove it from the epoll set. The error is
+	// Both descriptors refer to the same socket, so closing c.sock would not remove it from the epoll set. The error is
 	// ignored because a connection that is still being opened is not registered yet.
 	_ = unix.EpollCtl(c.loop.epfd, unix.EPOLL_CTL_DEL, c.sock, nil)
 	f := os.NewFile(uintptr(fd), "")

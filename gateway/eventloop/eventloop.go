@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// ReadBufferSize is the most that a loop reads at once. It fits several hundred pipelined commands.
+	// ReadBufferSize is the maximum number of bytes that a loop reads at once. It fits several hundred pipelined
+	// commands.
 	ReadBufferSize = 64 << 10
 	// SoftOutputLimit is the amount of unsent output at which a session stops receiving input. It is large enough to
 	// keep a socket busy.
 	SoftOutputLimit = 1 << 20
-	// maxWritePerIteration is how much output a loop sends on one connection before it serves others. The kernel takes
-	// about a millisecond to process that much. A smaller limit would cause replies with 1 MB values to be copied,
-	// because unsent output moves to a private buffer.
+	// maxWritePerIteration is how many bytes a loop sends on one connection before serving other connections. The
+	// kernel takes about a millisecond to process this amount. With a smaller limit, replies with 1 MB values would be
+	// copied, because unsent output moves to a private buffer.
 	maxWritePerIteration = 1 << 20
 	// writeBufferSize is the initial size of the write buffer that a loop's connections share.
 	writeBufferSize = 64 << 10
@@ -35,9 +36,9 @@ const (
 
 // Session implements the protocol on a connection. All its methods are called on the connection's loop.
 type Session interface {
-	// Data receives all unconsumed input, appends replies to the connection's W, and returns the number of bytes
-	// consumed. It must stop at an incomplete command, or when the connection is paused, is closing, or has
-	// SoftOutputLimit bytes in W. It is called again when more input arrives or that condition clears. See also
+	// Data receives all unconsumed input, appends replies to Conn.W, and returns the number of bytes consumed. It must
+	// stop at an incomplete command. It must also stop if the connection is paused or closing, or if Conn.W holds
+	// SoftOutputLimit bytes. Data is called again when more input arrives or the condition clears. See also
 	// Conn.ReadInto.
 	Data(in []byte) (consumed int)
 	// Closed is called once, after the connection has been closed.
@@ -48,21 +49,22 @@ type Session interface {
 // loop. Returning nil rejects the connection: anything written to c.W is sent, and the connection is closed.
 type Opener func(c *Conn, worker any) Session
 
-// Handler provides the per-loop state and hooks of the application that a driver serves.
+// Handler provides the application's per-loop state and hooks to a driver.
 type Handler interface {
 	// NewWorker creates the state that all connections of a loop share. It is called once per loop, which for the
 	// portable driver means once per connection.
 	NewWorker() any
 	// EndIteration is called at the end of each iteration, before the loop waits for events again. It returns true if
-	// none of the loop's clients is waiting for a reply from elsewhere, in which case the loop may briefly yield its
-	// CPU to let more commands arrive.
+	// none of the loop's clients is waiting for a reply from outside the loop. The loop may then briefly yield its CPU
+	// to let more commands arrive.
 	EndIteration(worker any) (mayYield bool)
-	// Prefetch receives the input of several connections before any of them is served. It must not retain the list or
-	// the input.
+	// Prefetch shows the handler the input of several connections before any of them is served, so that it can warm the
+	// CPU cache. It must not retain the list or the input.
 	Prefetch(worker any, list []Input)
 }
 
-// Coalescer is a worker that sends to other nodes at the end of each iteration; see Handler.EndIteration.
+// Coalescer is a worker that batches its output to other nodes until the end of each iteration; see
+// Handler.EndIteration.
 type Coalescer interface {
 	// FlushReplies sends the client replies that are ready, and reports whether there is output for other nodes. The
 	// iteration may continue afterwards.
@@ -80,17 +82,18 @@ type Input struct {
 type Options struct {
 	Loops    int  // number of event loops
 	Portable bool // use the portable driver instead of epoll
-	// DedicatedProcs indicates that GOMAXPROCS has been raised by one per loop, so a loop may keep its processor while
-	// it waits for events.
+	// DedicatedProcs indicates that GOMAXPROCS has been raised by one per loop, so a loop may keep its scheduler P
+	// while it waits for events.
 	DedicatedProcs bool
 	// Supervised indicates that the caller runs the loops, through Driver.Runners. Otherwise the driver starts them,
 	// and every panic on them ends the process. A supervised driver cannot be nested in Outer.
 	Supervised bool
 	// Log, if not nil, is the log whose commit position gates output; see OutputGate.
 	Log *changelog.Log
-	// Outer is a driver whose loop runs this driver's iterations, provided that they are short and that Outer's loop is
-	// not stalled. It is only used if both drivers have exactly one loop. NonBlocking reports whether sessions
-	// currently return without blocking, and must be safe for concurrent use.
+	// Outer, if not nil, is a driver whose loop may run this driver's iterations, which saves waking a second
+	// goroutine. That happens only if both drivers have exactly one loop, the iterations are short, and Outer's loop is
+	// not stalled. NonBlocking reports whether this driver's sessions can currently run without blocking. It must be
+	// safe for concurrent use.
 	Outer       Driver
 	NonBlocking func() bool
 }
@@ -107,7 +110,7 @@ type Driver interface {
 	// Workers returns the worker of each event loop. It returns nil for the portable driver, in which every connection
 	// has its own loop.
 	Workers() []any
-	// Runners returns the Runner of each event loop. The portable driver has a single one for all its connections.
+	// Runners returns the Runner of each event loop. The portable driver has one Runner for all its connections.
 	Runners() []Runner
 	// Close sends whatever output the sockets accept promptly, closes all connections, and waits until all sessions are
 	// closed.
@@ -131,7 +134,7 @@ type Conn struct {
 	closing     bool // close once the output has been sent
 	closed      bool
 	hangup      bool // the client has stopped sending, but input may still be unread
-	unprocessed bool // in holds input that the session has yet to process
+	unprocessed bool // the field in holds input that the session has not processed yet
 	in          []byte
 	drv         connDriver
 }
@@ -221,8 +224,8 @@ func (c *Conn) inputBlocked(queued int) bool {
 // deliver passes the buffered input, followed by fresh, to the session. It does not retain fresh, because the caller
 // reuses that memory.
 func (c *Conn) deliver(fresh []byte) {
-	fresh, full := c.fillTarget(fresh)
-	if !full {
+	fresh, ready := c.fillTarget(fresh)
+	if !ready {
 		return
 	}
 	input := fresh
@@ -239,8 +242,8 @@ func (c *Conn) deliver(fresh []byte) {
 	c.unprocessed = len(c.in) > 0 && c.inputBlocked(0)
 }
 
-// retainInput stores unconsumed input. Bytes in the driver's read buffer are copied to a private buffer. Bytes that are
-// already in one stay there, unless consuming a large command has left it mostly empty.
+// retainInput stores unconsumed input. Input in the driver's read buffer is copied to a private buffer. Input that is
+// already in a private buffer stays there, unless a large command has been consumed and left the buffer mostly empty.
 func (c *Conn) retainInput(rest []byte, used int) {
 	switch {
 	case len(rest) == 0:
@@ -267,7 +270,7 @@ func (c *Conn) updateUnsent(queued int) {
 // PostFunc schedules f on an event loop. It never blocks, and returns false if the loop has stopped.
 type PostFunc func(f func()) bool
 
-// Loops returns a PostFunc for each event loop of a driver. It returns none for the portable driver, in which every
+// Loops returns a PostFunc for each event loop of a driver. It returns nil for the portable driver, in which every
 // connection has its own goroutine.
 func Loops(d Driver) []PostFunc {
 	if shared, ok := d.(interface{ postFuncs() []PostFunc }); ok {

@@ -81,8 +81,8 @@ func limitFiles(t *testing.T, n uint64) (restore func()) {
 	return restore
 }
 
-// An event for a connection that was closed in the same iteration is not mistaken for one of a listener, or of the
-// connection that reuses its index.
+// A stale event for a connection that was closed in the same iteration must be ignored. It must not be attributed to a
+// listener, or to the connection that reuses the index.
 func TestStaleEventIsIgnored(t *testing.T) {
 	h := &harness{t: t, sessions: map[string]*echoSession{}}
 	d := drivers["epoll"](t, h).(*Epoll)
@@ -127,7 +127,7 @@ func TestEndOfInputDoesNotCutReplies(t *testing.T) {
 		h.await("unsent output", func() bool { return e.c.Unsent() > 0 })
 		c.CloseWrite()
 		for range 3 {
-			c.hold()() // run iterations in which EOF is seen
+			c.blockLoop()() // run iterations in which EOF is seen
 		}
 		c.expectEnd(size)
 	})

@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// The output gate holds a connection's output until the node's log is committed up to the position that the output
-// depends on. W records that position, so code that writes to W does not need to know about the gate. On a node without
-// a log, the gate costs one comparison per flush.
+// The output gate holds a connection's output until the changes that it depends on are committed in the node's log. The
+// reply writer (connOutput.W) records the log position to wait for, so code that writes replies does not need to know
+// about the gate. On a node without a log, the gate costs one comparison per flush.
 
 // maxHeld limits both the bytes of output held by the gate and the bytes of uncommitted log records. While either limit
 // is exceeded, the node stops reading from connections that have held output.
@@ -19,7 +19,7 @@ const maxHeld = 64 << 20
 // backpressureLimits are the thresholds at which the node stops reading from a connection with held output.
 var backpressureLimits = changelog.Limits{Output: SoftOutputLimit, TotalOutput: maxHeld, Uncommitted: maxHeld}
 
-// OutputGate is the output gate state that all connections of a driver share.
+// OutputGate holds the gate state that is shared by all connections of a driver.
 type OutputGate struct {
 	Log  *changelog.Log // nil if the node has no log
 	held atomic.Int64   // total bytes of held output
@@ -31,12 +31,12 @@ type connOutput struct {
 	// call Flush to send it.
 	W reply.Writer
 
-	gate                *OutputGate
-	unsent              atomic.Int64
-	released            int                    // bytes at the start of W that have passed the gate but are still unsent
-	held                *changelog.OutputQueue // output waiting for a commit, or nil
-	registered          bool                   // the connection will be revisited when the commit position advances
-	flushesPerIteration bool                   // the loop flushes the log at the end of each iteration; see releaseHeld
+	gate           *OutputGate
+	unsent         atomic.Int64
+	released       int                    // bytes at the start of W that have passed the gate but are still unsent
+	held           *changelog.OutputQueue // output waiting for a commit, or nil
+	registered     bool                   // the connection will be revisited when the commit position advances
+	loopFlushesLog bool                   // the loop flushes the log at the end of each iteration; see releaseHeld
 	// Framed means that the output consists of independent frames, each of which waits only for its own log position.
 	// EndFrame must be called after each frame.
 	Framed bool
@@ -45,11 +45,10 @@ type connOutput struct {
 // dependsOnLog reports whether any output is held, or may need to wait for a commit.
 func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.WaitForPosition != 0 }
 
-// applyGate moves output that must wait out of W, and moves held output that is now committed back in. It first offers
-// new records to the log's readers, so that no output has to wait if they commit during the call. It returns the commit
-// position.
+// applyGate moves output that must wait out of W, and moves held output that is now committed back in. It flushes the
+// log first, because a local reader may commit immediately. It returns the commit position.
 func (o *connOutput) applyGate() (committed uint64) {
-	if o.flushesPerIteration {
+	if o.loopFlushesLog {
 		o.gate.Log.FlushUnlessRemoteReader()
 	} else {
 		o.gate.Log.Flush()
@@ -70,7 +69,7 @@ func (o *connOutput) applyGate() (committed uint64) {
 	return committed
 }
 
-// heldPool recycles empty queues, because connections hold and release output all the time.
+// heldPool recycles empty queues, because connections hold and release output very often.
 var heldPool = sync.Pool{New: func() any { return &changelog.OutputQueue{} }}
 
 // recycleHeld returns the queue to heldPool. Its output must have been sent or must no longer be needed.

@@ -12,11 +12,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// floodedNode is a node whose log never commits, with clients that keep sending for as long as the node reads from
-// them.
+// floodedNode is a node whose log does not commit. Its clients keep sending until the node stops reading from them.
 type floodedNode struct {
 	log *changelog.Log
-	// writes turns all input into log records, with one byte of output each. Otherwise input is echoed.
+	// If writes is set, all input becomes log records, with one byte of output per record. Otherwise input is echoed.
 	writes   bool
 	consumed atomic.Int64 // bytes of input consumed
 }
@@ -40,12 +39,12 @@ func (f flooder) Data(in []byte) int {
 func (flooder) Closed() {}
 
 // TestGateLimits verifies that held output and uncommitted records stay within their limits while the log does not
-// commit, and that all clients are read again once it does.
+// commit. Once it commits, the node must resume reading from all clients.
 func TestGateLimits(t *testing.T) {
 	slowtest.Skip(t)
 	for _, c := range []struct {
 		name          string
-		clients, each int
+		clients, size int
 		writes        bool
 		limit         int
 	}{
@@ -58,7 +57,7 @@ func TestGateLimits(t *testing.T) {
 				f := &floodedNode{log: changelog.New(), writes: c.writes}
 				slow := f.log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 				f.log.RewriteCommit(changelog.Saga{})
-				done := f.flood(t, portable, c.clients, c.each)
+				done := f.flood(t, portable, c.clients, c.size)
 				f.await(t, c.limit*9/10)
 				for before := int64(0); before != f.consumed.Load(); time.Sleep(100 * time.Millisecond) {
 					before = f.consumed.Load()
@@ -67,7 +66,7 @@ func TestGateLimits(t *testing.T) {
 					t.Errorf("portable %v: consumed %d bytes, want at most %d", portable, f.consumed.Load(), limit)
 				}
 				slow.Close()
-				f.await(t, c.clients*c.each)
+				f.await(t, c.clients*c.size)
 				done()
 			}
 		})
@@ -85,7 +84,7 @@ func (f *floodedNode) await(t *testing.T, bytes int) {
 }
 
 // flood starts the driver and its clients, and returns a function that stops them.
-func (f *floodedNode) flood(t *testing.T, portable bool, clients, perClient int) (done func()) {
+func (f *floodedNode) flood(t *testing.T, portable bool, clients, perClient int) (stop func()) {
 	d, err := New(Options{Loops: 2, Portable: portable, Log: f.log}, &harness{t: t}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
@@ -97,21 +96,21 @@ func (f *floodedNode) flood(t *testing.T, portable bool, clients, perClient int)
 	if err := d.Serve(l.(*net.TCPListener), func(c *Conn, _ any) Session { return flooder{f, c} }); err != nil {
 		t.Fatal(err)
 	}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	input := make([]byte, perClient)
 	for range clients {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		all.Go(func() { _, _ = conn.Write(input) }) // await detects missing input
-		all.Go(func() {
+		wg.Go(func() { _, _ = conn.Write(input) }) // await detects missing input
+		wg.Go(func() {
 			_, _ = io.Copy(io.Discard, conn)
 			_ = conn.Close()
 		})
 	}
 	return func() {
 		d.Close()
-		all.Wait()
+		wg.Wait()
 	}
 }

@@ -5,7 +5,7 @@ import "github.com/troupedb/troupe/shard/storage/changelog"
 // heldConns tracks the connections of a loop whose output is waiting for a commit.
 type heldConns struct {
 	connList
-	watching  bool   // the log will call wake when the commit position passes committed
+	watching  bool   // the log will call wake when its commit position advances
 	committed uint64 // the commit position when the watch was registered
 	wake      func() // wakes the loop
 }
@@ -38,7 +38,8 @@ func (h *heldConns) release(log *changelog.Log) {
 			if c.registered = false; c.closed {
 				return
 			}
-			if c.flushAndRequeue(); c.closed { // the closed session may have left work for the next iteration
+			// Force another iteration, because the closed session may have left work behind.
+			if c.flushAndRequeue(); c.closed {
 				c.loop.post(func() {})
 			}
 		})

@@ -9,11 +9,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// neverCommitted echoes its input as output that depends on a position that never commits.
+// neverCommitted is a session that echoes its input. Its output waits for a log position that is never committed.
 type neverCommitted struct{ c *Conn }
 
-func (u neverCommitted) Data(in []byte) int {
-	u.c.W.Buf, u.c.W.WaitForPosition = append(u.c.W.Buf, in...), 1
+func (s neverCommitted) Data(in []byte) int {
+	s.c.W.Buf, s.c.W.WaitForPosition = append(s.c.W.Buf, in...), 1
 	return len(in)
 }
 

@@ -17,8 +17,8 @@ import (
 // waitTimeout bounds waits for events that must happen.
 const waitTimeout = 60 * time.Second
 
-// smallWindow is the receive buffer size of a slow client. If it were smaller than a loopback segment, TCP would stall
-// on its timers.
+// smallWindow is the receive buffer size of a slow client. It must hold at least one loopback segment, or TCP would
+// stall until its timers fire.
 const smallWindow = 64 << 10
 
 func keepAlive() int { return 300 }
@@ -38,8 +38,8 @@ func newPortable(t *testing.T, h Handler) Driver {
 //   - s pauses, and is resumed by a posted function that replies "s".
 //   - p pauses indefinitely. P does the same with CloseOnHangup set.
 //   - q replies "bye" and then closes. k closes immediately.
-//   - oADDR pauses or resumes that client's session, if it is on the same loop.
-//   - cADDR closes that client's session, if it is on the same loop.
+//   - oADDR pauses or resumes the session of the client at ADDR, if it is on the same loop.
+//   - cADDR closes the session of the client at ADDR, if it is on the same loop.
 type harness struct {
 	t          *testing.T
 	driver     Driver
@@ -56,15 +56,15 @@ type harness struct {
 	opened   int
 	closed   int
 	output   int // largest observed size of W
-	done     int // number of commands executed
+	commands int // number of commands executed
 }
 
 type echoSession struct {
-	h          *harness
-	c          *Conn
-	inside     atomic.Int32
-	ended      atomic.Bool
-	prefetched []byte // input announced by Prefetch that Data must receive next
+	h           *harness
+	c           *Conn
+	activeCalls atomic.Int32
+	ended       atomic.Bool
+	prefetched  []byte // input announced by Prefetch that Data must receive next
 }
 
 func (h *harness) NewWorker() any { return new(int) }
@@ -106,13 +106,13 @@ func (h *harness) Open(c *Conn, worker any) Session {
 
 // enter checks that no other call is running for the session.
 func (e *echoSession) enter() func() {
-	if e.inside.Add(1) != 1 {
+	if e.activeCalls.Add(1) != 1 {
 		e.h.t.Error("concurrent calls on one session")
 	}
 	if e.ended.Load() {
 		e.h.t.Error("call after Closed")
 	}
-	return func() { e.inside.Add(-1) }
+	return func() { e.activeCalls.Add(-1) }
 }
 
 func (e *echoSession) Closed() {
@@ -151,7 +151,7 @@ func (e *echoSession) Data(in []byte) (consumed int) {
 
 func (e *echoSession) do(line string) {
 	e.h.mu.Lock()
-	e.h.done++
+	e.h.commands++
 	e.h.mu.Unlock()
 	switch line[0] {
 	case 'e':
@@ -199,11 +199,11 @@ func (e *echoSession) controlOther(addr string, closes bool) {
 
 // eachDriver runs a test against every driver, and checks that it leaks no sessions, goroutines or files.
 func eachDriver(t *testing.T, f func(t *testing.T, h *harness)) {
-	for name, make := range drivers {
+	for name, newDriver := range drivers {
 		t.Run(name, func(t *testing.T) {
 			goroutines, files := runtime.NumGoroutine(), openFiles()
 			h := &harness{t: t, sessions: map[string]*echoSession{}}
-			h.driver = make(t, h)
+			h.driver = newDriver(t, h)
 			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 			if err != nil {
 				t.Fatal(err)
@@ -285,7 +285,7 @@ func (c *client) expect(lines ...string) {
 	}
 }
 
-// expectEnd reads until EOF and checks that n bytes came before it.
+// expectEnd reads until EOF and checks that exactly n bytes were read.
 func (c *client) expectEnd(n int) {
 	c.h.t.Helper()
 	got, err := io.Copy(io.Discard, c.in)
@@ -307,8 +307,8 @@ func (c *client) session() *echoSession {
 	return e
 }
 
-// hold blocks the client's loop until release is called.
-func (c *client) hold() (release func()) {
+// blockLoop blocks the client's loop until release is called.
+func (c *client) blockLoop() (release func()) {
 	held, free := make(chan struct{}), make(chan struct{})
 	c.session().c.PostLoop(func() {
 		close(held)
@@ -324,10 +324,10 @@ func (h *harness) closedCount() int {
 	return h.closed
 }
 
-func (h *harness) doneCount() int {
+func (h *harness) commandCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.done
+	return h.commands
 }
 
 func (h *harness) maxOutput() int {

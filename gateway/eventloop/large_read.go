@@ -8,13 +8,14 @@ import (
 )
 
 const (
-	// initialLargeRead is the most memory that a LargeRead allocates up front. After that it allocates largeReadGrowth
-	// times the number of bytes received, so a client cannot claim more memory just by announcing a large length.
+	// initialLargeRead is the maximum memory that a LargeRead allocates up front. After that, it grows to
+	// largeReadGrowth times the number of bytes received, so a client cannot claim more memory just by announcing a
+	// large length.
 	initialLargeRead = 16 << 20
 	largeReadGrowth  = 4
 )
 
-// LargeRead reads a large input of known length directly into an extent, which a shard can then adopt as a value
+// LargeRead reads a large input of known length directly into a data.Extent, which a shard can then adopt as a value
 // without copying. The zero value is inactive.
 type LargeRead struct {
 	size   int // 0 if inactive
@@ -28,8 +29,8 @@ func (r *LargeRead) Active() bool { return r.size > 0 }
 // Size returns the total length of the read in progress, or 0 if there is none.
 func (r *LargeRead) Size() int { return r.size }
 
-// Begin starts reading size bytes from c, of which prefix has already arrived. The session must have consumed all of
-// its input. If total is not nil, the bytes received are counted in it until Take or Release is called.
+// Begin starts reading size bytes from c. prefix holds the bytes that have already arrived. The session must have
+// consumed all of its input. If total is not nil, it counts the bytes received until Take or Release is called.
 func (r *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64) {
 	r.size, r.extent = size, data.NewExtent(min(size, max(initialLargeRead, len(prefix)+1)))
 	r.target = ReadTarget{Buf: r.buffer(), Total: total}
@@ -39,8 +40,8 @@ func (r *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64)
 
 func (r *LargeRead) buffer() []byte { return r.extent.Bytes()[:min(r.size, len(r.extent.Bytes()))] }
 
-// Complete reports whether all bytes have arrived. If not, it grows the buffer and continues the read. Call it each
-// time the session is called while the read is active.
+// Complete reports whether all bytes have arrived. If not, it grows the buffer and continues the read. While the read
+// is active, call it from every Session.Data call.
 func (r *LargeRead) Complete(c *Conn) bool {
 	if r.target.Filled == r.size {
 		return true

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// On a machine with few CPUs, waking a second loop costs more than doing its work. A driver's only loop can therefore
-// be nested in the only loop of another driver, which then runs the nested loop's iterations as part of its own. The
-// nested loop's goroutine stays on standby, and takes over while the outer loop is stalled or while iterations are
-// long.
+// On a machine with few CPUs, waking a second loop costs more than doing its work. If two drivers have one loop each,
+// one loop can therefore be nested in the other. The outer loop then runs the nested loop's iterations as part of its
+// own. The nested loop's goroutine stays on standby, and takes over while the outer loop is stalled or the nested
+// iterations are long.
 //
 // In an A/B test (three replicated nodes on two CPUs, SET without pipelining), nesting cut CPU time per command by 20%
 // and raised throughput by 20%.
@@ -20,16 +20,16 @@ const (
 	// outerStallTimeout is how long one iteration of the outer loop may take before the loop counts as stalled.
 	// Detection can take up to twice as long.
 	outerStallTimeout = 10 * time.Millisecond
-	// nestedBusyPeriod is how long a nested loop stays on its own goroutine after it had more input than fits in one
-	// iteration.
+	// nestedBusyPeriod is how long a nested loop stays on its own goroutine after receiving more input than one
+	// iteration can handle.
 	nestedBusyPeriod = 100 * time.Millisecond
 )
 
 // nesting is the state that an outer driver keeps for the loop nested in it.
 type nesting struct {
 	nested atomic.Pointer[nestedLoop]
-	// iterations is incremented at the start and at the end of each iteration, so it is odd during one. It stays odd
-	// after the loop has stopped.
+	// iterations is incremented at the start and at the end of each iteration, so it is odd while an iteration is
+	// running. It stays odd after the loop has stopped.
 	iterations atomic.Uint64
 }
 
@@ -52,7 +52,8 @@ type nestedLoop struct {
 	wakeup   chan struct{}
 }
 
-// nest nests l in the loop of o.Outer. It returns nil unless both are epoll drivers with exactly one loop.
+// nest makes the loop of o.Outer run l's iterations. It returns nil unless both drivers use epoll and have exactly one
+// loop.
 func nest(l *loop, o *Options) *nestedLoop {
 	d, ok := o.Outer.(*Epoll)
 	if !ok || len(d.loops) != 1 || o.Loops != 1 {
@@ -94,13 +95,13 @@ func (nl *nestedLoop) run() {
 	defer l.driver.wg.Done()
 	nl.runMu.Lock()
 	defer nl.runMu.Unlock()
-	var stuck uint64 // the outer iteration that was found to be stalled
+	var stalledAt uint64 // the outer iteration that was found to be stalled
 	var lastBusy time.Time
 	for !l.stopping {
 		if len(l.pending.conns) > 0 {
 			lastBusy = time.Now()
-		} else if iterations.Load() != stuck && time.Since(lastBusy) > nestedBusyPeriod && nl.nonBlocking() {
-			stuck = nl.standBy()
+		} else if iterations.Load() != stalledAt && time.Since(lastBusy) > nestedBusyPeriod && nl.nonBlocking() {
+			stalledAt = nl.standBy()
 		}
 		if !l.stopping {
 			l.iterate(l.wait())
@@ -111,7 +112,7 @@ func (nl *nestedLoop) run() {
 
 // standBy lets the outer loop run the iterations until it hands them back or stalls. After a stall it returns the outer
 // loop's iteration counter, and otherwise 0.
-func (nl *nestedLoop) standBy() (stuck uint64) {
+func (nl *nestedLoop) standBy() (stalledAt uint64) {
 	nl.handBack.Store(false)
 	nl.runMu.Unlock()
 	defer nl.runMu.Lock()

@@ -12,23 +12,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// threadReporter answers each line with the loop that read it: "outer" or "own".
+// threadReporter replies to each line with the name of the goroutine that read it: "outer" for the outer loop, or "own"
+// for the nested loop's own goroutine.
 type threadReporter struct {
 	c     *Conn
 	outer *atomic.Int64 // thread ID of the outer loop
 }
 
-func (v threadReporter) Closed() {}
+func (r threadReporter) Closed() {}
 
-func (v threadReporter) Data(in []byte) int {
+func (r threadReporter) Data(in []byte) int {
 	n := strings.LastIndexByte(string(in), '\n') + 1
 	for range strings.Count(string(in), "\n") {
-		v.c.W.Raw([]byte(map[bool]string{true: "outer\n", false: "own\n"}[int64(unix.Gettid()) == v.outer.Load()]))
+		r.c.W.Raw([]byte(map[bool]string{true: "outer\n", false: "own\n"}[int64(unix.Gettid()) == r.outer.Load()]))
 	}
 	return n
 }
 
-// A nested loop is served whatever its outer loop is doing, and by the outer loop whenever possible.
+// A nested loop makes progress whatever its outer loop is doing, and runs on the outer loop whenever possible.
 func TestNested(t *testing.T) {
 	outer, err := NewEpoll(Options{Loops: 1}, &harness{}, keepAlive)
 	if err != nil {
@@ -57,7 +58,7 @@ func TestNested(t *testing.T) {
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(waitTimeout))
 	in := bufio.NewReader(c)
-	until := func(text, want string) {
+	sendUntil := func(text, want string) {
 		t.Helper()
 		for got := ""; got != want+"\n"; text = "" {
 			_, _ = c.Write([]byte(text + "\n"))
@@ -66,17 +67,17 @@ func TestNested(t *testing.T) {
 			}
 		}
 	}
-	until("", "outer")
+	sendUntil("", "outer")
 	held := make(chan struct{})
 	outer.loops[0].post(func() { <-held })
-	until("", "own")
+	sendUntil("", "own")
 	close(held)
-	until("", "outer")
+	sendUntil("", "outer")
 	slow.Store(true)
-	until("", "own")
+	sendUntil("", "own")
 	slow.Store(false)
-	until(strings.Repeat("x", 16*ReadBufferSize), "outer")
+	sendUntil(strings.Repeat("x", 16*ReadBufferSize), "outer")
 	time.Sleep(5 * outerStallTimeout) // let the nested loop's goroutine park
 	outer.Close()
-	until("", "own")
+	sendUntil("", "own")
 }

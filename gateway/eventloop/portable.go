@@ -12,8 +12,8 @@ import (
 const (
 	// portableReadSize is the initial size of a connection's read buffer, and its size while the connection is idle.
 	portableReadSize = 1 << 10
-	// readAhead is how much input is buffered for a paused connection in order to detect a hangup. If the client sends
-	// more while it waits for a reply, a hangup is only detected after the reply.
+	// readAhead is how many bytes of input are buffered for a paused connection in order to detect a hangup. If the
+	// client sends more than that while waiting for a reply, the hangup is only detected after the reply.
 	readAhead = 1 << 20
 	// writeChunkSize limits the size of each write, so that the count of unsent bytes stays up to date.
 	writeChunkSize = 256 << 10
@@ -21,8 +21,8 @@ const (
 	closeGrace = 100 * time.Millisecond
 )
 
-// Portable is the Driver that works on every platform. It uses up to three goroutines per connection: one that acts as
-// the connection's loop, a reader, and a writer that only runs while there is output.
+// Portable is the Driver that works on every platform. It uses up to three goroutines per connection: the connection's
+// loop, a reader, and a writer that runs only while there is output.
 type Portable struct {
 	handler      Handler
 	keepAlive    func() int // in seconds; 0 disables keepalives
@@ -159,7 +159,7 @@ type portableConn struct {
 	consumed     chan struct{} // tells the reader that its last chunk has been consumed
 	ioGoroutines sync.WaitGroup
 	chunk        []byte // unconsumed input; aliases the reader's buffer
-	free         []byte // a spare output buffer
+	spareBuf     []byte // a spare output buffer
 	inFlight     int    // bytes that the writer has yet to write, as of its last report
 
 	mu         sync.Mutex
@@ -205,8 +205,8 @@ func (c *portableConn) run() {
 	c.ioGoroutines.Wait()
 }
 
-// drainPosted runs the functions posted to a closed connection until none are left. This lets the transactions that its
-// client started finish and release their locks.
+// drainPosted runs the functions posted to a closed connection until none are left, so that the client's transactions
+// can finish and release their locks.
 func (c *portableConn) drainPosted() {
 	for {
 		c.mu.Lock()
@@ -231,7 +231,7 @@ func (c *portableConn) iterate() {
 	c.mu.Unlock()
 	c.inFlight -= inbox.wrote
 	if inbox.buf != nil && cap(inbox.buf) <= portableReadSize {
-		c.free = inbox.buf[:0]
+		c.spareBuf = inbox.buf[:0]
 	}
 	if inbox.chunk != nil {
 		c.chunk = inbox.chunk
@@ -291,8 +291,8 @@ func (c *portableConn) releaseChunk() {
 	}
 }
 
-// readLoop reads from the socket, waiting after each read until the chunk has been consumed. Its buffer grows while the
-// client fills it, and shrinks again afterwards.
+// readLoop reads from the socket, waiting after each read until the chunk has been consumed. Its buffer grows while
+// reads fill it, and shrinks again after a small read.
 func (c *portableConn) readLoop() {
 	buf := make([]byte, portableReadSize)
 	for {
@@ -360,7 +360,8 @@ func (c *portableConn) flushAndMaybeClose() {
 	}
 }
 
-// flush implements connDriver. It hands all output to a new writer goroutine, unless one is still running.
+// flush implements connDriver. It hands all output to a new writer goroutine, unless the previous writer is still
+// running.
 func (c *portableConn) flush() {
 	if c.closed {
 		return
@@ -370,14 +371,14 @@ func (c *portableConn) flush() {
 	}
 	if c.inFlight == 0 && len(c.W.Buf) > 0 {
 		out := c.W.Buf
-		c.W.Buf, c.free, c.inFlight = c.free, nil, len(out)
+		c.W.Buf, c.spareBuf, c.inFlight = c.spareBuf, nil, len(out)
 		c.ioGoroutines.Go(func() { c.write(out) })
 	}
 	c.updateUnsent(c.inFlight)
 }
 
-// gateOutput holds back output that depends on uncommitted changes. It schedules an iteration, and with it another
-// flush, for when the commit position advances.
+// gateOutput holds back output that depends on uncommitted changes. When the commit position advances, the connection's
+// loop wakes up and flushes again.
 func (c *portableConn) gateOutput() {
 	if committed := c.applyGate(); c.held != nil && !c.registered {
 		c.registered = true
@@ -405,8 +406,8 @@ func (d *Portable) CloseHeldConns() {
 // write sends one buffer and reports its progress to the inbox.
 func (c *portableConn) write(out []byte) {
 	for rest := out; len(rest) > 0; {
-		step := rest[:min(len(rest), writeChunkSize)]
-		n, err := c.sock.Write(step)
+		chunk := rest[:min(len(rest), writeChunkSize)]
+		n, err := c.sock.Write(chunk)
 		rest = rest[n:]
 		c.notify(func(b *connInbox) {
 			b.wrote += n
@@ -438,7 +439,7 @@ func (c *portableConn) close() {
 	c.closed = true
 	c.sock.Close()
 	close(c.consumed)
-	c.W.Buf, c.in, c.chunk, c.free, c.target, c.unprocessed = nil, nil, nil, nil, nil, false
+	c.W.Buf, c.in, c.chunk, c.spareBuf, c.target, c.unprocessed = nil, nil, nil, nil, nil, false
 	c.dropHeld()
 	c.updateUnsent(0)
 	if c.session != nil {

@@ -19,7 +19,7 @@ func Abort(c *Conn) {
 }
 
 // maxUnackedPackets is the number of consecutive unacknowledged packets after which a machine counts as unreachable.
-// Reaching it takes at least three seconds.
+// Detection takes at least three seconds.
 const maxUnackedPackets = 4
 
 // EnableProbes makes the kernel send a keepalive probe every second while the connection is idle, and close the
@@ -32,8 +32,8 @@ func EnableProbes(c *Conn) {
 	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, maxUnackedPackets)
 }
 
-// Unreachable reports whether the remote machine has stopped acknowledging a connection that has data to send. On its
-// own, the kernel would keep retrying for about 15 minutes. A machine whose process has merely stopped reading is not
+// Unreachable reports whether the remote machine has stopped acknowledging the data sent on a connection. Without this
+// check, the kernel would keep retrying for about 15 minutes. A machine whose process has merely stopped reading is not
 // unreachable, because it still acknowledges with a zero window.
 func Unreachable(c *Conn) bool { return unreachable(c.FD()) }
 

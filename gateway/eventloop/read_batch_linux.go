@@ -11,20 +11,20 @@ const (
 	minWriteSpace = writeBufferSize / 2
 )
 
-// readBatch is a set of connections that the loop reads before it serves any of them, so that the handler can prefetch
+// readBatch is a set of connections that the loop reads before serving any of them, so that the handler can prefetch
 // memory for all their commands at once.
 //
-// Their inputs are stored back to back in the loop's read buffer, which must not be reused until all of them have been
-// served. Their replies are packed into the shared write buffer in the same way and sent after the last connection is
-// served, so a client process with many connections wakes once and finds all its replies. In an A/B test (three nodes,
-// 50 slot-aware clients, no pipelining), batching cut CPU time by 5% per SET and 3% per GET.
+// Their inputs are stored back to back in the loop's read buffer, which must not be reused until the whole batch has
+// been served. Their replies are packed into the shared write buffer in the same way, and sent after the last
+// connection is served. A client process with many connections therefore wakes once and finds all its replies. In an
+// A/B test (three nodes, 50 slot-aware clients, no pipelining), batching cut CPU time by 5% per SET and 3% per GET.
 type readBatch struct {
 	conns  []*epollConn
 	inputs []Input
 }
 
-// serveBatch reads and serves the connections at the front of events that only have input pending. It returns the
-// number of events handled.
+// serveBatch reads and serves a batch of connections. The batch ends at the first event that requires more than a read.
+// It returns the number of events handled.
 func (l *loop) serveBatch(events []unix.EpollEvent) int {
 	if len(events) < 2 {
 		return 0

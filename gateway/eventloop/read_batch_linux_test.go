@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// eachEpollDriver is like eachDriver, but only for drivers whose loops serve several connections.
+// eachEpollDriver runs a test against every driver whose loops serve several connections.
 func eachEpollDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		if len(h.driver.Workers()) > 0 {
@@ -50,13 +50,13 @@ func (c *client) watchSharedBuffer() (check func()) {
 	}
 }
 
-// Input that many clients send while their loop is busy is passed to Prefetch before Data, and each client gets its own
-// replies regardless of the others in the batch.
+// When many clients send input while their loop is busy, the input is passed to Prefetch before Data. Each client gets
+// its own replies, whatever else is in the batch.
 func TestReadBatch(t *testing.T) {
 	slowtest.Skip(t)
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		clients := h.sameLoop(3 * maxReadBatch)
-		release := clients[0].hold()
+		release := clients[0].blockLoop()
 		for i, c := range clients {
 			long := strings.Repeat("e\n", i%3*minReadSpace/2) // some inputs fill the read buffer
 			c.send("e%d\nb%d\n%se%d again\n", i, i%5*writeBufferSize/4, long, i)
@@ -64,12 +64,12 @@ func TestReadBatch(t *testing.T) {
 		release()
 		for i, c := range clients {
 			c.expect(fmt.Sprint(i))
-			many := strings.Repeat("x", i%5*writeBufferSize/4)
+			filler := strings.Repeat("x", i%5*writeBufferSize/4)
 			for range i % 3 * minReadSpace / 2 {
-				c.expect(many)
-				many = ""
+				c.expect(filler)
+				filler = ""
 			}
-			c.expect(many + fmt.Sprint(i, " again"))
+			c.expect(filler + fmt.Sprint(i, " again"))
 		}
 		if got := h.maxBatch.Load(); got < 2 || got > maxReadBatch {
 			t.Errorf("the largest batch had %d clients, want 2 to %d", got, maxReadBatch)
@@ -82,7 +82,7 @@ func TestReadBatchWithBlockedConn(t *testing.T) {
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.sameLoop(4)
 		check := c[0].watchSharedBuffer()
-		release := c[0].hold()
+		release := c[0].blockLoop()
 		c[0].send("o%s\nc%s\n", c[1].LocalAddr(), c[2].LocalAddr())
 		c[1].send("eone\n")
 		c[2].send("etwo\n")
@@ -104,7 +104,7 @@ func TestReadBatchReleasesLargeBuffer(t *testing.T) {
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.sameLoop(2)
 		check := c[0].watchSharedBuffer()
-		release := c[0].hold()
+		release := c[0].blockLoop()
 		for _, c := range c {
 			c.send("b%d\ne\n", 2*maxRetainedWriteBuf)
 		}

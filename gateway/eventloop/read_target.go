@@ -2,11 +2,11 @@ package eventloop
 
 import "sync/atomic"
 
-// shortReadSize limits the next read from a client whose last input went into a ReadTarget. Its next input will
-// probably go into one too, and anything read before the target is set has to be copied.
+// shortReadSize limits the next read from a client whose last input went into a ReadTarget. The next input will
+// probably go into a ReadTarget too, and anything read before the target is set has to be copied.
 const shortReadSize = 4 << 10
 
-// ReadTarget is a buffer that input is read into directly, bypassing the loop's read buffer.
+// ReadTarget is a buffer that receives input directly from the socket, bypassing the loop's read buffer.
 type ReadTarget struct {
 	Buf    []byte
 	Filled int // number of bytes of Buf that have been filled
@@ -51,9 +51,9 @@ func (c *Conn) ReadInto(target *ReadTarget) {
 	c.targetFilled.Store(int64(target.Filled))
 }
 
-// fillTarget copies fresh into the connection's ReadTarget, if it has one, and returns the remainder. full is true if
-// no target is still waiting for input, in which case the session must be called.
-func (c *Conn) fillTarget(fresh []byte) (rest []byte, full bool) {
+// fillTarget copies fresh into the connection's ReadTarget, if it has one, and returns the remainder. ready is false if
+// the target needs more input before the session can be called.
+func (c *Conn) fillTarget(fresh []byte) (rest []byte, ready bool) {
 	target := c.target
 	if target == nil {
 		return fresh, true

@@ -9,7 +9,7 @@ type Runner interface {
 	//
 	// If a Disposable session panics, Run closes all of the loop's connections, without flushing them, and returns the
 	// failure. The loop keeps its listeners, its worker and its posted functions, and the caller must call Run again.
-	// Any other panic is not recovered, and neither is one on the portable driver.
+	// No other panic is recovered, and the portable driver never recovers panics.
 	Run() *Failure
 	// Stop asks the loop to stop as in Driver.Close, but does not wait. It may be called from any goroutine.
 	Stop()
@@ -18,12 +18,12 @@ type Runner interface {
 	CloseHeldConns()
 }
 
-// Disposable is a Session that can safely be discarded after a panic. If its Data method or a function passed to its
-// Conn.Post panics, then calling Abandon and closing the loop's connections leaves all other state consistent.
+// Disposable is a Session that can safely be discarded after a panic in its Data method or in a function passed to
+// Conn.Post. Calling Abandon and closing the loop's connections must leave all other state consistent.
 type Disposable interface {
 	Session
-	// Abandon releases whatever the interrupted call may still hold. It is called on the loop, before Closed unless the
-	// call had already closed the connection.
+	// Abandon releases whatever the interrupted call may still hold. It is called on the loop. Closed is called
+	// afterwards, unless the interrupted call had already closed the connection.
 	Abandon()
 }
 

@@ -17,7 +17,8 @@ func (d *Epoll) Runners() []Runner {
 // Run implements Runner.
 func (l *loop) Run() (failure *Failure) {
 	defer func() {
-		// Do not call recover for any other panic, so that it ends the process at once and with its own stack trace.
+		// Call recover only for a recoverable panic, so that any other panic ends the process with its original stack
+		// trace.
 		if l.recoverable() {
 			failure = &Failure{Panic: recover(), Stack: debug.Stack(), Client: l.serving.Remote}
 			failure.Closed = l.reset()
@@ -42,8 +43,9 @@ func (l *loop) recoverable() bool {
 
 // reset prepares the loop to run again after a recoverable panic, and returns the number of connections that it closed.
 //
-// It closes every connection, because the interrupted iteration has consumed edge-triggered events and input that it
-// did not deliver. The failed connection goes first, because closing another one can flush its incomplete output.
+// It closes every connection, because the interrupted iteration has consumed edge-triggered events and input without
+// delivering them. The failed connection is closed first, because closing another connection could flush the failed
+// connection's incomplete output.
 func (l *loop) reset() (closed int) {
 	failed := l.serving
 	l.serving, closed = nil, len(l.conns)-len(l.free)
@@ -57,8 +59,9 @@ func (l *loop) reset() (closed int) {
 	l.pending, l.held.connList, l.batch = connList{}, connList{}, readBatch{}
 	l.writeBuf = make([]byte, 0, writeBufferSize)
 
-	// Posted functions must not be lost, because they drive transactions that hold locks. Posting one more also makes
-	// the next run start with an iteration, which sends whatever the closed sessions have left for other nodes.
+	// Posted functions must not be lost, because they drive transactions that hold locks. The empty function posted
+	// below makes the next run start with an iteration, which sends any output that the closed sessions left for other
+	// nodes.
 	l.mu.Lock()
 	notRun := slices.DeleteFunc(l.postedSpare, func(f func()) bool { return f == nil })
 	l.posted, l.postedSpare = append(notRun, l.posted...), nil

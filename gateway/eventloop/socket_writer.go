@@ -21,7 +21,7 @@ type SocketWriter interface {
 	// remote machine or the network path is down, because a machine still acknowledges packets while its process is
 	// busy or paused. Detection takes at least 200 ms, and only works on Linux.
 	Retransmitting() bool
-	// Unreachable is like the function of the same name for a Conn.
+	// Unreachable reports whether the remote machine has stopped acknowledging data. It only works on Linux.
 	Unreachable() bool
 }
 
@@ -58,16 +58,16 @@ func (connWriter) TryWrite([]byte) (int, error) { return 0, nil }
 
 func (w connWriter) Disconnect() { w.Close() }
 
-func (w connWriter) Retransmitting() bool { return testSocket(underlyingConn(w.Conn), retransmitting) }
+func (w connWriter) Retransmitting() bool { return checkSocket(underlyingConn(w.Conn), retransmitting) }
 
-func (w connWriter) Unreachable() bool { return testSocket(underlyingConn(w.Conn), unreachable) }
+func (w connWriter) Unreachable() bool { return checkSocket(underlyingConn(w.Conn), unreachable) }
 
-// testSocket returns the result of test for the descriptor of c. It returns false if c is nil or closed, or has no
-// descriptor.
-func testSocket(c net.Conn, test func(fd int) bool) (result bool) {
+// checkSocket calls check with the descriptor of c and returns the result. It returns false if c is nil or closed, or
+// has no descriptor.
+func checkSocket(c net.Conn, check func(fd int) bool) (result bool) {
 	if c, ok := c.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { result = test(int(fd)) }) // fails if the connection is closed
+			_ = raw.Control(func(fd uintptr) { result = check(int(fd)) }) // fails if the connection is closed
 		}
 	}
 	return result
@@ -115,18 +115,19 @@ func (w *fdWriter) awaitWritable() error {
 	return err
 }
 
-func (w *fdWriter) Retransmitting() bool { return w.testSocket(retransmitting) }
+func (w *fdWriter) Retransmitting() bool { return w.checkSocket(retransmitting) }
 
-func (w *fdWriter) Unreachable() bool { return w.testSocket(unreachable) }
+func (w *fdWriter) Unreachable() bool { return w.checkSocket(unreachable) }
 
-// testSocket returns the result of test for the descriptor of the network socket, or false if that is closed.
-func (w *fdWriter) testSocket(test func(fd int) bool) bool {
+// checkSocket calls check with the descriptor of the network socket and returns the result. It returns false if the
+// socket is closed.
+func (w *fdWriter) checkSocket(check func(fd int) bool) bool {
 	if w.underlying != nil {
-		return testSocket(w.underlying, test)
+		return checkSocket(w.underlying, check)
 	}
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	return w.fd != 0 && test(w.fd)
+	return w.fd != 0 && check(w.fd)
 }
 
 func (w *fdWriter) Disconnect() {

@@ -42,8 +42,8 @@ func TestOneBytePerRead(t *testing.T) {
 	})
 }
 
-// When a pipeline's replies exceed SoftOutputLimit, the rest of it is already buffered and no further socket event
-// arrives. The session must still resume once the output has been sent.
+// When a pipeline's replies exceed SoftOutputLimit, the rest of the pipeline is already buffered and no further socket
+// event arrives. The session must still resume once the output has been sent.
 func TestSessionResumesAfterOutputIsSent(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
@@ -57,7 +57,8 @@ func TestSessionResumesAfterOutputIsSent(t *testing.T) {
 	})
 }
 
-// For a client that never reads, commands only run until the socket buffers and SoftOutputLimit are full.
+// If a client never reads, its commands stop running once the socket buffers are full and the output reaches
+// SoftOutputLimit.
 func TestUnreadRepliesStopTheSession(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
@@ -69,7 +70,7 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 		h.await("output to back up", func() bool { return e.c.Unsent() > 0 })
 		// Wait for something that must not happen; a longer wait would only make the test stricter.
 		time.Sleep(50 * time.Millisecond)
-		if done := h.doneCount(); done > n/4 {
+		if done := h.commandCount(); done > n/4 {
 			t.Errorf("%d of %d replies were produced for a client that does not read", done, n)
 		}
 		c.expectEnd(n*size + len("bye\n"))
@@ -79,7 +80,8 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 	})
 }
 
-// When every command of a long pipeline pauses, all but a few reads' worth of input stays in the socket.
+// If every command of a long pipeline pauses the connection, the driver reads only a little ahead and leaves the rest
+// in the socket.
 func TestPausingCommandsDoNotReadAhead(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
@@ -112,19 +114,19 @@ func TestPausedClientThatHangsUp(t *testing.T) {
 		c := h.dial()
 		c.send("P\n")
 		e := c.session()
-		h.await("the session to pause", func() bool { return h.doneCount() == 1 })
+		h.await("the session to pause", func() bool { return h.commandCount() == 1 })
 		c.send("%s", strings.Repeat("emore\n", 1000)) // unread input must not hide the hangup
 		c.CloseWrite()
 		h.await("the session to close", e.ended.Load)
 	})
 }
 
-// The hangup arrives before the pausing command is read.
-func TestHangupAlongWithTheCommand(t *testing.T) {
+// A hangup that arrives together with the pausing command still closes the connection.
+func TestHangupWithPausingCommand(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session()
-		release := c.hold()
+		release := c.blockLoop()
 		c.send("P\nemore\n")
 		c.Close()
 		release()
@@ -137,10 +139,10 @@ func TestPausedClientStaysOpenWithoutCloseOnHangup(t *testing.T) {
 		c := h.dial()
 		c.send("p\nelast\n")
 		e := c.session()
-		h.await("the session to pause", func() bool { return h.doneCount() == 1 })
+		h.await("the session to pause", func() bool { return h.commandCount() == 1 })
 		c.CloseWrite()
 		for range 3 {
-			c.hold()() // run iterations in which the hangup could be noticed
+			c.blockLoop()() // run iterations in which the hangup could be noticed
 		}
 		e.c.Post(func() {
 			e.c.W.Raw([]byte("first\n"))
@@ -161,7 +163,7 @@ func TestHalfClose(t *testing.T) {
 		c.expectEnd(size)
 
 		c = h.dial()
-		release := c.hold()
+		release := c.blockLoop()
 		c.send("eone\n")
 		c.CloseWrite()
 		release()
@@ -198,14 +200,14 @@ func TestKilledClients(t *testing.T) {
 	})
 }
 
-func TestManyConnectionsComeAndGo(t *testing.T) {
+func TestConnectionChurn(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		const rounds, burst = 4, 250
 		for range rounds {
-			var all sync.WaitGroup
+			var wg sync.WaitGroup
 			for i := range burst {
-				all.Go(func() {
+				wg.Go(func() {
 					c := h.dial()
 					defer c.Close()
 					c.send("e%d\nq\n", i)
@@ -214,7 +216,7 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 					}
 				})
 			}
-			all.Wait()
+			wg.Wait()
 		}
 		h.await("all sessions to close", func() bool { return h.closedCount() == rounds*burst })
 	})
@@ -239,9 +241,9 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 			sessions = append(sessions, h.dial().session())
 		}
 		var ran atomic.Int64
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range posters {
-			all.Go(func() {
+			wg.Go(func() {
 				var next [conns]int // each entry is accessed by only one loop
 				for i := range posts * conns {
 					connIndex := i % conns
@@ -249,7 +251,7 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 					e.c.Post(func() {
 						defer e.enter()()
 						if next[connIndex] != i/conns {
-							t.Errorf("function %d of one goroutine ran as number %d", i/conns, next[connIndex])
+							t.Errorf("function %d from one goroutine ran at position %d", i/conns, next[connIndex])
 						}
 						next[connIndex]++
 						ran.Add(1)
@@ -257,7 +259,7 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		h.await("all functions to run", func() bool { return ran.Load() == conns*posters*posts })
 	})
 }
@@ -278,7 +280,7 @@ func TestPostToAClosedConnection(t *testing.T) {
 		for range 1000 {
 			e.c.Post(func() { t.Error("a posted function ran after the connection closed") })
 		}
-		h.dial().hold()()
+		h.dial().blockLoop()()
 	})
 }
 
@@ -291,7 +293,7 @@ func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
 			for i := range int64(10) {
 				e.c.PostLoop(func() {
 					if got, want := ran.Add(1), 10*round+i+1; got != want {
-						t.Errorf("function %d ran as number %d", want, got)
+						t.Errorf("function %d ran at position %d", want, got)
 					}
 				})
 			}
@@ -333,7 +335,7 @@ func TestPostedOutputComesBeforeLaterCommands(t *testing.T) {
 		c := h.dial()
 		e := c.session()
 		for range 200 {
-			release := c.hold()
+			release := c.blockLoop()
 			e.c.Post(func() { e.c.W.Raw([]byte("posted\n")) })
 			c.send("eanswer\n")
 			release()
@@ -358,7 +360,7 @@ func TestUnsentIsReported(t *testing.T) {
 func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range 20 {
 			c := h.dial()
 			c.session()
@@ -366,18 +368,18 @@ func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
 				c.send("b8000000\n") // never read
 				continue
 			}
-			all.Go(func() {
+			wg.Go(func() {
 				for {
 					if _, err := io.WriteString(c, "e1\ns\nb100\n"); err != nil {
 						return
 					}
 				}
 			})
-			all.Go(func() { io.Copy(io.Discard, c) })
+			wg.Go(func() { io.Copy(io.Discard, c) })
 		}
-		h.await("some commands to run", func() bool { return h.doneCount() > 200 })
+		h.await("some commands to run", func() bool { return h.commandCount() > 200 })
 		h.driver.Close()
-		all.Wait()
+		wg.Wait()
 		if l, err := net.Listen("tcp", h.addr); err != nil {
 			t.Errorf("the port is still in use: %v", err)
 		} else {
@@ -386,11 +388,11 @@ func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
 	})
 }
 
-func TestCloseSendsWhatWasPosted(t *testing.T) {
+func TestCloseFlushesPostedOutput(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session()
-		release := c.hold()
+		release := c.blockLoop()
 		e.c.Post(func() { e.c.W.Raw([]byte("last words\n")) })
 		closed := make(chan struct{})
 		go func() {

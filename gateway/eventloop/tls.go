@@ -23,16 +23,16 @@ const (
 	HandshakeGrace = time.Second
 )
 
-// swappableConn is the transport under a tls.Conn. It lets an event loop replace the connection with a non-blocking one
-// after the handshake.
+// swappableConn is the transport under a tls.Conn. It lets an event loop switch to a non-blocking transport after the
+// handshake.
 type swappableConn struct{ net.Conn }
 
-// TLSClient is like tls.Client, for a connection that a driver will adopt after the handshake.
+// TLSClient returns a client-side TLS connection that a driver can adopt after the handshake.
 func TLSClient(sock net.Conn, config *tls.Config) *tls.Conn {
 	return tls.Client(&swappableConn{sock}, config)
 }
 
-// TLSServerConn is like tls.Server, for a connection that a driver will adopt after the handshake.
+// TLSServerConn returns a server-side TLS connection that a driver can adopt after the handshake.
 func TLSServerConn(sock net.Conn, config *tls.Config) *tls.Conn {
 	return tls.Server(&swappableConn{sock}, config)
 }
@@ -41,12 +41,13 @@ func TLSServerConn(sock net.Conn, config *tls.Config) *tls.Conn {
 type TLSServer struct {
 	// Config returns the configuration for one handshake.
 	Config func() *tls.Config
-	// OpenVerified creates the sessions of clients that presented a valid certificate. Open creates all others.
+	// OpenVerified creates the session for a client that presented a valid certificate. Open is used for all other
+	// clients.
 	Open, OpenVerified Opener
 	// OnError is called when a handshake fails.
 	OnError func(remote string, err error)
-	// Pending holds connections during their handshakes. Listeners may share it. If it is nil, the listener gets its
-	// own.
+	// Pending limits the number of concurrent handshakes, and may be shared by several listeners. If it is nil, Serve
+	// creates a pool for its listener.
 	Pending *connlimit.Pool
 }
 
@@ -85,7 +86,7 @@ func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn
 	defer cancel()
 	c := TLSServerConn(sock, s.Config())
 	if err := c.HandshakeContext(ctx); err != nil {
-		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
+		if headerErr, ok := errors.AsType[tls.RecordHeaderError](err); ok && headerErr.Conn != nil {
 			_, _ = sock.Write(
 				[]byte("-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\r\n"))
 		}

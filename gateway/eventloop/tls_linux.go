@@ -13,15 +13,15 @@ import (
 const (
 	// recordBytes is how much output is encrypted at a time, which is the size of one TLS record.
 	recordBytes = 16 << 10
-	// maxEncrypted limits the encrypted output that the socket has not accepted. It only exceeds one record if a client
-	// keeps requesting key updates without reading the responses.
+	// maxEncrypted limits the encrypted output that is waiting for the socket. That output exceeds one record only if a
+	// client keeps requesting key updates without reading the responses.
 	maxEncrypted = 4 * recordBytes
 )
 
 // tlsState is the TLS state of an epoll connection. It also acts as the non-blocking net.Conn under the tls.Conn.
 type tlsState struct {
 	net.Conn     // closed; only used for its addresses
-	tls          *tls.Conn
+	conn         *tls.Conn
 	sock         int
 	drained      bool   // the current read has found the socket empty
 	unsent       []byte // encrypted output that the socket has not accepted
@@ -32,7 +32,7 @@ type tlsState struct {
 func unwrapTLS(sock net.Conn) (net.Conn, *tlsState) {
 	if t, ok := sock.(*tls.Conn); ok {
 		if c, ok := t.NetConn().(*swappableConn); ok {
-			s := &tlsState{Conn: c.Conn, tls: t}
+			s := &tlsState{Conn: c.Conn, conn: t}
 			c.Conn = s
 			return s.Conn, s
 		}
@@ -46,11 +46,12 @@ func (s *tlsState) rebind(sock net.Conn) (net.Conn, error) {
 		sock.Close()
 		return nil, errors.New("detach connection: a TLS record is only partially sent")
 	}
-	s.tls.NetConn().(*swappableConn).Conn = sock
-	return s.tls, nil
+	s.conn.NetConn().(*swappableConn).Conn = sock
+	return s.conn, nil
 }
 
-// Read implements net.Conn. It can return EAGAIN, because crypto/tls keeps a partial record across temporary errors.
+// Read implements net.Conn. Returning EAGAIN is safe, because crypto/tls keeps a partial record across temporary
+// errors.
 func (s *tlsState) Read(b []byte) (int, error) {
 	if s.drained {
 		return 0, unix.EAGAIN
@@ -92,7 +93,7 @@ func (c *epollConn) read(b []byte) (n int, errno unix.Errno) {
 	var err error
 	for c.tls.drained = false; n < len(b) && err == nil; {
 		decrypted := 0
-		decrypted, err = c.tls.tls.Read(b[n:])
+		decrypted, err = c.tls.conn.Read(b[n:])
 		n += decrypted
 	}
 	switch {
@@ -117,7 +118,7 @@ func (c *epollConn) write(b []byte) (n int, errno unix.Errno) {
 	}
 	if s.plaintextLen == 0 {
 		s.plaintextLen = min(len(b), recordBytes)
-		if _, err := s.tls.Write(b[:s.plaintextLen]); err != nil {
+		if _, err := s.conn.Write(b[:s.plaintextLen]); err != nil {
 			return 0, unix.EPIPE
 		}
 	}

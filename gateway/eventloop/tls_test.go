@@ -41,10 +41,10 @@ func clientHandshake(t *testing.T, sock net.Conn) net.Conn {
 	return c
 }
 
-// byteWriter writes one byte at a time, and calls between after each.
+// byteWriter writes one byte at a time, and calls afterByte after each byte.
 type byteWriter struct {
 	net.Conn
-	between func()
+	afterByte func()
 }
 
 func (w *byteWriter) Write(b []byte) (int, error) {
@@ -52,7 +52,7 @@ func (w *byteWriter) Write(b []byte) (int, error) {
 		if _, err := w.Conn.Write(b[i : i+1]); err != nil {
 			return i, err
 		}
-		w.between()
+		w.afterByte()
 	}
 	return len(b), nil
 }
@@ -68,10 +68,10 @@ func TestTLSRecordsInPieces(t *testing.T) {
 			c := h.dial()
 			slow := &byteWriter{c.TCPConn, func() {}}
 			secure := clientHandshake(t, slow)
-			c.in, c.out, slow.between = bufio.NewReader(secure), secure, func() { c.hold()() }
+			c.in, c.out, slow.afterByte = bufio.NewReader(secure), secure, func() { c.blockLoop()() }
 			c.send("ewhole\n")
 			c.expect("whole")
-			before, release := h.closedCount(), c.hold()
+			before, release := h.closedCount(), c.blockLoop()
 			c.TCPConn.Write([]byte(last))
 			c.CloseWrite()
 			release()

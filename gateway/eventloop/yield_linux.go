@@ -5,14 +5,13 @@ import "golang.org/x/sys/unix"
 const (
 	// yieldThreshold is the number of ready sockets below which it is worth yielding to wait for more.
 	yieldThreshold = 6
-	// maxYieldBackoff is the maximum number of wakeups between two yields while yielding finds no more clients.
+	// maxYieldBackoff is the maximum number of wakeups to skip after a yield that found no more clients.
 	maxYieldBackoff = 64
 )
 
-// yielder makes a loop that has woken for only a few clients yield its CPU once before it serves them. On a busy
-// machine this lets other clients run and send their commands, which the loop then serves in the same iteration instead
-// of sleeping and waking for each one. If a yield finds no more clients, as on an idle machine, the yielder backs off
-// exponentially.
+// yielder makes a loop yield its CPU once before serving, if only a few clients are ready. On a busy machine this lets
+// other clients run and send their commands. The loop then serves them all in one iteration instead of sleeping and
+// waking for each client. If a yield finds no more clients, as on an idle machine, the yielder backs off exponentially.
 //
 // In an A/B test (three nodes on two CPUs, 50 slot-aware clients, no pipelining), yielding cut CPU time per command by
 // 15% and raised throughput by 23%.

@@ -1,8 +1,8 @@
 // Package filebudget divides a process's file descriptors among their uses.
 //
-// The budget is made at startup, and every listener stays within its share. Clients get the remainder, which lowers
-// maxclients if necessary. As a result, no number of connections can exhaust the descriptors needed for the disk and
-// for peers.
+// The budget is computed at startup, and every listener stays within its share. Clients get the remainder, and
+// maxclients is lowered if necessary. As a result, no number of connections can exhaust the descriptors needed for the
+// disk and for peers.
 package filebudget
 
 import (
@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// nodeFiles is for listeners, snapshots, and connections to Redis servers and webhooks.
+	// nodeFiles is the number of descriptors reserved for listeners, snapshots, and connections to Redis servers and
+	// webhooks.
 	nodeFiles = 32
-	// loopFiles is for each event loop's poller and its wake-up descriptor.
+	// loopFiles is the number of descriptors per event loop: its poller and its wakeup descriptor.
 	loopFiles = 2
-	// diskFiles is for log segments, checkpoints, the catalog, and the logs of other nodes.
+	// diskFiles is the number of descriptors reserved for log segments, checkpoints, the catalog and replica files.
 	diskFiles = 64
-	// expectedPeers is the number of other nodes that descriptors are reserved for. peerFiles is how many each of them
-	// needs in addition to its peer connections: for control messages, gossip and replication, in both directions.
+	// Descriptors are reserved for expectedPeers other nodes. In addition to its peer connections, each node needs
+	// peerFiles descriptors for control messages, gossip and replication, in both directions.
 	expectedPeers = 16
 	peerFiles     = 8
 	// The console and TLS handshakes each get 1/listenerFileDivisor of the process's limit, within these bounds.
@@ -63,16 +64,18 @@ func Plan(n Needs) Budget {
 	return b
 }
 
-// reserved returns the number of descriptors that are not available to clients. It allows for up to half of the
-// console's connections running a command, each of which opens a connection to the node.
+// reserved returns the number of descriptors that are not available to clients. A console connection opens a second
+// connection to run a command, and the total allows for half of them doing so at once.
 func (b Budget) reserved() int64 { return int64(b.node + b.Console + b.Console/2 + b.Handshakes) }
 
-// ClientCapacity returns how many of n client connections fit in the open file limit, which it raises if it can.
+// ClientCapacity returns the number of client connections, up to n, that fit within the open file limit. It first tries
+// to raise the limit if necessary.
 func (b Budget) ClientCapacity(n int64) int64 {
 	return min(n, openFileLimit(n+b.reserved())-b.reserved())
 }
 
-// MaxClients is like ClientCapacity, but logs a warning if fewer than n clients fit, and fails if none do.
+// MaxClients returns the number of clients, up to n, that fit within the open file limit. It logs a warning if fewer
+// than n fit, and returns an error if none fit.
 func (b Budget) MaxClients(n int64, log *slog.Logger) (int64, error) {
 	clients := b.ClientCapacity(n)
 	if clients < 1 {

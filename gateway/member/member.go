@@ -1,5 +1,5 @@
-// Package member presents a node's cluster membership to client sessions. It combines the catalog with what only this
-// node knows, such as its peer connections, replicas and shard moves.
+// Package member presents a node's cluster membership to client sessions. It combines the catalog with node-local
+// state, such as peer connections, replicas and shard moves.
 package member
 
 import (
@@ -35,8 +35,8 @@ type Options struct {
 // Member implements control.Cluster, and the optional interfaces that commands look for in it.
 type Member struct {
 	*cluster.Cluster
-	srv *session.Server
-	o   Options
+	srv  *session.Server
+	opts Options
 }
 
 // Commands look for these interfaces with type assertions, so a missing method would otherwise go unnoticed.
@@ -56,7 +56,7 @@ var _ interface {
 
 // New returns the Member of a node that has joined c.
 func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
-	return &Member{Cluster: c, srv: srv, o: o}
+	return &Member{Cluster: c, srv: srv, opts: o}
 }
 
 // ShardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not
@@ -78,22 +78,22 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 // MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
 func (m *Member) MoveProgress() (moves []cluster.Move) {
 	now := time.Now().UnixMilli()
-	for _, move := range m.o.Moves.Moves() {
+	for _, move := range m.opts.Moves.Moves() {
 		moves = append(moves, cluster.Move{
 			Shard: move.Shard, ID: move.ID, Phase: move.Phase, Age: now - move.Started,
 			Keys: move.KeysSent, Bytes: move.Bytes, KeysLeft: move.KeysLeft,
 		})
 	}
-	return append(moves, m.o.Replication.SyncProgress()...)
+	return append(moves, m.opts.Replication.SyncProgress()...)
 }
 
 // JoinCommand implements control.Joinable.
-func (m *Member) JoinCommand() string { return m.o.JoinCommand }
+func (m *Member) JoinCommand() string { return m.opts.JoinCommand }
 
 // Links implements control.Cluster.
 func (m *Member) Links() []control.PeerLink {
 	var links []control.PeerLink
-	for _, l := range m.o.Peers.Links() {
+	for _, l := range m.opts.Peers.Links() {
 		links = append(links, control.PeerLink{
 			Peer: l.Peer, Inbound: l.Inbound, Up: l.Up, Since: l.Since, Unsent: l.Unsent, Allocated: l.Unsent,
 		})
@@ -103,14 +103,14 @@ func (m *Member) Links() []control.PeerLink {
 
 // SwapFunctions implements control.FunctionStore.
 func (m *Member) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
-	return m.o.Functions.SwapFunctions(ctx, prev, next)
+	return m.opts.Functions.SwapFunctions(ctx, prev, next)
 }
 
 // Flusher implements control.FlusherSource.
-func (m *Member) Flusher() *recovery.Flusher { return m.o.Recovery.Flusher() }
+func (m *Member) Flusher() *recovery.Flusher { return m.opts.Recovery.Flusher() }
 
 // ReplicationStats implements control.ReplicaSource.
-func (m *Member) ReplicationStats() replication.Stats { return m.o.Replication.Stats() }
+func (m *Member) ReplicationStats() replication.Stats { return m.opts.Replication.Stats() }
 
 // HasRecoveryPoint implements control.ReplicaSource.
 func (m *Member) HasRecoveryPoint() bool {
@@ -119,5 +119,5 @@ func (m *Member) HasRecoveryPoint() bool {
 
 // ViewReplica implements control.ReplicaSource.
 func (m *Member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
-	return m.o.Replication.Peek(shard, f)
+	return m.opts.Replication.Peek(shard, f)
 }

@@ -20,13 +20,13 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	st := control.StatusOf(m.Topology())
 	addReport(st, &r, time.Now().UnixMilli())
 	if self := st.Node(st.Self); self != nil {
-		self.Stall = m.o.Watchdog.Stall().Description
+		self.Stall = m.opts.Watchdog.Stall().Description
 	}
-	st.ApplyLocalView(!m.srv.Lease.Fenced(), m.o.Peers.Suspected)
+	st.ApplyLocalView(!m.srv.Lease.Fenced(), m.opts.Peers.Suspected)
 	if !st.Quorum {
 		addMissing(st, m.Missing())
 	}
-	st.Links, st.JoinCommand = m.Links(), m.o.JoinCommand
+	st.Links, st.JoinCommand = m.Links(), m.opts.JoinCommand
 	return st, nil
 }
 
@@ -125,17 +125,17 @@ func (m *Member) QuorumWarning() string {
 	if len(topo.Members) != 2 || cluster.HasWitness(topo) {
 		return ""
 	}
-	needed := "either node"
+	criticalNode := "either node"
 	if len(topo.Voters) == 1 && topo.Member(topo.Voters[0]) != nil {
-		needed = topo.Member(topo.Voters[0]).Name
+		criticalNode = topo.Member(topo.Voters[0]).Name
 	}
 	until := "the failed node returns"
 	disklessVoter := func(n topology.Member) bool { return n.DiskID == 0 && slices.Contains(topo.Voters, n.Number) }
 	if slices.ContainsFunc(topo.Members, disklessVoter) {
 		until = "you run `troupe cluster recover`" // a voter without a disk loses its vote on exit
 	}
-	witness := m.o.JoinCommand + " --witness"
+	witness := m.opts.JoinCommand + " --witness"
 	return m.srv.Target().Complete(fmt.Sprintf(
 		"A two-node cluster can lose quorum: if %s fails, all keys are unavailable until %s. "+
-			"Add a third node, or start a witness with `%s`.", needed, until, witness))
+			"Add a third node, or start a witness with `%s`.", criticalNode, until, witness))
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// TestAddReport verifies that reported values appear in the status, and that unreported ones are marked unknown.
+// TestAddReport verifies that reported values appear in the status, and that unreported values are marked unknown.
 func TestAddReport(t *testing.T) {
 	topo := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 9, Self: 1,

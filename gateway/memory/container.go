@@ -36,8 +36,8 @@ const (
 	containerClientsPercent = 10
 )
 
-// InitialSettings returns the initial values of maxmemory and, if it is derived too, of maxmemory-clients. An explicit
-// maxMemory, including 0, takes precedence over limit, which is the result of ContainerLimit.
+// InitialSettings returns the initial memory settings. An explicit maxMemory, including 0, is used as given. Otherwise
+// maxmemory and maxmemory-clients are derived from limit, which is the result of ContainerLimit.
 func InitialSettings(maxMemory string, limit int64, log *slog.Logger) map[string]string {
 	switch {
 	case maxMemory != "":

@@ -17,8 +17,8 @@ import (
 )
 
 // topicMemory is the peer topic on which a node reports whether it is full, meaning that it exceeds maxmemory and
-// cannot evict. Other nodes then reject commands that need memory on that node before running them. A full node repeats
-// the message periodically.
+// cannot evict. Other nodes then reject up front any command that would need memory on the full node. A full node
+// repeats the message periodically.
 //
 // A message is one byte for the full flag, followed by a two-byte index for each of the node's shards that has reached
 // data.Capacity.
@@ -48,7 +48,7 @@ type Reporter struct {
 	age       topologyAge
 
 	mu         sync.Mutex
-	full       bool // the last status sent, together with fullShards
+	full       bool // full and fullShards are the last status sent
 	fullShards []int
 }
 
@@ -63,8 +63,8 @@ func NewReporter(env *saga.Env, peers *peer.Network, controller *admission.Contr
 // settled. Calls must not overlap.
 func (r *Reporter) Observe(now time.Time) { r.age.observe(r.env.Topology.Load(), now) }
 
-// Broadcast sends the node's memory status to its peers if the status has changed. If periodic is set, it also repeats
-// an unchanged report that the node or a shard is full.
+// Broadcast sends the node's memory status to its peers if the status has changed. If periodic is set, it also resends
+// an unchanged status while the node or one of its shards is full.
 func (r *Reporter) Broadcast(periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -109,8 +109,8 @@ func (r *Reporter) canEvict() bool {
 }
 
 // ReplicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts
-// its own keys to make space, because a cache is always full and would otherwise never be re-replicated. It only does
-// so once the topology has settled, because until then the shortage may be temporary.
+// its own keys to make space, because a cache is always full and could otherwise never accept a new replica. It does so
+// only after the topology has settled, because until then the shortage may be temporary.
 func (r *Reporter) ReplicaHeadroom() int64 {
 	switch m := r.env.Memory; {
 	case m.Limit() == 0:
@@ -125,8 +125,8 @@ func (r *Reporter) ReplicaHeadroom() int64 {
 const (
 	// settleTime is how long the topology must go without shard moves or node state changes to count as settled.
 	settleTime = 10 * time.Second
-	// settleTimeWithNodeDown replaces settleTime while a node is not up, because that node's memory may become
-	// available again.
+	// settleTimeWithNodeDown replaces settleTime while any member is not up, because that member may return and provide
+	// its memory again.
 	settleTimeWithNodeDown = 10 * time.Minute
 )
 

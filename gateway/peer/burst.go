@@ -7,10 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// Flow control for pipelines. A gateway cannot stop reading a shared connection because one of its clients is slow, and
-// it cannot know how large replies will be. So the node that executes the requests counts the reply bytes of each burst
-// (see wire.Burst). When they reach burstWindow, it defers the burst's remaining requests: it returns them unexecuted,
-// and the gateway sends them again as a new burst once its client has read the earlier replies.
+// This file implements flow control for pipelines. A forwarding node cannot stop reading a shared peer connection just
+// because one of its clients is slow, and it cannot know how large replies will be. The executing node therefore counts
+// the reply bytes of each burst, which is a run of pipelined requests from one client (see wire.Burst). When the count
+// reaches burstWindow, it defers the burst's remaining requests by returning them unexecuted. The forwarding node
+// resends them as a new burst once its client has read the earlier replies.
 //
 // Invariant: after one request of a burst has been deferred, no other request of that burst is executed. This keeps a
 // client's commands in order.
@@ -19,85 +20,86 @@ const (
 	// burstWindow is how many bytes of replies one node sends for one burst, not counting the reply that crosses the
 	// limit.
 	burstWindow = 8 << 20
-	// minCountedReply is the size below which replies are not counted, which keeps the usual request free of any
-	// bookkeeping. The gateway's limit on requests in flight bounds the sum of such replies.
+	// minCountedReply is the size below which replies are not counted, so that a typical request needs no bookkeeping.
+	// The forwarding node's limit on in-flight requests bounds the total size of such replies.
 	minCountedReply = 8 << 10
 	// An idle burst is forgotten after burstIdleTimeout. A burst with deferred requests is kept for
-	// deferredBurstTimeout, which is far longer than its other requests can be in transit on a live connection.
+	// deferredBurstTimeout, which is far longer than its remaining requests can be in flight on a live connection.
 	burstIdleTimeout     = 10 * time.Second
 	deferredBurstTimeout = 10 * time.Minute
 )
 
-// burst is the latest burst of one client. Its methods accept a nil receiver, which stands for a request outside of any
-// burst, or in one that has not needed counting yet.
+// burst tracks the latest burst of one client. Its methods accept a nil receiver, which means that the request belongs
+// to no burst or that nothing has been counted for its burst yet.
 type burst struct {
-	number  uint64
-	touched int64        // Unix milliseconds
-	posted  int          // requests that are waiting at their shards
-	replied atomic.Int64 // in bytes; updated by shards as well as by the event loop
+	number     uint64
+	lastUsed   int64        // Unix milliseconds
+	posted     int          // requests that are waiting at their shards
+	replyBytes atomic.Int64 // in bytes; updated by shards as well as by the event loop
 }
 
 // withinWindow reports whether the burst's requests may still be executed. Any goroutine may call it.
-func (b *burst) withinWindow() bool { return b == nil || b.replied.Load() < burstWindow }
+func (b *burst) withinWindow() bool { return b == nil || b.replyBytes.Load() < burstWindow }
 
 // count adds a reply of n bytes. Any goroutine may call it.
 func (b *burst) count(n int) {
 	if b != nil {
-		b.replied.Add(int64(n))
+		b.replyBytes.Add(int64(n))
 	}
 }
 
 // bursts holds the bursts of one connection by client. It belongs to the connection's event loop.
 type bursts struct {
-	byClient map[uint64]*burst
-	swept    int64 // Unix milliseconds
+	byClient  map[uint64]*burst
+	lastSweep int64 // Unix milliseconds
 }
 
 // find returns the burst, or nil if nothing has been counted for it.
-func (t *bursts) find(id wire.Burst) *burst {
-	if id.Number == 0 || len(t.byClient) == 0 {
+func (bs *bursts) find(id wire.Burst) *burst {
+	if id.Number == 0 || len(bs.byClient) == 0 {
 		return nil
 	}
-	if b := t.byClient[id.Client]; b != nil && b.number == id.Number {
+	if b := bs.byClient[id.Client]; b != nil && b.number == id.Number {
 		return b
 	}
 	return nil
 }
 
-// track is like find, but starts counting if necessary. now is in Unix milliseconds.
-func (t *bursts) track(id wire.Burst, now int64) *burst {
+// track returns the burst with the given ID, and starts tracking it if necessary. It returns nil for a request that
+// belongs to no burst. now is in Unix milliseconds.
+func (bs *bursts) track(id wire.Burst, now int64) *burst {
 	if id.Number == 0 {
 		return nil
 	}
-	b := t.find(id)
+	b := bs.find(id)
 	if b == nil {
-		if t.byClient == nil {
-			t.byClient = map[uint64]*burst{}
+		if bs.byClient == nil {
+			bs.byClient = map[uint64]*burst{}
 		}
-		b = &burst{number: id.Number} // a client only starts a burst when its previous one has been fully answered
-		t.byClient[id.Client] = b
+		b = &burst{number: id.Number} // A client starts a burst only after receiving all replies to the previous burst.
+		bs.byClient[id.Client] = b
 	}
-	b.touched = now
+	b.lastUsed = now
 	return b
 }
 
 // count adds a reply of n bytes to its burst.
-func (t *bursts) count(id wire.Burst, n int, now int64) {
+func (bs *bursts) count(id wire.Burst, n int, now int64) {
 	if n >= minCountedReply {
-		t.track(id, now).count(n)
+		bs.track(id, now).count(n)
 	}
 }
 
 // sweep forgets idle bursts.
-func (t *bursts) sweep(now int64) {
-	if len(t.byClient) == 0 || now-t.swept < burstIdleTimeout.Milliseconds() {
+func (bs *bursts) sweep(now int64) {
+	if len(bs.byClient) == 0 || now-bs.lastSweep < burstIdleTimeout.Milliseconds() {
 		return
 	}
-	t.swept = now
-	for client, b := range t.byClient {
-		idle := time.Duration(now-b.touched) * time.Millisecond
+	bs.lastSweep = now
+	for client, b := range bs.byClient {
+		idle := time.Duration(now-b.lastUsed) * time.Millisecond
 		if b.posted == 0 && (idle > deferredBurstTimeout || idle > burstIdleTimeout && b.withinWindow()) {
-			delete(t.byClient, client)
+			delete(bs.byClient, client)
 		}
 	}
 }

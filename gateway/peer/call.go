@@ -6,9 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// A multi-key command or script whose keys are all on one other node, for example because they share a hash tag, is
-// sent to that node as a single call. The node runs it inline, as it would for a local client, provided that it can
-// lock the mailboxes of all the shards without waiting. Otherwise it refuses the call, and the client's node
+// If all keys of a multi-key command or script are on the same remote node, for example because they share a hash tag,
+// the command is sent there as a single call. The remote node runs it inline, as it would for a local client, provided
+// that it can lock all the shards' mailboxes without waiting. Otherwise it refuses the call, and the client's node
 // coordinates a saga.
 
 // scriptCalls is the piggybacked message that reports which commands a script called.
@@ -43,24 +43,24 @@ func (c *inboundConn) handleCall(f *frame) error {
 	}
 	w := &c.conn.W
 	w.Proto = r.Proto
-	start, body := 0, 0
+	start, bodyStart := 0, 0
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
-	body = len(w.Buf)
+	bodyStart = len(w.Buf)
 	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
 		w.Error(reason)
-	} else if c.fenced || !c.net.hooks.HasScript(r.Cmd, r.Args) || !c.runInline(r, body) {
+	} else if c.fenced || !c.net.hooks.HasScript(r.Cmd, r.Args) || !c.runInline(r, bodyStart) {
 		w.Buf = w.Buf[:start]
 		c.writeFrame(kindRefused, f.id, f.content)
 		return nil
 	}
-	c.bursts.count(r.Burst, len(w.Buf)-body, c.now)
+	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
 	return nil
 }
 
 // runInline runs a call on the event loop, and returns false if that is not possible. If the call panics, the error
 // reply says whether its changes were rolled back.
-func (c *inboundConn) runInline(r *wire.Request, body int) (done bool) {
+func (c *inboundConn) runInline(r *wire.Request, bodyStart int) (done bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.net.reportPanic(p)
@@ -68,7 +68,7 @@ func (c *inboundConn) runInline(r *wire.Request, body int) (done bool) {
 			if c.loop.runner != nil && c.loop.runner.RolledBack() {
 				reason = saga.ErrRolledBack
 			}
-			c.conn.W.Buf = c.conn.W.Buf[:body]
+			c.conn.W.Buf = c.conn.W.Buf[:bodyStart]
 			c.conn.W.Error(reason)
 			done = true
 		}

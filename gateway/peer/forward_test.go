@@ -19,14 +19,14 @@ import (
 
 func TestForward(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, _ := cluster(t, 3, options{portable: portable})
+		nodes, _ := startCluster(t, 3, options{portable: portable})
 		n := nodes[0]
-		a := newRecorder(t)
+		rec := newRecorder(t)
 		const count = 2000
 		n.onLoop(func() {
 			for i := range count {
 				to := 1 + i%2 // nodes 2 and 3
-				if !n.loop.Forward(topology.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a,
+				if !n.loop.Forward(topology.MemberNumber(to+1), n.request(5, "INCR", keyInShard(to, 1)), n.conn, rec,
 					uint64(i)) {
 					t.Errorf("request %d was not sent", i)
 				}
@@ -34,29 +34,30 @@ func TestForward(t *testing.T) {
 		})
 		last := map[uint64]int{}
 		for range count {
-			o := a.next()
+			o := rec.next()
 			last[o.ticket%2]++
-			if want := fmt.Sprint(":", last[o.ticket%2]); o.what != "replied" || o.content != want ||
+			if want := fmt.Sprint(":", last[o.ticket%2]); o.kind != "replied" || o.content != want ||
 				int(o.ticket)/2+1 != last[o.ticket%2] {
 				t.Fatalf("got %v, want %s", o, want)
 			}
 		}
 		for i, other := range nodes[1:] {
 			if got, want :=
-				other.local(key(i+1, 1)), fmt.Sprintf("$%d %d", len(fmt.Sprint(count/2)), count/2); got != want {
+				other.getLocal(keyInShard(i+1, 1)),
+				fmt.Sprintf("$%d %d", len(fmt.Sprint(count/2)), count/2); got != want {
 				t.Errorf("node %d has %s, want %s", i+2, got, want)
 			}
 		}
-		if o := n.do(2, "LPUSH", key(1, 1), "x"); !strings.HasPrefix(o.content, "-WRONGTYPE") {
+		if o := n.do(2, "LPUSH", keyInShard(1, 1), "x"); !strings.HasPrefix(o.content, "-WRONGTYPE") {
 			t.Errorf("LPUSH on a string: %v", o)
 		}
-		r := n.request(5, "HGETALL", key(1, 2))
+		r := n.request(5, "HGETALL", keyInShard(1, 2))
 		r.Proto = 3
-		n.forward(2, a, 0, r)
-		if o := a.next(); o.content != "%0" {
+		n.forward(2, rec, 0, r)
+		if o := rec.next(); o.content != "%0" {
 			t.Errorf("in RESP3: %v", o)
 		}
-		if o := n.do(4, "GET", key(1, 1)); o.what != "not sent" {
+		if o := n.do(4, "GET", keyInShard(1, 1)); o.kind != "not sent" {
 			t.Errorf("request to an unknown node: %v", o)
 		}
 	})
@@ -65,51 +66,51 @@ func TestForward(t *testing.T) {
 // A request with the wrong epoch is returned unchanged and is not executed.
 func TestOldEpochIsRefused(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, _ := cluster(t, 2, options{portable: portable})
-		n, a := nodes[0], newRecorder(t)
+		nodes, _ := startCluster(t, 2, options{portable: portable})
+		n, rec := nodes[0], newRecorder(t)
 		for _, epoch := range []uint64{4, 6} {
-			r := n.request(epoch, "SET", key(1, 1), "x")
-			n.forward(2, a, epoch, r)
-			o := a.next()
-			if o.what != "refused" || o.ticket != epoch || o.content != string(wire.AppendRequest(nil, r)) {
+			r := n.request(epoch, "SET", keyInShard(1, 1), "x")
+			n.forward(2, rec, epoch, r)
+			o := rec.next()
+			if o.kind != "refused" || o.ticket != epoch || o.content != string(wire.AppendRequest(nil, r)) {
 				t.Errorf("epoch %d: %v", epoch, o)
 			}
 		}
-		n.forward(2, a, 0, n.request(5, "SET", key(0, 1), "x")) // a shard of the sending node
-		if o := a.next(); o.what != "refused" {
+		n.forward(2, rec, 0, n.request(5, "SET", keyInShard(0, 1), "x")) // a shard of the sending node
+		if o := rec.next(); o.kind != "refused" {
 			t.Errorf("another node's shard: %v", o)
 		}
 		nodes[1].fenced.Store(true)
-		n.forward(2, a, 0, n.request(5, "SET", key(1, 1), "x"))
-		if o := a.next(); o.what != "refused" {
+		n.forward(2, rec, 0, n.request(5, "SET", keyInShard(1, 1), "x"))
+		if o := rec.next(); o.kind != "refused" {
 			t.Errorf("without a lease: %v", o)
 		}
 		nodes[1].fenced.Store(false)
-		if got := nodes[1].local(key(1, 1)); got != "$-1" {
+		if got := nodes[1].getLocal(keyInShard(1, 1)); got != "$-1" {
 			t.Errorf("a refused write was executed: %s", got)
 		}
-		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
+		if o := n.do(2, "SET", keyInShard(1, 1), "x"); o.content != "+OK" {
 			t.Errorf("with the correct epoch: %v", o)
 		}
 	})
 }
 
-// If a shard opens between two requests of the same generation, the second must not overtake the first, which was
-// refused.
+// If a shard opens between two requests of the same generation, the first request is refused and the second must not
+// overtake it.
 func TestRefusedRequestIsNotOvertaken(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
 	// Shard 2 belongs to this node, under an epoch that the node does not know yet.
-	later := changed(topo, func(topo *topology.Topology) { topo.Assignments[2].Epoch = 9 })
+	nextTopo := modifiedTopology(topo, func(topo *topology.Topology) { topo.Assignments[2].Epoch = 9 })
 	r := dialAsMember(t, n, topo, 2, 1)
-	counted := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(seq)) }
-	r.command(1, 0, counted(0))
+	push := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", keyInShard(2, 1), fmt.Sprint(seq)) }
+	r.command(1, 0, push(0))
 	first := r.frame()
-	n.applyTopology(later, 1)
-	r.command(2, 0, counted(0))
-	r.command(3, 0, n.request(5, "SET", key(0, 1), "x"))
-	r.command(4, 1, counted(1))
-	r.command(5, 1, counted(2))
+	n.applyTopology(nextTopo, 1)
+	r.command(2, 0, push(0))
+	r.command(3, 0, n.request(5, "SET", keyInShard(0, 1), "x"))
+	r.command(4, 1, push(1))
+	r.command(5, 1, push(2))
 	for i, want := range []struct {
 		kind    frameKind
 		content string
@@ -122,7 +123,7 @@ func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 			t.Errorf("response %d: kind %d, ID %d, %q", i+1, f.kind, f.id, f.content)
 		}
 		if seq, request, ok := readUvarint(f.content, true); f.kind == kindRefused &&
-			(!ok || seq != 0 || string(request) != string(wire.AppendRequest(nil, counted(0)))) {
+			(!ok || seq != 0 || string(request) != string(wire.AppendRequest(nil, push(0)))) {
 			t.Errorf("response %d returns %q with generation %d", i+1, request, seq)
 		}
 	}
@@ -130,17 +131,17 @@ func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 
 // Requests that are queued in a busy shard's mailbox must not overtake a refused request either.
 func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
 	r := dialAsMember(t, n, topo, 2, 1)
 	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
-	r.command(1, 0, n.request(9, "RPUSH", key(2, 1), "a"))
+	r.command(1, 0, n.request(9, "RPUSH", keyInShard(2, 1), "a"))
 	await(t, "a message in the shard's mailbox", func() bool { return h.QueueLen() == 1 })
 	h.TestingSend(func(e *engine.Engine) { e.Close(); e.Open(9) })
-	r.command(2, 0, n.request(9, "RPUSH", key(2, 1), "b"))
+	r.command(2, 0, n.request(9, "RPUSH", keyInShard(2, 1), "b"))
 	await(t, "messages in the shard's mailbox", func() bool { return h.QueueLen() == 3 })
 	h.Unlock()
 	for id := uint64(1); id <= 2; id++ {
@@ -148,7 +149,7 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 			t.Errorf("kind %d, ID %d, %q", f.kind, f.id, f.content)
 		}
 	}
-	r.command(3, 1, n.request(9, "RPUSH", key(2, 1), "a"))
+	r.command(3, 1, n.request(9, "RPUSH", keyInShard(2, 1), "a"))
 	if f := r.frame(); f.kind != kindReply || string(f.content) != ":1\r\n" {
 		t.Errorf("kind %d, %q", f.kind, f.content)
 	}
@@ -156,14 +157,14 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 
 // A fenced node also refuses requests that were queued before it was fenced.
 func TestFencingRefusesQueuedRequests(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
 	r := dialAsMember(t, n, topo, 2, 1)
 	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
-	r.command(1, 0, n.request(5, "SET", key(2, 1), "a"))
+	r.command(1, 0, n.request(5, "SET", keyInShard(2, 1), "a"))
 	await(t, "a message in the shard's mailbox", func() bool { return h.QueueLen() == 1 })
 	n.fenced.Store(true)
 	h.Unlock()
@@ -171,7 +172,7 @@ func TestFencingRefusesQueuedRequests(t *testing.T) {
 		t.Errorf("kind %d, %q", f.kind, f.content)
 	}
 	n.fenced.Store(false)
-	if got := n.local(key(2, 1)); got != "$-1" {
+	if got := n.getLocal(keyInShard(2, 1)); got != "$-1" {
 		t.Errorf("a refused write was executed: %s", got)
 	}
 }
@@ -240,7 +241,7 @@ func (p *fakePeer) accept() *rawConn {
 // withFakePeer starts a node that is connected to a fakePeer with node number 2.
 func withFakePeer(t testing.TB, o options) (*node, *fakePeer, *rawConn, *topology.Topology) {
 	t.Helper()
-	n, p, topo := start(t, o), newFakePeer(t), newTopology(2)
+	n, p, topo := startNode(t, o), newFakePeer(t), newTopology(2)
 	topo.Members[1].PeerPort = p.l.Addr().(*net.TCPAddr).Port
 	n.applyTopology(topo, 1)
 	r := p.accept()
@@ -253,74 +254,74 @@ func withFakePeer(t testing.TB, o options) (*node, *fakePeer, *rawConn, *topolog
 func TestConnectionBreaks(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, p, r, _ := withFakePeer(t, options{portable: portable})
-		a := newRecorder(t)
+		rec := newRecorder(t)
 		const count = 300
 		for i := range count {
-			n.forward(2, a, uint64(i), n.request(5, "GET", key(1, 1)))
+			n.forward(2, rec, uint64(i), n.request(5, "GET", keyInShard(1, 1)))
 		}
 		var ids []uint64
 		for range count {
 			f := r.frame()
 			if _, request, ok := readUvarint(f.content, true); f.kind != kindRequest || !ok ||
-				string(request) != string(wire.AppendRequest(nil, n.request(5, "GET", key(1, 1)))) {
+				string(request) != string(wire.AppendRequest(nil, n.request(5, "GET", keyInShard(1, 1)))) {
 				t.Fatalf("kind %d, %q", f.kind, f.content)
 			}
 			ids = append(ids, f.id)
 		}
 		for i := count - 1; i >= count/2; i-- {
 			r.send(encode(kindReply, ids[i], fmt.Appendf(nil, "+%d\r\n", i)))
-			if o := a.next(); o.what != "replied" || o.content != fmt.Sprintf("+%d", o.ticket) ||
+			if o := rec.next(); o.kind != "replied" || o.content != fmt.Sprintf("+%d", o.ticket) ||
 				o.ticket != uint64(i) {
 				t.Fatalf("%d: %v", i, o)
 			}
 		}
 		r.Close()
 		for i := range count / 2 {
-			if o := a.next(); o.what != "unknown" || o.ticket != uint64(i) {
+			if o := rec.next(); o.kind != "unknown" || o.ticket != uint64(i) {
 				t.Fatalf("%d: %v", i, o)
 			}
 		}
 		r = p.accept()
 		await(t, "a new connection", func() bool { return n.net.Reachable(2) })
 		await(t, "a request to be sent on it", func() bool {
-			return n.forward(2, a, 7, n.request(5, "GET", key(1, 1)))
+			return n.forward(2, rec, 7, n.request(5, "GET", keyInShard(1, 1)))
 		})
 		r.send(encode(kindReply, r.frame().id, []byte("+again\r\n")))
-		if o := a.next(); o != (outcome{7, "replied", "+again"}) {
+		if o := rec.next(); o != (outcome{7, "replied", "+again"}) {
 			t.Error(o)
 		}
 	})
 }
 
-// The generation advances once when any of its requests is refused. With the portable driver, a client's loop keeps
-// using the old generation until it has no requests in flight.
+// The generation advances only once, however many of its requests are refused. With the portable driver, a client's
+// loop keeps using the old generation until it has no requests in flight.
 func TestGenerations(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, r, _ := withFakePeer(t, options{portable: portable})
-		a := newRecorder(t)
-		ask := func(ticket uint64) (id, seq uint64) {
+		rec := newRecorder(t)
+		send := func(ticket uint64) (id, generation uint64) {
 			t.Helper()
-			if !n.forward(2, a, ticket, n.request(5, "GET", key(1, 1))) {
+			if !n.forward(2, rec, ticket, n.request(5, "GET", keyInShard(1, 1))) {
 				t.Fatal("not sent")
 			}
 			f := r.frame()
-			seq, _, _ = readUvarint(f.content, true)
-			return f.id, seq
+			generation, _, _ = readUvarint(f.content, true)
+			return f.id, generation
 		}
-		refuse := func(id, seq uint64) {
-			r.send(encode(kindRefused, id, append(binary.AppendUvarint(nil, seq), "request"...)))
-			if o := a.next(); o.what != "refused" || o.content != "request" {
+		refuse := func(id, generation uint64) {
+			r.send(encode(kindRefused, id, append(binary.AppendUvarint(nil, generation), "request"...)))
+			if o := rec.next(); o.kind != "refused" || o.content != "request" {
 				t.Fatal(o)
 			}
 		}
-		first, gen1 := ask(1)
-		second, gen2 := ask(2)
+		first, gen1 := send(1)
+		second, gen2 := send(2)
 		refuse(first, gen1)
-		third, gen3 := ask(3)
+		third, gen3 := send(3)
 		refuse(second, gen2)
-		_, gen4 := ask(4)
+		_, gen4 := send(4)
 		refuse(third, gen3)
-		_, gen5 := ask(5)
+		_, gen5 := send(5)
 		want := []uint64{0, 0, 1, 1, 2}
 		if portable {
 			want = make([]uint64, 5)
@@ -352,12 +353,12 @@ func TestInvalidResponses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, p, r, _ := withFakePeer(t, options{})
-			a := newRecorder(t)
-			n.forward(2, a, 3, n.request(5, "GET", key(1, 1)))
+			rec := newRecorder(t)
+			n.forward(2, rec, 3, n.request(5, "GET", keyInShard(1, 1)))
 			r.frame()
 			before := n.net.Refused()
 			r.send(in)
-			if o := a.next(); o.what != "unknown" {
+			if o := rec.next(); o.kind != "unknown" {
 				t.Errorf("the in-flight request ended as %v, want unknown", o)
 			}
 			r.awaitClose()
@@ -375,12 +376,12 @@ func TestInvalidResponses(t *testing.T) {
 // A panic in a ReplyHandler closes its connection, and has no other effect.
 func TestHandlerPanicIsContained(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
-	a := newRecorder(t)
-	n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
-	n.onLoop(func() { n.loop.Forward(2, n.request(5, "GET", key(1, 1)), n.conn, panicking{a}, 2) })
+	rec := newRecorder(t)
+	n.forward(2, rec, 1, n.request(5, "GET", keyInShard(1, 1)))
+	n.onLoop(func() { n.loop.Forward(2, n.request(5, "GET", keyInShard(1, 1)), n.conn, panickingHandler{rec}, 2) })
 	r.frame()
 	r.send(encode(kindReply, r.frame().id, []byte("+OK\r\n")))
-	if o := a.next(); o.what != "unknown" || o.ticket != 1 {
+	if o := rec.next(); o.kind != "unknown" || o.ticket != 1 {
 		t.Error(o)
 	}
 	p.accept()
@@ -389,19 +390,19 @@ func TestHandlerPanicIsContained(t *testing.T) {
 	}
 }
 
-type panicking struct{ *recorder }
+type panickingHandler struct{ *recorder }
 
-func (panicking) Replied(uint64, []byte) { panic("on purpose") }
+func (panickingHandler) Replied(uint64, []byte) { panic("on purpose") }
 
-// Only a bounded amount is queued for a peer that does not read. Forwarding resumes once it reads again.
+// The queue for a peer that does not read is bounded. Forwarding resumes once the peer reads again.
 func TestBackpressure(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, r, _ := withFakePeer(t, options{portable: portable})
-		a := newRecorder(t)
-		big := n.request(5, "SET", key(1, 1), strings.Repeat("x", 1<<20))
+		rec := newRecorder(t)
+		big := n.request(5, "SET", keyInShard(1, 1), strings.Repeat("x", 1<<20))
 		sent := 0
 		await(t, "the connection to fill up", func() bool {
-			if n.forward(2, a, uint64(sent), big) {
+			if n.forward(2, rec, uint64(sent), big) {
 				sent++
 				return false
 			}
@@ -411,50 +412,50 @@ func TestBackpressure(t *testing.T) {
 		if sent < softUnsentLimit>>20 || sent > softUnsentLimit>>20+64 {
 			t.Errorf("%d MB were accepted", sent)
 		}
-		if o := n.do(3, "GET", "x"); o.what != "not sent" {
+		if o := n.do(3, "GET", "x"); o.kind != "not sent" {
 			t.Error(o)
 		}
 		for range sent {
 			r.send(encode(kindReply, r.frame().id, []byte("+OK\r\n")))
-			if o := a.next(); o.what != "replied" {
+			if o := rec.next(); o.kind != "replied" {
 				t.Fatal(o)
 			}
 		}
-		await(t, "the connection to accept more", func() bool { return n.forward(2, a, 1, big) })
+		await(t, "the connection to accept more", func() bool { return n.forward(2, rec, 1, big) })
 	})
 }
 
 // A node must keep reading replies while its peer is not reading its requests. Otherwise two nodes with large transfers
 // in both directions would deadlock.
-func TestLargeBothWays(t *testing.T) {
+func TestLargeTransfersInBothDirections(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, _ := cluster(t, 2, options{portable: portable})
+		nodes, _ := startCluster(t, 2, options{portable: portable})
 		var wg sync.WaitGroup
 		for i, n := range nodes {
 			to := 2 - i
 			wg.Go(func() {
-				a := newRecorder(t)
-				set := n.request(5, "SET", key(to-1, 1), strings.Repeat("x", 2<<20))
-				get := n.request(5, "GET", key(to-1, 1))
+				rec := newRecorder(t)
+				set := n.request(5, "SET", keyInShard(to-1, 1), strings.Repeat("x", 2<<20))
+				get := n.request(5, "GET", keyInShard(to-1, 1))
 				await(t, "the first value", func() bool {
-					return n.do(topology.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK"
+					return n.do(topology.MemberNumber(to), "SET", keyInShard(to-1, 1), "x").content == "+OK"
 				})
 				const count = 24
-				open, sent := 0, 0
-				for sent < count || open > 0 {
+				inFlight, sent := 0, 0
+				for sent < count || inFlight > 0 {
 					r := get
 					if sent%2 == 0 {
 						r = set
 					}
-					if sent < count && n.forward(topology.MemberNumber(to), a, uint64(sent), r) {
-						sent, open = sent+1, open+1
+					if sent < count && n.forward(topology.MemberNumber(to), rec, uint64(sent), r) {
+						sent, inFlight = sent+1, inFlight+1
 						continue
 					}
-					if o := a.next(); o.what != "replied" {
-						t.Error(o.what)
+					if o := rec.next(); o.kind != "replied" {
+						t.Error(o.kind)
 						return
 					}
-					open--
+					inFlight--
 				}
 			})
 		}

@@ -46,9 +46,9 @@ func TestMalformedFrames(t *testing.T) {
 	long := append([]byte{0, 0, 0, 0, byte(kindReply)}, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1)
 	finishFrame(long, 0)
 	for name, c := range map[string]struct {
-		in   []byte
-		most int
-		want error
+		in    []byte
+		limit int
+		want  error
 	}{
 		"empty":        {binary.LittleEndian.AppendUint32(nil, 0), MaxFrame, errFrame},
 		"one byte":     {append(binary.LittleEndian.AppendUint32(nil, 1), 1), MaxFrame, errFrame},
@@ -65,7 +65,7 @@ func TestMalformedFrames(t *testing.T) {
 		"at the limit":             {encode(kindReply, 1, make([]byte, 98)), 100, nil},
 		"announced but incomplete": {binary.LittleEndian.AppendUint32(nil, MaxFrame), MaxFrame, nil},
 	} {
-		if _, _, err := parseFrame(c.in, c.most); !errors.Is(err, c.want) {
+		if _, _, err := parseFrame(c.in, c.limit); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}

@@ -38,7 +38,7 @@ func TestHelloRoundTrip(t *testing.T) {
 
 // A hello from a node that must not connect is refused with a reason, and counted.
 func TestHelloIsRefused(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
 	for name, c := range map[string]struct {
 		change func(h *hello)
@@ -81,15 +81,15 @@ func TestHelloIsRefused(t *testing.T) {
 	checkHealthy(t, nodes)
 }
 
-// A correct hello opens neither a peer connection nor a replication link without the cluster secret.
+// Without the cluster secret, even a valid hello opens neither a peer connection nor a replication link.
 func TestHelloNeedsTheSecret(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
 	for _, k := range []frameKind{kindHello, kindReplicationHello} {
 		r := dialUnauthenticated(t, n)
 		r.send(helloFrom(n, topo, 2, 1).append(nil, k))
 		if response, _ := io.ReadAll(r.Conn); len(response) > 0 {
-			t.Errorf("kind %d was answered with %q", k, response)
+			t.Errorf("kind %d: got response %q, want none", k, response)
 		}
 	}
 	// This simulates a handshake that is relayed to a different node than the intended one.
@@ -104,7 +104,7 @@ func checkHealthy(t *testing.T, nodes []*node) {
 	t.Helper()
 	for i, n := range nodes {
 		to := topology.MemberNumber((i+1)%len(nodes) + 1)
-		if o := n.do(to, "SET", key(int(to)-1, 99), "x"); o.content != "+OK" {
+		if o := n.do(to, "SET", keyInShard(int(to)-1, 99), "x"); o.content != "+OK" {
 			t.Errorf("node %d to %d: %v", i+1, to, o)
 		}
 		if p := n.panics.Load(); p != 0 {
@@ -116,7 +116,7 @@ func checkHealthy(t *testing.T, nodes []*node) {
 // TestNewerVersionsAreAccepted verifies that a newer node is accepted if it also supports this protocol version, and
 // that extra hello fields are ignored.
 func TestNewerVersionsAreAccepted(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	b := append(helloFrom(nodes[0], topo, 2, 1).append(nil, kindHello), "news"...)
 	b[lengthBytes+1] = protocolVersion + 1
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-lengthBytes))
@@ -130,7 +130,7 @@ func TestNewerVersionsAreAccepted(t *testing.T) {
 
 // A node that is not in a cluster refuses all peers.
 func TestNonMemberRefusesPeers(t *testing.T) {
-	n := start(t, options{})
+	n := startNode(t, options{})
 	for _, number := range []topology.MemberNumber{0, 1, 2} {
 		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
 		r := dial(t, n)
@@ -146,7 +146,7 @@ func TestInvalidHello(t *testing.T) {
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		t.Parallel()
-		nodes, topo := cluster(t, 2, options{portable: portable})
+		nodes, topo := startCluster(t, 2, options{portable: portable})
 		n := nodes[0]
 		complete := helloFrom(n, topo, 2, 1).append(nil, kindHello)
 		long := binary.LittleEndian.AppendUint32(nil, maxHello+1)
@@ -180,18 +180,18 @@ func TestSendHelloErrors(t *testing.T) {
 	t.Parallel()
 	h := &hello{clusterID, "id", 1, 2, 3, 4, 5}
 	for name, c := range map[string]struct {
-		answer []byte
-		close  bool
-		want   string
+		response []byte
+		close    bool
+		want     string
 	}{
-		"welcome":         {answer: appendWelcome(nil, nil)},
-		"refused":         {answer: appendWelcome(nil, errors.New("no")), want: "refused: no"},
-		"another frame":   {answer: encode(kindReply, 1, nil), want: "malformed"},
-		"garbage":         {answer: []byte("-ERR what is this?\r\n"), want: "too large"},
-		"zeros":           {answer: make([]byte, 8), want: "malformed"},
-		"oversized frame": {answer: binary.LittleEndian.AppendUint32(nil, maxHello+1), want: "too large"},
+		"welcome":         {response: appendWelcome(nil, nil)},
+		"refused":         {response: appendWelcome(nil, errors.New("no")), want: "refused: no"},
+		"another frame":   {response: encode(kindReply, 1, nil), want: "malformed"},
+		"garbage":         {response: []byte("-ERR what is this?\r\n"), want: "too large"},
+		"zeros":           {response: make([]byte, 8), want: "malformed"},
+		"oversized frame": {response: binary.LittleEndian.AppendUint32(nil, maxHello+1), want: "too large"},
 		"hangs up":        {close: true, want: "EOF"},
-		"hangs up midway": {answer: appendWelcome(nil, nil)[:5], close: true, want: "EOF"},
+		"hangs up midway": {response: appendWelcome(nil, nil)[:5], close: true, want: "EOF"},
 		"silence":         {want: "timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -203,7 +203,7 @@ func TestSendHelloErrors(t *testing.T) {
 				if _, err := readFrame(far); err != nil {
 					return
 				}
-				_, _ = far.Write(c.answer) // the other end may already have closed
+				_, _ = far.Write(c.response) // the other end may already have closed
 				if c.close {
 					far.Close()
 				}
@@ -223,18 +223,18 @@ func TestSendHelloErrors(t *testing.T) {
 
 // All refusals are counted, but at most one is logged per second.
 func TestRefusalLogIsRateLimited(t *testing.T) {
-	nodes, _ := cluster(t, 2, options{})
+	nodes, _ := startCluster(t, 2, options{})
 	n := nodes[0]
 	before, began := n.net.Refused(), time.Now()
-	const strangers = 200
-	for range strangers {
+	const attempts = 200
+	for range attempts {
 		r := dial(t, n)
 		r.send([]byte("what is this?\r\n"))
 		r.awaitClose()
 		r.Close()
 	}
-	if got := n.net.Refused() - before; got != strangers {
-		t.Errorf("counted %d refusals, want %d", got, strangers)
+	if got := n.net.Refused() - before; got != attempts {
+		t.Errorf("counted %d refusals, want %d", got, attempts)
 	}
 	took := time.Since(began)
 	lines := 0
@@ -249,15 +249,15 @@ func TestRefusalLogIsRateLimited(t *testing.T) {
 	checkHealthy(t, nodes)
 }
 
-// The kernel keeps delivering what a process wrote before it died. That data must be ignored once the node has a new
+// The kernel keeps delivering what a peer wrote before it died. That data must be ignored once the peer has a new
 // incarnation.
 func TestPreviousIncarnationIsIgnored(t *testing.T) {
 	n, _, _, topo := withFakePeer(t, options{})
 	r := dialAsMember(t, n, topo, 2, 1)
-	n.applyTopology(changed(topo, func(topo *topology.Topology) { topo.Members[1].Incarnation++ }), 1)
-	r.command(1, 0, n.request(5, "SET", key(0, 1), "old"))
+	n.applyTopology(modifiedTopology(topo, func(topo *topology.Topology) { topo.Members[1].Incarnation++ }), 1)
+	r.command(1, 0, n.request(5, "SET", keyInShard(0, 1), "old"))
 	r.awaitClose()
-	if got := n.local(key(0, 1)); got != "$-1" {
+	if got := n.getLocal(keyInShard(0, 1)); got != "$-1" {
 		t.Errorf("a stale write was executed: %s", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// sendHostile opens an admitted connection, sends in, and waits for the node to close it.
+// sendHostile connects as a member, sends the given bytes, and waits for the node to close the connection.
 func sendHostile(t *testing.T, n *node, topo *topology.Topology, in []byte) {
 	t.Helper()
 	r := dialAsMember(t, n, topo, 2, 1)
@@ -22,24 +22,24 @@ func sendHostile(t *testing.T, n *node, topo *topology.Topology, in []byte) {
 	r.Close()
 }
 
-// Corrupted, truncated or duplicated frames from an admitted peer affect nothing but their own connection.
+// Corrupted, truncated or duplicated frames from an authenticated peer affect only their own connection.
 func TestHostileFrames(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
-	get := n.request(5, "GET", key(0, 1))
-	set := n.request(5, "SET", key(0, 2), "x")
-	order := &engine.SagaRequest{
+	get := n.request(5, "GET", keyInShard(0, 1))
+	set := n.request(5, "SET", keyInShard(0, 2), "x")
+	sagaReq := &engine.SagaRequest{
 		Kind: engine.RequestRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2,
 		Work: []engine.Work{
-			{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(key(0, 1))}}}},
+			{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(keyInShard(0, 1))}}}},
 		},
 	}
-	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: order.Saga, Attempt: 1}
-	removal := keyRemoval{shard: 0, saga: 5, key: []byte(key(0, 1))}
+	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaReq.Saga, Attempt: 1}
+	removal := keyRemoval{shard: 0, saga: 5, key: []byte(keyInShard(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
-		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)),
+		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, sagaReq)),
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
 		encode(kindRemoveWaiter, 0, removal.append(nil)), encode(kindUnwatch, 0, removal.append(nil)),
 		encode(kindMessage, 1<<laneBits, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
@@ -79,10 +79,10 @@ func (n *node) awaitShards() {
 
 // A well-formed frame is refused if it is addressed to the wrong shard or contains an invalid step.
 func TestMisroutedSagaRequests(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
 	get := n.node.Table.Lookup([]byte("get"))
-	localKey, remoteKey := []byte(key(0, 1)), []byte(key(2, 1))
+	localKey, remoteKey := []byte(keyInShard(0, 1)), []byte(keyInShard(2, 1))
 	run := func(w engine.Work) []byte {
 		w.Epoch = 5
 		o := &engine.SagaRequest{
@@ -124,7 +124,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 	} {
 		before := n.net.Refused()
 		sendHostile(t, n, topo, append(c.in, encode(kindRequest, 1,
-			append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
+			append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", keyInShard(0, 3)))...))...))
 		want := before
 		if !c.good {
 			want++
@@ -134,7 +134,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		}
 		n.awaitShards()
 		if p := n.panics.Load(); p != 0 {
-			t.Fatalf("%s: a panic", name)
+			t.Fatalf("%s: the node recovered from a panic", name)
 		}
 		for i, h := range n.node.Env.Shards {
 			if p := h.Panics(); p != 0 {
@@ -147,7 +147,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 
 // Memory use depends on the bytes received, not on the announced frame size.
 func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
-	nodes, topo := cluster(t, 2, options{})
+	nodes, topo := startCluster(t, 2, options{})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 100 {
@@ -158,22 +158,22 @@ func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
 	}
 	checkHealthy(t, nodes)
 	runtime.ReadMemStats(&after)
-	if took := int64(after.HeapAlloc) - int64(before.HeapAlloc); took > 64<<20 {
-		t.Errorf("100 announced frames use %d MB", took>>20)
+	if allocated := int64(after.HeapAlloc) - int64(before.HeapAlloc); allocated > 64<<20 {
+		t.Errorf("100 announced frames use %d MB", allocated>>20)
 	}
 }
 
-// All requests of a peer are answered even if it closes its sending side.
+// A peer receives replies to all its requests even if it closes its sending side.
 func TestHalfClosedPeer(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, topo := cluster(t, 2, options{portable: portable})
+		nodes, topo := startCluster(t, 2, options{portable: portable})
 		n := nodes[0]
 		r := dialAsMember(t, n, topo, 2, 1)
 		const count = 100
 		var all []byte
 		for i := range count {
 			all = append(all, encode(kindRequest, uint64(i),
-				append([]byte{0}, wire.AppendRequest(nil, n.request(5, "INCR", key(0, 1)))...))...)
+				append([]byte{0}, wire.AppendRequest(nil, n.request(5, "INCR", keyInShard(0, 1)))...))...)
 		}
 		r.send(all)
 		if err := r.Conn.(*net.TCPConn).CloseWrite(); err != nil {

@@ -175,8 +175,8 @@ func (c *inboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	c.endFrame(start)
 }
 
-// endFrame completes the frame that begins at start, inserts any piggybacked messages before it, and passes it through
-// the output gate.
+// endFrame completes the frame that begins at start, inserts any piggybacked messages before it, and passes the output
+// through the output gate.
 func (c *inboundConn) endFrame(start int) {
 	c.conn.W.Buf = finishOrSplit(c.conn.W.Buf, start)
 	if sc := &c.scriptCalls; len(sc.list) > 0 {
@@ -191,8 +191,8 @@ func (c *inboundConn) endFrame(start int) {
 	c.conn.EndFrame(start)
 }
 
-// handleRequest runs a single-key command. It runs inline if the shard's mailbox lock is available, and keeps the lock
-// for the next command. Otherwise the command is posted to the shard.
+// handleRequest runs a single-key command. If the shard's mailbox lock is available, the command runs inline and the
+// lock is kept for the next command. Otherwise the command is posted to the shard.
 func (c *inboundConn) handleRequest(f *frame) error {
 	generation, r, err := c.currentRequest(f)
 	if err != nil {
@@ -228,14 +228,14 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	var start int
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
-	body := len(w.Buf)
+	bodyStart := len(w.Buf)
 	c.run = r.ToEngine(w, c.now)
 	c.run.MaxElements = c.net.env.Chunks.MaxInline
 	switch ok := h.Execute(&c.run); {
 	case !ok:
 		c.unlockShard()
 		w.EndLimit()
-		w.Buf = w.Buf[:body]
+		w.Buf = w.Buf[:bodyStart]
 		w.Error(reply.ErrInternal)
 	case c.run.Refused:
 		w.Buf = w.Buf[:start]
@@ -246,7 +246,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		c.postToShard(h, f)
 		return nil
 	}
-	c.bursts.count(r.Burst, len(w.Buf)-body, c.now)
+	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
 	return nil
 }

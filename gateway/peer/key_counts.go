@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// RequestKeyCounts asks another node for its key counts. The handler receives a reply for ParseKeyCounts; the request
-// is never refused. It returns false, and sends nothing, if the loop has no connection of its own to the node or the
-// peer is too slow.
+// RequestKeyCounts asks another node for its key counts. The request is never refused, and the handler should decode
+// the reply with ParseKeyCounts. RequestKeyCounts returns false, and sends nothing, if the loop has no connection of
+// its own to that node or the connection's send buffer is full.
 func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, ticket uint64) bool {
 	c := l.conns[to]
 	if c == nil || c.loop != l || c.full() {

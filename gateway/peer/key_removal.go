@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// keyRemoval identifies a blocked saga or a watch that a shard must remove from a key.
+// keyRemoval asks a shard to remove a blocked saga or a watch from a key.
 type keyRemoval struct {
 	shard, db int
 	saga      engine.SagaID // set when removing a waiter

@@ -7,14 +7,13 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// largeFrame reads a large frame into an extent, so that a shard can adopt a large argument without copying it.
+// largeFrame reads a large frame into a data.Extent, so that a shard can adopt a large argument without copying it.
 type largeFrame struct {
 	eventloop.LargeRead
 	extent *data.Extent // holds the frame that is being handled
 }
 
-// start begins reading into an extent if rest, the incomplete frame at the end of the input, is large enough. It
-// returns the number of bytes consumed.
+// start begins a large read if the incomplete frame in rest is large enough. It returns the number of bytes consumed.
 func (l *largeFrame) start(c *eventloop.Conn, rest []byte, limit int) (consumed int) {
 	if len(rest) < lengthBytes {
 		return 0

@@ -6,12 +6,12 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// A value that is a small part of a frame must not keep the whole frame in memory.
+// A value that makes up a small part of a frame must not keep the whole frame in memory.
 func TestOnlyArgsThatFillTheFrameAreOffered(t *testing.T) {
 	l := largeFrame{extent: data.NewExtent(10 * data.MinExtentSize)}
 	defer l.release()
-	room := l.extent.Bytes()
-	small, large := room[:data.MinExtentSize], room[data.MinExtentSize:]
+	buf := l.extent.Bytes()
+	small, large := buf[:data.MinExtentSize], buf[data.MinExtentSize:]
 	if l.offer([][]byte{small, large}); data.Offered(small) || !data.Offered(large) {
 		t.Errorf("offered: small argument %v, large argument %v", data.Offered(small), data.Offered(large))
 	}

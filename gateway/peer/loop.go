@@ -9,19 +9,18 @@ import (
 )
 
 // ReplyHandler receives the outcome of a forwarded request. Its methods are called on the loop that forwarded the
-// request, with the ticket that was passed along with it. Byte slices are only valid during the call.
+// request. ticket is the value that the caller passed when forwarding it. Byte slices are only valid during the call.
 type ReplyHandler interface {
 	// Replied delivers the reply of a command that has run.
 	Replied(ticket uint64, reply []byte)
-	// Refused means that the command has not run, because its shard is not on that node. request is the encoded
-	// request, which wire.ParseRequest can parse. Later requests that the loop has already sent to that shard are
-	// refused too.
+	// Refused means that the command has not run, because its shard is not on the target node. request is the encoded
+	// request; see wire.ParseRequest. Later requests that the loop has already sent to that shard are refused too.
 	Refused(ticket uint64, request []byte)
-	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies. No
-	// later request of the burst runs on that node either. request is as in Refused.
+	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies. The
+	// target node does not run any later request of the burst either. request is the encoded request.
 	Deferred(ticket uint64, request []byte)
-	// Unknown means that the connection broke, and the command may or may not have run. request is as in Refused if the
-	// command is safe to retry, and nil otherwise.
+	// Unknown means that the connection broke, and the command may or may not have run. request is the encoded request
+	// if the command is safe to retry, and nil otherwise.
 	Unknown(ticket uint64, request []byte)
 }
 
@@ -35,7 +34,7 @@ type Loop struct {
 	emitters   []Emitter
 	pins       map[*outboundConn]*generationPin // for requests in flight on other loops' connections
 
-	lane   uint64 // the lane of this loop's messages; 0 if it uses the shared lane
+	lane   uint64 // the lane of this loop's messages (see laneBits); 0 if it uses the shared lane
 	routes map[topology.MemberNumber]*messageRoute
 
 	response engine.SagaResponse // reused to decode incoming saga responses
@@ -45,7 +44,7 @@ type Loop struct {
 // Emitter is an object with output to send at the end of an iteration.
 type Emitter interface{ Emit() }
 
-// NewLoop returns the Loop for a new event loop. With the portable driver, each connection has its own.
+// NewLoop returns the Loop for a new event loop. With the portable driver, each connection has its own Loop.
 func (n *Network) NewLoop() *Loop {
 	l := newLoop(n)
 	if lane := n.messages.loops.Add(1); lane < 1<<laneBits {
@@ -74,8 +73,8 @@ func (l *Loop) Forward(
 	return l.sendRequest(kindRequest, to, r, conn, handler, ticket)
 }
 
-// Call is like Forward, for a multi-key command whose keys are all on the given node. The node also refuses the command
-// if it cannot run it immediately.
+// Call forwards a multi-key command whose keys are all on the given node. The arguments and result are the same as for
+// Forward. The remote node refuses the command if it cannot run it immediately.
 func (l *Loop) Call(
 	to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
 ) bool {
@@ -124,9 +123,9 @@ func (l *Loop) postRequest(c *outboundConn, request postedFrame, handler crossLo
 	return true
 }
 
-// generationPin fixes the generation that a loop uses while it has requests in flight on another loop's connection. The
-// connection learns of a refusal before the sending loop does. Requests sent in between must carry the old generation,
-// or they would overtake the refused one.
+// generationPin fixes the barrier generation that a loop uses while it has requests in flight on another loop's
+// connection. The connection learns of a refusal before the sending loop does. Requests sent in between must carry the
+// old generation, or they would overtake the refused request.
 type generationPin struct {
 	loop       *Loop
 	conn       *outboundConn

@@ -8,13 +8,13 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// messageState keeps one-way messages in order. Each loop numbers its messages to a peer and sends them over the same
-// connection until that breaks. The peer drops a message that arrives after a later one, which can happen after a
-// reconnect.
+// messageState keeps one-way messages in order. Each loop numbers its messages to a peer and sends them over one
+// connection until it breaks. Messages can arrive out of order after a reconnect, so the peer drops any message that is
+// older than the last one received.
 type messageState struct {
 	loops    atomic.Uint64 // number of loops created
 	mu       sync.Mutex
-	fallback *Loop // sends for goroutines without a Loop, and for the portable driver's loops; guarded by mu
+	fallback *Loop // used by goroutines without a Loop, and by the portable driver's loops; guarded by mu
 
 	receivedMu sync.Mutex
 	received   map[topology.MemberNumber]*lanes
@@ -46,7 +46,8 @@ type messageRoute struct {
 }
 
 // Send sends a one-way message, and returns false if it could not be queued. Delivery is not guaranteed. Messages from
-// one loop arrive in order and, on the loop's own connection, after the requests that it forwarded earlier.
+// one loop arrive in order. If the loop has its own connection to the peer, they also arrive after any requests that it
+// forwarded earlier.
 func (l *Loop) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	if l.net.shared || l.lane == 0 {
 		return l.net.Send(to, t, content)
@@ -54,12 +55,13 @@ func (l *Loop) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	return l.sendMessage(to, t, content, nil)
 }
 
-// Send is like Loop.Send, for goroutines without a Loop. Messages sent this way arrive in order.
+// Send sends a one-way message from any goroutine, and returns false if it could not be queued. Delivery is not
+// guaranteed, but messages sent this way arrive in order.
 func (n *Network) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	return n.SendParts(to, t, content, nil)
 }
 
-// SendParts is like Send, for a message that is the concatenation of head and rest.
+// SendParts sends the concatenation of head and rest as one message; see Send.
 func (n *Network) SendParts(to topology.MemberNumber, t Topic, head, rest []byte) bool {
 	n.messages.mu.Lock()
 	defer n.messages.mu.Unlock()
@@ -103,7 +105,7 @@ func (c *outboundConn) isClosed() bool {
 	return c.postsClosed
 }
 
-// lanes holds the sequence number of the last message in each lane from one incarnation of a peer.
+// lanes holds, for one incarnation of a peer, the sequence number of the last message received in each lane.
 type lanes struct {
 	incarnation uint64
 	lane        [1 << laneBits]struct {
@@ -124,7 +126,7 @@ func (n *Network) lanesOf(h *hello) *lanes {
 	return prev
 }
 
-// handleMessage dispatches a message, unless a later one in the same lane has already arrived.
+// handleMessage dispatches a message, unless a later message in the same lane has already arrived.
 func (c *inboundConn) handleMessage(f *frame) error {
 	l := &c.lanes.lane[f.id&(1<<laneBits-1)]
 	l.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Messages that a broken connection delivers late are dropped. Each loop and each incarnation has its own sequence.
+// Messages that arrive late over a broken connection are dropped. Each loop and each incarnation has its own sequence.
 func TestLateMessagesAreDropped(t *testing.T) {
 	const topic Topic = 'T'
 	var got []string
@@ -22,15 +22,15 @@ func TestLateMessagesAreDropped(t *testing.T) {
 	open := func(incarnation uint64) *inboundConn {
 		return &inboundConn{net: n, from: 1, lanes: n.lanesOf(&hello{number: 1, incarnation: incarnation})}
 	}
-	old, now := open(1), open(1)
-	say := func(s *inboundConn, lane, number uint64, text string) error {
+	old, current := open(1), open(1)
+	deliver := func(s *inboundConn, lane, number uint64, text string) error {
 		return s.handleMessage(&frame{
 			kind: kindMessage, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, text...),
 		})
 	}
 	for _, err := range []error{
-		say(old, 1, 1, "a"), say(now, 1, 3, "c"), say(old, 1, 2, "late"), say(old, 1, 3, "twice"),
-		say(old, 2, 1, "other"), say(now, 1, 4, "d"), say(open(2), 1, 1, "new"),
+		deliver(old, 1, 1, "a"), deliver(current, 1, 3, "c"), deliver(old, 1, 2, "late"), deliver(old, 1, 3, "twice"),
+		deliver(old, 2, 1, "other"), deliver(current, 1, 4, "d"), deliver(open(2), 1, 1, "new"),
 	} {
 		if err != nil {
 			t.Error(err)
@@ -39,11 +39,11 @@ func TestLateMessagesAreDropped(t *testing.T) {
 	if want := []string{"a", "c", "other", "d", "new"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if err := say(now, 1, 9, "bad"); !errors.Is(err, errFrame) {
+	if err := deliver(current, 1, 9, "bad"); !errors.Is(err, errFrame) {
 		t.Errorf("malformed message: got %v, want errFrame", err)
 	}
-	if now.handleMessage(&frame{kind: kindMessage, id: 99 << laneBits}) == nil ||
-		now.handleMessage(&frame{kind: kindMessage, id: 100 << laneBits, content: []byte{'?'}}) == nil {
+	if current.handleMessage(&frame{kind: kindMessage, id: 99 << laneBits}) == nil ||
+		current.handleMessage(&frame{kind: kindMessage, id: 100 << laneBits, content: []byte{'?'}}) == nil {
 		t.Error("a message with a missing or unknown topic was accepted")
 	}
 }

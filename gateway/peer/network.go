@@ -37,8 +37,8 @@ type Options struct {
 	Sagas Sagas
 	// LoopOf returns the Loop that belongs to an event loop's worker.
 	LoopOf func(worker any) *Loop
-	// CheckCommand returns the error for a command with the given flags if it must not run on this node right now, and
-	// "" otherwise.
+	// CheckCommand returns an error reply if a command with the given flags must not run on this node right now, and ""
+	// otherwise.
 	CheckCommand func(command.Flag) reply.Error
 	// User returns the ACL user with the given name, or nil if there is none.
 	User func(name string) *acl.User
@@ -62,8 +62,8 @@ type Hooks struct {
 	// HasScript reports whether this node has the script that a call needs. If not, it fetches the script for later
 	// calls.
 	HasScript func(cmd *command.Info, args [][]byte) bool
-	// EncodeScriptCalls appends to dst a message that reports the commands called by a script to the client's node. If
-	// it is nil, they are not reported.
+	// EncodeScriptCalls appends to dst a message that tells the client's node which commands a script called. If it is
+	// nil, those commands are not reported.
 	EncodeScriptCalls func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
 	// Piggybacker may be nil.
 	Piggybacker Piggybacker
@@ -75,7 +75,7 @@ type Network struct {
 	hooks    Hooks
 	env      *saga.Env
 	sagas    Sagas
-	steps    []bool // by command ID: whether the command may be a saga step
+	steps    []bool // indexed by command ID: whether the command may be a saga step
 	driver   eventloop.Driver
 	shared   bool // all loops share all connections (portable driver)
 	refusals rejectionLogger
@@ -147,8 +147,8 @@ func (n *Network) pickConn(to topology.MemberNumber, spread uint64) *outboundCon
 	return (*list)[spread%uint64(len(*list))]
 }
 
-// addConn registers a new connection. It returns false if the peer has been dropped in the meantime, which Update
-// signals by cancelling ctx under n.mu.
+// addConn registers a new connection. It returns false if Update has dropped the peer in the meantime. Update signals
+// that by cancelling ctx while holding n.mu.
 func (n *Network) addConn(ctx context.Context, c *outboundConn) bool {
 	n.mu.Lock()
 	if ctx.Err() != nil {
@@ -190,13 +190,13 @@ func (n *Network) removeConn(c *outboundConn) {
 func (n *Network) Update(topo *topology.Topology) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for number, prev := range n.dialers {
+	for number, dialer := range n.dialers {
 		switch m := topo.Member(number); {
-		case m == nil: // it has left cleanly and still answers in-flight requests
-			prev.drain()
+		case m == nil: // The peer has left cleanly and still replies to in-flight requests.
+			dialer.drain()
 			delete(n.dialers, number)
-		case m.State == topology.Down || m.Incarnation != prev.member.Incarnation:
-			prev.stop()
+		case m.State == topology.Down || m.Incarnation != dialer.member.Incarnation:
+			dialer.stop()
 			delete(n.dialers, number)
 		}
 	}
@@ -206,7 +206,7 @@ func (n *Network) Update(topo *topology.Topology) {
 	for i := range topo.Members {
 		m := &topo.Members[i]
 		if m.Number != topo.Self && m.State != topology.Down && n.dialers[m.Number] == nil {
-			n.unreachableSince[m.Number].Store(new(time.Now())) // do not count the time that it was down
+			n.unreachableSince[m.Number].Store(new(time.Now())) // do not count the time that the peer was down
 			n.dialers[m.Number] = n.dial(*m)
 		}
 	}
@@ -243,7 +243,7 @@ func (d *peerDialer) stop() {
 	d.net.abortConns(d.member.Number)
 }
 
-// drain is like stop, for a peer that has left the cluster. Its connections close once no requests are in flight.
+// drain stops dialing a peer that has left the cluster. Its connections close once no requests are in flight.
 func (d *peerDialer) drain() {
 	d.cancel()
 	if list := d.net.conns[d.member.Number].Load(); list != nil {
@@ -280,13 +280,13 @@ func (n *Network) maintainConn(ctx context.Context, m *topology.Member, worker a
 	for ctx.Err() == nil {
 		done, err := n.openConn(ctx, m, worker)
 		if err == nil {
-			since := time.Now()
+			connectedAt := time.Now()
 			select {
 			case <-done:
 			case <-ctx.Done():
 				return
 			}
-			if time.Since(since) >= minStableLifetime {
+			if time.Since(connectedAt) >= minStableLifetime {
 				wait = minRedialDelay
 			}
 		} else {
@@ -336,9 +336,9 @@ func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k fra
 	if n.ClientTLS != nil {
 		c = eventloop.TLSClient(c, n.ClientTLS(m.Host))
 	}
-	handshake, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	handshakeCtx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if err := n.Secret.Connect(handshake, c, nodeauth.Peer, recipientName(m)); err != nil {
+	if err := n.Secret.Connect(handshakeCtx, c, nodeauth.Peer, recipientName(m)); err != nil {
 		return nil, err
 	}
 	topo := n.env.Topology.Load()

@@ -14,13 +14,13 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// replace starts a new incarnation of the given member and stores it in nodes.
-func replace(
+// restartMember starts a new incarnation of the given member and stores it in nodes.
+func restartMember(
 	t *testing.T, nodes []*node, topo *topology.Topology, number topology.MemberNumber, o options,
 ) *topology.Topology {
 	t.Helper()
-	n := start(t, o)
-	next := changed(topo, func(topo *topology.Topology) {
+	n := startNode(t, o)
+	next := modifiedTopology(topo, func(topo *topology.Topology) {
 		m := topo.Member(number)
 		m.Incarnation, m.PeerPort = m.Incarnation+1000, n.addr.Port
 		for i := range topo.Assignments {
@@ -41,9 +41,9 @@ func replace(
 func TestPeerRestarts(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		o := options{portable: portable}
-		nodes, topo := cluster(t, 3, o)
-		n, a := nodes[0], newRecorder(t)
-		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
+		nodes, topo := startCluster(t, 3, o)
+		n, rec := nodes[0], newRecorder(t)
+		if o := n.do(2, "SET", keyInShard(1, 1), "x"); o.content != "+OK" {
 			t.Fatal(o)
 		}
 		// Keep the key's shard busy, so that the request stays queued.
@@ -51,30 +51,30 @@ func TestPeerRestarts(t *testing.T) {
 		for !h.TryLock() {
 			time.Sleep(time.Millisecond)
 		}
-		n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "y"))
+		n.forward(2, rec, 1, n.request(5, "SET", keyInShard(1, 1), "y"))
 		await(t, "the request to be queued", func() bool { return h.QueueLen() > 0 })
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); nodes[1].net.Stop(); nodes[1].driver.Close() }()
-		if o := a.next(); o.what != "unknown" {
+		if o := rec.next(); o.kind != "unknown" {
 			t.Error(o)
 		}
 		<-stopped
 		h.Unlock()
 		await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
-		if o := n.do(2, "GET", key(1, 1)); o.what != "not sent" {
+		if o := n.do(2, "GET", keyInShard(1, 1)); o.kind != "not sent" {
 			t.Error(o)
 		}
-		if o := n.do(3, "SET", key(2, 1), "x"); o.content != "+OK" {
+		if o := n.do(3, "SET", keyInShard(2, 1), "x"); o.content != "+OK" {
 			t.Error("request to another peer: ", o)
 		}
-		topo = replace(t, nodes, topo, 2, o)
+		topo = restartMember(t, nodes, topo, 2, o)
 		for _, n := range nodes {
 			n.awaitConnected(topo)
 		}
-		if o := n.do(2, "GET", key(1, 1)); o.content != "$-1" {
+		if o := n.do(2, "GET", keyInShard(1, 1)); o.content != "$-1" {
 			t.Error("request to the new incarnation: ", o)
 		}
-		if o := nodes[1].do(1, "SET", key(0, 1), "x"); o.content != "+OK" {
+		if o := nodes[1].do(1, "SET", keyInShard(0, 1), "x"); o.content != "+OK" {
 			t.Error("request from the new incarnation: ", o)
 		}
 	})
@@ -83,24 +83,24 @@ func TestPeerRestarts(t *testing.T) {
 // A peer that is down or no longer a member is disconnected, even if its state flaps.
 func TestUpdate(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		nodes, topo := cluster(t, 2, options{portable: portable})
+		nodes, topo := startCluster(t, 2, options{portable: portable})
 		n := nodes[0]
 		for range 20 {
-			topo = changed(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
+			topo = modifiedTopology(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
 			n.applyTopology(topo, 1)
-			up := changed(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Up })
+			up := modifiedTopology(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Up })
 			n.applyTopology(up, 1) // possibly before the old connection has closed
-			topo = changed(up, func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
+			topo = modifiedTopology(up, func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
 			n.applyTopology(topo, 1)
 			await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		}
-		topo = changed(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Up })
+		topo = modifiedTopology(topo, func(topo *topology.Topology) { topo.Members[1].State = topology.Up })
 		n.applyTopology(topo, 1)
 		n.awaitConnected(topo)
-		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
+		if o := n.do(2, "SET", keyInShard(1, 1), "x"); o.content != "+OK" {
 			t.Error(o)
 		}
-		topo = changed(topo, func(topo *topology.Topology) {
+		topo = modifiedTopology(topo, func(topo *topology.Topology) {
 			topo.Members = topo.Members[:1]
 			for i := range topo.Assignments {
 				topo.Assignments[i].Primary = 1
@@ -117,10 +117,10 @@ func TestUpdate(t *testing.T) {
 // The connections to a suspected peer are closed and redialed.
 func TestSuspect(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
-	a := newRecorder(t)
-	n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
+	rec := newRecorder(t)
+	n.forward(2, rec, 1, n.request(5, "GET", keyInShard(1, 1)))
 	n.net.Suspect(2, true)
-	if o := a.next(); o.what != "unknown" || !n.net.Suspected(2) {
+	if o := rec.next(); o.kind != "unknown" || !n.net.Suspected(2) {
 		t.Error(o)
 	}
 	r.awaitClose()
@@ -135,14 +135,14 @@ func TestSuspect(t *testing.T) {
 func TestRedialBacksOff(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
 	r.Close()
-	began, times := time.Now(), 0
+	began, dials := time.Now(), 0
 	for time.Since(began) < 300*time.Millisecond {
 		p.accept().Close()
-		times++
+		dials++
 	}
 	// The delays are 40, 80, 160, ... milliseconds.
-	if limit := 5 + int(time.Since(began)/(100*time.Millisecond)); times > limit {
-		t.Errorf("dialed %d times in %v", times, time.Since(began))
+	if limit := 5 + int(time.Since(began)/(100*time.Millisecond)); dials > limit {
+		t.Errorf("dialed %d times in %v", dials, time.Since(began))
 	}
 	_ = n
 }
@@ -152,7 +152,7 @@ func TestSend(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		var mu sync.Mutex
 		var got []string
-		hear := func(from topology.MemberNumber, content []byte, response func([]byte)) error {
+		listener := func(from topology.MemberNumber, content []byte, response func([]byte)) error {
 			mu.Lock()
 			defer mu.Unlock()
 			got = append(got, fmt.Sprintf("%d %s", from, content))
@@ -161,12 +161,13 @@ func TestSend(t *testing.T) {
 			}
 			return nil
 		}
-		nodes, _ := cluster(t, 2, options{portable: portable, loops: 2, topics: map[Topic]Listener{topic: hear}})
-		const writers, each = 8, 200
+		nodes, _ := startCluster(t, 2,
+			options{portable: portable, loops: 2, topics: map[Topic]Listener{topic: listener}})
+		const writers, perWriter = 8, 200
 		var writing sync.WaitGroup
 		for w := range writers {
 			writing.Go(func() {
-				for i := range each {
+				for i := range perWriter {
 					for !nodes[0].net.Send(2, topic, fmt.Appendf(nil, "%d %d", w, i)) {
 						t.Error("not sent")
 						return
@@ -178,7 +179,7 @@ func TestSend(t *testing.T) {
 		await(t, "all messages", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
-			return len(got) == writers*each
+			return len(got) == writers*perWriter
 		})
 		next := map[int]int{}
 		for _, line := range got {
@@ -206,7 +207,7 @@ func TestQuery(t *testing.T) {
 			}
 			return nil
 		}
-		nodes, _ := cluster(t, 2, options{portable: portable, topics: map[Topic]Listener{topic: response}})
+		nodes, _ := startCluster(t, 2, options{portable: portable, topics: map[Topic]Listener{topic: response}})
 		const count = 200
 		responses := make(chan string, 2*count)
 		for i := range count {
@@ -239,9 +240,9 @@ func TestQuery(t *testing.T) {
 // A query completes exactly once whatever happens to its connection, and only the queried peer can respond to it.
 func TestQueriesCompleteOnce(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
-	var ended atomic.Int64
-	asked := make(chan bool, 1)
-	n.net.Query(2, 'A', []byte("question"), func(_ []byte, ok bool) { asked <- ok })
+	var completed atomic.Int64
+	result := make(chan bool, 1)
+	n.net.Query(2, 'A', []byte("question"), func(_ []byte, ok bool) { result <- ok })
 	f := r.frame()
 	if f.kind != kindQuery || string(f.content) != "Aquestion" {
 		t.Fatalf("kind %d, %q", f.kind, f.content)
@@ -249,21 +250,21 @@ func TestQueriesCompleteOnce(t *testing.T) {
 	r.send(encode(kindQueryResponse, f.id+1, []byte("of another question")))
 	other := &outboundConn{net: n.net}
 	n.net.handleQueryResponse(other, f.id, []byte("by another peer"))
-	if len(asked) > 0 {
+	if len(result) > 0 {
 		t.Error("the query was completed by an unrelated response")
 	}
 	r.Close()
-	if ok := <-asked; ok {
+	if ok := <-result; ok {
 		t.Error("the query succeeded without a response")
 	}
 	r = p.accept()
-	var asking sync.WaitGroup
-	var began atomic.Int64
+	var senders sync.WaitGroup
+	var started atomic.Int64
 	for range 4 {
-		asking.Go(func() {
+		senders.Go(func() {
 			for range 500 {
-				began.Add(1)
-				n.net.Query(2, 'A', nil, func([]byte, bool) { ended.Add(1) })
+				started.Add(1)
+				n.net.Query(2, 'A', nil, func([]byte, bool) { completed.Add(1) })
 			}
 		})
 	}
@@ -271,12 +272,12 @@ func TestQueriesCompleteOnce(t *testing.T) {
 		r.Close()
 		r = p.accept()
 	}
-	asking.Wait()
+	senders.Wait()
 	r.Close()
-	await(t, "all queries to complete", func() bool { return ended.Load() >= began.Load() })
+	await(t, "all queries to complete", func() bool { return completed.Load() >= started.Load() })
 	time.Sleep(10 * time.Millisecond) // allow time for a duplicate completion
-	if ended.Load() != began.Load() {
-		t.Errorf("%d queries completed %d times", began.Load(), ended.Load())
+	if completed.Load() != started.Load() {
+		t.Errorf("%d queries completed %d times", started.Load(), completed.Load())
 	}
 }
 
@@ -288,18 +289,18 @@ func TestPostedFramesFailOnClose(t *testing.T) {
 		held, end := make(chan struct{}), make(chan struct{})
 		s.conn.PostLoop(func() { close(held); <-end; s.conn.Close() })
 		<-held
-		a, asked := newRecorder(t), make(chan bool, 2)
-		// With epoll, the request's loop is the blocked one.
-		if portable && !n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) {
+		rec, result := newRecorder(t), make(chan bool, 2)
+		// With epoll, forward would hang, because it runs on the loop that is blocked.
+		if portable && !n.forward(2, rec, 7, n.request(5, "GET", keyInShard(1, 1))) {
 			t.Error("the request was not accepted")
 		}
-		n.net.Query(2, 'A', nil, func(_ []byte, ok bool) { asked <- ok })
+		n.net.Query(2, 'A', nil, func(_ []byte, ok bool) { result <- ok })
 		close(end)
-		if ok := <-asked; ok {
+		if ok := <-result; ok {
 			t.Error("the query succeeded")
 		}
 		if portable {
-			if o := a.next(); o != (outcome{7, "unknown", ""}) {
+			if o := rec.next(); o != (outcome{7, "unknown", ""}) {
 				t.Error(o)
 			}
 		}
@@ -313,11 +314,11 @@ func TestPostedFramesFailOnClose(t *testing.T) {
 func TestQueryOverBreakingConnection(t *testing.T) {
 	n, _, _, _ := withFakePeer(t, options{})
 	s := (*n.net.conns[2].Load())[0]
-	var ended atomic.Int64
+	var completed atomic.Int64
 	s.mu.Lock()
 	done := make(chan struct{})
-	go func() { defer close(done); n.net.Query(2, 'A', nil, func([]byte, bool) { ended.Add(1) }) }()
-	await(t, "a question", func() bool {
+	go func() { defer close(done); n.net.Query(2, 'A', nil, func([]byte, bool) { completed.Add(1) }) }()
+	await(t, "the query to be registered", func() bool {
 		n.net.queries.mu.Lock()
 		defer n.net.queries.mu.Unlock()
 		return len(n.net.queries.pending) == 1
@@ -326,16 +327,16 @@ func TestQueryOverBreakingConnection(t *testing.T) {
 	s.postsClosed = true
 	s.mu.Unlock()
 	<-done
-	await(t, "the query to complete", func() bool { return ended.Load() > 0 })
+	await(t, "the query to complete", func() bool { return completed.Load() > 0 })
 	time.Sleep(10 * time.Millisecond) // allow time for a duplicate completion
-	if got := ended.Load(); got != 1 {
+	if got := completed.Load(); got != 1 {
 		t.Errorf("the query completed %d times", got)
 	}
 }
 
 // A connection that opens just after its peer was dropped is not registered.
 func TestConnectionToDroppedPeer(t *testing.T) {
-	n := start(t, options{})
+	n := startNode(t, options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.addConn(ctx, s) || n.net.Reachable(2) ||
@@ -351,18 +352,18 @@ func TestStopLeaksNothing(t *testing.T) {
 			goroutines, files := runtime.NumGoroutine(), openFiles(t)
 			t.Run("nodes", func(t *testing.T) {
 				n, _, r, topo := withFakePeer(t, options{portable: portable, loops: 2})
-				a := newRecorder(t)
-				n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
+				rec := newRecorder(t)
+				n.forward(2, rec, 1, n.request(5, "GET", keyInShard(1, 1)))
 				n.net.Query(2, 'A', nil, func([]byte, bool) {})
-				stranger := dial(t, n)
-				stranger.send([]byte{1})
+				idleConn := dial(t, n)
+				idleConn.send([]byte{1})
 				// Add a peer that accepts connections but never responds, and one that is not listening.
 				l, err := net.Listen("tcp", "127.0.0.1:0")
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer l.Close()
-				n.applyTopology(changed(topo, func(topo *topology.Topology) {
+				n.applyTopology(modifiedTopology(topo, func(topo *topology.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
 						m := topo.Members[1]
 						m.Number, m.ID, m.PeerPort = topology.MemberNumber(3+i), fmt.Sprint(i), port
@@ -375,7 +376,7 @@ func TestStopLeaksNothing(t *testing.T) {
 					t.Errorf("stopping took %v", took)
 				}
 				if !portable { // with the portable driver, the handler's loop may have stopped first
-					if o := a.next(); o.what != "unknown" {
+					if o := rec.next(); o.kind != "unknown" {
 						t.Error(o)
 					}
 				}

@@ -43,8 +43,8 @@ type outboundConn struct {
 	since      int64 // Unix milliseconds
 	draining   bool  // close once no requests are in flight
 
-	// inFlight and unsentBytes are estimates for other goroutines. They hold the values from the last publishLoad, plus
-	// the frames dequeued since.
+	// inFlight and unsentBytes are load estimates for other goroutines to read. They hold the values from the last
+	// publishLoad, plus the frames dequeued since.
 	inFlight, unsentBytes atomic.Int64
 
 	mu             sync.Mutex
@@ -74,7 +74,8 @@ func (c *outboundConn) unsent() int {
 	return len(c.out) - c.sent + c.gated.Len() + int(c.conn.Unsent())
 }
 
-// congested is like full, but may be called from any goroutine.
+// congested reports whether the peer is too far behind to accept more requests. Unlike full, it uses estimates and may
+// be called from any goroutine.
 func (c *outboundConn) congested() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,9 +151,10 @@ func (c *outboundConn) post(k frameKind, id uint64, content []byte) bool {
 	return c.enqueue(postedFrame{kind: k, id: id, content: content})
 }
 
-// postQueueFull reports whether too much output is waiting to accept another frame of kind k. It includes output that
-// the loop has already dequeued, which could otherwise grow without bound. Frames other than one-way messages get an
-// extra MaxFrame of allowance, so that a single large frame does not make a saga fail. The caller must hold c.mu.
+// postQueueFull reports whether a frame of kind k must be rejected because too much output is waiting. The total
+// includes output that the loop has already dequeued, which could otherwise grow without bound. Frames other than
+// one-way messages get an extra MaxFrame of allowance, so that a single large frame does not make a saga fail. The
+// caller must hold c.mu.
 func (c *outboundConn) postQueueFull(k frameKind) bool {
 	limit := int64(maxPosted)
 	if k != kindMessage {
@@ -240,7 +242,7 @@ func (c *outboundConn) checkError(err error) bool {
 	return false
 }
 
-// drainTimeout is how long a peer that has left the cluster gets to answer in-flight requests.
+// drainTimeout is how long to wait for in-flight replies from a peer that has left the cluster.
 const drainTimeout = time.Second
 
 // drain closes the connection once no requests are in flight, or after drainTimeout.
@@ -329,9 +331,9 @@ func (c *outboundConn) Closed() {
 	if c.net.hooks.Piggybacker != nil && !c.draining {
 		c.net.hooks.Piggybacker.InboundLost(c.to)
 	}
-	list := c.pending.drain()
-	requests := c.retryableRequests(list)
-	for _, q := range list {
+	unanswered := c.pending.drain()
+	requests := c.retryableRequests(unanswered)
+	for _, q := range unanswered {
 		q.handler.Unknown(q.ticket, requests[q.id])
 	}
 	// Even requests that were never sent cannot be retried, because their client's later commands may already have been

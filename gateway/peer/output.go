@@ -19,19 +19,20 @@ func (c *outboundConn) resetOutput() {
 // retryableRequests returns the unanswered requests that are safe to retry, keyed by ID. A request is safe if it is
 // read-only and the same client has no later write to the same slot in flight. Such a write may have been executed, and
 // the retried read must not observe it.
-func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]byte {
+func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uint64][]byte {
 	if !c.midFrame && len(c.out) > 0 {
 		c.history.batches = append(c.history.batches, sentBatch{frames: c.out})
 	}
-	if len(list) == 0 || len(c.history.batches) == 0 {
+	if len(unanswered) == 0 || len(c.history.batches) == 0 {
 		return nil
 	}
 	type clientSlot struct {
-		asker ReplyHandler
-		slot  uint16
+		client ReplyHandler
+		slot   uint16
 	}
-	requests, written, mayHaveWritten := c.history.requests(list[0].id), map[clientSlot]bool{}, map[ReplyHandler]bool{}
-	for _, q := range slices.Backward(list) {
+	requests, written, mayHaveWritten :=
+		c.history.requests(unanswered[0].id), map[clientSlot]bool{}, map[ReplyHandler]bool{}
+	for _, q := range slices.Backward(unanswered) {
 		handler := q.handler
 		if f, ok := handler.(crossLoopHandler); ok {
 			handler = f.handler
@@ -41,8 +42,8 @@ func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]
 		if wire.ParseCall(request, table, &r) == nil && r.Cmd.CannotWrite() {
 			continue // a call shares no keys with the other in-flight requests
 		}
-		switch known := wire.ParseRequest(request, table, &r) == nil; {
-		case !known:
+		switch parsed := wire.ParseRequest(request, table, &r) == nil; {
+		case !parsed:
 			mayHaveWritten[handler] = true
 		case !r.Cmd.CannotWrite():
 			written[clientSlot{handler, r.Slot}] = true
@@ -54,8 +55,8 @@ func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]
 	return requests
 }
 
-// endFrame completes a frame that is not a client command and schedules it for sending. The frame is held until the log
-// is committed up to its current end.
+// endFrame completes a frame that is not a client command and schedules it for sending. The frame is held until
+// everything logged so far is committed.
 func (c *outboundConn) endFrame(start int) {
 	c.out = finishOrSplit(c.out, start)
 	c.markDirty()

@@ -33,11 +33,11 @@ func (r *rawConn) partition() (heal func()) {
 // newer writes.
 func TestAbandonedWriteIsNotDelivered(t *testing.T) {
 	n, _, r, _ := withFakePeer(t, options{})
-	a, heal := newRecorder(t), r.partition()
-	n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "old"))
+	rec, heal := newRecorder(t), r.partition()
+	n.forward(2, rec, 1, n.request(5, "SET", keyInShard(1, 1), "old"))
 	n.onLoop(func() {}) // wait for the iteration that sent it to end
 	n.net.Suspect(2, true)
-	if o := a.next(); o.what != "unknown" {
+	if o := rec.next(); o.kind != "unknown" {
 		t.Fatal(o)
 	}
 	heal()
@@ -55,16 +55,16 @@ func TestPartitionBetweenTwoNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n, p, r, _ := withFakePeer(t, options{})
-			a := newRecorder(t)
+			rec := newRecorder(t)
 			if !arrives {
 				r.partition()
 			}
-			n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "x"))
+			n.forward(2, rec, 1, n.request(5, "SET", keyInShard(1, 1), "x"))
 			if arrives {
 				r.frame()
 				r.partition()
 			}
-			if o := a.next(); o.what != "unknown" {
+			if o := rec.next(); o.kind != "unknown" {
 				t.Error(o)
 			}
 			p.accept()

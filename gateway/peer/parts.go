@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
-// A connection between nodes is shared by many clients, so the size of one request or reply must never break it. A
-// frame that exceeds MaxFrame, such as the reply to an LPOP of a huge list, is sent as consecutive kindPart frames. An
-// empty part ends the sequence.
+// A peer connection is shared by many clients, so one oversized request or reply must never break it. A frame that
+// exceeds MaxFrame, such as the reply to an LPOP of a huge list, is sent as consecutive kindPart frames. An empty part
+// ends the sequence.
 
 // partHeaderSize is the size of a part's header: its length, its kind and the ID 0.
 const partHeaderSize = lengthBytes + 2
@@ -24,7 +24,7 @@ func finishOrSplit(dst []byte, start int) []byte {
 	return dst
 }
 
-// splitFrame replaces the frame that begins at start with parts that each carry up to size bytes of it.
+// splitFrame replaces the frame that begins at start with kindPart frames that each carry up to size bytes.
 func splitFrame(dst []byte, start, size int) []byte {
 	body := dst[start+lengthBytes:]
 	out := make([]byte, start, len(dst)+(len(body)/size+2)*partHeaderSize)

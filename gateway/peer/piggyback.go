@@ -11,15 +11,14 @@ import (
 
 // Piggybacker supplies piggybacked messages. Its methods are called on event loops.
 type Piggybacker interface {
-	// Begin is called before requests from a node are served, and returns false if there will be nothing to piggyback.
-	// If it returns true, Next is called for each reply and returns the message to send with it, or nil. End is called
-	// afterwards.
+	// Begin is called before serving requests from a node, and returns false if there will be nothing to piggyback. If
+	// it returns true, Next is called for each reply and returns the message to send with that reply, or nil. End is
+	// called after the last reply.
 	Begin(to topology.MemberNumber) bool
 	Next(to topology.MemberNumber) (Topic, []byte)
 	End(to topology.MemberNumber)
 	// OutboundLost is called when a connection that carried piggybacked messages to a node has closed. InboundLost is
-	// called when a connection that may have carried them from a node has closed. In both cases the last messages may
-	// have been lost.
+	// the counterpart on the receiving node. In both cases the last messages may have been lost.
 	OutboundLost(to topology.MemberNumber)
 	InboundLost(from topology.MemberNumber)
 }

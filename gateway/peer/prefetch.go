@@ -5,9 +5,9 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// prefetchBatch holds requests that arrived in the same read. They are all parsed before the first one runs, so that
-// the memory of their keys can be prefetched together. Saga requests are not batched, because cache misses account for
-// little of their cost.
+// prefetchBatch holds requests that arrived in the same read. They are all parsed before any of them runs, so that
+// their keys can be prefetched into the CPU cache together. Saga requests are not batched, because cache misses account
+// for little of their cost.
 type prefetchBatch struct {
 	list    [shard.MaxPrefetch]parsedRequest
 	next, n int // list[next:n] has yet to run
@@ -33,7 +33,8 @@ func (b *prefetchBatch) reset() {
 	b.next, b.n, b.used, b.current = 0, 0, 0, nil
 }
 
-// nextFrame is like parseFrame, but also parses the requests that follow and prefetches their keys.
+// nextFrame returns the frame at the start of in, with the same results as parseFrame. It may also parse the following
+// requests ahead of time and prefetch their keys.
 func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error) {
 	batch := &c.prefetched
 	if batch.current = nil; batch.next == batch.n {
@@ -50,7 +51,7 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 	return batch.current.frame, batch.current.size, nil
 }
 
-// prefetch parses the requests at the start of in and prefetches the memory of their keys.
+// prefetch parses the requests at the start of in and prefetches their keys into the CPU cache.
 func (c *inboundConn) prefetch(in []byte) {
 	batch := &c.prefetched
 	batch.next, batch.n = 0, 0

@@ -35,15 +35,15 @@ func (r *reachability) UnreachableMillis(number topology.MemberNumber) int64 {
 	return 0
 }
 
-// markUnreachable records that a peer became unreachable the given time ago, unless it is already marked. The mark is
-// cleared when a connection opens.
+// markUnreachable records that a peer has been unreachable for the given duration, unless it is already marked. The
+// mark is cleared when a connection opens.
 func (r *reachability) markUnreachable(number topology.MemberNumber, ago time.Duration) {
 	r.unreachableSince[number].CompareAndSwap(nil, new(time.Now().Add(-ago)))
 }
 
-// watchReachability periodically checks the connection on its loop, and aborts all connections to the peer once it has
-// become unreachable. Neither gossip nor the catalog detects such a partition while other nodes can still reach the
-// peer, so requests would otherwise hang until it heals.
+// watchReachability periodically checks the connection on its loop, and aborts all connections to the peer once the
+// peer is unreachable. Neither gossip nor the catalog detects a partition between just two nodes, so requests would
+// otherwise hang until the partition heals.
 func (c *outboundConn) watchReachability() {
 	time.AfterFunc(reachabilityInterval, func() {
 		c.conn.Post(func() {

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A replication link starts with the same handshake as a peer connection. It is then handed to the replication package,
-// whose goroutines run no commands, so that records are received no matter how long a command runs.
+// A replication link starts with the same handshake as a peer connection. It is then handed to package replication,
+// which reads it on a separate event loop, so that a long-running command cannot delay log records.
 
 var errNoReplication = errors.New("replication is not enabled on this node")
 

@@ -46,7 +46,7 @@ func (l *ReplicationLoop) Close() {
 	}
 }
 
-// Loops is like eventloop.Loops. It returns nil if the loop has not started.
+// Loops returns the PostFunc of the replication loop; see eventloop.Loops. It returns nil if the loop has not started.
 func (l *ReplicationLoop) Loops() []eventloop.PostFunc {
 	if !l.started.Load() {
 		return nil
@@ -65,7 +65,7 @@ func (noopHandler) Prefetch(any, []eventloop.Input) {}
 type replicationSession struct {
 	reader replication.LinkReader
 	conn   *eventloop.Conn
-	err    error // the error with which the reader closed the link
+	err    error // the error from reader.OnData that closed the link
 }
 
 // Data implements eventloop.Session.

@@ -71,8 +71,8 @@ func newTopology(n int) *topology.Topology {
 	return topo
 }
 
-// changed returns a copy of topo with a new epoch, modified by change.
-func changed(topo *topology.Topology, change func(topo *topology.Topology)) *topology.Topology {
+// modifiedTopology returns a copy of topo with a new epoch, after applying change to it.
+func modifiedTopology(topo *topology.Topology, change func(topo *topology.Topology)) *topology.Topology {
 	next := *topo
 	next.Epoch++
 	next.Members = append([]topology.Member(nil), topo.Members...)
@@ -142,7 +142,7 @@ type options struct {
 	topics   map[Topic]Listener
 }
 
-func start(t testing.TB, o options) *node {
+func startNode(t testing.TB, o options) *node {
 	t.Helper()
 	n := &node{t: t, log: &logBuffer{}, portable: o.portable}
 	logger := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -202,7 +202,7 @@ func (n *node) listen() {
 	n.net.Serve(l)
 }
 
-// dummySession ignores all input. It serves the connection on whose behalf requests are forwarded.
+// dummySession is the session of the dummy client that requests are forwarded for. It ignores all input.
 type dummySession struct{}
 
 func (dummySession) Data(in []byte) int { return len(in) }
@@ -258,13 +258,13 @@ func (n *node) onLoop(f func()) {
 	<-done
 }
 
-// cluster starts count nodes and waits until they are connected to each other.
-func cluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
+// startCluster starts count nodes and waits until they are connected to each other.
+func startCluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
 	t.Helper()
 	topo := newTopology(count)
 	var nodes []*node
 	for i := range count {
-		n := start(t, o)
+		n := startNode(t, o)
 		nodes = append(nodes, n)
 		topo.Members[i].PeerPort = n.addr.Port
 	}
@@ -293,8 +293,8 @@ func (n *node) awaitConnected(topo *topology.Topology) {
 
 var slots = topology.EvenSlots(shards)
 
-// key returns a key in the given shard. Different values of which give different keys.
-func key(index, seq int) string {
+// keyInShard returns a key in the shard with the given index. Different values of seq give different keys.
+func keyInShard(index, seq int) string {
 	for i := 0; ; i++ {
 		k := fmt.Sprintf("k%d.%d", seq, i)
 		if slots.Shard(slot.Of([]byte(k))) == index {
@@ -320,7 +320,7 @@ func request(table *command.Table, epoch uint64, args ...string) *wire.Request {
 // outcome records one call to a ReplyHandler.
 type outcome struct {
 	ticket        uint64
-	what, content string
+	kind, content string
 }
 
 // recorder is a ReplyHandler that records outcomes.
@@ -331,49 +331,49 @@ type recorder struct {
 
 func newRecorder(t testing.TB) *recorder { return &recorder{t, make(chan outcome, 1<<17)} }
 
-func (a *recorder) Replied(ticket uint64, out []byte) {
-	a.outcomes <- outcome{ticket, "replied", strings.TrimSpace(string(out))}
+func (r *recorder) Replied(ticket uint64, out []byte) {
+	r.outcomes <- outcome{ticket, "replied", strings.TrimSpace(string(out))}
 }
 
-func (a *recorder) Refused(ticket uint64, request []byte) {
-	a.outcomes <- outcome{ticket, "refused", string(request)}
+func (r *recorder) Refused(ticket uint64, request []byte) {
+	r.outcomes <- outcome{ticket, "refused", string(request)}
 }
 
-func (a *recorder) Deferred(ticket uint64, request []byte) {
-	a.outcomes <- outcome{ticket, "deferred", string(request)}
+func (r *recorder) Deferred(ticket uint64, request []byte) {
+	r.outcomes <- outcome{ticket, "deferred", string(request)}
 }
 
-func (a *recorder) Unknown(ticket uint64, _ []byte) { a.outcomes <- outcome{ticket, "unknown", ""} }
+func (r *recorder) Unknown(ticket uint64, _ []byte) { r.outcomes <- outcome{ticket, "unknown", ""} }
 
-func (a *recorder) next() outcome {
-	a.t.Helper()
+func (r *recorder) next() outcome {
+	r.t.Helper()
 	select {
-	case o := <-a.outcomes:
+	case o := <-r.outcomes:
 		return o
 	case <-time.After(waitTimeout):
-		a.t.Fatal("timed out waiting for an outcome")
+		r.t.Fatal("timed out waiting for an outcome")
 		panic("unreachable")
 	}
 }
 
 // forward sends a request from the dummy client's loop, and reports whether it was sent.
-func (n *node) forward(to topology.MemberNumber, a *recorder, ticket uint64, r *wire.Request) (sent bool) {
-	n.onLoop(func() { sent = n.loop.Forward(to, r, n.conn, a, ticket) })
+func (n *node) forward(to topology.MemberNumber, rec *recorder, ticket uint64, r *wire.Request) (sent bool) {
+	n.onLoop(func() { sent = n.loop.Forward(to, r, n.conn, rec, ticket) })
 	return sent
 }
 
 // do forwards one command and returns its outcome.
 func (n *node) do(to topology.MemberNumber, args ...string) outcome {
 	n.t.Helper()
-	a := newRecorder(n.t)
-	if !n.forward(to, a, 1, n.request(5, args...)) {
-		return outcome{what: "not sent"}
+	rec := newRecorder(n.t)
+	if !n.forward(to, rec, 1, n.request(5, args...)) {
+		return outcome{kind: "not sent"}
 	}
-	return a.next()
+	return rec.next()
 }
 
-// local reads a key directly from the node's shard and returns the reply as text.
-func (n *node) local(key string) string {
+// getLocal reads a key directly from the node's shard and returns the reply as text.
+func (n *node) getLocal(key string) string {
 	r := n.request(0, "GET", key)
 	out := &reply.Writer{Proto: 2}
 	done := make(chan struct{})
@@ -494,7 +494,7 @@ func (r *rawConn) awaitClose() {
 	}
 }
 
-// awaitNoLeaks waits until the numbers of goroutines and open files are back to the given values.
+// awaitNoLeaks waits until the goroutine and open file counts have dropped to the given values.
 func awaitNoLeaks(t testing.TB, goroutines, files int) {
 	t.Helper()
 	await(t, fmt.Sprintf("%d goroutines and %d files", goroutines, files), func() bool {

@@ -2,8 +2,8 @@ package peer
 
 import "slices"
 
-// sentFrames retains sent frames while any request in them is unanswered, so that read-only requests can be retried if
-// the connection breaks. It is only used if the cluster has replicas.
+// sentFrames retains each batch of sent frames until all its requests are answered, so that read-only requests can be
+// retried if the connection breaks. It is only used if the cluster has replicas.
 type sentFrames struct {
 	batches []sentBatch // oldest first
 	bytes   int

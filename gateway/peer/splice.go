@@ -9,8 +9,8 @@ import (
 )
 
 // unwrapTLS returns a connection that a driver can read while other goroutines write to it through an
-// eventloop.SocketWriter. That is c itself, unless c is encrypted and the driver uses epoll. In that case it is one end
-// of a socket pair, and two goroutines copy between the other end and c.
+// eventloop.SocketWriter. It returns c itself, unless c is encrypted and the driver uses epoll. In that case it returns
+// one end of a socket pair, and two goroutines copy between the other end and c.
 func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 	outer, encrypted := c.(*tls.Conn)
 	if !encrypted || n.shared {
@@ -26,7 +26,7 @@ func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 		to.Close()
 		from.Close()
 	}
-	// Wait does not cover these goroutines, because replication links outlive the Network.
+	// Network.Wait does not wait for these goroutines, because replication links outlive the Network.
 	go pipe(remote, c)
 	go pipe(c, remote)
 	if end, ok := local.(*net.UnixConn); ok {

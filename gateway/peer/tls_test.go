@@ -48,8 +48,8 @@ func newAuthority(t *testing.T) transport.KeyPair {
 	return pair
 }
 
-// encrypted returns an option that enables mutual TLS with c.
-func encrypted(c *transport.TLS) func(*Options) {
+// withTLS returns an option that enables mutual TLS with c.
+func withTLS(c *transport.TLS) func(*Options) {
 	return func(o *Options) { o.ClientTLS, o.ServerTLS = c.ClientConfig, c.ServerConfig() }
 }
 
@@ -59,12 +59,12 @@ func TestTLS(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		goroutines, files := runtime.NumGoroutine(), openFiles(t)
 		t.Run("nodes", func(t *testing.T) {
-			o := options{portable: portable, loops: 2, change: encrypted(newNodeTLS(t, authority))}
-			nodes, topo := cluster(t, 3, o)
+			o := options{portable: portable, loops: 2, change: withTLS(newNodeTLS(t, authority))}
+			nodes, topo := startCluster(t, 3, o)
 			large := strings.Repeat("x", 3<<20)
 			for i, n := range nodes {
 				to := topology.MemberNumber((i+1)%3 + 1)
-				k := key(int(to)-1, 1)
+				k := keyInShard(int(to)-1, 1)
 				if o := n.do(to, "SET", k, large); o.content != "+OK" {
 					t.Fatal(o)
 				}
@@ -72,18 +72,18 @@ func TestTLS(t *testing.T) {
 					t.Fatalf("got only %d bytes", len(o.content))
 				}
 			}
-			a := newRecorder(t)
+			rec := newRecorder(t)
 			for i := range uint64(1000) {
-				nodes[0].forward(2, a, i, nodes[0].request(5, "INCR", key(1, 2)))
+				nodes[0].forward(2, rec, i, nodes[0].request(5, "INCR", keyInShard(1, 2)))
 			}
 			for i := range uint64(1000) {
-				if o := a.next(); o.what != "replied" || o.ticket != i {
+				if o := rec.next(); o.kind != "replied" || o.ticket != i {
 					t.Fatal(o)
 				}
 			}
 			nodes[1].stop()
 			await(t, "the connections to close", func() bool { return !nodes[0].net.Reachable(2) })
-			topo = replace(t, nodes, topo, 2, o)
+			topo = restartMember(t, nodes, topo, 2, o)
 			for _, n := range nodes {
 				n.awaitConnected(topo)
 			}
@@ -97,7 +97,7 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	authority := newAuthority(t)
-	nodes, topo := cluster(t, 2, options{change: encrypted(newNodeTLS(t, authority))})
+	nodes, topo := startCluster(t, 2, options{change: withTLS(newNodeTLS(t, authority))})
 	n := nodes[0]
 	other := newNodeTLS(t, newAuthority(t))
 	before := n.net.Refused()
@@ -145,8 +145,8 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	if !found {
 		t.Errorf("the log does not identify the remote address: %q", n.log.all())
 	}
-	silent, shaken := dialUnauthenticated(t, n), dialUnauthenticated(t, n)
-	c = tls.Client(shaken.Conn, clientTLS.ClientConfig("127.0.0.1"))
+	silent, afterHandshake := dialUnauthenticated(t, n), dialUnauthenticated(t, n)
+	c = tls.Client(afterHandshake.Conn, clientTLS.ClientConfig("127.0.0.1"))
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 // A node resumes accepting connections after temporary Accept errors.
 func TestAcceptResumesAfterErrors(t *testing.T) {
 	authority := newAuthority(t)
-	n := start(t, options{change: encrypted(newNodeTLS(t, authority))})
+	n := startNode(t, options{change: withTLS(newNodeTLS(t, authority))})
 	l := &flakyListener{fails: 3, conns: make(chan net.Conn)}
 	topo := newTopology(2)
 	n.net.Serve(l)

@@ -12,12 +12,12 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Topic identifies the subsystem that a message or query between nodes is for.
+// Topic identifies the subsystem that receives a message or query from another node.
 type Topic byte
 
 // Listener handles the messages and queries of a topic. It runs on an event loop and must not block. content is only
-// valid during the call. The response callback is nil for a one-way message. For a query it must be called exactly
-// once, from any goroutine and at any time. Returning an error marks the content as malformed and closes the
+// valid during the call. The response callback is nil for a one-way message. For a query, the callback must be called
+// exactly once, from any goroutine and at any time. Returning an error marks the content as malformed and closes the
 // connection.
 type Listener func(from topology.MemberNumber, content []byte, response func([]byte)) error
 
@@ -53,11 +53,11 @@ func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callb
 
 var errNoResponse = errors.New("node did not respond")
 
-// QueryAndWait is like Network.Query, but blocks until the response arrives or ctx is done.
+// QueryAndWait sends a query to a node and blocks until the response arrives or ctx is done; see Network.Query.
 func QueryAndWait(ctx context.Context, n *Network, to topology.MemberNumber, t Topic, query []byte) ([]byte, error) {
 	type result struct {
-		answer []byte
-		ok     bool
+		body []byte
+		ok   bool
 	}
 	responses := make(chan result, 1)
 	n.Query(to, t, query, func(response []byte, ok bool) { responses <- result{response, ok} })
@@ -66,7 +66,7 @@ func QueryAndWait(ctx context.Context, n *Network, to topology.MemberNumber, t T
 		if !resp.ok {
 			return nil, errNoResponse
 		}
-		return resp.answer, nil
+		return resp.body, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

@@ -23,8 +23,11 @@ func stepCommands(table *command.Table) []bool {
 	return steps
 }
 
-// validSagaRequest reports whether every step of a request is a shard command, and every key belongs to the shard that
-// it is addressed to. A misrouted key would be looked up in the wrong shard.
+// validSagaRequest reports whether a request runs only shard commands and addresses every key to the right shard. A
+// misrouted key would be looked up in the wrong shard. There are three special cases:
+//   - A lock on all keys (All) names no key to check, unless it must also serve a key's waiters (Serve).
+//   - A step that only adds a waiter (Wait) runs no command.
+//   - A step that lists its keys in Each is checked against that list instead of Args.
 func (n *Network) validSagaRequest(req *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(req.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }

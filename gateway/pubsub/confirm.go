@@ -7,16 +7,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// confirmation represents a client that is waiting for all peers to learn of its subscriptions.
+// confirmation represents a client that is waiting for all peer nodes to acknowledge its subscription change.
 type confirmation struct {
 	version uint64
 	done    func()
 	timer   *time.Timer
 }
 
-// confirm holds back the output of s from offset start until all peers know its subscriptions. This guarantees that the
-// client receives any message that is published, on any node, after it has read the reply. Messages for s are queued
-// behind the held output.
+// confirm holds back the session's output, starting at offset start, until all peer nodes have acknowledged its
+// subscriptions. Once the client has read the reply, it is therefore guaranteed to receive every later message,
+// whichever node it is published on. Messages for the session are queued behind the held output.
 func (h *Hub) confirm(s *session.Session, sub *subscriber, start int) {
 	h.syncPeers()
 	if sub == nil || h.peersInSync() {
@@ -43,7 +43,8 @@ func (h *Hub) peersInSync() bool {
 	return h.minAckedVersion() == h.version
 }
 
-// minAckedVersion returns the subscription version that all peers have acknowledged, ignoring late and suspected peers.
+// minAckedVersion returns the highest subscription version that all peers have acknowledged. It ignores peers that have
+// missed confirmTimeout or are suspected to have failed.
 func (h *Hub) minAckedVersion() uint64 {
 	floor := h.version
 	for _, p := range h.peers {
@@ -66,7 +67,7 @@ func (h *Hub) awaitPeers(done func()) {
 	runConfirmations(due)
 }
 
-// expireWait ends the wait for a version by marking the peers that have not acknowledged it as late.
+// expireWait ends the wait for version. It marks every peer that has not acknowledged that version as late.
 func (h *Hub) expireWait(version uint64) {
 	h.mu.Lock()
 	for _, p := range h.peers {

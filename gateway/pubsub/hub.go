@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 )
 
-// kind is the kind of a subscription. The first three kinds are also indexes into session.ConnSettings.SubKinds.
+// kind is the type of a subscription. The first three kinds are also indexes into session.ConnSettings.SubKinds.
 type kind uint8
 
 const (
@@ -29,7 +29,7 @@ const (
 type topic struct {
 	kind     kind
 	name     string
-	glob     *glob.Pattern // nil unless this is a pattern that has subscribers
+	glob     *glob.Pattern // the compiled pattern; nil for a channel, and after the pattern is released
 	sequence uint64        // creation order of patterns
 	subs     []*subscriber // local subscribers, in subscription order
 	remote   []interest    // one entry per peer that has subscribers
@@ -45,8 +45,7 @@ type Hub struct {
 	env       *saga.Env
 	net       *peer.Network
 	admission *admission.Controller
-	// listeners is the number of topics plus the number of unfiltered peers. Keyspace events are not queued while it is
-	// zero.
+	// listeners is the number of topics plus len(unfilteredPeers). Keyspace events are not queued while it is zero.
 	listeners atomic.Int64
 	events    eventQueue
 	// sent and received count the messages exchanged with other nodes.
@@ -65,8 +64,8 @@ type Hub struct {
 	peers           map[topology.MemberNumber]*peerNode
 	unfilteredPeers []topology.MemberNumber // peers that receive every message; copy-on-write
 	confirmations   []*confirmation
-	// serials holds the serial number of the last update sent to each node. The numbers keep increasing after this node
-	// removes a peer, because the peer may still have state for this node.
+	// serials holds the serial number of the last update sent to each node. A node's serial is not reset when it is
+	// removed from peers, because that node may still remember the last serial that it received.
 	serials [topology.MaxMembers + 1]uint64
 }
 
@@ -155,8 +154,8 @@ func (h *Hub) releaseTopic(t *topic) {
 	h.listeners.Add(-1)
 	switch t.kind {
 	case patternKind:
-		// Released patterns are removed in batches, because a disconnecting client may have a very large number of
-		// them.
+		// Released patterns are removed from the slice in batches, because a disconnecting client may have had a very
+		// large number of them.
 		if t.glob = nil; len(h.patterns) > 2*len(h.topics[patternKind]) {
 			h.patterns = slices.DeleteFunc(h.patterns, func(t *topic) bool { return t.glob == nil })
 		}
@@ -225,8 +224,8 @@ func (h *Hub) subscriptions(s *session.Session, k kind) []string {
 	return nil
 }
 
-// RemoveSession implements session.Hub. If the connection stays open, as after RESET, it still receives the messages
-// that were published earlier.
+// RemoveSession implements session.Hub. If the connection stays open, as after RESET, the client still receives the
+// messages that were published before the call.
 func (h *Hub) RemoveSession(s *session.Session) {
 	sub := h.subscriber(s)
 	if sub == nil {
@@ -273,8 +272,8 @@ func (h *Hub) patternCount(localOnly bool) int {
 	return len(h.topics[patternKind])
 }
 
-// subscriberCount returns the number of direct subscribers to a topic in the cluster, or on this node if localOnly is
-// true.
+// subscriberCount returns the number of subscribers to a topic, excluding pattern subscribers. It counts the whole
+// cluster, or only this node if localOnly is true.
 func (h *Hub) subscriberCount(k kind, name []byte, localOnly bool) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -22,7 +22,8 @@ type topicKey struct {
 	name string
 }
 
-// interestUpdate is one message of subscriber counts. A large update is split across several messages.
+// interestUpdate is a message in which a node sends its subscriber counts to a peer. A large update is split across
+// several messages.
 type interestUpdate struct {
 	flags       byte
 	incarnation uint64 // the sender's incarnation

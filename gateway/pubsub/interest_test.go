@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// hubPair is two hubs between which a test delivers interest updates by hand.
+// hubPair connects two hubs. The test delivers interest updates from sender to receiver manually.
 type hubPair struct {
 	t                *testing.T
 	sender, receiver *Hub
@@ -34,7 +34,7 @@ func newHubPair(t *testing.T) *hubPair {
 	return p
 }
 
-// resetReceiver discards the receiver's state, as if it had considered the sender to be down.
+// resetReceiver discards the receiver's state for the sender, as if the sender had been marked down.
 func (p *hubPair) resetReceiver() {
 	if prev := p.receiver.peers[1]; prev != nil {
 		p.receiver.removePeer(prev)
@@ -60,8 +60,8 @@ func (p *hubPair) setSubscribers(key topicKey, n int) {
 	p.sender.markDirty(key)
 }
 
-// next returns the sender's next encoded update, or false if there is none.
-func (p *hubPair) next() (content []byte, version uint64, mustSend bool) {
+// nextUpdate returns the sender's next encoded update. mustSend is false if there is none.
+func (p *hubPair) nextUpdate() (content []byte, version uint64, mustSend bool) {
 	peer := p.sender.peers[2]
 	if !peer.outbound.needsFull && len(peer.outbound.dirty) == 0 {
 		return nil, 0, false
@@ -83,7 +83,7 @@ func (p *hubPair) deliver(content []byte) (applied bool) {
 func (p *hubPair) deliverAll() {
 	p.t.Helper()
 	for tries := 0; ; tries++ {
-		content, version, mustSend := p.next()
+		content, version, mustSend := p.nextUpdate()
 		switch {
 		case !mustSend:
 			return
@@ -133,8 +133,8 @@ func (p *hubPair) checkConverged() {
 	}
 }
 
-// The receiver converges on the sender's subscriptions despite lost, delayed and duplicated updates and resets of its
-// state.
+// The receiver converges on the sender's subscriptions even if updates are lost, delayed or duplicated, and even if the
+// receiver loses its state.
 func TestInterestUpdatesConverge(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -149,12 +149,12 @@ func TestInterestUpdatesConverge(t *testing.T) {
 					p.deliver(delayed[r.IntN(len(delayed))])
 				}
 			case 3:
-				if content, _, mustSend := p.next(); mustSend { // lost or delayed; the sender cannot tell which
+				if content, _, mustSend := p.nextUpdate(); mustSend { // lost or delayed; the sender cannot tell which
 					delayed = append(delayed, content)
 					p.sender.peers[2].outbound.restart()
 				}
 			case 4:
-				content, version, mustSend := p.next()
+				content, version, mustSend := p.nextUpdate()
 				p.sender.peers[2].outbound.restart() // a reconnection
 				if mustSend && p.deliver(content) {
 					p.sender.peers[2].outbound.ack(version)
@@ -163,7 +163,7 @@ func TestInterestUpdatesConverge(t *testing.T) {
 					t.Fatal("an acknowledgement from before the reconnection was accepted")
 				}
 			case 5:
-				if content, version, mustSend := p.next(); mustSend && p.deliver(content) {
+				if content, version, mustSend := p.nextUpdate(); mustSend && p.deliver(content) {
 					p.sender.peers[2].outbound.ack(version)
 				} else if mustSend {
 					p.sender.peers[2].outbound.restart()
@@ -187,7 +187,8 @@ func TestInterestUpdatesConverge(t *testing.T) {
 	}
 }
 
-// A peer receives every message until its first full update has arrived, and again once it exceeds maxInterests.
+// A peer is sent every message until its first full update has arrived, and again once it has more than maxInterests
+// topics.
 func TestUnsyncedPeerReceivesAllMessages(t *testing.T) {
 	p := newHubPair(t)
 	targets := func() []target { list, _ := p.receiver.appendTargets(nil, channelKind, []byte("x")); return list }
@@ -217,7 +218,7 @@ func TestUnsyncedPeerReceivesAllMessages(t *testing.T) {
 	}
 }
 
-// The changes pending for an unresponsive peer stay bounded while subscriptions come and go.
+// The set of changes queued for an unresponsive peer stays bounded under subscription churn.
 func TestPendingChangesAreBounded(t *testing.T) {
 	p := newHubPair(t)
 	p.deliverAll()

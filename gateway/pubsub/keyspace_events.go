@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// maxQueuedEvents limits the number of queued keyspace events. A shard that reaches the limit publishes the queue
-// itself, which slows the shard down and bounds the queue's memory.
+// maxQueuedEvents limits the number of queued keyspace events. A shard that reaches the limit publishes the queued
+// events itself, which applies backpressure and bounds the queue's memory.
 const maxQueuedEvents = 1 << 16
 
 // eventQueue holds the keyspace events that are waiting to be published.

@@ -13,9 +13,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// MONITOR is implemented as a subscription to client commands. It covers all nodes, or only this node on the
-// cluster-mode port. As a result, the pubsub class of client-output-buffer-limit bounds its pending output, and it
-// costs nothing while no client is monitoring.
+// MONITOR is implemented as a subscription to client commands. As a result, the pubsub class of
+// client-output-buffer-limit bounds its pending output, and it costs nothing while no client is monitoring. It shows
+// the commands of all nodes, except on the cluster-mode port, where it shows only this node's.
 
 var monitorSpec = command.Spec{
 	Name:       "monitor",
@@ -63,8 +63,8 @@ func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
 	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, peers)
 }
 
-// maxMonitoredBytes limits how many bytes of a command MONITOR shows, because quoting can quadruple them and the line
-// is sent to every node that has a monitoring client.
+// maxMonitoredBytes limits how many bytes of a command MONITOR shows. Quoting can quadruple the size, and the line is
+// sent to every node that has a monitoring client.
 const maxMonitoredBytes = 1 << 20
 
 // appendMonitoredArgs appends the quoted arguments. Anything beyond maxMonitoredBytes is abbreviated as in SLOWLOG.

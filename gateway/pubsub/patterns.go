@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// maxSearchPatterns and maxSearchPatternBytes limit, per connection, the patterns that are expensive to match
-	// because they have text between two '*' (see glob.Searches).
+	// maxSearchPatterns and maxSearchPatternBytes limit the number and total size of a connection's search patterns. A
+	// search pattern has text between two '*' characters, which makes it expensive to match (see glob.Searches).
 	maxSearchPatterns     = 1024
 	maxSearchPatternBytes = 64 << 10
-	// baseSteps and stepsPerByte make up the budget for matching one message, measured in glob.Pattern steps. The
-	// budget grows with the channel name so that a few patterns can search a name of any length.
+	// baseSteps and stepsPerByte determine the budget for matching one message, measured in glob.Pattern steps. The
+	// budget grows with the length of the channel name, so that a few patterns can always be matched against a long
+	// name.
 	baseSteps    = 1 << 18
 	stepsPerByte = 4
-	// yieldSteps is the amount of matching work after which PUBLISH lets the event loop serve other clients before the
-	// publisher's next command.
+	// yieldSteps is the amount of matching work above which PUBLISH yields. The event loop then serves other clients
+	// before it runs the publisher's next command.
 	yieldSteps = 1 << 14
 )
 
@@ -29,7 +30,7 @@ const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: patt
 
 func matchBudget(name []byte) int { return baseSteps + stepsPerByte*len(name) }
 
-// searchQuota tracks how much of its pattern quota a connection uses.
+// searchQuota tracks the number and total size of a connection's search patterns.
 type searchQuota struct{ count, bytes int }
 
 // add adds a pattern if sign is 1, and removes it if sign is -1.
@@ -64,8 +65,8 @@ func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 	return ""
 }
 
-// matchLocal appends to list the patterns that match a channel name and have subscribers on this node. If matching
-// exceeds the budget, overBudget holds the subscribers whose patterns were not all evaluated. The caller must hold
+// matchLocal finds the patterns that match a channel name and have subscribers on this node, and appends them to list.
+// If matching exceeds the budget, overBudget holds the subscribers that have unevaluated patterns. The caller must hold
 // h.mu.
 func (h *Hub) matchLocal(list []*topic, name []byte) (matched []*topic, overBudget []*subscriber, steps int) {
 	budget := matchBudget(name)
@@ -81,8 +82,8 @@ func (h *Hub) matchLocal(list []*topic, name []byte) (matched []*topic, overBudg
 	return list, nil, matchBudget(name) - budget
 }
 
-// unmatched holds the patterns of a subscriber that remain to be matched.
-type unmatched struct {
+// pendingPatterns holds a subscriber's patterns that have not been evaluated yet.
+type pendingPatterns struct {
 	sub      *subscriber
 	patterns []string
 }
@@ -90,25 +91,25 @@ type unmatched struct {
 // matchFairly restarts matching with a new budget. It divides the budget among the users, and each user's share among
 // that user's connections, so a user gains nothing by opening more connections.
 func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscriber) {
-	users := map[string][]*unmatched{}
+	users := map[string][]*pendingPatterns{}
 	for _, sub := range h.sessions {
 		if len(sub.topics[patternKind]) > 0 && !sub.isClosed() {
 			users[sub.user] = append(users[sub.user],
-				&unmatched{sub, slices.Collect(maps.Keys(sub.topics[patternKind]))})
+				&pendingPatterns{sub, slices.Collect(maps.Keys(sub.topics[patternKind]))})
 		}
 	}
-	decided := map[*topic]bool{}
-	matchConnection := func(u *unmatched, budget *int) bool {
+	evaluated := map[*topic]bool{}
+	matchConnection := func(u *pendingPatterns, budget *int) bool {
 		for ; len(u.patterns) > 0; u.patterns = u.patterns[1:] {
 			t := h.topics[patternKind][u.patterns[0]]
-			if decided[t] {
+			if evaluated[t] {
 				continue
 			}
 			ok := t.glob.Match(name, budget)
 			if *budget < 0 {
 				return false
 			}
-			if decided[t] = true; ok {
+			if evaluated[t] = true; ok {
 				matched = append(matched, t)
 			}
 		}
@@ -127,11 +128,11 @@ func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscrib
 	return matched, overBudget
 }
 
-// shareBudget runs each job with an equal share of the budget, and redistributes the remainder among the unfinished
-// jobs for as long as some job finishes. It returns the unfinished jobs, which are the most expensive ones.
+// shareBudget runs each job with an equal share of the budget. It then divides the unused budget among the unfinished
+// jobs, and repeats until a round finishes no job. It returns the unfinished jobs, which are the most expensive ones.
 func shareBudget[J any](jobs []J, budget *int, run func(job J, share *int) (finished bool)) []J {
-	for before := 0; len(jobs) > 0 && len(jobs) != before && *budget > 0; {
-		before = len(jobs)
+	for prevJobs := 0; len(jobs) > 0 && len(jobs) != prevJobs && *budget > 0; {
+		prevJobs = len(jobs)
 		share := *budget / len(jobs)
 		jobs = slices.DeleteFunc(jobs, func(job J) bool {
 			remaining := share

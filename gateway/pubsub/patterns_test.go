@@ -17,7 +17,7 @@ func (c *rawClient) psubscribe(format string, n int) {
 	}
 }
 
-func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
+func TestExpensivePatternsDoNotAffectOtherUsers(t *testing.T) {
 	eachDriver(t, func(t *testing.T, node *server.Node) {
 		admin, victim, prefixes := dial(t, node), dial(t, node), dial(t, node)
 		admin.do("ACL SETUSER attacker on >pw +psubscribe allchannels", "+OK")
@@ -40,7 +40,7 @@ func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
 		if _, err := io.Copy(io.Discard, full.in); err != nil {
 			t.Fatalf("the heaviest subscriber was not disconnected: %v", err)
 		}
-		// Each of these connections has far fewer patterns than the legitimate client.
+		// Attack with many connections, each of which has far fewer patterns than the legitimate client.
 		for i := range 20 {
 			attack("*"+strings.Repeat("?", 100)+fmt.Sprint("b", i, "-%d*"), 2)
 		}

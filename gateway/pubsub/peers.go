@@ -9,35 +9,36 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// These are the topics of the pub/sub messages between nodes.
+// These peer.Topic values identify the pub/sub message types on a peer connection. They are unrelated to the topic
+// type, which represents a channel or pattern.
 const (
 	topicInterest peer.Topic = 'I' // an interestUpdate, which the receiver acknowledges
 	topicMessage  peer.Topic = 'P'
-	topicEvent    peer.Topic = 'E' // a keyspace event or MONITOR line from the sender
+	topicEvent    peer.Topic = 'E' // a keyspace event or MONITOR line that originated on the sending node
 )
 
 const (
-	// maxInterests limits the number of topics stored per peer. A peer that has more receives every message and does
-	// the filtering itself.
+	// maxInterests limits the number of topics stored for each peer. A peer with more topics is sent every message, and
+	// filters the messages itself.
 	maxInterests = 1 << 22
 	// maxPendingRemovals limits the number of removed topics that may be waiting to be sent to a peer. Beyond the
 	// limit, the peer is sent a full update instead.
 	maxPendingRemovals = 1 << 16
-	// maxUpdateBytes is the approximate size limit of one update, because the receiver keeps its hub locked while it
-	// applies one.
+	// maxUpdateBytes is the approximate size limit of one update message. Messages are kept small because the receiver
+	// locks its hub while it applies one.
 	maxUpdateBytes = 32 << 10
-	// retryInterval is the delay before resending an update that the peer rejected because its topology was older or
-	// newer than this node's.
+	// retryInterval is the delay before resending an update that the peer rejected because the two nodes had different
+	// topology versions.
 	retryInterval = 200 * time.Millisecond
 	// confirmTimeout is how long a subscription waits for all peers to acknowledge it. It is longer than the time
 	// needed to suspect a failed peer.
 	confirmTimeout = 2 * time.Second
 )
 
-// peerNode holds the state of the subscription exchange with one peer, in both directions.
+// peerNode holds the state of the subscription exchange with one peer node, in both directions.
 type peerNode struct {
 	number      topology.MemberNumber
-	incarnation uint64 // a new incarnation of the peer starts with no state on either side
+	incarnation uint64 // if the peer restarts, both sides discard their state
 	outbound    outboundState
 	inbound     inboundState
 }
@@ -101,7 +102,7 @@ func (h *Hub) removePeer(p *peerNode) {
 	h.removeStaleInterests(p, ^uint64(0))
 }
 
-// removeStaleInterests removes the peer's interests that were last set before the given round.
+// removeStaleInterests removes the peer's interests that were last set before the given round (see inboundState.round).
 func (h *Hub) removeStaleInterests(p *peerNode, round uint64) {
 	for k := range numKinds {
 		for _, t := range h.topics[k] {
@@ -142,7 +143,7 @@ func (h *Hub) onPeerConnected(to topology.MemberNumber) {
 func (s *outboundState) restart() { s.needsFull, s.sendingFull, s.acked, s.dirty = true, false, 0, nil }
 
 // ack records that the peer has applied an update. The acknowledgement is ignored if a full update is pending, because
-// the peer may have lost its state since.
+// the peer may have lost its state after it applied the update.
 func (s *outboundState) ack(version uint64) {
 	if s.late = false; !s.needsFull {
 		s.acked = version
@@ -200,8 +201,8 @@ func (h *Hub) syncPeer(p *peerNode) {
 	})
 }
 
-// nextUpdate builds the next update for a peer. Once the peer has applied it, the peer knows all subscription changes
-// up to the returned hub version.
+// nextUpdate builds the next update for a peer. After applying it, the peer knows all subscription changes up to the
+// returned hub version.
 func (h *Hub) nextUpdate(p *peerNode) (update interestUpdate, version uint64) {
 	out := &p.outbound
 	if out.needsFull {
@@ -294,7 +295,7 @@ func (h *Hub) receiveInterest(from topology.MemberNumber, content []byte, respon
 // missing.
 func (h *Hub) applyUpdate(p *peerNode, update *interestUpdate) (applied uint64) {
 	in := &p.inbound
-	before := in.needsAllMessages()
+	neededAll := in.needsAllMessages()
 	switch {
 	case update.serial <= in.serial: // stale: the sender has already abandoned this update
 		return 0
@@ -309,7 +310,7 @@ func (h *Hub) applyUpdate(p *peerNode, update *interestUpdate) (applied uint64) 
 		h.removeStaleInterests(p, in.round)
 		in.receivingFull, in.complete, in.overflow = false, true, in.size >= maxInterests
 	}
-	if in.needsAllMessages() != before {
+	if in.needsAllMessages() != neededAll {
 		h.refreshUnfilteredPeers()
 	}
 	return update.serial

@@ -52,7 +52,7 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 	return func(s *session.Session, r *session.LocalCall) {
 		name, message := r.Args[1], r.Args[2]
 		if reason := h.checkPublish(k, name, message); reason != "" && s.Link.Is(redisync.RoleUpstream) {
-			r.Out.Int(0) // an error would end the import from the upstream server that relayed the message
+			r.Out.Int(0) // the message came from the upstream server, and an error would abort the import
 			return
 		} else if reason != "" {
 			r.Out.Error(reason)
@@ -65,7 +65,7 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 			n, steps := h.publish(k, name, message, s, h.senderOf(s))
 			if steps < yieldSteps {
 				r.Out.Int(int64(n))
-			} else { // Postpone the reply so that the event loop serves other clients and the watchdog first.
+			} else { // Postpone the reply to yield the event loop to other clients and the watchdog.
 				s.Postpone()(func(out *reply.Writer) { out.Int(int64(n)) })
 			}
 			return
@@ -82,28 +82,28 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 const errFanOut reply.Error = "ERR the copies of this message for all subscribers exceed the maximum allowed size " +
 	"(proto-max-reply-len); nothing was published"
 
-// minCheckedMessage is the message size below which the fan-out is not checked, because the check would cost as much as
-// sending the message.
-const minCheckedMessage = 4 << 10
+// minFanOutCheckBytes is the smallest message size, in bytes, for which the fan-out limit is checked. For a smaller
+// message, the check would cost as much as sending it.
+const minFanOutCheckBytes = 4 << 10
 
 // checkPublish returns an error if a client may not publish the message, and "" otherwise.
 func (h *Hub) checkPublish(k kind, name, message []byte) reply.Error {
 	if isSentinelChannel(name) {
 		return errSentinelChannel
 	}
-	if size := len(name) + len(message); size >= minCheckedMessage {
-		if n, _ := h.countReceivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {
+	if size := len(name) + len(message); size >= minFanOutCheckBytes {
+		if n, _ := h.countReceivers(k, name); (n-1)*(size+messageOverheadBytes) > h.maxFanOut() {
 			return errFanOut
 		}
 	}
 	return ""
 }
 
-// messageFraming is the approximate RESP overhead of a message, in bytes.
-const messageFraming = 64
+// messageOverheadBytes is the approximate RESP overhead of a message.
+const messageOverheadBytes = 64
 
-// propagateDownstream forwards a published message to the downstream Redis servers, so that their subscribers receive
-// it.
+// propagateDownstream forwards a published message to the downstream Redis servers, so that their subscribers also
+// receive the message.
 func propagateDownstream(f *feed.Feed, r *session.LocalCall) {
 	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), argbuf.Clone(r.Args[1:])
 	if r.Tx == nil {

@@ -164,8 +164,8 @@ func (h *Hub) numpat(s *session.Session, r *session.LocalCall) {
 }
 
 // rejectIfViewStale writes an error and returns true if this node's view of the cluster's subscriptions may be out of
-// date. That is the case while a peer is suspected or has been unreachable for confirmTimeout, because the peer then
-// confirms subscriptions without waiting for this node.
+// date. The view may be stale while a peer is suspected or has been unreachable for confirmTimeout, because that peer
+// then confirms subscriptions without waiting for this node.
 func rejectIfViewStale(s *session.Session, r *session.LocalCall) bool {
 	if s.Port.NodeScoped(r.Cmd) {
 		return false
@@ -180,7 +180,7 @@ func rejectIfViewStale(s *session.Session, r *session.LocalCall) bool {
 	if len(unreachable) == 0 {
 		return false
 	}
-	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Unresponsive(unreachable) +
+	r.Out.Error(reply.Error("CLUSTERDOWN no response from " + s.Server.Unresponsive(unreachable) +
 		": its subscribers are unknown"))
 	return true
 }

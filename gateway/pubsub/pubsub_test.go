@@ -24,7 +24,7 @@ import (
 // testTimeout is how long a test waits for an expected event.
 const testTimeout = 20 * time.Second
 
-// startNode starts a node with two event loops, or with the portable driver.
+// startNode starts a node with two event loops. If portable is true, it uses the portable network driver instead.
 func startNode(t *testing.T, portable bool) *server.Node {
 	t.Helper()
 	cfg := server.DefaultConfig()
@@ -37,9 +37,9 @@ func startNode(t *testing.T, portable bool) *server.Node {
 	return node
 }
 
-// eachDriver runs a test with both drivers.
+// eachDriver runs f once with each network driver: the native event loops and the portable fallback.
 func eachDriver(t *testing.T, f func(t *testing.T, node *server.Node)) {
-	for name, portable := range map[string]bool{"loops": false, "portable": true} {
+	for name, portable := range map[string]bool{"native": false, "portable": true} {
 		t.Run(name, func(t *testing.T) {
 			node := startNode(t, portable)
 			t.Cleanup(node.Stop)
@@ -81,7 +81,7 @@ func (c *rawClient) send(lines ...string) {
 	}
 }
 
-// read reads one reply and returns its elements on a single line.
+// read reads one reply and flattens its elements into a single space-separated string.
 func (c *rawClient) read() string {
 	c.t.Helper()
 	v, err := reply.Read(c.in, math.MaxInt)
@@ -124,7 +124,7 @@ func (c *rawClient) do(command, want string) {
 	c.expect(want)
 }
 
-func TestOneReplyForEachName(t *testing.T) {
+func TestOneReplyPerChannelOrPattern(t *testing.T) {
 	eachDriver(t, func(t *testing.T, node *server.Node) {
 		c := dial(t, node)
 		c.send("SUBSCRIBE a b a", "PSUBSCRIBE a* b*", "SSUBSCRIBE s", "UNSUBSCRIBE b x", "UNSUBSCRIBE", "UNSUBSCRIBE",
@@ -157,7 +157,8 @@ func TestMessages(t *testing.T) {
 	})
 }
 
-// A subscribed publisher receives its own message before the reply to PUBLISH, and after messages published earlier.
+// A publisher that is subscribed to the channel receives its own message before the reply to PUBLISH, but after any
+// message published earlier.
 func TestOwnMessageComesBeforeTheReply(t *testing.T) {
 	eachDriver(t, func(t *testing.T, node *server.Node) {
 		c, p := dial(t, node).resp3(), dial(t, node)
@@ -217,8 +218,8 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 	})
 }
 
-// Each subscriber receives all messages of each publisher, in order.
-func TestOrderOfEachPublisher(t *testing.T) {
+// Each subscriber receives every publisher's messages, complete and in order.
+func TestPerPublisherOrdering(t *testing.T) {
 	eachDriver(t, func(t *testing.T, node *server.Node) {
 		const publishers, messages, listeners = 6, 400, 6
 		var wg sync.WaitGroup
@@ -293,8 +294,8 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 					fmt.Sprintf("$%d\r\npubsub %s", len("pubsub "+limit), limit))
 				p.expect("+OK")
 				slow.do("SUBSCRIBE ch", "*3 subscribe ch :1")
-				good := dial(t, node)
-				good.do("SUBSCRIBE ch", "*3 subscribe ch :1")
+				healthy := dial(t, node)
+				healthy.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 				message := strings.Repeat("x", 60000)
 				sent := 0
 				for end := time.Now().Add(testTimeout / 2); node.Server.Stats.OutputDisconnects.Load() == 0; sent++ {
@@ -303,7 +304,7 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 					}
 					p.send("PUBLISH ch " + message)
 					p.read()
-					good.expect("*3 message ch " + message)
+					healthy.expect("*3 message ch " + message)
 				}
 				if n := node.Server.Stats.OutputDisconnects.Load(); n != 1 {
 					t.Errorf("%d subscribers were disconnected, want 1", n)

@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// sender sends messages to other nodes in order. A session uses the *peer.Loop of its event loop, and all other callers
-// share the *peer.Network.
+// sender sends messages to other nodes in order. A session uses its event loop's *peer.Loop. All other callers share
+// the *peer.Network.
 type sender interface {
 	Send(to topology.MemberNumber, t peer.Topic, content []byte) bool
 }
@@ -27,21 +27,21 @@ func (h *Hub) senderOf(s *session.Session) sender {
 	return session.LoopOf(s.Conn.Worker())
 }
 
-// target is a peer that a message is sent to, with its number of subscribers.
+// target is a peer node that will receive a message, and the number of matching subscribers on that node.
 type target struct {
 	node  topology.MemberNumber
 	count int
 }
 
-// inlineTargets is the number of targets that fit on the stack.
+// inlineTargets is the capacity of the stack-allocated buffer for targets.
 const inlineTargets = 8
 
-// inlineMatches is the number of matching patterns that fit on the stack.
+// inlineMatches is the capacity of the stack-allocated buffer for matching patterns.
 const inlineMatches = 8
 
-// publish sends a message to all subscribers. It returns their number and the steps spent on pattern matching. self is
-// the publishing session if publish runs on that session's event loop, and nil otherwise. If self is subscribed, its
-// copy is written to its output immediately, ahead of the reply.
+// publish sends a message to all subscribers. It returns the number of subscribers and the steps spent on pattern
+// matching. self is the publishing session if publish runs on that session's event loop, and nil otherwise. If self is
+// subscribed, the message is written to its output immediately, ahead of the reply.
 func (h *Hub) publish(k kind, name, message []byte, self *session.Session, peers sender) (receivers, steps int) {
 	h.flushEvents()
 	return h.send(topicMessage, k, name, message, self, peers)
@@ -71,9 +71,9 @@ func (h *Hub) send(
 // messageHeaderBytes is an upper bound on the size of a peer message, excluding the channel name and payload.
 const messageHeaderBytes = 16
 
-// deliverLocal delivers a message to the subscribers on this node, and may retain it. remoteEvent is true for a
-// keyspace event or MONITOR line from another node. Cluster-mode clients do not receive those, because they subscribe
-// to each node separately. The caller must hold h.mu.
+// deliverLocal delivers a message to the subscribers on this node. It may retain the message slice. remoteEvent is true
+// for a keyspace event or MONITOR line from another node. Cluster-mode clients do not receive remote events, because
+// they subscribe to each node separately. The caller must hold h.mu.
 func (h *Hub) deliverLocal(
 	k kind, name, message []byte, self *session.Session, remoteEvent bool,
 ) (receivers, steps int) {
@@ -108,7 +108,7 @@ func (h *Hub) deliverLocal(
 }
 
 // maxFanOut returns the number of bytes that the copies of one message may occupy on this node, excluding the first
-// copy. Each subscriber's connection gets its own copy, so this applies the reply limit to messages.
+// copy. Each subscriber's connection gets its own copy, so the copies together are subject to the reply size limit.
 func (h *Hub) maxFanOut() int { return h.env.Config.Load().ReplyLimit(engine.Normal) }
 
 // delivery holds the state for delivering one message to the subscribers on this node.
@@ -154,7 +154,7 @@ func (h *Hub) appendTargets(list []target, k kind, name []byte) (_ []target, ste
 	if len(h.peers) == 0 {
 		return list, 0
 	}
-	if k != monitorKind { // not needed for MONITOR, whose reply waits until all peers know of it
+	if k != monitorKind { // not needed for MONITOR, which replies only after all peers know of the monitor
 		for _, node := range h.unfilteredPeers {
 			list = append(list, target{node, 0})
 		}
@@ -179,8 +179,8 @@ func (h *Hub) appendTargets(list []target, k kind, name []byte) (_ []target, ste
 	return list, matchBudget(name) - budget
 }
 
-// appendAllPeers appends the peers that are not yet in the list, so that each matches the message against its own
-// patterns.
+// appendAllPeers appends every peer that is not yet in the list. Each of those peers then matches the message against
+// its own patterns.
 func (h *Hub) appendAllPeers(list []target) []target {
 	for node := range h.peers {
 		if !slices.ContainsFunc(list, func(t target) bool { return t.node == node }) {
@@ -202,8 +202,8 @@ func (t *topic) appendTargets(list []target) []target {
 	return list
 }
 
-// countReceivers returns the number of subscribers that a message would reach now. mustSend can be true even if n is 0,
-// because some subscriptions may be unknown.
+// countReceivers returns the number of subscribers that a message would reach now. mustSend reports whether the message
+// must be published. It can be true even if n is 0, because some subscriptions may be unknown.
 func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 	var buf [inlineTargets]target
 	h.mu.RLock()
@@ -239,7 +239,7 @@ func (h *Hub) peerListener(events bool) peer.Listener {
 		if k == monitorKind {
 			message = bytes.Clone(message)
 		}
-		h.flushEvents() // deliver events first, because the publisher may already have observed them
+		h.flushEvents() // deliver queued events first, because they may precede this message
 		h.mu.RLock()
 		defer h.mu.RUnlock()
 		h.deliverLocal(k, name, message, nil, events)
@@ -250,7 +250,7 @@ func (h *Hub) peerListener(events bool) peer.Listener {
 // PeerMessageCounts returns the number of messages sent to and received from other nodes.
 func (h *Hub) PeerMessageCounts() (sent, received uint64) { return h.sent.Load(), h.received.Load() }
 
-// messageTypes holds the first element of a message for each kind of subscription.
+// messageTypes maps each subscription kind to the first element of the messages that its subscribers receive.
 var messageTypes = [numKinds][]byte{
 	channelKind: []byte("message"), patternKind: []byte("pmessage"), shardChannelKind: []byte("smessage"),
 }

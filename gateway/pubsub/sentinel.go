@@ -4,9 +4,9 @@ import "github.com/troupedb/troupe/shard/reply"
 
 const errSentinelChannel reply.Error = "ERR this channel is reserved for Sentinel events"
 
-// sentinelChannels are the channels on which Redis Sentinel publishes events. Clients that use Troupe as their Sentinel
-// reconnect to whatever address such a message names, so only the node itself may publish there (see Announce). The
-// list includes events that Troupe never sends, because client libraries react to those as well.
+// sentinelChannels is the set of channels on which Redis Sentinel publishes events. Clients that use Troupe as their
+// Sentinel reconnect to whatever address such an event names, so only the node itself may publish to these channels
+// (see Hub.Announce). The set includes events that Troupe never sends, because client libraries also react to them.
 var sentinelChannels = map[string]bool{
 	"+switch-master": true, "+reset-master": true, "+reboot": true, "+monitor": true, "-monitor": true, "+set": true,
 	"+sdown": true, "-sdown": true, "+odown": true, "-odown": true, "+tilt": true, "-tilt": true,

@@ -108,8 +108,9 @@ func subscriptionCount(s *session.Session, k kind) int64 {
 	return int64(s.SubKinds[channelKind] + s.SubKinds[patternKind])
 }
 
-// finishReplies holds the replies written from offset start until all peers know of the subscription change. These
-// replies are sent even if CLIENT REPLY is OFF. In a transaction, finishReplies only starts propagating the change.
+// finishReplies holds the replies that start at offset start until all peers have acknowledged the subscription change.
+// These replies are sent even if CLIENT REPLY is OFF. In a transaction, finishReplies starts propagating the change but
+// holds nothing.
 func (h *Hub) finishReplies(s *session.Session, r *session.LocalCall, sub *subscriber, start int) {
 	if r.Tx == nil {
 		s.Replies.ProtectOutput()

@@ -13,16 +13,16 @@ import (
 // subscriber is a session that has subscriptions. The subscriptions are guarded by the hub's mutex, and the queue by
 // mu.
 type subscriber struct {
-	s       *session.Session
-	mailbox *mailbox
-	topics  [numKinds]map[string]uint64 // maps each name to its position in subscription order
-	counter uint64
-	user    string // user name at the time of the latest subscription
-	quota   searchQuota
+	s            *session.Session
+	mailbox      *mailbox
+	topics       [numKinds]map[string]uint64 // maps each name to its position in subscription order
+	lastPosition uint64
+	user         string // user name at the time of the latest subscription
+	quota        searchQuota
 
 	mu             sync.Mutex
 	queue          [][]byte // messages waiting for the event loop to write them
-	bytes          int64    // total size of queue
+	queuedBytes    int64    // total size of queue
 	scheduled      bool     // the subscriber is in mailbox.scheduled
 	closed         bool     // the subscriber was disconnected or removed
 	held           bool     // the queue is held until a pending reply has been written
@@ -39,9 +39,9 @@ func (sub *subscriber) add(k kind, name string) bool {
 	if k == patternKind {
 		sub.quota.add([]byte(name), 1)
 	}
-	sub.counter++
+	sub.lastPosition++
 	sub.s.SubBytes += len(name)
-	sub.topics[k][name] = sub.counter
+	sub.topics[k][name] = sub.lastPosition
 	sub.updateSessionCounts(k)
 	return true
 }
@@ -85,8 +85,8 @@ func (sub *subscriber) names(k kind) []string {
 	return names
 }
 
-// post queues a message, or disconnects a subscriber that is too far behind. It may be called
-// from any goroutine and never blocks. It reports whether the message was queued.
+// post queues a message, or disconnects the subscriber if it is too far behind. It reports whether the message was
+// queued. It may be called from any goroutine and never blocks.
 func (sub *subscriber) post(msg []byte, limit *admission.OutputLimit) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -103,7 +103,7 @@ func (sub *subscriber) post(msg []byte, limit *admission.OutputLimit) bool {
 		sub.startSoftLimitTimer(limit)
 	}
 	sub.queue = append(sub.queue, msg)
-	sub.bytes += size
+	sub.queuedBytes += size
 	if !sub.scheduled {
 		sub.scheduled = true
 		sub.mailbox.schedule(sub)
@@ -128,7 +128,7 @@ func (sub *subscriber) isClosed() bool {
 }
 
 // backlog returns the number of bytes that are queued or not yet sent to the client.
-func (sub *subscriber) backlog() int64 { return sub.bytes + sub.s.Conn.Unsent() }
+func (sub *subscriber) backlog() int64 { return sub.queuedBytes + sub.s.Conn.Unsent() }
 
 // startSoftLimitTimer arranges to disconnect the subscriber if it is still over the soft limit after limit.SoftSeconds.
 // The timer restarts each time the subscriber crosses the limit.
@@ -150,7 +150,7 @@ func (sub *subscriber) startSoftLimitTimer(limit *admission.OutputLimit) {
 
 // disconnectLocked drops the queue and closes the connection. The caller must hold sub.mu.
 func (sub *subscriber) disconnectLocked() {
-	sub.closed, sub.queue, sub.bytes = true, nil, 0
+	sub.closed, sub.queue, sub.queuedBytes = true, nil, 0
 	sub.s.Server.Stats.OutputDisconnects.Add(1)
 	sub.s.Conn.Post(sub.s.Conn.Close)
 }
@@ -159,7 +159,7 @@ func (sub *subscriber) disconnectLocked() {
 func (sub *subscriber) close() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	sub.closed, sub.queue, sub.bytes = true, nil, 0
+	sub.closed, sub.queue, sub.queuedBytes = true, nil, 0
 	if sub.softLimitTimer != nil {
 		sub.softLimitTimer.Stop()
 	}
@@ -180,7 +180,7 @@ func (sub *subscriber) flushQueue() {
 		return
 	}
 	queue := sub.queue
-	sub.queue, sub.bytes = nil, 0
+	sub.queue, sub.queuedBytes = nil, 0
 	sub.mu.Unlock()
 	for _, msg := range queue {
 		sub.writeMessage(msg)
@@ -211,8 +211,8 @@ type mailbox struct {
 	spare     []*subscriber
 }
 
-// schedule arranges for the event loop to write the subscriber's queue. A single posted function serves all subscribers
-// that are scheduled before it runs.
+// schedule arranges for the event loop to write the subscriber's queue. It posts drain to the loop only once for all
+// the subscribers that are scheduled before drain runs.
 func (mb *mailbox) schedule(sub *subscriber) {
 	mb.mu.Lock()
 	mb.scheduled = append(mb.scheduled, sub)

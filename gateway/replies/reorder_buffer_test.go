@@ -34,7 +34,7 @@ func (c *fakeConn) nextReply(padding int) []byte {
 	return reply
 }
 
-// forward simulates a command that runs elsewhere.
+// forward simulates a command that is forwarded to another shard or node.
 func (c *fakeConn) forward(padding int) {
 	ticket := c.Push(&command.Info{})
 	c.MarkImmediate()
@@ -42,7 +42,7 @@ func (c *fakeConn) forward(padding int) {
 	c.replies[ticket] = c.nextReply(padding)
 }
 
-// run simulates a command that runs inline.
+// runInline simulates a command that runs inline.
 func (c *fakeConn) run(padding int) {
 	reply := c.nextReply(padding)
 	if c.reorderBuffer.Len() == 0 {
@@ -53,7 +53,7 @@ func (c *fakeConn) run(padding int) {
 	c.MarkImmediate()
 }
 
-// arrive delivers the reply to the i-th in-flight command.
+// deliverReply delivers the reply to the i-th in-flight command.
 func (c *fakeConn) arrive(i int) bool {
 	ticket := c.inFlight[i]
 	c.inFlight = append(c.inFlight[:i], c.inFlight[i+1:]...)
@@ -65,15 +65,15 @@ func (c *fakeConn) emit() {
 	c.reorderBuffer.emitted()
 }
 
-// Clients receive replies in command order regardless of the order of arrival. They never see each other's replies,
-// even though their buffers share pooled memory.
+// Clients receive replies in command order, whatever order the replies arrive in. Clients never see each other's
+// replies, even though their buffers share pooled memory.
 func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pools := &Pools{}
 		conns := []*fakeConn{newFakeConn(pools), newFakeConn(pools), newFakeConn(pools)}
 		padding := rapid.SampledFrom([]int{0, 0, 3, 600})
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
-			c := rapid.SampledFrom(conns).Draw(t, "line")
+			c := rapid.SampledFrom(conns).Draw(t, "conn")
 			switch step := rapid.IntRange(0, 6).Draw(t, "step"); {
 			case step <= 1:
 				c.forward(padding.Draw(t, "padding"))
@@ -83,7 +83,7 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 				}
 				c.run(padding.Draw(t, "padding"))
 			case step <= 5 && len(c.inFlight) > 0:
-				if !c.arrive(rapid.IntRange(0, len(c.inFlight)-1).Draw(t, "which")) {
+				if !c.arrive(rapid.IntRange(0, len(c.inFlight)-1).Draw(t, "index")) {
 					t.Fatal("a pending ticket was rejected")
 				}
 			case step == 6:
@@ -95,7 +95,7 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 		}
 		for _, c := range conns {
 			for len(c.inFlight) > 0 {
-				c.arrive(rapid.IntRange(0, len(c.inFlight)-1).Draw(t, "which"))
+				c.arrive(rapid.IntRange(0, len(c.inFlight)-1).Draw(t, "index"))
 			}
 			c.emit()
 			if !bytes.Equal(c.out, c.want) {
@@ -124,7 +124,7 @@ func (c *fakeConn) checkIdle(t interface{ Errorf(string, ...any) }) {
 	}
 }
 
-// Out-of-order replies are counted until the earlier replies arrive.
+// An out-of-order reply counts toward earlyBytes until all earlier replies have arrived.
 func TestReorderBufferCountsEarlyReplies(t *testing.T) {
 	c := newFakeConn(&Pools{})
 	for range 100 {
@@ -201,7 +201,7 @@ func TestReorderBufferDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// The pools of an event loop stay within their limits on item count and item size.
+// An event loop's pools stay within their limits on item count and item size.
 func TestReorderPoolsAreBounded(t *testing.T) {
 	pools := &Pools{}
 	for range 3 * maxFreeListItems {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// streamCase is a byte stream that a client sends. It only uses commands whose replies predictReply knows, so that
-// redis-server's replies show how it parsed the stream.
+// streamCase is a byte stream that a client sends. It uses only commands that predictReply supports, so that
+// redis-server's replies reveal how it parsed the stream.
 type streamCase struct {
 	name   string
 	in     string
@@ -35,12 +35,12 @@ var multibulkCases = []streamCase{
 	{name: "empty multibulks only", in: strings.Repeat("*0\r\n*-1\r\n\r\n\n", 50)},
 	{name: "count absent", in: "*\r\n" + ping},
 	{name: "count with plus", in: "*+1\r\n$4\r\nPING\r\n"},
-	{name: "count with zero before", in: "*01\r\n$4\r\nPING\r\n"},
+	{name: "count with leading zero", in: "*01\r\n$4\r\nPING\r\n"},
 	{name: "count -0", in: "*-0\r\n" + ping},
 	{name: "count -", in: "*-\r\n" + ping},
 	{name: "count 00", in: "*00\r\n" + ping},
 	{name: "count with space", in: "* 1\r\n$4\r\nPING\r\n"},
-	{name: "count word", in: "*abc\r\n"},
+	{name: "count not a number", in: "*abc\r\n"},
 	{name: "count int32 max", in: "*2147483647\r\n$1\r\na\r\n"},
 	{name: "count over int32", in: "*2147483648\r\n"},
 	{name: "count 3000000000", in: "*3000000000\r\n"},
@@ -50,7 +50,7 @@ var multibulkCases = []streamCase{
 	{name: "count max uint64 plus 2", in: "*18446744073709551617\r\n$4\r\nPING\r\n"},
 	{name: "count of 400 digits", in: "*" + strings.Repeat("1", 400) + "\r\n"},
 	{name: "count line never ends", in: "*" + strings.Repeat("1", MaxInlineSize)},
-	{name: "count line may go on", in: "*" + strings.Repeat("1", MaxInlineSize-1)},
+	{name: "count line incomplete at the limit", in: "*" + strings.Repeat("1", MaxInlineSize-1)},
 	{name: "count ends with any byte after CR", in: "*1\rX$4\r\nPING\r\n" + ping},
 	{name: "count ends with LF alone", in: "*1\n$4\nPING\n"},
 	{name: "count hidden by NUL", in: "*\x00" + ping},
@@ -70,14 +70,14 @@ var bulkCases = []streamCase{
 	{name: "bulk over 512 MiB", in: "*1\r\n$536870913\r\n"},
 	{name: "bulk of 512 MiB announced", in: "*1\r\n$536870912\r\nab"},
 	{name: "bulk 2000000000", in: "*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$2000000000\r\n"},
-	{name: "bulk word", in: "*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$blabla\r\n"},
+	{name: "bulk length not a number", in: "*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$blabla\r\n"},
 	{name: "bulk length absent", in: "*1\r\n$\r\nPING\r\n"},
 	{name: "bulk with plus", in: "*1\r\n$+4\r\nPING\r\n"},
-	{name: "bulk with zero before", in: "*1\r\n$04\r\nPING\r\n"},
+	{name: "bulk with leading zero", in: "*1\r\n$04\r\nPING\r\n"},
 	{name: "bulk -0", in: "*1\r\n$-0\r\n\r\n"},
 	{name: "bulk 00", in: "*1\r\n$00\r\n\r\n"},
-	{name: "bulk with space after", in: "*1\r\n$4 \r\nPING\r\n"},
-	{name: "bulk digits broken", in: "*1\r\n$4a\r\nPING\r\n"},
+	{name: "bulk length with trailing space", in: "*1\r\n$4 \r\nPING\r\n"},
+	{name: "bulk length with trailing letter", in: "*1\r\n$4a\r\nPING\r\n"},
 	{name: "bulk trailer is any two bytes", in: "*2\r\n$4\r\nECHO\r\n$1\r\nazz" + ping},
 	{name: "bulk header ends with any byte after CR", in: "*2\r\n$4\r*ECHO\r\n$1\r$a\r\n" + ping},
 	{name: "no bulk", in: "*1\r\nfoo\r\n"},
@@ -88,7 +88,7 @@ var bulkCases = []streamCase{
 	{name: "no bulk count", in: "*1\r\n*1\r\n"},
 	{name: "payload too long", in: "*3\r\n$3\r\nSET\r\n$1\r\nx\r\nfooz\r\n"},
 	{name: "bulk line never ends", in: "*1\r\n$" + strings.Repeat("1", MaxInlineSize)},
-	{name: "bulk line may go on", in: "*1\r\n$" + strings.Repeat("1", MaxInlineSize-1)},
+	{name: "bulk line incomplete at the limit", in: "*1\r\n$" + strings.Repeat("1", MaxInlineSize-1)},
 	{name: "bulk hidden by NUL", in: "*1\r\n$\x004\r\nPING\r\n"},
 	{name: "no bulk but NUL", in: "*1\r\n\x004\r\nPING\r\n"},
 	{name: "bulk hidden by NUL too long", in: "*1\r\n\x00" + strings.Repeat("\r\n", MaxInlineSize/2)},
@@ -104,7 +104,7 @@ var inlineCases = []streamCase{
 	{name: "inline two CR", in: "PING\r\r\n"},
 	{name: "inline CR inside", in: "ECHO\ra\r\n"},
 	{name: "inline empty", in: "\r\n\n \t\r\n\r\r\n" + ping},
-	{name: "inline blanks around", in: " \t PING \t\r\n"},
+	{name: "inline with surrounding whitespace", in: " \t PING \t\r\n"},
 	{name: "inline unfinished", in: "PING"},
 	{name: "inline then multibulk", in: "PING\r\n" + ping + "ECHO a\n" + ping},
 	{name: "inline double quotes", in: echoArgs + `"a b" "" "c"` + "\r\n"},
@@ -126,7 +126,7 @@ var inlineCases = []streamCase{
 	{name: "inline dollar", in: "$4\r\n"},
 	{name: "inline longest", in: "ECHO " + strings.Repeat("a", MaxInlineSize-5) + "\n"},
 	{name: "inline too long", in: strings.Repeat("a", MaxInlineSize+1)},
-	{name: "inline may go on", in: strings.Repeat("a", MaxInlineSize)},
+	{name: "inline incomplete at the limit", in: strings.Repeat("a", MaxInlineSize)},
 	{name: "inline hidden by NUL", in: "\x00\r\n" + ping},
 	{name: "inline hidden by NUL too long", in: "PI\x00NG\r\n" + strings.Repeat("a", MaxInlineSize)},
 	{name: "http post", in: "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 14\r\n\r\n" + ping},

@@ -9,35 +9,35 @@ import (
 	"pgregory.net/rapid"
 )
 
-// detacher feeds a stream to a parser in chunks, and reads large bulks into separate buffers.
+// detacher feeds a stream to a parser in chunks, and reads large bulk strings into separate buffers.
 type detacher struct {
 	parser   Parser
 	lim      *Limits
 	tail     []byte // unconsumed bytes of a partial command
-	bulk     []byte // bytes of the detached bulk so far
-	missing  int    // bytes still missing from the detached bulk and its terminator
+	bulk     []byte // bytes of the detached bulk string received so far
+	missing  int    // bytes still missing from the detached bulk string and its terminator
 	detached int
 	outcome
 }
 
-func (l *detacher) chunk(b []byte) {
-	if l.missing > 0 {
-		n := min(l.missing, len(b))
-		l.bulk, l.missing, b = append(l.bulk, b[:n]...), l.missing-n, b[n:]
-		if l.missing > 0 {
+func (d *detacher) chunk(b []byte) {
+	if d.missing > 0 {
+		n := min(d.missing, len(b))
+		d.bulk, d.missing, b = append(d.bulk, b[:n]...), d.missing-n, b[n:]
+		if d.missing > 0 {
 			return
 		}
-		l.parser.Attach(l.bulk[:len(l.bulk)-bulkTrailer])
+		d.parser.Attach(d.bulk[:len(d.bulk)-bulkTrailer])
 	}
-	buf := append(bytes.Clone(l.tail), b...)
-	n, err := feedBuffer(&l.parser, buf, l.lim, &l.outcome)
-	if l.err = err; err != "" {
+	buf := append(bytes.Clone(d.tail), b...)
+	n, err := feedBuffer(&d.parser, buf, d.lim, &d.outcome)
+	if d.err = err; err != "" {
 		return
 	}
-	l.tail = bytes.Clone(buf[n:])
-	if begin, size := l.parser.Detach(buf[n:], l.lim); size > 0 {
-		l.detached++
-		l.bulk, l.missing, l.tail = bytes.Clone(begin), size+bulkTrailer-len(begin), nil
+	d.tail = bytes.Clone(buf[n:])
+	if prefix, size := d.parser.Detach(buf[n:], d.lim); size > 0 {
+		d.detached++
+		d.bulk, d.missing, d.tail = bytes.Clone(prefix), size+bulkTrailer-len(prefix), nil
 	}
 	clear(buf)
 }
@@ -46,31 +46,31 @@ func (l *detacher) chunk(b []byte) {
 func TestDetachedArgsWithAnySplit(t *testing.T) {
 	detached := 0
 	rapid.Check(t, func(t *rapid.T) {
-		word := rapid.Custom(func(t *rapid.T) string {
+		arg := rapid.Custom(func(t *rapid.T) string {
 			n := rapid.SampledFrom([]int{0, 1, 7, LargeBulk - 1, LargeBulk, LargeBulk + 1, 3 * LargeBulk}).Draw(t,
 				"size")
 			return strings.Repeat(string(rapid.ByteRange('a', 'z').Draw(t, "letter")), n)
 		})
-		commands := rapid.SliceOfN(rapid.SliceOfN(word, 1, 6), 1, 5).Draw(t, "commands")
+		commands := rapid.SliceOfN(rapid.SliceOfN(arg, 1, 6), 1, 5).Draw(t, "commands")
 		var stream []byte
 		for _, c := range commands {
 			stream = append(stream, encode(c...)...)
 		}
 		lim := DefaultLimits()
-		l := detacher{lim: &lim}
+		d := detacher{lim: &lim}
 		from := 0
 		for _, to := range append(drawCuts(t, len(stream)), len(stream)) {
-			l.chunk(stream[from:to])
+			d.chunk(stream[from:to])
 			from = to
 		}
-		if !slices.EqualFunc(l.commands, commands, slices.Equal[[]string]) || l.err != "" || len(l.tail)+l.missing > 0 {
+		if !slices.EqualFunc(d.commands, commands, slices.Equal[[]string]) || d.err != "" || len(d.tail)+d.missing > 0 {
 			t.Fatalf("parsed %d of %d commands, error %q, %d bytes left",
-				len(l.commands), len(commands), l.err, len(l.tail))
+				len(d.commands), len(commands), d.err, len(d.tail))
 		}
-		detached += l.detached
+		detached += d.detached
 	})
 	if detached == 0 {
-		t.Error("no bulk was detached")
+		t.Error("no bulk string was detached")
 	}
 }
 
@@ -80,20 +80,20 @@ func TestDetachedArgsCountTowardQueryLimit(t *testing.T) {
 	lim.MaxQuery = 3 * LargeBulk
 	large := strings.Repeat("x", LargeBulk)
 	for n, want := range map[int]string{2: "", 3: ErrQuerySize.Error()} {
-		l := detacher{lim: &lim}
+		d := detacher{lim: &lim}
 		stream := encode(slices.Repeat([]string{large}, n)...)
 		for chunk := range slices.Chunk(stream, 1000) {
-			if l.chunk(chunk); l.err != "" {
+			if d.chunk(chunk); d.err != "" {
 				break
 			}
 		}
-		if l.err != want || want == "" && len(l.commands) != 1 {
-			t.Errorf("%d large arguments: got %q and %d commands, want %q", n, l.err, len(l.commands), want)
+		if d.err != want || want == "" && len(d.commands) != 1 {
+			t.Errorf("%d large arguments: got %q and %d commands, want %q", n, d.err, len(d.commands), want)
 		}
 	}
 }
 
-// A bulk is not detached if it is small, exceeds the limits, or has an incomplete header.
+// A bulk string is not detached if it is small, exceeds the limits, or has an incomplete header.
 func TestOnlyLargeBulksAreDetached(t *testing.T) {
 	for _, c := range []struct {
 		in     string

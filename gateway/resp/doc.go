@@ -1,7 +1,8 @@
-// Package resp parses RESP requests from untrusted input.
+// Package resp parses RESP requests from untrusted input. As in the Redis source, a multibulk is a command sent as an
+// array of bulk strings, and an inline command is a plain line of text.
 //
 // A [Parser] is a pure state machine that does no I/O. The caller owns the buffer, reads into it, and calls
-// [Parser.Next] until it needs more input. Arguments alias that buffer, so a pipeline is parsed in place without
+// [Parser.Next] until more input is needed. Arguments alias that buffer, so a pipeline is parsed in place without
 // allocating. Between calls the parser stores only offsets from the start of the partial command, so the caller may
 // move the unconsumed tail to another buffer.
 //

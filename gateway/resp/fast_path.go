@@ -1,8 +1,8 @@
 package resp
 
-// fastPath parses the multibulk at b[0] if it is complete, well-formed and within the limits, which is true of nearly
-// all commands. Otherwise it returns size 0, and the incremental parser takes over. It changes no parser state except
-// the storage of args.
+// fastPath parses the multibulk command at b[0] if it is complete, well-formed and within the limits, which is true of
+// nearly all commands. Otherwise it returns size 0, and the incremental parser takes over. It changes no parser state
+// other than p.args and p.used.
 func (p *Parser) fastPath(b []byte, lim *Limits) (args [][]byte, size int) {
 	args, size = ParseComplete(p.args[:0], b, lim)
 	args = p.setArgs(args)
@@ -12,9 +12,9 @@ func (p *Parser) fastPath(b []byte, lim *Limits) (args [][]byte, size int) {
 	return args, size
 }
 
-// ParseComplete parses the command at the start of b without a Parser, provided that it is a complete multibulk within
-// the limits. It appends the arguments, which alias b, to args and returns the command's size in bytes. For any other
-// input size is 0, and the caller must fall back to a Parser.
+// ParseComplete parses the command at the start of b without a Parser, provided that it is a complete multibulk command
+// within the limits. It appends the arguments, which alias b, to args and returns the command's size in bytes. For any
+// other input, size is 0 and the caller must fall back to a Parser.
 func ParseComplete(args [][]byte, b []byte, lim *Limits) (result [][]byte, size int) {
 	if len(b) == 0 || b[0] != '*' {
 		return args, 0

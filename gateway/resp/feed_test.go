@@ -41,8 +41,8 @@ func copyArgs(args [][]byte) []string {
 	return c
 }
 
-// feed passes stream to a parser in chunks that end at cuts and at the end of the stream. Before each chunk, the
-// unconsumed tail moves to a new buffer and the old one is overwritten.
+// feed passes stream to a parser in chunks, split at the offsets in cuts. Before each chunk, the unconsumed tail moves
+// to a new buffer and the old buffer is overwritten.
 func feed(stream []byte, lim *Limits, cuts ...int) (o outcome) {
 	var p Parser
 	var tail []byte
@@ -82,7 +82,7 @@ func feedBuffer(p *Parser, buf []byte, lim *Limits, o *outcome) (consumed int, e
 	}
 }
 
-// everyByte returns the cuts that split stream into single bytes.
+// everyByte returns the offsets that split stream into single bytes.
 func everyByte(stream []byte) []int {
 	cuts := make([]int, 0, len(stream))
 	for i := 1; i < len(stream); i++ {

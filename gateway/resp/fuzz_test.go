@@ -6,20 +6,20 @@ import (
 	"testing"
 )
 
-// longestFuzzed limits the length of a fuzzed stream, because the model takes quadratic time. All the small limits are
-// reached well below it.
-const longestFuzzed = 4096
+// maxFuzzStreamLen limits the length of a fuzzed stream, because the model takes quadratic time. It is well above all
+// the limits in smallLimits.
+const maxFuzzStreamLen = 4096
 
 // FuzzParser checks that the parser never panics or consumes more than its input, and that it agrees with the model
 // whether a stream arrives whole, byte by byte or split at random.
 func FuzzParser(f *testing.F) {
 	for i, c := range streamCases {
-		if len(c.in) <= longestCut {
+		if len(c.in) <= maxSplitStreamLen {
 			f.Add([]byte(c.in), int64(i), c.unauth, i%2 == 0)
 		}
 	}
 	f.Fuzz(func(t *testing.T, stream []byte, seed int64, unauth, small bool) {
-		if len(stream) > longestFuzzed {
+		if len(stream) > maxFuzzStreamLen {
 			return
 		}
 		lim := DefaultLimits()
@@ -36,7 +36,7 @@ func FuzzParser(f *testing.F) {
 		}
 		slices.Sort(cuts)
 		diff(t, "cut", feed(stream, &lim, cuts...), want)
-		if len(stream) <= longestCut {
+		if len(stream) <= maxSplitStreamLen {
 			diff(t, "byte by byte", feed(stream, &lim, everyByte(stream)...), want)
 		}
 	})

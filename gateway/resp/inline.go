@@ -3,7 +3,7 @@ package resp
 import "github.com/troupedb/troupe/shard/argbuf"
 
 // inline parses one line as an inline command and returns its size in bytes, or 0 if the line is incomplete. An empty
-// line produces no spans.
+// line produces no arguments.
 func (p *Parser) inline(b []byte, lim *Limits) (int, *ProtocolError) {
 	newline, err := p.lineEnd(b, '\n', lim.MaxInline, ErrInlineSize)
 	if newline < 0 {

@@ -52,8 +52,8 @@ func TestArgumentsAliasTheBuffer(t *testing.T) {
 	}
 }
 
-// An announced count allocates nothing, and the storage of a large command is released afterwards.
-func TestStorageFollowsWhatArrived(t *testing.T) {
+// An announced argument count allocates nothing, and the storage for a large command is released afterwards.
+func TestStorageGrowsWithReceivedArgs(t *testing.T) {
 	lim := DefaultLimits()
 	var p Parser
 	if _, _, err := p.Next([]byte("*2147483647\r\n$1\r\na\r\n$1\r\nb\r\n"), &lim); err != nil {

@@ -128,7 +128,7 @@ func modelInline(s []byte, lim *Limits) (args []string, size int, errText string
 	return args, end + 1, ""
 }
 
-// escapedQuote is a placeholder for \' inside single quotes. latin never produces this rune.
+// escapedQuote is a placeholder for \' inside single quotes. decodeLatin1 never produces this rune.
 const escapedQuote = "\uE000"
 
 // These patterns match unquoted, double-quoted and single-quoted text at the start of the input, and escapes within
@@ -141,7 +141,7 @@ var (
 )
 
 func modelSplit(line string) (args []string, ok bool) {
-	line = latin(line)
+	line = decodeLatin1(line)
 	for {
 		line = strings.TrimLeft(line, " \t\r\n\v\f")
 		if line == "" {
@@ -166,7 +166,7 @@ func modelSplit(line string) (args []string, ok bool) {
 			size = len(strings.ReplaceAll(m[1], escapedQuote, `\'`)) + 2
 		}
 		line = line[size:]
-		args = append(args, unlatin(plain+quoted))
+		args = append(args, encodeLatin1(plain+quoted))
 	}
 }
 
@@ -184,8 +184,8 @@ func modelUnescape(s string) string {
 	})
 }
 
-// latin maps each byte to one rune, so that regular expressions match bytes.
-func latin(s string) string {
+// decodeLatin1 maps each byte to one rune, so that regular expressions match bytes.
+func decodeLatin1(s string) string {
 	r := make([]rune, len(s))
 	for i := range len(s) {
 		r[i] = rune(s[i])
@@ -193,7 +193,7 @@ func latin(s string) string {
 	return string(r)
 }
 
-func unlatin(s string) string {
+func encodeLatin1(s string) string {
 	var b []byte
 	for _, r := range s {
 		b = append(b, byte(r))

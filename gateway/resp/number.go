@@ -43,9 +43,9 @@ func parseInt(s []byte) (v int64, ok bool) {
 	return int64(u), true
 }
 
-// shortLength parses the common form of a length at b[i:]: one to nine digits in canonical form, a '\r', and one more
-// byte, which Redis does not check either. next is the offset after that byte, or 0 if the input is incomplete or has
-// any other form. Lengths of one or two digits, by far the most common, are parsed without a loop.
+// shortLength parses the common form of a length at b[i:]: one to nine canonical digits, a '\r', and one more byte.
+// Like Redis, it does not check that the last byte is '\n'. next is the offset after that byte, or 0 if the input is
+// incomplete or has any other form. Lengths of one or two digits, by far the most common, are parsed without a loop.
 func shortLength(b []byte, i int) (v, next int) {
 	if i > len(b)-4 {
 		return parseDigits(b, i)
@@ -61,7 +61,8 @@ func shortLength(b []byte, i int) (v, next int) {
 	return parseDigits(b, i)
 }
 
-// parseDigits is the general case of shortLength.
+// parseDigits parses a length of up to maxShortDigits digits. It is the slow path of shortLength and has the same
+// results.
 func parseDigits(b []byte, i int) (v, next int) {
 	end := min(len(b), i+maxShortDigits+1)
 	for j := i; j < end; j++ {

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 )
 
-// maxRetainedArgs is the number of arguments (40 bytes each) for which a parser keeps storage while it waits for input.
-// Typical commands fit, and the storage of larger ones is released.
+// maxRetainedArgs is the largest argument capacity (40 bytes per argument) that a parser keeps while it waits for
+// input. Typical commands fit, and the storage for larger commands is released.
 const maxRetainedArgs = 128
 
 // bulkTrailer is the length of the terminator after a bulk string. Like Redis, the parser does not check that it is
@@ -23,16 +23,16 @@ type Parser struct {
 	used  int      // number of entries in args' backing array that may alias the caller's buffer
 	spans []span   // the arguments of the command in progress
 
-	pos       int   // offset of the line or bulk in progress
+	pos       int   // offset of the line or bulk string in progress
 	remaining int   // arguments of the multibulk that have not been parsed yet
-	bulk      int64 // length of the bulk at pos; valid if inBulk
-	inBulk    bool  // the bulk's header has been parsed, but not its body
+	bulkLen   int64 // length of the bulk string at pos; valid if inBulk
+	inBulk    bool  // the bulk string's header has been parsed, but not its body
 	scanned   int   // bytes after pos that are known to hold no line terminator
-	nul       bool  // the current line contains a NUL; see lineEnd
+	sawNUL    bool  // the current line contains a NUL; see lineEnd
 
 	detached     bool     // the current command starts in detachedArgs, not in the caller's buffer
-	detachedArgs [][]byte // its arguments so far
-	detachedSize int64    // their total size in bytes
+	detachedArgs [][]byte // the current command's arguments so far, if detached is set
+	detachedSize int64    // total size of detachedArgs in bytes
 
 	partialLen int // length of the partial command that the caller must pass in again
 	failed     *ProtocolError
@@ -45,8 +45,8 @@ type span struct{ start, end int }
 //
 // If args is not empty, it holds a complete command. The arguments alias buf, and both they and the args slice are
 // valid until the next call. If args is empty and err is nil, more input is needed. In both cases the first n bytes of
-// buf have been consumed, and the next call's buf must start with the bytes that followed them, although at any
-// address. Empty lines and empty multibulks are consumed without producing a command.
+// buf have been consumed. The next call's buf must start with the unconsumed bytes, which the caller may have moved.
+// Empty lines and empty arrays are consumed without producing a command.
 //
 // Errors are permanent: every later call returns the same error. Quoted inline arguments are decoded in place, so Next
 // may modify the bytes that it consumes.
@@ -98,11 +98,11 @@ const LargeBulk = 32 << 10
 // Detach lets the caller read a large, partially received bulk string into its own buffer. The caller must then call
 // Attach before it calls Next again.
 //
-// b is the input that Next left unconsumed. size is the bulk's announced length, or 0 if the parser is not inside a
-// large bulk that is within the limits. If size is not 0, all of b is consumed, and prefix holds the bytes of the bulk
-// and its terminator that have already arrived.
+// b is the input that Next left unconsumed. size is the bulk string's announced length. It is 0 unless the parser is in
+// the middle of a large bulk string that is within the limits. If size is not 0, all of b is consumed, and prefix holds
+// whatever has already arrived of the bulk string and its terminator.
 func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
-	if !p.inBulk || p.bulk < LargeBulk || p.bulk > lim.MaxQuery-p.detachedSize-int64(p.pos)-bulkTrailer {
+	if !p.inBulk || p.bulkLen < LargeBulk || p.bulkLen > lim.MaxQuery-p.detachedSize-int64(p.pos)-bulkTrailer {
 		return nil, 0
 	}
 	args := p.args[:0]
@@ -116,11 +116,11 @@ func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
 	prefix = b[p.pos:]
 	p.resetPos()
 	p.spans, p.partialLen, p.detached = p.spans[:0], 0, true
-	return prefix, int(p.bulk)
+	return prefix, int(p.bulkLen)
 }
 
-// Attach gives the completed bulk back to the parser after Detach. The command that Next then returns must be run
-// immediately, and the bulk's memory must not change until the following call to Next.
+// Attach gives the completed bulk string back to the parser after Detach. When Next returns the command, the caller
+// must run it immediately. The bulk string's memory must not change until the following call to Next.
 func (p *Parser) Attach(bulk []byte) {
 	p.attach(bulk)
 	p.inBulk = false
@@ -132,7 +132,7 @@ func (p *Parser) attach(arg []byte) {
 	p.detachedSize += int64(len(arg))
 }
 
-// clearDetached drops the arguments of a command that had a detached bulk.
+// clearDetached drops the arguments of a command that had a detached bulk string.
 func (p *Parser) clearDetached() {
 	clear(p.detachedArgs)
 	p.detached, p.detachedArgs, p.detachedSize = false, p.detachedArgs[:0], 0
@@ -166,7 +166,8 @@ func (p *Parser) command(b []byte, lim *Limits) (int, *ProtocolError) {
 	return p.bulks(b, lim)
 }
 
-// bulks continues parsing the arguments of a multibulk. It returns the same values as command.
+// bulks continues parsing the arguments of a multibulk command. It returns the command's size if it is complete, and 0
+// otherwise.
 func (p *Parser) bulks(b []byte, lim *Limits) (int, *ProtocolError) {
 	for p.remaining > 0 {
 		if !p.inBulk {
@@ -216,22 +217,22 @@ func (p *Parser) bulkHeader(b []byte, lim *Limits) *ProtocolError {
 		return err
 	}
 	p.advance(next)
-	p.bulk, p.inBulk = length, true
+	p.bulkLen, p.inBulk = length, true
 	return nil
 }
 
-// bulkBody consumes the bulk at pos and reports whether it had arrived completely. The comparisons never add to the
-// announced length, because it can be large enough to overflow.
+// bulkBody consumes the bulk string at pos, or returns false if it is incomplete. The comparisons avoid adding to the
+// announced length, because the sum could overflow.
 func (p *Parser) bulkBody(b []byte, lim *Limits) (bool, *ProtocolError) {
 	maxQuery := lim.MaxQuery - p.detachedSize
-	tooLong := p.bulk > maxQuery-int64(p.pos)-bulkTrailer
+	tooLong := p.bulkLen > maxQuery-int64(p.pos)-bulkTrailer
 	if tooLong && int64(len(b)) > maxQuery {
 		return false, ErrQuerySize
 	}
-	if tooLong || int64(len(b)-p.pos-bulkTrailer) < p.bulk {
+	if tooLong || int64(len(b)-p.pos-bulkTrailer) < p.bulkLen {
 		return false, nil
 	}
-	end := p.pos + int(p.bulk)
+	end := p.pos + int(p.bulkLen)
 	p.spans = append(p.spans, span{p.pos, end})
 	p.advance(end + bulkTrailer)
 	p.inBulk = false
@@ -260,22 +261,21 @@ func (p *Parser) length(
 }
 
 // lineEnd returns the index of the line's terminator, or -1 if there is none yet. It remembers how far it has searched.
-// Redis searches with strchr, which stops at a NUL, so a line that contains one never ends and eventually exceeds the
-// limit.
-func (p *Parser) lineEnd(line []byte, end byte, maxLen int, tooLong *ProtocolError) (int, *ProtocolError) {
+// As in Redis, whose strchr stops at a NUL, a line that contains a NUL never ends and eventually exceeds the limit.
+func (p *Parser) lineEnd(line []byte, terminator byte, maxLen int, tooLong *ProtocolError) (int, *ProtocolError) {
 	window := line
 	if len(line) > maxLen {
 		window = line[:maxLen+1]
 	}
-	if fresh := window[min(p.scanned, len(window)):]; !p.nul {
-		i := bytes.IndexByte(fresh, end)
-		before := fresh
+	if fresh := window[min(p.scanned, len(window)):]; !p.sawNUL {
+		i := bytes.IndexByte(fresh, terminator)
+		segment := fresh
 		if i >= 0 {
-			before = fresh[:i]
+			segment = fresh[:i]
 		}
-		p.nul = bytes.IndexByte(before, 0) >= 0
-		p.scanned += len(before)
-		if i >= 0 && !p.nul {
+		p.sawNUL = bytes.IndexByte(segment, 0) >= 0
+		p.scanned += len(segment)
+		if i >= 0 && !p.sawNUL {
 			return p.scanned, nil
 		}
 	}
@@ -285,12 +285,11 @@ func (p *Parser) lineEnd(line []byte, end byte, maxLen int, tooLong *ProtocolErr
 	return -1, nil
 }
 
-// advance moves pos to the start of the next line or bulk.
+// advance moves pos to the start of the next line or bulk string.
 func (p *Parser) advance(pos int) {
-	p.pos, p.scanned, p.nul = pos, 0, false
+	p.pos, p.scanned, p.sawNUL = pos, 0, false
 }
 
-// resetPos resets pos for the next command.
 func (p *Parser) resetPos() {
 	p.advance(0)
 }

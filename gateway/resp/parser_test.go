@@ -23,13 +23,13 @@ func TestCasesAgainstModel(t *testing.T) {
 	}
 }
 
-// longestCut is the length of the longest stream that is split at every offset, which takes quadratic time.
-const longestCut = 400
+// maxSplitStreamLen is the maximum length of a stream that is split at every offset, because that takes quadratic time.
+const maxSplitStreamLen = 400
 
 func TestSplitAtEveryByte(t *testing.T) {
 	for _, c := range streamCases {
 		stream := []byte(c.in)
-		if len(stream) > longestCut {
+		if len(stream) > maxSplitStreamLen {
 			continue
 		}
 		lim := c.limits()
@@ -42,8 +42,9 @@ func TestSplitAtEveryByte(t *testing.T) {
 	}
 }
 
-// grow feeds the stream one byte per call, from a buffer that never moves.
-func grow(t *testing.T, p *Parser, stream []byte, lim *Limits, observe func(held int)) (o outcome) {
+// feedByteByByte feeds the stream one byte per call, from a buffer that never moves. After each byte, it calls observe
+// with the number of unconsumed bytes.
+func feedByteByByte(t *testing.T, p *Parser, stream []byte, lim *Limits, observe func(unconsumed int)) (o outcome) {
 	t.Helper()
 	from := 0
 	for i := 1; i <= len(stream); i++ {
@@ -66,14 +67,14 @@ func TestLongCommandsByteByByte(t *testing.T) {
 		many[i] = strconv.Itoa(i)
 	}
 	for name, stream := range map[string][]byte{
-		"one big bulk":   encode("SET", "k", strings.Repeat("v", 1<<20)),
-		"many arguments": encode(many...),
-		"long inline":    []byte(strings.Repeat("a ", MaxInlineSize/2) + "\r\n"),
-		"empty lines":    bytes.Repeat([]byte("\r\n*0\r\n*-1\r\n"), 50_000),
+		"one big bulk string": encode("SET", "k", strings.Repeat("v", 1<<20)),
+		"many arguments":      encode(many...),
+		"long inline":         []byte(strings.Repeat("a ", MaxInlineSize/2) + "\r\n"),
+		"empty lines":         bytes.Repeat([]byte("\r\n*0\r\n*-1\r\n"), 50_000),
 	} {
 		lim := DefaultLimits()
 		var p Parser
-		got := grow(t, &p, bytes.Clone(stream), &lim, func(int) {})
+		got := feedByteByByte(t, &p, bytes.Clone(stream), &lim, func(int) {})
 		want := feed(stream, &lim)
 		if got.String() != want.String() {
 			t.Errorf("%s: the result differs when fed byte by byte", name)
@@ -87,7 +88,7 @@ func TestUnfinishedLineIsSearchedOnce(t *testing.T) {
 	for _, line := range []string{"PING ", "*1", "*2\r\n$4\r\nPING\r\n$1"} {
 		var p Parser
 		stream := []byte(line + strings.Repeat("1", 1000))
-		grow(t, &p, stream, &lim, func(held int) {
+		feedByteByByte(t, &p, stream, &lim, func(held int) {
 			if !p.inBulk && p.pos+p.scanned < held-1 {
 				t.Fatalf("%q: %d of %d bytes searched", line, p.pos+p.scanned, held)
 			}
@@ -135,7 +136,7 @@ func TestQueryLimitDoesNotWrap(t *testing.T) {
 	}
 }
 
-// A bulk over the limit is rejected even if it has arrived completely.
+// A bulk string over the limit is rejected even if it has arrived completely.
 func TestCompleteBulkOverLimit(t *testing.T) {
 	lim := DefaultLimits()
 	lim.MaxBulk = 100
@@ -170,10 +171,10 @@ func TestLimitsAreReadAtEachHeader(t *testing.T) {
 	}
 	lim.MaxBulk = 1999
 	if _, _, err := p.Next(stream, &lim); err != ErrBulkLength {
-		t.Errorf("got %v for a bulk announced after the limit was lowered", err)
+		t.Errorf("got %v for a bulk string announced after the limit was lowered", err)
 	}
 	if p.spans[1] != (span{len("*3\r\n$4\r\nECHO\r\n$2000\r\n"), 2000 + len("*3\r\n$4\r\nECHO\r\n$2000\r\n")}) {
-		t.Errorf("the bulk announced before the limit was lowered was not parsed: %v", p.spans)
+		t.Errorf("the bulk string announced before the limit was lowered was not parsed: %v", p.spans)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestValidStreamsWithAnySplit(t *testing.T) {
 	})
 }
 
-// Any stream, valid or not, parses as the model says, however it is split.
+// The parser agrees with the model on any stream, valid or not, however it is split.
 func TestAnyStreamWithAnySplit(t *testing.T) {
 	piece := rapid.OneOf(
 		rapid.SampledFrom([]string{

@@ -139,21 +139,21 @@ func TestRecorded(t *testing.T) {
 	}
 }
 
-// redisServer holds the addresses of two live redis-servers. The locked one requires a password.
-type redisServer struct{ open, locked string }
+// redisServer holds the addresses of two live redis-servers, one of which requires a password.
+type redisServer struct{ noAuth, withAuth string }
 
 func startRedis(t *testing.T) *redisServer {
 	t.Helper()
-	return &redisServer{open: redistest.Start(t), locked: redistest.Start(t, "--requirepass", password)}
+	return &redisServer{noAuth: redistest.Start(t), withAuth: redistest.Start(t, "--requirepass", password)}
 }
 
 // send writes the stream to the server and collects its reply. If expectClose is set, the server must close the
 // connection on its own. Otherwise the client half-closes it.
 func (r *redisServer) send(t *testing.T, in string, unauth, expectClose bool) (x exchange) {
 	t.Helper()
-	addr := r.open
+	addr := r.noAuth
 	if unauth {
-		addr = r.locked
+		addr = r.withAuth
 	}
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -202,12 +202,12 @@ func TestLiveRecorded(t *testing.T) {
 
 // TestLiveMutated compares the parser with redis-server on randomly corrupted streams.
 func TestLiveMutated(t *testing.T) {
-	const streams, leastCompared = 400, 150
+	const streams, minCompared = 400, 150
 	server := startRedis(t)
 	rng := rand.New(rand.NewSource(1))
 	compared := 0
 	for range streams {
-		c := streamCase{name: "mutated", in: mutated(rng)}
+		c := streamCase{name: "mutated", in: mutatedStream(rng)}
 		lim := c.limits()
 		want, known := predictExchange(feed([]byte(c.in), &lim), false)
 		if !known {
@@ -218,13 +218,13 @@ func TestLiveMutated(t *testing.T) {
 			t.Errorf("%q\nredis-server %v\n      parser %v", c.in, got, want)
 		}
 	}
-	if compared < leastCompared {
+	if compared < minCompared {
 		t.Errorf("only %d of %d streams could be compared", compared, streams)
 	}
 }
 
-// mutated returns a slightly corrupted stream of commands that predictReply knows.
-func mutated(rng *rand.Rand) string {
+// mutatedStream returns a slightly corrupted stream of commands that predictReply supports.
+func mutatedStream(rng *rand.Rand) string {
 	commands := []string{
 		ping, "PING\r\n", "*0\r\n", "\r\n", enc("ECHO", "abc"), `ECHO "a\x41 \n"` + "\r\n",
 		enc("EVAL", "return ARGV", "0", "a", "", "ccccccccccccc"), echoArgs + `"a b" 'c' d"e"` + "\n",

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A keySet has no false negatives and few false positives, and clear empties it whether it held few keys or many.
+// A keySet has no false negatives and few false positives. Its clear method empties it whether it held few keys or
+// many.
 func TestKeySet(t *testing.T) {
 	var set keySet
 	if set.mayContain([]byte("key")) {

@@ -11,10 +11,11 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// Clients disconnect in the middle of multi-node sagas. Each saga must be atomic and must leave no key locked.
+// Clients disconnect in the middle of multi-node sagas (transactions). Each saga must still be atomic and must leave no
+// key locked.
 func TestClientsDisconnectDuringSagas(t *testing.T) {
 	slowtest.Skip(t)
-	a, b, list, other := keyAt(0, 0), keyAt(1, 0), keyAt(1, 1), keyAt(0, 1)
+	a, b, list, other := keyInShard(0, 0), keyInShard(1, 0), keyInShard(1, 1), keyInShard(0, 1)
 	transfer := "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
 	calls := [][]byte{
 		encodeCommand("MSET", a, "0", b, "0"),

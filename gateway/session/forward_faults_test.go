@@ -16,50 +16,50 @@ import (
 )
 
 // Shards move while clients write, and the nodes learn of each move in random order. Every command must succeed and
-// execute exactly once, in its client's order. A shard is empty after each move, because its previous primary is
-// treated as lost.
+// execute exactly once, in the order in which its client sent it. The test does not transfer data, so a shard is empty
+// after each move.
 func TestWritersWhileShardsMove(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var stop atomic.Bool
-		var writing sync.WaitGroup
-		var empties, commands atomic.Int64
+		var writers sync.WaitGroup
+		var nilReplies, commands atomic.Int64
 		for writer := range 6 {
 			c := tc.dial(writer % 3)
-			writing.Go(func() {
+			writers.Go(func() {
 				n, e := c.writeSequences(writer, &stop)
 				commands.Add(int64(n))
-				empties.Add(int64(e))
+				nilReplies.Add(int64(e))
 			})
 		}
 		r := rand.New(rand.NewPCG(1, 1))
 		moves := 0
 		for began := time.Now(); time.Since(began) < time.Second || moves < 50; moves++ {
-			tc.move(r)
+			tc.moveRandomShard(r)
 			time.Sleep(time.Duration(r.IntN(4)) * time.Millisecond)
 		}
 		stop.Store(true)
-		writing.Wait()
-		t.Logf("%d commands, %d moves, %d keys deliberately lost", commands.Load(), moves, empties.Load())
+		writers.Wait()
+		t.Logf("%d commands, %d moves, %d keys deliberately lost", commands.Load(), moves, nilReplies.Load())
 		// Each of the six writers has two keys per shard.
-		if limit := int64(moves)*6*2 + 6*2*testShards; empties.Load() > limit || commands.Load() == 0 {
-			t.Errorf("%d keys were empty after %d moves and %d commands", empties.Load(), moves, commands.Load())
+		if limit := int64(moves)*6*2 + 6*2*testShards; nilReplies.Load() > limit || commands.Load() == 0 {
+			t.Errorf("%d keys were empty after %d moves and %d commands", nilReplies.Load(), moves, commands.Load())
 		}
 	})
 }
 
-// move reassigns a random shard to another node. The current primary learns of the change first.
-func (tc *testCluster) move(r *rand.Rand) {
+// moveRandomShard reassigns a random shard to another node. The current primary learns of the change first.
+func (tc *testCluster) moveRandomShard(r *rand.Rand) {
 	index := r.IntN(testShards)
 	from := int(tc.topo.Assignments[index].Primary) - 1
 	to := (from + 1 + r.IntN(2)) % 3
-	tc.change(func(topo *topology.Topology) {
+	tc.changeTopology(func(topo *topology.Topology) {
 		p := &topo.Assignments[index]
 		p.Primary, p.Epoch, p.LostAt = topology.MemberNumber(to+1), p.Epoch+1, int64(topo.Epoch)
 	})
 	tc.applyTopology(from)
-	tc.settle(from, index)
+	tc.syncShard(from, index)
 	for _, i := range r.Perm(3) {
 		tc.applyTopology(i)
 		if r.IntN(2) == 0 {
@@ -68,9 +68,10 @@ func (tc *testCluster) move(r *rand.Rand) {
 	}
 }
 
-// writeSequences pipelines SET key n GET with increasing n until stop is set. Each command must return the previous n,
-// or nil if the key's shard has moved.
-func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, empties int) {
+// writeSequences pipelines "SET key n GET" commands with increasing n until stop is set. Each command must return the
+// key's previous n, or nil if the key's shard has moved. The results are the number of commands and the number of nil
+// replies.
+func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, nilReplies int) {
 	const keys = 2 * testShards
 	var last [keys]int
 	r := rand.New(rand.NewPCG(uint64(writer), 7))
@@ -84,9 +85,11 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, emp
 			}
 			order = append(order, k)
 			last[k]++
-			in = append(in, encodeCommand("SET", keyAt(k%testShards, 1000+100*writer+k), fmt.Sprint(last[k]), "GET")...)
+			in = append(in,
+				encodeCommand("SET", keyInShard(k%testShards, 1000+100*writer+k), fmt.Sprint(last[k]), "GET")...)
 			last[k]++
-			in = append(in, encodeCommand("SET", keyAt(k%testShards, 1000+100*writer+k), fmt.Sprint(last[k]), "GET")...)
+			in = append(in,
+				encodeCommand("SET", keyInShard(k%testShards, 1000+100*writer+k), fmt.Sprint(last[k]), "GET")...)
 			last[k]--
 			order = append(order, k)
 			last[k]++
@@ -101,31 +104,34 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, emp
 			commands++
 			switch got := c.read(); got {
 			case "nil":
-				empties++
+				nilReplies++
 			case fmt.Sprint("$", expected[k]-1):
 			default:
 				c.t.Errorf("client %d: SET key%d %d GET replied %.100q", writer, k, expected[k], got)
-				return commands, empties
+				return commands, nilReplies
 			}
 		}
 	}
-	return commands, empties
+	return commands, nilReplies
 }
 
 // When a node fails with commands in flight, writes get an UNKNOWN error and reads get CLUSTERDOWN. Commands for other
-// nodes are answered in order. Once the topology marks the node as down, commands for it fail immediately.
+// nodes still succeed, and all replies stay in order. Once the topology marks the node as down, its commands fail
+// immediately.
 func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		c, second := tc.dial(0), tc.dial(0)
-		dead, remoteKey, localKey := keyAt(1, 1), keyAt(2, 1), keyAt(0, 1)
+		failedNodeKey, remoteKey, localKey := keyInShard(1, 1), keyInShard(2, 1), keyInShard(0, 1)
 		stopped := make(chan struct{})
-		tc.withLockedShard(1, 1, func(waiting func(int)) {
+		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
 			c.send(slices.Concat(
-				encodeCommand("SET", dead, "x"), encodeCommand("SET", remoteKey, "x"), encodeCommand("GET", dead),
-				encodeCommand("SET", localKey, "x"), encodeCommand("INCR", dead), encodeCommand("GET", localKey),
+				encodeCommand("SET", failedNodeKey, "x"), encodeCommand("SET", remoteKey, "x"),
+				encodeCommand("GET", failedNodeKey),
+				encodeCommand("SET", localKey, "x"), encodeCommand("INCR", failedNodeKey),
+				encodeCommand("GET", localKey),
 			))
-			waiting(3)
+			awaitQueued(3)
 			go func() { defer close(stopped); tc.stop(1) }()
 			for _, want := range []string{
 				"-UNKNOWN Lost the connection to the primary for this key; the command may or may not have been " +
@@ -139,10 +145,10 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 		})
 		<-stopped
 		// Until the node is marked as down, commands for it are retried.
-		c.send(encodeCommand("SET", dead, "y"))
+		c.send(encodeCommand("SET", failedNodeKey, "y"))
 		c.send(encodeCommand("GET", remoteKey))
-		second.send(encodeCommand("GET", dead))
-		tc.change(func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
+		second.send(encodeCommand("GET", failedNodeKey))
+		tc.changeTopology(func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
 		tc.applyTopology(0)
 		tc.applyTopology(2)
 		for _, want := range []string{"-CLUSTERDOWN", "$x"} {
@@ -155,7 +161,7 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 		}
 		began := time.Now()
 		for range 10 {
-			c.expect("GET "+dead, "-CLUSTERDOWN The primary for this key is down", "GET "+localKey, "$x")
+			c.expect("GET "+failedNodeKey, "-CLUSTERDOWN The primary for this key is down", "GET "+localKey, "$x")
 		}
 		if took := time.Since(began); took > testTimeout/2 {
 			t.Errorf("commands for a node that is down took %v to fail", took)
@@ -163,37 +169,39 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 	})
 }
 
-// Commands for a failed node that has a replica wait, in order, for the failover instead of failing with CLUSTERDOWN.
-// Clients blocked on its keys keep waiting on the new primary.
+// If a failed node has a replica, commands for its keys wait for the failover instead of failing with CLUSTERDOWN, and
+// they stay in order. Clients that are blocked on its keys keep waiting on the new primary.
 func TestCommandsWaitForFailover(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
-		tc.change(func(topo *topology.Topology) {
+		tc.changeTopology(func(topo *topology.Topology) {
 			topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 		})
 		for i := range tc.nodes {
 			tc.applyTopology(i)
 		}
-		lost, list, localKey := keyAt(1, 1), keyAt(1, 2), keyAt(0, 1)
+		failedNodeKey, list, localKey := keyInShard(1, 1), keyInShard(1, 2), keyInShard(0, 1)
 		c, blocked := tc.dial(0), tc.dial(0)
 		blocked.send(encodeCommand("BLPOP", list, "0"))
 		tc.await("the client to block", func() bool { return c.info("blocked_clients") == "1" })
 		reader, stopped := tc.dial(0), make(chan struct{})
-		tc.withLockedShard(1, 1, func(waiting func(int)) {
-			reader.send(slices.Concat(encodeCommand("GET", lost), encodeCommand("SET", lost, "unknown"),
-				encodeCommand("GET", localKey), encodeCommand("GET", lost)))
-			waiting(3)
+		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
+			reader.send(
+				slices.Concat(encodeCommand("GET", failedNodeKey), encodeCommand("SET", failedNodeKey, "unknown"),
+					encodeCommand("GET", localKey), encodeCommand("GET", failedNodeKey)))
+			awaitQueued(3)
 			go func() { defer close(stopped); tc.stop(1) }()
 			tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 		})
 		<-stopped
 		c.send(
-			slices.Concat(encodeCommand("SET", lost, "x"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
-		tc.change(func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
+			slices.Concat(encodeCommand("SET", failedNodeKey, "x"), encodeCommand("GET", localKey),
+				encodeCommand("GET", failedNodeKey)))
+		tc.changeTopology(func(topo *topology.Topology) { topo.Members[1].State = topology.Down })
 		tc.applyTopology(0)
 		tc.applyTopology(2)
 		time.Sleep(20 * time.Millisecond)
-		tc.change(func(topo *topology.Topology) {
+		tc.changeTopology(func(topo *topology.Topology) {
 			topo.Members[1].InSync, topo.Members[1].IncarnationID = [topology.MaxReplicationFactor -
 				1]topology.Replica{}, 4
 			for i := range topo.Assignments {
@@ -222,18 +230,18 @@ func TestCommandsWaitForFailover(t *testing.T) {
 	})
 }
 
-// A node that hands off its shards and leaves still answers the commands that it has received. No client gets an
-// UNKNOWN or CLUSTERDOWN error.
+// A node that hands off its shards and leaves the cluster still replies to the commands that it has received. No client
+// gets an UNKNOWN or CLUSTERDOWN error.
 func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		c := tc.dial(0)
-		key, other := keyAt(1, 1), keyAt(4, 1) // both are on the departing node
-		tc.withLockedShard(1, 1, func(waiting func(int)) {
+		key, other := keyInShard(1, 1), keyInShard(4, 1) // both are on the departing node
+		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
 			c.send(slices.Concat(encodeCommand("SET", key, "x"), encodeCommand("GET", key),
 				encodeCommand("SET", other, "x")))
-			waiting(1)
-			tc.change(func(topo *topology.Topology) {
+			awaitQueued(1)
+			tc.changeTopology(func(topo *topology.Topology) {
 				topo.Members = append(topo.Members[:1], topo.Members[2:]...)
 				for i := range topo.Assignments {
 					if p := &topo.Assignments[i]; p.Primary == 2 {
@@ -261,13 +269,13 @@ func TestCommandForUnopenedShardTimesOut(t *testing.T) {
 	t.Parallel()
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
-	lost, localKey := keyAt(1, 1), keyAt(0, 1)
-	// Only node 1 learns that the shard has a newer epoch on node 2.
-	tc.change(func(topo *topology.Topology) { topo.Assignments[1].Epoch = 9 })
+	unopenedKey, localKey := keyInShard(1, 1), keyInShard(0, 1)
+	// Only the client's node learns of the shard's new epoch, so the primary does not open the shard in that epoch.
+	tc.changeTopology(func(topo *topology.Topology) { topo.Assignments[1].Epoch = 9 })
 	tc.applyTopology(0)
 	began := time.Now()
 	c.expect("SET "+localKey+" x", "+OK")
-	c.send(encodeCommand("SET", lost, "x"))
+	c.send(encodeCommand("SET", unopenedKey, "x"))
 	c.send(encodeCommand("GET", localKey))
 	for _, want := range []string{"-CLUSTERDOWN The primary for this key is unreachable", "$x"} {
 		if got := c.read(); !strings.HasPrefix(got, want) {
@@ -277,10 +285,10 @@ func TestCommandForUnopenedShardTimesOut(t *testing.T) {
 	if took := time.Since(began); took < 2*time.Second {
 		t.Errorf("the command failed after only %v", took)
 	}
-	if got := tc.dial(1).do("GET", lost); got != "nil" {
+	if got := tc.dial(1).do("GET", unopenedKey); got != "nil" {
 		t.Errorf("the failed command was executed: %q", got)
 	}
-	c.send(encodeCommand("SET", lost, "x"))
+	c.send(encodeCommand("SET", unopenedKey, "x"))
 	time.Sleep(20 * time.Millisecond)
 	tc.applyTopology(1)
 	tc.applyTopology(2)
@@ -296,16 +304,16 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var stop atomic.Bool
-		var writing sync.WaitGroup
+		var writers sync.WaitGroup
 		type count struct{ acknowledged, unknown int }
 		var counts [6]map[string]*count
 		for writer := range counts {
 			c := tc.dial(writer % 3)
 			counts[writer] = map[string]*count{}
 			for k := range testShards {
-				counts[writer][keyAt(k, 2000+writer)] = &count{}
+				counts[writer][keyInShard(k, 2000+writer)] = &count{}
 			}
-			writing.Go(func() {
+			writers.Go(func() {
 				for !stop.Load() {
 					var in []byte
 					var order []string
@@ -337,15 +345,15 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		stop.Store(true)
-		writing.Wait()
+		writers.Wait()
 		unknown := 0
 		for writer := range counts {
 			c := tc.dial((writer + 1) % 3)
 			for k, n := range counts[writer] {
 				var got string
 				tc.await("the peer connections to recover", func() bool { got = c.do("GET", k); return got[0] != '-' })
-				done, err := strconv.Atoi(strings.TrimPrefix(strings.Replace(got, "nil", "$0", 1), "$"))
-				if err != nil || done < n.acknowledged || done > n.acknowledged+n.unknown {
+				executed, err := strconv.Atoi(strings.TrimPrefix(strings.Replace(got, "nil", "$0", 1), "$"))
+				if err != nil || executed < n.acknowledged || executed > n.acknowledged+n.unknown {
 					t.Errorf("%s is %s after %d acknowledged and %d unknown increments",
 						k, got, n.acknowledged, n.unknown)
 				}

@@ -16,21 +16,22 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// A long pipeline that mixes local, forwarded, multi-node, connection-level and rejected commands is answered in order.
+// The replies to a long pipeline stay in order, even if it mixes local, forwarded, multi-node, connection-level and
+// rejected commands.
 func TestPipelinesKeepTheirOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var wg sync.WaitGroup
 		for i := range tc.nodes {
-			wg.Go(func() { mixedPipeline(tc.dial(i), i, 2000) })
+			wg.Go(func() { checkMixedPipeline(tc.dial(i), i, 2000) })
 		}
 		wg.Wait()
 	})
 }
 
-// mixedPipeline sends a pipeline of up to n commands on keys that no other client uses, and checks the replies against
-// a model.
-func mixedPipeline(c *rawClient, seed, n int) {
+// checkMixedPipeline sends a pipeline of up to n commands on keys that no other client uses, and checks the replies
+// against a model.
+func checkMixedPipeline(c *rawClient, seed, n int) {
 	r := rand.New(rand.NewPCG(uint64(seed), 1))
 	counters := map[string]int{}
 	var want []string
@@ -84,10 +85,10 @@ func mixedPipeline(c *rawClient, seed, n int) {
 	<-sent
 }
 
-// withLockedShard holds a shard's mailbox lock while f runs. f can call waiting to wait until n requests are queued on
-// the shard.
-func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))) {
-	h := tc.nodes[i].Coordinator.Env.Shards[index]
+// withLockedShard calls f while holding the mailbox lock of the given shard on the given node. f can call awaitQueued
+// to wait until n requests are queued on the shard.
+func (tc *testCluster) withLockedShard(node, shardIndex int, f func(awaitQueued func(n int))) {
+	h := tc.nodes[node].Coordinator.Env.Shards[shardIndex]
 	for !h.TryLock() {
 		runtime.Gosched()
 	}
@@ -97,21 +98,21 @@ func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))
 	})
 }
 
-// The replies to fast commands wait for the reply to an earlier slow command, on whichever node that runs.
+// The replies to fast commands wait for the reply to an earlier slow command, whichever node runs the slow command.
 func TestFastRepliesWaitForEarlierSlowReply(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		for _, slowNode := range []int{0, 1, 2} {
 			c := tc.dial(0)
-			slow, remoteKey, localKey := keyAt(slowNode, 1), keyAt(slowNode+3, 2), keyAt(3, 3)
-			tc.withLockedShard(slowNode, slowNode, func(waiting func(int)) {
+			slow, remoteKey, localKey := keyInShard(slowNode, 1), keyInShard(slowNode+3, 2), keyInShard(3, 3)
+			tc.withLockedShard(slowNode, slowNode, func(awaitQueued func(int)) {
 				c.send(slices.Concat(
 					encodeCommand("SET", slow, "slow"), encodeCommand("SET", remoteKey, "far"),
 					encodeCommand("SET", localKey, "near"),
-					encodeCommand("GET", keyAt(5, 4)), encodeCommand("STRLEN", localKey), encodeCommand("PING"),
+					encodeCommand("GET", keyInShard(5, 4)), encodeCommand("STRLEN", localKey), encodeCommand("PING"),
 					encodeCommand("GET", slow),
 				))
-				waiting(1)
+				awaitQueued(1)
 				if err := c.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
 					t.Fatal(err)
 				}
@@ -133,7 +134,7 @@ func TestClientReplyAndForwarding(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		c := tc.dial(0)
-		remoteKey, localKey := keyAt(1, 1), keyAt(0, 1)
+		remoteKey, localKey := keyInShard(1, 1), keyInShard(0, 1)
 		for range 20 {
 			c.expect(
 				"DEL "+remoteKey+" "+localKey, ":"+c.do("EXISTS", remoteKey, localKey)[1:],
@@ -166,7 +167,7 @@ func TestHalfClosedClients(t *testing.T) {
 			var in []byte
 			const count = 500
 			for i := range count {
-				in = append(in, encodeCommand("APPEND", keyAt(i%testShards, 100+round), "x")...)
+				in = append(in, encodeCommand("APPEND", keyInShard(i%testShards, 100+round), "x")...)
 			}
 			c.send(in)
 			if err := c.CloseWrite(); err != nil {
@@ -195,9 +196,9 @@ func TestLargeValuesAcrossNodes(t *testing.T) {
 				var in []byte
 				for j := range 2 {
 					value := strings.Repeat(string(rune('a'+j)), 5<<20)
-					in = append(in, encodeCommand("SET", keyAt(j, i), value)...)
-					in = append(in, encodeCommand("STRLEN", keyAt(j, i))...)
-					in = append(in, encodeCommand("GET", keyAt(j, i))...)
+					in = append(in, encodeCommand("SET", keyInShard(j, i), value)...)
+					in = append(in, encodeCommand("STRLEN", keyInShard(j, i))...)
+					in = append(in, encodeCommand("GET", keyInShard(j, i))...)
 				}
 				go func() {
 					if _, err := c.Write(in); err != nil {
@@ -226,7 +227,7 @@ func TestRESP3AcrossNodes(t *testing.T) {
 		c := tc.dial(i)
 		c.do("HELLO", "3")
 		for _, index := range []int{0, 1, 2} {
-			k := keyAt(index, 1)
+			k := keyInShard(index, 1)
 			c.expect(
 				"DEL "+k, c.predictDel(k),
 				"HSET "+k+" f v", ":1",
@@ -245,14 +246,14 @@ func TestRESP3AcrossNodes(t *testing.T) {
 	}
 }
 
-// predictDel returns the reply that DEL will give for a key.
+// predictDel returns the reply that DEL would return for key.
 func (c *rawClient) predictDel(key string) string { return c.do("EXISTS", key) }
 
 // Errors from forwarded commands are counted on the client's node, like errors from local commands.
 func TestForwardedErrorsAreCounted(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
-	remoteKey := keyAt(1, 1)
+	remoteKey := keyInShard(1, 1)
 	c.expect("CONFIG RESETSTAT", "+OK", "SET "+remoteKey+" text", "+OK")
 	for range 3 {
 		if got := c.do("LPUSH", remoteKey, "x"); !strings.HasPrefix(got, "-WRONGTYPE") {
@@ -274,8 +275,8 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 	}
 }
 
-// CLIENT LIST reports the calling client's input as it was when the command arrived, even though the reply waits for
-// other nodes.
+// CLIENT LIST reports the calling client's input buffer size as of when the command arrived, even though the reply
+// waits for other nodes.
 func TestClientListShowsItsOwnInput(t *testing.T) {
 	for _, nodes := range []int{1, 2} {
 		c := newTestCluster(t, nodes, false).dial(0)
@@ -290,7 +291,7 @@ func TestClientListShowsItsOwnInput(t *testing.T) {
 func TestForwardingBetweenOtherCommands(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
-	remoteKey, localKey := keyAt(1, 1), keyAt(0, 1)
+	remoteKey, localKey := keyInShard(1, 1), keyInShard(0, 1)
 	for range 20 {
 		c.expect(
 			"SET "+remoteKey+" 1", "+OK",
@@ -317,7 +318,7 @@ func TestForwardingBetweenOtherCommands(t *testing.T) {
 	}
 }
 
-// predictIncr returns the reply that INCR will give for a key.
+// predictIncr returns the reply that INCR would return for key.
 func (c *rawClient) predictIncr(key string) string {
 	n, _ := strconv.Atoi(strings.TrimPrefix(c.do("GET", key), "$"))
 	return fmt.Sprint(":", n+1)
@@ -334,16 +335,18 @@ func mallocs(f func()) int {
 // In steady state, forwarding a command does not allocate on either node.
 func TestForwardingDoesNotAllocate(t *testing.T) {
 	slowtest.Skip(t)
-	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" { // read in builds with the tag testhooks
+	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" { // only builds with the testhooks tag use this variable
 		t.Skip("the delayed log allocates")
 	}
 	tc := newTestCluster(t, 2, false)
-	for name, list := range map[string][]string{"GET": {"GET", keyAt(1, 1)}, "SET": {"SET", keyAt(1, 1), "value"}} {
+	for name, args := range map[string][]string{
+		"GET": {"GET", keyInShard(1, 1)}, "SET": {"SET", keyInShard(1, 1), "value"},
+	} {
 		c := tc.dial(0)
-		in := encodeCommand(list...)
-		c.do("SET", keyAt(1, 1), "value")
+		in := encodeCommand(args...)
+		c.do("SET", keyInShard(1, 1), "value")
 		out := make([]byte, 64)
-		once := func() {
+		roundTrip := func() {
 			if _, err := c.Write(in); err != nil {
 				t.Fatal(err)
 			}
@@ -352,13 +355,13 @@ func TestForwardingDoesNotAllocate(t *testing.T) {
 			}
 		}
 		for range 200 {
-			once()
+			roundTrip()
 		}
 		const count = 1500
 		began := time.Now()
 		busy := mallocs(func() {
 			for range count {
-				once()
+				roundTrip()
 			}
 		})
 		// The nodes' background work also allocates, so measure it as a baseline.
@@ -370,16 +373,16 @@ func TestForwardingDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// A multi-node call that is rejected immediately is answered before the commands that follow it.
+// If a multi-node command is rejected immediately, its error still precedes the replies to later commands.
 func TestRejectedCallRepliesInOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newTestCluster(t, 3, portable).dial(0)
-		keys := strings.Join([]string{keyAt(0, 1), keyAt(1, 1), keyAt(2, 1)}, " ")
+		keys := strings.Join([]string{keyInShard(0, 1), keyInShard(1, 1), keyInShard(2, 1)}, " ")
 		const refused = "-ERR BITOP NOT must be called with a single source key."
 		c.expect("BITOP NOT "+keys, refused, "PING", "+PONG", "BITOP NOT "+keys, refused, "MULTI", "+OK", "DISCARD",
 			"+OK",
-			"CLIENT REPLY SKIP", "", "BITOP NOT "+keys, "", "GET "+keyAt(0, 1), "nil", "BITOP NOT "+keys, refused,
-			"GET "+keyAt(1, 1), "nil")
+			"CLIENT REPLY SKIP", "", "BITOP NOT "+keys, "", "GET "+keyInShard(0, 1), "nil", "BITOP NOT "+keys, refused,
+			"GET "+keyInShard(1, 1), "nil")
 		c.send(slices.Concat(encodeCommand(strings.Fields("BITOP NOT "+keys)...), []byte("*x\r\n")))
 		if got := c.read(); got != refused {
 			t.Errorf("got %q as the reply before a protocol error", got)

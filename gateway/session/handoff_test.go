@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// After a push wakes a client that is blocked in BLMOVE, the pusher's next command sees the element at its destination.
+// After a push wakes a client that is blocked in BLMOVE, the pushing client's next command finds the element in the
+// destination list.
 func TestWokenClientsAreServedFirst(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
@@ -19,7 +20,7 @@ func TestWokenClientsAreServedFirst(t *testing.T) {
 
 func checkWokenClientsServedFirst(tc *testCluster, rounds int) {
 	c, forward, back := tc.dial(0), tc.dial(0), tc.dial(0)
-	from, to := keyAt(1, 1), keyAt(2, 1)
+	from, to := keyInShard(1, 1), keyInShard(2, 1)
 	for range rounds {
 		forward.send(encodeCommand("BLMOVE", from, to, "LEFT", "RIGHT", "0"))
 		tc.await("the client to block", func() bool { return c.info("blocked_clients") == "1" })
@@ -35,7 +36,7 @@ func checkWokenClientsServedFirst(tc *testCluster, rounds int) {
 	}
 }
 
-// Woken clients are also served first when the push, or the commit of the BLMOVE, has to wait for a busy shard.
+// Woken clients are served first even when the push or the BLMOVE's commit has to wait for a busy shard.
 func TestWokenClientsAreServedFirstAtBusyShards(t *testing.T) {
 	slowtest.Skip(t)
 	tc := newTestCluster(t, 1, false)

@@ -32,12 +32,12 @@ const testShards = 12
 // newTestCluster starts n nodes. Shard i is assigned to node i mod n.
 func newTestCluster(t testing.TB, n int, portable bool, change ...func(*server.Config)) *testCluster {
 	t.Helper()
-	return newTestClusterBehind(t, n, portable, func(_, port int) int { return port }, change...)
+	return newTestClusterWithPorts(t, n, portable, func(_, port int) int { return port }, change...)
 }
 
-// newTestClusterBehind is like newTestCluster, but each node advertises the peer port that advertise returns instead of
-// the one that it listens on.
-func newTestClusterBehind(
+// newTestClusterWithPorts starts n nodes, like newTestCluster. The advertise function maps each node's actual peer port
+// to the port that the other nodes should dial.
+func newTestClusterWithPorts(
 	t testing.TB, n int, portable bool, advertise func(node, port int) int, change ...func(*server.Config),
 ) *testCluster {
 	t.Helper()
@@ -94,7 +94,7 @@ func (tc *testCluster) await(what string, ok func() bool) {
 	}
 }
 
-// stop stops node i.
+// stop stops node i, unless it has already been stopped.
 func (tc *testCluster) stop(i int) {
 	if !tc.stopped[i] {
 		tc.stopped[i] = true
@@ -112,8 +112,8 @@ func (tc *testCluster) applyTopology(i int) {
 	tc.nodes[i].ApplyTopology(&topo)
 }
 
-// change creates the next topology without applying it on any node.
-func (tc *testCluster) change(f func(topo *topology.Topology)) {
+// changeTopology creates the next topology by applying f to a copy. No node sees it until applyTopology is called.
+func (tc *testCluster) changeTopology(f func(topo *topology.Topology)) {
 	next := *tc.topo
 	next.Epoch++
 	next.Members = append([]topology.Member(nil), next.Members...)
@@ -122,20 +122,20 @@ func (tc *testCluster) change(f func(topo *topology.Topology)) {
 	tc.topo = &next
 }
 
-// settle waits until a shard on node i has processed the messages sent to it so far.
-func (tc *testCluster) settle(i, index int) {
+// syncShard waits until the given shard on the given node has processed all messages sent to it so far.
+func (tc *testCluster) syncShard(node, shardIndex int) {
 	done := make(chan struct{})
-	tc.nodes[i].Coordinator.Env.Shards[index].Ping(func() { close(done) })
+	tc.nodes[node].Coordinator.Env.Shards[shardIndex].Ping(func() { close(done) })
 	<-done
 }
 
 var testSlots = topology.EvenSlots(testShards)
 
-// keyAt returns a key that belongs to the given shard. Each variant yields a different key.
-func keyAt(index, variant int) string {
+// keyInShard returns a key that belongs to the given shard. Each variant yields a different key.
+func keyInShard(shardIndex, variant int) string {
 	for i := 0; ; i++ {
 		k := fmt.Sprintf("key%d.%d", variant, i)
-		if testSlots.Shard(slot.Of([]byte(k))) == index {
+		if testSlots.Shard(slot.Of([]byte(k))) == shardIndex {
 			return k
 		}
 	}
@@ -159,10 +159,10 @@ func (tc *testCluster) dial(i int) *rawClient {
 }
 
 // encodeCommand encodes a command as a RESP array.
-func encodeCommand(list ...string) []byte {
-	out := fmt.Appendf(nil, "*%d\r\n", len(list))
-	for _, w := range list {
-		out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(w), w)
+func encodeCommand(args ...string) []byte {
+	out := fmt.Appendf(nil, "*%d\r\n", len(args))
+	for _, arg := range args {
+		out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return out
 }
@@ -174,21 +174,21 @@ func (c *rawClient) send(b []byte) {
 	}
 }
 
-// read reads one reply and renders it as its type byte and text. Bulk lengths are omitted, and elements are enclosed in
-// brackets.
+// read reads one reply and renders it as its type byte followed by its text. Bulk string lengths are omitted, and the
+// elements of an aggregate are enclosed in brackets.
 func (c *rawClient) read() string {
 	c.t.Helper()
 	if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		c.t.Fatal(err)
 	}
-	v, err := c.value()
+	v, err := c.tryRead()
 	if err != nil {
 		c.t.Fatal("no reply: ", err)
 	}
 	return v
 }
 
-func (c *rawClient) value() (string, error) {
+func (c *rawClient) tryRead() (string, error) {
 	v, err := reply.Read(c.in, math.MaxInt)
 	switch {
 	case err != nil:
@@ -204,7 +204,7 @@ func (c *rawClient) value() (string, error) {
 	}
 	var list []string
 	for range v.Len {
-		elem, err := c.value()
+		elem, err := c.tryRead()
 		if err != nil {
 			return "", err
 		}
@@ -214,13 +214,14 @@ func (c *rawClient) value() (string, error) {
 }
 
 // do sends a command and reads its reply.
-func (c *rawClient) do(list ...string) string {
+func (c *rawClient) do(args ...string) string {
 	c.t.Helper()
-	c.send(encodeCommand(list...))
+	c.send(encodeCommand(args...))
 	return c.read()
 }
 
-// expect takes pairs of command and reply. It sends the commands as one pipeline and checks the replies.
+// expect takes alternating commands and expected replies. It sends the commands as one pipeline and checks the replies.
+// An empty string means that the command gets no reply.
 func (c *rawClient) expect(pairs ...string) {
 	c.t.Helper()
 	var pipeline []byte

@@ -23,7 +23,7 @@ type noEffects struct{}
 
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
-// client is a session without a socket.
+// client drives a session directly, without a socket.
 type client struct {
 	session eventloop.Session
 	conn    *eventloop.Conn
@@ -34,7 +34,7 @@ type client struct {
 
 func newClient(t testing.TB) *client { return newClientWithColdKeys(t, 0) }
 
-// newClientWithColdKeys is like newClient, for a node that prefetches once it holds coldKeys keys.
+// newClientWithColdKeys returns a client of a new node that enables prefetching once it holds coldKeys keys.
 func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	t.Helper()
 	node, err := coordinator.Start(coordinator.Options{
@@ -87,26 +87,27 @@ func (c *client) run(in []byte) []byte {
 var hotRequests = []struct {
 	name, request, reply string
 }{
-	{"SET", encode("SET key:1 value"), "+OK\r\n"},
-	{"GET", encode("GET key:1"), "$5\r\nvalue\r\n"},
-	{"INCR", encode("INCR n"), ":"},
-	{"HSET", encode("HSET h f v"), ":0\r\n"},
-	{"ZADD", encode("ZADD z 1 a"), ":0\r\n"},
-	{"SADD", encode("SADD s a"), ":0\r\n"},
-	{"MSET", encode("MSET a 1 b 2 c 3 d 4"), "+OK\r\n"},
-	{"MGET", encode("MGET a b c d"), "*4\r\n$1\r\n1\r\n$1\r\n2\r\n"},
+	{"SET", encodeLine("SET key:1 value"), "+OK\r\n"},
+	{"GET", encodeLine("GET key:1"), "$5\r\nvalue\r\n"},
+	{"INCR", encodeLine("INCR n"), ":"},
+	{"HSET", encodeLine("HSET h f v"), ":0\r\n"},
+	{"ZADD", encodeLine("ZADD z 1 a"), ":0\r\n"},
+	{"SADD", encodeLine("SADD s a"), ":0\r\n"},
+	{"MSET", encodeLine("MSET a 1 b 2 c 3 d 4"), "+OK\r\n"},
+	{"MGET", encodeLine("MGET a b c d"), "*4\r\n$1\r\n1\r\n$1\r\n2\r\n"},
 	{
-		"EXEC", encode("MULTI") + encode("SET a 1") + encode("INCR n") + encode("GET b") + encode("SET c 3") +
-			encode("EXEC"),
+		"EXEC", encodeLine("MULTI") + encodeLine("SET a 1") + encodeLine("INCR n") + encodeLine("GET b") +
+			encodeLine("SET c 3") +
+			encodeLine("EXEC"),
 		"+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*4\r\n+OK\r\n:",
 	},
 }
 
-func encode(line string) string {
+func encodeLine(line string) string {
 	args := strings.Fields(line)
 	out := fmt.Sprintf("*%d\r\n", len(args))
-	for _, w := range args {
-		out += fmt.Sprintf("$%d\r\n%s\r\n", len(w), w)
+	for _, arg := range args {
+		out += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return out
 }
@@ -127,26 +128,26 @@ func TestHotCommandsDoNotAllocate(t *testing.T) {
 
 func TestPipelinesDoNotAllocate(t *testing.T) {
 	c := newClientWithColdKeys(t, -1)
-	in := []byte(strings.Repeat(encode("SET key:1 value")+encode("GET key:1")+encode("INCR n"), 20))
+	in := []byte(strings.Repeat(encodeLine("SET key:1 value")+encodeLine("GET key:1")+encodeLine("INCR n"), 20))
 	c.run(in)
 	if got := testing.AllocsPerRun(100, func() { c.run(in) }); got != 0 {
 		t.Errorf("a pipeline allocates %v times", got)
 	}
 }
 
-func TestArrivalsDoNotAllocate(t *testing.T) {
+func TestPrefetchAcrossClientsDoesNotAllocate(t *testing.T) {
 	c := newClientWithColdKeys(t, -1)
 	if !c.server.Env.Cold.Load() {
 		t.Fatal("prefetching is not enabled")
 	}
-	in := []byte(encode("SET key:1 value"))
-	list := []eventloop.Input{{Session: c.session, In: in}, {Session: c.session, In: []byte(encode("GET key:2"))}}
-	both := func() {
+	in := []byte(encodeLine("SET key:1 value"))
+	list := []eventloop.Input{{Session: c.session, In: in}, {Session: c.session, In: []byte(encodeLine("GET key:2"))}}
+	prefetchAndRun := func() {
 		c.server.Prefetch(c.worker, list)
 		c.run(in)
 	}
-	both()
-	if got := testing.AllocsPerRun(100, both); got != 0 {
+	prefetchAndRun()
+	if got := testing.AllocsPerRun(100, prefetchAndRun); got != 0 {
 		t.Errorf("prefetching for two clients allocates %v times", got)
 	}
 }
@@ -175,8 +176,8 @@ func openAccess() admission.Access {
 func BenchmarkUsers(b *testing.B) {
 	for _, rules := range []string{"on", "-@dangerous", "-@dangerous resetkeys ~other:* ~app:*"} {
 		b.Run(rules, func(b *testing.B) {
-			c, in := newClient(b), []byte(strings.Repeat(encode("GET app:1"), 16))
-			restrict(b, c, rules)
+			c, in := newClient(b), []byte(strings.Repeat(encodeLine("GET app:1"), 16))
+			applyACLRules(b, c, rules)
 			for b.Loop() {
 				c.run(in)
 			}
@@ -184,9 +185,9 @@ func BenchmarkUsers(b *testing.B) {
 	}
 }
 
-func TestRulesDoNotAllocate(t *testing.T) {
-	c, in := newClient(t), []byte(encode("SET app:1 v")+encode("MGET app:1 app:2"))
-	restrict(t, c, "-@dangerous resetkeys ~a-pattern-of-more-than-thirty-two-bytes:* ~app:*")
+func TestACLRulesDoNotAllocate(t *testing.T) {
+	c, in := newClient(t), []byte(encodeLine("SET app:1 v")+encodeLine("MGET app:1 app:2"))
+	applyACLRules(t, c, "-@dangerous resetkeys ~a-pattern-of-more-than-thirty-two-bytes:* ~app:*")
 	if out := string(c.run(in)); !strings.HasPrefix(out, "+OK\r\n*2") {
 		t.Fatal(out)
 	}
@@ -195,8 +196,8 @@ func TestRulesDoNotAllocate(t *testing.T) {
 	}
 }
 
-// restrict applies rules to the default user.
-func restrict(t testing.TB, c *client, rules string) {
+// applyACLRules applies ACL rules to the default user.
+func applyACLRules(t testing.TB, c *client, rules string) {
 	l := *c.server.Admission.Limits()
 	d := l.Users.Draft(acl.RuleContext{Table: c.server.Table})
 	if err := d.Set(acl.DefaultName, strings.Fields(rules)); err != nil {

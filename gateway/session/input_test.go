@@ -41,18 +41,18 @@ func largeCommands(key func(i int) string, i int) (commands [][]string, replies 
 	return commands, replies
 }
 
-// Large arguments are stored intact by every command that keeps them, regardless of how the input is split and of which
-// node holds the key.
+// Every command that stores a large argument stores it intact, however the input is split and whichever node holds the
+// key.
 func TestLargeArgs(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
 		c := tc.dial(0)
 		r := rand.New(rand.NewPCG(3, 4))
 		for i := range 4 {
-			commands, replies := largeCommands(func(i int) string { return keyAt(i%2, i) }, i)
+			commands, replies := largeCommands(func(i int) string { return keyInShard(i%2, i) }, i)
 			var in []byte
-			for _, w := range commands {
-				in = append(in, encodeCommand(w...)...)
+			for _, args := range commands {
+				in = append(in, encodeCommand(args...)...)
 			}
 			go func() {
 				for len(in) > 0 {
@@ -77,12 +77,12 @@ func TestLargeArgs(t *testing.T) {
 	})
 }
 
-// A partially received large argument counts only the bytes received so far, which are released when the client
+// Only the received bytes of a partial argument count toward PartialArgBytes. They are released when the client
 // disconnects.
 func TestPartialLargeArg(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 1, portable)
-		arriving := &tc.nodes[0].Server.Stats.PartialArgBytes
+		partialBytes := &tc.nodes[0].Server.Stats.PartialArgBytes
 		const announced, sent = 500_000_000, 100_000
 		var clients []*rawClient
 		for i := range 40 {
@@ -92,13 +92,15 @@ func TestPartialLargeArg(t *testing.T) {
 			c.read()
 			clients = append(clients, c)
 		}
-		tc.await("all partial arguments to arrive", func() bool { return arriving.Load() == int64(sent*len(clients)) })
+		tc.await("all partial arguments to arrive", func() bool {
+			return partialBytes.Load() == int64(sent*len(clients))
+		})
 		other := tc.dial(0)
 		other.expect("SET key value", "+OK", "GET key", "$value")
 		for _, c := range clients {
 			c.Close()
 		}
-		tc.await("the partial arguments to be released", func() bool { return arriving.Load() == 0 })
+		tc.await("the partial arguments to be released", func() bool { return partialBytes.Load() == 0 })
 		other.expect("GET key", "$value")
 	})
 }

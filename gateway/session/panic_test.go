@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	internal   = "-" + string(reply.ErrInternal)
-	rolledBack = "-" + string(saga.ErrRolledBack)
+	internalErrorReply = "-" + string(reply.ErrInternal)
+	rolledBackReply    = "-" + string(saga.ErrRolledBack)
 )
 
 // panicOnExpiry makes a shard panic when one of its keys expires.
 type panicOnExpiry struct{}
 
-func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
+func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 
 // armPanic arranges for the next access to a key on node i to panic.
 func (tc *testCluster) armPanic(i int, key string) {
@@ -33,24 +33,25 @@ func (tc *testCluster) armPanic(i int, key string) {
 	tc.nodes[i].Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
 		e.KS.ActiveExpiryOff, e.KS.Events = true, panicOnExpiry{}
 	})
-	tc.settle(i, index)
+	tc.syncShard(i, index)
 	tc.dial(i).expect("SET "+key+" x PX 1", "+OK")
 	time.Sleep(5 * time.Millisecond)
 }
 
-// A posted command that panics on its shard gets an error reply, whether the shard is local or remote.
+// A command that is queued in a busy shard's mailbox and then panics gets an error reply, whether the shard is local or
+// remote.
 func TestPanicOfPostedCommand(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
 		for _, node := range []int{0, 1} {
-			c, bad, good := tc.dial(0), keyAt(node, 1), keyAt(node, 2)
+			c, bad, good := tc.dial(0), keyInShard(node, 1), keyInShard(node, 2)
 			tc.armPanic(node, bad)
-			tc.withLockedShard(node, node, func(waiting func(int)) {
+			tc.withLockedShard(node, node, func(awaitQueued func(int)) {
 				c.send(slices.Concat(encodeCommand("GET", bad), encodeCommand("SET", good, "1"),
 					encodeCommand("GET", good), encodeCommand("PING")))
-				waiting(1)
+				awaitQueued(1)
 			})
-			for _, want := range []string{internal, "+OK", "$1", "+PONG"} {
+			for _, want := range []string{internalErrorReply, "+OK", "$1", "+PONG"} {
 				if got := c.read(); got != want {
 					t.Errorf("shard on node %d: got %q, want %q", node+1, got, want)
 				}
@@ -59,16 +60,16 @@ func TestPanicOfPostedCommand(t *testing.T) {
 	})
 }
 
-// addPanickingSaga gives a node a multi-key command, STUMBLE, whose program panics.
+// addPanickingSaga gives a node a multi-key command, CRASHME, whose program panics.
 func addPanickingSaga(cfg *server.Config) {
 	spec := command.Spec{
-		Name: "stumble", Group: command.GroupGeneric, Arity: -2, Keys: []command.KeySpec{
+		Name: "crashme", Group: command.GroupGeneric, Arity: -2, Keys: []command.KeySpec{
 			{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 		}, Route: command.RouteSaga,
 	}
 	cfg.Test.Programs = append(cfg.Test.Programs, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.Out.Array(7)
-		panic("stumbled")
+		panic("injected panic")
 	}})
 }
 
@@ -76,47 +77,50 @@ func addPanickingSaga(cfg *server.Config) {
 func TestPanicWithRepliesPending(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable, addPanickingSaga)
-		c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
-		tc.withLockedShard(1, 1, func(waiting func(int)) {
+		c, remoteKey, localKey := tc.dial(0), keyInShard(1, 1), keyInShard(0, 1)
+		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
 			c.send(slices.Concat(
 				encodeCommand("SET", remoteKey, "1"), encodeCommand("SET", localKey, "2"),
-				encodeCommand("STUMBLE", keyAt(2, 1)), encodeCommand("GET", localKey),
-				encodeCommand("STUMBLE", keyAt(0, 5), keyAt(2, 1)), encodeCommand("GET", remoteKey),
+				encodeCommand("CRASHME", keyInShard(2, 1)), encodeCommand("GET", localKey),
+				encodeCommand("CRASHME", keyInShard(0, 5), keyInShard(2, 1)), encodeCommand("GET", remoteKey),
 				encodeCommand("PING"),
 			))
-			waiting(1)
+			awaitQueued(1)
 			time.Sleep(10 * time.Millisecond)
 		})
-		for i, want := range []string{"+OK", "+OK", rolledBack, "$2", rolledBack, "$1", "+PONG"} {
+		for i, want := range []string{"+OK", "+OK", rolledBackReply, "$2", rolledBackReply, "$1", "+PONG"} {
 			if got := c.read(); got != want {
 				t.Errorf("reply %d is %q, want %q", i, got, want)
 			}
 		}
-		c.expect("STUMBLE "+localKey, rolledBack, "GET "+localKey, "$2")
+		c.expect("CRASHME "+localKey, rolledBackReply, "GET "+localKey, "$2")
 	})
 }
 
 // panickingSagas is a session.Sagas that panics when an event loop tries to coordinate a saga.
 type panickingSagas struct{ session.Sagas }
 
-func (panickingSagas) Drive(coordinator.Driver, uint64, *saga.Call, func(func())) { panic("stumbled") }
-func (panickingSagas) NewBatcher() *coordinator.Batcher                           { panic("stumbled") }
+func (panickingSagas) Drive(coordinator.Driver, uint64, *saga.Call, func(func())) {
+	panic("injected panic")
+}
+func (panickingSagas) NewBatcher() *coordinator.Batcher { panic("injected panic") }
 
-// If a command panics after it may have been sent elsewhere, the connection is closed and no reply is sent out of
-// order.
+// If a command panics after it may have been dispatched to another shard or node, the connection is closed, and no
+// reply is sent out of order.
 func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable, func(cfg *server.Config) {
 			cfg.Test.WrapSagas = func(sagas session.Sagas) session.Sagas { return panickingSagas{sagas} }
 		})
 		for _, busy := range []bool{true, false} {
-			c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
-			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)),
+			c, remoteKey, localKey := tc.dial(0), keyInShard(1, 1), keyInShard(0, 1)
+			in := slices.Concat(encodeCommand("GET", localKey),
+				encodeCommand("MGET", keyInShard(3, 1), keyInShard(2, 1)),
 				encodeCommand("PING"))
 			if busy {
 				in = append(encodeCommand("SET", remoteKey, "1"), in...)
 			}
-			tc.withLockedShard(1, 1, func(waiting func(int)) {
+			tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
 				c.send(in)
 				if b, err := io.ReadAll(c.in); len(b) > 0 && string(b) != "$-1\r\n" {
 					t.Errorf("unexpected output %q (error: %v)", b, err)

@@ -16,7 +16,7 @@ func BenchmarkPipeline(b *testing.B) {
 	for _, keys := range []int{1_000, 10_000, 50_000, 1_000_000} {
 		c := newClient(b)
 		for i := range keys {
-			c.run([]byte(encode(fmt.Sprintf("SET key:%012d %s", i, value))))
+			c.run([]byte(encodeLine(fmt.Sprintf("SET key:%012d %s", i, value))))
 		}
 		c.tick() // updates the node's key count
 		for name, form := range map[string]string{"GET": "GET key:%012d", "SET": "SET key:%012d " + value} {
@@ -25,7 +25,7 @@ func BenchmarkPipeline(b *testing.B) {
 				inputs := make([][]byte, 1<<12)
 				for i := range inputs {
 					for range length {
-						inputs[i] = append(inputs[i], encode(fmt.Sprintf(form, rnd.IntN(keys)))...)
+						inputs[i] = append(inputs[i], encodeLine(fmt.Sprintf(form, rnd.IntN(keys)))...)
 					}
 				}
 				b.ReportAllocs()

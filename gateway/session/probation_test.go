@@ -8,29 +8,29 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Cheap reads that were in flight on a failed node are served by the promoted replica. Expensive ones are not retried,
-// because they may have caused the failure.
+// Cheap reads that were in flight on a failed node are retried on the promoted replica. Expensive reads are not
+// retried, because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
-	tc.change(func(topo *topology.Topology) {
+	tc.changeTopology(func(topo *topology.Topology) {
 		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})
 	for i := range tc.nodes {
 		tc.applyTopology(i)
 	}
-	lost, localKey := keyAt(1, 1), keyAt(0, 1)
-	hmget := encodeCommand(slices.Concat([]string{"HMGET", lost}, slices.Repeat([]string{""}, 250_000))...)
+	failedNodeKey, localKey := keyInShard(1, 1), keyInShard(0, 1)
+	hmget := encodeCommand(slices.Concat([]string{"HMGET", failedNodeKey}, slices.Repeat([]string{""}, 250_000))...)
 	refused := "-" + string(reply.ErrNotRetried)
 	cases := []struct {
 		name    string
 		request []byte
 		want    []string
 	}{
-		{"cheap read", encodeCommand("LRANGE", lost, "0", "-1"), []string{"*[]"}},
+		{"cheap read", encodeCommand("LRANGE", failedNodeKey, "0", "-1"), []string{"*[]"}},
 		{"expensive read", hmget, []string{refused}},
 		{"expensive saga", slices.Concat(encodeCommand("MULTI"), hmget, encodeCommand("EXEC")),
 			[]string{"+OK", "+QUEUED", refused}},
-		{"cheap saga", encodeCommand("MGET", lost, localKey), []string{"*[nil nil]"}},
+		{"cheap saga", encodeCommand("MGET", failedNodeKey, localKey), []string{"*[nil nil]"}},
 	}
 	var clients []*rawClient
 	stopped := make(chan struct{})
@@ -44,9 +44,9 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 		go func() { defer close(stopped); tc.stop(1) }()
 		tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 	})
-	// Fail over without waiting for the node to stop, which can take longer than the gateway retries the requests.
+	// Fail over without waiting for the node to stop, because stopping can outlast the gateway's retry period.
 	defer func() { <-stopped }()
-	tc.change(func(topo *topology.Topology) {
+	tc.changeTopology(func(topo *topology.Topology) {
 		topo.Members[1].State, topo.Members[1].InSync, topo.Members[1].IncarnationID =
 			topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
 		for i := range topo.Assignments {

@@ -49,7 +49,7 @@ func FuzzParseQuery(f *testing.F) {
 	})
 }
 
-// A query completes exactly once, as soon as all nodes have responded or one response is sufficient.
+// A query completes exactly once: when all nodes have responded, or as soon as one response is sufficient.
 func TestPendingQueryCompletesOnce(t *testing.T) {
 	intReply := func(n int64) []byte {
 		w := reply.Writer{}

@@ -13,10 +13,10 @@ import (
 
 // lossyProxy forwards the peer connections of one node, and can drop a response on its way back.
 type lossyProxy struct {
-	// If lose is set, the next response that contains that string is dropped and its connection is closed.
-	lose atomic.Pointer[string]
-	// If stall is set, the next request that contains that string is delivered, but nothing further on its connection
-	// is.
+	// If dropResponse is set, the next response that contains that string is dropped and its connection is closed.
+	dropResponse atomic.Pointer[string]
+	// If stall is set, the next request that contains that string is delivered, and all later traffic on its connection
+	// is discarded.
 	stall atomic.Pointer[string]
 	// While partitioned is true, every connection is closed as soon as it carries a request.
 	partitioned atomic.Bool
@@ -25,10 +25,12 @@ type lossyProxy struct {
 // newProxiedCluster starts n nodes, each behind a proxy.
 func newProxiedCluster(t testing.TB, n int) (*testCluster, []lossyProxy) {
 	proxies := make([]lossyProxy, n)
-	return newTestClusterBehind(t, n, false, func(node, port int) int { return proxies[node].listen(t, port) }), proxies
+	return newTestClusterWithPorts(t, n, false, func(node, port int) int {
+		return proxies[node].listen(t, port)
+	}), proxies
 }
 
-// triggered reports whether b contains the trigger's string, and clears the trigger if so.
+// triggered reports whether b contains the string stored in trigger. If it does, the trigger is cleared.
 func triggered(trigger *atomic.Pointer[string], b []byte) bool {
 	text := trigger.Load()
 	return text != nil && bytes.Contains(b, []byte(*text)) && trigger.CompareAndSwap(text, nil)
@@ -70,13 +72,13 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 			}
 			if !stalled.Load() {
 				stalled.Store(triggered(&p.stall, buf[:n]))
-				_, _ = server.Write(buf[:n]) // The other direction detects a failure.
+				_, _ = server.Write(buf[:n]) // the response loop below detects any failure
 			}
 		}
 	}()
 	for buf := make([]byte, 64<<10); ; {
 		n, err := server.Read(buf)
-		if err != nil || triggered(&p.lose, buf[:n]) {
+		if err != nil || triggered(&p.dropResponse, buf[:n]) {
 			return
 		}
 		if !stalled.Load() {
@@ -85,21 +87,23 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 	}
 }
 
-// A command whose response is lost is resent only if its spec proves that it cannot write. Any other command gets an
-// UNKNOWN error, whether or not the gateway has retained the request, which it does only when replication is on.
+// A command whose response is lost is resent only if its spec guarantees that it cannot write. Any other command gets
+// an UNKNOWN error. The test covers two replication factors, because the gateway retains requests for resending only
+// when replication is on.
 func TestOnlyReadsAreResent(t *testing.T) {
 	t.Parallel()
 	for _, replicationFactor := range []int{1, 2} {
 		tc, proxies := newProxiedCluster(t, 2)
 		proxy := &proxies[1]
-		tc.change(func(topo *topology.Topology) { topo.ReplicationFactor = replicationFactor })
+		tc.changeTopology(func(topo *topology.Topology) { topo.ReplicationFactor = replicationFactor })
 		tc.applyTopology(0)
-		key, primary, gateway := keyAt(1, 1), tc.dial(1), tc.dial(0)
+		key, primary, gateway := keyInShard(1, 1), tc.dial(1), tc.dial(0)
 		const script = "redis.call('INCR', KEYS[1]) return 'lost response'"
 		sha := strings.TrimPrefix(primary.do("SCRIPT", "LOAD", script), "$")
 
-		// withLostResponse returns the reply to a command whose first response from the primary was dropped. It tries
-		// again if the command was not delegated, which happens when the primary's shard is busy.
+		// withLostResponse runs a command, drops the primary's first response, and returns the reply that the client
+		// receives. It retries if no response was dropped, which happens when the primary's shard is too busy to run
+		// the whole script.
 		withLostResponse := func(args ...string) (got string) {
 			marker := "lost response"
 			tc.await("a lost response", func() bool {
@@ -107,9 +111,9 @@ func TestOnlyReadsAreResent(t *testing.T) {
 				if gateway.do("GET", key) != "$0" {
 					return false
 				}
-				proxy.lose.Store(&marker)
+				proxy.dropResponse.Store(&marker)
 				got = gateway.do(args...)
-				return proxy.lose.Swap(nil) == nil
+				return proxy.dropResponse.Swap(nil) == nil
 			})
 			return got
 		}

@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Clients pipeline WATCH, so a failed WATCH must make the next EXEC fail too.
+// Clients often pipeline WATCH without checking its reply, so a failed WATCH must make the next EXEC fail too.
 func TestFailedWatchFailsExec(t *testing.T) {
 	t.Parallel()
 	tc := newTestCluster(t, 2, false)
-	local, remote, c := keyAt(0, 1), keyAt(1, 1), tc.dial(0)
+	local, remote, c := keyInShard(0, 1), keyInShard(1, 1), tc.dial(0)
 	expectPrefix := func(want string, args ...string) {
 		t.Helper()
 		if got := c.do(args...); !strings.HasPrefix(got, want) {
@@ -49,7 +49,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 	expectExec("*[+OK]")
 }
 
-// A command that needs every node fails if one does not respond, instead of returning a partial result.
+// A command that needs every node must fail if a node does not respond. It must not return a partial result.
 func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
 	t.Parallel()
 	tc, proxies := newProxiedCluster(t, 2)

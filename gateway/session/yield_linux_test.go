@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// yieldRecorder records the server's mayYield result at the end of each iteration.
+// yieldRecorder wraps a server and records the latest result of EndIteration, which reports whether the event loop may
+// yield.
 type yieldRecorder struct {
 	*session.Server
 	mayYield atomic.Bool
@@ -51,7 +52,7 @@ func TestMayYield(t *testing.T) {
 			t.Fatal(err)
 		}
 		tc.await("the shard's mailbox lock", h.TryLock)
-		if _, err := c.Write([]byte(encode("SET k v"))); err != nil {
+		if _, err := c.Write([]byte(encodeLine("SET k v"))); err != nil {
 			t.Fatal(err)
 		}
 		tc.await("the loop to stop yielding", func() bool { return h.QueueLen() > 0 && !recorder.mayYield.Load() })

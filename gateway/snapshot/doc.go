@@ -4,12 +4,13 @@
 // A snapshot holds the keys and the function libraries at a single point in time, called the cut. It is taken while the
 // cluster is online, in three steps:
 //
-//  1. Every primary scans its shards (see source). The node that takes the snapshot collects the resulting operations
-//     in a temporary file. A scan that has visited all keys continues with the changes to them.
+//  1. Every primary scans its shards (see source) and encodes their contents as a stream of operations. After visiting
+//     all keys, a scan keeps reporting changes to them. The node that takes the snapshot collects the operations in a
+//     temporary file.
 //  2. One transaction locks all keys of all shards, so that no other transaction is half applied, and ends the scans.
 //     This is the cut. Clients wait for about two round trips.
 //  3. One shard at a time is rebuilt in memory from its operations and written as RDB.
 //
-// The last node of a cluster has sealed its shards when it shuts down. They cannot change, so steps 1 and 2 are
-// unnecessary and the shards are read in place (see Service.Sealed).
+// When the last node of a cluster shuts down, it seals its shards. Sealed shards cannot change, so steps 1 and 2 are
+// skipped and the shards are read in place (see Service.Sealed).
 package snapshot

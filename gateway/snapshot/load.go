@@ -20,44 +20,44 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Load reads the RDB file into one keyspace per entry of epochs, and reports whether a file was loaded. epochs is nil
-// if other nodes turn out to hold the shards; anything loaded earlier is then discarded.
+// Load reads the RDB file into one keyspace per entry of epochs, and reports whether a file was loaded. The caller
+// passes nil epochs if it finds that other nodes hold the shards. Load then discards anything that it loaded earlier.
 func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string)) (loaded bool, err error) {
 	switch {
 	case epochs == nil && sv.content != nil:
 		sv.content.Close()
 		sv.content, sv.functions, sv.ancestors = nil, nil, nil
 		return false, nil
-	case epochs == nil || sv.content != nil || sv.file == nil || !sv.o.Storage.Empty():
+	case epochs == nil || sv.content != nil || sv.file == nil || !sv.opts.Storage.Empty():
 		return sv.content != nil, nil
-	case !sv.o.Load:
+	case !sv.opts.Load:
 		if sv.file.Exists() {
-			sv.o.Notices.Printf(`%s was not loaded, because the node was started with --save "".`, sv.file.Path())
+			sv.opts.Notices.Printf(`%s was not loaded, because the node was started with --save "".`, sv.file.Path())
 		}
 		return false, nil
-	case !sv.o.Storage.Durable():
-		if err := lifecycle.CheckNoLog(sv.o.Dir); err != nil {
+	case !sv.opts.Storage.Durable():
+		if err := lifecycle.CheckNoLog(sv.opts.Dir); err != nil {
 			return false, err
 		}
 	}
 	for _, setting := range []string{"appenddirname", "appendfilename"} { // the AOF of Redis 7, and of older versions
-		log := sv.o.Settings.Value(setting)
-		if _, err := os.Stat(filepath.Join(sv.o.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
+		aofName := sv.opts.Settings.Value(setting)
+		if _, err := os.Stat(filepath.Join(sv.opts.Dir, aofName)); !errors.Is(err, fs.ErrNotExist) {
 			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. "+
 				"Nothing was changed. Start in another directory or with another --dir, "+
 				"then load it with `troupe import %s`",
-				sv.o.Dir, log, sv.o.Name, suggest.Quote(filepath.Join(sv.o.Dir, log)))
+				sv.opts.Dir, aofName, sv.opts.Name, suggest.Quote(filepath.Join(sv.opts.Dir, aofName)))
 		}
 	}
 	began := time.Now()
 	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Env.Config.Load(), func(read, total int64) {
 		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
-		progress(fmt.Sprintf("loading %s, %d%%", sv.o.Name, 100*read/max(total, 1)))
+		progress(fmt.Sprintf("loading %s, %d%%", sv.opts.Name, 100*read/max(total, 1)))
 	})
 	if err == nil {
 		sv.ancestors = sv.content.Lineage
 		if modules := sv.content.SkippedModules; len(modules) > 0 {
-			cmp.Or(sv.o.Logger, slog.Default()).Warn("skipped auxiliary module data in the snapshot file",
+			cmp.Or(sv.opts.Logger, slog.Default()).Warn("skipped auxiliary module data in the snapshot file",
 				"modules", modules)
 		}
 		err = sv.readFunctions()
@@ -67,27 +67,27 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 		return false, nil
 	case err != nil && ctx.Err() == nil:
 		return false, errCannotLoad(sv.file.Path(), err)
-	case err != nil || !sv.o.Storage.Durable():
+	case err != nil || !sv.opts.Storage.Durable():
 		return err == nil, err
 	}
-	return true, sv.o.Storage.ImportShards(sv.TakeKeyspaces(), epochs)
+	return true, sv.opts.Storage.ImportShards(sv.TakeKeyspaces(), epochs)
 }
 
-// errCannotLoad returns the startup error for an unusable RDB file, including the operator's options.
+// errCannotLoad returns the startup error for an unusable RDB file, with advice for the operator.
 func errCannotLoad(path string, cause error) error {
 	return fmt.Errorf(`cannot load %s (%s). The file was not changed. `+
 		`Start in another directory, or with --save "" to disable loading and saving it`,
 		path, strings.TrimPrefix(cause.Error(), "rdb: "))
 }
 
-// TakeKeyspaces returns the loaded keyspaces, one per shard, and passes their ownership to the caller. It returns nil
-// if nothing was loaded.
+// TakeKeyspaces returns the loaded keyspaces, one per shard, which the caller then owns. It returns nil if nothing was
+// loaded.
 func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
 	if sv.content == nil {
 		return nil
 	}
 	data := sv.content.Shards
-	sv.o.Notices.Printf("Loaded %s from %s.",
+	sv.opts.Notices.Printf("Loaded %s from %s.",
 		notice.Count(int64(sv.content.Keys), "key"), filepath.Base(sv.file.Path()))
 	sv.loadedKeys, sv.expiredKeys, sv.content = sv.content.Keys, sv.content.Expired, nil
 	return data
@@ -97,7 +97,7 @@ func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
 // stored.
 func (sv *Saver) readFunctions() (err error) {
 	sv.functions, err = sv.env.Scripts.ReadLibraries(sv.content.Libraries)
-	if err == nil && sv.o.Clustered && !functions.Fit(sv.functions) {
+	if err == nil && sv.opts.Clustered && !functions.Fit(sv.functions) {
 		err = fmt.Errorf("its function libraries exceed %d KiB", catalog.MaxLibraryBytes>>10)
 	}
 	if err != nil {
@@ -108,8 +108,8 @@ func (sv *Saver) readFunctions() (err error) {
 }
 
 // PublishFunctions installs the libraries from the loaded RDB file, if any, for the whole cluster. If the node has an
-// on-disk log and the catalog already holds libraries, those are newer and are kept. store is nil if the node is not in
-// a cluster.
+// on-disk log and the catalog already holds libraries, the catalog's libraries are newer and are kept. store is nil if
+// the node is not in a cluster.
 func (sv *Saver) PublishFunctions(ctx context.Context, store *functions.Store) error {
 	scripts := sv.env.Scripts
 	if sv.functions == nil {
@@ -119,7 +119,7 @@ func (sv *Saver) PublishFunctions(ctx context.Context, store *functions.Store) e
 		store.Refresh()
 	}
 	switch prev := scripts.Functions(); {
-	case prev.Len()+sv.functions.Len() == 0, prev.Version > 0 && sv.o.Storage.Durable():
+	case prev.Len()+sv.functions.Len() == 0, prev.Version > 0 && sv.opts.Storage.Durable():
 	case store == nil:
 		scripts.SetFunctions(prev.Version+1, sv.functions)
 	default:

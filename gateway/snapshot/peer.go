@@ -11,18 +11,19 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// topic is the peer topic for requests to sources. A message is a request byte followed by the name of a snapshot. A
-// response is a chunk: one of the chunk kinds below, followed by its content.
+// topic is the peer topic for requests to a node's snapshot source. A request is a request byte followed by the
+// snapshot's name. A response is sent in chunks, each starting with one of the chunk kinds below.
 const topic peer.Topic = 'X'
 
 type request byte
 
 const (
 	reqSnapshot request = iota // start scanning the node's shards
-	reqStream                  // the same, and also start the change feed at the cut
-	// Returns 1 if all scans have visited every key, else 0, followed by their next operations; see appendOps.
+	reqStream                  // start scanning, and also start the change feed at the cut
+	// reqCopy returns a byte that is 1 if all scans have visited every key, followed by the scans' next operations; see
+	// appendOps.
 	reqCopy
-	reqCutState // returns the state at the cut other than the keys; see source.appendCutState
+	reqCutState // returns the change counters and function libraries at the cut; see source.appendCutState
 	reqFeed     // returns the feed entries since the previous request
 	reqMore     // returns the next chunk of the previous response
 	reqEnd
@@ -70,8 +71,8 @@ func (svc *Service) handleRequest(req request, name string) []byte {
 	return s.handleRequest(req)
 }
 
-// Sources is a handle to the source on each node that takes part in one snapshot, and in the change feeds that may
-// follow it.
+// Sources controls the sources of one snapshot, one per participating node. It also reads the change feeds that may
+// follow the snapshot.
 type Sources struct {
 	svc   *Service
 	name  string
@@ -119,8 +120,8 @@ func (s *Sources) requestOne(
 
 var errFenced = errors.New("this node has lost quorum")
 
-// checkUnmoved returns an error if any shard may have changed its primary. The former primary may not know about the
-// change.
+// checkUnmoved returns an error if any shard's primary may have changed. The check is needed because a former primary
+// may not know about the change.
 func (s *Sources) checkUnmoved() error {
 	if s.svc.srv.Lease.Fenced() {
 		return errFenced
@@ -135,11 +136,11 @@ func (s *Sources) checkUnmoved() error {
 	return nil
 }
 
-// Nodes returns the number of nodes that take part.
+// Nodes returns the number of participating nodes.
 func (s *Sources) Nodes() int { return len(s.nodes) }
 
-// Feeds returns the entries that each node's change feed has gained since the last call, or since the cut. It fails if
-// a shard has moved or a node does not respond.
+// Feeds returns each node's new change feed entries since the last call, or since the cut on the first call. It fails
+// if a shard has moved or a node does not respond.
 func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.requestAll(ctx, reqFeed) }
 
 // Close closes the sources. A source that does not receive the request closes itself after sourceIdleTimeout.

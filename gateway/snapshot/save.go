@@ -56,14 +56,15 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	}
 	switch {
 	case ctx.Err() != nil: // the save was cancelled
-	case errors.As(err, new(UnavailableError)): // unavailable shards must not block writes to the other shards
+	case errors.As(err, new(UnavailableError)):
+		// Do not publish this failure, because it would also block writes to the available shards.
 	default:
 		sv.publish(ctx, config.LastSave, last.String())
 	}
 	sv.saveMu.Lock()
 	defer sv.saveMu.Unlock()
 	if err != nil && ctx.Err() == nil && reason != sv.lastError {
-		sv.o.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
+		sv.opts.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
 	}
 	if sv.running, sv.lastAttempt, sv.lastError = nil, time.Now(), reason; err == nil {
 		sv.lastDuration = time.Since(job.began)
@@ -113,7 +114,7 @@ func (sv *Saver) save(ctx context.Context) (saved config.SaveRecord, err error) 
 	if n := sv.unavailableShards(); n > 0 {
 		return saved, UnavailableError{Cause: fmt.Errorf("%s unavailable", notice.CountIs(int64(n), "shard"))}
 	}
-	snap, err := sv.o.Snapshots.Take(ctx)
+	snap, err := sv.opts.Snapshots.Take(ctx)
 	if err != nil {
 		return saved, err
 	}
@@ -121,7 +122,7 @@ func (sv *Saver) save(ctx context.Context) (saved config.SaveRecord, err error) 
 	saved = config.SaveRecord{
 		At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: sv.sequence(snap),
 	}
-	throttle := dump.Throttle{CommandCount: sv.o.CommandCount}
+	throttle := dump.Throttle{CommandCount: sv.opts.CommandCount}
 	_, err = sv.write(ctx, snap, saved.Sequence, true, func(keys int) {
 		sv.keysWritten.Store(int64(keys))
 		throttle.Pause()
@@ -134,8 +135,8 @@ func (sv *Saver) sequence(snap *Snapshot) int64 {
 	return max(snap.Time.UnixMilli(), sv.settings.Load().Last.Sequence+1)
 }
 
-// write saves a snapshot, and returns the number of keys written. A snapshot that does not cover the whole cluster does
-// not supersede any other snapshot, so it never replaces a file that contains data.
+// write saves a snapshot and returns the number of keys written. complete is false if the snapshot does not cover the
+// whole cluster. Such a snapshot supersedes no other snapshot, so it never replaces a file that contains data.
 func (sv *Saver) write(
 	ctx context.Context, snap *Snapshot, sequence int64, complete bool, progress func(keys int),
 ) (keys int, err error) {
@@ -150,13 +151,13 @@ func (sv *Saver) write(
 	}
 	recorded := slices.Clone(current)
 	recorded[len(recorded)-1].Sequence = sequence
-	before := sv.file.Path()
+	prevPath := sv.file.Path()
 	preserved, err := sv.file.Write(ctx, current, func(out io.Writer) (err error) {
 		keys, err = snap.WriteRDB(ctx, out, WriteOptions{Lineage: recorded, Progress: progress})
 		return err
 	})
-	if path := sv.file.Path(); preserved != "" && path != before {
-		sv.o.Notices.Printf("%s was not overwritten, because it holds data that this cluster does not have. "+
+	if path := sv.file.Path(); preserved != "" && path != prevPath {
+		sv.opts.Notices.Printf("%s was not overwritten, because it holds data that this cluster does not have. "+
 			"The keys are in %s.",
 			preserved, filepath.Base(path))
 	}
@@ -177,7 +178,7 @@ func (sv *Saver) Status() SaveStatus {
 	st := SaveStatus{
 		Changes: last.Changes, Failed: last.Failed, Loaded: sv.loadedKeys, Expired: sv.expiredKeys,
 		Done: sv.keysWritten.Load(),
-		Log:  sv.o.Storage.Status(),
+		Log:  sv.opts.Storage.Status(),
 	}
 	if files := sv.unloaded.Load(); files != nil && len(*files) > 0 {
 		st.Unloaded = &stats.SnapshotFile{Path: (*files)[0].Path, Modified: (*files)[0].Modified.UnixMilli()}
@@ -198,7 +199,7 @@ func (sv *Saver) Status() SaveStatus {
 
 // Rewrite starts compacting the node's on-disk log. It returns false if a compaction is already in progress.
 func (sv *Saver) Rewrite() bool {
-	return sv.o.Storage.StartCheckpoint(sv.env.Shards, sv.o.CommandCount)
+	return sv.opts.Storage.StartCheckpoint(sv.env.Shards, sv.opts.CommandCount)
 }
 
 // saveRetryDelay is how long save points are suspended after a failed save.
@@ -222,8 +223,8 @@ func (sv *Saver) Tick(now time.Time) {
 // for save points.
 func (sv *Saver) saveDue(now time.Time) bool {
 	settings, topo := sv.settings.Load(), sv.env.Topology.Load()
-	lower := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < topo.Self }
-	if sv.srv.Lease.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lower) {
+	lowerNumbered := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < topo.Self }
+	if sv.srv.Lease.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lowerNumbered) {
 		return false
 	}
 	sv.saveMu.Lock()
@@ -233,26 +234,26 @@ func (sv *Saver) saveDue(now time.Time) bool {
 	if settings.Last.At != 0 {
 		since = time.Unix(settings.Last.At, 0)
 	}
-	needed := uint64(math.MaxUint64)
+	minChanges := uint64(math.MaxUint64)
 	for _, p := range settings.Points {
 		if now.Sub(since) > time.Duration(p.Seconds)*time.Second {
-			needed = min(needed, uint64(max(p.Changes, 1)))
+			minChanges = min(minChanges, uint64(max(p.Changes, 1)))
 		}
 	}
-	if blocked || needed == math.MaxUint64 {
+	if blocked || minChanges == math.MaxUint64 {
 		return false
 	}
 	changes := sv.localChanges() + sv.peerChanges() + sv.env.Scripts.Functions().Version
-	return changesSince(changes, settings.Last.Changes) >= needed
+	return changesSince(changes, settings.Last.Changes) >= minChanges
 }
 
-// changesSince returns the number of changes since a save, given the change counter now and at the time of the save.
-// The counter starts over when shards are loaded from disk.
-func changesSince(now, saved uint64) uint64 {
-	if now < saved {
-		return now
+// changesSince returns the number of changes since a save, given the current change counter and its value at that save.
+// The counter restarts from zero when shards are loaded from disk.
+func changesSince(current, saved uint64) uint64 {
+	if current < saved {
+		return current
 	}
-	return now - saved
+	return current - saved
 }
 
 // publishTimeout is how long publish waits for the catalog.
@@ -270,10 +271,10 @@ func (sv *Saver) publishTo(ctx context.Context, catalog control.ClusterSettings,
 		ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 		defer cancel()
 		if err := catalog.SetSettings(ctx, pairs...); err != nil {
-			sv.o.Logger.Warn("cannot publish save status to the cluster", "file", sv.Path(), "error", err)
+			sv.opts.Logger.Warn("cannot publish save status to the cluster", "file", sv.Path(), "error", err)
 		}
 	}
-	if err := sv.o.Settings.Adopt(pairs); err != nil { // other nodes apply them from the catalog
-		sv.o.Logger.Error("cannot apply save status", "error", err)
+	if err := sv.opts.Settings.Adopt(pairs); err != nil { // other nodes apply them from the catalog
+		sv.opts.Logger.Error("cannot apply save status", "error", err)
 	}
 }

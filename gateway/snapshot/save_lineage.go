@@ -16,16 +16,16 @@ import (
 )
 
 // Only the node that bootstraps a cluster loads its snapshot file, but the newest file may be on any node. The cluster
-// therefore records the lineage of its data in the catalog, and every node compares its own files with that. A file
-// that the data does not descend from is reported and never overwritten.
+// therefore records the lineage of its data in the catalog, and every node compares its own files with that lineage. If
+// the cluster's data does not descend from a file, the file is reported and never overwritten.
 
-// lineageSetting returns the name and value of the setting that starts a new run (see dump.Origin) from the data that
-// this node loaded. losses is the result of sumOfLosses at that time.
+// lineageSetting returns a name-value pair that starts a new run (see dump.Origin) from the data that this node loaded.
+// losses is the current result of sumOfLosses.
 func (sv *Saver) lineageSetting(losses int64) []string {
 	return []string{config.SnapshotLineage, fmt.Sprintf("%s/%d/%s", sv.runID, losses, sv.ancestors)}
 }
 
-// BootstrapSettings returns, as name-value pairs, the settings that a cluster needs if this node bootstraps it.
+// BootstrapSettings returns the initial settings for a cluster that this node bootstraps, as name-value pairs.
 func (sv *Saver) BootstrapSettings() []string { return sv.lineageSetting(0) }
 
 // sumOfLosses returns a number that changes whenever a shard loses its data.
@@ -36,8 +36,7 @@ func sumOfLosses(topo *topology.Topology) (sum int64) {
 	return sum
 }
 
-// runName derives the name of a run from a random seed and a number that distinguishes it from other runs with that
-// seed.
+// runName derives the name of a run (see dump.Origin) from a random seed. n distinguishes runs with the same seed.
 func runName(seed string, n int64) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", seed, n))
 	return fmt.Sprintf("%x", sum[:8])
@@ -56,19 +55,19 @@ func (sv *Saver) lineage() dump.Lineage {
 	return dump.ParseLineage(ancestors).Extend(dump.Origin{Run: runName(seed, losses), Sequence: math.MaxInt64})
 }
 
-// CheckFiles looks for snapshot files with data that the cluster has not loaded, and logs each one once. Calls must not
-// overlap.
+// CheckFiles logs a warning, once per file, for snapshot files that hold data that the cluster has not loaded. Calls
+// must not overlap.
 func (sv *Saver) CheckFiles() {
-	if sv.file == nil || !sv.o.Load || sv.settings.Load().Lineage == "" {
+	if sv.file == nil || !sv.opts.Load || sv.settings.Load().Lineage == "" {
 		return
 	}
 	files := sv.file.Unloaded(sv.lineage())
-	before := sv.unloaded.Swap(&files)
+	prev := sv.unloaded.Swap(&files)
 	for _, f := range files {
-		if before != nil && slices.ContainsFunc(*before, func(old dump.Stored) bool { return old.Path == f.Path }) {
+		if prev != nil && slices.ContainsFunc(*prev, func(old dump.Stored) bool { return old.Path == f.Path }) {
 			continue
 		}
-		sv.o.Logger.Warn("snapshot file holds data that the cluster has not loaded; it will not be overwritten",
+		sv.opts.Logger.Warn("snapshot file holds data that the cluster has not loaded; it will not be overwritten",
 			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
 			"action", fmt.Sprintf(
 				"if you need its data, load it with `troupe import %s`; then move it out of the directory",

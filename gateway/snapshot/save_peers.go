@@ -17,8 +17,7 @@ import (
 const topicSave peer.Topic = 'S'
 
 const (
-	// requestChanges asks for the sum of the change counters of a node's shards. The response is a little-endian
-	// uint64.
+	// requestChanges asks for the sum of a node's shard change counters. The response is a little-endian uint64.
 	requestChanges = iota
 	// requestSaveAfterFlush notifies a node that FLUSHALL has run. The node responds once its file no longer holds the
 	// deleted keys.
@@ -53,7 +52,7 @@ func (sv *Saver) unavailableShards() (n int) {
 	topo := sv.env.Topology.Load()
 	for _, a := range topo.Assignments {
 		m := topo.Member(a.Primary)
-		if m == nil || m.State == topology.Down || a.Primary != topo.Self && sv.o.Peers.Suspected(a.Primary) {
+		if m == nil || m.State == topology.Down || a.Primary != topo.Self && sv.opts.Peers.Suspected(a.Primary) {
 			n++
 		}
 	}
@@ -63,11 +62,11 @@ func (sv *Saver) unavailableShards() (n int) {
 // queryPeers sends a request to all peers that are not suspected to be down, and returns their responses. The response
 // is nil for a peer that did not respond in time.
 func (sv *Saver) queryPeers(request byte) [][]byte {
-	others := slices.DeleteFunc(sv.srv.Peers(), sv.o.Peers.Suspected)
-	responses := make([][]byte, len(others))
+	peers := slices.DeleteFunc(sv.srv.Peers(), sv.opts.Peers.Suspected)
+	responses := make([][]byte, len(peers))
 	var wg sync.WaitGroup
-	for i, n := range others {
-		wg.Go(func() { responses[i], _ = peer.QueryAndWait(sv.ctx, sv.o.Peers, n, topicSave, []byte{request}) })
+	for i, n := range peers {
+		wg.Go(func() { responses[i], _ = peer.QueryAndWait(sv.ctx, sv.opts.Peers, n, topicSave, []byte{request}) })
 	}
 	wg.Wait()
 	return responses
@@ -78,7 +77,7 @@ func (sv *Saver) queryPeers(request byte) [][]byte {
 // start after a crash, so every node that has a file replaces it.
 func (sv *Saver) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
 	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
-		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
+		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old keys.
 	}
 	if !sv.HasSavePoints() && len(sv.srv.Peers()) == 0 {
 		return nil
@@ -93,7 +92,7 @@ func (sv *Saver) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
 			responses := sv.queryPeers(requestSaveAfterFlush)
 			unconfirmed := slices.ContainsFunc(responses, func(resp []byte) bool { return resp == nil })
 			if unconfirmed && sv.HasSavePoints() && sv.ctx.Err() == nil {
-				sv.o.Logger.Warn(
+				sv.opts.Logger.Warn(
 					"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys")
 			}
 			localSave.Wait()
@@ -101,20 +100,20 @@ func (sv *Saver) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
 	}
 }
 
-// saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. A failure
-// is logged and reported like that of any other save.
+// saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. Failures
+// are logged and reported as for any other save.
 func (sv *Saver) saveAfterFlush() {
-	begun := sv.flushSaves.Load()
+	savesBefore := sv.flushSaves.Load()
 	sv.flushMu.Lock()
 	defer sv.flushMu.Unlock()
-	// Skip the save if another one started and finished while this call waited for the lock.
-	if sv.flushSaves.CompareAndSwap(begun, begun+1) {
+	// Skip the save if another caller started and finished a save while this call waited for the lock.
+	if sv.flushSaves.CompareAndSwap(savesBefore, savesBefore+1) {
 		sv.stopSaving()
 		_ = sv.SaveAndWait(sv.ctx)
 	}
 }
 
-// peerChanges returns the sum of the change counters of the peers that respond.
+// peerChanges returns the total change count of the peers that respond.
 func (sv *Saver) peerChanges() (sum uint64) {
 	for _, response := range sv.queryPeers(requestChanges) {
 		if len(response) == 8 {
@@ -124,7 +123,7 @@ func (sv *Saver) peerChanges() (sum uint64) {
 	return sum
 }
 
-// localChanges returns the sum of the change counters of this node's shards, as of their last tick.
+// localChanges returns the total change count of this node's shards, as of their last tick.
 func (sv *Saver) localChanges() (n uint64) {
 	for _, h := range sv.env.Shards {
 		if h.RemotePrimary() == 0 {

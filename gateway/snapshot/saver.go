@@ -41,9 +41,9 @@ type Saver struct {
 	flushMu    sync.Mutex    // held during a save after FLUSHALL
 	flushSaves atomic.Uint64 // number of saves started after FLUSHALL
 
-	o   SaverOptions
-	srv *session.Server
-	env *saga.Env
+	opts SaverOptions
+	srv  *session.Server
+	env  *saga.Env
 
 	ctx    context.Context // cancelled when the node stops
 	cancel context.CancelFunc
@@ -56,8 +56,8 @@ type Saver struct {
 	functions               *script.Functions            // function libraries in the loaded file
 	loadedKeys, expiredKeys int                          // key counts of the loaded file
 	loadProgress            atomic.Pointer[LoadProgress] // nil until loading starts
-	// runID identifies the run that begins if this node bootstraps the cluster or loads the file. ancestors is the
-	// lineage of the loaded file.
+	// runID seeds the name of the run (see dump.Origin) that begins if this node bootstraps the cluster or loads the
+	// file. ancestors is the lineage of the loaded file.
 	runID     string
 	ancestors dump.Lineage
 	// unloaded holds the files with data that the cluster has not loaded, as of the last CheckFiles.
@@ -87,7 +87,7 @@ type SaverOptions struct {
 
 // NewSaver returns a Saver. It must be called before peer connections are opened.
 func NewSaver(srv *session.Server, o SaverOptions) *Saver {
-	sv := &Saver{o: o, srv: srv, env: srv.Env, runID: strconv.FormatUint(rand.Uint64(), 16)}
+	sv := &Saver{opts: o, srv: srv, env: srv.Env, runID: strconv.FormatUint(rand.Uint64(), 16)}
 	sv.ctx, sv.cancel = context.WithCancel(context.Background())
 	if o.Dir != "" {
 		sv.file = dump.NewFile(o.Dir, o.Name)
@@ -110,7 +110,7 @@ func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 		return
 	}
 	if err := sv.file.RemoveAbandoned(); err != nil {
-		sv.o.Logger.Warn("cannot remove the temporary file of an interrupted save", "error", err)
+		sv.opts.Logger.Warn("cannot remove the temporary file of an interrupted save", "error", err)
 	}
 	if sv.ancestors == nil && c != nil {
 		return
@@ -124,7 +124,7 @@ func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	sv.publishTo(ctx, catalog, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
 }
 
-// Stop cancels background work and waits for it to finish. Call it only once no more peer requests can arrive.
+// Stop cancels background work and waits for it to finish. Call it only after peer requests have stopped arriving.
 func (sv *Saver) Stop() {
 	sv.cancel()
 	sv.wg.Wait()
@@ -161,15 +161,15 @@ func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
 	if err := shard.Seal(ctx, sealTimeout, shards); err != nil {
 		return err
 	}
-	sv.stopSaving() // Its snapshot is older, and no later save can snapshot the sealed shards.
+	sv.stopSaving() // The running save has an older snapshot, and no later save can snapshot the sealed shards.
 	complete := len(shards) == len(sv.env.Shards)
 	if !complete && shardsEmpty(shards) {
 		return nil // another node shut down at the same time and saved all keys
 	}
-	snap := sv.o.Snapshots.Sealed(shards)
+	snap := sv.opts.Snapshots.Sealed(shards)
 	keys, err := sv.write(ctx, snap, sv.sequence(snap), complete, sv.progressReporter())
 	if err == nil {
-		sv.o.Notices.Printf("Saved %s to %s.", notice.Count(int64(keys), "key"), filepath.Base(sv.file.Path()))
+		sv.opts.Notices.Printf("Saved %s to %s.", notice.Count(int64(keys), "key"), filepath.Base(sv.file.Path()))
 	}
 	return err
 }
@@ -189,7 +189,7 @@ func (sv *Saver) progressReporter() func(keys int) {
 	return func(keys int) {
 		if time.Since(lastReport) >= time.Second {
 			lastReport = time.Now()
-			sv.o.Notices.Printf("Saving %s: %d%% done.", notice.Count(total, "key"), 100*int64(keys)/max(total, 1))
+			sv.opts.Notices.Printf("Saving %s: %d%% done.", notice.Count(total, "key"), 100*int64(keys)/max(total, 1))
 		}
 	}
 }

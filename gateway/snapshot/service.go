@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// Service takes snapshots of the cluster, and contributes this node's shards to those that other nodes take. It is safe
-// for concurrent use.
+// Service takes snapshots of the cluster, and contributes this node's shards to snapshots taken by other nodes. It is
+// safe for concurrent use.
 type Service struct {
 	srv          *session.Server
 	settings     *config.Store
@@ -27,7 +27,7 @@ type Service struct {
 	sources map[string]*source // by snapshot name
 }
 
-// New returns the Service of a server whose peer connections are not open yet. The caller must call Stop.
+// New returns a Service. It must be called before peer connections are opened, and the caller must call Stop.
 func New(srv *session.Server, settings *config.Store, redisVersion string) *Service {
 	svc := &Service{srv: srv, settings: settings, redisVersion: redisVersion, sources: map[string]*source{}}
 	svc.feed.Now = func() int64 { return time.Now().UnixNano() }
@@ -39,7 +39,7 @@ func New(srv *session.Server, settings *config.Store, redisVersion string) *Serv
 // Feed returns the feed that carries commands other than key changes to downstream servers.
 func (svc *Service) Feed() *feed.Feed { return &svc.feed }
 
-// Stop ends this node's part in all snapshots. The shards must still be running.
+// Stop closes this node's sources for all snapshots. The shards must still be running.
 func (svc *Service) Stop() {
 	svc.mu.Lock()
 	svc.cancel()
@@ -47,7 +47,7 @@ func (svc *Service) Stop() {
 	svc.running.Wait()
 }
 
-// spawn runs f on a goroutine that Stop waits for. It reports false, without running f, if the service has stopped.
+// spawn runs f on a goroutine that Stop waits for. It returns false, without running f, if the service has stopped.
 func (svc *Service) spawn(f func()) (ok bool) {
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
@@ -57,7 +57,7 @@ func (svc *Service) spawn(f func()) (ok bool) {
 	return ok
 }
 
-// nameLength is the length of the name by which nodes refer to a snapshot in progress.
+// nameLength is the length of a snapshot's name, which identifies it in requests between nodes.
 const nameLength = 32
 
 func newName() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// Programs lists the commands of this package that span shards.
+// Programs lists this package's multi-shard commands.
 var Programs = []saga.Command{{Spec: &snapshotSpec, Run: takeCut}}
 
 // snapshotSpec describes ~snapshot <name>, which takes the cut. It replies with OK or an error.
@@ -36,7 +36,8 @@ func takeCut(t *saga.Tx) {
 		t.Do(steps)
 		return steps
 	}
-	runOnAllShards("~keycount", t.Args[:1]) // acquire all locks first, because no scan may end before all are held
+	// Acquire all locks first, because no scan may end until every lock is held.
+	runOnAllShards("~keycount", t.Args[:1])
 	for i, s := range runOnAllShards("~snapshotpoint", t.Args) {
 		if v, _ := reply.Parse(s.Reply); v.Int != 1 {
 			t.Out.Error(reply.Error(fmt.Sprintf("shard %d moved during the snapshot", i)))
@@ -50,17 +51,18 @@ func takeCut(t *saga.Tx) {
 const idleScanDelay = 2 * time.Millisecond
 
 const (
-	// maxAttempts is the number of attempts while a node is unresponsive. It is enough to outlast a failover.
+	// maxAttempts limits the attempts while the shard layout is unchanged, for example because a node is unresponsive.
+	// It is enough to outlast a failover.
 	maxAttempts = 8
-	// maxAttemptsWhileMoving is the limit while shards are being moved, because a rebalance consists of many moves and
-	// each of them invalidates the attempt in progress.
+	// maxAttemptsWhileMoving limits the attempts while shards are being moved. It is higher because a rebalance
+	// consists of many moves, each of which invalidates the attempt in progress.
 	maxAttemptsWhileMoving = 64
 	// retryDelay is the pause between two attempts.
 	retryDelay = 500 * time.Millisecond
 )
 
-// UnavailableError reports that a snapshot failed because of the state of the cluster, such as a shard that moved or a
-// node that did not respond, and not because of this node's disk.
+// UnavailableError reports that a snapshot failed because of the cluster's state rather than this node's disk. For
+// example, a shard moved or a node did not respond.
 type UnavailableError struct{ Cause error }
 
 func (e UnavailableError) Error() string { return e.Cause.Error() }
@@ -75,7 +77,8 @@ func (svc *Service) Take(ctx context.Context) (*Snapshot, error) {
 	return snap, err
 }
 
-// TakeAndFollow is like Take, but also returns the sources of all changes after the cut. The caller must close them.
+// TakeAndFollow returns a snapshot of the whole cluster, along with the sources from which to read all changes after
+// the cut. The caller must close the sources.
 func (svc *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error) {
 	return svc.retry(ctx, reqStream)
 }
@@ -105,7 +108,7 @@ func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sourc
 func (svc *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	topo := svc.srv.Env.Topology.Load()
 	s := &Sources{svc: svc, name: newName(), topo: topo, nodes: append(svc.srv.Peers(), topo.Self)}
-	if begin == reqSnapshot { // A node without shards only contributes published messages, and only to the feeds.
+	if begin == reqSnapshot { // Skip nodes without shards. They only contribute pub/sub messages to the change feeds.
 		s.nodes = slices.DeleteFunc(s.nodes, func(n topology.MemberNumber) bool {
 			owns := func(a topology.Assignment) bool { return a.Primary == n }
 			return n != topo.Self && !slices.ContainsFunc(topo.Assignments, owns)
@@ -133,11 +136,11 @@ func (svc *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sou
 	return snap, s, nil
 }
 
-// readCutState sets the change counter and the function libraries of a snapshot whose cut has been taken.
+// readCutState fills in a snapshot's change counter and function libraries after the cut.
 //
 // Libraries change through the catalog, not under the shards' locks, so nodes may have seen different versions at the
-// cut. The newest one is correct, because keys in the snapshot may have been written by its functions, and because no
-// write can complete between its arrival and the release of the locks.
+// cut. The newest version is the right choice. Its functions may have written keys that are in the snapshot, and no
+// write can complete between that version's arrival and the release of the locks.
 func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
 	responses, err := s.requestAll(ctx, reqCutState)
 	if err != nil {
@@ -161,7 +164,7 @@ func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
 func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	spool := snap.Keys
 	for {
-		before := spool.Size()
+		prevSize := spool.Size()
 		scanned, err := s.copyNext(ctx, spool)
 		if err != nil {
 			return err
@@ -169,7 +172,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 		if scanned {
 			break
 		}
-		if spool.Size()-before < scanChunk/2 {
+		if spool.Size()-prevSize < scanChunk/2 {
 			time.Sleep(idleScanDelay)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxSources is the number of snapshots and streams that a node can take part in at once.
+	// maxSources is the maximum number of concurrent snapshots and change streams on a node.
 	maxSources = 32
 	// sourceIdleTimeout is how long a source stays open without receiving a request.
 	sourceIdleTimeout = 15 * time.Second
@@ -32,7 +32,7 @@ var (
 // source supplies one node's data for a snapshot, and for the change stream that follows it.
 type source struct {
 	svc    *Service
-	reader func() *feed.Reader // the first call starts reading; nil if no stream follows
+	reader func() *feed.Reader // the first call starts reading the change feed; nil if no change stream follows
 	cancel context.CancelFunc
 	idle   *time.Timer
 
@@ -45,11 +45,11 @@ type source struct {
 	functions   *script.Functions // the newest function libraries that a shard saw at the cut
 }
 
-func (svc *Service) startSource(name string, streams bool) error {
+func (svc *Service) startSource(name string, withFeed bool) error {
 	ctx, cancel := context.WithCancel(svc.ctx)
 	s := &source{svc: svc, cancel: cancel, idle: time.AfterFunc(sourceIdleTimeout, cancel)}
 	s.functions = &script.Functions{}
-	if streams {
+	if withFeed {
 		s.reader = sync.OnceValue(svc.feed.NewReader)
 	}
 	s.mu.Lock()
@@ -66,7 +66,7 @@ func (svc *Service) startSource(name string, streams bool) error {
 		return errTooManySources
 	}
 	opts := shard.ScanOptions{SnapshotID: name, OnCut: s.onCut, Table: svc.srv.Table}
-	if streams {
+	if withFeed {
 		opts.Feed = &svc.feed
 	}
 	for _, h := range svc.srv.Env.Shards {
@@ -142,8 +142,9 @@ func (s *source) nextOps() (response []byte, err error) {
 // cutStateHeaderSize is the size of the two numbers at the start of the response to reqCutState.
 const cutStateHeaderSize = 16
 
-// appendCutState appends the response to reqCutState: the sum of the shards' change counters and the version of the
-// newest function libraries that a shard saw at the cut, each as 8 little-endian bytes, followed by those libraries.
+// appendCutState appends the response to reqCutState. The response starts with two 8-byte little-endian numbers: the
+// sum of the shards' change counters, and the newest function library version that any shard saw at the cut. The
+// libraries of that version follow.
 func (s *source) appendCutState(dst []byte) []byte {
 	changes := uint64(0)
 	for _, scan := range s.scans {
@@ -183,7 +184,7 @@ func eachOps(b []byte, f func(index int, ops []byte) error) error {
 	return nil
 }
 
-// close stops the scans. It also stops the shards' feeds, unless another source reads them.
+// close stops the scans. It also stops the shards' change feeds, unless another source reads them.
 func (s *source) close(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,15 +19,15 @@ type Snapshot struct {
 	LibrariesVersion uint64
 	// Changes is the sum of the shards' change counters.
 	Changes uint64
-	// Keys holds the keys of a snapshot that Take has returned. It is nil for other snapshots.
+	// Keys holds the keys if the snapshot came from Take or TakeAndFollow. Otherwise it is nil.
 	Keys *dump.Spool
 
 	svc    *Service
-	sealed []*shard.Handle // holds the keys of a snapshot that Sealed has returned
+	sealed []*shard.Handle // holds the keys if the snapshot came from Service.Sealed
 }
 
-// Sealed returns a snapshot of shards on this node that the caller has sealed. They must stay sealed until the snapshot
-// has been written. Without shards, the snapshot holds only the function libraries.
+// Sealed returns a snapshot of the given local shards, which the caller must keep sealed until the snapshot has been
+// written. If shards is empty, the snapshot holds only the function libraries.
 func (svc *Service) Sealed(shards []*shard.Handle) *Snapshot {
 	functions := svc.srv.Env.Scripts.Functions()
 	s := &Snapshot{

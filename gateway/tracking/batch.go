@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// batchTimeout is the maximum time that a batch is held before it is delivered. maxBatchedKeys limits the total
-// number of keys in all batches; a saga that would exceed it runs without a batch.
+// batchTimeout is the maximum time a batch is held before it is delivered. maxBatchedKeys limits the total number of
+// keys in all batches. A saga that would exceed that limit runs without a batch.
 const (
 	batchTimeout   = 20 * time.Millisecond
 	maxBatchedKeys = 1024
 )
 
-// batches collects the changes made by the sagas that this node coordinates. Redis reports the changes of one command
-// in order, and sends them to BCAST clients in a single message. Here they arrive separately from several nodes, so
-// they must be collected to give the same result.
+// batches collects the key changes made by the sagas (transactions) that this node coordinates. Redis reports one
+// command's changes in order, and sends them to a BCAST client in a single message. In Troupe, the changes arrive
+// separately from several nodes, so they must be collected to produce the same output.
 type batches struct {
 	active atomic.Bool // the node has tracking clients
 	flush  func(changes, broadcast []engine.Invalidation)
@@ -42,7 +42,7 @@ type batchPosition struct {
 }
 
 // batchedChange is a change and the index of its key in the batch. broadcast is true if the change is for BCAST
-// clients, and false if it is for the key's readers.
+// clients, and false if it is for the clients that have read the key.
 type batchedChange struct {
 	engine.Invalidation
 	index     int
@@ -66,8 +66,8 @@ func (s *batches) Batch(keys []string) (flush func()) {
 	}
 }
 
-// open starts a batch for the keys that are not already in another one. It returns nil if that could exceed
-// maxBatchedKeys.
+// open starts a batch for keys, skipping any key that is already in another batch. It returns nil if the batch could
+// exceed maxBatchedKeys.
 func (s *batches) open(keys []string) *batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *batches) absorb(changes []engine.Invalidation, broadcast bool) (others 
 	return others
 }
 
-// close ends a batch and returns its changes in key order.
+// close ends a batch and returns its changes, in the order in which their keys were passed to Batch.
 func (s *batches) close(b *batch) (changes, broadcast []engine.Invalidation) {
 	s.mu.Lock()
 	for _, key := range b.keys {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// changesTo returns a change for each single-letter key.
+// changesTo returns one change per character of keys, using that character as the key.
 func changesTo(keys string) (changes []engine.Invalidation) {
 	for key := range strings.SplitSeq(keys, "") {
 		changes = append(changes, engine.Invalidation{Key: []byte(key)})
@@ -66,7 +66,7 @@ func TestUnfinishedBatchIsDeliveredOnce(t *testing.T) {
 	flushed := make(chan struct{}, 2)
 	s := batches{flush: func(_, _ []engine.Invalidation) { flushed <- struct{}{} }}
 	flush := s.Batch([]string{"a"})
-	<-flushed // by the timer
+	<-flushed // wait for the timer to flush the batch
 	if flush(); len(flushed) > 0 {
 		t.Error("the batch was delivered twice")
 	}

@@ -97,16 +97,18 @@ var TrackingInfoSpec = command.Spec{
 	Route:      command.RouteLocal,
 }
 
-// These errors use the wording of Redis.
+// These errors use Redis's wording.
 const (
-	errOneRedirect reply.Error = "ERR A client can only redirect to a single other client"
-	errNoClient    reply.Error = "ERR The client ID you want redirect to does not exist"
-	errPrefix      reply.Error = "ERR PREFIX option requires BCAST mode to be enabled"
-	errSwitchBcast reply.Error = "ERR You can't switch BCAST mode on/off before disabling tracking for this client, " +
+	errMultipleRedirects reply.Error = "ERR A client can only redirect to a single other client"
+	errNoClient          reply.Error = "ERR The client ID you want redirect to does not exist"
+	errPrefixNeedsBcast  reply.Error = "ERR PREFIX option requires BCAST mode to be enabled"
+	errSwitchBcast       reply.Error = "ERR You can't switch BCAST mode on/off before disabling tracking for this " +
+		"client, " +
 		"and then re-enabling it with a different mode."
-	errBcastOpt  reply.Error = "ERR OPTIN and OPTOUT are not compatible with BCAST"
-	errBothOpt   reply.Error = "ERR You can't specify both OPTIN mode and OPTOUT mode"
-	errSwitchOpt reply.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
+	errBcastOpt       reply.Error = "ERR OPTIN and OPTOUT are not compatible with BCAST"
+	errOptInAndOptOut reply.Error = "ERR You can't specify both OPTIN mode and OPTOUT mode"
+	errSwitchOpt      reply.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this " +
+		"client, " +
 		"and then re-enabling it with a different mode."
 	errCaching reply.Error = "ERR CLIENT CACHING can be called only when the client is in tracking mode with " +
 		"OPTIN or OPTOUT mode enabled"
@@ -126,7 +128,7 @@ func (t *Tracker) clientTracking(s *session.Session, r *session.LocalCall) {
 			r.Args,
 			func(r *session.LocalCall, replies session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
-					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive +
+					r.Out.Error(reply.Error("CLUSTERDOWN no response from " + unresponsive +
 						": the redirect target could not be checked"))
 					return
 				}
@@ -155,7 +157,7 @@ func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 		switch arg := args[i]; {
 		case engine.IsKeyword(arg, "REDIRECT") && hasValue:
 			if i++; mode.Redirect != 0 {
-				return errOneRedirect
+				return errMultipleRedirects
 			}
 			id, ok := num.ParseInt(args[i])
 			if !ok {
@@ -182,8 +184,8 @@ func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 	return ""
 }
 
-// applyTracking validates and applies CLIENT TRACKING. targetOnPeer is true if the redirect target is taken to exist on
-// another node.
+// applyTracking validates and applies CLIENT TRACKING. targetOnPeer is true if the redirect target is on another node
+// and is known or assumed to exist.
 func (t *Tracker) applyTracking(s *session.Session, r *session.LocalCall, mode *session.Tracking, targetOnPeer bool) {
 	on := engine.IsKeyword(r.Args[2], "ON")
 	switch {
@@ -233,12 +235,12 @@ func (t *Tracker) applyTracking(s *session.Session, r *session.LocalCall, mode *
 // maxPrefixes limits the number of prefixes per client, because every pair of them is checked for overlap.
 const maxPrefixes = 4096
 
-const errManyPrefixes reply.Error = "ERR too many prefixes for a single client"
+const errTooManyPrefixes reply.Error = "ERR too many prefixes for a single client"
 
 // maxPrefixBytes limits the total length of a client's prefixes, because every changed key is compared with them.
 const maxPrefixBytes = 256 << 10
 
-const errLongPrefixes reply.Error = "ERR the prefixes of a single client exceed 256 KiB"
+const errPrefixesTooLong reply.Error = "ERR the prefixes of a single client exceed 256 KiB"
 
 func prefixBytes(mode *session.Tracking) (n int) {
 	if mode != nil {
@@ -254,17 +256,17 @@ func prefixBytes(mode *session.Tracking) (n int) {
 func validateMode(prev, mode *session.Tracking) reply.Error {
 	switch {
 	case !mode.Broadcast && len(mode.Prefixes) > 0:
-		return errPrefix
+		return errPrefixNeedsBcast
 	case len(mode.Prefixes) > maxPrefixes || prev != nil && len(prev.Prefixes)+len(mode.Prefixes) > maxPrefixes:
-		return errManyPrefixes
+		return errTooManyPrefixes
 	case prefixBytes(prev)+prefixBytes(mode) > maxPrefixBytes:
-		return errLongPrefixes
+		return errPrefixesTooLong
 	case prev != nil && prev.Broadcast != mode.Broadcast:
 		return errSwitchBcast
 	case mode.Broadcast && (mode.OptIn || mode.OptOut):
 		return errBcastOpt
 	case mode.OptIn && mode.OptOut:
-		return errBothOpt
+		return errOptInAndOptOut
 	case prev != nil && (mode.OptIn && prev.OptOut || mode.OptOut && prev.OptIn):
 		return errSwitchOpt
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// topicTracking is the topic of tracking messages between nodes. Each message is a list of records.
+// topicTracking identifies tracking messages on a peer connection. Each message is a list of records.
 const topicTracking peer.Topic = 'C'
 
 // These are the record types.
 const (
 	recordInvalidateAll   byte = iota + 1 // all clients must invalidate all keys
 	recordChange                          // a changed key, its readers, and the client that changed it
-	recordBroadcastChange                 // like recordChange, but also for BCAST clients
+	recordBroadcastChange                 // a recordChange that must also be sent to BCAST clients
 	recordRedirected                      // a redirect target and the keys to invalidate
 	recordPrefixes                        // all prefixes that the sender's clients track
 )
@@ -53,14 +53,15 @@ func appendString[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// appendChange appends a change record that lists the readers connected to the given node. readers is their number.
-func appendChange(b []byte, c *engine.Invalidation, broadcast bool, node topology.MemberNumber, readers int) []byte {
+// appendChange appends a change record for the given node. The record lists only the key's readers that are connected
+// to that node. numReaders must be the number of such readers.
+func appendChange(b []byte, c *engine.Invalidation, broadcast bool, node topology.MemberNumber, numReaders int) []byte {
 	kind := recordChange
 	if broadcast {
 		kind = recordBroadcastChange
 	}
 	b = appendString(binary.AppendUvarint(append(b, kind), c.Writer), c.Key)
-	b = binary.AppendUvarint(b, uint64(readers))
+	b = binary.AppendUvarint(b, uint64(numReaders))
 	for _, id := range c.Readers {
 		if nodeOf(id) == node {
 			b = binary.AppendUvarint(b, id)
@@ -101,7 +102,8 @@ func (r *reader) readUint() uint64 {
 	return v
 }
 
-// readCount reads a number of items and checks it against the remaining input, at one byte or more per item.
+// readCount reads an item count. It fails if the count exceeds the remaining input, because each item takes at least
+// one byte.
 func (r *reader) readCount() int {
 	n := r.readUint()
 	if r.failed = r.failed || n > uint64(len(r.b)); r.failed {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Client IDs have the number of their node in the low bits.
+// The low bits of a client ID hold the number of the client's node.
 const (
 	clientOnNode1 = 1<<32 | 1
 	clientOnNode2 = 2<<32 | 2
@@ -64,7 +64,7 @@ func TestParseResponse(t *testing.T) {
 	for _, tc := range []struct {
 		response            []byte
 		delivered, accepted bool
-		gone                []uint64
+		disconnected        []uint64
 	}{
 		{[]byte{statusAccepted}, true, true, nil},
 		{[]byte{statusAccepted, 5, 9}, true, true, []uint64{5, 9}},
@@ -74,7 +74,7 @@ func TestParseResponse(t *testing.T) {
 		{nil, true, false, nil},
 	} {
 		disconnected, accepted := parseResponse(tc.response, tc.delivered)
-		if accepted != tc.accepted || !slices.Equal(disconnected, tc.gone) {
+		if accepted != tc.accepted || !slices.Equal(disconnected, tc.disconnected) {
 			t.Errorf("%+v: got %v, %v", tc, disconnected, accepted)
 		}
 	}

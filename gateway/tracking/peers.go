@@ -13,7 +13,7 @@ import (
 // must invalidate all keys.
 const maxPendingBytes = 4 << 20
 
-// peerState holds the records to send to a peer, and the prefixes received from it.
+// peerState holds the records queued for a peer node, and the prefixes received from that node.
 type peerState struct {
 	number      topology.MemberNumber
 	incarnation uint64
@@ -24,7 +24,7 @@ type peerState struct {
 	needsResponse  bool     // pending has a record that needs a response, so it cannot be piggybacked
 	sending        bool     // a message is in flight or about to be sent
 	ackedVersion   uint64   // version of this node's prefixes that the peer has acknowledged
-	missedPrefixes bool     // the peer lacked prefixes that clients were already relying on
+	missedPrefixes bool     // clients relied on prefixes before the peer had acknowledged them
 	up             bool     // the peer was reachable at the last Tick
 	prefixes       []string // the prefixes that the peer's clients track
 }
@@ -54,7 +54,7 @@ func (t *Tracker) ApplyTopology(topo *topology.Topology) {
 	}
 }
 
-// Tick detects peers that have become unreachable, and resends unacknowledged state to the others.
+// Tick detects peers that have become unreachable, and resends unacknowledged state to the reachable ones.
 func (t *Tracker) Tick() {
 	for _, p := range t.peerList() {
 		// Lock order: never acquire t.mu while holding p.mu.
@@ -97,11 +97,12 @@ func (t *Tracker) syncPeers() {
 	}
 }
 
-// enqueue appends records to the peer's queue.
-func (p *peerState) enqueue(t *Tracker, record func([]byte) []byte) {
+// enqueue calls appendRecords to add records to the peer's queue. It starts sending them unless they can be piggybacked
+// on a reply.
+func (p *peerState) enqueue(t *Tracker, appendRecords func([]byte) []byte) {
 	p.mu.Lock()
 	before := len(p.pending)
-	p.pending = record(p.pending)
+	p.pending = appendRecords(p.pending)
 	sendNow := len(p.pending) > before && t.serving[p.number].Load() == 0
 	if len(p.pending) > maxPendingBytes {
 		p.pending, p.lost = nil, true
@@ -160,14 +161,14 @@ func (p *peerState) sendPending(t *Tracker) {
 func (p *peerState) appendChanges(b []byte, changes []engine.Invalidation) []byte {
 	for i := range changes {
 		c := &changes[i]
-		readers := 0
+		numReaders := 0
 		for _, id := range c.Readers {
 			if nodeOf(id) == p.number {
-				readers++
+				numReaders++
 			}
 		}
-		if broadcast := !c.Evicted && p.matchesPrefix(c.Key); broadcast || readers > 0 {
-			b = appendChange(b, c, broadcast, p.number, readers)
+		if broadcast := !c.Evicted && p.matchesPrefix(c.Key); broadcast || numReaders > 0 {
+			b = appendChange(b, c, broadcast, p.number, numReaders)
 		}
 	}
 	return b
@@ -188,8 +189,9 @@ func (p *peerState) hasPrefixes() bool {
 	return len(p.prefixes) > 0
 }
 
-// markSkipped records that clients have stopped waiting for this version of the node's prefixes. If the peer has not
-// acknowledged that version, it may fail to report changes, so those clients must invalidate all keys once it does.
+// markSkipped records that clients have stopped waiting for this version of the node's prefixes. A peer that has not
+// acknowledged the version may fail to report matching changes. When its acknowledgement finally arrives, the BCAST
+// clients must therefore invalidate all keys.
 func (p *peerState) markSkipped(version uint64) {
 	p.mu.Lock()
 	p.missedPrefixes = p.missedPrefixes || p.ackedVersion < version
@@ -197,7 +199,7 @@ func (p *peerState) markSkipped(version uint64) {
 }
 
 // knownVersion returns the version of this node's prefixes that the peer has acknowledged. For an unreachable peer it
-// returns the maximum value, so that no client waits for it.
+// returns math.MaxUint64, so that no client waits for that peer.
 func (p *peerState) knownVersion(peers *peer.Network) uint64 {
 	if !p.reachable(peers) {
 		return math.MaxUint64

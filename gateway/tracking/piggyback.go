@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// Piggybacker attaches the pending records for a peer to the replies that are sent to it. It implements
+// Piggybacker attaches a peer node's pending tracking records to the replies sent to that node. It implements
 // peer.Piggybacker.
 type Piggybacker struct{ Tracker *Tracker }
 

@@ -32,8 +32,8 @@ type Tracker struct {
 
 	batches
 
-	// serving counts, for each peer, the connections whose requests are currently being served. While it is non-zero,
-	// records for that peer wait to be piggybacked on the replies.
+	// serving counts, for each peer node, the peer connections on which this node is currently serving requests. While
+	// the count is non-zero, records for that peer wait to be piggybacked on the replies.
 	serving [topology.MaxMembers + 1]atomic.Int32
 }
 
@@ -118,7 +118,7 @@ func (t *Tracker) peerList() []*peerState {
 	return slices.Collect(maps.Values(t.peers))
 }
 
-// isCurrent reports whether p is still the state for its peer, and has not been removed or replaced.
+// isCurrent reports whether p is still in t.peers, that is, it has not been removed or replaced.
 func (t *Tracker) isCurrent(p *peerState) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -188,7 +188,8 @@ func (t *Tracker) deliverRedirected(list []redirectedKeys) []byte {
 	return response
 }
 
-// breakRedirect notifies the clients that redirect to the given client that it has disconnected.
+// breakRedirect is called when a redirect target has disconnected. It notifies every client that redirects to that
+// target.
 func (t *Tracker) breakRedirect(target uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -256,14 +257,14 @@ func (t *Tracker) broadcast(changes []engine.Invalidation) {
 	}
 }
 
-// hasPrefix reports whether key starts with prefix. It does not copy the key, which may be long and is compared with
-// every prefix.
+// hasPrefix reports whether key starts with prefix. It avoids copying the key, because a key may be long and is
+// compared with every prefix.
 func hasPrefix(key []byte, prefix string) bool {
 	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
 
-// updateTrackAll makes the shards report every change if any node has a BCAST client, and only changes to tracked keys
-// otherwise. It calls done once all shards have switched.
+// updateTrackAll selects which changes the shards report: all changes if any node has a BCAST client, and otherwise
+// only changes to tracked keys. It calls done once all shards have switched.
 func (t *Tracker) updateTrackAll(done func()) {
 	t.mu.RLock()
 	trackAll := len(t.broadcastClients) > 0
@@ -282,7 +283,7 @@ func (t *Tracker) updateTrackAll(done func()) {
 	}
 }
 
-// countdown calls a function after a given number of events.
+// countdown calls onZero once done has been called a given number of times.
 type countdown struct {
 	mu        sync.Mutex
 	remaining int
@@ -305,15 +306,15 @@ func (c *countdown) done() {
 	}
 }
 
-// prefixWait represents a client that is waiting for all peers to learn of its prefixes.
+// prefixWait represents a client that is waiting for all peer nodes to acknowledge its prefixes.
 type prefixWait struct {
 	version uint64
 	done    func()
 	timer   *time.Timer
 }
 
-// prefixSyncTimeout is how long a client waits for unresponsive peers. Such a peer receives the prefixes once it
-// responds, and the client must then invalidate all keys.
+// prefixSyncTimeout is how long a client waits for unresponsive peers to acknowledge its prefixes. If a peer
+// acknowledges them later, the client must then invalidate all keys.
 const prefixSyncTimeout = 2 * time.Second
 
 // awaitPeers calls done, on any goroutine, once all responsive peers know the current prefixes.
@@ -327,8 +328,8 @@ func (t *Tracker) awaitPeers(done func()) {
 	t.completeWaits(nil)
 }
 
-// completeWaits completes the waits whose version all peers have acknowledged. If expired is not nil, that wait has
-// timed out and is completed as well.
+// completeWaits completes each wait whose version has been acknowledged by all peers. If expired is not nil, that wait
+// has timed out and is completed as well.
 func (t *Tracker) completeWaits(expired *prefixWait) {
 	t.mu.Lock()
 	floor := t.version

@@ -1,4 +1,4 @@
-// Package users loads the ACL users that a node is started with, and reconciles them with those of its cluster.
+// Package users loads a node's configured ACL users and reconciles them with the cluster's users.
 package users
 
 import (
@@ -24,7 +24,7 @@ type Config struct {
 
 func (c *Config) isSet() bool { return c.File != "" || len(c.Lines) > 0 }
 
-// load replaces the users in d with the configured ones.
+// load replaces the users in d with the configured users.
 func (c *Config) load(d *acl.Draft) error {
 	if c.File == "" {
 		return d.Load("--user", "user "+strings.Join(c.Lines, "\nuser "))

@@ -22,9 +22,9 @@ const (
 	stallWarningIntervals = 5
 )
 
-// Watchdog probes the event loops and shards of a node. It posts a function to each of them and waits for it
-// to run, so it adds no cost to commands. It counts its own ticks instead of reading a clock, because time during which
-// the whole process was paused or not scheduled says nothing about an individual loop.
+// Watchdog probes the event loops and shards of a node. It posts a function to each of them and checks that the
+// function runs, so it adds no cost to commands. It counts its own ticks instead of reading a clock, so that a pause of
+// the whole process is not blamed on an individual loop.
 type Watchdog struct {
 	env      *saga.Env
 	settings *config.Store
@@ -37,7 +37,7 @@ type Watchdog struct {
 	waited int               // number of intervals that the worst probe has waited
 }
 
-// probe tracks the one outstanding function of a loop or shard.
+// probe tracks the function that was last posted to a loop or shard. At most one is outstanding.
 type probe struct {
 	pending atomic.Bool
 	waited  int
@@ -128,16 +128,16 @@ func (w *Watchdog) publish() {
 		description := fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited)
 		stall = cluster.Stall{Description: description, TimedOut: timedOut}
 	}
-	before := w.Stall()
+	prev := w.Stall()
 	w.stall.Store(&stall)
 	switch log := w.log; {
 	case log == nil:
-	case stall.TimedOut && !before.TimedOut:
+	case stall.TimedOut && !prev.TimedOut:
 		log.Error("node stalled beyond stall-timeout; failing over if possible",
 			"blocked", w.worst, "seconds", w.waited)
-	case stall.Description != "" && before.Description == "":
+	case stall.Description != "" && prev.Description == "":
 		log.Warn("node is stalled and not ready", "blocked", w.worst, "seconds", w.waited)
-	case stall.Description == "" && before.Description != "":
+	case stall.Description == "" && prev.Description != "":
 		log.Warn("node is making progress again")
 	}
 }

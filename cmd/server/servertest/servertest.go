@@ -44,7 +44,7 @@ type Client struct {
 	Reader *bufio.Reader
 }
 
-// Dial connects to the plain port.
+// Dial connects to the node's plaintext client port.
 func Dial(t *testing.T, node *server.Node) *Client {
 	t.Helper()
 	return DialAt(t, node.Addr())

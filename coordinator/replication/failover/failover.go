@@ -13,10 +13,10 @@ import (
 
 // Replica is a node's replica of another incarnation's log.
 type Replica interface {
-	// Freeze stops the replica from accepting data from its primary. It returns false if the replica has already
-	// finished.
+	// Freeze stops the replica from accepting data from its primary. It returns false if the replica has already been
+	// stopped.
 	Freeze() bool
-	// WithLog calls f once all received records have been applied. It does nothing if the replica has finished.
+	// WithLog calls f once all received records have been applied. It does nothing if the replica has been stopped.
 	WithLog(f func(Log))
 	// Finish stops the replica and returns its final state, which the caller owns.
 	Finish() (*replay.State, error)
@@ -56,7 +56,7 @@ type Message struct {
 	Records  []byte                 `json:"records"`  // the latest records, which the receiver lacks
 }
 
-// survivor is a replica of the candidate that also holds shards that are being promoted.
+// survivor is a replica of the candidate that also holds some of the failed primary's shards.
 type survivor struct {
 	Link
 	msg Message
@@ -105,7 +105,7 @@ func Promote(
 	return state, err
 }
 
-// collectShards recovers the promoted shards and the transactions in the logs that they come from.
+// collectShards recovers the promoted shards, along with the transactions in their source logs.
 func collectShards(
 	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
 ) (state *replay.State, err error) {
@@ -115,7 +115,8 @@ func collectShards(
 		return replica.Finish()
 	}
 	links.CloseSurvivors(topo, failed)
-	// The primary failed before it had replicated the shards that it received in an earlier failover.
+	// Some shards are missing, because the primary received them in an earlier failover and failed before replicating
+	// them. Look for them in the replicas of the earlier primaries.
 	for _, prev := range slices.Backward(topo.PreviousIncarnations) {
 		earlier := lookup(prev.IncarnationID)
 		if prev.SourceLog != failed || prev.IncarnationID == failed || earlier == nil {
@@ -133,9 +134,9 @@ func collectShards(
 	return state, errors.Join(err, finishErr)
 }
 
-// inheritedOutcomes returns the transactions committed by the earlier incarnations that the failed one replaced, if
-// this node still holds their logs. An incarnation without shards has no surviving replicas, so these outcomes are
-// missing from its successor's log if the successor failed right away.
+// inheritedOutcomes returns the transactions committed by the failed incarnation's predecessors, if this node still
+// holds their logs. The failed incarnation's own log may lack these outcomes. That happens if a predecessor had no
+// shards, and therefore no surviving replicas, and the second failure followed immediately.
 func inheritedOutcomes(
 	topo *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
 ) (committed []replay.Outcome) {
@@ -195,9 +196,9 @@ func (s *survivor) request(merge bool) (response Message, ok bool) {
 	return response, ok
 }
 
-// Respond runs a surviving replica's side of a failover. dead is its replica of the failed incarnation, and candidate
-// is its replica of the promotion candidate, to which the caller must have exclusive access. If merge is set, dead is
-// merged into candidate. ok is false if the survivor refuses.
+// Respond runs a surviving replica's side of a failover. dead is the survivor's replica of the failed incarnation, and
+// candidate is its replica of the promotion candidate. The caller must have exclusive access to candidate. If merge is
+// set, dead is merged into candidate. ok is false if the survivor refuses the request.
 func Respond(candidate *standby.Standby, dead Replica, msg *Message, merge bool) (response Message, ok bool) {
 	if dead == nil || !dead.Freeze() {
 		return Message{}, false
@@ -214,7 +215,7 @@ func Respond(candidate *standby.Standby, dead Replica, msg *Message, merge bool)
 	return response, ok
 }
 
-// mergeInto finishes dead and moves the given shards and its transactions into another replica.
+// mergeInto stops the replica dead, and moves the given shards and all of its transactions into dst.
 func mergeInto(dst *standby.Standby, dead Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
 	state, err := dead.Finish()
 	if err == nil {
@@ -241,8 +242,8 @@ func extend(l Log, msg *Message) {
 	}
 }
 
-// Needed reports whether this node must keep its replica of an incarnation, because it is the promotion candidate or
-// may be a surviving replica. The node must be a member of topo.
+// Needed reports whether this node must keep its replica of a failed incarnation. That is the case if the node is the
+// promotion candidate or may be a surviving replica. The node must be a member of topo.
 func Needed(topo *topology.Topology, failed topology.IncarnationID) bool {
 	survives := func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.ReplicatedOn(topo.LocalMember().IncarnationID)
@@ -253,9 +254,9 @@ func Needed(topo *topology.Topology, failed topology.IncarnationID) bool {
 		slices.ContainsFunc(topo.Assignments, survives) && topo.IncarnationEnded(failed)
 }
 
-// HoldsOutcomes reports whether a replica should be kept for a while even though it is not Needed. That is the case if
-// the incarnation had no shards when it failed. Its transaction outcomes were then not passed to any survivor, and
-// would be lost if its successor failed before logging them.
+// HoldsOutcomes reports whether a replica should be kept for its transaction outcomes even if Needed is false. That is
+// the case if the incarnation had no shards when it failed. No survivor then received its outcomes, so they would be
+// lost if its successor failed before logging them.
 func HoldsOutcomes(topo *topology.Topology, failed topology.IncarnationID) bool {
 	return slices.ContainsFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
 		return prev.IncarnationID == failed && prev.ResolvedAs == failed

@@ -56,7 +56,8 @@ func aclGetuser(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// checkAtMostOneOption reports whether at most one argument follows the subcommand, and writes an error if not.
+// checkAtMostOneOption reports whether the subcommand has at most one argument. If it has more, an error reply is
+// written.
 func checkAtMostOneOption(r *session.LocalCall) bool {
 	if len(r.Args) > 3 {
 		r.Out.Error(handler.ErrBadSubcommand("ACL", r.Args[1]))

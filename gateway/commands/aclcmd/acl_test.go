@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
-func TestACLFileRefusesLongUserName(t *testing.T) {
+func TestACLFileRejectsLongUserName(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {

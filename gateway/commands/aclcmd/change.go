@@ -67,8 +67,9 @@ func LogSkippedRules(d *acl.Draft) {
 	}
 }
 
-// runUserChange applies edit to the ACL users and replies once every node enforces the result. A node that does not
-// respond has lost its lease by the time the wait ends, and cannot renew the lease until it has applied the change.
+// runUserChange applies edit to the ACL users and replies once every node enforces the result. It is safe to stop
+// waiting for an unresponsive node, because that node's lease has expired by then, and it cannot renew the lease until
+// it has applied the change.
 func (h *handlers) runUserChange(
 	s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, writeReply func(*reply.Writer),
 ) {
@@ -106,13 +107,13 @@ func (h *handlers) runUserChange(
 	})
 }
 
-// aclEpochForPeer replies with the epoch of the ACL users that this node enforces. The users themselves are distributed
-// through the catalog.
+// aclEpochForPeer replies with the epoch of the set of ACL users that this node enforces. The users themselves are
+// distributed through the catalog.
 func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(currentUsers(srv).Epoch))
 }
 
-// ChangeUsers applies edit to the ACL users of the cluster, or of the node if it was started with --isolated, and
+// ChangeUsers applies edit to the cluster's ACL users, or to the node's own users if it was started with --isolated. It
 // returns once this node enforces the result. If a concurrent change commits first, edit is called again on the updated
 // users.
 func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Store, edit func(*acl.Draft) error) error {
@@ -131,7 +132,7 @@ func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Stor
 				"their rules", catalog.MaxUsersBytes>>10)
 		}
 		unchanged := after.SameUsers(before.Stored)
-		if unchanged { // The swap then only verifies that this node's users are current, which needs no log entry.
+		if unchanged { // A no-op swap only checks that this node's users are current, and needs no Raft log entry.
 			after = before.Stored
 		}
 		swapped, err := store.SwapSettings(ctx, config.UserSettings(before.Stored), config.UserSettings(after))

@@ -68,7 +68,7 @@ func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEn
 			list = append(list, auth.LogEntry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
 		}
 	}
-	slices.SortStableFunc(list, func(replies, b auth.LogEntry) int { return cmp.Compare(replies.At, b.At) })
+	slices.SortStableFunc(list, func(a, b auth.LogEntry) int { return cmp.Compare(a.At, b.At) })
 	slices.Reverse(list)
 	return list
 }

@@ -21,12 +21,12 @@ func TestClusterClient(t *testing.T) {
 				ReadTimeout: servertest.Timeout,
 			})
 			t.Cleanup(func() { c.Close() })
-			useClusterClient(t, c)
+			exerciseClusterClient(t, c)
 		})
 	}
 }
 
-func useClusterClient(t *testing.T, c *redis.ClusterClient) {
+func exerciseClusterClient(t *testing.T, c *redis.ClusterClient) {
 	const keys = 100
 	ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
 	defer cancel()
@@ -58,7 +58,7 @@ func useClusterClient(t *testing.T, c *redis.ClusterClient) {
 		masters++
 		return m.Ping(ctx).Err()
 	}); err != nil || masters != 1 {
-		t.Errorf("%d masters, %v", masters, err)
+		t.Errorf("got %d masters (error: %v), want 1", masters, err)
 	}
 	if n, err := c.DBSize(ctx).Result(); err != nil || n != keys {
 		t.Errorf("DBSIZE: %d %v", n, err)

@@ -51,8 +51,8 @@ func (h *handlers) clusterCommands() []session.Command {
 
 const errNoCluster reply.Error = "ERR This instance has cluster support disabled"
 
-// requireClusterMode wraps the handlers so that, on a port that is not in cluster mode, they fail as they would on a
-// standalone Redis server.
+// requireClusterMode wraps each handler so that it works only on a cluster-mode port. On any other port, the command
+// fails as it would on a standalone Redis server.
 func requireClusterMode(commands []session.Command) []session.Command {
 	for i := range commands {
 		run := commands[i].Run
@@ -129,8 +129,9 @@ func (h *handlers) clusterMyid(s *session.Session, r *session.LocalCall) {
 	r.Out.BulkString(h.newClusterView(s).self.ID)
 }
 
-// clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. NODES, SLOTS and SHARDS do not list replicas, because
-// clients assume that a node is either a master or a replica, and a Troupe node is both.
+// clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. These are the only subcommands that list replicas.
+// CLUSTER NODES, SLOTS and SHARDS omit them, because clients assume that a node is either a master or a replica,
+// whereas a Troupe node is both.
 func (h *handlers) clusterReplicas(s *session.Session, r *session.LocalCall) {
 	v := h.newClusterView(s)
 	m := v.byID(r.Args[2])

@@ -26,7 +26,7 @@ import (
 type fakeCluster struct {
 	mu       sync.Mutex
 	calls    []string
-	fail     error
+	err      error
 	links    []control.PeerLink
 	topology func() *topology.Topology
 	keys     map[topology.MemberNumber]int64
@@ -36,10 +36,10 @@ func (f *fakeCluster) record(format string, args ...any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls = append(f.calls, fmt.Sprintf(format, args...))
-	return f.fail
+	return f.err
 }
 
-// takeCalls returns the operations requested since its previous call.
+// takeCalls returns the recorded operations and clears the record.
 func (f *fakeCluster) takeCalls() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,7 +58,7 @@ func (f *fakeCluster) setKeyCounts(keys map[topology.MemberNumber]int64) {
 func (f *fakeCluster) setError(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.fail = err
+	f.err = err
 }
 
 func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
@@ -68,14 +68,14 @@ func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
 	for n, keys := range f.keys {
 		st.Node(n).Keys = keys
 	}
-	return st, f.fail
+	return st, f.err
 }
 func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.record("rebalance") }
 func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
 	return f.record("drain %d", n)
 }
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
-	return f.record("forget %d", n)
+	return f.record("remove %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error { return f.record("recover") }
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
@@ -83,20 +83,20 @@ func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumbe
 }
 func (f *fakeCluster) Links() []control.PeerLink { return f.links }
 
-func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
+func nodeID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
-// clustered starts a node whose topology has three members: the node itself, which serves all requests in these tests,
-// a member that is up, and a member that is down.
-func clustered(t *testing.T) (*server.Node, *fakeCluster) {
+// startWithFakeCluster starts a node and gives it a fake three-member topology. Member 1 is the node itself, member 2
+// is up, and member 3 is down.
+func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
 	node := servertest.Start(t)
 	topo := node.Server.Env.Topology
 	next := *topo.Load()
-	next.Epoch, next.ClusterID, next.ClusterName, next.Self, next.Leader = 40, id(9), "test", 1, 2
+	next.Epoch, next.ClusterID, next.ClusterName, next.Self, next.Leader = 40, nodeID(9), "test", 1, 2
 	next.Voters = []topology.MemberNumber{1, 2, 3}
 	next.Members = nil
 	for i := 1; i <= 3; i++ {
 		next.Members = append(next.Members, topology.Member{
-			Number: topology.MemberNumber(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z",
+			Number: topology.MemberNumber(i), ID: nodeID(i), Name: fmt.Sprint("node-", i), Zone: "z",
 			Host:       fmt.Sprint("10.0.0.", i),
 			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: topology.Status{Since: 1000},
 		})
@@ -119,11 +119,11 @@ func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 }
 
 const (
-	nodesOfThree = "1111111111111111111111111111111111111111 10.0.0.1:7001@7946 myself,master - 0 0 7 connected " +
+	wantClusterNodes = "1111111111111111111111111111111111111111 10.0.0.1:7001@7946 myself,master - 0 0 7 connected " +
 		"0-8191\n" +
 		"2222222222222222222222222222222222222222 10.0.0.2:7002@7947 master - 0 22 6 connected 8192-12287\n" +
 		"3333333333333333333333333333333333333333 10.0.0.3:6381@7948 master,fail - 0 0 4 disconnected 12288-16383\n"
-	infoOfThree = "cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:12288\r\n" +
+	wantClusterInfo = "cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:12288\r\n" +
 		"cluster_slots_pfail:0\r\n" +
 		"cluster_slots_fail:4096\r\ncluster_known_nodes:3\r\ncluster_size:3\r\ncluster_current_epoch:40\r\n" +
 		"cluster_my_epoch:7\r\n" +
@@ -131,39 +131,39 @@ const (
 		"total_cluster_links_buffer_limit_exceeded:0\r\n"
 )
 
-func TestClusterOfThree(t *testing.T) {
-	node, _ := clustered(t)
+func TestThreeNodeClusterReplies(t *testing.T) {
+	node, _ := startWithFakeCluster(t)
 	for _, proto := range []string{"2", "3"} {
 		c := servertest.DialAt(t, node.ClusterModeAddr())
 		c.Do("HELLO " + proto)
-		c.Expect("CLUSTER MYID", strconv.Quote(id(1)))
-		c.Expect("CLUSTER NODES", strconv.Quote(verbatim(proto, nodesOfThree)))
-		c.Expect("CLUSTER INFO", strconv.Quote(verbatim(proto, infoOfThree)))
+		c.Expect("CLUSTER MYID", strconv.Quote(nodeID(1)))
+		c.Expect("CLUSTER NODES", strconv.Quote(verbatim(proto, wantClusterNodes)))
+		c.Expect("CLUSTER INFO", strconv.Quote(verbatim(proto, wantClusterInfo)))
 		c.Expect("CLUSTER SLOTS", "["+
-			`[:0 :8191 ["10.0.0.1" :7001 "`+id(1)+`" []]] `+
-			`[:8192 :12287 ["10.0.0.2" :7002 "`+id(2)+`" []]] `+
-			`[:12288 :16383 ["10.0.0.3" :6381 "`+id(3)+`" []]]]`)
+			`[:0 :8191 ["10.0.0.1" :7001 "`+nodeID(1)+`" []]] `+
+			`[:8192 :12287 ["10.0.0.2" :7002 "`+nodeID(2)+`" []]] `+
+			`[:12288 :16383 ["10.0.0.3" :6381 "`+nodeID(3)+`" []]]]`)
 		c.Expect("CLUSTER SHARDS", "["+
-			shard(1, 7001, ":0 :8191", "online")+" "+shard(2, 7002, ":8192 :12287", "online")+" "+
-			shard(3, 6381, ":12288 :16383", "fail")+"]")
+			shardsEntry(1, 7001, ":0 :8191", "online")+" "+shardsEntry(2, 7002, ":8192 :12287", "online")+" "+
+			shardsEntry(3, 6381, ":12288 :16383", "fail")+"]")
 		link := func(direction string, since int, events string, allocated, used int) string {
 			return fmt.Sprintf(`["direction" %q "node" %q "create-time" :%d "events" %q "send-buffer-allocated" :%d `+
 				`"send-buffer-used" :%d]`,
-				direction, id(2), since, events, allocated, used)
+				direction, nodeID(2), since, events, allocated, used)
 		}
 		c.Expect("CLUSTER LINKS", "["+link("to", 11, "rw", 64, 5)+" "+link("from", 12, "r", 0, 0)+"]")
-		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+id(2), ":0")
-		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+id(3), ":1")
-		c.Expect("CLUSTER REPLICAS "+id(3), "[]")
-		c.Expect("CLUSTER SLAVES "+id(1), "[]")
+		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+nodeID(2), ":0")
+		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+nodeID(3), ":1")
+		c.Expect("CLUSTER REPLICAS "+nodeID(3), "[]")
+		c.Expect("CLUSTER SLAVES "+nodeID(1), "[]")
 		c.Expect("CLUSTER SLAVES x", "-ERR Unknown node x")
 	}
 }
 
-// ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas. WAIT and min-replicas-to-write use the lowest
+// ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas. WAIT and min-replicas-to-write use the smallest
 // replica count of any primary.
 func TestReplicaCounts(t *testing.T) {
-	node, _ := clustered(t)
+	node, _ := startWithFakeCluster(t)
 	applyChange := func(change func(topo *topology.Topology)) {
 		before := node.Server.Env.Topology.Load()
 		topo := *before
@@ -187,8 +187,8 @@ func TestReplicaCounts(t *testing.T) {
 	clusterMode.Expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
 	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,`+
 		`lag=0\\r\\n.*troupe_replicas_in_sync:1`)
-	clusterMode.Expect("CLUSTER REPLICAS "+id(1),
-		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
+	clusterMode.Expect("CLUSTER REPLICAS "+nodeID(1),
+		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+nodeID(1)+` 0 22 7 connected"]`)
 	clusterMode.Expect("WAIT 1 0", ":1")
 	c.Expect("WAIT 0 0", ":0")
 	c.Expect("WAIT 1 10", ":0") // the third node has no replica
@@ -212,7 +212,7 @@ func TestReplicaCounts(t *testing.T) {
 	c.Expect("WAIT 1 10", ":0")
 }
 
-// verbatim returns a verbatim string in the form in which the test client displays it.
+// verbatim returns a verbatim string as the test client displays it.
 func verbatim(proto, text string) string {
 	if proto == "3" {
 		return "txt:" + text
@@ -220,37 +220,37 @@ func verbatim(proto, text string) string {
 	return text
 }
 
-func shard(n, port int, slots, health string) string {
+func shardsEntry(n, port int, slots, health string) string {
 	return fmt.Sprintf(`["slots" [%s] "nodes" [["id" %q "port" :%d "ip" "10.0.0.%d" "endpoint" "10.0.0.%[4]d" `+
-		`"role" "master" "replication-offset" :0 "health" %[5]q]]]`, slots, id(n), port, n, health)
+		`"role" "master" "replication-offset" :0 "health" %[5]q]]]`, slots, nodeID(n), port, n, health)
 }
 
 func TestClusterForget(t *testing.T) {
-	node, f := clustered(t)
+	node, f := startWithFakeCluster(t)
 	c := servertest.DialAt(t, node.ClusterModeAddr())
 	c.Expect("CLUSTER FORGET x", "-ERR Unknown node x")
-	c.Expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
-	c.Match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be removed only when it is down")
-	c.Match("CLUSTER FORGET "+id(3),
+	c.Expect("CLUSTER FORGET "+nodeID(1), "-ERR I tried hard but I can't forget myself...")
+	c.Match("CLUSTER FORGET "+nodeID(2), "^-ERR node node-2 is up and can be removed only when it is down")
+	c.Match("CLUSTER FORGET "+nodeID(3),
 		"^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0})
-	c.Expect("CLUSTER FORGET "+id(3), "+OK")
+	c.Expect("CLUSTER FORGET "+nodeID(3), "+OK")
 	c.Expect("MULTI", "+OK")
-	c.Expect("CLUSTER FORGET "+id(3), "+QUEUED")
+	c.Expect("CLUSTER FORGET "+nodeID(3), "+QUEUED")
 	c.Match("EXEC", "^\\[-ERR this command waits for the cluster's catalog, so it cannot run in a transaction")
-	if got := f.takeCalls(); got != "forget 3" {
+	if got := f.takeCalls(); got != "remove 3" {
 		t.Errorf("unexpected cluster operations: %s", got)
 	}
 }
 
-func TestTroupe(t *testing.T) {
-	node, f := clustered(t)
+func TestTroupeSubcommands(t *testing.T) {
+	node, f := startWithFakeCluster(t)
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 187497})
 	c := servertest.Dial(t, node)
 	for _, s := range [][3]string{ // command, reply pattern, expected cluster operation
 		{"TROUPE REBALANCE", ":3", "rebalance"},
 		{"TROUPE DRAIN node-2", `\+OK`, "drain 2"},
-		{"TROUPE DRAIN " + id(2), `\+OK`, "drain 2"},
+		{"TROUPE DRAIN " + nodeID(2), `\+OK`, "drain 2"},
 		{"TROUPE DRAIN 2222", `\+OK`, "drain 2"},
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
 		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},
@@ -258,7 +258,7 @@ func TestTroupe(t *testing.T) {
 		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or run TROUPE REMOVE node-3 YES",
 			""},
 		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
-		{"TROUPE REMOVE node-3 yes", `\+OK`, "forget 3"},
+		{"TROUPE REMOVE node-3 yes", `\+OK`, "remove 3"},
 		{"TROUPE REMOVE node-1", "-ERR node node-1 is up and can be removed only when it is down", ""},
 		{"TROUPE MOVE 0 node-2", `\+OK`, "move 0 to 2"},
 		{"TROUPE MOVE 0 node-1", `\+OK`, ""},
@@ -299,7 +299,7 @@ func statusOf(t *testing.T, c *servertest.Client) (st control.ClusterStatus) {
 }
 
 func TestTroupeStatus(t *testing.T) {
-	node, _ := clustered(t)
+	node, _ := startWithFakeCluster(t)
 	st := statusOf(t, servertest.Dial(t, node))
 	if st.Epoch != 40 || st.Leader != 2 || len(st.Voters) != 3 || len(st.Nodes) != 3 || len(st.Shards) != 4 ||
 		len(st.Moves) != 1 {
@@ -317,8 +317,8 @@ func TestTroupeStatus(t *testing.T) {
 	}
 }
 
-// A node started with --isolated presents itself as a cluster of one, at the address that the client connected to.
-func TestClusterOfOne(t *testing.T) {
+// A node started with --isolated presents itself as a single-node cluster, at the address that the client connected to.
+func TestIsolatedNodeClusterReplies(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.DialAt(t, node.ClusterModeAddr())
 	runID, port := node.Server.RunID, node.ClusterModeAddr().Port

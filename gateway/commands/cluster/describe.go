@@ -12,7 +12,7 @@ import (
 )
 
 // clusterInfo implements CLUSTER INFO from the perspective of this node's clients. The state is "fail" if this node has
-// lost quorum, because it then serves nothing, or if the primary of any slot is down or unreachable.
+// lost quorum, or if any slot's primary is missing, down or unreachable.
 func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := h.newClusterView(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[topology.MemberNumber]bool{}
@@ -27,7 +27,7 @@ func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 		switch {
 		case primary.State == topology.Down:
 			failed += n
-		case unreachable(s.Server, primary):
+		case isUnreachable(s.Server, primary):
 			suspected += n
 		}
 	}
@@ -51,9 +51,8 @@ func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 		v.epoch(v.topo.Self)))
 }
 
-// unreachable reports whether this node suspects another member of having failed, regardless of the member's state in
-// the catalog.
-func unreachable(srv *session.Server, m *topology.Member) bool {
+// isUnreachable reports whether this node suspects that m has failed, regardless of m's state in the catalog.
+func isUnreachable(srv *session.Server, m *topology.Member) bool {
 	return srv.PeerNet != nil && m.Number != srv.Env.Topology.Load().Self && srv.PeerNet.Suspected(m.Number)
 }
 
@@ -77,7 +76,7 @@ func (h *handlers) clusterNodes(s *session.Session, r *session.LocalCall) {
 		}
 		if m.State == topology.Down {
 			flags += ",fail"
-		} else if unreachable(s.Server, m) {
+		} else if isUnreachable(s.Server, m) {
 			flags += ",fail?"
 		}
 		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, advertisedIP(s, m), advertisedPort(s, m),
@@ -188,7 +187,7 @@ func (h *handlers) clusterLinks(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// writeSlotsNode writes a node entry of CLUSTER SLOTS: the endpoint, port, ID and alternative addresses.
+// writeSlotsNode writes one node entry of a CLUSTER SLOTS reply: the endpoint, port, ID and alternative addresses.
 func (h *handlers) writeSlotsNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 	endpoint := h.advertisedEndpoint(s, m)
 	if w.Array(4); endpoint == "" {

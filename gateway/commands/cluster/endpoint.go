@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// The functions in this file choose the address of a member that is advertised to a client.
+// The functions in this file choose which of a member's addresses to advertise to a client.
 
-// advertisedPort returns the port of m that is of the same kind as the port that the client connected to. If m has no
-// separate cluster-mode port, its only client port serves cluster-mode clients.
+// advertisedPort returns m's counterpart of the port that the client connected to (plain, TLS or cluster-mode). If m
+// has no separate cluster-mode port, its client port also serves cluster-mode clients.
 func advertisedPort(s *session.Session, m *topology.Member) int {
 	switch ports := &s.Server.Ports; {
 	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
@@ -22,8 +22,8 @@ func advertisedPort(s *session.Session, m *topology.Member) int {
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)
 }
 
-// advertisedIP returns the address of m. If the nodes know each other by loopback addresses, they all run on the
-// machine that the client connected to, so a remote client is given that machine's address.
+// advertisedIP returns the IP address at which the client can reach m. A member with a loopback address runs on the
+// same host as this node, so a remote client is given the address that it already connected to.
 func advertisedIP(s *session.Session, m *topology.Member) string {
 	addr, _ := netip.ParseAddr(m.Host) // a host name fails to parse and is treated as non-loopback
 	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && addr.IsLoopback() && !local.Addr().IsLoopback() {
@@ -44,8 +44,8 @@ func (h *handlers) advertisedHost(s *session.Session, m *topology.Member) string
 	return advertisedIP(s, m)
 }
 
-// advertisedEndpoint is like advertisedHost, but for cluster-mode clients. An empty result tells the client to reuse
-// the host that it is connected to.
+// advertisedEndpoint returns the host that a cluster-mode client should use to reach m. An empty result tells the
+// client to reuse the host that it is connected to.
 func (h *handlers) advertisedEndpoint(s *session.Session, m *topology.Member) string {
 	if h.endpointType(s) == "unknown-endpoint" {
 		return ""

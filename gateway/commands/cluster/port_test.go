@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
-// expectMode checks that a port reports itself as being in cluster mode or standalone mode.
+// expectMode checks that the port at addr reports cluster mode if cluster is true, and standalone mode otherwise.
 func expectMode(t *testing.T, addr *net.TCPAddr, cluster bool) {
 	t.Helper()
 	enabled, mode, configValue := "0", "standalone", "no"
@@ -43,15 +43,15 @@ func TestClusterEnabled(t *testing.T) {
 	if node.ClusterModeAddr() != node.Addr() {
 		t.Errorf("a separate cluster-mode port %v was opened in addition to %v", node.ClusterModeAddr(), node.Addr())
 	}
-	free, err := freeport.Find(1)
+	ports, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	node = servertest.Start(t, func(c *server.Config) { c.ClusterEnabled, c.ClusterModePort = true, free[0] })
+	node = servertest.Start(t, func(c *server.Config) { c.ClusterEnabled, c.ClusterModePort = true, ports[0] })
 	expectMode(t, node.Addr(), true)
 	expectMode(t, node.ClusterModeAddr(), true)
-	if node.ClusterModeAddr().Port != free[0] {
-		t.Errorf("the cluster-mode address is %v, want port %d", node.ClusterModeAddr(), free[0])
+	if node.ClusterModeAddr().Port != ports[0] {
+		t.Errorf("the cluster-mode address is %v, want port %d", node.ClusterModeAddr(), ports[0])
 	}
 }
 

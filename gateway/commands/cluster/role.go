@@ -9,10 +9,13 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// In the terms of the Redis protocol, every node is the master of its own shards. Its replicas are the nodes that hold
-// an up-to-date replica of all of those shards, and a write is acknowledged once all of them have it. Those nodes are
-// masters too, and accept commands for any key. A downstream Redis server is reported as a replica of the node that it
-// is connected to. While the cluster imports from an upstream server, all nodes report themselves as replicas.
+// ROLE maps Troupe's topology to Redis roles as follows:
+//
+//   - Every node is a master, because it is the primary of its own shards.
+//   - A node's replicas are the nodes that hold an in-sync replica of all of its shards. A write is acknowledged once
+//     all of them have received it. These nodes also report themselves as masters.
+//   - A downstream Redis server is reported as a replica of the node that it is connected to.
+//   - While the cluster imports from an upstream server, every node reports itself as a replica.
 
 var roleSpec = command.Spec{
 	Name:       "role",

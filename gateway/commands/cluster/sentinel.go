@@ -13,8 +13,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Every node responds to the queries that clients send to Redis Sentinel. It reports itself as the master under any
-// name, and the other nodes as Sentinels. A client whose node fails therefore asks another node and reconnects there.
+// Every node responds to the queries that clients send to Redis Sentinel. It reports itself as the master for any
+// master name, and reports the other nodes as Sentinels. When a node fails, its clients therefore query another node
+// and reconnect to that node.
 
 var sentinelSpec = command.Spec{
 	Name:       "sentinel",

@@ -33,8 +33,8 @@ func programHandler(program string) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) { handler.RunProgram(s, r, program) }
 }
 
-// countKeysInSlot counts the keys in a slot by running a step on its shard. As with every saga program, uncommitted
-// changes are not visible to it.
+// countKeysInSlot counts the keys in a slot by running a step on the slot's shard. Like every saga program, it does not
+// see other transactions' uncommitted changes.
 func countKeysInSlot(t *saga.Tx) {
 	keySlot, ok := num.ParseInt(t.Args[1])
 	switch {

@@ -59,8 +59,8 @@ const (
 )
 
 // replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply describes the
-// cluster rather than any key, so it bypasses the output gate. Otherwise it would be held while the replicas are down
-// and the node's log cannot commit, which is when an operator needs it most.
+// cluster rather than any key, so it does not wait for the node's log to commit. The log cannot commit while the
+// replicas are down, which is exactly when an operator needs these commands.
 func replyAsync(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
 	if r.Tx != nil {
 		r.Out.Error(errInTransaction)

@@ -43,8 +43,8 @@ const errRemoveWithoutQuorum reply.Error = "ERR no node can be removed, because 
 	"the nodes that `troupe cluster status` shows as unreachable. Only if they are permanently lost, run `troupe " +
 	"cluster recover`"
 
-// removeNode removes a member from the cluster. The member must be down, and the client must have confirmed the removal
-// if it would lose keys.
+// removeNode removes a member from the cluster. The member must be down. If the removal would lose keys, confirmed must
+// be true.
 func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, confirmed bool) {
 	switch {
 	case m.State != topology.Down && s.Server.Lease.Fenced(): // Without quorum, no node can be marked as down.

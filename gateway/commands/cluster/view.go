@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// clusterView is the topology as it is presented to a client of this node.
+// clusterView is the topology as presented to this node's clients.
 type clusterView struct {
 	topo    *topology.Topology
 	members []topology.Member
@@ -121,8 +121,8 @@ func (v *clusterView) slotRanges() (list []slotRange) {
 	return list
 }
 
-// epoch returns the equivalent of a Redis node's configuration epoch. It is the highest epoch among the node's shards,
-// so it advances as the node is assigned shards.
+// epoch returns the equivalent of a Redis Cluster node's configuration epoch: the highest epoch among the node's
+// shards. It advances whenever the node is assigned a shard.
 func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
 	for _, assignment := range v.topo.Assignments {
 		if assignment.Primary == n {
@@ -132,7 +132,7 @@ func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
 	return newest
 }
 
-// linkState reports whether this node is connected to the member, and when it last received data from it, in Unix
+// linkState reports whether this node is connected to m. lastSeen is the time when data last arrived from m, in Unix
 // milliseconds.
 func (v *clusterView) linkState(m *topology.Member) (up bool, lastSeen int64) {
 	for _, l := range v.links {

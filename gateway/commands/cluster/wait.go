@@ -51,9 +51,10 @@ var waitAOFSpec = command.Spec{
 	},
 }
 
-// wait implements WAIT. Every in-sync replica already has this connection's writes, because the writes would not have
-// been acknowledged otherwise. On a port that represents the whole cluster, the count is the minimum over all keys. A
-// downstream Redis server connected to this node is counted once it has acknowledged the writes.
+// wait implements WAIT. Every in-sync replica already has this connection's writes, because they would not have been
+// acknowledged otherwise. On a cluster-mode port, WAIT counts this node's in-sync replicas. On any other port, it
+// returns the smallest replica count of any shard. A downstream Redis server connected to this node also counts once it
+// has acknowledged the writes.
 func (h *handlers) wait(s *session.Session, r *session.LocalCall) {
 	wanted, ok := handler.IntArg(r, 1, reply.ErrNotInteger)
 	if !ok {
@@ -85,7 +86,8 @@ const (
 	errNoAOF       reply.Error = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 )
 
-// parseWaitAOF parses the durability that WAITAOF waits for. On failure it writes an error and returns false.
+// parseWaitAOF parses the numlocal and numreplicas arguments of WAITAOF. On failure it writes an error and returns
+// false.
 func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
 	local, localOK := num.ParseInt(r.Args[1])
 	numReplicas, replicasOK := num.ParseInt(r.Args[2])
@@ -104,9 +106,9 @@ func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
 	return wanted, false
 }
 
-// waitAOF implements WAITAOF. It reports whether the preceding writes are durable on the primaries of all keys, and on
-// how many replicas. It reports only durability that it has observed while waiting, so a call that does not wait
-// reports zero.
+// waitAOF implements WAITAOF. The reply says whether the preceding writes are durable on all primaries, and on how many
+// replicas they are durable. It counts only the syncs that the command observed while waiting, so a call that does not
+// wait returns zeros.
 func waitAOF(s *session.Session, r *session.LocalCall) {
 	wanted, ok := parseWaitAOF(r)
 	if !ok {

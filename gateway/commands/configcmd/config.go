@@ -124,7 +124,7 @@ var configHelpLines = []string{
 // setting.
 const maxConfigPatterns = 256
 
-const errManyConfigPatterns reply.Error = "ERR too many patterns: CONFIG GET takes at most 256"
+const errTooManyConfigPatterns reply.Error = "ERR too many patterns: CONFIG GET takes at most 256"
 
 // checkConfigPatterns returns an error if the CONFIG GET patterns are too numerous or too complex, and "" otherwise.
 func checkConfigPatterns(args [][]byte) reply.Error {
@@ -134,7 +134,7 @@ func checkConfigPatterns(args [][]byte) reply.Error {
 			continue
 		}
 		if patterns++; patterns > maxConfigPatterns {
-			return errManyConfigPatterns
+			return errTooManyConfigPatterns
 		}
 		if glob.TooComplex(arg) {
 			return reply.ErrPatternTooComplex

@@ -38,14 +38,15 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		applied := func(replies session.PeerReplies) bool {
-			// Keep waiting for an unresponsive node until its lease has expired, as changes to ACL users and functions
-			// do.
+			// Like changes to ACL users and functions, CONFIG SET waits for an unresponsive node until that node's
+			// lease has expired.
 			allApplied := h.configApplied(clusterWide) && s.Server.Unresponsive(replies) == ""
 			replies.Each(func(_ topology.MemberNumber, v reply.Value) { allApplied = allApplied && v.Int == 1 })
 			return allApplied
 		}
 		r.QueryUntil(s, toByteSlices(clusterWide), applied, func(r *session.LocalCall, _ session.PeerReplies) {
-			_, local, err := h.settings.Split(r.Args[2:]) // the original arguments are no longer valid
+			// Split again, because local referred to the original argument buffer.
+			_, local, err := h.settings.Split(r.Args[2:])
 			if err != "" {
 				r.Out.Error(err)
 				return

@@ -106,7 +106,7 @@ var clientSetnameSpec = command.Spec{
 	},
 }
 
-const errClientName reply.Error = "ERR Client names cannot contain spaces, newlines or special characters."
+const errInvalidClientName reply.Error = "ERR Client names cannot contain spaces, newlines or special characters."
 
 func clientGetname(s *session.Session, r *session.LocalCall) {
 	if s.Name == "" {
@@ -124,8 +124,8 @@ func clientSetname(s *session.Session, r *session.LocalCall) {
 	r.Out.OK()
 }
 
-// maxClientAttribute limits a client's name, library name and library version, in bytes, because CLIENT LIST, ACL LOG
-// and SLOWLOG repeat them.
+// maxClientAttribute is the maximum length in bytes of a client's name, library name and library version. The limit
+// exists because CLIENT LIST, ACL LOG and SLOWLOG include client attributes in their output.
 const maxClientAttribute = 1024
 
 func errAttributeTooLong(attribute string) reply.Error {
@@ -138,7 +138,7 @@ func setClientName(s *session.Session, name []byte) reply.Error {
 	case len(name) > maxClientAttribute:
 		return errAttributeTooLong("Client names")
 	case !validName(name):
-		return errClientName
+		return errInvalidClientName
 	}
 	s.Name = string(name)
 	return ""

@@ -45,7 +45,7 @@ var clientKillSpec = command.Spec{
 	History: []command.Change{
 		{Since: "2.8.12", Description: "Accepts named filters."},
 		{Since: "2.8.12", Description: "Takes `ID`."},
-		{Since: "3.2.0", Description: "`TYPE` knows `master`."},
+		{Since: "3.2.0", Description: "`TYPE` accepts `master`."},
 		{Since: "5.0.0", Description: "`TYPE` accepts `replica` as well as `slave`."},
 		{Since: "6.2.0", Description: "Takes `LADDR`."},
 	},
@@ -104,8 +104,8 @@ func clientKillForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Int(killMatching(srv, f, nil))
 }
 
-// remoteNodeOfClient returns the peer that the client with this ID is connected to, as a one-element slice. It returns
-// nil if the ID does not belong to a live peer.
+// remoteNodeOfClient returns the peer node that hosts the client with the given ID, as a one-element slice. It returns
+// nil if the client is not on a live peer.
 func remoteNodeOfClient(s *session.Session, id int64) (nodes []topology.MemberNumber) {
 	for _, n := range s.Server.Peers() {
 		if n == session.NodeOfClient(id) {
@@ -164,8 +164,9 @@ func (f *killFilter) matches(c *session.Session) bool {
 		(f.user == nil || string(f.user) == c.Info().User.Name)
 }
 
-// killMatching closes this node's clients that match the filter and returns their number. The sender is closed only
-// after it has received its reply. It is nil if the command came from another node.
+// killMatching closes the local clients that match the filter and returns how many it closed. sender is the client that
+// issued the command, or nil if the command came from another node. If sender matches, it is closed after its reply is
+// sent.
 func killMatching(srv *session.Server, f *killFilter, sender *session.Session) (killed int64) {
 	if sender != nil {
 		sender.UpdateInfo(0)

@@ -69,7 +69,7 @@ var clientListSpec = command.Spec{
 	},
 }
 
-const errClientID reply.Error = "ERR Invalid client ID"
+const errInvalidClientID reply.Error = "ERR Invalid client ID"
 
 func clientInfo(s *session.Session, r *session.LocalCall) {
 	s.UpdateInfo(0)
@@ -82,14 +82,14 @@ func clientList(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	input := s.InputBytes() // saved now, because the reply may be written in a later iteration
+	input := s.InputBytes() // captured now, because the reply may be written in a later event loop iteration
 	peers := s.Server.Peers()
 	// A fenced node has lost quorum, so it lists only its own clients.
 	if s.Port.NodeScoped(r.Cmd) || s.Server.Lease.Fenced() {
 		peers = nil
 	}
-	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients cannot be listed"))
 			return
 		}
@@ -98,11 +98,13 @@ func clientList(s *session.Session, r *session.LocalCall) {
 		defer listBuffers.Put(buf)
 		lines, text := filter.lines((*buf)[:0], s.Server, r)
 		*buf = text
-		if len(a) == 0 && filter.ids == nil {
+		if len(replies) == 0 && filter.ids == nil {
 			r.Out.Verbatim("txt", text)
 			return
 		}
-		a.Each(func(_ topology.MemberNumber, v reply.Value) { lines = append(lines, parseClientLines(v.Bulk)...) })
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
+			lines = append(lines, parseClientLines(v.Bulk)...)
+		})
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
 		if joined, ok := filter.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
 			r.Out.Verbatim("txt", joined)
@@ -137,7 +139,7 @@ func parseListFilter(args [][]byte) (l listFilter, err reply.Error) {
 		for _, arg := range args[3:] {
 			id, ok := num.ParseInt(arg)
 			if !ok {
-				return l, errClientID
+				return l, errInvalidClientID
 			}
 			l.ids = append(l.ids, id)
 		}
@@ -156,8 +158,8 @@ type clientLine struct {
 // listBuffers pools the buffers for CLIENT LIST output, which can be large.
 var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// lines appends a line to text for each matching client on this node, in ID order. It returns the individual lines and
-// the extended text.
+// lines appends one line to text for each matching local client, in ID order. It returns the individual lines and the
+// extended text.
 func (l *listFilter) lines(
 	text []byte, srv *session.Server, r *session.LocalCall,
 ) (lines []clientLine, extended []byte) {
@@ -243,8 +245,8 @@ func clientType(c *session.Session) string {
 	return typeNormal
 }
 
-// appendClientLine appends the CLIENT LIST line for c. r is the calling command, or nil if a peer made the request.
-// Only buffers that the client owns are counted, and a client owns none between commands.
+// appendClientLine appends the CLIENT LIST line for c. r is the calling command, or nil if the request came from a peer
+// node. The memory fields count only the buffers that the client owns, and an idle client owns none.
 func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now time.Time) []byte {
 	info := c.Info()
 	queued := info.Queued

@@ -49,7 +49,7 @@ var clientUnpauseSpec = command.Spec{
 
 const errPauseMode reply.Error = "ERR CLIENT PAUSE mode must be WRITE or ALL"
 
-// maxPause is the longest pause, which is effectively forever.
+// maxPause caps the duration of CLIENT PAUSE. It is effectively unlimited.
 const maxPause = 100 * 365 * 24 * time.Hour
 
 func clientPause(s *session.Session, r *session.LocalCall) {

@@ -42,7 +42,7 @@ func TestClientListAndInfo(t *testing.T) {
 	c.Expect("CLIENT LIST x", "-ERR syntax error")
 }
 
-// lookupID returns the client's ID by running CLIENT LIST on another connection, so that nothing is sent on this one.
+// lookupID returns the client ID of c. It runs CLIENT LIST on observer, so that nothing is sent on c.
 func lookupID(c *servertest.Client, observer *servertest.Client) string {
 	c.T.Helper()
 	for _, line := range strings.Split(observer.Do("CLIENT LIST"), `\n`) {
@@ -57,7 +57,7 @@ func lookupID(c *servertest.Client, observer *servertest.Client) string {
 func TestClientKill(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
-	for range 4 { // covers both event loops
+	for range 4 { // repeat so that both event loops get a victim
 		victim := servertest.Dial(t, node)
 		id := victim.ID()
 		c.Expect("CLIENT KILL ID "+id, ":1")
@@ -90,7 +90,7 @@ func TestClientKill(t *testing.T) {
 func TestClientReply(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	for _, line := range []string{
-		// None of these gets a reply.
+		// The commands on the next line get no reply.
 		"CLIENT REPLY OFF", "SET k v", "BOGUS", "CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "EXEC",
 		"CLIENT REPLY ON", "GET k",
 		"CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "GET k",
@@ -110,7 +110,7 @@ func TestClientReply(t *testing.T) {
 func TestClientUnblock(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
-	for _, withError := range []bool{false, true, false, true} { // covers both event loops
+	for _, withError := range []bool{false, true, false, true} { // repeat so that both event loops get a blocked client
 		blocked := servertest.Dial(t, node)
 		id := blocked.ID()
 		blocked.Send("BLPOP nothing 0")
@@ -159,7 +159,7 @@ func TestIdleClientsAreClosed(t *testing.T) {
 	}
 }
 
-func TestOutputLimitClosesAClient(t *testing.T) {
+func TestOutputLimitClosesClient(t *testing.T) {
 	node := servertest.Start(t, func(c *server.Config) { c.Loops = 1 })
 	c, greedy := servertest.Dial(t, node), servertest.Dial(t, node)
 	c.SendArgs("SET", "big", strings.Repeat("x", 100_000))
@@ -186,7 +186,8 @@ func TestClientSetinfo(t *testing.T) {
 	}
 }
 
-// CLIENT PAUSE also holds a command with a large argument, which is read by a separate code path.
+// CLIENT PAUSE also holds a command with a large argument, even though large arguments are read by a separate code
+// path.
 func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
 	node := servertest.Start(t)
 	c, other := servertest.Dial(t, node), servertest.Dial(t, node)

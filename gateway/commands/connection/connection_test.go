@@ -25,7 +25,7 @@ func TestPingEchoSelectTime(t *testing.T) {
 	c.Match("TIME", `^\["\d{10}" "\d{1,6}"\]$`)
 }
 
-func TestQuitEndsTheConnectionAndThePipeline(t *testing.T) {
+func TestQuitDiscardsRestOfPipeline(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
 	c.Send("QUIT")

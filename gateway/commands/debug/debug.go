@@ -55,7 +55,7 @@ var debugHelpLines = []string{
 	"LOG <message>",
 	"    Writes the message to the node's log.",
 	"LOADAOF",
-	"    As RELOAD.",
+	"    Same as RELOAD.",
 	"OBJECT <key>",
 	"    Returns the address, encoding and size of the key's value.",
 	"PAUSE-CRON <0|1>",
@@ -91,7 +91,7 @@ func debug(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.Error(handler.OneLine(r.Args[2])))
 	case n == 3 && isDebugToggle(r.Args[1]), n == 2 && handler.ArgIs(r, 1, "loadaof"):
 		debugAllNodes(s, r)
-	case n == 3 && handler.ArgIs(r, 1, packedThreshold):
+	case n == 3 && handler.ArgIs(r, 1, packedThresholdName):
 		if _, ok := parseThreshold(r.Args[2]); !ok {
 			r.Out.Error(errThreshold)
 			return
@@ -109,8 +109,8 @@ func debug(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// packedThreshold is the DEBUG subcommand that sets the size at which a list element is stored in a separate node.
-const packedThreshold = "quicklist-packed-threshold"
+// packedThresholdName is the DEBUG subcommand that sets the size at which a list element gets its own quicklist node.
+const packedThresholdName = "quicklist-packed-threshold"
 
 func parseThreshold(arg []byte) (n uint32, ok bool) {
 	const limit = 1<<32 - 1<<20
@@ -148,7 +148,7 @@ func debugReload(s *session.Session, r *session.LocalCall) {
 // debugIsClusterWide reports whether a DEBUG subcommand must run on all nodes, because it affects how keys or scripts
 // are handled.
 func debugIsClusterWide(args [][]byte) bool {
-	return len(args) == 3 && (isDebugToggle(args[1]) || handler.EqualFold(args[1], packedThreshold)) ||
+	return len(args) == 3 && (isDebugToggle(args[1]) || handler.EqualFold(args[1], packedThresholdName)) ||
 		len(args) > 1 && (handler.EqualFold(args[1], "reload") || handler.EqualFold(args[1], "loadaof"))
 }
 
@@ -184,7 +184,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		setActiveExpire(srv, !paused)
 		return
 	}
-	if handler.EqualFold(args[1], packedThreshold) {
+	if handler.EqualFold(args[1], packedThresholdName) {
 		n, _ := parseThreshold(args[2])
 		quicklist.SetPlainThreshold(n)
 		return
@@ -221,8 +221,8 @@ func leadingInt(arg []byte) (n int) {
 // maxSleep caps DEBUG SLEEP so that the duration cannot overflow.
 const maxSleep = 24 * time.Hour
 
-// debugSleep implements DEBUG SLEEP. It normally pauses only the calling client. A transaction is atomic, so there the
-// whole event loop sleeps. As in Redis, an argument that is not a number counts as 0.
+// debugSleep implements DEBUG SLEEP. It normally pauses only the calling client. Inside a transaction, which must run
+// atomically, it blocks the whole event loop. As in Redis, a non-numeric argument counts as 0.
 func debugSleep(s *session.Session, r *session.LocalCall) {
 	secs, err := strconv.ParseFloat(string(r.Args[2]), 64)
 	if err != nil || !(secs > 0) {

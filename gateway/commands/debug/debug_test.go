@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-func TestDebugIsRefusedByDefault(t *testing.T) {
+func TestDebugRequiresEnableDebugCommand(t *testing.T) {
 	const refused = `-ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can ` +
 		`run it from a local connection, ` +
 		`otherwise you need to set this option in the configuration file, and then restart the server.`
@@ -58,7 +58,7 @@ func TestDebugDigestMatchesRedis(t *testing.T) {
 	c.Expect("EXEC", "[["+want[0]+"]]")
 }
 
-func TestDebugObjectAndOthers(t *testing.T) {
+func TestDebugObjectAndProtocol(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	c.Expect("DEBUG OBJECT k", "-ERR no such key")
 	c.Expect("SET k 1", "+OK")
@@ -95,7 +95,7 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	}
 }
 
-func TestDebugLogShortensItsMessage(t *testing.T) {
+func TestDebugLogTruncatesMessage(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
 		t.Fatal(err)

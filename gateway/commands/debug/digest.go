@@ -28,7 +28,8 @@ func debugDigest(t *saga.Tx) {
 	}
 }
 
-// digest is a hash of a value, computed in the same way as in Redis so that the two can be compared.
+// digest is a hash of a value. It is computed the same way as in Redis, so that digests from the two servers can be
+// compared.
 type digest [sha1.Size]byte
 
 // add folds b into the digest. The result does not depend on the order of the calls.
@@ -62,14 +63,14 @@ func (d *digest) mixStreamEntries(response []byte) {
 
 func digestOf(t *saga.Tx, key []byte) (d digest) {
 	kind, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key))
-	each := func(f func(element []byte), name string, args ...string) {
+	forEachElement := func(f func(element []byte), name string, args ...string) {
 		command := [][]byte{nil, key}
 		for _, a := range args {
 			command = append(command, []byte(a))
 		}
 		reply.Elements(t.DoOne(t.Find(name), command...), func(v reply.Value) { f(v.Bulk) })
 	}
-	pairs := func() func([]byte) {
+	newPairMixer := func() func([]byte) {
 		var pair *digest
 		return func(element []byte) {
 			if pair == nil {
@@ -89,16 +90,16 @@ func digestOf(t *saga.Tx, key []byte) (d digest) {
 		d.mix(value.Bulk)
 	case "list":
 		d.mix([]byte{0, 0, 0, 1})
-		each(d.mix, "lrange", "0", "-1")
+		forEachElement(d.mix, "lrange", "0", "-1")
 	case "set":
 		d.mix([]byte{0, 0, 0, 2})
-		each(d.add, "smembers")
+		forEachElement(d.add, "smembers")
 	case "zset":
 		d.mix([]byte{0, 0, 0, 3})
-		each(pairs(), "zrange", "0", "-1", "WITHSCORES")
+		forEachElement(newPairMixer(), "zrange", "0", "-1", "WITHSCORES")
 	case "hash":
 		d.mix([]byte{0, 0, 0, 4})
-		each(pairs(), "hgetall")
+		forEachElement(newPairMixer(), "hgetall")
 	case "stream":
 		d.mix([]byte{0, 0, 0, 6})
 		d.mixStreamEntries(t.DoOne(t.Find("xrange"), nil, key, []byte("-"), []byte("+")))

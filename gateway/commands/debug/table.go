@@ -10,7 +10,7 @@ var Commands = []session.Command{
 	{Spec: &debugSpec, Run: debug, ForPeer: debugForPeer, ClusterWide: debugIsClusterWide},
 }
 
-// Programs lists the saga programs through which the commands access shards.
+// Programs lists the saga programs that DEBUG uses to access shards.
 var Programs = []saga.Command{
 	{Spec: &debugDigestSpec, Run: debugDigest, Dynamic: true},
 	{Spec: &debugObjectSpec, Run: debugObject, Dynamic: true},

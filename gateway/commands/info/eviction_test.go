@@ -23,7 +23,7 @@ func TestLatencyReportsEvictions(t *testing.T) {
 	}
 	c.Expect("LATENCY HISTORY eviction-cycle", "[]")
 	c.Expect("CONFIG SET maxmemory 1", "+OK")
-	for c.Do("SET k v") == "+OK" { // the node also evicts in the background, and may be holding a key at this instant
+	for c.Do("SET k v") == "+OK" { // retry until OOM; background eviction may briefly hold a key
 		time.Sleep(time.Millisecond)
 	}
 	c.Match("LATENCY LATEST", `\["eviction-cycle" :\d+ :\d+ :\d+\]`)
@@ -74,7 +74,7 @@ func TestClientsAreEvictedImmediately(t *testing.T) {
 	c.Match("INFO stats", `evicted_clients:2\\r`)
 }
 
-// Client buffers count as overhead immediately, and stop counting when the client disconnects.
+// Client buffers count as memory overhead immediately, and stop counting when the client disconnects.
 func TestClientBuffersCountAsOverhead(t *testing.T) {
 	const queued = 30 << 20
 	node := servertest.Start(t)

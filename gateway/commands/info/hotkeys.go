@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// hotkeysCommands implements the HOTKEYS command of Redis 8.6. It uses the samples that are already collected for the
+// hotkeysCommands implements the HOTKEYS command from Redis 8.6. It reuses the samples that the node collects for the
 // console, so tracking adds no overhead.
 var hotkeysCommands = []session.Command{
 	{Spec: &hotkeysSpec},
@@ -125,8 +125,8 @@ var hotkeysHelpLines = []string{
 
 func hotkeysHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, hotkeysHelpLines) }
 
-// hotkeysCommand returns a command that applies change to this node's tracking state and, if that succeeds, repeats the
-// change on all other nodes.
+// hotkeysCommand returns a command that applies change to this node's tracking state. If that succeeds, the command
+// applies the same change on all other nodes.
 func hotkeysCommand(
 	spec *command.Spec, change func(*stats.HotTracking, [][]byte) (*stats.HotTracking, reply.Error),
 ) session.Command {
@@ -167,7 +167,7 @@ func hotkeysStart(t *stats.HotTracking, args [][]byte) (*stats.HotTracking, repl
 	if t.Active(now) {
 		return t, "ERR hotkey tracking session already in progress"
 	}
-	options, err := hotkeysMetrics(args[2:])
+	options, err := parseHotkeysMetrics(args[2:])
 	if err != "" {
 		return t, err
 	}
@@ -201,9 +201,9 @@ func hotkeysStart(t *stats.HotTracking, args [][]byte) (*stats.HotTracking, repl
 	return next, ""
 }
 
-// hotkeysMetrics parses the METRICS option and returns the remaining arguments. As in Redis, unsupported metrics are
-// ignored as long as one metric is supported.
-func hotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
+// parseHotkeysMetrics parses the METRICS option and returns the remaining arguments. As in Redis, unsupported metrics
+// are ignored if at least one requested metric is supported.
+func parseHotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
 	if len(args) < 2 || !handler.EqualFold(args[0], "metrics") {
 		return nil, "ERR METRICS parameter is required"
 	}
@@ -233,7 +233,8 @@ func hotkeysReset(t *stats.HotTracking, _ [][]byte) (*stats.HotTracking, reply.E
 	return nil, ""
 }
 
-// hotKeyResult is the result of one node's tracking. Names are byte slices so that JSON encoding preserves binary keys.
+// hotKeyResult holds one node's tracking results. Seconds[i] is the time spent on the key Names[i], and All is the time
+// spent on all keys. Names are byte slices so that JSON encoding preserves binary keys.
 type hotKeyResult struct {
 	Names   [][]byte
 	Seconds []float64

@@ -76,15 +76,15 @@ type infoReport struct {
 	out          []byte
 }
 
-// keyCounters returns the cumulative key counters: those of the node on the cluster-mode port, and those of the cluster
-// otherwise.
+// keyCounters returns the cumulative key counters. They cover this node on the cluster-mode port, and the whole cluster
+// on any other port.
 func (w *infoReport) keyCounters() keyspace.Counters {
 	history := &w.node.clusterHistory
 	if w.port.ClusterMode {
 		history = &w.node.nodeHistory
 	}
 	sum := w.portStats.Clone()
-	sum.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
+	sum.AddReport(w.srv.Env.KeyCounters.Report()) // added directly, because the node may have no shard to report them
 	return history.Totals(&sum)
 }
 
@@ -105,7 +105,7 @@ func (w *infoReport) field(name string, value any) {
 	w.out = append(w.out, "\r\n"...)
 }
 
-// fields writes a field for each pair of name and value.
+// fields writes one field for each name-value pair.
 func (w *infoReport) fields(pairs ...any) {
 	for i := 0; i < len(pairs); i += 2 {
 		w.field(pairs[i].(string), pairs[i+1])
@@ -135,11 +135,11 @@ var sections = []section{
 	{"latencystats", "Latencystats", false, false, latencystatsSection},
 	{"cluster", "Cluster", true, false, clusterSection},
 	{"keyspace", "Keyspace", true, true, keyspaceSection},
-	{totalsName, "Cluster_totals", false, true, totalsSection},
+	{totalsSectionName, "Cluster_totals", false, true, totalsSection},
 }
 
-// info implements INFO. It reports this node's state and the keys of the whole cluster, and on request the totals of
-// all nodes. Inside a script, other nodes are not queried.
+// info implements INFO. It reports this node's state and the whole cluster's key statistics. On request it also reports
+// totals over all nodes. Inside a transaction or script, it does not query other nodes.
 func (rp *Reporter) info(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil {
 		rp.infoWithTotals(s, r, nil)
@@ -177,7 +177,7 @@ func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, rep
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
 }
 
-// infoProgramName returns the name of the INFO program that suits the port and the currently available shards.
+// infoProgramName selects the saga program for INFO, based on the client's port and on which shards are available.
 func infoProgramName(s *session.Session, totals bool) string {
 	switch {
 	case s.Port.ClusterMode && !totals:
@@ -188,8 +188,8 @@ func infoProgramName(s *session.Session, totals bool) string {
 	return infoAllName
 }
 
-// infoFenced implements INFO on a fenced node, without running a saga. INFO must keep working in that state, because
-// that is when an operator needs it most.
+// infoFenced implements INFO on a fenced node, which has lost quorum, without running a saga. INFO must keep working in
+// that state, because that is when an operator needs it most.
 func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
 	s.FlushStats()
 	w := infoReport{
@@ -210,7 +210,7 @@ func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies
 	r.Out.Verbatim("txt", w.out)
 }
 
-// unavailableShards returns the shards whose primary is down or suspected.
+// unavailableShards returns the set of shards whose primary is down or suspected to have failed.
 func unavailableShards(srv *session.Server) map[int]bool {
 	unavailable := map[int]bool{}
 	topo := srv.Env.Topology.Load()
@@ -257,8 +257,8 @@ func (rp *Reporter) infoProgram(t *saga.Tx) {
 	t.Out.Verbatim("txt", w.out)
 }
 
-// queryShards collects shard statistics by running steps. It is used when the shards are busy or spread over several
-// nodes.
+// queryShards collects statistics by running a saga step on each shard. It is used when the shards cannot be read
+// directly, because they are busy or spread over several nodes.
 func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
 	cmd := t.Find(admin.StatsName)
 	var steps []saga.Step
@@ -291,16 +291,16 @@ func (w *infoReport) writeSections(wanted func(*section) bool) {
 }
 
 func wantedSections(args [][]byte) func(*section) bool {
-	all, byDefault, named := false, len(args) == 0, map[string]bool{}
+	all, wantDefault, named := false, len(args) == 0, map[string]bool{}
 	for _, arg := range args {
 		switch name := strings.ToLower(string(arg)); name {
 		case "all", "everything":
 			all = true
 		case "default":
-			byDefault = true
+			wantDefault = true
 		default:
 			named[name] = true
 		}
 	}
-	return func(s *section) bool { return all || byDefault && s.inDefault || named[s.name] }
+	return func(s *section) bool { return all || wantDefault && s.inDefault || named[s.name] }
 }

@@ -9,16 +9,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// shardStatsArg replaces the arguments of INFO in a peer query to request the peer's shard statistics.
+// shardStatsArg is the sole argument of an INFO peer query that asks for the peer's shard statistics.
 const shardStatsArg = "~stats"
 
 func needsShardStats(wanted func(*section) bool) bool {
 	return slices.ContainsFunc(sections, func(c section) bool { return c.needsShards && wanted(&c) })
 }
 
-// infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it queries each
-// node once for the sum over its shards. The result reflects all earlier commands, but is not a point-in-time view
-// across nodes. If a node cannot provide its sum, a saga queries the shards instead.
+// infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it asks each node
+// for the sum of its shards' statistics. The result reflects all earlier commands, but is not a point-in-time view
+// across nodes. If any node cannot provide its sum, INFO falls back to a saga that queries the shards.
 func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
 	peers := srv.Peers()
@@ -45,8 +45,8 @@ func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// addNode adds the statistics in a peer's response. It returns false if the peer had none, or used a different topology
-// epoch.
+// addNode adds a peer's shard statistics to the cluster sum. It returns false if the response contains no statistics or
+// refers to a different topology epoch.
 func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 	v, rest := reply.Parse(response)
 	if v.Len != 2 {
@@ -63,11 +63,11 @@ func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 // shardLockAttempts is how many times localShardStats tries to lock a busy shard.
 const shardLockAttempts = 16
 
-// localShardStats returns the sum over this node's shards, and the epoch of the topology that assigns them. ok is false
-// if a shard is busy or has just moved, or if the node is fenced.
+// localShardStats returns the summed statistics of this node's shards, and the topology epoch in which it owns them. ok
+// is false if a shard is busy or has just moved, or if the node is fenced.
 func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok bool) {
 	topo := srv.Env.Topology.Load()
-	sum.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
+	sum.AddReport(srv.Env.KeyCounters.Report()) // added directly, because the node may have no shard to report them
 	for i, h := range srv.Env.Shards {
 		if !topo.IsLocal(i) {
 			continue

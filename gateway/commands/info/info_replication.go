@@ -19,7 +19,7 @@ func replicationSection(w *infoReport) {
 	last, committed := LogOffsets(w.log)
 	downstream, _ := w.node.Exporter.Status()
 	id, last := ReportedStream(downstream, last)
-	roleFields(w)
+	writeRoleFields(w)
 	w.field("connected_slaves", len(downstream)+len(inSync))
 	if w.srv.Admission.Limits().MinReplicas > 0 {
 		w.fields("min_slaves_good_slaves", topo.FaultTolerance())
@@ -48,8 +48,9 @@ func replicationSection(w *infoReport) {
 	)
 }
 
-// ReportedStream returns the replication ID and offset of the first downstream server's stream, because tools compare
-// these with the values that the downstream server reports. If there is no downstream server, it returns logOffset.
+// ReportedStream returns the replication ID and offset that INFO and ROLE report. It uses the first downstream server's
+// replication stream, because tools compare these values with that server's own. Without a downstream server, it
+// returns an all-zero ID and logOffset.
 func ReportedStream(downstream []redisync.DownstreamStatus, logOffset int64) (id string, offset int64) {
 	if len(downstream) == 0 {
 		return noReplID, logOffset
@@ -57,8 +58,8 @@ func ReportedStream(downstream []redisync.DownstreamStatus, logOffset int64) (id
 	return downstream[0].ID, downstream[0].Offset
 }
 
-// roleFields writes the role fields at the start of the Replication section of INFO.
-func roleFields(w *infoReport) {
+// writeRoleFields writes the role fields at the start of INFO's Replication section.
+func writeRoleFields(w *infoReport) {
 	l := w.srv.Admission.Limits()
 	upstream := l.Upstream
 	if upstream == nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// persistenceSection reports the changes since the last save by any node, and the state of this node's saves and log.
+// persistenceSection reports the number of changes since the last save on any node. It also reports the state of this
+// node's snapshots and on-disk log.
 func persistenceSection(w *infoReport) {
 	st := w.node.Saver.Status()
 	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
@@ -132,7 +133,7 @@ func errorstatsSection(w *infoReport) {
 	}
 }
 
-// safeName replaces INFO's delimiter characters in a name that scripts can choose.
+// safeName replaces INFO's delimiter characters in name. Error codes need this, because scripts can choose them freely.
 func safeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune("#:\n\r", r) {
@@ -142,12 +143,11 @@ func safeName(name string) string {
 	}, name)
 }
 
-// clusterSection reports cluster_enabled, which clients check before they send CLUSTER commands, and the port that
-// accepts those commands. It also reports the number of unavailable shards, whose keys are missing from the other
-// sections.
+// clusterSection reports cluster_enabled, which clients check before they send CLUSTER commands, and the cluster-mode
+// port. It also reports the number of unavailable shards, whose keys are missing from the other sections.
 //
-// The rejection counters count traffic to the internal ports from unknown hosts or misbehaving nodes. They are zero in
-// a healthy cluster, except for messages dropped while nodes join and leave.
+// The remaining fields count traffic that the internal ports rejected because it came from unknown hosts or misbehaving
+// nodes. They are zero in a healthy cluster, except for messages dropped while nodes join and leave.
 func clusterSection(w *infoReport) {
 	rejected, clusterEnabled := rejectedTraffic(w.srv), 0
 	if w.port.ClusterMode {

@@ -67,9 +67,9 @@ func TestInfoCommandAndErrorStats(t *testing.T) {
 	c.Match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,`+
 		`usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
 	c.Do("LPUSH l x")
-	c.Do("INCR l") // fails
-	c.Do("INCR")   // rejected
-	c.Do("GET l")  // fails
+	c.Do("INCR l") // counts as a failed call
+	c.Do("INCR")   // counts as a rejected call
+	c.Do("GET l")  // counts as a failed call
 	c.Do("BOGUS")
 	if got := c.Info("cmdstat_incr"); !strings.HasPrefix(got, "calls=1,") ||
 		!strings.HasSuffix(got, "rejected_calls=1,failed_calls=1") {

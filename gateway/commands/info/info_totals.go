@@ -10,21 +10,21 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// totalsName is the name of the INFO section that sums the statistics of all nodes.
-const totalsName = "cluster_totals"
+// totalsSectionName is the name of the INFO section that sums the statistics of all nodes.
+const totalsSectionName = "cluster_totals"
 
 // wantsTotals reports whether the INFO arguments select the cluster totals.
 func wantsTotals(args [][]byte) bool {
 	for _, arg := range args[1:] {
-		if name := strings.ToLower(string(arg)); name == "all" || name == "everything" || name == totalsName {
+		if name := strings.ToLower(string(arg)); name == "all" || name == "everything" || name == totalsSectionName {
 			return true
 		}
 	}
 	return false
 }
 
-// totals holds statistics summed over peers: the number of peers that responded, the number that did not, and then one
-// sum for each entry of totalFields.
+// totals holds statistics summed over peer nodes. Element 0 counts the peers that responded, and element 1 counts those
+// that did not. The remaining elements correspond to totalFields.
 type totals [2 + len(totalFields)]int64
 
 // totalFields lists the node statistics that can be meaningfully summed.
@@ -57,7 +57,7 @@ func (rp *Reporter) infoForPeer(srv *session.Server, args [][]byte, w *reply.Wri
 	}
 }
 
-// sumTotals sums the responses of the peers.
+// sumTotals sums the peers' responses.
 func sumTotals(replies session.PeerReplies) (t totals) {
 	for i := range replies {
 		if replies[i].Reply == nil {
@@ -88,8 +88,8 @@ func decodeTotals(arg []byte) (t totals) {
 	return t
 }
 
-// totalsSection adds this node's values to the peers' totals and reports the result. Key counts come from the shards
-// instead.
+// totalsSection adds this node's values to the peers' totals and reports the result. The key counts come from the shard
+// statistics rather than from the totals.
 func totalsSection(w *infoReport) {
 	topo, down := w.srv.Env.Topology.Load(), 0
 	for i := range topo.Members {

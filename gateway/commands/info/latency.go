@@ -32,8 +32,9 @@ var latencyHelpLines = []string{
 
 func latencyHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, latencyHelpLines) }
 
-// latencyForPeer serves DOCTOR, GRAPH, HISTORY and LATEST. For each event it writes the maximum latency, followed by
-// pairs of Unix time and milliseconds. Events are separated by eventSeparator.
+// latencyForPeer responds to the peer queries of LATENCY DOCTOR, GRAPH, HISTORY and LATEST. For each event it writes
+// the maximum latency, followed by the Unix time and the milliseconds of each spike. Events are separated by
+// eventSeparator.
 func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var values []int64
 	for e := range stats.EventNames {
@@ -61,8 +62,8 @@ type histories [len(stats.EventNames)]stats.LatencyHistory
 func withClusterLatencies(
 	s *session.Session, r *session.LocalCall, respond func(r *session.LocalCall, merged *histories),
 ) {
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
 		}
@@ -70,9 +71,9 @@ func withClusterLatencies(
 		for e := range merged {
 			merged[e] = s.Server.Metrics.Latency.History(stats.LatencyEvent(e))
 		}
-		for i := range a {
+		for i := range replies {
 			var n []int64
-			reply.Elements(a[i].Reply, func(v reply.Value) { n = append(n, v.Int) })
+			reply.Elements(replies[i].Reply, func(v reply.Value) { n = append(n, v.Int) })
 			merged.add(n)
 		}
 		for e := range merged {
@@ -154,7 +155,8 @@ func latencyGraph(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// drawSpikes draws one column per spike, scaled from a single # for the lowest to graphHeight for the highest.
+// drawSpikes draws one column of # characters per spike. Column heights range from 1 for the lowest spike to
+// graphHeight for the highest.
 func drawSpikes(event string, h *stats.LatencyHistory, now int64) []byte {
 	spikes := h.Spikes
 	low, high := spikes[0].Millis, spikes[0].Millis

@@ -46,7 +46,7 @@ func latencyHistogram(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// latencyHistogramForPeer replies with the name of each command, followed by pairs of bucket index and count.
+// latencyHistogramForPeer replies with each command's name, followed by the index and count of each non-empty bucket.
 func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var body reply.Writer
 	n := 0
@@ -88,8 +88,8 @@ func addHistograms(byCommand map[string]*stats.LatencyHistogram, response []byte
 	})
 }
 
-// namedCommands returns the named commands and their subcommands, or all commands if names is empty. Each command is
-// listed once, so the result is never longer than the table.
+// namedCommands returns the named commands and their subcommands, or all commands if names is empty. The result
+// contains no duplicates, so a client cannot inflate it by repeating a name.
 func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) {
 	if len(names) == 0 {
 		return append(list, table.All()...)

@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// memoryUsage is a node's memory usage in bytes. used is the sum of its shards, its replicas and its overhead.
+// memoryUsage is a node's memory usage in bytes. used is the sum of the primary shards, the replicas and the overhead.
 type memoryUsage struct {
 	replicas, used, peak, resident int64
 	overhead                       memory.Overhead
@@ -48,8 +48,8 @@ func memoryStats(s *session.Session, r *session.LocalCall) {
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
 }
 
-// writeMemoryStats writes the reply to MEMORY STATS. It has the same fields as in Redis, and those that do not apply to
-// Troupe are zero.
+// writeMemoryStats writes the reply to MEMORY STATS. The reply has the same fields as in Redis. Fields that do not
+// apply to Troupe are zero.
 func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 	m, keys := w.memory(), int64(0)
 	for _, db := range w.nodeStats.DBs {
@@ -92,7 +92,8 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 			out.Map(3)
 			for i, name := range []string{"main", "expires", "slot-to-keys"} {
 				out.BulkString("overhead.hashtable." + name)
-				out.Int([]int64{v.Keys * data.TableBytes, 0, 0}[i]) // a single table serves all three purposes
+				// One hash table serves as the main, expires and slot-to-keys tables.
+				out.Int([]int64{v.Keys * data.TableBytes, 0, 0}[i])
 			}
 		case float64:
 			out.Double(v)

@@ -104,7 +104,7 @@ var moduleUnloadSpec = command.Spec{
 	},
 }
 
-// errNoModules starts with the same text as the Redis error for enable-module-command no.
+// errNoModules starts with the text that Redis returns when enable-module-command is "no".
 const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot run modules, because they depend on " +
 	"Redis internals; use FUNCTION LOAD to add Lua code."
 

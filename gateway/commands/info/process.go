@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/gateway/gcpolicy"
 )
 
-// process provides information about this process and its machine. Querying the operating system costs tens of
-// microseconds, so constant values are read once, and the others at most a few times per second, as in Redis.
+// process provides information about this process and its host. A query to the operating system costs tens of
+// microseconds, so constant values are read only once. As in Redis, changing values are read at most a few times per
+// second.
 var process = processInfo{
 	ID:          sync.OnceValue(os.Getpid),
 	Executable:  sync.OnceValue(executable),

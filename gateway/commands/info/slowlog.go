@@ -102,7 +102,7 @@ var slowlogHelpLines = []string{
 
 func slowlogHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, slowlogHelpLines) }
 
-const errSlowCount reply.Error = "ERR count should be greater than or equal to -1"
+const errSlowlogCount reply.Error = "ERR count should be greater than or equal to -1"
 
 // defaultSlowlogCount is the number of entries that SLOWLOG GET returns by default.
 const defaultSlowlogCount = 10
@@ -116,20 +116,20 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 	if len(r.Args) == 3 {
 		var ok bool
 		if n, ok = num.ParseInt(r.Args[2]); !ok || n < -1 {
-			r.Out.Error(errSlowCount)
+			r.Out.Error(errSlowlogCount)
 			return
 		}
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
-		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
 		}
 		list := s.Server.Metrics.SlowLog.Latest(n)
-		for i := range a {
-			list = append(list, parseSlowlogEntries(a[i].Reply)...)
+		for i := range replies {
+			list = append(list, parseSlowlogEntries(replies[i].Reply)...)
 		}
-		if len(a) > 0 {
+		if len(replies) > 0 {
 			slices.SortStableFunc(list, func(a, b stats.SlowCommand) int {
 				return cmp.Compare(b.Began+b.Took, a.Began+a.Took)
 			})
@@ -149,16 +149,16 @@ func writeSlowlogEntry(w *reply.Writer, c *stats.SlowCommand) {
 	w.Int(int64(c.ID))
 	w.Int(c.Began / 1e6)
 	w.Int(c.Took)
-	shown := c.Args.Args()
-	w.Array(len(shown))
-	for _, arg := range shown {
+	args := c.Args.Args()
+	w.Array(len(args))
+	for _, arg := range args {
 		w.Bulk(arg)
 	}
 	w.BulkString(c.Client)
 	w.BulkString(c.Name)
 }
 
-// slowlogEntryFields is the number of values that precede the arguments of an entry. See slowlogGetForPeer.
+// slowlogEntryFields is the number of values that precede an entry's arguments in the reply of slowlogGetForPeer.
 const slowlogEntryFields = 6
 
 // slowlogGetForPeer replies with a flat array that contains the fields of each entry, followed by its arguments.

@@ -109,7 +109,7 @@ func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
 	return req, false
 }
 
-// NodeStats returns this node's part of the reply to TROUPE STATS with the given arguments.
+// NodeStats returns this node's statistics. args holds the arguments of a TROUPE STATS command.
 func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	srv := rp.Server
 	req, _ := parseStatsRequest(args)
@@ -166,8 +166,8 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 	}
 }
 
-// unreachablePeers maps each peer that this node cannot reach to how long it has been unreachable, in milliseconds.
-// Peers that are down are omitted.
+// unreachablePeers returns how long each unreachable peer has been unreachable, in milliseconds. Peers that are marked
+// down are omitted.
 func unreachablePeers(srv *session.Server) map[int]int64 {
 	topo, millisByPeer := srv.Env.Topology.Load(), map[int]int64{}
 	for i := range topo.Members {
@@ -225,8 +225,8 @@ func (rp *Reporter) memoryVitals() stats.MemoryVitals {
 	return v
 }
 
-// configuredMemoryLimit returns the lower of maxmemory and the container's limit in bytes, or 0 if the node has
-// neither.
+// configuredMemoryLimit returns maxmemory or the container's memory limit, whichever is lower, in bytes. It returns 0
+// if neither is set.
 func (rp *Reporter) configuredMemoryLimit() int64 {
 	limit, container := rp.Server.Admission.Limits().MaxMemory, rp.Memory.ContainerLimit()
 	if limit == 0 || container == 0 {

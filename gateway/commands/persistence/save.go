@@ -71,7 +71,8 @@ const (
 	errRewriting reply.Error = "ERR Background append only file rewriting already in progress"
 )
 
-// save implements SAVE. It replies once all keys have been saved, and other clients are served in the meantime.
+// save implements SAVE. It replies once all keys have been saved. Unlike in Redis, other clients are served in the
+// meantime.
 func (h *handlers) save(s *session.Session, r *session.LocalCall) {
 	r.Async(s, func(done func(any)) {
 		if !h.saver.Begin(func(err error) { done(err) }) {

@@ -39,8 +39,8 @@ const (
 )
 
 // shutdown implements SHUTDOWN. The node hands off its shards to other nodes and stops, which closes the connection
-// without a reply. If there is no other node, it saves its keys according to the settings, or to SAVE or NOSAVE. NOW
-// skips the handoff. If the handoff or the save fails, the node keeps running unless FORCE was given.
+// without a reply. NOW skips the handoff. If there is no other node, the SAVE and NOSAVE options or the settings decide
+// whether the node saves its keys. If the handoff or the save fails, the node keeps running unless FORCE was given.
 func (h *handlers) shutdown(s *session.Session, r *session.LocalCall) {
 	var abort bool
 	var opts lifecycle.ShutdownOptions

@@ -1,3 +1,3 @@
-// Package scripting implements SCRIPT and FUNCTION, which manage the script cache and the function libraries, and the
-// Lua debugger. Scripts are executed by coordinator/script.
+// Package scripting implements the Lua debugger and the SCRIPT and FUNCTION commands, which manage the script cache and
+// the function libraries. Scripts are executed by coordinator/script.
 package scripting

@@ -131,7 +131,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		call, millis := s.Server.Env.ScriptTracker.Function()
 		for _, peerReply := range replies {
-			if other, otherMillis := readFunctionCall(peerReply.Reply); other != nil && otherMillis >= millis {
+			if other, otherMillis := parseFunctionCall(peerReply.Reply); other != nil && otherMillis >= millis {
 				call, millis = other, otherMillis
 			}
 		}
@@ -139,7 +139,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "it may be running a function"))
 			return
 		}
-		w, set := r.Out, VisibleFunctions(s, r)
+		w, functions := r.Out, VisibleFunctions(s, r)
 		w.Map(2)
 		if w.BulkString("running_script"); call == nil {
 			w.Null()
@@ -158,14 +158,14 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 		w.BulkString(luaEngine)
 		w.Map(2)
 		w.BulkString("libraries_count")
-		w.Int(int64(len(set.Libraries)))
+		w.Int(int64(len(functions.Libraries)))
 		w.BulkString("functions_count")
-		w.Int(int64(set.Len()))
+		w.Int(int64(functions.Len()))
 	})
 }
 
-// functionStatsForPeer replies with the running time in milliseconds, the name and the arguments of this node's oldest
-// function call. It replies with an empty array if no function is running.
+// functionStatsForPeer replies with this node's oldest running function call: its elapsed time in milliseconds, its
+// name and its arguments. It replies with an empty array if no function is running.
 func functionStatsForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	call, millis := srv.Env.ScriptTracker.Function()
 	if call == nil {
@@ -180,7 +180,7 @@ func functionStatsForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	}
 }
 
-func readFunctionCall(response []byte) (call *saga.FunctionCall, millis int64) {
+func parseFunctionCall(response []byte) (call *saga.FunctionCall, millis int64) {
 	if response == nil {
 		return nil, 0
 	}

@@ -33,15 +33,16 @@ const (
 var errLibrariesFull = reply.Error(
 	fmt.Sprintf("ERR function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10))
 
-// swapRetryInterval is how long a change waits before it is retried, so that this node can learn of the change that
-// committed first.
+// swapRetryInterval is the delay before a failed compare-and-swap is retried. It gives this node time to receive the
+// conflicting change.
 const swapRetryInterval = 5 * time.Millisecond
 
-// libraryEdit returns the libraries that result from a command, or a reply.Error. It may be called more than once.
+// libraryEdit applies a command to the current libraries and returns the new set, or a reply.Error. It may be called
+// more than once.
 type libraryEdit func(current *script.Functions) (*script.Functions, error)
 
-// libraryReader returns the libraries that a command supplies. The first call compiles and runs their code, so it must
-// not be made on an event loop.
+// libraryReader returns the libraries contained in a command's arguments. The first call compiles and runs their code,
+// so it must not happen on an event loop.
 type libraryReader func() (*script.Functions, error)
 
 func codeReader(srv *session.Server, code string) libraryReader {
@@ -79,13 +80,13 @@ func prepareRestore(srv *session.Server, args [][]byte) func() any {
 	return payloadReader(srv, args[2]).prepare
 }
 
-// prepare makes the first call to the reader and returns the reader, which caches the result.
+// prepare calls the reader once so that it caches its result, and returns the reader.
 func (read libraryReader) prepare() any {
 	_, _ = read()
 	return read
 }
 
-// readerOf returns the reader that the transaction has prepared, or a new one outside a transaction.
+// readerOf returns the reader that was prepared for the call's transaction. Outside a transaction, it returns create().
 func readerOf(r *session.LocalCall, create func() libraryReader) libraryReader {
 	if r.Tx != nil {
 		return r.Tx.Prepared.(libraryReader)
@@ -177,10 +178,10 @@ func functionRestore(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// changeFunctions runs a command that changes the libraries, and calls done to write its reply. Inside a transaction,
-// the change is at first visible only to the commands that follow. The command then runs again after the transaction to
-// apply it; see session.Command.AlsoInTx.
-func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.Writer), edit libraryEdit) {
+// changeFunctions runs a command that changes the libraries, and calls writeReply on success. Inside a transaction, the
+// change is initially visible only to the transaction's later commands. The command runs again after the transaction to
+// apply the change cluster-wide (see session.Command.AlsoInTx).
+func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*reply.Writer), edit libraryEdit) {
 	if r.Tx != nil {
 		if next, err := edit(r.Tx.Functions()); err == nil {
 			r.Tx.UseFunctions(next)
@@ -192,8 +193,8 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 		version, err = swapFunctions(ctx, s.Server, edit)
 		return err
 	}
-	// Wait for an unresponsive node until its lease has expired. It cannot renew the lease until it has applied the
-	// change.
+	// An unresponsive node is waited for until its lease has expired. It cannot renew the lease until it has applied
+	// the change.
 	allApplied := func(replies session.PeerReplies) bool {
 		applied := 0
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
@@ -208,14 +209,15 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 		case err != nil:
 			r.Out.Error(libraryError(s.Server, err))
 		case version == 0: // no library has ever been loaded, so no node can have stale ones
-			done(r.Out)
+			writeReply(r.Out)
 		default:
-			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ session.PeerReplies) { done(r.Out) })
+			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ session.PeerReplies) { writeReply(r.Out) })
 		}
 	})
 }
 
-// swapFunctions applies edit to the libraries in the catalog and on this node, and returns their resulting version.
+// swapFunctions applies edit to the libraries in the catalog and on this node. It returns the version of the resulting
+// library set.
 func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
 	for ; ctx.Err() == nil; time.Sleep(swapRetryInterval) {
 		if srv.Lease.Fenced() { // this node's libraries may be stale
@@ -226,7 +228,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if err != nil || slices.Equal(current.Sources(), next.Sources()) {
 			return current.Version, err
 		}
-		// The limit is enforced even without a catalog, so that the node can load its own snapshot.
+		// The limit applies even without a catalog. Otherwise the node could save a snapshot that it cannot load.
 		if next.Bytes() > catalog.MaxLibraryBytes {
 			return 0, errLibrariesFull
 		}

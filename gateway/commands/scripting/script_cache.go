@@ -16,8 +16,8 @@ import (
 )
 
 // The script cache is cluster-wide: a script that any node has cached can be run on every node. SCRIPT LOAD and SCRIPT
-// FLUSH reach all nodes before they reply. They also update the catalog, if it stores scripts, for nodes that join
-// later.
+// FLUSH contact all nodes before they reply. If the catalog stores scripts, they also update it, so that nodes that
+// join later receive the scripts.
 
 // scriptStoreTimeout is how long SCRIPT LOAD waits for the catalog. After a timeout, the script is still sent to all
 // current nodes.
@@ -42,7 +42,7 @@ func scriptExists(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache could not be checked"))
 			return
 		}
-		writeFlags(r.Out, found)
+		writeBoolsAsInts(r.Out, found)
 	})
 }
 
@@ -51,10 +51,10 @@ func scriptExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	for i, sha := range args[2:] {
 		_, _, found[i] = srv.Env.Scripts.Script(sha)
 	}
-	writeFlags(w, found)
+	writeBoolsAsInts(w, found)
 }
 
-func writeFlags(w *reply.Writer, flags []bool) {
+func writeBoolsAsInts(w *reply.Writer, flags []bool) {
 	w.Array(len(flags))
 	for _, on := range flags {
 		if on {
@@ -89,9 +89,9 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// flushScriptCaches empties the script cache on all nodes. It repeats the flush until every node has reached the
-// catalog epoch at which the stored scripts were removed, because a node that is behind could refill its cache from the
-// catalog.
+// flushScriptCaches empties the script cache on all nodes. epoch is the catalog epoch in which the stored scripts were
+// removed. The flush is repeated until every node has reached that epoch, because a lagging node could refill its cache
+// from the catalog.
 func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 	if len(s.Server.Peers()) == 0 || r.Tx != nil {
 		s.Server.Env.Scripts.Flush()
@@ -114,8 +114,7 @@ func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 	})
 }
 
-// scriptFlushForPeer empties this node's script cache, and replies with the topology epoch that it read before doing
-// so.
+// scriptFlushForPeer empties this node's script cache. It replies with the topology epoch as of just before the flush.
 func scriptFlushForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(srv.Env.Topology.Load().Epoch))
 	srv.Env.Scripts.Flush()
@@ -132,8 +131,8 @@ func loadScript(srv *session.Server, body []byte) (result loadResult) {
 	return result
 }
 
-// prepareScriptLoad returns a function that loads the script if compiling it is too slow for an event loop, and nil
-// otherwise.
+// prepareScriptLoad returns a function that loads the script off the event loop. It returns nil if the script compiles
+// quickly enough to be loaded inline.
 func prepareScriptLoad(srv *session.Server, args [][]byte) func() any {
 	if !srv.Env.Scripts.CompilesSlowly(args[2]) {
 		return nil
@@ -153,10 +152,11 @@ func scriptLoad(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// lastWarningMinute limits the warnings about scripts that the catalog failed to store to one per minute.
+// lastWarningMinute is the Unix minute of the last warning about a script that the catalog failed to store. It limits
+// that warning to once per minute.
 var lastWarningMinute atomic.Int64
 
-// distributeScript sends a script that this node has loaded to the catalog and the other nodes, and then replies.
+// distributeScript sends a locally loaded script to the catalog and the other nodes, and then replies with its SHA1.
 func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResult) {
 	if loaded.err != nil {
 		r.Out.Error(handler.ClientError(s.Server, loaded.err))

@@ -32,8 +32,8 @@ func scriptDebug(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// debugger drives the debugging session of one script, which runs on its own goroutine. The two sides alternate: the
-// client waits while the script runs, and the script waits for the client's next command.
+// debugger drives the debugging session of one script, which runs on its own goroutine. The client and the script take
+// turns: the client waits while the script runs, and a stopped script waits for the client's next command.
 type debugger struct {
 	syncMode     bool              // SYNC mode: the script's changes are committed
 	requests     chan debugRequest // nil until the script has started
@@ -116,7 +116,7 @@ func (d *debugger) run(eval *saga.Call) {
 // Prompt implements script.Console.
 func (d *debugger) Prompt(lines []string) []string {
 	if !d.syncMode {
-		d.calls.undo()
+		d.calls.rollback()
 	}
 	d.request.done(debugReply{lines: lines})
 	var open bool

@@ -27,12 +27,12 @@ const (
 	errDebugDiverged reply.Error = "ERR The script was rolled back by a conflicting command and could not be " +
 		"replayed identically; no changes were made"
 
-	hintRepeated = "<hint> The script's writes are rolled back and replayed at each stop, and one returned a " +
+	hintReplayDiverged = "<hint> The script's writes are rolled back and replayed at each stop, and one returned a " +
 		"different result this time. It depends on time, randomness or keys that another client has changed. SCRIPT " +
 		"DEBUG SYNC avoids these replays."
 )
 
-// debugExecutor executes the commands of a debugged script in a saga that receives them one at a time.
+// debugExecutor executes a debugged script's commands by feeding them to a saga one at a time.
 //
 // With SCRIPT DEBUG YES, which discards the script's changes, the saga is rolled back whenever the debugger stops, so
 // that no key stays locked while the user is at the prompt. The next saga starts by replaying the writes made so far.
@@ -47,12 +47,12 @@ type debugExecutor struct {
 	req  script.Request
 	log  script.Log
 
-	history  []debuggedCall // commands that each saga replays first
-	bytes    int            // size of history
-	next     *debuggedCall  // the command to run after the replay, or nil to end the saga
-	commit   bool           // commit the saga when it ends
-	diverged bool           // a replayed command returned a different reply
-	saga     *debuggedSaga  // nil if no saga is running
+	history      []debuggedCall // commands that each saga replays first
+	historyBytes int            // approximate memory usage of history
+	next         *debuggedCall  // the command to run after the replay, or nil to end the saga
+	commit       bool           // commit the saga when it ends
+	diverged     bool           // a replayed command returned a different reply
+	saga         *debuggedSaga  // nil if no saga is running
 }
 
 type debuggedCall struct {
@@ -73,8 +73,8 @@ func (c *debuggedCall) size() int {
 // debuggedSaga holds the channels through which the script and one of its sagas take turns.
 type debuggedSaga struct {
 	out     reply.Writer
-	proceed chan struct{} // signals that the script has set next
-	served  chan bool     // true: next has run; false: the saga has ended with the result in out
+	proceed chan struct{} // signals that the script has set debugExecutor.next
+	served  chan bool     // true if the next command has run; false if the saga has ended and left its result in out
 }
 
 // Call implements script.Caller.
@@ -84,9 +84,9 @@ func (e *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
 		panic(script.Abort{Reason: e.takeSagaError()})
 	}
 	if e.diverged && !wasDiverged {
-		e.log.Add(hintRepeated)
+		e.log.Add(hintReplayDiverged)
 	}
-	if w.Raw(call.out.Buf); e.bytes > maxDebuggedBytes {
+	if w.Raw(call.out.Buf); e.historyBytes > maxDebuggedBytes {
 		panic(script.Abort{Reason: errors.New(string(errDebugHistoryFull))})
 	}
 }
@@ -96,8 +96,8 @@ func (e *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
 	return saga.Allows(e.env.Table, e.user, args, new([]command.KeyPos))
 }
 
-// sendToSaga passes the next command to the saga, or nil to end it, and waits for the result. It starts a saga if none
-// is running, and returns false if the saga has ended.
+// sendToSaga passes call to the saga and waits for the result. A nil call ends the saga. If no saga is running,
+// sendToSaga starts one. It returns false if the saga has ended.
 func (e *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	if e.next = call; e.saga != nil {
 		e.saga.proceed <- struct{}{}
@@ -122,27 +122,27 @@ func (e *debugExecutor) takeSagaError() error {
 	return errors.New(string(v.Bulk))
 }
 
-// undo rolls back the running saga, if there is one.
-func (e *debugExecutor) undo() {
+// rollback rolls back the running saga, if there is one.
+func (e *debugExecutor) rollback() {
 	if e.saga != nil {
 		e.sendToSaga(nil)
 		e.saga = nil
 	}
 }
 
-// finish ends the saga after the script has returned. aborted is non-nil if the script was aborted. finish returns the
-// cause of the abort, or the error that prevented a required commit.
-func (e *debugExecutor) finish(aborted error) error {
-	if e.commit = aborted == nil && e.syncMode && !e.disconnected.Load(); !e.commit || e.saga == nil {
-		e.undo()
-		return errors.Unwrap(aborted)
+// finish ends the saga after the script has returned. abortErr is non-nil if the script was aborted, in which case
+// finish returns its cause. Otherwise finish commits the saga in SYNC mode and returns any commit error.
+func (e *debugExecutor) finish(abortErr error) error {
+	if e.commit = abortErr == nil && e.syncMode && !e.disconnected.Load(); !e.commit || e.saga == nil {
+		e.rollback()
+		return errors.Unwrap(abortErr)
 	}
 	e.sendToSaga(nil)
 	return e.takeSagaError()
 }
 
-// debugSagaProgram is the saga program of a debugged script. Like any program, it may be interrupted at a step and
-// restarted.
+// debugSagaProgram is the saga program that runs a debugged script's commands. Like any saga program, it may be
+// interrupted at any step and restarted from the beginning.
 func debugSagaProgram(t *saga.Tx) {
 	executor := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
 	s, proxy := executor.saga, saga.NewProxy(t, &executor.req)
@@ -158,7 +158,7 @@ func debugSagaProgram(t *saga.Tx) {
 		if info, _ := executor.env.Table.Resolve(call.args); executor.syncMode ||
 			info != nil && info.Flags&command.ReadOnly == 0 {
 			executor.history = append(executor.history, *call)
-			executor.bytes += call.size()
+			executor.historyBytes += call.size()
 		}
 		s.served <- true
 		<-s.proceed

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	endless  = "while true do end"
-	busy     = "-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
-	notBusy  = "-NOTBUSY No scripts in execution right now."
-	internal = "-ERR internal error: the command failed and may have been partially executed"
+	endlessScript      = "while true do end"
+	busyReply          = "-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+	notBusyReply       = "-NOTBUSY No scripts in execution right now."
+	internalErrorReply = "-ERR internal error: the command failed and may have been partially executed"
 )
 
 func oneShard(c *server.Config) { c.Shards, c.Loops = 1, 1 }
@@ -42,17 +42,17 @@ func expectKilled(c *servertest.Client) {
 	}
 }
 
-const unkillable = "-UNKILLABLE Sorry the script already executed write commands against the dataset. "
+const unkillableReply = "-UNKILLABLE Sorry the script already executed write commands against the dataset. "
 
-// startUnkillableScript makes writer run an endless script that has written. If SCRIPT KILL arrives before the script's
-// write, the script is started again.
+// startUnkillableScript runs a script on writer that performs a write and then loops forever. It sends SCRIPT KILL on c
+// until the reply is UNKILLABLE. If the kill arrives before the write, the script is restarted.
 func startUnkillableScript(c *servertest.Client, writer *servertest.Client) {
 	c.T.Helper()
-	begin := func() { writer.SendArgs("EVAL", "redis.call('set', 'x', '1') "+endless, "0") }
+	begin := func() { writer.SendArgs("EVAL", "redis.call('set', 'x', '1') "+endlessScript, "0") }
 	begin()
 	for end := time.Now().Add(servertest.Timeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		switch got := c.Do("SCRIPT KILL"); {
-		case strings.HasPrefix(got, unkillable):
+		case strings.HasPrefix(got, unkillableReply):
 			return
 		case got == "+OK":
 			expectKilled(writer)
@@ -66,14 +66,14 @@ func startUnkillableScript(c *servertest.Client, writer *servertest.Client) {
 func TestEndlessScript(t *testing.T) {
 	node := servertest.Start(t, oneShard)
 	script, other := servertest.Dial(t, node), servertest.Dial(t, node)
-	other.Expect("SCRIPT KILL", notBusy)
-	script.SendArgs("EVAL", endless, "0")
+	other.Expect("SCRIPT KILL", notBusyReply)
+	script.SendArgs("EVAL", endlessScript, "0")
 	other.Expect("SET k v", "+OK")
 	other.Expect("MSET a 1 b 2", "+OK")
 	other.Expect("EVAL return{KEYS[1]} 1 k", `["k"]`)
 	awaitReply(other, "SCRIPT KILL", "+OK")
 	expectKilled(script)
-	other.Expect("SCRIPT KILL", notBusy)
+	other.Expect("SCRIPT KILL", notBusyReply)
 	script.Expect("GET k", `"v"`)
 
 	script.SendArgs("EVAL", "while true do pcall(function() while true do redis.call('get', 'k') end end) end", "0")
@@ -84,15 +84,15 @@ func TestEndlessScript(t *testing.T) {
 func TestKillScriptOfDisconnectedClient(t *testing.T) {
 	node := servertest.Start(t, oneShard)
 	disconnected, killed, other := servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
-	disconnected.SendArgs("EVAL", endless, "0")
+	disconnected.SendArgs("EVAL", endlessScript, "0")
 	disconnected.Conn.Close()
 	awaitReply(other, "SCRIPT KILL", "+OK")
-	awaitReply(other, "SCRIPT KILL", notBusy)
+	awaitReply(other, "SCRIPT KILL", notBusyReply)
 	id := killed.Do("CLIENT ID")
-	killed.SendArgs("EVAL", endless, "0")
+	killed.SendArgs("EVAL", endlessScript, "0")
 	other.Expect("CLIENT KILL ID "+id[1:], ":1")
 	awaitReply(other, "SCRIPT KILL", "+OK")
-	awaitReply(other, "SCRIPT KILL", notBusy)
+	awaitReply(other, "SCRIPT KILL", notBusyReply)
 }
 
 func TestBusyReplies(t *testing.T) {
@@ -101,15 +101,15 @@ func TestBusyReplies(t *testing.T) {
 	other.Expect("CONFIG SET lua-time-limit 1", "+OK")
 	queued.Expect("MULTI", "+OK")
 	queued.Expect("SET k v", "+QUEUED")
-	script.SendArgs("EVAL", endless, "0")
-	awaitReply(other, "PING", busy)
-	other.Expect("GET k", busy)
-	other.Expect("EVAL return 0", busy)
-	other.Expect("SCRIPT EXISTS x", busy)
-	other.Expect("SHUTDOWN", busy)
+	script.SendArgs("EVAL", endlessScript, "0")
+	awaitReply(other, "PING", busyReply)
+	other.Expect("GET k", busyReply)
+	other.Expect("EVAL return 0", busyReply)
+	other.Expect("SCRIPT EXISTS x", busyReply)
+	other.Expect("SHUTDOWN", busyReply)
 	other.Expect("MULTI", "+OK")
-	other.Expect("SET k v", busy)
-	queued.Expect("EXEC", "-EXECABORT Transaction discarded because of: "+busy[1:])
+	other.Expect("SET k v", busyReply)
+	queued.Expect("EXEC", "-EXECABORT Transaction discarded because of: "+busyReply[1:])
 	queued.Expect("SCRIPT KILL", "+OK")
 	expectKilled(script)
 	other.Expect("SET k v", "+QUEUED")
@@ -118,17 +118,17 @@ func TestBusyReplies(t *testing.T) {
 	queued.Expect("EXEC", "-ERR EXEC without MULTI")
 }
 
-// SCRIPT KILL kills the scripts of all clients, except for scripts that have written.
+// SCRIPT KILL kills every client's script, unless that script has performed a write.
 func TestKillManyScripts(t *testing.T) {
 	node := servertest.Start(t)
-	replies, b, writer, other :=
+	first, second, writer, other :=
 		servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("CONFIG SET busy-reply-threshold 1", "+OK")
-	for _, c := range []*servertest.Client{replies, b} {
-		c.SendArgs("EVAL", endless, "0")
+	for _, c := range []*servertest.Client{first, second} {
+		c.SendArgs("EVAL", endlessScript, "0")
 	}
 	killed := make(chan struct{}, 2)
-	for _, c := range []*servertest.Client{replies, b} {
+	for _, c := range []*servertest.Client{first, second} {
 		go func() {
 			expectKilled(c)
 			killed <- struct{}{}
@@ -142,14 +142,14 @@ func TestKillManyScripts(t *testing.T) {
 		case <-time.After(time.Millisecond):
 		}
 	}
-	awaitReply(other, "SCRIPT KILL", notBusy)
+	awaitReply(other, "SCRIPT KILL", notBusyReply)
 	other.Expect("CONFIG SET busy-reply-threshold 0", "+OK")
 	startUnkillableScript(other, writer)
 	other.Expect("SET y 1", "+OK")
 }
 
-// Stopping a node kills all of its scripts, including those that have written.
-func TestStopEndsScripts(t *testing.T) {
+// Stopping a node kills all of its scripts, including those that have performed writes.
+func TestStopKillsScripts(t *testing.T) {
 	node := servertest.Start(t)
 	c, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	startUnkillableScript(other, c)
@@ -160,7 +160,8 @@ func TestStopEndsScripts(t *testing.T) {
 	}
 }
 
-// A DEBUG subcommand that reads shards also works in a transaction that runs as a message-driven saga.
+// A DEBUG subcommand that reads shards also works in a transaction that is too slow to run inline, and therefore runs
+// as a message-driven saga.
 func TestDebugInSlowTransaction(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	c.Expect("MULTI", "+OK")
@@ -184,13 +185,13 @@ func TestRandomNumbersDiffer(t *testing.T) {
 	}
 }
 
-// nodeWithPanickingCommand starts a node that has a local command, STUMBLE, which panics.
+// nodeWithPanickingCommand starts a node that has a local command, CRASHME, which panics.
 func nodeWithPanickingCommand(t *testing.T) *server.Node {
 	t.Helper()
-	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
+	spec := command.Spec{Name: "crashme", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
 	stumble := func(_ *session.Session, r *session.LocalCall) {
 		r.Out.Array(2)
-		panic("stumbled")
+		panic("injected panic")
 	}
 	return servertest.Start(t, func(c *server.Config) {
 		c.Test.Commands = []session.Command{{Spec: &spec, Run: stumble}}
@@ -200,34 +201,34 @@ func nodeWithPanickingCommand(t *testing.T) *server.Node {
 func TestPanicFailsOnlyOneCommand(t *testing.T) {
 	node := nodeWithPanickingCommand(t)
 	c := servertest.Dial(t, node)
-	for _, line := range []string{"SET k 1", "STUMBLE", "GET k", "STUMBLE", "PING"} {
+	for _, line := range []string{"SET k 1", "CRASHME", "GET k", "CRASHME", "PING"} {
 		c.Send(line)
 	}
-	for _, want := range []string{"+OK", internal, `"1"`, internal, "+PONG"} {
+	for _, want := range []string{"+OK", internalErrorReply, `"1"`, internalErrorReply, "+PONG"} {
 		if got := c.Read(); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 	c.Expect("MULTI", "+OK")
 	c.Expect("SET k 2", "+QUEUED")
-	c.Expect("STUMBLE", "+QUEUED")
+	c.Expect("CRASHME", "+QUEUED")
 	c.Expect("GET k", "+QUEUED")
-	c.Expect("EXEC", "[+OK "+internal+` "2"]`)
-	c.SendArgs("EVAL", "return redis.pcall('stumble')", "0")
-	if got := c.Read(); !strings.HasPrefix(got, internal) {
+	c.Expect("EXEC", "[+OK "+internalErrorReply+` "2"]`)
+	c.SendArgs("EVAL", "return redis.pcall('crashme')", "0")
+	if got := c.Read(); !strings.HasPrefix(got, internalErrorReply) {
 		t.Errorf("in an inline script: got %s", got)
 	}
-	c.SendArgs("EVAL", "for i = 1, 1000000 do end return redis.pcall('stumble')", "0")
-	if got := c.Read(); !strings.HasPrefix(got, internal) {
-		t.Errorf("in a script that runs by messages: got %s", got)
+	c.SendArgs("EVAL", "for i = 1, 1000000 do end return redis.pcall('crashme')", "0")
+	if got := c.Read(); !strings.HasPrefix(got, internalErrorReply) {
+		t.Errorf("in a script that runs as a message-driven saga: got %s", got)
 	}
 	if n := node.Server.Stats.RecoveredPanics.Load(); n != 5 {
 		t.Errorf("counted %d panics, want 5", n)
 	}
 }
 
-// When the node is out of memory, a script's commands that need memory are rejected, unless the script has already
-// written.
+// When the node is out of memory, a script's memory-consuming commands are rejected, unless the script has already
+// performed a write.
 func TestScriptsRespectMaxMemory(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	c.Expect("CONFIG SET maxmemory 1", "+OK")

@@ -18,7 +18,7 @@ var Commands = slices.Concat(functionCommands, []session.Command{
 	{Spec: &scriptLoadSpec, Run: scriptLoad, ForPeer: scriptLoadForPeer, AlsoInTx: true, Prepare: prepareScriptLoad},
 })
 
-// Programs lists the saga programs through which the commands access shards.
+// Programs lists the saga programs that these commands use to access shards.
 var Programs = []saga.Command{
 	{Spec: &debuggedSpec, Run: debugSagaProgram, Dynamic: true},
 }

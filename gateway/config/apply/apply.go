@@ -1,4 +1,4 @@
-// Package apply puts settings into effect on the components of a running node.
+// Package apply applies settings to the components of a running node.
 package apply
 
 import (
@@ -25,7 +25,7 @@ type Targets struct {
 	Saver    *snapshot.Saver
 	Upstream *upstream.Importer
 	Memory   *memory.Reporter
-	TLS      bool           // some client port uses TLS
+	TLS      bool           // at least one client port uses TLS
 	Level    *slog.LevelVar // nil if the log level cannot be changed
 	Logger   *slog.Logger
 }

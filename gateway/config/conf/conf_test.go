@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-func write(t *testing.T, path, text string) {
+func writeFile(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestErrorsNameTheLine(t *testing.T) {
+func TestErrorsIncludeLineNumber(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for text, want := range map[string]string{
 		"# it's fine\nport '1": "a.conf:2: unbalanced quotes",
@@ -22,7 +22,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		"dir x\ninclude b":     "a.conf:2: include: open x/b",
 		"include":              "a.conf:1: include: expected exactly one",
 	} {
-		write(t, "a.conf", text)
+		writeFile(t, "a.conf", text)
 		if _, err := Read("a.conf"); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: got error %v, want prefix %s", text, err, want)
 		}
@@ -38,7 +38,7 @@ func TestRewrite(t *testing.T) {
 			"\nnew \"a b\"\nsave \"\"\nsave 9 1\n",
 	} {
 		for _, text := range []string{before, want} {
-			write(t, "a.conf", text)
+			writeFile(t, "a.conf", text)
 			if got, err := Rewrite("a.conf", changes); got != want {
 				t.Errorf("rewriting %q: got %q, %v; want %q", text, got, err, want)
 			}

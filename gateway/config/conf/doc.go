@@ -1,3 +1,3 @@
-// Package conf reads and rewrites files in the redis.conf format. It understands the syntax, but interprets only the
-// directives that affect how a file is read: include, dir, and those whose lines accumulate.
+// Package conf reads and rewrites files in the redis.conf format. It parses every line, but interprets only the
+// directives that affect how a file is read: include, dir, and the directives whose arguments accumulate across lines.
 package conf

@@ -18,7 +18,7 @@ const (
 	maxFiles = 1000
 )
 
-// Directive is one line of a file.
+// Directive is one parsed line of a configuration file.
 type Directive struct {
 	Name string // in lower case
 	Args []string
@@ -49,7 +49,7 @@ func Read(path string) ([]Directive, error) {
 
 type reader struct {
 	directives  []Directive
-	accumulated map[string][]string // arguments so far of each directive that accumulates
+	accumulated map[string][]string // arguments seen so far for each accumulating directive
 	dir         string              // as in Redis, includes are relative to the preceding dir directive
 	files       int
 }

@@ -15,9 +15,9 @@ type Change struct {
 	Lines       [][]string // the arguments of each line
 }
 
-// Rewrite returns the contents of the file at path with the changes applied. All other lines are preserved. New lines
-// replace the directive's last existing line. They are appended to the file instead if there is no such line, or if a
-// later include could override them.
+// Rewrite returns the contents of the file at path with the changes applied. All other lines are preserved. A
+// directive's old lines are removed, and its new lines take the place of the last one. The new lines are appended to
+// the file instead if the directive is absent, or if a later include could override them.
 func Rewrite(path string, changes []Change) (string, error) {
 	text, err := readFile(path)
 	if err != nil {
@@ -31,14 +31,14 @@ func Rewrite(path string, changes []Change) (string, error) {
 }
 
 func (c Change) apply(old []string) (lines []string) {
-	insertAt, includes := -1, false
+	insertAt, hasInclude := -1, false
 	for _, line := range old {
 		switch d, _ := parseLine(line); { // a line that cannot be parsed is preserved
 		case d.Name == c.Name, d.Name == c.Alias && c.Alias != "":
 			insertAt = len(lines)
 			continue
 		case d.Name == "include":
-			insertAt, includes = -1, true
+			insertAt, hasInclude = -1, true
 		}
 		lines = append(lines, line)
 	}
@@ -49,7 +49,7 @@ func (c Change) apply(old []string) (lines []string) {
 		}
 	}
 	// First clear the save points from included files, which would otherwise accumulate.
-	if c.Name == "save" && includes {
+	if c.Name == "save" && hasInclude {
 		added = append(added, formatLine(c.Name, []string{""}))
 	}
 	for _, args := range c.Lines {

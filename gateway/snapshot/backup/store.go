@@ -19,7 +19,7 @@ import (
 
 const (
 	indexName = "index.json"
-	// tempName is the name of a file until it is durable.
+	// tempName is a file's temporary name until it is durable.
 	tempName = "unfinished"
 )
 

@@ -1,5 +1,5 @@
-// Package dump reads and writes Redis's snapshot file, dump.rdb. Package snapshot decides what goes into the file, and
-// Read loads it on the node that bootstraps a cluster.
+// Package dump reads and writes Redis's snapshot file, dump.rdb. Package snapshot decides what goes into the file. Read
+// loads the file on the node that bootstraps a cluster.
 //
-// A file with data that the cluster has not loaded is never overwritten. See File and Lineage.
+// A file is never overwritten if it holds data that the cluster has not loaded. See File and Lineage.
 package dump

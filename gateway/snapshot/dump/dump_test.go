@@ -15,8 +15,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// keys returns a keyspace that covers all slots and holds the given string keys.
-func keys(names ...string) *keyspace.Keyspace {
+// keyspaceWith returns a keyspace that covers all slots and holds the given string keys.
+func keyspaceWith(names ...string) *keyspace.Keyspace {
 	ks := keyspace.New(0, 16384, 1)
 	for _, name := range names {
 		var k keyspace.Key
@@ -26,7 +26,7 @@ func keys(names ...string) *keyspace.Keyspace {
 	return ks
 }
 
-func written(t *testing.T, parts ...*keyspace.Keyspace) []byte {
+func encodeRDB(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 	t.Helper()
 	var file bytes.Buffer
 	w := dump.NewWriter(&file, "7.0.15", true)
@@ -41,9 +41,10 @@ func written(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 	return file.Bytes()
 }
 
-// Read rejects a file that is truncated anywhere, and one with a duplicate key, which would silently lose a value.
+// Read rejects a file that is truncated anywhere. It also rejects a file with a duplicate key, because loading it would
+// silently lose a value.
 func TestReadAllOrNothing(t *testing.T) {
-	complete := written(t, keys("a", "b"), keys("c"))
+	complete := encodeRDB(t, keyspaceWith("a", "b"), keyspaceWith("c"))
 	c, err := dump.Read(bytes.NewReader(complete), 16, engine.DefaultConfig())
 	if err != nil || c.Keys != 3 {
 		t.Fatalf("%+v, %v", c, err)
@@ -54,7 +55,7 @@ func TestReadAllOrNothing(t *testing.T) {
 			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(complete))
 		}
 	}
-	if _, err := dump.Read(bytes.NewReader(written(t, keys("a"), keys("a"))), 16,
+	if _, err := dump.Read(bytes.NewReader(encodeRDB(t, keyspaceWith("a"), keyspaceWith("a"))), 16,
 		engine.DefaultConfig()); err == nil || !strings.Contains(err.Error(), "twice") {
 		t.Errorf("duplicate key: %v", err)
 	}
@@ -77,9 +78,9 @@ func TestFailedWriteKeepsOldFile(t *testing.T) {
 	if _, err := f.Write(t.Context(), nil, text("second", failed)); !errors.Is(err, failed) {
 		t.Errorf("failed write: %v", err)
 	}
-	ended, end := context.WithCancel(t.Context())
-	end()
-	if _, err := f.Write(ended, nil, text("third", nil)); !errors.Is(err, context.Canceled) {
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := f.Write(cancelled, nil, text("third", nil)); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled write: %v", err)
 	}
 	if got, err := os.ReadFile(filepath.Join(dir, "dump.rdb")); string(got) != "first" {

@@ -15,9 +15,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// File is the file in which a node saves the keys of its cluster. It never overwrites a file with data that the cluster
-// has not loaded. If such a file has the configured name, File uses the first free name among dump-1.rdb, dump-2.rdb
-// and so on. It is safe for concurrent use, except that calls to Write must not overlap.
+// File is a node's snapshot file, which holds the keys of the whole cluster. An existing file is never overwritten if
+// it holds data that the cluster has not loaded. If such a file has the configured name, File uses the first free name
+// among dump-1.rdb, dump-2.rdb and so on. File is safe for concurrent use, except that calls to Write must not overlap.
 type File struct {
 	dir, name string
 
@@ -40,7 +40,7 @@ func NewFile(dir, name string) *File {
 	return f
 }
 
-// Path returns the path of the last write or, before the first one, the configured path.
+// Path returns the path of the last write, or the configured path if nothing has been written yet.
 func (f *File) Path() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +80,7 @@ func (f *File) Exists() bool {
 	return err == nil
 }
 
-// Unloaded returns the snapshot files in the directory that hold data that is not part of the given lineage.
+// Unloaded returns the directory's snapshot files whose data is not superseded by the given lineage.
 func (f *File) Unloaded(current Lineage) (found []Stored) {
 	for n := range maxNames {
 		s, err := f.inspect(f.path(n))
@@ -107,8 +107,8 @@ func (f *File) target(current Lineage) (string, error) {
 	return "", fmt.Errorf("%s and its %d alternative names are all in use", f.path(0), maxNames)
 }
 
-// Write saves what write produces, which is data with the given lineage. The old file stays until the new one is
-// durable. If the file with the configured name had to be preserved, Write returns its path.
+// Write saves the output of write, whose data has the lineage current. The old file stays in place until the new file
+// is durable. If the file with the configured name had to be preserved, Write returns its path.
 func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer) error) (preserved string, err error) {
 	temp, err := os.CreateTemp(f.dir, tempPattern)
 	if err != nil {
@@ -143,7 +143,7 @@ func (f *File) RemoveAbandoned() (err error) {
 	for _, name := range names {
 		temp, openErr := os.Open(filepath.Join(f.dir, name))
 		if openErr != nil {
-			continue // It was just renamed, or belongs to another user.
+			continue // The file was just renamed, or belongs to another user.
 		}
 		if vfs.Lock(temp) == nil {
 			err = errors.Join(err, os.Remove(temp.Name()))

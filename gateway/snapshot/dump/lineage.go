@@ -7,23 +7,24 @@ import (
 	"strings"
 )
 
-// Origin identifies a snapshot. Run names an unbroken period in the life of a cluster, which ends when the cluster
-// stops or loses data. Sequence orders the snapshots of one run.
+// Origin identifies a snapshot. Run names a run: a period of cluster operation that ends when the cluster stops or
+// loses data. Sequence orders the snapshots of one run.
 type Origin struct {
 	Run      string
 	Sequence int64
 }
 
-// Lineage is the history of a data set, oldest first: the snapshots that were loaded one after another to produce it,
-// followed by its own origin. Every node saves in its own directory, so a cluster leaves several files behind.
-// Timestamps cannot distinguish an outdated file from one with data that was never loaded, but lineages can.
+// Lineage is the history of a data set, oldest first. It lists the snapshots that were loaded one after another to
+// produce the data, followed by the data's own origin. Every node saves in its own directory, so a cluster leaves
+// several files behind. Unlike timestamps, lineages can distinguish an outdated file from a file whose data was never
+// loaded.
 type Lineage []Origin
 
 const (
 	// lineageProperty is the auxiliary field of an RDB file that holds its lineage. Redis ignores it.
 	lineageProperty = "troupe-lineage"
-	// maxLineage is the number of origins that a lineage keeps. That many fit in the 1 KiB that rdb.Read retains of a
-	// field.
+	// maxLineage is the maximum number of origins in a lineage. It keeps the encoded lineage within 1 KiB, because
+	// rdb.Read retains no more of an auxiliary field.
 	maxLineage = 24
 )
 
@@ -48,12 +49,12 @@ func (l Lineage) String() string {
 	return strings.Join(fields, " ")
 }
 
-// Extend returns a copy of l that ends with o. The oldest origins are dropped beyond maxLineage.
+// Extend returns a copy of l with o appended. If the result would exceed maxLineage, the oldest origins are dropped.
 func (l Lineage) Extend(o Origin) Lineage {
 	return append(slices.Clone(l[max(0, len(l)-maxLineage+1):]), o)
 }
 
-// Supersedes reports whether data with lineage l is the snapshot with the other lineage, or has evolved from it.
+// Supersedes reports whether data with lineage l equals or descends from the snapshot with lineage other.
 func (l Lineage) Supersedes(other Lineage) bool {
 	if len(other) == 0 {
 		return false

@@ -42,7 +42,7 @@ func (c *Content) Close() {
 // ReadFile loads the whole file for a cluster with the given number of shards. If progress is not nil, it is called
 // periodically with the bytes read so far and the file size.
 func (f *File) ReadFile(
-	ctx context.Context, shards int, cfg *engine.Config, progress func(read, of int64),
+	ctx context.Context, shards int, cfg *engine.Config, progress func(read, total int64),
 ) (*Content, error) {
 	in, err := os.Open(f.path(0))
 	if err != nil {

@@ -77,8 +77,8 @@ func (s *Spool) Size() int64 {
 	return s.size
 }
 
-// WithShard rebuilds a shard's keyspace and passes it to f. It must not be called before the last Add. The keyspace is
-// valid only during the call, and its clock is 0 so that no key has expired.
+// WithShard rebuilds a shard's keyspace and passes it to f. Call it only after the last Add. The keyspace is valid only
+// during the call, and its clock is 0 so that no key counts as expired.
 func (s *Spool) WithShard(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
 	first, count := topology.SlotRange(index, len(s.extents))
 	ks := keyspace.New(first, count, rand.Uint64())

@@ -36,8 +36,8 @@ const (
 	checksumBytes = 8
 )
 
-// describe reads the header of a file. A file without a lineage, such as one from Redis, gets one that is derived from
-// its content, so that copies of it in several directories are recognized as the same snapshot.
+// describe reads the header of a file. If the file has no lineage, for example because Redis wrote it, a lineage is
+// derived from its content. Copies of the file in several directories are then recognized as the same snapshot.
 func describe(path string, info fs.FileInfo) Stored {
 	s := Stored{Path: path, Modified: info.ModTime(), stamp: stamp(info)}
 	if !info.Mode().IsRegular() {
@@ -55,7 +55,8 @@ func describe(path string, info fs.FileInfo) Stored {
 	if _, err := f.ReadAt(checksum, info.Size()-int64(len(checksum))); err != nil {
 		return s
 	}
-	// Reading fails at the end of the header if the file is longer, but the auxiliary fields come first.
+	// If the file is longer than header, Read fails at the end of header. By then it has read the auxiliary fields,
+	// which come first.
 	summary, err := rdb.Read(bytes.NewReader(header), rdb.Options{
 		Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
 		Emit: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
@@ -69,8 +70,8 @@ func describe(path string, info fs.FileInfo) Stored {
 	return s
 }
 
-// obsolete reports whether the file can be replaced by data with the given lineage without losing anything. An empty
-// file of the same lineage is not obsolete if it is newer, because it records that the keys were deleted.
+// obsolete reports whether the file can be replaced by data with the given lineage without losing anything. A newer
+// empty file with a related lineage is not obsolete, because it records that the keys were deleted.
 func (s *Stored) obsolete(current Lineage) bool {
 	return current.Supersedes(s.lineage) || s.empty && s.fromTroupe && !current.related(s.lineage)
 }

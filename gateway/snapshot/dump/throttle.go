@@ -16,11 +16,11 @@ const pauseFactor = 3
 // less than a millisecond.
 func (t *Throttle) Pause() {
 	now := time.Now()
-	if load := t.CommandCount(); load != t.lastCount {
+	if count := t.CommandCount(); count != t.lastCount {
 		if !t.since.IsZero() {
 			time.Sleep(pauseFactor * now.Sub(t.since))
 		}
-		t.lastCount = load
+		t.lastCount = count
 	}
 	t.since = time.Now()
 }

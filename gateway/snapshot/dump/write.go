@@ -17,7 +17,7 @@ const (
 	maxChunk  = 64 << 10
 )
 
-// Writer writes the keys of keyspaces to an RDB file.
+// Writer writes keyspaces to an RDB file.
 type Writer struct {
 	file    *rdb.Writer
 	encoder rdb.Encoder

@@ -1,3 +1,3 @@
-// Package handler provides what the handlers in the subpackages of gateway/commands have in common: parsing arguments,
-// writing replies, and running saga programs and catalog operations.
+// Package handler provides helpers for the command handlers under gateway/commands. The helpers parse arguments, write
+// replies, and run saga programs and catalog operations.
 package handler

@@ -13,7 +13,7 @@ func RejectWith(reason reply.Error) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) { r.Out.Error(s.Server.Suggest(reason)) }
 }
 
-// MaxEchoedArgBytes is how much of an invalid argument Redis quotes in an error.
+// MaxEchoedArgBytes is the maximum number of bytes of an invalid argument that Redis quotes in an error.
 const MaxEchoedArgBytes = 128
 
 // ErrBadSubcommand returns the error for an unknown subcommand, or for a subcommand with the wrong number of arguments.
@@ -42,9 +42,10 @@ func WriteStrings(w *reply.Writer, texts ...string) {
 	}
 }
 
-// ErrUnresponsive returns the error for nodes that are considered up but did not respond to a query.
+// ErrUnresponsive returns the error for a query to which some live nodes did not respond. names lists those nodes, and
+// consequence tells the client what this means for its command.
 func ErrUnresponsive(names, consequence string) reply.Error {
-	return reply.Error("CLUSTERDOWN no answer from " + OneLine([]byte(names)) + ": " + consequence)
+	return reply.Error("CLUSTERDOWN no response from " + OneLine([]byte(names)) + ": " + consequence)
 }
 
 // ClientError converts err to an error reply.

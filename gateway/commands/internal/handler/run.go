@@ -18,7 +18,7 @@ func RunProgram(s *session.Session, r *session.LocalCall, name string) {
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: r.Args[1:], DB: *r.DB})
 }
 
-// RunCatalogOp pauses the client and runs op, which waits for the catalog, on a new goroutine with a timeout. It passes
+// RunCatalogOp pauses the client and runs the catalog operation op on a new goroutine, with a timeout. It then passes
 // the result to respond on the session's event loop.
 func RunCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, op func(context.Context) error,
 	respond func(r *session.LocalCall, err error)) {
