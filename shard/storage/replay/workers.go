@@ -79,8 +79,8 @@ func (w *worker) applyBatch(changes []change) {
 	}
 }
 
-// containPanic turns a panic into a replay error. Every replica applies the same records, so a record that triggers a
-// bug would otherwise crash all replica nodes, along with the shards that they serve as primaries.
+// containPanic turns a panic into a replay error. Every replica applies the same records, so a record that causes a
+// panic would otherwise crash all replica nodes, along with the shards that they serve as primaries.
 func (w *worker) containPanic() {
 	if p := recover(); p != nil {
 		w.err.CompareAndSwap(nil, new(fmt.Errorf("panic while applying a log record: %v\n%s", p, debug.Stack())))
