@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
@@ -119,6 +120,7 @@ func (m *mover) finish() {
 }
 
 func TestMoveOfAllTypes(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -30,9 +30,15 @@ func (s *source) position(pos token.Pos) string {
 	return s.path + ":" + strconv.Itoa(s.fset.Position(pos).Line)
 }
 
+// parsedSources caches the result of sources, because every test needs it.
+var parsedSources []*source
+
 // sources parses every Go file of the repository, including tests.
 func sources(t *testing.T) []*source {
 	t.Helper()
+	if parsedSources != nil {
+		return parsedSources
+	}
 	root := moduleRoot(t)
 	var all []*source
 	err := filepath.WalkDir(root, func(file string, d fs.DirEntry, err error) error {
@@ -61,6 +67,7 @@ func sources(t *testing.T) []*source {
 	if len(all) < 50 {
 		t.Fatalf("only %d Go files found below %s", len(all), root)
 	}
+	parsedSources = all
 	return all
 }
 

@@ -103,7 +103,8 @@
 //
 // # Running the simulator
 //
-// go test ./bench/sim runs 100 seeds of each kind of world, and 25 of the slower kinds. To run more:
+// go test ./bench/sim runs 12 seeds of each kind of world, and a quarter as many of the slower kinds. From 100 seeds,
+// which .ci/run uses, it also checks that each kind reached the situations that it was designed for. To run more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000

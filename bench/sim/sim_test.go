@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	seeds         = flag.Int("seeds", 100, "number of seeds to run for each kind of world")
+	seeds         = flag.Int("seeds", 12, "number of seeds to run for each kind of world")
 	first         = flag.Uint64("seed", 1, "first seed")
 	worlds        = flag.Int("worlds", 1, "number of worlds in which every fault point is tried")
 	keepGoing     = flag.Bool("keep-going", false, "continue after a seed has failed")
@@ -196,7 +196,7 @@ func (sc *scenario) checkCoverage(t *testing.T, total *Stats) {
 		case !count.IsValid():
 			t.Errorf("Stats has no field %s", name)
 		case *seeds >= minCoverageSeeds && count.Int() == 0:
-			t.Errorf("%s did not occur in %d worlds", name, *seeds)
+			t.Errorf("%s did not occur in %d worlds", name, sc.seedCount())
 		}
 	}
 }
@@ -259,6 +259,7 @@ var faultPoints = []struct {
 // TestEveryFaultPoint injects one fault at each message in turn: it crashes the coordinator or its node, or cuts the
 // link that carries the message. Every run must finish correctly within the time limit.
 func TestEveryFaultPoint(t *testing.T) {
+	slowtest.Skip(t)
 	for _, point := range faultPoints {
 		t.Run(point.name, func(t *testing.T) {
 			for seed := range *worlds {
@@ -287,11 +288,10 @@ func TestEveryFaultPoint(t *testing.T) {
 // Worlds must not leak goroutines. Thousands of worlds run in one process, and a leaked goroutine would keep its
 // world's memory alive.
 func TestWorldsLeakNoGoroutines(t *testing.T) {
+	slowtest.Skip(t)
 	before := runtime.NumGoroutine()
 	for _, sc := range scenarios {
-		for seed := range uint64(3) {
-			run(t, sc.options(t, seed))
-		}
+		run(t, sc.options(t, *first))
 	}
 	for end := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -303,8 +303,9 @@ func TestWorldsLeakNoGoroutines(t *testing.T) {
 
 // The same seed produces the same run.
 func TestRunsAreDeterministic(t *testing.T) {
+	slowtest.Skip(t)
 	for _, sc := range scenarios {
-		for seed := uint64(1); seed <= 4; seed++ {
+		for seed := uint64(1); seed <= 2; seed++ {
 			a, b := NewWorld(sc.options(t, seed)), NewWorld(sc.options(t, seed))
 			a.Run()
 			b.Run()

@@ -32,17 +32,17 @@ var checkpointScenarios = []scenario{
 }
 
 // seedCount returns how many seeds of a scenario to run. checkpointScenarios and memberScenarios are slower, so they
-// get fewer seeds by default.
+// get a quarter of the seeds.
 func (sc *scenario) seedCount() int {
 	members := slices.ContainsFunc(memberScenarios, func(m scenario) bool { return m.name == sc.name })
-	if *seeds == minCoverageSeeds && (members || sc.generate(0).Faults.Disk != nil) {
-		return minCoverageSeeds / 4
+	if members || sc.generate(0).Faults.Disk != nil {
+		return (*seeds + 3) / 4
 	}
 	return *seeds
 }
 
 // firstSeed returns the scenario's first seed. Only one in twelve worlds of "rf3 lagging" exercises LateSurvivors, and
-// none of its first 25 does, so its default range starts later.
+// none of its first 25 does, so the shortest run that checks coverage starts later.
 func (sc *scenario) firstSeed() uint64 {
 	if *first == 1 && *seeds == minCoverageSeeds && sc.name == "rf3 lagging" {
 		return 101

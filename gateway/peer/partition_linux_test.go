@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // partition makes the kernel drop all packets for this end of the connection until heal is called.
@@ -51,6 +53,7 @@ func TestAbandonedWriteIsNotDelivered(t *testing.T) {
 // Gossip does not suspect a peer that other nodes can reach. If only the path from this node is cut, requests must
 // still fail and the peer must be redialed.
 func TestPartitionBetweenTwoNodes(t *testing.T) {
+	slowtest.Skip(t)
 	for name, arrives := range map[string]bool{"before the request": false, "before the reply": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

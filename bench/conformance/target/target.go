@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // Options configures a troupe process.
@@ -26,9 +28,11 @@ type Options struct {
 }
 
 // Start builds cmd/troupe (once per test binary), runs it on a free loopback port, and returns once it responds to
-// PING. The server is stopped when the test ends. Any error fails the test immediately.
+// PING. The server is stopped when the test ends. Any error fails the test immediately. Under -short the test is
+// skipped, because building the binary is slow.
 func Start(t testing.TB, opt Options) *Server {
 	t.Helper()
+	slowtest.Skip(t)
 	build := Build
 	if opt.Invariants {
 		build = buildInvariants
