@@ -168,7 +168,7 @@ func (r *RecoveredTxns) RestoreParticipants(cs *Coordinators) {
 func (cs *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
 	topo := cs.env.Topology.Load()
 	for _, previous := range topo.PreviousIncarnations {
-		if previous.ResolvedAs != 0 && previous.SourceLog == log && previous.Member == topo.Self &&
+		if previous.ResolvedAs != 0 && previous.SourceIncarnation == log && previous.Member == topo.Self &&
 			cs.participants.lookup(previous.ResolvedAs) == nil {
 			cs.participants.adopt(previous.ResolvedAs, cs).Resume()
 		}

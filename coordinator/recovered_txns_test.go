@@ -16,8 +16,8 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 	topo := *f.node.Env.Topology.Load()
 	topo.Epoch++
 	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7,
-		SourceLog: 7},
-		{IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
+		SourceIncarnation: 7},
+		{IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceIncarnation: 8}}
 	f.node.ApplyTopology(&topo, nil)
 	responds := func(p topology.IncarnationID) bool {
 		return f.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil

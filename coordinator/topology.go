@@ -62,7 +62,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 	// Even an incarnation without shards may have prepared transactions.
 	for _, previous := range topo.PreviousIncarnations {
 		if previous.Member == topo.Self {
-			n.promotedState(topo, previous.SourceLog, replicas)
+			n.promotedState(topo, previous.SourceIncarnation, replicas)
 		}
 	}
 	for i, h := range n.Env.Shards {

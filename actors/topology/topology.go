@@ -70,10 +70,12 @@ type Member struct {
 	// The ports for clients, gossip, control messages and peer connections.
 	ClientPort, GossipPort, ActorPort, PeerPort int
 	Endpoints
-	// Incarnation changes every time the member's process starts. A new value means that the previous in-memory state
-	// is gone.
+	// Incarnation identifies the current run of the member's process, which derives it from its start time. A new value means
+	// that the previous in-memory state is gone. It is 0 from a failover until the member rejoins.
 	Incarnation uint64
-	// IncarnationID is the catalog's compact number for Incarnation.
+	// IncarnationID is the compact number that the catalog assigned to the same run of the process. Gossip, heartbeats
+	// and joins use Incarnation, because a process has no ID until it has joined. Replicas and sagas use the ID. Unlike
+	// Incarnation, the ID is not 0 after a failover: the catalog replaces it with an unused one.
 	IncarnationID IncarnationID
 	Capabilities
 	Status
@@ -197,6 +199,9 @@ type StoredShard struct {
 	Epoch, MoveID uint64
 }
 
+// HasData reports whether any version of the shard is stored.
+func (s StoredShard) HasData() bool { return s.Epoch != 0 || s.MoveID != 0 }
+
 // Matches reports whether stored, found on the primary's disk, is the shard's current data. If so, no other node can
 // have changed the shard since it was stored.
 func (a *Assignment) Matches(stored StoredShard) bool {
@@ -255,9 +260,9 @@ type PreviousIncarnation struct {
 	// ResolvedAs is 0 if the member restarted from its disk, in which case its current incarnation resolves the ended
 	// incarnation's transactions. After a failover, the member resolves them separately from its own, under this ID.
 	ResolvedAs IncarnationID
-	// SourceLog is the failed incarnation whose replicated log holds the prepare records, or 0 if they are on the
-	// member's own disk.
-	SourceLog IncarnationID
+	// SourceIncarnation is the failed incarnation whose replicated log holds the prepare records, or 0 if they are on
+	// the member's own disk.
+	SourceIncarnation IncarnationID
 	// TruncateAt is the position at which this incarnation's log must be truncated after a cluster-wide power failure,
 	// or 0.
 	TruncateAt uint64

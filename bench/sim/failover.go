@@ -35,8 +35,8 @@ func (p *process) promoteAll(before, topo *topology.Topology, done func()) {
 			p.applySwitchovers(before, topo)
 		}
 		for _, prev := range topo.PreviousIncarnations {
-			if prev.Member == p.number && prev.SourceLog != 0 && !p.dead {
-				p.recoveredState(prev.SourceLog)
+			if prev.Member == p.number && prev.SourceIncarnation != 0 && !p.dead {
+				p.recoveredState(prev.SourceIncarnation)
 			}
 		}
 	})
@@ -74,8 +74,8 @@ func (p *process) stepDown() {
 func (p *process) freeReplicas() {
 	topo := p.env.Topology.Load()
 	for id, primary := range p.w.control.processes { // Iteration order does not matter.
-		if r := p.replicas[primary]; r != nil && !r.ended && topo.IncarnationEnded(id) && !failover.Needed(topo, id) &&
-			!failover.HoldsOutcomes(topo, id) {
+		if r := p.replicas[primary]; r != nil && !r.ended && topo.IncarnationEnded(id) &&
+			!failover.MustKeepReplica(topo, id) && !failover.ShouldKeepForOutcomes(topo, id) {
 			r.end().Close()
 		}
 	}

@@ -90,11 +90,11 @@ func (cp *controlPlane) failOver(m *topology.Member) {
 	}
 	previous := []topology.PreviousIncarnation{
 		{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID,
-			SourceLog: m.IncarnationID},
+			SourceIncarnation: m.IncarnationID},
 	}
 	for _, prev := range cp.topo.PreviousIncarnations {
 		if prev.Member == m.Number {
-			prev.Member, prev.SourceLog = successor.Number, m.IncarnationID
+			prev.Member, prev.SourceIncarnation = successor.Number, m.IncarnationID
 		}
 		previous = append(previous, prev)
 	}

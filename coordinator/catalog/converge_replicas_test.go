@@ -251,7 +251,7 @@ func (w *clusterWorld) replicatedShards() (replicated []bool) {
 		m := &w.s.Members()[i]
 		promoted, _ := w.s.PromotionCandidate(m, func(m *Member) bool {
 			p := w.processOf(m.Number)
-			return p != nil && w.now >= p.pausedUntil && w.now-p.heartbeatAt <= maxCandidateHeartbeatAge
+			return p != nil && w.now >= p.pausedUntil && w.now-p.heartbeatAt <= maxCandidateHeartbeatAgeMillis
 		})
 		survives[m.Number] = promoted != nil
 	}

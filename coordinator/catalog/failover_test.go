@@ -31,37 +31,37 @@ func TestFailoverActions(t *testing.T) {
 	}{
 		{name: "no replica", down: "a"},
 		{name: "no member is down", replicas: "ab ac"},
-		{name: "one replica", replicas: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
-		{name: "two replicas", replicas: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "one replica", replicas: "ab", down: "a", want: "promote member 2 for member 1, incarnation ID 1"},
+		{name: "two replicas", replicas: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation ID 1"},
 		{name: "first replica is unresponsive", replicas: "ab ac bc cb", down: "a", unresponsive: "b",
-			want: "promote member 3 for member 1, incarnation 1"},
+			want: "promote member 3 for member 1, incarnation ID 1"},
 		{name: "only the unresponsive replica would have a surviving replica", replicas: "ab ac bc", down: "a",
 			unresponsive: "b"},
 		{name: "ring order breaks a tie", replicas: "ac ab", down: "a",
-			want: "promote member 2 for member 1, incarnation 1"},
+			want: "promote member 2 for member 1, incarnation ID 1"},
 		{name: "both replicas are unresponsive", replicas: "ab ac", down: "a", unresponsive: "bc"},
 		{name: "first replica is also down", replicas: "ab ac", down: "ab",
-			want: "promote member 3 for member 1, incarnation 1"},
+			want: "promote member 3 for member 1, incarnation ID 1"},
 		{name: "first replica is leaving", replicas: "ab ac", down: "a",
-			want:   "promote member 3 for member 1, incarnation 1",
+			want:   "promote member 3 for member 1, incarnation ID 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "only replica is leaving", replicas: "ab", down: "a",
-			want:   "promote member 2 for member 1, incarnation 1",
+			want:   "promote member 2 for member 1, incarnation ID 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "only replica is restarting and has no shards", replicas: "ab", down: "a", change: func(s *State) {
 			s.ByID(id("b")).Restarting = true
 		}},
 		{name: "only replica is restarting but still has a shard", replicas: "ab", down: "a",
-			want:   "promote member 2 for member 1, incarnation 1",
+			want:   "promote member 2 for member 1, incarnation ID 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
 		{name: "first replica is restarting and has no shards", replicas: "ab ac bc", down: "a",
-			want:   "promote member 3 for member 1, incarnation 1",
+			want:   "promote member 3 for member 1, incarnation ID 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
 		{name: "replica lacks a shard", replicas: "ab", down: "a", change: func(s *State) {
 			s.shards[1].UnderReplicated = true
 		}},
 		{name: "member without shards may have prepared transactions", replicas: "bc", down: "b",
-			want: "promote member 3 for member 2, incarnation 2"},
+			want: "promote member 3 for member 2, incarnation ID 2"},
 	} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, c.replicas)
@@ -72,7 +72,7 @@ func TestFailoverActions(t *testing.T) {
 			c.change(s)
 		}
 		lastHeartbeat := func(m *Member) (HeartbeatInfo, bool) {
-			age := int64(maxCandidateHeartbeatAge)
+			age := int64(maxCandidateHeartbeatAgeMillis)
 			if strings.Contains(c.unresponsive, m.ID[:1]) {
 				age++
 			}
@@ -130,21 +130,21 @@ func TestRemoveSkipsStoppingReplica(t *testing.T) {
 	}
 }
 
-// TestShouldFailOverIsolated verifies that an isolated member fails over only if its replica is up and a third member
-// is responsive, which shows that the replica is not the isolated side.
-func TestShouldFailOverIsolated(t *testing.T) {
+// TestShouldFailOverPartitioned verifies that a partitioned member fails over only if its replica is up and a third
+// member is responsive, which shows that the replica is not the partitioned side.
+func TestShouldFailOverPartitioned(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	unresponsive := ""
 	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 		return HeartbeatInfo{}, !strings.Contains(unresponsive, m.ID[:1])
 	}}
-	failsOver := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
+	failsOver := func() bool { return s.ShouldFailOverPartitioned(s.ByID(id("a")), view) }
 	if failsOver() {
 		t.Error("failover without a replica")
 	}
 	addReplicas(t, s, apply, "ab")
 	if !failsOver() {
-		t.Error("the isolated member was allowed to continue alone")
+		t.Error("the partitioned member was allowed to continue alone")
 	}
 	for _, unresponsive = range []string{"b", "c"} {
 		if failsOver() {

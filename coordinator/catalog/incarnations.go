@@ -47,7 +47,7 @@ func (h *incarnationHistory) transferPrevious(m *Member, successor topology.Memb
 		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if prev := &previous[i]; prev.Member == m.Number {
-			prev.Member, prev.ResolvedAs, prev.SourceLog =
+			prev.Member, prev.ResolvedAs, prev.SourceIncarnation =
 				successor, cmp.Or(prev.ResolvedAs, m.IncarnationID), m.IncarnationID
 		}
 	}
@@ -88,7 +88,7 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	for _, prev := range h.previous {
 		e.PreviousIncarnations = append(e.PreviousIncarnations, &troupev1.CatalogPreviousIncarnation{
 			IncarnationId: uint32(prev.IncarnationID), Member: uint32(prev.Member), ResolvedAs: uint32(prev.ResolvedAs),
-			SourceLog: uint32(prev.SourceLog), TruncateAt: prev.TruncateAt,
+			SourceLog: uint32(prev.SourceIncarnation), TruncateAt: prev.TruncateAt,
 		})
 	}
 }
@@ -120,11 +120,11 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			return false
 		}
 		h.previous = append(h.previous, topology.PreviousIncarnation{
-			IncarnationID: topology.IncarnationID(prev.GetIncarnationId()),
-			Member:        topology.MemberNumber(prev.GetMember()),
-			ResolvedAs:    topology.IncarnationID(prev.GetResolvedAs()),
-			SourceLog:     topology.IncarnationID(prev.GetSourceLog()),
-			TruncateAt:    prev.GetTruncateAt(),
+			IncarnationID:     topology.IncarnationID(prev.GetIncarnationId()),
+			Member:            topology.MemberNumber(prev.GetMember()),
+			ResolvedAs:        topology.IncarnationID(prev.GetResolvedAs()),
+			SourceIncarnation: topology.IncarnationID(prev.GetSourceLog()),
+			TruncateAt:        prev.GetTruncateAt(),
 		})
 	}
 	return true

@@ -87,7 +87,7 @@ var refusals = [numRefusals]string{
 	TooManyReplicas:    "member has the maximum number of replicas",
 	FailoverPending:    "failover of the member's previous incarnation is pending",
 	ShardMissing:       "replica is missing a shard",
-	ReplicaRequired:    "primary is isolated and will fail over to its replica",
+	ReplicaRequired:    "primary is partitioned and will fail over to its replica",
 	WitnessHasShards:   "member has shards and cannot become a witness: drain it first",
 	TruncationRequired: "cluster lost power: the member's log must be truncated to the last recovery point",
 	AwaitingPeers:      "waiting to learn whether the other members also lost power",

@@ -34,12 +34,12 @@ func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredSh
 
 // NewReplicaDrop returns an entry that removes replica from m's in-sync set. m must keep waiting for the replica's
 // acknowledgements until it knows that the entry was applied. After that, no earlier NewReplicaAdd entry can take
-// effect. isolated means that m can reach no other member, in which case the leader may refuse the entry; see
-// ShouldFailOverIsolated.
-func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
+// effect. The caller sets partitioned if m has lost all of its peer connections, in which case the leader may refuse
+// the entry; see ShouldFailOverPartitioned.
+func NewReplicaDrop(m *Member, replica IncarnationRef, partitioned bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion,
-		Isolated: isolated,
+		Isolated: partitioned,
 	}}}
 }
 
@@ -52,12 +52,12 @@ func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 }
 
 // NewFailover returns an entry that transfers m's shards and prepared transactions to promoted. promoted must be an
-// in-sync replica of m, or a fallback that lastResortCandidate allows. m must be down, unless the caller sets ended to
-// assert that m's process has exited. Once the entry is applied, that incarnation can never return.
-func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *Entry {
+// in-sync replica of m, or a fallback that lastResortCandidate allows. m must be down, unless the caller sets
+// processExited to assert that m's process has exited. Once the entry is applied, that incarnation can never return.
+func NewFailover(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
 		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
-		Keys: encodeKeys(keys), Ended: ended,
+		Keys: encodeKeys(keys), Ended: processExited,
 		Stale: m.HasStaleReplica(&promoted.Member),
 	}}}
 }
@@ -298,7 +298,7 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 		s.hasUnclaimedShards(m, join) {
 		return nil
 	}
-	ended := join != nil && join.GetEnded() == m.Incarnation
+	processExited := join != nil && join.GetEnded() == m.Incarnation
 	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m))
 	if remove != nil {
 		promoted = s.lastResortCandidate(m, v.responsive)
@@ -307,10 +307,10 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	}
 	switch {
 	case promoted != nil:
-		return v.failoverEntry(s, m, promoted, ended)
+		return v.failoverEntry(s, m, promoted, processExited)
 	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
-	case ended && m.State != topology.Down &&
+	case processExited && m.State != topology.Down &&
 		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
 		// Mark the ended incarnation down. Otherwise, after a restart of all nodes, each member would wait to fail over
 		// to another member's ended incarnation.

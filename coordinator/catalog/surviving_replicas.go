@@ -111,7 +111,7 @@ func (s *State) topologyMembers() []topology.Member {
 // lastResortCandidate returns the replica to promote when m is removed from the cluster. It prefers an in-sync replica,
 // then a replica on a restarted member's disk, and finally a stale replica.
 func (s *State) lastResortCandidate(m *Member, eligible func(*Member) bool) *Member {
-	chosen := s.stableCandidate(m, eligible)
+	chosen := s.candidatePreferringRunning(m, eligible)
 	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != topology.Down {
 		return replica
 	}

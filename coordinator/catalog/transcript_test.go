@@ -277,7 +277,7 @@ func formatState(s *State) string {
 	for _, prev := range s.previous {
 		fmt.Fprintf(&b, "previous incarnation %d held by member %d", prev.IncarnationID, prev.Member)
 		if prev.ResolvedAs != 0 {
-			fmt.Fprintf(&b, ", resolved as %d, source log %d", prev.ResolvedAs, prev.SourceLog)
+			fmt.Fprintf(&b, ", resolved as %d, source log %d", prev.ResolvedAs, prev.SourceIncarnation)
 		}
 		b.WriteByte('\n')
 	}

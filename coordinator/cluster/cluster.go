@@ -94,7 +94,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 	}
 	c.reports = &reports{
 		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft,
-		heartbeats: map[string]lastHeartbeat{}, isolated: map[string]uint64{},
+		heartbeats: map[string]lastHeartbeat{}, partitioned: map[string]uint64{},
 	}
 	c.proposer = &proposer{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,

@@ -27,12 +27,12 @@ func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stor
 // DropReplica removes a replica from this node's in-sync set. Until DropReplica returns nil, the replica may still be
 // promoted.
 //
-// isolated means that this node has no link to any other member. DropReplica then returns catalog.ReplicaRequired if
-// the leader decides to fail this node over instead. retained means that the replica keeps its data, so the catalog
-// lists it as a stale replica.
-func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, isolated, retained bool) error {
+// The caller sets partitioned if this node has no link to any other member. DropReplica then returns
+// catalog.ReplicaRequired if the leader decides to fail this node over instead. The caller sets retained if the replica
+// keeps its data, so that the catalog lists it as a stale replica.
+func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, partitioned, retained bool) error {
 	err := c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
-		e := catalog.NewReplicaDrop(self, ref, isolated)
+		e := catalog.NewReplicaDrop(self, ref, partitioned)
 		e.GetReplicaDrop().Retained = retained
 		return e
 	})

@@ -131,8 +131,8 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 	}
 }
 
-// TestIsolatedNodeFailsOver verifies that an isolated node cannot drop its replica, which is promoted instead.
-func TestIsolatedNodeFailsOver(t *testing.T) {
+// TestPartitionedNodeFailsOver verifies that a partitioned node cannot drop its replica, which is promoted instead.
+func TestPartitionedNodeFailsOver(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -152,7 +152,7 @@ func TestIsolatedNodeFailsOver(t *testing.T) {
 		return replica.Topology().Member(number).Incarnation == 0
 	})
 	if !refused {
-		t.Error("the isolated node was allowed to continue alone")
+		t.Error("the partitioned node was allowed to continue alone")
 	}
 	g.wait("the node to be superseded", n.isSuperseded)
 }

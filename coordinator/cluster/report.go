@@ -61,9 +61,9 @@ type reports struct {
 	mu         sync.Mutex
 	loads      catalog.Loads
 	heartbeats map[string]lastHeartbeat // by node ID
-	// isolated maps each isolated node's ID to its incarnation. The leader ignores heartbeats from these incarnations,
-	// so that they fail over to their replicas.
-	isolated map[string]uint64
+	// partitioned maps each partitioned node's ID to its incarnation. The leader ignores heartbeats from these
+	// incarnations, so that they fail over to their replicas.
+	partitioned map[string]uint64
 }
 
 // lastHeartbeat is a member's most recent heartbeat.
@@ -159,12 +159,12 @@ func (rs *reports) localReport() (r Report) {
 	return r
 }
 
-// beginTerm discards the heartbeats and isolation decisions of earlier terms.
+// beginTerm discards the heartbeats and lease refusals of earlier terms.
 func (rs *reports) beginTerm() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	clear(rs.heartbeats)
-	clear(rs.isolated)
+	clear(rs.partitioned)
 }
 
 // withLoads calls f with the reported shard loads, which f must not retain.
@@ -230,23 +230,24 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 		primary := s.ByID(string(drop.GetPrimary().GetId()))
 		switch {
 		case primary == nil:
-		case drop.GetIsolated() && s.ShouldFailOverIsolated(primary, v):
-			rs.opts.Logger.Warn("node is isolated, failing over to its replica", "node", primary.Name)
-			rs.isolated[primary.ID] = primary.Incarnation
+		case drop.GetIsolated() && s.ShouldFailOverPartitioned(primary, v):
+			rs.opts.Logger.Warn("node has lost all peer connections; withholding its lease to fail it over",
+				"node", primary.Name)
+			rs.partitioned[primary.ID] = primary.Incarnation
 			refused = catalog.ReplicaRequired
 		default:
-			delete(rs.isolated, primary.ID)
+			delete(rs.partitioned, primary.ID)
 		}
 	})
 	return prerequisite, refused
 }
 
-// withholdsLease reports whether to ignore a heartbeat from an isolated node, so that its lease expires and its replica
-// is promoted.
+// withholdsLease reports whether to ignore a heartbeat from a partitioned node, so that its lease expires and its
+// replica is promoted.
 func (rs *reports) withholdsLease(s *catalog.State, hb pendingHeartbeat) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if rs.isolated[hb.id] != hb.incarnation {
+	if rs.partitioned[hb.id] != hb.incarnation {
 		return false
 	}
 	if m := s.ByID(hb.id); m != nil {
@@ -254,6 +255,6 @@ func (rs *reports) withholdsLease(s *catalog.State, hb pendingHeartbeat) bool {
 			return true
 		}
 	}
-	delete(rs.isolated, hb.id)
+	delete(rs.partitioned, hb.id)
 	return false
 }

@@ -84,7 +84,7 @@ func (dm diskManager) open(replica *localReplica, reload bool) {
 	defer replica.mu.Unlock()
 	if replica.disk.files = f; l != nil {
 		replica.standby.Close()
-		replica.setStandby(l.Finish(dm.baseKeyspace, false))
+		replica.setStandby(l.IntoStandby(dm.baseKeyspace, false))
 		replica.resumePosition, replica.position = l.Position(), l.Position()
 	}
 	dm.handleError(replica, err)

@@ -66,7 +66,7 @@ func TestReplicaOnDisk(t *testing.T) {
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}
-		p.compare(l.Finish(nil, false).Finish())
+		p.compare(l.IntoStandby(nil, false).Finish())
 	}
 }
 

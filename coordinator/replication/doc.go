@@ -7,7 +7,8 @@
 // applies them afterwards.
 //
 // Once a replica holds every shard, the catalog adds it to the in-sync set, which makes it eligible for promotion.
-// Invariant: every in-sync replica holds every acknowledged write. To maintain it, the primary starts waiting for a
+// Invariant: every in-sync replica holds every acknowledged write, except those of a newly promoted shard that it has
+// not received yet (see topology.Assignment.ReplicatedOn). To maintain the invariant, the primary starts waiting for a
 // replica's acknowledgements before it proposes adding the replica, and stops only when it knows that the catalog has
 // removed the replica.
 //

@@ -74,7 +74,7 @@ func loadFiles(path string, until uint64) (*replicaFiles, *standby.Loader, error
 		err = errors.Join(fmt.Errorf("log ends at position %d, expected %d", l.Position(), until), spool.Close())
 	}
 	if err != nil {
-		l.Finish(nil, false).Close()
+		l.IntoStandby(nil, false).Close()
 		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), fs.Close())
 	}
 	return &replicaFiles{spool, fs}, l, nil
@@ -87,7 +87,7 @@ func newFiles(path string) (*replicaFiles, error) {
 	}
 	f, l, err := loadFiles(path, 0)
 	if err == nil {
-		l.Finish(nil, false).Close()
+		l.IntoStandby(nil, false).Close()
 	}
 	return f, err
 }
@@ -138,7 +138,7 @@ func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int
 	if err != nil {
 		return nil, err
 	}
-	state, err := l.Finish(nil, true).Finish()
+	state, err := l.IntoStandby(nil, true).Finish()
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}
@@ -199,7 +199,7 @@ func (b *BaseLoader) load(path string) error {
 	if err != nil {
 		return err
 	}
-	state, err := l.Finish(nil, true).Finish()
+	state, err := l.IntoStandby(nil, true).Finish()
 	if err == nil {
 		if b.replicas = append(b.replicas, state); !promoted {
 			(&replay.State{Shards: state.Shards}).Close()

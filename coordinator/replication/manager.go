@@ -48,11 +48,11 @@ type Options struct {
 	// Suspected reports whether gossip suspects that a member is down.
 	Suspected func(topology.MemberNumber) bool
 	Memory    Memory
-	// Isolated reports whether this node cannot reach any other node.
-	Isolated   func() bool
-	Disk       DiskOptions
-	Logger     *slog.Logger
-	RetryDelay time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
+	// Partitioned reports whether this node has no peer connection to any other node.
+	Partitioned func() bool
+	Disk        DiskOptions
+	Logger      *slog.Logger
+	RetryDelay  time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
 }
 
 // Manager runs both sides of replication for one node. It streams the node's log to its replicas, and holds the node's
@@ -255,8 +255,8 @@ func (mgr *Manager) removeReplica(replica *remoteReplica) {
 // It is not freed immediately because the catalog may be about to list it.
 const disconnectedRetention = 10 * time.Second
 
-// outcomeRetention is how long a replica is kept only for its transaction outcomes; see failover.HoldsOutcomes. It
-// comfortably covers two consecutive failovers.
+// outcomeRetention is how long a replica is kept only for its transaction outcomes; see failover.ShouldKeepForOutcomes.
+// It comfortably covers two consecutive failovers.
 const outcomeRetention = time.Minute
 
 // releaseUnneeded frees the replica data that is no longer needed in topo.
@@ -307,8 +307,8 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 	for incarnation, replica := range mgr.local {
 		m := topo.Member(replica.primary.Member)
 		switch {
-		case failover.Needed(topo, incarnation),
-			failover.HoldsOutcomes(topo, incarnation) && !replica.disconnectedFor(outcomeRetention):
+		case failover.MustKeepReplica(topo, incarnation),
+			failover.ShouldKeepForOutcomes(topo, incarnation) && !replica.disconnectedFor(outcomeRetention):
 		case m != nil && m.IncarnationID == incarnation &&
 			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !replica.disconnectedFor(disconnectedRetention)):
 		case m == nil && !replica.disconnectedFor(disconnectedRetention),

@@ -23,7 +23,7 @@ const (
 	reconcileTimeout = time.Second
 )
 
-var errReconcile = errors.New("cannot reconcile the replica's copy of the failed primary's log")
+var errNotReconciled = errors.New("replica was not reconciled with the failed primary's log during failover")
 
 // promoter handles this node's part in a failover, as the promotion candidate or as a surviving replica.
 type promoter struct{ *Manager }
@@ -45,20 +45,21 @@ func (mgr *Manager) Promote(primary topology.IncarnationID) (state *replay.State
 // none.
 func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
 	epochs := failover.PromotedShards(topo, primary, 0)
-	i := slices.IndexFunc(topo.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
-		return f.IncarnationID == primary
+	i := slices.IndexFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
+		return prev.IncarnationID == primary
 	})
 	if len(epochs) == 0 || i < 0 || !slices.Contains(StoredReplicas(p.opts.Disk.Dir), primary) {
 		return nil, nil
 	}
 	p.survivorLinks().CloseSurvivors(topo, primary)
-	p.opts.Logger.Warn("promoting replica from disk; node is unavailable until it is loaded", "shards", len(epochs))
-	f, l, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), topo.PreviousIncarnations[i].TruncateAt)
+	p.opts.Logger.Warn("promoting replica from disk; this node is unavailable until loading finishes",
+		"shards", len(epochs))
+	diskFiles, loader, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), topo.PreviousIncarnations[i].TruncateAt)
 	if err != nil {
 		return nil, err
 	}
-	p.logDiskError(f.closePromoted(l.Position()))
-	return l.Finish(nil, false).Finish()
+	p.logDiskError(diskFiles.closePromoted(loader.Position()))
+	return loader.IntoStandby(nil, false).Finish()
 }
 
 func (p promoter) logDiskError(err error) {
@@ -71,7 +72,7 @@ func (p promoter) logDiskError(err error) {
 // replicaOf implements failover.ReplicaLookup.
 func (p promoter) replicaOf(primary topology.IncarnationID) failover.Replica {
 	if replica := p.findLocal(primary); replica != nil {
-		return frozenReplica{replica}
+		return failoverReplica{replica}
 	}
 	return nil
 }
@@ -125,19 +126,19 @@ func (l survivorLink) Request(msg *failover.Message, merge bool) (response failo
 }
 
 // Close implements failover.Link.
-func (l survivorLink) Close() { l.link.fail(errReconcile) }
+func (l survivorLink) Close() { l.link.fail(errNotReconciled) }
 
-// frozenReplica adapts the replica of a failed primary to failover.Replica and failover.Log.
-type frozenReplica struct{ replica *localReplica }
+// failoverReplica adapts the replica of a failed primary to failover.Replica and failover.Log.
+type failoverReplica struct{ replica *localReplica }
 
 // Freeze implements failover.Replica.
-func (f frozenReplica) Freeze() bool { return f.replica.freeze() }
+func (f failoverReplica) Freeze() bool { return f.replica.freeze() }
 
 // WithLog implements failover.Replica.
-func (f frozenReplica) WithLog(use func(failover.Log)) { f.replica.whenApplied(func() { use(f) }) }
+func (f failoverReplica) WithLog(use func(failover.Log)) { f.replica.whenApplied(func() { use(f) }) }
 
 // Finish implements failover.Replica.
-func (f frozenReplica) Finish() (*replay.State, error) {
+func (f failoverReplica) Finish() (*replay.State, error) {
 	replica, p := f.replica, promoter{f.replica.mgr}
 	p.mu.Lock()
 	delete(p.local, replica.primary.IncarnationID)
@@ -150,16 +151,16 @@ func (f frozenReplica) Finish() (*replay.State, error) {
 }
 
 // Standby implements failover.Log.
-func (f frozenReplica) Standby() *standby.Standby { return f.replica.standby }
+func (f failoverReplica) Standby() *standby.Standby { return f.replica.standby }
 
 // Position implements failover.Log.
-func (f frozenReplica) Position() uint64 { return f.replica.position }
+func (f failoverReplica) Position() uint64 { return f.replica.position }
 
 // After implements failover.Log.
-func (f frozenReplica) After(position uint64) []byte { return f.replica.tail.bytesSince(position) }
+func (f failoverReplica) After(position uint64) []byte { return f.replica.tail.bytesSince(position) }
 
 // Append implements failover.Log.
-func (f frozenReplica) Append(records []byte) {
+func (f failoverReplica) Append(records []byte) {
 	replica := f.replica
 	end := replica.position + uint64(len(records))
 	frame := append(standby.AppendRecordsHeader(nil, end), records...)

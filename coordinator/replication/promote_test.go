@@ -69,7 +69,7 @@ func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, pr
 	topo := *r.topo.Load()
 	topo.Epoch, topo.Self, topo.ReplicationFactor = topo.Epoch+1, primary, 3
 	topo.PreviousIncarnations = []topology.PreviousIncarnation{
-		{IncarnationID: 1, Member: primary, SourceLog: promotedFrom},
+		{IncarnationID: 1, Member: primary, SourceIncarnation: promotedFrom},
 	}
 	a := topology.Assignment{
 		Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promotedFrom, UnderReplicated: true,
@@ -125,14 +125,14 @@ func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 		{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3},
 	}
 	topo.PreviousIncarnations = []topology.PreviousIncarnation{
-		{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1},
+		{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceIncarnation: 1},
 	}
 	r.replica.mu.Lock()
 	r.replica.prune(&topo)
 	r.replica.mu.Unlock()
 	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1,
-		SourceLog: 2},
-		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
+		SourceIncarnation: 2},
+		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceIncarnation: 2}}
 	r.topo.Advance(&topo)
 	state, err := r.replica.Promote(2)
 	if id.InheritedFrom = 1; err != nil || len(state.Outcomes) != 1 || state.Outcomes[0].Saga != id {

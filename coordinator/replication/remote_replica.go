@@ -225,7 +225,7 @@ func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reas
 		r.mgr.opts.Logger.Warn("removing replica from in-sync set", "replica", r.member.Name, "reason", reason)
 	}
 	for r.mgr.ctx.Err() == nil {
-		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Isolated(), !errors.Is(reason, errFull))
+		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Partitioned(), !errors.Is(reason, errFull))
 		if err == nil {
 			return
 		}

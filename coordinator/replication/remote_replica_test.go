@@ -115,7 +115,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {
 			return math.MaxInt64
 		}},
-		Isolated: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
+		Partitioned: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		CommandCount: func() uint64 { return 0 }, RetryDelay: time.Millisecond,
 		EnableLog: func(context.Context) error { return nil },
 		Dial: func(context.Context, *topology.Member) (net.Conn, error) {

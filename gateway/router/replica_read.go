@@ -8,8 +8,9 @@ import (
 
 // readFromReplica serves a read of a remote key from this node's replica, and reports whether it could.
 //
-// An in-sync replica contains every acknowledged write, and possibly writes that are about to be acknowledged. If the
-// catalog removes the replica from the in-sync set, this node learns of that before its lease expires. A reply is
+// The read is served only if the replica is in sync and holds the shard in its current epoch. It has then received all
+// of the shard's acknowledged writes, and possibly some that are not acknowledged yet. If the catalog removes the
+// replica from the in-sync set, this node either learns of the removal or is fenced when its lease expires. A reply is
 // therefore never stale by more than the lease duration.
 func (rt *Router) readFromReplica(c keyCommand) bool {
 	replicas, ok := rt.node.Membership.Cluster().(control.ReplicaSource)

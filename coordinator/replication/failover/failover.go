@@ -11,7 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// Replica is a node's replica of another incarnation's log.
+// Replica is the data that this node has received from one primary: its shards, its transactions and the recent part of
+// its log. It belongs to one incarnation of that primary, which is one run of the primary's process.
 type Replica interface {
 	// Freeze stops the replica from accepting data from its primary. It returns false if the replica has already been
 	// stopped.
@@ -24,6 +25,7 @@ type Replica interface {
 
 // Log gives access to a Replica during a call to WithLog.
 type Log interface {
+	// Standby returns the replica's in-memory state, to which the log is applied.
 	Standby() *standby.Standby
 	// Position returns the log position that the replica has reached.
 	Position() uint64
@@ -40,8 +42,9 @@ type ReplicaLookup func(topology.IncarnationID) Replica
 type Link interface {
 	// Request calls Respond on the remote node and returns its result. It returns false if the node refuses or does not
 	// respond.
-	Request(s *Message, merge bool) (Message, bool)
-	// Close closes the link because the remote replica cannot be reconciled with the candidate's.
+	Request(msg *Message, merge bool) (Message, bool)
+	// Close closes the link because the remote replica has not been reconciled. Either it refused or did not respond,
+	// or the candidate skipped reconciliation because it lacked some shards or loaded its replica from disk.
 	Close()
 }
 
@@ -56,7 +59,7 @@ type Message struct {
 	Records  []byte                 `json:"records"`  // the latest records, which the receiver lacks
 }
 
-// survivor is a replica of the candidate that also holds some of the failed primary's shards.
+// survivor is a node that replicates the candidate and also holds some of the failed primary's shards.
 type survivor struct {
 	Link
 	msg Message
@@ -105,7 +108,7 @@ func Promote(
 	return state, err
 }
 
-// collectShards recovers the promoted shards, along with the transactions in their source logs.
+// collectShards recovers the promoted shards, along with the transactions in the logs that contained them.
 func collectShards(
 	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
 ) (state *replay.State, err error) {
@@ -119,12 +122,13 @@ func collectShards(
 	// them. Look for them in the replicas of the earlier primaries.
 	for _, prev := range slices.Backward(topo.PreviousIncarnations) {
 		earlier := lookup(prev.IncarnationID)
-		if prev.SourceLog != failed || prev.IncarnationID == failed || earlier == nil {
+		if prev.SourceIncarnation != failed || prev.IncarnationID == failed || earlier == nil {
 			continue
 		}
-		found, rest := missing, missingShards(topo, earlier, missing)
-		maps.DeleteFunc(found, func(n int, _ uint64) bool { return rest[n] != 0 })
-		if missing = rest; len(found) > 0 {
+		found := maps.Clone(missing)
+		missing = missingShards(topo, earlier, missing)
+		maps.DeleteFunc(found, func(n int, _ uint64) bool { return missing[n] != 0 })
+		if len(found) > 0 {
 			replica.WithLog(func(l Log) {
 				err = errors.Join(err, mergeInto(l.Standby(), earlier, prev.IncarnationID, found))
 			})
@@ -135,14 +139,17 @@ func collectShards(
 }
 
 // inheritedOutcomes returns the transactions committed by the failed incarnation's predecessors, if this node still
-// holds their logs. The failed incarnation's own log may lack these outcomes. That happens if a predecessor had no
-// shards, and therefore no surviving replicas, and the second failure followed immediately.
+// holds their logs. The failed incarnation's own log may lack these outcomes.
+//
+// For example, A commits a transaction, moves its last shard away and fails. B is promoted to resolve A's transactions.
+// Because A had no shards, no survivor merges A's log into its replica of B. If B now fails before it has logged A's
+// outcomes, this node finds them only in its replica of A.
 func inheritedOutcomes(
 	topo *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
 ) (committed []replay.Outcome) {
 	for _, prev := range topo.PreviousIncarnations {
 		earlier := lookup(prev.IncarnationID)
-		if prev.SourceLog != failed || prev.IncarnationID == failed || prev.ResolvedAs != prev.IncarnationID ||
+		if prev.SourceIncarnation != failed || prev.IncarnationID == failed || prev.ResolvedAs != prev.IncarnationID ||
 			earlier == nil {
 			continue
 		}
@@ -196,28 +203,28 @@ func (s *survivor) request(merge bool) (response Message, ok bool) {
 	return response, ok
 }
 
-// Respond runs a surviving replica's side of a failover. dead is the survivor's replica of the failed incarnation, and
-// candidate is its replica of the promotion candidate. The caller must have exclusive access to candidate. If merge is
-// set, dead is merged into candidate. ok is false if the survivor refuses the request.
-func Respond(candidate *standby.Standby, dead Replica, msg *Message, merge bool) (response Message, ok bool) {
-	if dead == nil || !dead.Freeze() {
+// Respond runs a surviving replica's side of a failover. It works on two local replicas: src follows the failed
+// incarnation, and dst follows the promotion candidate. The caller must have exclusive access to dst. If merge is set,
+// Respond merges src into dst. It returns false if the survivor refuses the request.
+func Respond(dst *standby.Standby, src Replica, msg *Message, merge bool) (response Message, ok bool) {
+	if src == nil || !src.Freeze() {
 		return Message{}, false
 	}
-	dead.WithLog(func(l Log) {
+	src.WithLog(func(l Log) {
 		if ok = hasAll(l, msg.Epochs); ok {
 			extend(l, msg)
 			response = Message{Position: l.Position(), Records: l.After(msg.Position)}
 		}
 	})
 	if ok && merge {
-		ok = response.Position == msg.Position && mergeInto(candidate, dead, msg.Failed, msg.Epochs) == nil
+		ok = response.Position == msg.Position && mergeInto(dst, src, msg.Failed, msg.Epochs) == nil
 	}
 	return response, ok
 }
 
-// mergeInto stops the replica dead, and moves the given shards and all of its transactions into dst.
-func mergeInto(dst *standby.Standby, dead Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
-	state, err := dead.Finish()
+// mergeInto stops src, and moves the given shards and all transactions from src into dst.
+func mergeInto(dst *standby.Standby, src Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
+	state, err := src.Finish()
 	if err == nil {
 		dst.ApplyPromotion(state, uint64(failed), epochs)
 	}
@@ -228,7 +235,7 @@ func mergeInto(dst *standby.Standby, dead Replica, failed topology.IncarnationID
 // survivor may not have received the new topology yet.
 func hasAll(l Log, epochs map[int]uint64) bool {
 	for n := range epochs { // iteration order does not matter
-		if l.Standby().Retained(n) == (topology.StoredShard{Shard: n}) {
+		if !l.Standby().Retained(n).HasData() {
 			return false
 		}
 	}
@@ -242,22 +249,22 @@ func extend(l Log, msg *Message) {
 	}
 }
 
-// Needed reports whether this node must keep its replica of a failed incarnation. That is the case if the node is the
-// promotion candidate or may be a surviving replica. The node must be a member of topo.
-func Needed(topo *topology.Topology, failed topology.IncarnationID) bool {
+// MustKeepReplica reports whether this node must keep its replica of a failed incarnation. That is the case if the node
+// is the promotion candidate or may be a surviving replica. The node must be a member of topo.
+func MustKeepReplica(topo *topology.Topology, failed topology.IncarnationID) bool {
 	survives := func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.ReplicatedOn(topo.LocalMember().IncarnationID)
 	}
 	return slices.ContainsFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
-		return prev.SourceLog == failed && prev.Member == topo.Self
+		return prev.SourceIncarnation == failed && prev.Member == topo.Self
 	}) ||
 		slices.ContainsFunc(topo.Assignments, survives) && topo.IncarnationEnded(failed)
 }
 
-// HoldsOutcomes reports whether a replica should be kept for its transaction outcomes even if Needed is false. That is
-// the case if the incarnation had no shards when it failed. No survivor then received its outcomes, so they would be
-// lost if its successor failed before logging them.
-func HoldsOutcomes(topo *topology.Topology, failed topology.IncarnationID) bool {
+// ShouldKeepForOutcomes reports whether this node should keep its replica of a failed incarnation for its transaction
+// outcomes even if MustKeepReplica is false. That is the case if the incarnation had no shards when it failed. No
+// survivor then received its outcomes, so they would be lost if its successor failed before logging them.
+func ShouldKeepForOutcomes(topo *topology.Topology, failed topology.IncarnationID) bool {
 	return slices.ContainsFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
 		return prev.IncarnationID == failed && prev.ResolvedAs == failed
 	}) &&

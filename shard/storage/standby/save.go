@@ -155,8 +155,9 @@ func (l *Loader) Apply(b []byte) error {
 	return l.s.applyFrame(&f, local)
 }
 
-// Finish returns the loaded Standby. The arguments set replay.Replay.PromotedData and replay.Replay.KeepHandedOff.
-func (l *Loader) Finish(promotedData func(n int, epoch uint64) *keyspace.Keyspace, keepHandedOff bool) *Standby {
+// IntoStandby ends loading and returns the Standby. The arguments set replay.Replay.PromotedData and
+// replay.Replay.KeepHandedOff.
+func (l *Loader) IntoStandby(promotedData func(n int, epoch uint64) *keyspace.Keyspace, keepHandedOff bool) *Standby {
 	l.s.discardSnapshots()
 	l.s.replay.PromotedData, l.s.replay.KeepHandedOff = promotedData, keepHandedOff
 	return l.s
