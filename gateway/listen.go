@@ -148,9 +148,9 @@ type TLSConfig struct {
 func (l *Listeners) Serve(d eventloop.Driver, ports *session.Ports, tls TLSConfig) error {
 	handshakes := connlimit.New(tls.MaxHandshakes, eventloop.HandshakeGrace)
 	for _, ln := range l.listeners {
-		port := &ports.Plain
+		port := &ports.Main
 		if ln.clusterMode {
-			port = &ports.ClusterMode
+			port = &ports.ClusterModePort
 		} else if ln.tls {
 			port = &ports.Secure
 		}

@@ -13,7 +13,7 @@ import (
 // collection delays clients more than the move itself does.
 func TestExportAllocatesLittle(t *testing.T) {
 	slowtest.Skip(t)
-	m := newMover(t, 1)
+	m := newShardFixture(t, 1)
 	value := strings.Repeat("v", 64)
 	for i := range 20000 {
 		m.do([]string{"SET", fmt.Sprintf("key:%012d", i), value})

@@ -16,7 +16,7 @@ func BenchmarkWriteWhileMoving(b *testing.B) {
 		for _, size := range []int{64, 4096} {
 			for _, moving := range []bool{false, true} {
 				b.Run(fmt.Sprintf("keys=%d/bytes=%d/moving=%v", keys, size, moving), func(b *testing.B) {
-					m := newMover(b, 1)
+					m := newShardFixture(b, 1)
 					m.source = newPlainHarness(b)
 					value := strings.Repeat("v", size)
 					lines := make([][][]byte, keys)

@@ -13,7 +13,7 @@ import (
 // FuzzImportChunk feeds arbitrary bytes to an import, either as a whole chunk or as the body of a chunk with a valid
 // header. Nothing may panic, and any data that is accepted must be readable.
 func FuzzImportChunk(f *testing.F) {
-	m := newMover(fuzzTB{f}, 2)
+	m := newShardFixture(fuzzTB{f}, 2)
 	for range 400 {
 		m.randomChange()
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-func (m *mover) remaining() int { return m.source.Engine.ExportProgress().Remaining }
+func (m *shardFixture) remaining() int { return m.source.Engine.ExportProgress().Remaining }
 
 // transferBoundedChunk transfers a chunk and fails the test if it is much larger than size.
-func (m *mover) transferBoundedChunk(size int) bool {
+func (m *shardFixture) transferBoundedChunk(size int) bool {
 	m.t.Helper()
 	before := len(m.chunks)
 	moved := m.transferChunk(size)
@@ -36,14 +36,14 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		fill   func(from, to int) []string
-		change func(m *mover, i int) []string
+		change func(m *shardFixture, i int) []string
 		sealed int // maximum number of chunks after the seal
 	}{
 		{"hash", func(from, to int) []string {
 			return bigKeyCommand("HSET", from, to, func(i int) []string {
 				return []string{elementName(i), fmt.Sprint(i)}
 			})
-		}, func(m *mover, i int) []string {
+		}, func(m *shardFixture, i int) []string {
 			if i%2 == 0 {
 				return []string{"HDEL", "big", elementName(m.rand.Intn(elementCount))}
 			}
@@ -51,14 +51,14 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 		}, 3},
 		{"set", func(from, to int) []string {
 			return bigKeyCommand("SADD", from, to, func(i int) []string { return []string{elementName(i)} })
-		}, func(m *mover, i int) []string {
+		}, func(m *shardFixture, i int) []string {
 			return []string{m.pick("SADD", "SREM"), "big", elementName(m.rand.Intn(2 * elementCount))}
 		}, 3},
 		{"zset", func(from, to int) []string {
 			return bigKeyCommand("ZADD", from, to, func(i int) []string {
 				return []string{fmt.Sprint(i), elementName(i)}
 			})
-		}, func(m *mover, i int) []string {
+		}, func(m *shardFixture, i int) []string {
 			if i%5 == 0 {
 				return []string{"ZPOPMIN", "big", "3"}
 			}
@@ -66,7 +66,7 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 		}, 3},
 		{"queue", func(from, to int) []string {
 			return bigKeyCommand("RPUSH", from, to, func(i int) []string { return []string{elementName(i)} })
-		}, func(m *mover, i int) []string {
+		}, func(m *shardFixture, i int) []string {
 			if i%2 == 0 {
 				return []string{"LPOP", "big"}
 			}
@@ -74,7 +74,7 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 		}, 3},
 		{"list", func(from, to int) []string {
 			return bigKeyCommand("RPUSH", from, to, func(i int) []string { return []string{elementName(i)} })
-		}, func(m *mover, i int) []string {
+		}, func(m *shardFixture, i int) []string {
 			return [][]string{
 				{"LPUSH", "big", elementName(i)}, {"LPUSH", "big", elementName(i)}, {"RPOP", "big"},
 				{"LSET", "big", fmt.Sprint(m.rand.Intn(100)), "set"},
@@ -82,7 +82,7 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 		}, 3},
 		{"string", func(from, to int) []string {
 			return []string{"APPEND", "big", strings.Repeat("0123456789", to-from)}
-		}, func(m *mover, i int) []string {
+		}, func(m *shardFixture, i int) []string {
 			if i%50 != 0 {
 				return []string{"GET", "other"}
 			}
@@ -93,7 +93,7 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 			if elementCount = 50_000; c.name == "hash" && !testing.Short() {
 				elementCount = maxElementCount
 			}
-			m := newMover(t, 1)
+			m := newShardFixture(t, 1)
 			for i := 0; i < elementCount; i += 1000 {
 				m.do(c.fill(i, i+1000))
 			}
@@ -131,7 +131,7 @@ func bigKeyCommand(name string, from, to int, f func(i int) []string) []string {
 }
 
 // checkTargetEqualsSource checks that the target has the data that the source had when it was sealed.
-func (m *mover) checkTargetEqualsSource() {
+func (m *shardFixture) checkTargetEqualsSource() {
 	m.t.Helper()
 	want := m.reopenSource()
 	if got := dump(m.target); got != want {
@@ -161,7 +161,7 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 				alternate = append(alternate, strings.ReplaceAll(arg, "lll", "mmm"))
 			}
 			for _, rounds := range []int{3, 5, 7, 9, 11, 13, 15, 17, 200} {
-				m := newMover(t, 1)
+				m := newShardFixture(t, 1)
 				m.setEncodingLimits(1000, 64<<10)
 				m.do(c.fill)
 				m.do([]string{"SET", "other", "1"})
@@ -187,7 +187,7 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 // that locks the key.
 func TestLongElementInterrupted(t *testing.T) {
 	for _, fill := range [][]string{{"HSET", "?", "f"}, {"RPUSH", "?", "f"}, {"HSET", "?"}} {
-		m := newMover(t, 1)
+		m := newShardFixture(t, 1)
 		for i, key := range []string{"a", "b"} {
 			line := append(slices.Clone(fill), strings.Repeat(fmt.Sprint(i), 200_000))
 			if line[1] = key; len(line) == 3 {
@@ -220,7 +220,7 @@ func TestLongElementInterrupted(t *testing.T) {
 // TestScanCursorSurvivesMove starts a SCAN and an HSCAN on the source and finishes them on the target. They must return
 // every key and field that existed throughout.
 func TestScanCursorSurvivesMove(t *testing.T) {
-	m := newMover(t, 1)
+	m := newShardFixture(t, 1)
 	for i := range 3000 {
 		m.do([]string{"SET", fmt.Sprint("key ", i), "v"})
 		m.do([]string{"HSET", "hash", fmt.Sprint("field ", i), "v"})
@@ -252,7 +252,7 @@ func TestScanCursorSurvivesMove(t *testing.T) {
 // TestWatchedKeysCountAsChanged verifies that watches do not survive a move: a version from the source never validates
 // on the target.
 func TestWatchedKeysCountAsChanged(t *testing.T) {
-	m := newMover(t, 1)
+	m := newShardFixture(t, 1)
 	m.do([]string{"SET", "k", "1"})
 	for range 5 {
 		m.source.DoArgs("~watch", "k")
@@ -275,7 +275,7 @@ func TestWatchedKeysCountAsChanged(t *testing.T) {
 // TestMoveAndMoveBack verifies that the source frees its data after a move and can then receive the shard again.
 func TestMoveAndMoveBack(t *testing.T) {
 	slowtest.Skip(t)
-	m := newMover(t, 3)
+	m := newShardFixture(t, 3)
 	for range 300 {
 		m.randomChange()
 	}
@@ -305,7 +305,7 @@ func TestMoveAndMoveBack(t *testing.T) {
 // TestAbortedMove verifies that an aborted move leaves the source unchanged and nothing on the target.
 func TestAbortedMove(t *testing.T) {
 	slowtest.Skip(t)
-	m := newMover(t, 4)
+	m := newShardFixture(t, 4)
 	for range 100 {
 		m.randomChange()
 	}
@@ -340,14 +340,14 @@ func TestAbortedMove(t *testing.T) {
 // TestMoveOfLargeValues moves a single large value of each type in small chunks while random commands change it.
 func TestMoveOfLargeValues(t *testing.T) {
 	slowtest.Skip(t)
-	element := func(m *mover) string {
+	element := func(m *shardFixture) string {
 		if m.rand.Intn(50) == 0 {
 			return strings.Repeat(m.pick("E", "F"), 70_000)
 		}
 		return fmt.Sprint("element number ", m.rand.Intn(4000))
 	}
-	for name, line := range map[string]func(m *mover) []string{
-		"string": func(m *mover) []string {
+	for name, line := range map[string]func(m *shardFixture) []string{
+		"string": func(m *shardFixture) []string {
 			switch m.rand.Intn(3) {
 			case 0:
 				return []string{"SET", "k", strings.Repeat("x", 60_000+m.rand.Intn(200_000))}
@@ -356,7 +356,7 @@ func TestMoveOfLargeValues(t *testing.T) {
 			}
 			return []string{"SETRANGE", "k", fmt.Sprint(m.rand.Intn(200_000)), m.pick("x", "y", "xx")}
 		},
-		"list": func(m *mover) []string {
+		"list": func(m *shardFixture) []string {
 			i := fmt.Sprint(m.rand.Intn(6000) - 3000)
 			switch m.rand.Intn(12) {
 			case 0, 1:
@@ -374,16 +374,16 @@ func TestMoveOfLargeValues(t *testing.T) {
 			}
 			return []string{m.pick("RPUSH", "LPUSH"), "k", element(m), element(m), element(m)}
 		},
-		"hash": func(m *mover) []string {
+		"hash": func(m *shardFixture) []string {
 			if m.rand.Intn(2) == 0 {
 				return []string{"HDEL", "k", element(m), element(m)}
 			}
 			return []string{"HSET", "k", element(m), element(m), element(m), element(m)}
 		},
-		"set": func(m *mover) []string {
+		"set": func(m *shardFixture) []string {
 			return []string{m.pick("SADD", "SREM"), "k", element(m), element(m), element(m)}
 		},
-		"zset": func(m *mover) []string {
+		"zset": func(m *shardFixture) []string {
 			switch m.rand.Intn(6) {
 			case 0:
 				return []string{"ZREMRANGEBYRANK", "k", fmt.Sprint(m.rand.Intn(1000)), fmt.Sprint(m.rand.Intn(1100))}
@@ -395,7 +395,7 @@ func TestMoveOfLargeValues(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(25) {
-				m := newMover(t, seed)
+				m := newShardFixture(t, seed)
 				if name == "string" {
 					m.do([]string{"SET", "k", strings.Repeat("x", 200_000)})
 				} else if command := map[string]string{"list": "RPUSH", "hash": "HSET", "set": "SADD",
@@ -431,7 +431,7 @@ func TestMoveOfLargeValues(t *testing.T) {
 // TestChunksOutOfOrder verifies that a duplicate chunk is ignored, and that a chunk that arrives early or belongs to
 // another move is rejected without harm.
 func TestChunksOutOfOrder(t *testing.T) {
-	m := newMover(t, 1)
+	m := newShardFixture(t, 1)
 	for range 100 {
 		m.randomChange()
 	}

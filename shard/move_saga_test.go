@@ -14,7 +14,7 @@ import (
 )
 
 // copiedData returns the data that has been sent to the target so far.
-func (m *mover) copiedData() *keyspace.Keyspace {
+func (m *shardFixture) copiedData() *keyspace.Keyspace {
 	m.t.Helper()
 	ks := m.source.Engine.KS
 	_, _, seed := ks.Params()
@@ -36,7 +36,7 @@ func (m *mover) copiedData() *keyspace.Keyspace {
 }
 
 // commandWithoutExpiry returns a random command that sets no expiry.
-func (m *mover) commandWithoutExpiry() []string {
+func (m *shardFixture) commandWithoutExpiry() []string {
 	m.generator = nil
 	defer func() { m.generator = m.commandWithoutExpiry }()
 	for {
@@ -47,7 +47,7 @@ func (m *mover) commandWithoutExpiry() []string {
 }
 
 // drain sends all available chunks, ending sagas as needed, until nothing remains.
-func (m *mover) drain() {
+func (m *shardFixture) drain() {
 	m.t.Helper()
 	for {
 		for m.transferChunk(64 << 10) {
@@ -69,7 +69,7 @@ func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 	slowtest.Skip(t)
 	running := 0
 	for seed := range uint64(30) {
-		m := newMover(t, seed)
+		m := newShardFixture(t, seed)
 		m.generator = m.commandWithoutExpiry
 		for range 60 {
 			m.randomChange()
@@ -104,7 +104,7 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 	running := 0
 	for seed := range uint64(20) {
 		log := changelog.New()
-		m := newMover(t, seed, func(o *engine.Options) { o.Changes = log.Shard(0) })
+		m := newShardFixture(t, seed, func(o *engine.Options) { o.Changes = log.Shard(0) })
 		m.generator = m.commandWithoutExpiry
 		m.begin()
 		for range 200 {
@@ -143,7 +143,7 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 // TestScanFinishesUnderConstantLocks verifies that a scan finishes even if each of its keys is always locked by some
 // saga.
 func TestScanFinishesUnderConstantLocks(t *testing.T) {
-	m := newMover(t, 1)
+	m := newShardFixture(t, 1)
 	keys := []string{"a", "b", "big"}
 	m.do(bigKeyCommand("HSET", 0, 20_000, func(i int) []string { return []string{fmt.Sprint("f", i), "value"} }))
 	begin := func() {

@@ -22,8 +22,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// mover moves a shard from a source engine to a target engine.
-type mover struct {
+// shardFixture runs random commands on a source engine, and can move its shard to a target engine.
+type shardFixture struct {
 	t          testing.TB
 	source     *enginetest.Harness
 	shadow     *shadow.Shadow // shadow of the source
@@ -43,8 +43,8 @@ type liveSaga struct {
 	ran bool
 }
 
-func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *mover {
-	m := &mover{t: t, rand: rng.New(seed), lastSagaID: 100}
+func newShardFixture(t testing.TB, seed uint64, options ...func(*engine.Options)) *shardFixture {
+	m := &shardFixture{t: t, rand: rng.New(seed), lastSagaID: 100}
 	m.shadow = shadow.New(shard.Makers(), func(diff string) { t.Error(diff) })
 	options = append(options, func(o *engine.Options) { o.Recorder = m.shadow })
 	m.source = enginetest.New(t, shard.Commands(), options...)
@@ -64,7 +64,7 @@ func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *move
 }
 
 // setEncodingLimits sets the number and size of elements up to which values use their small encodings.
-func (m *mover) setEncodingLimits(entries, value int) {
+func (m *shardFixture) setEncodingLimits(entries, value int) {
 	for _, h := range []*enginetest.Harness{m.source, m.target} {
 		h.Config.HashMaxEntries, h.Config.ZSetMaxEntries, h.Config.SetMaxIntset = entries, entries, entries
 		h.Config.HashMaxValue, h.Config.ZSetMaxValue = value, value
@@ -76,16 +76,16 @@ type noEffects struct{}
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
 // Respond implements engine.Coordinators.
-func (m *mover) Respond(*engine.SagaResponse) {}
+func (m *shardFixture) Respond(*engine.SagaResponse) {}
 
-func (m *mover) begin() {
+func (m *shardFixture) begin() {
 	m.move = 7
 	m.source.Engine.BeginExport(7)
 	m.target.Engine.BeginImport(7, shard.Makers())
 }
 
 // transferChunk transfers the next chunk, if one is available, and reports whether it did.
-func (m *mover) transferChunk(size int) bool {
+func (m *shardFixture) transferChunk(size int) bool {
 	m.t.Helper()
 	chunk, done := m.source.Engine.ExportChunk(m.move, size)
 	m.exportDone = done
@@ -100,7 +100,7 @@ func (m *mover) transferChunk(size int) bool {
 }
 
 // finish seals the source, ends all sagas, transfers the remaining chunks and opens the target.
-func (m *mover) finish() {
+func (m *shardFixture) finish() {
 	m.t.Helper()
 	m.source.Engine.Seal()
 	for len(m.liveSagas) > 0 {
@@ -124,7 +124,7 @@ func TestMoveOfAllTypes(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			m := newMover(t, seed)
+			m := newShardFixture(t, seed)
 			if seed%4 == 0 { // large values in the small encodings
 				m.setEncodingLimits(100_000, 64<<10)
 			}
@@ -149,14 +149,14 @@ func TestMoveOfAllTypes(t *testing.T) {
 }
 
 // reopenSource unseals the source and returns a dump of its data.
-func (m *mover) reopenSource() string {
+func (m *shardFixture) reopenSource() string {
 	m.source.Engine.Unseal()
 	return dump(m.source)
 }
 
-func (m *mover) pick(choices ...string) string { return choices[m.rand.Intn(len(choices))] }
+func (m *shardFixture) pick(choices ...string) string { return choices[m.rand.Intn(len(choices))] }
 
-func (m *mover) randomKey() string {
+func (m *shardFixture) randomKey() string {
 	if m.rand.Intn(60) == 0 {
 		return strings.Repeat("k", 100_000+m.rand.Intn(2))
 	}
@@ -164,7 +164,7 @@ func (m *mover) randomKey() string {
 }
 
 // randomText returns a random string that is usually short, but sometimes too long to be sent in one piece.
-func (m *mover) randomText() string {
+func (m *shardFixture) randomText() string {
 	switch m.rand.Intn(40) {
 	case 0:
 		return strings.Repeat(m.pick("x", "y"), 100_000)
@@ -177,7 +177,7 @@ func (m *mover) randomText() string {
 }
 
 // randomCommand returns a random command on one key.
-func (m *mover) randomCommand() []string {
+func (m *shardFixture) randomCommand() []string {
 	if m.generator != nil {
 		return m.generator()
 	}
@@ -220,7 +220,7 @@ func (m *mover) randomCommand() []string {
 }
 
 // streamCommand returns a random command on a stream.
-func (m *mover) streamCommand(key string) []string {
+func (m *shardFixture) streamCommand(key string) []string {
 	consumer, n := m.pick("a", "b", "c"), fmt.Sprint(m.rand.Intn(40))
 	switch m.rand.Intn(8) {
 	case 0:
@@ -238,7 +238,7 @@ func (m *mover) streamCommand(key string) []string {
 }
 
 // multiElementCommand returns a command with several elements, occasionally enough to make the value large.
-func (m *mover) multiElementCommand(name, key string, width int, text func() string) []string {
+func (m *shardFixture) multiElementCommand(name, key string, width int, text func() string) []string {
 	line := []string{name, key}
 	n := 1 + m.rand.Intn(4)
 	if m.rand.Intn(6) == 0 {
@@ -269,7 +269,7 @@ func (m *mover) multiElementCommand(name, key string, width int, text func() str
 	return line
 }
 
-func (m *mover) listEdit(key string) []string {
+func (m *shardFixture) listEdit(key string) []string {
 	i := fmt.Sprint(m.rand.Intn(40) - 20)
 	switch m.rand.Intn(6) {
 	case 0:
@@ -287,7 +287,7 @@ func (m *mover) listEdit(key string) []string {
 }
 
 // randomChange makes a random change to the source.
-func (m *mover) randomChange() {
+func (m *shardFixture) randomChange() {
 	h := m.source
 	h.DB = m.rand.Intn(3)
 	switch n := m.rand.Intn(100); {
@@ -316,7 +316,7 @@ func (m *mover) randomChange() {
 }
 
 // renameCommand returns a command that renames one key to another. The caller must have exclusive access to both keys.
-func (m *mover) renameCommand(kinds ...string) []string {
+func (m *shardFixture) renameCommand(kinds ...string) []string {
 	for {
 		if from, to := m.pick(kinds...)+m.randomKey(), m.pick(kinds...)+m.randomKey(); from != to {
 			return []string{"~rename", from, to}
@@ -325,12 +325,12 @@ func (m *mover) renameCommand(kinds ...string) []string {
 }
 
 // do runs a command, unless it would have to wait for a lock.
-func (m *mover) do(line []string) {
+func (m *shardFixture) do(line []string) {
 	r := m.request(line)
 	m.source.Engine.Handle(&r)
 }
 
-func (m *mover) request(line []string) engine.Request {
+func (m *shardFixture) request(line []string) engine.Request {
 	info, args, key := m.resolve(line)
 	r := engine.Request{Cmd: info, DB: m.source.DB, Key: key, Args: args, Out: new(reply.Writer), Now: m.source.Now}
 	if key > 0 {
@@ -339,7 +339,7 @@ func (m *mover) request(line []string) engine.Request {
 	return r
 }
 
-func (m *mover) resolve(line []string) (*command.Info, [][]byte, int) {
+func (m *shardFixture) resolve(line []string) (*command.Info, [][]byte, int) {
 	var args [][]byte
 	for _, w := range line {
 		args = append(args, []byte(w))
@@ -355,7 +355,7 @@ func (m *mover) resolve(line []string) (*command.Info, [][]byte, int) {
 }
 
 // runInlineTxn runs a few commands the way an inline transaction does, and then commits or rolls them back.
-func (m *mover) runInlineTxn() {
+func (m *shardFixture) runInlineTxn() {
 	if m.source.Engine.AnyLocked() {
 		return
 	}
@@ -381,7 +381,7 @@ func (m *mover) runInlineTxn() {
 	m.source.Engine.Flush()
 }
 
-func (m *mover) beginSaga() {
+func (m *shardFixture) beginSaga() {
 	if len(m.liveSagas) > 2 {
 		return
 	}
@@ -404,7 +404,7 @@ func (m *mover) beginSaga() {
 	}
 }
 
-func (m *mover) endSaga(i int) {
+func (m *shardFixture) endSaga(i int) {
 	s := m.liveSagas[i]
 	m.liveSagas = slices.Delete(m.liveSagas, i, i+1)
 	kind := engine.TaskAbort
@@ -414,7 +414,7 @@ func (m *mover) endSaga(i int) {
 	m.end(s, kind)
 }
 
-func (m *mover) end(s *liveSaga, kind engine.TaskKind) {
+func (m *shardFixture) end(s *liveSaga, kind engine.TaskKind) {
 	m.source.Engine.HandleTask(&engine.Task{Kind: kind, Saga: s.id, Attempt: 1, Now: m.source.Now})
 }
 

@@ -20,7 +20,7 @@ type recoveredShard struct {
 }
 
 // newRecoveredShard returns a shard with a copy of the source's data.
-func (m *mover) newRecoveredShard() *recoveredShard {
+func (m *shardFixture) newRecoveredShard() *recoveredShard {
 	m.t.Helper()
 	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(diff string) { m.t.Error(diff) })}
 	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) { o.Recorder = h.shadow })
@@ -40,7 +40,7 @@ func (m *mover) newRecoveredShard() *recoveredShard {
 }
 
 // prepare runs a random saga on the source and returns the state needed to restore it.
-func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.Prepared) {
+func (m *shardFixture) prepare(id engine.SagaID, generator func() []string) (p engine.Prepared) {
 	m.t.Helper()
 	t := &engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {}}
 	m.source.DB = m.rand.Intn(3)
@@ -59,12 +59,13 @@ func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.P
 	return p
 }
 
-// TestRestoredBranch restores a prepared saga on a recovered shard, lets time pass, and then commits or aborts the
-// saga. The shard must end up as if its process had never died.
-func TestRestoredBranch(t *testing.T) {
+// TestRestorePreparedSaga restores a prepared saga on a recovered shard, lets time pass, and then commits or aborts the
+// saga. The shard must end up as if its process had never died. No shard moves here: the test uses the fixture only for
+// its source engine and its random commands.
+func TestRestorePreparedSaga(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(10) {
-		m := newMover(t, seed)
+		m := newShardFixture(t, seed)
 		if seed%3 == 0 {
 			m.setEncodingLimits(100_000, 64<<10)
 		}
@@ -85,7 +86,7 @@ func TestRestoredBranch(t *testing.T) {
 }
 
 // anyCommand returns a random command on one key or, rarely, on all keys.
-func (m *mover) anyCommand() []string {
+func (m *shardFixture) anyCommand() []string {
 	switch m.rand.Intn(60) {
 	case 0:
 		return []string{m.pick("~flushdb", "~flushall")}
@@ -97,7 +98,7 @@ func (m *mover) anyCommand() []string {
 
 // checkRestore prepares a saga on the source and restores it on h. It then ends the saga on both shards and compares
 // their data.
-func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
+func (h *recoveredShard) checkRestore(m *shardFixture, id engine.SagaID) {
 	m.t.Helper()
 	p := m.prepare(id, m.anyCommand)
 	if err := p.Restore(h.Engine, shard.Makers()); err != nil {

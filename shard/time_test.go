@@ -12,7 +12,7 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	for _, skew := range []int64{0, 24 * hour, -24 * hour} {
 		t.Run(fmt.Sprint(skew/hour, " hours"), func(t *testing.T) {
-			m := newMover(t, 1)
+			m := newShardFixture(t, 1)
 			m.source.DoArgs("SET", "k", "v", "PX", fmt.Sprint(hour))
 			m.begin()
 			m.skew = skew
@@ -38,7 +38,7 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 
 // TestClockSetBack verifies that a shard's time keeps advancing after the node's clock is set back.
 func TestClockSetBack(t *testing.T) {
-	m := newMover(t, 1)
+	m := newShardFixture(t, 1)
 	h := m.source
 	h.Engine.Tick(h.Now)
 	h.Do("SET k v PX 10000")
@@ -55,7 +55,7 @@ func TestClockSetBack(t *testing.T) {
 // TestClockSetBackAndForth sets the clock back and then corrects it. No key may expire early, either because of a
 // command that was timestamped before the clock was set back or because of the correction.
 func TestClockSetBackAndForth(t *testing.T) {
-	h := newMover(t, 1).source
+	h := newShardFixture(t, 1).source
 	correctTime := h.Now
 	h.Engine.Tick(correctTime)
 	h.Do("SET k v PX 10000")

@@ -70,8 +70,8 @@ type Member struct {
 	// The ports for clients, gossip, control messages and peer connections.
 	ClientPort, GossipPort, ActorPort, PeerPort int
 	Endpoints
-	// Incarnation identifies the current run of the member's process, which derives it from its start time. A new value means
-	// that the previous in-memory state is gone. It is 0 from a failover until the member rejoins.
+	// Incarnation identifies the current run of the member's process, which derives it from its start time. A new value
+	// means that the previous in-memory state is gone. It is 0 from a failover until the member rejoins.
 	Incarnation uint64
 	// IncarnationID is the compact number that the catalog assigned to the same run of the process. Gossip, heartbeats
 	// and joins use Incarnation, because a process has no ID until it has joined. Replicas and sagas use the ID. Unlike

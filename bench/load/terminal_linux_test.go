@@ -20,8 +20,14 @@ func TestProgressFitsOneTerminalLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	shown := written()
-	if !strings.Contains(shown, "1 of ") || !strings.HasSuffix(shown, lineStart) || strings.Contains(shown, "\n") {
-		t.Errorf("%q", shown)
+	if !strings.Contains(shown, "1 of ") {
+		t.Errorf("got %q, want a progress count", shown)
+	}
+	if !strings.HasSuffix(shown, lineStart) {
+		t.Errorf("got %q, want the line to be cleared at the end", shown)
+	}
+	if strings.Contains(shown, "\n") {
+		t.Errorf("got %q, want no newline", shown)
 	}
 	for line := range strings.SplitSeq(shown, lineStart) {
 		if n := len([]rune(line)); n >= columns {

@@ -42,7 +42,7 @@ func TestEveryDirectiveOfNewerServers(t *testing.T) {
 				}
 			}
 			path := writeFile(t, t.TempDir(), "server.conf", text.String())
-			p := launch(t, useFileSavePoints, path, "--port", "0")
+			p := launch(t, configFileEnv, path, "--port", "0")
 			troupeConfig := configOf(t, dial(t, p.addr(t)))
 			for name, value := range redisConfig {
 				ourName := toTroupeNames.Replace(name)
@@ -62,7 +62,7 @@ func TestStockConfigOfRedis8(t *testing.T) {
 	target.StartRedis8(t).Kill() // This skips the test if the server is not installed.
 	path := filepath.Join(filepath.Dir(os.Getenv(target.Redis8Env)), "..", "etc", "redis.conf")
 	dir := t.TempDir()
-	p := launch(t, useFileSavePoints, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "",
+	p := launch(t, configFileEnv, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "",
 		"--daemonize", "no")
 	if p.addr(t); !strings.Contains(p.stdout.String(), "array-slice-size has no effect") {
 		t.Errorf("the node does not report array-slice-size:\n%s", p.stdout.String())

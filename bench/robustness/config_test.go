@@ -17,8 +17,9 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// useFileSavePoints stops launch from overriding the save points in a config file.
-var useFileSavePoints = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
+// configFileEnv is the environment for a node that reads a config file. It clears TROUPE_SAVE, which the test harness
+// sets and which would override the file's save points. It also disables the console.
+var configFileEnv = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
 
 func writeFile(t *testing.T, dir, name, text string) (path string) {
 	t.Helper()
@@ -78,7 +79,7 @@ func TestDebianConfig(t *testing.T) {
 		path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port,
 	}
 	log, pidfile := filepath.Join(dir, "node.log"), filepath.Join(dir, "pid")
-	if p := launch(t, useFileSavePoints, args...); p.exitCode(t) != 0 {
+	if p := launch(t, configFileEnv, args...); p.exitCode(t) != 0 {
 		t.Fatal(p.stdout.String(), p.stderr.String())
 	}
 	eventually(t, "the node to start", func() bool { return strings.Contains(readFileOrEmpty(log), "Stop:") })
@@ -88,7 +89,7 @@ func TestDebianConfig(t *testing.T) {
 	}
 	daemon, _ := os.FindProcess(pid) // FindProcess never fails on Unix
 	defer func() { _ = daemon.Kill() }()
-	if p := launch(t, useFileSavePoints, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 ||
+	if p := launch(t, configFileEnv, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 ||
 		readFileOrEmpty(pidfile) != fmt.Sprintln(pid) {
 		t.Errorf("a second instance printed: %s", p.stderr.String())
 	}
@@ -138,7 +139,7 @@ func TestEveryDirective(t *testing.T) {
 	do(t, c, "CONFIG", "REWRITE")
 	first.Kill()
 
-	p := launch(t, useFileSavePoints, path, "--port", "0")
+	p := launch(t, configFileEnv, path, "--port", "0")
 	c = dial(t, p.addr(t))
 	troupeConfig, redisConfig := configOf(t, c), configOf(t, dial(t, target.StartRedis(t, path).Addr))
 	expectAppliedOrReported(t, path, p.stdout.String(), troupeConfig, redisConfig, "port")
@@ -159,7 +160,7 @@ func TestEveryDirective(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-p.done
-	next := launch(t, useFileSavePoints, path, "--port", "0")
+	next := launch(t, configFileEnv, path, "--port", "0")
 	for _, addr := range []string{next.addr(t), target.StartRedis(t, path).Addr} {
 		other := dial(t, addr)
 		expectAppliedOrReported(t, path, next.stdout.String(), troupeConfig, configOf(t, other), "port")
@@ -199,9 +200,13 @@ func TestServiceSettings(t *testing.T) {
 	eventually(t, "the node to start", func() bool { return strings.Contains(p.stderr.String(), "Stop:") })
 	c := dial(t, "127.0.0.1:"+port)
 	do(t, c, "AUTH", "s3cret")
-	if s := configOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+
-		s["requirepass"] != "10020030010s3cret" {
-		t.Errorf("unexpected settings: %v", s)
+	settings := configOf(t, c)
+	for name, want := range map[string]string{
+		"timeout": "100", "slowlog-max-len": "200", "lua-time-limit": "300", "hz": "10", "requirepass": "s3cret",
+	} {
+		if got := settings[name]; got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
 	}
 	do(t, c, "CONFIG", "SET", "requirepass", "s3cret2")
 	do(t, c, "CONFIG", "REWRITE")

@@ -110,7 +110,7 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 		Membership: &n.membership, Clients: clients, Stats: counters, Hub: n.hub, Tracker: n.tracker,
 		DescribeClient: connection.DescribeClient,
 		Ports: session.PortOptions{
-			Plain: l.Addr.Port, ClusterMode: l.ClusterModeAddr.Port, ClusterEnabled: cfg.ClusterEnabled,
+			MainNumber: l.Addr.Port, ClusterModeNumber: l.ClusterModeAddr.Port, ClusterEnabled: cfg.ClusterEnabled,
 			SecureTLS: l.TLSPort != 0, ClusterModeTLS: l.ClusterModeTLS, NonLoopback: l.Remote,
 			Target: clientTarget(&l.ListenInfo, cfg),
 		},

@@ -250,7 +250,7 @@ func TestClientPortRejectsClusterCommands(t *testing.T) {
 // working while nodes join and leave.
 func TestClusterModeInfoIsLocal(t *testing.T) {
 	nodes, _ := startStaticCluster(t, 2, 4, false)
-	c, remoteSagas := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.MessageSagas
+	c, remoteSagas := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.CoordinatedSagas
 	for deadline := time.Now().Add(10 * time.Second); ; { // retry, because a local shard may be briefly busy
 		before := remoteSagas.Load()
 		if err := c.Info(t.Context()).Err(); err != nil {

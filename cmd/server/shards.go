@@ -106,8 +106,9 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		},
 		EnableLog: func(ctx context.Context) error { return n.Coordinator.EnableLog(ctx, n.sagas) },
 		Memory: replication.Memory{
-			HasHeadroom: n.Server.Admission.HasMemory, Headroom: n.memoryReporter.ReplicaHeadroom,
-			Node: &env.Memory.Memory,
+			HasHeadroom: func(member topology.MemberNumber) bool { return !n.Server.Admission.PeerFull(member) },
+			Headroom:    n.memoryReporter.ReplicaHeadroom,
+			Node:        &env.Memory.Memory,
 		},
 	})
 	env.Memory.SetReplicaCollector(m.replication.FreeDeleted)

@@ -24,7 +24,7 @@ type statusView struct {
 	node       *nodeClient // the source of stats; nil skips them
 	out        io.Writer   // where the output is eventually written; determines the line width
 	style      terminal.Style
-	target     suggest.Target // the node that suggested commands connect to
+	target     suggest.Target // the node to connect to in any suggested command
 	listShards bool           // also show each shard and the catalog
 }
 

@@ -169,7 +169,7 @@ func (d *devCluster) printBanner() {
 		withProgramName(d.target().Troupe("cluster status --watch")))
 }
 
-// target returns the node that suggested commands connect to.
+// target returns the node to connect to in any suggested command.
 func (d *devCluster) target() suggest.Target {
 	return suggest.Target{Host: "127.0.0.1", Port: d.children[0].port, Password: d.pass != ""}
 }

@@ -61,7 +61,7 @@ func importCommand() *cobra.Command {
 	add("check", (*importRun).check, "Compare every key with the source",
 		"Reads every key, value and expiry from both the source and the cluster with ordinary read commands, while "+
 			"the source stays online. Exits with an error if any key differs.")
-	add("switch", (*importRun).switchOver, "Stop writes on the source and accept them on the cluster",
+	add("switch", (*importRun).switchWrites, "Stop writes on the source and accept them on the cluster",
 		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source "+
 			"keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The "+
 			"switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you stop "+
@@ -302,7 +302,7 @@ func (r *importRun) check() error {
 	return nil
 }
 
-func (r *importRun) switchOver() error {
+func (r *importRun) switchWrites() error {
 	const maxAttempts = 20
 	defer r.clearProgress()
 	st, err := r.call("SWITCH")

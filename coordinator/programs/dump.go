@@ -41,8 +41,11 @@ var dumpSpec = command.Spec{
 
 var restoreAskingSpec = func() command.Spec {
 	r := restoreSpec
-	r.Name, r.Number, r.Group, r.Since, r.Flags = "restore-asking", 324, command.GroupServer, "3.0.0", r.Flags|
-		command.Asking
+	r.Name = "restore-asking"
+	r.Number = 324
+	r.Group = command.GroupServer
+	r.Since = "3.0.0"
+	r.Flags |= command.Asking
 	r.SysCmd = true
 	r.Summary = "Variant of RESTORE that MIGRATE sends between Redis Cluster nodes"
 	return r
@@ -57,8 +60,9 @@ func dumpKey(t *saga.Tx) {
 	t.Out.Bulk(payload)
 }
 
-// dumpPayload returns the DUMP payload of a key and its TTL in milliseconds, or 0 if the key does not expire. If the
-// value takes more than one chunk, the program moves off the event loop.
+// dumpPayload returns the DUMP payload of a key and its TTL in milliseconds, or 0 if the key does not expire. It reads
+// the value in chunks with the internal command ~dump. If there is more than one chunk, the program restarts off the
+// event loop.
 func dumpPayload(t *saga.Tx, key []byte) (payload []byte, ttl int64, exists bool) {
 	from := t.Mark()
 	for cursor := int64(0); ; {
@@ -70,7 +74,7 @@ func dumpPayload(t *saga.Tx, key []byte) (payload []byte, ttl int64, exists bool
 		if cursor = int64(binary.LittleEndian.Uint64(v.Bulk)); cursor == 0 {
 			return rdb.AppendFooter(payload), int64(binary.LittleEndian.Uint64(v.Bulk[8:])), true
 		}
-		t.Mode().LeaveLoop()
+		t.Mode().RestartIfOnEventLoop()
 		t.DropReplies(from) // the chunk has been copied into payload
 	}
 }
@@ -97,9 +101,9 @@ var restoreSpec = command.Spec{
 		{Name: "frequency", Type: command.ArgInteger, Token: "FREQ", Since: "5.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.0", Description: "Takes `REPLACE`."},
-		{Since: "5.0.0", Description: "Takes `ABSTTL`."},
-		{Since: "5.0.0", Description: "Takes `IDLETIME` and `FREQ`."},
+		{Since: "3.0.0", Description: "Adds the `REPLACE` option."},
+		{Since: "5.0.0", Description: "Adds the `ABSTTL` option."},
+		{Since: "5.0.0", Description: "Adds the `IDLETIME` and `FREQ` options."},
 	},
 }
 
@@ -123,7 +127,7 @@ func restore(t *saga.Tx) {
 		return
 	}
 	if len(t.Args[3]) > maxInlinePayload {
-		t.Mode().LeaveLoop()
+		t.Mode().RestartIfOnEventLoop()
 	}
 	key := t.Args[1]
 	exists := keyExists(t, key)
@@ -144,7 +148,7 @@ func restore(t *saga.Tx) {
 	if opts.absolute {
 		entry.Expiry, ttl = ttl, 0
 	}
-	first, parts, err := validatePayload(t, &entry)
+	onlyChunk, chunks, err := validatePayload(t, &entry)
 	switch {
 	case errors.Is(err, rdb.ErrFooter):
 		t.Out.Error(errFooter)
@@ -166,26 +170,27 @@ func restore(t *saga.Tx) {
 		if exists {
 			t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}
-	case parts == 1:
+	case chunks == 1:
 		t.DoAtPrepare([]saga.Step{
-			{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, first}, finalArgs...), Key: 1},
+			{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, onlyChunk}, finalArgs...), Key: 1},
 		})
 	default:
-		loadParts(t, &entry, parts, finalArgs)
+		loadChunks(t, &entry, chunks, finalArgs)
 	}
 }
 
-// validatePayload decodes the payload and counts its chunks. The returned operations are usable only if there is a
-// single chunk. Multiple chunks are not kept, because a payload may expand to far more than its own size.
-func validatePayload(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
+// validatePayload decodes the payload and counts its chunks. If there is exactly one, it also returns that chunk;
+// otherwise the caller must ignore onlyChunk. Multiple chunks are not kept, because a payload may expand to far more
+// than its own size.
+func validatePayload(t *saga.Tx, entry *keyspace.Entry) (onlyChunk []byte, chunks int, err error) {
 	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), restoreLimit(t), false, func(ops []byte) []byte {
-		first = ops
-		if parts++; parts == 2 {
-			t.Mode().LeaveLoop() // a short payload can expand to a large value
+		onlyChunk = ops
+		if chunks++; chunks == 2 {
+			t.Mode().RestartIfOnEventLoop() // a short payload can expand to a large value
 		}
 		return ops
 	})
-	return first, parts, err
+	return onlyChunk, chunks, err
 }
 
 // Like any other write, RESTORE may exceed maxmemory by about the size of its request: restoreGrowth times the payload,
@@ -208,11 +213,11 @@ func restoreLimit(t *saga.Tx) int64 {
 	return max(available, restoreGrowth*int64(len(t.Args[3]))+restoreSlack)
 }
 
-// loadParts stores a value that consists of several chunks. The payload must already have been validated.
-func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, finalArgs [][]byte) {
+// loadChunks stores a value that consists of several chunks. The payload must already have been validated.
+func loadChunks(t *saga.Tx, entry *keyspace.Entry, chunks int, finalArgs [][]byte) {
 	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), 0, true, func(ops []byte) []byte {
 		args := [][]byte{nil, entry.Name, ops}
-		if parts--; parts == 0 {
+		if chunks--; chunks == 0 {
 			args = append(args, finalArgs...)
 		}
 		t.DoOne(t.Find("~load"), args...)

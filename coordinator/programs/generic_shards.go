@@ -121,8 +121,8 @@ var flushdbSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", Description: "Takes `ASYNC`."},
-		{Since: "6.2.0", Description: "Takes `SYNC`."},
+		{Since: "4.0.0", Description: "Adds the `ASYNC` option."},
+		{Since: "6.2.0", Description: "Adds the `SYNC` option."},
 	},
 }
 
@@ -147,8 +147,8 @@ var flushallSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", Description: "Takes `ASYNC`."},
-		{Since: "6.2.0", Description: "Takes `SYNC`."},
+		{Since: "4.0.0", Description: "Adds the `ASYNC` option."},
+		{Since: "6.2.0", Description: "Adds the `SYNC` option."},
 	},
 }
 
@@ -352,7 +352,7 @@ var scanSpec = command.Spec{
 		{Name: "type", Type: command.ArgString, Token: "TYPE", Since: "6.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", Description: "Takes `TYPE`."},
+		{Since: "6.0.0", Description: "Adds the `TYPE` option."},
 	},
 }
 
@@ -407,7 +407,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 		growth = 2
 	}
 	if o.count > maxBatchedScanCount {
-		t.Mode().LeaveBatch()
+		t.Mode().RestartIfInterleaved()
 	}
 	for remaining, fanOut := o.count, 1; remaining > 0 && cursor < keyspace.ScanEnd; fanOut *= growth {
 		var steps []saga.Step

@@ -36,7 +36,7 @@ var georadiusSpec = command.Spec{
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `ANY` with `COUNT`."},
+		{Since: "6.2.0", Description: "Adds the `ANY` option to `COUNT`."},
 		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }

@@ -23,7 +23,7 @@ var longReadSpec = command.Spec{
 var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, SharesLocks: alwaysShared}}
 
 func longRead(t *saga.Tx) {
-	t.Mode().LeaveLoop()
+	t.Mode().RestartIfOnEventLoop()
 	chunk := reply.Writer{Proto: t.Out.Proto}
 	limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
 	args := append([][]byte{nil, t.Args[1], zero, limit, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)

@@ -53,10 +53,10 @@ var migrateSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "KEYS", Since: "3.0.6", Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.0", Description: "Takes `COPY` and `REPLACE`."},
-		{Since: "3.0.6", Description: "Takes `KEYS`."},
-		{Since: "4.0.7", Description: "Takes `AUTH`."},
-		{Since: "6.0.0", Description: "Takes `AUTH2`."},
+		{Since: "3.0.0", Description: "Adds the `COPY` and `REPLACE` options."},
+		{Since: "3.0.6", Description: "Adds the `KEYS` option."},
+		{Since: "4.0.7", Description: "Adds the `AUTH` option."},
+		{Since: "6.0.0", Description: "Adds the `AUTH2` option."},
 	},
 }
 
@@ -184,7 +184,7 @@ func (m *migration) run() {
 }
 
 func (m *migration) connect() bool {
-	m.t.Mode().LeaveLoop()
+	m.t.Mode().RestartIfOnEventLoop()
 	conn, err := m.t.Env().Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
 	if err != nil {
 		m.errReply = errMigrateConnect

@@ -125,7 +125,7 @@ func (s *sorter) load() bool {
 			s.adaptToType(chunk.Kind)
 			return true
 		}
-		t.Mode().LeaveLoop()
+		t.Mode().RestartIfOnEventLoop()
 	}
 }
 

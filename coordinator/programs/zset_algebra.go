@@ -277,17 +277,17 @@ func (in *zsetInput) each(f func(member []byte, score float64)) {
 	}
 }
 
-// eachScore calls f for each score in b, the reply to a lookUp step. first is the index of the step's first element.
-func (in *zsetInput) eachScore(b []byte, first int, f matchFunc) {
+// eachScore calls f for each score in b, the reply to a lookUp step. The step's elements start at index firstIndex.
+func (in *zsetInput) eachScore(b []byte, firstIndex int, f matchFunc) {
 	head, rest := reply.Parse(b)
 	for at := range head.Len {
 		var v reply.Value
 		v, rest = reply.Parse(rest)
 		switch {
 		case in.isSet && v.Int == 1:
-			f(in, first+at, 1)
+			f(in, firstIndex+at, 1)
 		case !in.isSet && !v.Null():
-			f(in, first+at, zset.ScoreOf(v.Bulk))
+			f(in, firstIndex+at, zset.ScoreOf(v.Bulk))
 		}
 	}
 }

@@ -26,7 +26,7 @@ type Port interface {
 }
 
 // Escalator is implemented by a Port that may run on an event loop. If OnEventLoop reports true, a program that takes
-// too long is rolled back, and Escalate restarts the call elsewhere.
+// too long is rolled back, and Escalate restarts the call off the event loop.
 type Escalator interface {
 	OnEventLoop() bool
 	Escalate()
@@ -152,7 +152,7 @@ func (c *Coordinator) beginAttempt() {
 	c.sharedLocks = c.env.sharesLocks(c.call)
 	f := c.env.newFootprint()
 	f.collect(c.call)
-	c.knownKeys, c.fullShards = f.keys, f.fullShards
+	c.knownKeys, c.wholeShards = f.keys, f.wholeShards
 }
 
 // proceed advances the state machine until it has to wait for input.

@@ -49,7 +49,7 @@ type coroutine struct {
 // abandoned is the panic value that unwinds a program that is being stopped.
 type abandoned struct{}
 
-// newRun returns a run of the call's program, which starts at the first call to next. On an event loop, a slow run
+// newRun returns a run of the call's program, which starts when run.next is first called. On an event loop, a slow run
 // escalates instead of blocking the loop.
 func (e *Env) newRun(call *Call, onEventLoop, withWorkspace bool) *run {
 	r := &run{}

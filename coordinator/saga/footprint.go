@@ -14,14 +14,14 @@ type footprint struct {
 	env    *Env
 	keys   []keyRef
 	shards shard.Set
-	// fullShards holds the shards that the call locks in their entirety.
-	fullShards shard.Set
-	keyScratch []command.KeyPos
+	// wholeShards holds the shards that the call locks in their entirety.
+	wholeShards shard.Set
+	keyScratch  []command.KeyPos
 }
 
 func (e *Env) newFootprint() footprint {
 	shards := e.Slots.Shards()
-	return footprint{env: e, shards: shard.NewSet(shards), fullShards: shard.NewSet(shards)}
+	return footprint{env: e, shards: shard.NewSet(shards), wholeShards: shard.NewSet(shards)}
 }
 
 // keyRef is a key of a call, along with its shard.
@@ -34,7 +34,7 @@ type keyRef struct {
 // collect computes the footprint of a call or a batch.
 func (f *footprint) collect(call *Call) {
 	clear(f.shards)
-	clear(f.fullShards)
+	clear(f.wholeShards)
 	f.keys = f.keys[:0]
 	switch batch := call.Batch; {
 	case batch == nil:
@@ -46,8 +46,8 @@ func (f *footprint) collect(call *Call) {
 			f.add(&batch.Calls[i])
 		}
 	}
-	for w := range f.fullShards {
-		f.shards[w] |= f.fullShards[w]
+	for w := range f.wholeShards {
+		f.shards[w] |= f.wholeShards[w]
 	}
 }
 
@@ -113,7 +113,7 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 	if cmd.Route == command.RouteBroadcast || cmd.Route == command.RouteCatalog {
 		for i := range f.env.Slots.Shards() {
 			if call.includesShard(cmd, i) {
-				f.fullShards.Add(i)
+				f.wholeShards.Add(i)
 			}
 		}
 	}

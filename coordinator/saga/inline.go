@@ -170,7 +170,7 @@ func (r *Runner) needsRemoteShard() bool {
 // node.
 func (r *Runner) mustWait(now int64) bool {
 	wait := r.txn.AnyClosed()
-	r.fullShards.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
+	r.wholeShards.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
 	if wait {
 		return true
 	}
@@ -247,7 +247,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	if s.Each != nil {
 		return r.txn.StepEach(shardIndex, &r.request, s.Each)
 	}
-	if s.Key == 0 && !r.fullShards.Has(shardIndex) && r.txn.ShardBlocked(shardIndex) {
+	if s.Key == 0 && !r.wholeShards.Has(shardIndex) && r.txn.ShardBlocked(shardIndex) {
 		return false
 	}
 	r.request.MaxElements = r.env.Chunks.MaxInline
@@ -261,7 +261,7 @@ func (r *Runner) lockedShards(t *Tx) []shard.View {
 	for i, h := range r.env.Shards {
 		switch {
 		case !t.Call.includesShard(t.Cmd, i):
-		case !r.fullShards.Has(i):
+		case !r.wholeShards.Has(i):
 			return nil
 		default:
 			r.views = append(r.views, h.View())

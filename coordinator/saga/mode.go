@@ -30,17 +30,17 @@ func (m Mode) Coordinated() bool {
 // Scripted reports whether the command was called by a script.
 func (m Mode) Scripted() bool { return m.t.scripted }
 
-// LeaveLoop moves the program off the event loop. If the program is running on one, LeaveLoop does not return: the
-// program is rolled back and runs again as an actor.
-func (m Mode) LeaveLoop() {
+// RestartIfOnEventLoop moves the program off the event loop. If the program is running on one, RestartIfOnEventLoop
+// does not return: the program is rolled back and runs again as an actor.
+func (m Mode) RestartIfOnEventLoop() {
 	if m.t.exec.mustNotBlock() {
 		panic(escalate{})
 	}
 }
 
-// LeaveBatch takes the program out of its interleaved batch. If the program is in one, LeaveBatch does not return: the
-// program is stopped and runs again individually.
-func (m Mode) LeaveBatch() {
+// RestartIfInterleaved takes the program out of its interleaved batch. If the program is in one, RestartIfInterleaved
+// does not return: the program is stopped and runs again individually.
+func (m Mode) RestartIfInterleaved() {
 	if r, ok := m.t.exec.(*run); ok && r.interleaved {
 		panic(escalate{})
 	}
@@ -52,7 +52,7 @@ func (m Mode) NeedsChunking(n int) bool {
 	if n <= m.t.env.Chunks.MaxInline {
 		return false
 	}
-	m.LeaveLoop()
-	m.LeaveBatch()
+	m.RestartIfOnEventLoop()
+	m.RestartIfInterleaved()
 	return true
 }

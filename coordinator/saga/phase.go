@@ -18,8 +18,8 @@ const (
 	ended
 )
 
-// transitions lists the legal phase changes and their causes. The only exception is Abandon, which goes from any phase
-// to ended.
+// transitions lists the legal phase changes and their causes. The only exception is Abandon, which ends the saga from
+// any phase.
 var transitions = [ended + 1][]phase{
 	idle: {
 		running, // Start

@@ -18,8 +18,8 @@ type round struct {
 	errs      uint64         // the number of error replies
 
 	// The keys that are known before the program runs, which the first round locks.
-	knownKeys  []keyRef
-	fullShards shard.Set // shards in which every key is needed
+	knownKeys   []keyRef
+	wholeShards shard.Set // shards in which every key is needed
 }
 
 // stepLocation records where a step was sent: the participant, the shard, and the index of the step's reply in the
@@ -67,7 +67,7 @@ func (c *Coordinator) sendRound(steps []Step, dest *reply.Writer) {
 	if c.steps, c.dest = steps, dest; !c.findParticipants() {
 		return
 	}
-	firstRound := c.fullShards != nil // the first round of a program
+	firstRound := c.wholeShards != nil // the first round of a program
 	if firstRound {
 		c.addKnownParticipants()
 	}
@@ -89,7 +89,7 @@ func (c *Coordinator) sendRound(steps []Step, dest *reply.Writer) {
 			c.sendRun(i, prepare && !c.mustAbort)
 		}
 	}
-	c.knownKeys, c.fullShards = nil, nil
+	c.knownKeys, c.wholeShards = nil, nil
 }
 
 // addKnownParticipants adds the participants for all keys and shards that are known in advance.
@@ -97,7 +97,7 @@ func (c *Coordinator) addKnownParticipants() {
 	for i := range c.knownKeys {
 		c.participantFor(c.knownKeys[i].shard)
 	}
-	c.fullShards.Each(func(shard int) { c.participantFor(shard) })
+	c.wholeShards.Each(func(shard int) { c.participantFor(shard) })
 	if c.handoff != nil {
 		c.participantFor(c.handoff.Shard)
 	}
@@ -184,7 +184,7 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 // lockKnown adds explicit locks to participant i's request for keys that are known in advance but not used by any step
 // in this round.
 func (c *Coordinator) lockKnown(req *engine.SagaRequest, i int) {
-	c.fullShards.Each(func(shard int) {
+	c.wholeShards.Each(func(shard int) {
 		if c.participantFor(shard) == i {
 			w := c.workFor(req, shard)
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{All: true}})

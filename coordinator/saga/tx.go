@@ -150,7 +150,7 @@ type Preparer interface {
 func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
 	if p, ok := t.Call.Local.(Preparer); ok {
 		if work := p.Preparation(cmd, args); work != nil {
-			t.Mode().LeaveLoop()
+			t.Mode().RestartIfOnEventLoop()
 			t.Prepared = work()
 			defer func() { t.Prepared = nil }()
 		}
@@ -303,7 +303,8 @@ func (t *Tx) Steps(n int) []Step {
 	return t.steps
 }
 
-// Find returns the command with the given name, which may be internal. It panics if there is none.
+// Find returns the command with the given name, and panics if there is none. It also finds internal commands, whose
+// names start with "~" and which clients cannot call.
 func (t *Tx) Find(name string) *command.Info { return t.env.Find(name) }
 
 // Shards returns the number of shards in the cluster.

@@ -91,7 +91,7 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 		tokens = maxDebuggedTokens
 	}
 	// syntax.Check builds no tree, so rejecting a text with too many tokens costs no memory. It also rejects bytecode.
-	isLocalFunction, err := syntax.Check(text, tokens)
+	localFunctionFlags, err := syntax.Check(text, tokens)
 	if err != nil {
 		return nil, syntaxError(name + ":" + err.Error())
 	}
@@ -99,7 +99,7 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	if err != nil {
 		return nil, parseError(err, name)
 	}
-	w := newRewriter(name, kind, isLocalFunction)
+	w := newRewriter(name, kind, localFunctionFlags)
 	main, err := w.rewriteChunk(stmts, 1+strings.Count(text, "\n"))
 	if err != nil {
 		return nil, err

@@ -4,8 +4,9 @@
 // The parser and the virtual machine come from gopher-lua. Between them, a rewriter and a code generator (package
 // codegen) remove gopher-lua's differences from Lua 5.1 and make a script's memory growth measurable. The standard
 // libraries, pattern matching and number formatting are implemented here, so that each can enforce limits. Globals and
-// libraries are read-only proxies, which keeps a pooled interpreter clean between scripts. Compiled code bypasses the
-// proxies for the most common names. KEYS and ARGV are rebuilt in place for each run.
+// libraries are read-only proxies, which keeps a pooled interpreter clean between scripts. For speed, compiled code
+// reads the most common names without the proxies, which is safe because no script can change them. KEYS and ARGV are
+// rebuilt in place for each run.
 //
 // A Library holds the source code from FUNCTION LOAD and the names of the functions that the code registers. Each
 // interpreter runs that code when it first needs one of the functions.

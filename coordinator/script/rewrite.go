@@ -11,10 +11,10 @@ const (
 	hidden            = "\x01"
 	helperConcat      = hidden + "concat" // a..b..c
 	helperNumber      = hidden + "number" // a bound of a numeric for loop
-	helperKey         = hidden + "key"    // a computed key that is assigned to
+	helperKey         = hidden + "key"    // a computed key on the left of an assignment
 	helperCallDiscard = hidden + "do"     // a redis.call whose result is ignored
 	helperCallReturn  = hidden + "reply"  // a redis.call whose result the script returns
-	helperStop        = hidden + "stop"   // a statement in a script that is being debugged
+	helperDebugHook   = hidden + "stop"   // a statement in a script that is being debugged
 	hiddenTable       = hidden + "table"  // the table in an assignment with a computed key
 	hiddenSpare       = hidden + "spare"
 
@@ -31,24 +31,25 @@ const maxConcat = 60
 type rewriter struct {
 	analysis
 	returnsReply bool // A return statement at this point returns the script's reply.
-	stops        int  // calls to helperStop generated so far
+	debugHooks   int  // calls to helperDebugHook generated so far
 }
 
-// newRewriter returns a rewriter for one chunk. The argument isLocalFunction is the result of syntax.Check.
-func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter {
+// newRewriter returns a rewriter for one chunk. The argument localFunctionFlags comes from syntax.Check. It has one
+// element for each "local" statement, which is true if the statement is a "local function".
+func newRewriter(name string, kind chunkKind, localFunctionFlags []bool) *rewriter {
 	return &rewriter{returnsReply: kind == scriptChunk, analysis: analysis{
-		kind:            kind,
-		chunk:           name,
-		scopes:          scopes{innermost: make(map[string]*binding)},
-		uses:            make(map[*ast.IdentExpr]*binding),
-		decls:           make(map[any][]*binding),
-		plainLocals:     make(map[*ast.LocalAssignStmt]bool),
-		upvalueUses:     make(map[*ast.IdentExpr]bool),
-		varNames:        make(varNames),
-		visible:         make(map[ast.Stmt][]variable),
-		sequential:      make(map[*ast.AttrGetExpr]bool),
-		isLocalFunction: isLocalFunction,
-		metatables:      kind == anyChunk,
+		kind:               kind,
+		chunk:              name,
+		scopes:             scopes{innermost: make(map[string]*binding)},
+		uses:               make(map[*ast.IdentExpr]*binding),
+		decls:              make(map[any][]*binding),
+		plainLocals:        make(map[*ast.LocalAssignStmt]bool),
+		upvalueUses:        make(map[*ast.IdentExpr]bool),
+		varNames:           make(varNames),
+		visible:            make(map[ast.Stmt][]variable),
+		sequential:         make(map[*ast.AttrGetExpr]bool),
+		localFunctionFlags: localFunctionFlags,
+		metatables:         kind == anyChunk,
 	}}
 }
 
@@ -120,7 +121,9 @@ func box(e ast.Expr, line int) ast.Expr {
 	return t
 }
 
-// boxes returns the statements that shadow each boxed name with its box: local a = {a}.
+// boxes returns the statements that shadow each boxed name with its box: local a = {a}. A variable is boxed if it is
+// both captured by a closure and assigned, because gopher-lua would otherwise stop sharing it after an error (see
+// binding.boxed).
 func boxes(names []string, decls []*binding, line int) (out []ast.Stmt) {
 	for i, name := range names {
 		if decls[i].boxed() {
@@ -136,7 +139,7 @@ func boxes(names []string, decls []*binding, line int) (out []ast.Stmt) {
 func (w *rewriter) stmts(list []ast.Stmt) []ast.Stmt {
 	out := make([]ast.Stmt, 0, len(list))
 	for _, s := range list {
-		out = w.appendStmt(append(out, w.stop(s.Line(), w.visible[s])...), s)
+		out = w.appendStmt(append(out, w.debugHook(s.Line(), w.visible[s])...), s)
 	}
 	return out
 }

@@ -18,17 +18,17 @@ var setmetatableGlobals = []string{"setmetatable", "_G", "load", "loadstring"}
 type analysis struct {
 	kind chunkKind
 	scopes
-	chunk           string
-	uses            map[*ast.IdentExpr]*binding
-	decls           map[any][]*binding // by *ast statement or *ast.FunctionExpr
-	isLocalFunction []bool             // see syntax.Check
-	localCount      int                // the number of local statements seen so far
-	plainLocals     map[*ast.LocalAssignStmt]bool
-	depth           int
-	varargs         bool                    // The main function uses "...".
-	upvalueUses     map[*ast.IdentExpr]bool // the uses that refer to an upvalue
-	varNames        varNames
-	visible         map[ast.Stmt][]variable // the locals in scope at each statement; only when debugging
+	chunk              string
+	uses               map[*ast.IdentExpr]*binding
+	decls              map[any][]*binding // by *ast statement or *ast.FunctionExpr
+	localFunctionFlags []bool             // see syntax.Check
+	localCount         int                // the number of local statements seen so far
+	plainLocals        map[*ast.LocalAssignStmt]bool
+	depth              int
+	varargs            bool                    // The main function uses "...".
+	upvalueUses        map[*ast.IdentExpr]bool // the uses that refer to an upvalue
+	varNames           varNames
+	visible            map[ast.Stmt][]variable // the locals in scope at each statement; only when debugging
 
 	// sequential holds each target t[i] that a loop assigns in every iteration, where i counts up by one and t is
 	// declared outside the loop. Unless t or i is reassigned, such a table grows by one slot at a time.
@@ -106,7 +106,7 @@ func (a *analysis) assign(s *ast.AssignStmt) {
 }
 
 func (a *analysis) local(s *ast.LocalAssignStmt) {
-	isLocalFunction := a.localCount < len(a.isLocalFunction) && a.isLocalFunction[a.localCount]
+	isLocalFunction := a.localCount < len(a.localFunctionFlags) && a.localFunctionFlags[a.localCount]
 	a.localCount++
 	if isLocalFunction {
 		a.decls[s] = append(a.decls[s], a.declare(s.Names[0]))

@@ -28,15 +28,15 @@ func (s *scopes) locals() (visible []variable) {
 	return visible
 }
 
-// stop returns the call that reports a statement on the given line to the debugger. Its arguments are the call's
+// debugHook returns the call that reports a statement on the given line to the debugger. Its arguments are the call's
 // sequence number in the chunk, and the names and values of the locals. It returns nil unless the chunk is being
 // debugged.
-func (w *rewriter) stop(line int, locals []variable) []ast.Stmt {
+func (w *rewriter) debugHook(line int, locals []variable) []ast.Stmt {
 	if w.kind != debugChunk {
 		return nil
 	}
-	w.stops++
-	args := []ast.Expr{&ast.NumberExpr{Value: strconv.Itoa(w.stops)}}
+	w.debugHooks++
+	args := []ast.Expr{&ast.NumberExpr{Value: strconv.Itoa(w.debugHooks)}}
 	for _, v := range locals {
 		var value ast.Expr = ident(v.name, line)
 		if v.boxed() {
@@ -44,7 +44,7 @@ func (w *rewriter) stop(line int, locals []variable) []ast.Stmt {
 		}
 		args = append(args, &ast.StringExpr{Value: v.name}, value)
 	}
-	s := &ast.FuncCallStmt{Expr: call(helperStop, line, args...)}
+	s := &ast.FuncCallStmt{Expr: call(helperDebugHook, line, args...)}
 	s.SetLine(line)
 	s.SetLastLine(line)
 	return []ast.Stmt{s}
@@ -57,5 +57,5 @@ func (w *rewriter) loop(s ast.Stmt, body []ast.Stmt) []ast.Stmt {
 	if len(body) > 0 {
 		locals = w.visible[body[0]]
 	}
-	return append(w.stop(s.Line(), locals), w.stmts(body)...)
+	return append(w.debugHook(s.Line(), locals), w.stmts(body)...)
 }

@@ -89,7 +89,7 @@ func (m *vm) openHelpers() {
 		helperAllocated:   closedUpvalue(m.L.NewFunction(m.allocated)),
 		helperCallDiscard: closedUpvalue(m.L.NewFunction(m.redisCallDiscard)),
 		helperCallReturn:  closedUpvalue(m.L.NewFunction(m.redisCallReturn)),
-		helperStop: closedUpvalue(m.L.NewFunction(func(L *lua.LState) int {
+		helperDebugHook: closedUpvalue(m.L.NewFunction(func(L *lua.LState) int {
 			m.activeDebugger().statement(L)
 			return 0
 		})),

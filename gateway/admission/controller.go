@@ -65,7 +65,7 @@ const (
 // otherwise.
 func (c *Controller) CheckForwarded(flags command.Flag) reply.Error {
 	l := c.Limits()
-	if l.MaxMemory > 0 && c.OutOfMemory(nil) && flags&command.DenyOOM != 0 {
+	if l.MaxMemory > 0 && c.EvictAndCheckOOM(nil) && flags&command.DenyOOM != 0 {
 		return reply.ErrOOM
 	}
 	return c.CheckWritable(l, flags)

@@ -10,9 +10,9 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// OutOfMemory evicts keys if the node is over maxmemory, and reports whether it is still over the limit with nothing
-// left to evict. locked is the shard whose mailbox lock the caller holds, or nil.
-func (c *Controller) OutOfMemory(locked *shard.Handle) bool {
+// EvictAndCheckOOM evicts keys if the node is over maxmemory, and reports whether it is still over the limit with
+// nothing left to evict. A caller that holds a shard's mailbox lock passes that shard, and other callers pass nil.
+func (c *Controller) EvictAndCheckOOM(locked *shard.Handle) bool {
 	m := c.env.Memory
 	return m.OverLimit() && m.Reclaim(locked, &c.env.Config.Load().Eviction) == shard.OutOfMemory
 }
@@ -20,8 +20,8 @@ func (c *Controller) OutOfMemory(locked *shard.Handle) bool {
 // fullNodes tracks the peers that are out of memory. Each entry is the Unix time in milliseconds at which the peer's
 // report expires unless it is repeated.
 type fullNodes struct {
-	until atomic.Int64 // the latest expiry among nodes
-	nodes [topology.MaxMembers + 1]atomic.Int64
+	latestExpiry atomic.Int64                          // of any peer's report
+	expiries     [topology.MaxMembers + 1]atomic.Int64 // indexed by member number
 }
 
 // fullReportTTLMillis is how long a report of a full node or shard remains valid.
@@ -32,23 +32,23 @@ func (c *Controller) ReportFull(node topology.MemberNumber, full bool) {
 	f, until := &c.full, int64(0)
 	if full {
 		until = time.Now().UnixMilli() + fullReportTTLMillis
-		f.until.Store(until)
+		f.latestExpiry.Store(until)
 	}
-	f.nodes[node].Store(until)
+	f.expiries[node].Store(until)
 }
 
-// HasMemory reports whether a peer has memory headroom, meaning that it has not recently reported being out of memory.
-func (c *Controller) HasMemory(node topology.MemberNumber) bool {
-	return !c.PeerFull(node, time.Now().UnixMilli())
+// PeerFull reports whether a peer has recently run out of memory, according to its own reports.
+func (c *Controller) PeerFull(node topology.MemberNumber) bool {
+	return c.PeerFullAt(node, time.Now().UnixMilli())
 }
 
-// PeerFull is the opposite of HasMemory, for a caller that has already read the clock. now is in Unix milliseconds.
-func (c *Controller) PeerFull(node topology.MemberNumber, now int64) bool {
-	return c.full.nodes[node].Load() >= now
+// PeerFullAt is like PeerFull, for a caller that has already read the clock. The time is in Unix milliseconds.
+func (c *Controller) PeerFullAt(node topology.MemberNumber, now int64) bool {
+	return c.full.expiries[node].Load() >= now
 }
 
-// AnyPeerFull reports whether PeerFull may be true for some peer.
-func (c *Controller) AnyPeerFull(now int64) bool { return c.full.until.Load() >= now }
+// AnyPeerFullAt reports whether PeerFullAt may be true for some peer.
+func (c *Controller) AnyPeerFullAt(now int64) bool { return c.full.latestExpiry.Load() >= now }
 
 // A shard that has reached data.Capacity rejects single-key writes on its own. It cannot reject a step in the middle of
 // a transaction, so the gateway must reject the whole transaction before it starts. Every node therefore tracks which
@@ -66,8 +66,8 @@ type fullShardsReport struct {
 	expires int64 // expiry time in Unix milliseconds
 }
 
-// ReportFullShards records which of a node's shards are full, and updates Limits.FullShards. A report expires unless it
-// is repeated, because its node may have failed. It may be called from any goroutine.
+// ReportFullShards records which of a node's shards are full, and updates Limits.FullShards. It may be called from any
+// goroutine. A report expires unless it is repeated, because its node may have failed.
 func (c *Controller) ReportFullShards(node topology.MemberNumber, shards []int) {
 	f, now := &c.fullShards, time.Now().UnixMilli()
 	f.mu.Lock()

@@ -47,8 +47,8 @@ func (rt *Router) resendCall(r *retry) {
 	}
 }
 
-// soleRemotePrimary returns the remote node that is the primary for all keys of a call, and the slot of one of those
-// keys. It returns node 0 if there is no such node. For SCAN, it considers the keys that the call is likely to read.
+// soleRemotePrimary checks whether all of a call's keys have the same remote primary. If so, it returns that node and
+// one key's slot. Otherwise it returns node 0. For SCAN, it considers the keys that the call is likely to read.
 func (l *Loop) soleRemotePrimary(call *saga.Call) (primary topology.MemberNumber, keySlot uint16) {
 	env := l.env
 	if keySlot, ok := env.StartSlot(call); ok {

@@ -79,8 +79,8 @@ func (h *Handoffs) takeReady() (due []func()) {
 	return due
 }
 
-// deferReplyForHandoffs holds back the reply of a command that ran inline, which begins at offset start, until the
-// clients that it woke have been served.
+// deferReplyForHandoffs holds back a reply until the blocked clients that its command woke have been served. The
+// command must have run inline, and its reply begins at the given offset in the output.
 func (rt *Router) deferReplyForHandoffs(info *command.Info, start int) {
 	out := rt.replies.Out()
 	reply, position := slices.Clone(out.Buf[start:]), out.WaitForPosition

@@ -141,7 +141,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		rt.UnlockShard()
 		rt.postToShard(h, req)
 	default:
-		l.stats.InlineCommands++
+		l.stats.CommandsRunInline++
 		if info.Flags&command.Write != 0 && rt.node.Handoffs.started.Load() != handoffsBefore {
 			rt.deferReplyForHandoffs(info, start)
 		}
@@ -174,7 +174,7 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	case rt.runInline(call):
 		return Completed
 	}
-	rt.node.Stats.MessageSagas.Add(1)
+	rt.node.Stats.CoordinatedSagas.Add(1)
 	if replyToClient && rt.runOnLoop(call) {
 		return InFlight
 	}

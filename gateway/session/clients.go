@@ -101,8 +101,9 @@ func (c *Clients) renumber(f func(*Session)) {
 // clientNodeBits is the number of low bits of a client ID that hold the node number.
 const clientNodeBits = 10
 
-// newClientID returns an ID that is unique in the cluster and greater than all IDs that this node has issued before.
-func (srv *Server) newClientID() uint64 {
+// newUniqueID returns an ID for a client or a slow log entry. The ID is unique in the cluster and greater than all IDs
+// that this node has issued before.
+func (srv *Server) newUniqueID() uint64 {
 	return srv.Clients.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
 }
 

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/redisync"
@@ -9,6 +11,34 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
+
+// run queues the command if a transaction is open. Otherwise it dispatches, counts and times the command.
+func (s *Session) run(info *command.Info, args [][]byte) {
+	s.last = info
+	if s.tx.queue != nil && info.Flags&command.Immediate == 0 {
+		s.tx.queue.add(info, args)
+		s.Conn.W.Simple("QUEUED")
+		return
+	}
+	loop := s.w.stats
+	if loop.ShouldTimeEveryCall(&s.input.settings.Slow, info, len(args)) {
+		s.runTimed(info, args)
+		return
+	}
+	if loop.HotKeySampleDue() {
+		loop.SampleFastKey(info, args)
+	}
+	if loop.AlreadySampled(info) {
+		s.dispatch(info, args)
+		loop.Count(info)
+		return
+	}
+	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
+	s.dispatch(info, args)
+	took := max(time.Since(start), 1)
+	loop.Count(info)
+	loop.RecordSample(info, took, s.pendingTiming(ticket, start))
+}
 
 // dispatch runs a command according to its route. The session runs local commands itself, and passes commands that need
 // shards to its router.

@@ -63,7 +63,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	})
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
-	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {
+	if c.session = server.Ports.Main.Open(c.conn, c.worker); c.session == nil {
 		t.Fatalf("connection rejected: %s", c.conn.W.Buf)
 	}
 	return c

@@ -67,7 +67,7 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 	}
 	l := s.input.settings
 	if s.current.outOfMemory, s.current.scriptOOM = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
-		if s.current.outOfMemory = s.Server.Admission.OutOfMemory(s.router.LockedShard()); s.current.outOfMemory {
+		if s.current.outOfMemory = s.Server.Admission.EvictAndCheckOOM(s.router.LockedShard()); s.current.outOfMemory {
 			s.current.scriptOOM = reply.ErrOOM
 		}
 		if s.invalidations.pending.Load() {
@@ -88,13 +88,13 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 	return s.Server.Admission.CheckWritable(l, info.Flags)
 }
 
-// checkMemory returns an OOM error if one of the command's keys is on a node that is out of memory or in a full shard,
-// or if the command has no keys and this node is out of memory. Outside a transaction, a single-key command is always
-// sent to its primary, which makes its own decision.
+// checkMemory returns an OOM error if any of the command's keys is in a full shard or on a full node. For a command
+// without keys, it checks this node's memory instead. Outside a transaction, a single-key command is always sent to its
+// primary, which makes its own decision.
 func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	controller, fullShards := s.Server.Admission, s.input.settings.FullShards
 	now := s.w.routing.Now()
-	if !s.current.outOfMemory && !controller.AnyPeerFull(now) && fullShards == nil {
+	if !s.current.outOfMemory && !controller.AnyPeerFullAt(now) && fullShards == nil {
 		return ""
 	}
 	env, keys := s.Server.Env, s.w.routing.KeysOf(info, args)
@@ -103,7 +103,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 		index := env.Slots.Shard(slot.Of(args[k.Pos]))
 		switch primary := env.Shards[index].RemotePrimary(); {
 		case primary == 0 && s.current.outOfMemory,
-			primary != 0 && !checkedByPrimary && controller.PeerFull(primary, now):
+			primary != 0 && !checkedByPrimary && controller.PeerFullAt(primary, now):
 			return reply.ErrOOM
 		case !checkedByPrimary && slices.Contains(fullShards, index):
 			return reply.ErrShardFull

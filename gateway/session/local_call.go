@@ -24,9 +24,9 @@ type LocalCall struct {
 }
 
 // Async pauses the client and calls start, which must arrange for done to be called exactly once, on any goroutine.
-// respond then receives the result, together with a call that owns its memory, and writes the reply. It runs on the
-// session's event loop, and runs even if the connection has closed. Calls inside transactions and scripts must not use
-// Async; see transaction.postpone.
+// The function respond then receives the result, together with a call that owns its memory, and writes the reply. It
+// runs on the session's event loop, and runs even if the connection has closed. Calls inside transactions and scripts
+// must not use Async; see transaction.postpone.
 func (r *LocalCall) Async(s *Session, start func(done func(any)), respond func(r *LocalCall, v any)) {
 	owned := &LocalCall{
 		Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done,

@@ -12,24 +12,26 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Port is a port on which a node serves clients. On the plain port, the node acts as a standalone Redis server that
+// Port is a port on which a node serves clients. On the main port, the node acts as a standalone Redis server that
 // holds the keys of the whole cluster. On the cluster-mode port, it acts as one node of a Redis Cluster and reports
 // only its own share, because cluster-mode clients query every node and combine the results. Both ports accept commands
 // for any key.
 type Port struct {
 	server *Server
+	// Number is what INFO reports as tcp_port to this port's clients. On the TLS port it is the main port's number.
 	Number int
 	// ClusterMode is true if the node presents itself as a Redis Cluster node on this port.
 	ClusterMode bool
 	TLS         bool
 }
 
-// Ports holds a node's ports. With cluster-enabled, both Plain and ClusterMode are in cluster mode, and they may be the
-// same port.
+// Ports holds a node's ports. With cluster-enabled, all of them are in cluster mode, and Main and ClusterModePort may
+// have the same number.
 type Ports struct {
-	Plain, ClusterMode Port
-	Secure             Port         // tls-port; behaves like Plain, and is enabled if its TLS field is set
-	Console            atomic.Int32 // the web console's port, or 0 if it is disabled
+	Main            Port         // port
+	ClusterModePort Port         // cluster-mode-port
+	Secure          Port         // tls-port; behaves like Main, and is enabled if its TLS field is set
+	Console         atomic.Int32 // the web console's port, or 0 if it is disabled
 
 	nonLoopback bool
 	target      suggest.Target
@@ -37,7 +39,7 @@ type Ports struct {
 
 // ConsoleScheme returns the scheme prefix of the console's URL. The console uses TLS if any client port does.
 func (p *Ports) ConsoleScheme() string {
-	if p.Secure.TLS || p.ClusterMode.TLS {
+	if p.Secure.TLS || p.ClusterModePort.TLS {
 		return "https://"
 	}
 	return "http://"
@@ -45,22 +47,22 @@ func (p *Ports) ConsoleScheme() string {
 
 // PortOptions describes where a node accepts clients.
 type PortOptions struct {
-	Plain, ClusterMode int // port numbers
+	MainNumber, ClusterModeNumber int
 	// ClusterEnabled puts all ports in cluster mode.
 	ClusterEnabled bool
 	// SecureTLS is true if tls-port is set, and ClusterModeTLS is true if the cluster-mode port uses TLS.
 	SecureTLS, ClusterModeTLS bool
-	// NonLoopback is true if the node listens on an address that other machines can reach. In protected mode, their
+	// NonLoopback is true if the node listens on an address that other machines can reach. In protected mode, remote
 	// clients are rejected unless a password is set.
 	NonLoopback bool
-	// Target is the address that suggested commands use. See Server.Target.
+	// Target is the host and port to include when a message suggests a command. See Server.Target.
 	Target suggest.Target
 }
 
 func (p *Ports) init(srv *Server, o PortOptions) {
-	p.Plain = Port{server: srv, Number: o.Plain, ClusterMode: o.ClusterEnabled}
-	p.Secure = Port{server: srv, Number: o.Plain, ClusterMode: o.ClusterEnabled, TLS: o.SecureTLS}
-	p.ClusterMode = Port{server: srv, Number: o.ClusterMode, ClusterMode: true, TLS: o.ClusterModeTLS}
+	p.Main = Port{server: srv, Number: o.MainNumber, ClusterMode: o.ClusterEnabled}
+	p.Secure = Port{server: srv, Number: o.MainNumber, ClusterMode: o.ClusterEnabled, TLS: o.SecureTLS}
+	p.ClusterModePort = Port{server: srv, Number: o.ClusterModeNumber, ClusterMode: true, TLS: o.ClusterModeTLS}
 	p.nonLoopback, p.target = o.NonLoopback, o.Target
 }
 
@@ -119,7 +121,7 @@ func (p *Port) Mode() string {
 func (p *Port) Setting(name string) (value string, ok bool) {
 	switch name {
 	case "port":
-		return strconv.Itoa(p.Number), p == &p.server.Ports.ClusterMode
+		return strconv.Itoa(p.Number), p == &p.server.Ports.ClusterModePort
 	case "cluster-enabled":
 		if p.ClusterMode {
 			return "yes", true

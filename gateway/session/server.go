@@ -151,7 +151,7 @@ func (srv *Server) FinishLoading(open func() error) error {
 			return err
 		}
 		srv.Clients.renumber(func(s *Session) {
-			s.ID = srv.newClientID()
+			s.ID = srv.newUniqueID()
 			s.revalidateLogin(srv.Admission.Limits().Users)
 		})
 		return nil

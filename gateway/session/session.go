@@ -105,7 +105,7 @@ type ClientInfo struct {
 }
 
 func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
-	s := &Session{ID: p.server.newClientID(), Server: p.server, Port: p, Conn: c, w: w}
+	s := &Session{ID: p.server.newUniqueID(), Server: p.server, Port: p, Conn: c, w: w}
 	s.Replies.Init(c, &w.pools, w.stats)
 	s.poster.Init(c, s.Server.Stats)
 	s.router.Init(router.Options{

@@ -8,34 +8,6 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// run queues the command if a transaction is open. Otherwise it dispatches, counts and times the command.
-func (s *Session) run(info *command.Info, args [][]byte) {
-	s.last = info
-	if s.tx.queue != nil && info.Flags&command.Immediate == 0 {
-		s.tx.queue.add(info, args)
-		s.Conn.W.Simple("QUEUED")
-		return
-	}
-	loop := s.w.stats
-	if loop.TimesEveryCall(&s.input.settings.Slow, info, len(args)) {
-		s.runTimed(info, args)
-		return
-	}
-	if loop.HotKeySampleDue() {
-		loop.SampleFastKey(info, args)
-	}
-	if loop.Sampled(info) {
-		s.dispatch(info, args)
-		loop.Count(info)
-		return
-	}
-	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
-	s.dispatch(info, args)
-	took := max(time.Since(start), 1)
-	loop.Count(info)
-	loop.RecordSample(info, took, s.pendingTiming(ticket, start))
-}
-
 // runTimed dispatches a command that is timed individually, and submits it to SLOWLOG.
 func (s *Session) runTimed(info *command.Info, args [][]byte) {
 	var loggedArgs argbuf.Packed // copied first, because a shard may take ownership of large arguments
@@ -60,8 +32,8 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 	})
 }
 
-// pendingTiming returns the timing of a dispatched command that is still running elsewhere, with or without a ticket.
-// It returns nil if the command has completed.
+// pendingTiming returns the timing of a dispatched command that has not completed, and nil otherwise. Such a command
+// has either reserved a place in the reply queue, which ticket identifies, or paused the connection.
 func (s *Session) pendingTiming(ticket uint64, start time.Time) *stats.Timing {
 	t := &s.timing
 	if pending := s.Replies.Find(ticket); pending != nil {
@@ -87,23 +59,24 @@ func (s *Session) submitSlowlog(
 	}
 }
 
-// excludeBlockedTime excludes the wait from began until now from the duration of the client's current command.
+// excludeBlockedTime subtracts a wait that has just ended from the duration of the client's current command.
 func (s *Session) excludeBlockedTime(began time.Time) {
 	if s.timing != nil {
 		s.timing.Blocked += time.Since(began)
 	}
 }
 
-// finishTiming records the duration of a command that ran elsewhere. t may be nil.
+// finishTiming records the duration of a command that completed asynchronously. It does nothing if t is nil.
 func (s *Session) finishTiming(t *stats.Timing) {
 	if t != nil {
 		s.w.stats.FinishTiming(&s.Server.Admission.Limits().Slow, t, s)
 	}
 }
 
-// SlowLogOrigin implements stats.SlowClient.
+// SlowLogOrigin implements stats.SlowClient. The ID identifies the slow log entry, not the client. It comes from the
+// same counter as client IDs, which makes it unique across the cluster.
 func (s *Session) SlowLogOrigin() (id uint64, address, name string) {
-	return s.Server.newClientID(), s.Conn.Remote, s.Name
+	return s.Server.newUniqueID(), s.Conn.Remote, s.Name
 }
 
 // FlushStats adds the counters of this session's event loop to the node's totals.

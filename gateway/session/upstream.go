@@ -77,7 +77,7 @@ func (srv *Server) UnblockForImport() {
 func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
-		s := newSession(&Port{server: srv, Number: srv.Ports.Plain.Number}, c, w.(*worker))
+		s := newSession(&Port{server: srv, Number: srv.Ports.Main.Number}, c, w.(*worker))
 		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &redisync.Link{Role: redisync.RoleUpstream}
 		s.UpdateInfo(0)
 		srv.Clients.add(s)

@@ -41,7 +41,7 @@ func TestMayYield(t *testing.T) {
 		t.Fatal(err)
 	}
 	addr := l.Addr().(*net.TCPAddr)
-	if err := driver.Serve(l, srv.Ports.Plain.Open); err != nil {
+	if err := driver.Serve(l, srv.Ports.Main.Open); err != nil {
 		t.Fatal(err)
 	}
 	tc := &testCluster{t: t}

@@ -59,17 +59,17 @@ func (sv *Saver) unavailableShards() (n int) {
 	return n
 }
 
-// queryPeers sends a request to all peers that are not suspected to be down, and returns their responses. The response
-// is nil for a peer that did not respond in time.
-func (sv *Saver) queryPeers(request byte) [][]byte {
-	peers := slices.DeleteFunc(sv.srv.Peers(), sv.opts.Peers.Suspected)
-	responses := make([][]byte, len(peers))
+// queryPeers sends a request to all peers that are not suspected to be down, and returns those peers and their
+// responses, in the same order. The response is nil for a peer that did not respond in time.
+func (sv *Saver) queryPeers(request byte) (peers []topology.MemberNumber, responses [][]byte) {
+	peers = slices.DeleteFunc(sv.srv.Peers(), sv.opts.Peers.Suspected)
+	responses = make([][]byte, len(peers))
 	var wg sync.WaitGroup
 	for i, n := range peers {
 		wg.Go(func() { responses[i], _ = peer.QueryAndWait(sv.ctx, sv.opts.Peers, n, topicSave, []byte{request}) })
 	}
 	wg.Wait()
-	return responses
+	return peers, responses
 }
 
 // onFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
@@ -89,25 +89,33 @@ func (sv *Saver) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
 			if sv.HasSavePoints() {
 				localSave.Go(sv.saveAfterFlush)
 			}
-			responses := sv.queryPeers(requestSaveAfterFlush)
-			unconfirmed := slices.ContainsFunc(responses, func(resp []byte) bool { return resp == nil })
-			if unconfirmed && sv.HasSavePoints() && sv.ctx.Err() == nil {
-				sv.opts.Logger.Warn(
-					"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys")
-			}
+			sv.savePeersAfterFlush()
 			localSave.Wait()
 		})
+	}
+}
+
+// savePeersAfterFlush asks the peers to replace their snapshot files, and logs each peer that does not confirm.
+func (sv *Saver) savePeersAfterFlush() {
+	peers, responses := sv.queryPeers(requestSaveAfterFlush)
+	for i, response := range responses {
+		if response == nil && sv.HasSavePoints() && sv.ctx.Err() == nil {
+			sv.opts.Logger.Warn(
+				"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys",
+				"node", sv.env.Topology.Load().NameOf(peers[i]))
+		}
 	}
 }
 
 // saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. Failures
 // are logged and reported as for any other save.
 func (sv *Saver) saveAfterFlush() {
-	savesBefore := sv.flushSaves.Load()
+	startedBefore := sv.flushSavesStarted.Load()
 	sv.flushMu.Lock()
 	defer sv.flushMu.Unlock()
-	// Skip the save if another caller started and finished a save while this call waited for the lock.
-	if sv.flushSaves.CompareAndSwap(savesBefore, savesBefore+1) {
+	// If the count has changed, another caller started a save after this FLUSHALL, so that save lacks the deleted keys.
+	// It has also finished, because saves hold flushMu. A second save is then unnecessary.
+	if sv.flushSavesStarted.CompareAndSwap(startedBefore, startedBefore+1) {
 		sv.stopSaving()
 		_ = sv.SaveAndWait(sv.ctx)
 	}
@@ -115,7 +123,8 @@ func (sv *Saver) saveAfterFlush() {
 
 // peerChanges returns the total change count of the peers that respond.
 func (sv *Saver) peerChanges() (sum uint64) {
-	for _, response := range sv.queryPeers(requestChanges) {
+	_, responses := sv.queryPeers(requestChanges)
+	for _, response := range responses {
 		if len(response) == 8 {
 			sum += binary.LittleEndian.Uint64(response)
 		}

@@ -38,8 +38,8 @@ type Saver struct {
 
 	ticking atomic.Bool // a background check started by Tick is running
 
-	flushMu    sync.Mutex    // held during a save after FLUSHALL
-	flushSaves atomic.Uint64 // number of saves started after FLUSHALL
+	flushMu           sync.Mutex    // held during a save after FLUSHALL
+	flushSavesStarted atomic.Uint64 // number of saves started after FLUSHALL
 
 	opts SaverOptions
 	srv  *session.Server

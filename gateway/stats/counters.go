@@ -8,15 +8,20 @@ import (
 
 // Counters holds the counters reported by INFO. Event loops update them once per iteration.
 type Counters struct {
-	Connections, Rejected                        atomic.Uint64
-	Commands, Errors                             atomic.Uint64
-	InlineCommands, MessageSagas, PostedCommands atomic.Uint64
-	NetIn, NetOut                                atomic.Uint64
-	RecoveredPanics                              atomic.Uint64
-	Blocked                                      atomic.Int64
-	OutputDisconnects                            atomic.Uint64
-	QueryDisconnects                             atomic.Uint64
-	EvictedClients                               atomic.Uint64
+	Connections, Rejected atomic.Uint64
+	Commands, Errors      atomic.Uint64
+	NetIn, NetOut         atomic.Uint64
+	RecoveredPanics       atomic.Uint64
+	Blocked               atomic.Int64
+	OutputDisconnects     atomic.Uint64
+	QueryDisconnects      atomic.Uint64
+	EvictedClients        atomic.Uint64
+	// CommandsRunInline counts the single-key commands that an event loop ran directly on a local shard. It is
+	// unrelated to the protocol's inline command syntax. PostedCommands counts those that were posted to the shard's
+	// mailbox instead.
+	CommandsRunInline, PostedCommands atomic.Uint64
+	// CoordinatedSagas counts the sagas that could not run inline and needed a coordinator.
+	CoordinatedSagas atomic.Uint64
 	// PartialArgBytes is the number of bytes received so far for large arguments of incomplete commands.
 	PartialArgBytes atomic.Int64
 }
@@ -24,8 +29,8 @@ type Counters struct {
 // Reset implements CONFIG RESETSTAT. It keeps the gauges and the number of recovered panics.
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Uint64{
-		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.InlineCommands, &c.MessageSagas, &c.PostedCommands,
-		&c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
+		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.CommandsRunInline, &c.CoordinatedSagas,
+		&c.PostedCommands, &c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
 	} {
 		n.Store(0)
 	}

@@ -12,9 +12,9 @@ import (
 // Reading the clock twice per command would reduce pipelined throughput by about 10%. For each fast command (see
 // isFast), Loop therefore times only the first call in an iteration, and assumes the same duration for the other calls.
 type Loop struct {
-	// InlineCommands, NetIn and NetOut are added to the Counters of the same names by Flush.
-	InlineCommands, NetIn, NetOut uint64
-	commands, errors              uint64
+	// CommandsRunInline, NetIn and NetOut are added to the Counters of the same names by Flush.
+	CommandsRunInline, NetIn, NetOut uint64
+	commands, errors                 uint64
 
 	totals  *Counters
 	metrics *CommandMetrics
@@ -61,13 +61,13 @@ func (l *Loop) Dirty() bool { return l.commands > 0 || l.errors > 0 }
 // Flush adds the loop's counts to the node's totals and resets them.
 func (l *Loop) Flush(limits *SlowLimits) {
 	l.totals.Commands.Add(l.commands)
-	l.totals.InlineCommands.Add(l.InlineCommands)
+	l.totals.CommandsRunInline.Add(l.CommandsRunInline)
 	l.totals.NetIn.Add(l.NetIn)
 	l.totals.NetOut.Add(l.NetOut)
 	if l.errors > 0 {
 		l.totals.Errors.Add(l.errors)
 	}
-	l.commands, l.errors, l.InlineCommands, l.NetIn, l.NetOut = 0, 0, 0, 0, 0
+	l.commands, l.errors, l.CommandsRunInline, l.NetIn, l.NetOut = 0, 0, 0, 0, 0
 	l.flushCommands(limits.Tracking)
 	if len(l.hot.samples) > 0 {
 		l.hot.aggregate(l.metrics, l.lastStart)

@@ -28,14 +28,14 @@ type SlowClient interface {
 // maxFreeTimings limits the number of timings that a Loop keeps for reuse.
 const maxFreeTimings = 128
 
-// TimesEveryCall reports whether every call of a command with this number of arguments is timed.
-func (l *Loop) TimesEveryCall(limits *SlowLimits, info *command.Info, args int) bool {
+// ShouldTimeEveryCall reports whether every call of a command with this number of arguments is timed.
+func (l *Loop) ShouldTimeEveryCall(limits *SlowLimits, info *command.Info, args int) bool {
 	return limits.Enabled() &&
 		(!l.fast[info.ID] || args > maxFastArgs || limits.Micros >= 0 && limits.Micros < fineGrainedMicros)
 }
 
-// Sampled reports whether the command already has its timing sample for this iteration.
-func (l *Loop) Sampled(info *command.Info) bool { return l.byID[info.ID].nanos > 0 }
+// AlreadySampled reports whether the command already has its timing sample for this iteration.
+func (l *Loop) AlreadySampled(info *command.Info) bool { return l.byID[info.ID].nanos > 0 }
 
 // StartTimer reads the clock at the start of a timed command.
 func (l *Loop) StartTimer() time.Time {

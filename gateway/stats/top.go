@@ -28,15 +28,15 @@ type Top struct {
 type topEntry struct {
 	hash         uint64
 	name         []byte
-	busy, calls  float64
-	overestimate float64 // the portion of busy that was inherited from replaced keys
+	nanos, calls float64
+	overestimate float64 // the portion of nanos that was inherited from replaced keys
 }
 
 var topSeed = maphash.MakeSeed()
 
-// Add records that the given number of calls on a key took busy nanoseconds in total. It copies name.
-func (t *Top) Add(name []byte, busy, calls float64) {
-	if t.total += busy; len(name) > maxTopKeyLength {
+// Add records that the given number of calls on a key took a total of nanos nanoseconds. It copies name.
+func (t *Top) Add(name []byte, nanos, calls float64) {
+	if t.total += nanos; len(name) > maxTopKeyLength {
 		return
 	}
 	hash := maphash.Bytes(topSeed, name)
@@ -44,20 +44,20 @@ func (t *Top) Add(name []byte, busy, calls float64) {
 	for i := range t.keys {
 		k := &t.keys[i]
 		if k.hash == hash && bytes.Equal(k.name, name) {
-			k.busy += busy
+			k.nanos += nanos
 			k.calls += calls
 			return
 		}
-		if k.busy < t.keys[least].busy {
+		if k.nanos < t.keys[least].nanos {
 			least = i
 		}
 	}
 	if len(t.keys) < topKeys {
-		t.keys = append(t.keys, topEntry{hash, bytes.Clone(name), busy, calls, 0})
+		t.keys = append(t.keys, topEntry{hash, bytes.Clone(name), nanos, calls, 0})
 		return
 	}
 	k := &t.keys[least]
-	*k = topEntry{hash, append(k.name[:0], name...), k.busy + busy, calls, k.busy}
+	*k = topEntry{hash, append(k.name[:0], name...), k.nanos + nanos, calls, k.nanos}
 }
 
 // Merge adds the counts of another Top.
@@ -65,7 +65,7 @@ func (t *Top) Merge(other *Top) {
 	total := t.total + other.total
 	for i := range other.keys {
 		k := &other.keys[i]
-		t.Add(k.name, k.busy-k.overestimate, k.calls)
+		t.Add(k.name, k.nanos-k.overestimate, k.calls)
 	}
 	t.total = total
 }
@@ -77,9 +77,9 @@ func (t *Top) Clear() { t.total, t.keys = 0, t.keys[:0] }
 func (t *Top) Significant() Top {
 	significant := Top{total: t.total}
 	for _, k := range t.keys {
-		if k.busy-k.overestimate >= hotKeyThreshold*t.total {
+		if k.nanos-k.overestimate >= hotKeyThreshold*t.total {
 			significant.keys = append(significant.keys,
-				topEntry{k.hash, bytes.Clone(k.name), k.busy - k.overestimate, k.calls, 0})
+				topEntry{k.hash, bytes.Clone(k.name), k.nanos - k.overestimate, k.calls, 0})
 		}
 	}
 	return significant
@@ -100,16 +100,16 @@ type HotKey struct {
 func (t *Top) List(seconds float64) []HotKey {
 	list := []HotKey{}
 	for _, k := range t.keys {
-		busy := k.busy - k.overestimate
-		list = append(list, HotKey{string(k.name), busy / seconds / 1e9, k.calls / seconds, busy / max(t.total, 1)})
+		nanos := k.nanos - k.overestimate
+		list = append(list, HotKey{string(k.name), nanos / seconds / 1e9, k.calls / seconds, nanos / max(t.total, 1)})
 	}
 	slices.SortFunc(list, func(a, b HotKey) int { return cmp.Compare(b.Busy, a.Busy) })
 	return list
 }
 
-// SumKeys merges the hot keys of several nodes by name, and returns them with the most time-consuming first. busy is
-// the total time for all keys.
-func SumKeys(keys []HotKey, busy float64) []HotKey {
+// SumKeys merges the hot keys of several nodes by name, and returns them with the most time-consuming first. The
+// argument totalBusy is the command time of all keys, in the same unit as HotKey.Busy.
+func SumKeys(keys []HotKey, totalBusy float64) []HotKey {
 	list, indexOf := []HotKey{}, map[string]int{}
 	for _, k := range keys {
 		if _, seen := indexOf[k.Name]; !seen {
@@ -118,7 +118,7 @@ func SumKeys(keys []HotKey, busy float64) []HotKey {
 		sum := &list[indexOf[k.Name]]
 		sum.Busy += k.Busy
 		sum.Calls += k.Calls
-		sum.Fraction = sum.Busy / max(busy, sum.Busy, 1e-9)
+		sum.Fraction = sum.Busy / max(totalBusy, sum.Busy, 1e-9)
 	}
 	slices.SortFunc(list, func(a, b HotKey) int {
 		return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name))

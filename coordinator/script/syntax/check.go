@@ -17,7 +17,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%d: %s", e.Line, e.Message)
 //
 // For each "local" statement, in order, Check also reports whether it is a "local function". That decides whether the
 // function's name is in scope in its body, and gopher-lua's syntax tree loses the distinction.
-func Check(text string, maxTokens int) (isLocalFunction []bool, err error) {
+func Check(text string, maxTokens int) (localFunctionFlags []bool, err error) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -31,15 +31,15 @@ func Check(text string, maxTokens int) (isLocalFunction []bool, err error) {
 	p.next()
 	p.block()
 	p.expect(eof)
-	return p.isLocalFunction, nil
+	return p.localFunctionFlags, nil
 }
 
 // parser is a recursive descent parser that builds no tree.
 type parser struct {
 	lexer
 	scope
-	levels          int
-	isLocalFunction []bool
+	levels             int
+	localFunctionFlags []bool
 }
 
 // scope tracks what is allowed in the current function.
@@ -136,7 +136,7 @@ func (p *parser) statement() {
 		}
 		p.function(line)
 	case p.accept("local"):
-		p.isLocalFunction = append(p.isLocalFunction, p.kind == "function")
+		p.localFunctionFlags = append(p.localFunctionFlags, p.kind == "function")
 		if p.accept("function") {
 			p.expect(name)
 			p.function(p.line)

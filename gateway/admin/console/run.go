@@ -154,7 +154,7 @@ func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byt
 
 // send runs the command on this node, over a connection that is authenticated as the request's user.
 func (c *Console) send(req *runRequest, args [][]byte) runResult {
-	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(req.user, req.remote))
+	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Main.OpenerAs(req.user, req.remote))
 	if err != nil {
 		return failedResult("Cannot connect to this node: " + err.Error())
 	}

@@ -60,7 +60,7 @@ type Cluster struct {
 	Nodes   []stats.Node // the nodes that have reported recently
 	Stalled string       // the name of a task that has made no progress for a minute, if any
 	Now     int64        // Unix milliseconds
-	// Target is the node that suggested commands connect to.
+	// Target is the node to connect to in any suggested command.
 	Target suggest.Target
 }
 

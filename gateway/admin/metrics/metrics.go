@@ -122,7 +122,7 @@ func (c *collector) collectDerived(s sink, fields map[string]string) {
 		"role", fields["role"], "redis_version", fields["redis_version"], "redis_build_id", fields["redis_build_id"],
 		"redis_mode", fields["redis_mode"],
 		"os", fields["os"], "maxmemory_policy", fields["maxmemory_policy"], "tcp_port",
-		strconv.Itoa(srv.Ports.Plain.Number), "run_id", fields["run_id"],
+		strconv.Itoa(srv.Ports.Main.Number), "run_id", fields["run_id"],
 		"process_id", fields["process_id"], "master_replid", fields["master_replid"])
 	s.emit(gauge, "troupe_build_info", "Troupe and Go versions, as labels", 1, "version", version.Number, "go_version",
 		runtime.Version())

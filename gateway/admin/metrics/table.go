@@ -102,7 +102,7 @@ var troupeMetrics = []metric{
 	{"troupe_replication_factor", "replication_factor", gauge, "Configured replication factor, including the primary"},
 	{"troupe_replicas_in_sync", "replicas_in_sync", gauge,
 		"Minimum number of in-sync nodes holding any key, including the primary"},
-	{"troupe_commands_inline", "commands_inline_total", counter, "Multi-shard commands that ran inline"},
+	{"troupe_commands_inline", "commands_inline_total", counter, "Single-key commands that ran on an event loop"},
 	{"troupe_sagas_coordinated", "sagas_total", counter, "Multi-shard commands that ran through a coordinator"},
 	{"troupe_gc_pause_max_us", "gc_pause_max_microseconds", gauge, "Longest garbage collection pause"},
 }

@@ -10,13 +10,13 @@ import (
 
 // The functions in this file choose which of a member's addresses to advertise to a client.
 
-// advertisedPort returns m's counterpart of the port that the client connected to (plain, TLS or cluster-mode). If m
+// advertisedPort returns m's counterpart of the port that the client connected to (main, TLS or cluster-mode). If m
 // has no separate cluster-mode port, its client port also serves cluster-mode clients.
 func advertisedPort(s *session.Session, m *topology.Member) int {
 	switch ports := &s.Server.Ports; {
 	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
 		return int(m.Announced.TLSPort)
-	case s.Port.ClusterMode && s.Port.TLS == ports.ClusterMode.TLS:
+	case s.Port.ClusterMode && s.Port.TLS == ports.ClusterModePort.TLS:
 		return cmp.Or(int(m.Announced.ClusterModePort), m.ClusterModePort, m.ClientPort)
 	}
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)

@@ -28,7 +28,7 @@ func expectMode(t *testing.T, addr *net.TCPAddr, cluster bool) {
 	c.Expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, addr.Port))
 }
 
-// The plain port acts as a standalone Redis server, and the cluster-mode port as a Redis Cluster node.
+// The main port acts as a standalone Redis server, and the cluster-mode port as a Redis Cluster node.
 func TestPorts(t *testing.T) {
 	node := servertest.Start(t)
 	expectMode(t, node.Addr(), false)
@@ -36,7 +36,7 @@ func TestPorts(t *testing.T) {
 	servertest.DialAt(t, node.Addr()).ExpectInfo("troupe_cluster_mode_port", strconv.Itoa(node.ClusterModeAddr().Port))
 }
 
-// With cluster-enabled, the plain port is in cluster mode, and a second port is opened only if one is configured.
+// With cluster-enabled, the main port is in cluster mode, and a second port is opened only if one is configured.
 func TestClusterEnabled(t *testing.T) {
 	node := servertest.Start(t, func(c *server.Config) { c.ClusterEnabled = true })
 	expectMode(t, node.Addr(), true)

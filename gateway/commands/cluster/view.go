@@ -39,7 +39,7 @@ func (h *handlers) newClusterView(s *session.Session) clusterView {
 		v.self.ID = s.Server.RunID
 	}
 	if v.self.ClientPort == 0 {
-		v.self.ClientPort, v.self.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.ClusterMode.Number
+		v.self.ClientPort, v.self.ClusterModePort = s.Server.Ports.Main.Number, s.Server.Ports.ClusterModePort.Number
 	}
 	if local, err := netip.ParseAddrPort(s.Conn.Local); v.self.Host == "" && err == nil {
 		v.self.Host = local.Addr().Unmap().String()

@@ -10,6 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
+// Troupe says "setting" throughout. The argument names below say "parameter" because COMMAND DOCS must match Redis.
+
 var configSpec = command.Spec{
 	Name:       "config",
 	Number:     64,
@@ -111,7 +113,7 @@ const errNoConfigFile reply.Error = "ERR The server is running without a config 
 var configHelpLines = []string{
 	"GET <pattern> [<pattern> ...]",
 	"    Returns the names and values of the settings that match any of the glob patterns.",
-	"SET <directive> <value> [<directive> <value> ...]",
+	"SET <setting> <value> [<setting> <value> ...]",
 	"    Changes settings atomically. Most apply to the whole cluster; addresses, threads",
 	"    and the log level apply only to this node.",
 	"RESETSTAT",

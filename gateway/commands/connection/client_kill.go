@@ -44,10 +44,10 @@ var clientKillSpec = command.Spec{
 	},
 	History: []command.Change{
 		{Since: "2.8.12", Description: "Accepts named filters."},
-		{Since: "2.8.12", Description: "Takes `ID`."},
+		{Since: "2.8.12", Description: "Adds the `ID` option."},
 		{Since: "3.2.0", Description: "`TYPE` accepts `master`."},
 		{Since: "5.0.0", Description: "`TYPE` accepts `replica` as well as `slave`."},
-		{Since: "6.2.0", Description: "Takes `LADDR`."},
+		{Since: "6.2.0", Description: "Adds the `LADDR` option."},
 	},
 }
 

@@ -61,7 +61,7 @@ var clientListSpec = command.Spec{
 	},
 	History: []command.Change{
 		{Since: "2.8.12", Description: "Shows `id`."},
-		{Since: "5.0.0", Description: "Takes `TYPE`."},
+		{Since: "5.0.0", Description: "Adds the `TYPE` option."},
 		{Since: "6.0.0", Description: "Shows `user`."},
 		{Since: "6.2.0", Description: "Shows `argv-mem`, `tot-mem`, `laddr` and `redir`; takes `ID`."},
 		{Since: "7.0.0", Description: "Shows `resp`, `multi-mem`, `rbs` and `rbp`."},

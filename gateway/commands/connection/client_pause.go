@@ -29,7 +29,7 @@ var clientPauseSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `WRITE` and `ALL`."},
+		{Since: "6.2.0", Description: "Adds the `WRITE` and `ALL` options."},
 	},
 }
 

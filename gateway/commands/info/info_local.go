@@ -12,7 +12,7 @@ import (
 func (rp *Reporter) LocalFields() map[string]string {
 	srv := rp.Server
 	w := infoReport{
-		node: rp, srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes),
+		node: rp, srv: srv, port: &srv.Ports.ClusterModePort, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes),
 	}
 	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {

@@ -52,12 +52,12 @@ func recoveredPanics(srv *session.Server) uint64 {
 func clientsSection(w *infoReport) {
 	subscribed := 0
 	subscribed, _, _, _ = w.node.Hub.Counts()
-	unread, unsent := w.srv.Samples.Buffers()
+	maxInput, maxOutput := w.srv.Samples.Buffers()
 	tracking, _ := w.node.Tracker.Counts()
 	w.fields(
 		"connected_clients", w.srv.Clients.Count(), "cluster_connections", 0,
 		"maxclients", w.srv.Admission.Limits().MaxClients,
-		"client_recent_max_input_buffer", unread, "client_recent_max_output_buffer", unsent,
+		"client_recent_max_input_buffer", maxInput, "client_recent_max_output_buffer", maxOutput,
 		"blocked_clients", w.srv.Stats.Blocked.Load(), "tracking_clients", tracking, "clients_in_timeout_table", 0,
 		"pubsub_clients", subscribed,
 	)

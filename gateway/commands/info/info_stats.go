@@ -107,8 +107,8 @@ func statsSection(w *infoReport) {
 		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
-		"troupe_commands_inline", st.InlineCommands.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
-		"troupe_sagas_coordinated", st.MessageSagas.Load(),
+		"troupe_commands_inline", st.CommandsRunInline.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
+		"troupe_sagas_coordinated", st.CoordinatedSagas.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)
 }
@@ -154,7 +154,7 @@ func clusterSection(w *infoReport) {
 		clusterEnabled = 1
 	}
 	w.fields(
-		"cluster_enabled", clusterEnabled, "troupe_cluster_mode_port", w.srv.Ports.ClusterMode.Number,
+		"cluster_enabled", clusterEnabled, "troupe_cluster_mode_port", w.srv.Ports.ClusterModePort.Number,
 		"troupe_cluster_id", w.srv.Env.Topology.Load().ClusterID,
 		"troupe_peer_port_refused", w.srv.PeerNet.Refused(),
 		"troupe_gossip_port_refused", rejected.GossipNodes, "troupe_gossip_port_bad_input", rejected.GossipInput,

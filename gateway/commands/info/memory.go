@@ -36,7 +36,8 @@ func (m *memoryUsage) active(w *infoReport) int64 {
 	return m.used - w.nodeStats.Used + w.nodeStats.Resident
 }
 
-// memoryStatsArg, passed as argument 0, makes the INFO programs produce the output of MEMORY STATS.
+// memoryStatsArg selects the output of MEMORY STATS, which reuses the saga programs that implement INFO (see
+// infoProgramName). It takes the place of the command name, which is argument 0.
 const memoryStatsArg = "stats"
 
 func memoryStats(s *session.Session, r *session.LocalCall) {
@@ -57,9 +58,13 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 	}
 	fraction := func(a, b int64) float64 { return float64(a) / float64(max(b, 1)) }
 	fields := []any{
-		"peak.allocated", m.peak, "total.allocated", m.used, "startup.allocated", int64(0), "replication.backlog",
-		m.overhead.Backlog,
-		"clients.slaves", m.overhead.Downstream, "clients.normal", m.overhead.Clients, "cluster.links", int64(0),
+		"peak.allocated", m.peak,
+		"total.allocated", m.used,
+		"startup.allocated", int64(0),
+		"replication.backlog", m.overhead.Backlog,
+		"clients.slaves", m.overhead.Downstream,
+		"clients.normal", m.overhead.Clients,
+		"cluster.links", int64(0),
 		"aof.buffer", int64(0),
 		"lua.caches", int64(w.srv.Env.Scripts.Stats().Bytes),
 		"functions.caches", int64(w.srv.Env.Scripts.Functions().Bytes()),
@@ -70,16 +75,23 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		}
 	}
 	fields = append(fields,
-		"overhead.total", m.used-w.nodeStats.Used, "keys.count", keys, "keys.bytes-per-key",
-		w.nodeStats.Used/max(keys, 1),
-		"dataset.bytes", w.nodeStats.Used, "dataset.percentage", 100*fraction(w.nodeStats.Used, m.used),
+		"overhead.total", m.used-w.nodeStats.Used,
+		"keys.count", keys,
+		"keys.bytes-per-key", w.nodeStats.Used/max(keys, 1),
+		"dataset.bytes", w.nodeStats.Used,
+		"dataset.percentage", 100*fraction(w.nodeStats.Used, m.used),
 		"peak.percentage", 100*fraction(m.used, m.peak),
-		"allocator.allocated", m.used, "allocator.active", m.active(w), "allocator.resident", m.resident,
-		"allocator-fragmentation.ratio", fraction(m.active(w), m.used), "allocator-fragmentation.bytes",
-		m.active(w)-m.used,
-		"allocator-rss.ratio", fraction(m.resident, m.active(w)), "allocator-rss.bytes", m.resident-m.active(w),
-		"rss-overhead.ratio", float64(1), "rss-overhead.bytes", int64(0),
-		"fragmentation", fraction(m.resident, m.used), "fragmentation.bytes", m.resident-m.used,
+		"allocator.allocated", m.used,
+		"allocator.active", m.active(w),
+		"allocator.resident", m.resident,
+		"allocator-fragmentation.ratio", fraction(m.active(w), m.used),
+		"allocator-fragmentation.bytes", m.active(w)-m.used,
+		"allocator-rss.ratio", fraction(m.resident, m.active(w)),
+		"allocator-rss.bytes", m.resident-m.active(w),
+		"rss-overhead.ratio", float64(1),
+		"rss-overhead.bytes", int64(0),
+		"fragmentation", fraction(m.resident, m.used),
+		"fragmentation.bytes", m.resident-m.used,
 	)
 	out.Map(len(fields) / 2)
 	for _, f := range fields {
@@ -115,19 +127,19 @@ func (rp *Reporter) memoryDoctor(s *session.Session, r *session.LocalCall) {
 	samples := s.Server.Samples
 	used, resident, limit := rp.Memory.Used(), process.Sample().resident, s.Server.Admission.Limits().MaxMemory
 	peak := samples.Peak(used)
-	unread, unsent := samples.Buffers()
+	maxInput, maxOutput := samples.Buffers()
 	var problems []string
 	if float64(peak) > doctorMaxRatio*float64(used) {
-		problems = append(problems, "Peak memory: "+humanBytes(peak)+" at its highest, and "+humanBytes(used)+
-			" now. Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it "+
+		problems = append(problems, "Peak memory: usage reached "+humanBytes(peak)+" and is now "+humanBytes(used)+
+			". Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it "+
 			"immediately.")
 	}
 	if float64(resident-runtimeResidentBytes) > doctorMaxRatio*float64(used) {
 		problems = append(problems, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+
 			humanBytes(used)+" is in use. Run MEMORY PURGE to return free memory to the system.")
 	}
-	if max(unread, unsent) > doctorMaxClientBuffer {
-		problems = append(problems, "Client buffers: one client has "+humanBytes(max(unread, unsent))+
+	if max(maxInput, maxOutput) > doctorMaxClientBuffer {
+		problems = append(problems, "Client buffers: one client has "+humanBytes(max(maxInput, maxOutput))+
 			" of unread input or unsent output. Run CLIENT LIST to identify it.")
 	}
 	if counted := s.Server.Env.Memory.Used(); limit > 0 && counted > limit/10*9 {

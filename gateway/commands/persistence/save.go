@@ -36,7 +36,7 @@ var bgsaveSpec = command.Spec{
 		{Name: "schedule", Type: command.ArgPureToken, Token: "SCHEDULE", Since: "3.2.2", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "3.2.2", Description: "Takes `SCHEDULE`."},
+		{Since: "3.2.2", Description: "Adds the `SCHEDULE` option."},
 	},
 }
 

@@ -30,7 +30,7 @@ var shutdownSpec = command.Spec{
 		{Name: "abort", Type: command.ArgPureToken, Token: "ABORT", Since: "7.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `NOW`, `FORCE` and `ABORT`."},
+		{Since: "7.0.0", Description: "Adds the `NOW`, `FORCE` and `ABORT` options."},
 	},
 }
 

@@ -82,7 +82,7 @@ var scriptFlushSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `ASYNC` and `SYNC`."},
+		{Since: "6.2.0", Description: "Adds the `ASYNC` and `SYNC` options."},
 	},
 }
 

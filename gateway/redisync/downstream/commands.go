@@ -3,12 +3,12 @@ package downstream
 import (
 	"bytes"
 	"fmt"
-	"github.com/troupedb/troupe/gateway/replies"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/replies"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"

@@ -71,7 +71,7 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 	if n == 0 {
 		return nil
 	}
-	err := a.run(b.text[from.text:to.text], n, to.transactions > from.transactions)
+	err := a.run(b.encoded[from.size:to.size], n, to.transactions > from.transactions)
 	if err == nil {
 		a.job.updateStatus(func(s *Status) { s.Applied += int64(n) })
 	}

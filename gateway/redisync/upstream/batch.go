@@ -24,13 +24,13 @@ const (
 
 // batch is a sequence of commands to execute.
 type batch struct {
-	text []byte     // the encoded commands, without MULTI and EXEC
-	ends []boundary // the points where the batch may be split: after each EXEC and each command outside a transaction
+	encoded []byte     // the commands in RESP, without MULTI and EXEC
+	ends    []boundary // where the batch may be split: after each EXEC and each command outside a transaction
 }
 
 // boundary is a position in a batch. Its counts are cumulative.
 type boundary struct {
-	text         int // bytes of batch.text
+	size         int // bytes of batch.encoded
 	commands     int
 	writes       int   // commands other than SELECT
 	transactions int   // completed transactions
@@ -45,7 +45,8 @@ type batchReader struct {
 	filter func(name []byte) (bool, error)
 	// observe, if not nil, is called with each command.
 	observe func(args [][]byte)
-	// missingDB points to applier.missingDB. next updates it at each boundary.
+	// missingDB is the number of the source's selected database if Troupe has no such database, and 0 otherwise. The
+	// value is shared with the applier, and the reader updates it at each boundary.
 	missingDB *int64
 	parser    resp.Parser
 	buffer    []byte
@@ -57,8 +58,8 @@ type batchReader struct {
 // that preceded it. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
 func (r *batchReader) next() (*batch, error) {
 	b, pos, inTxn, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
-	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > maxRetainedBytes {
-		b.text = nil
+	if b.encoded, b.ends = b.encoded[:0], b.ends[:0]; cap(b.encoded) > maxRetainedBytes {
+		b.encoded = nil
 	}
 	missingDB := *r.missingDB
 	for {
@@ -85,9 +86,9 @@ func (r *batchReader) next() (*batch, error) {
 		if r.observe != nil {
 			r.observe(args)
 		}
-		text := rest[:n]
+		encoded := rest[:n]
 		if translated := translate(args); translated != nil {
-			args, text = translated, feed.AppendCommand(nil, string(translated[0]), translated[1:]...)
+			args, encoded = translated, feed.AppendCommand(nil, string(translated[0]), translated[1:]...)
 		}
 		wanted, err := r.filter(args[0])
 		if err != nil {
@@ -101,8 +102,8 @@ func (r *batchReader) next() (*batch, error) {
 		case !wanted:
 		case engine.IsKeyword(args[0], "SELECT") && len(args) == 2:
 			if missingDB, _ = num.ParseInt(args[1]); missingDB < keyspace.Databases {
-				missingDB, b.text = 0, append(b.text, text...)
-				pos.text, pos.commands = len(b.text), pos.commands+1
+				missingDB, b.encoded = 0, append(b.encoded, encoded...)
+				pos.size, pos.commands = len(b.encoded), pos.commands+1
 			}
 		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"):
 			// Skip the FLUSHDB. That database is empty, because any write to it would have failed the import.
@@ -111,19 +112,19 @@ func (r *batchReader) next() (*batch, error) {
 				missingDB, args[0], databaseAdvice)}
 		default:
 			pos.writes++
-			b.text = append(b.text, text...)
-			pos.text, pos.commands = len(b.text), pos.commands+1
+			b.encoded = append(b.encoded, encoded...)
+			pos.size, pos.commands = len(b.encoded), pos.commands+1
 		}
 		if !inTxn {
 			*r.missingDB = missingDB
-			if b.ends = append(b.ends, pos); len(b.text) >= readBytes {
+			if b.ends = append(b.ends, pos); len(b.encoded) >= readBytes {
 				return b, nil
 			}
 		}
 	}
 }
 
-// databaseAdvice is the advice in the error for a write to a database that Troupe does not have.
+// databaseAdvice tells the operator what to do when the source uses an unsupported database.
 var databaseAdvice = fmt.Sprintf("Troupe has only databases 0 to %d, so move those keys and import again",
 	keyspace.Databases-1)
 
@@ -135,7 +136,7 @@ func ignoresSelectedDB(name []byte) bool {
 
 // fill reads more input. inTxn is set if a transaction is in progress.
 func (r *batchReader) fill(inTxn bool) error {
-	if len(r.batch.text) > maxTxnBytes {
+	if len(r.batch.encoded) > maxTxnBytes {
 		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxTxnBytes)}
 	}
 	if rest := r.buffer[r.parsed:]; r.parsed > maxRetainedBytes {

@@ -33,7 +33,7 @@ func readBatches(in io.Reader) (text string, offset int64, err error) {
 		var b *batch
 		if b, err = r.next(); len(b.ends) > 0 {
 			end := b.ends[len(b.ends)-1]
-			text, offset = text+string(b.text[:end.text]), offset+end.offset
+			text, offset = text+string(b.encoded[:end.size]), offset+end.offset
 		}
 	}
 	return text, offset, err

@@ -105,7 +105,7 @@ var errOutOfMemory = fatalError{
 // hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasHeadroom(srv *session.Server, shard int) bool {
 	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
-		return srv.Admission.HasMemory(primary)
+		return !srv.Admission.PeerFull(primary)
 	}
 	return srv.Admission.CheckForwarded(command.DenyOOM) == ""
 }

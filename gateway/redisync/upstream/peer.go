@@ -99,7 +99,7 @@ func (im *Importer) handleRequest(req peerRequest) (Status, error) {
 	case opCheck:
 		err = j.beginCheck()
 	case opSwitch:
-		err = j.switchOver()
+		err = j.switchWrites()
 	case opStop:
 		j.stop()
 	}

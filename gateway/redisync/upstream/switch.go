@@ -44,10 +44,10 @@ type sourceMaster struct {
 	monitored bool // at least one Sentinel monitors this master
 }
 
-// switchOver moves writes from the source to the cluster. The source stops accepting writes, the links apply the
+// switchWrites moves writes from the source to the cluster. The source stops accepting writes, the links apply the
 // remaining commands, and the cluster becomes writable. The source continues to refuse writes afterwards, because they
 // would never reach the cluster.
-func (j *job) switchOver() error {
+func (j *job) switchWrites() error {
 	a, err := j.reserve()
 	if err != nil {
 		return err

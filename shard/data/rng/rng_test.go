@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestSequenceIsPinned checks the published first values of SplitMix64 for seed 1234567. The sequence is part of the
-// replicated state and must not change.
+// TestSequenceIsPinned checks the published first values of SplitMix64 for seed 1234567. The sequence must not change,
+// so that a test with a fixed seed stays reproducible.
 func TestSequenceIsPinned(t *testing.T) {
 	r := New(1234567)
 	for i, want := range []uint64{

@@ -33,7 +33,7 @@ var bitposSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `BYTE|BIT`."},
+		{Since: "7.0.0", Description: "Adds the `BYTE|BIT` option."},
 	},
 }
 

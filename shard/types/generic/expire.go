@@ -32,7 +32,7 @@ var expireSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Adds the `NX`, `XX`, `GT` and `LT` options."},
 	},
 }
 
@@ -59,7 +59,7 @@ var pexpireSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Adds the `NX`, `XX`, `GT` and `LT` options."},
 	},
 }
 
@@ -86,7 +86,7 @@ var expireatSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Adds the `NX`, `XX`, `GT` and `LT` options."},
 	},
 }
 
@@ -113,7 +113,7 @@ var pexpireatSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `NX`, `XX`, `GT` and `LT`."},
+		{Since: "7.0.0", Description: "Adds the `NX`, `XX`, `GT` and `LT` options."},
 	},
 }
 

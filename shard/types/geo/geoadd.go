@@ -37,7 +37,7 @@ var geoaddSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `CH`, `NX` and `XX`."},
+		{Since: "6.2.0", Description: "Adds the `CH`, `NX` and `XX` options."},
 	},
 }
 

@@ -23,7 +23,7 @@ var georadiusRoSpec = command.Spec{
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument",
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `ANY` with `COUNT`."},
+		{Since: "6.2.0", Description: "Adds the `ANY` option to `COUNT`."},
 	},
 }
 

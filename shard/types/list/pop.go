@@ -24,7 +24,7 @@ var lpopSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "6.2.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `count`."},
+		{Since: "6.2.0", Description: "Adds the `count` argument."},
 	},
 }
 
@@ -45,7 +45,7 @@ var rpopSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "6.2.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `count`."},
+		{Since: "6.2.0", Description: "Adds the `count` argument."},
 	},
 }
 

@@ -51,8 +51,8 @@ func TestStoreStep(t *testing.T) {
 	}
 }
 
-// TestBuilder covers member counts that fill the header space reserved for the limit, and counts with fewer digits,
-// which make End shift the body.
+// TestBuilder checks the array header. NewBuilder reserves enough digits for the limit, so End has to shift the body if
+// the number of members has fewer digits.
 func TestBuilder(t *testing.T) {
 	for _, c := range []struct{ limit, n int }{{0, 0}, {5, 5}, {10, 9}, {10, 10}, {100000, 3}, {1 << 40, 12}} {
 		b := set.NewBuilder([]byte("before"), c.limit)
@@ -66,7 +66,7 @@ func TestBuilder(t *testing.T) {
 			want += "$1\r\nx\r\n"
 		}
 		if got := b.End('~'); string(got) != want {
-			t.Errorf("maximum %d, %d members: got %q, want %q", c.limit, c.n, got, want)
+			t.Errorf("limit %d, %d members: got %q, want %q", c.limit, c.n, got, want)
 		}
 	}
 }

@@ -26,7 +26,7 @@ var spopSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "3.2.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "3.2.0", Description: "Takes `count`."},
+		{Since: "3.2.0", Description: "Adds the `count` argument."},
 	},
 }
 

@@ -26,7 +26,7 @@ var srandmemberSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Since: "2.6.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "2.6.0", Description: "Takes `count`."},
+		{Since: "2.6.0", Description: "Adds the `count` argument."},
 	},
 }
 

@@ -39,9 +39,9 @@ var setSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.6.12", Description: "Takes `EX`, `PX`, `NX` and `XX`."},
-		{Since: "6.0.0", Description: "Takes `KEEPTTL`."},
-		{Since: "6.2.0", Description: "Takes `GET`, `EXAT` and `PXAT`."},
+		{Since: "2.6.12", Description: "Adds the `EX`, `PX`, `NX` and `XX` options."},
+		{Since: "6.0.0", Description: "Adds the `KEEPTTL` option."},
+		{Since: "6.2.0", Description: "Adds the `GET`, `EXAT` and `PXAT` options."},
 		{Since: "7.0.0", Description: "`NX` and `GET` can be combined."},
 	},
 }

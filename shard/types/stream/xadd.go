@@ -47,7 +47,7 @@ var xaddSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `NOMKSTREAM`, `MINID` and `LIMIT`."},
+		{Since: "6.2.0", Description: "Adds the `NOMKSTREAM`, `MINID` and `LIMIT` options."},
 		{Since: "7.0.0", Description: "Accepts an ID of the form `<ms>-*`."},
 	},
 }

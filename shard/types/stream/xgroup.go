@@ -50,7 +50,7 @@ var xgroupCreateSpec = command.Spec{
 		{Name: "entries_read", Type: command.ArgInteger, Token: "ENTRIESREAD", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `ENTRIESREAD`."},
+		{Since: "7.0.0", Description: "Adds the `ENTRIESREAD` option."},
 	},
 }
 
@@ -78,7 +78,7 @@ var xgroupSetidSpec = command.Spec{
 		{Name: "entries_read", Type: command.ArgInteger, Token: "ENTRIESREAD", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `ENTRIESREAD`."},
+		{Since: "7.0.0", Description: "Adds the `ENTRIESREAD` option."},
 	},
 }
 

@@ -29,7 +29,7 @@ var xinfoStreamSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", Description: "Takes `FULL`."},
+		{Since: "6.0.0", Description: "Adds the `FULL` option."},
 		{Since: "7.0.0",
 			Description: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
 				"`entries-read` and `lag`."},

@@ -31,7 +31,7 @@ var xpendingSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `IDLE` and exclusive ranges."},
+		{Since: "6.2.0", Description: "Adds the `IDLE` option and exclusive ranges."},
 	},
 }
 

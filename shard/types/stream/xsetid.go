@@ -25,7 +25,7 @@ var xsetidSpec = command.Spec{
 		{Name: "max_deleted_entry_id", Type: command.ArgString, Token: "MAXDELETEDID", Since: "7.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", Description: "Takes `ENTRIESADDED` and `MAXDELETEDID`."},
+		{Since: "7.0.0", Description: "Adds the `ENTRIESADDED` and `MAXDELETEDID` options."},
 	},
 }
 

@@ -35,7 +35,7 @@ var xtrimSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `MINID` and `LIMIT`."},
+		{Since: "6.2.0", Description: "Adds the `MINID` and `LIMIT` options."},
 	},
 }
 

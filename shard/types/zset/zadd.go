@@ -1,10 +1,11 @@
 package zset
 
 import (
+	"math"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"math"
 )
 
 var zaddSpec = command.Spec{
@@ -38,8 +39,8 @@ var zaddSpec = command.Spec{
 	},
 	History: []command.Change{
 		{Since: "2.4.0", Description: "Accepts multiple members."},
-		{Since: "3.0.2", Description: "Takes `XX`, `NX`, `CH` and `INCR`."},
-		{Since: "6.2.0", Description: "Takes `GT` and `LT`."},
+		{Since: "3.0.2", Description: "Adds the `XX`, `NX`, `CH` and `INCR` options."},
+		{Since: "6.2.0", Description: "Adds the `GT` and `LT` options."},
 	},
 }
 
@@ -121,7 +122,7 @@ func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]
 	last := skipped
 	var score float64
 	for i := range scores {
-		last, score = o.add(c, z, pairs[2*i+1], scores[i])
+		last, score = o.addMember(c, z, pairs[2*i+1], scores[i])
 		switch last {
 		case notANumber: // INCR takes only one pair, so nothing needs to be stored
 			c.Out.Error(reply.ErrNaN)
@@ -133,7 +134,7 @@ func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]
 		}
 	}
 	z.Store()
-	o.changed(c, added, updated)
+	o.notifyChanges(c, added, updated)
 	switch {
 	case o.incr && last == skipped:
 		c.Out.Null()
@@ -155,7 +156,8 @@ func AddScores(c *engine.Ctx, nx, xx, ch bool, scores []float64, pairs [][]byte)
 	}
 }
 
-func (o *addOptions) changed(c *engine.Ctx, added, updated int) {
+// notifyChanges sends the keyspace notification if anything changed, and wakes blocked clients if members were added.
+func (o *addOptions) notifyChanges(c *engine.Ctx, added, updated int) {
 	if added+updated == 0 {
 		return
 	}
@@ -180,8 +182,8 @@ const (
 	notANumber // the increment produced NaN, so nothing changed
 )
 
-// add adds or updates one member, and returns the outcome and the new score.
-func (o *addOptions) add(c *engine.Ctx, z *ZSet, member []byte, score float64) (outcome, float64) {
+// addMember adds or updates one member, and returns the outcome and the new score.
+func (o *addOptions) addMember(c *engine.Ctx, z *ZSet, member []byte, score float64) (outcome, float64) {
 	pos := z.Find(member)
 	if !pos.Found {
 		if o.xx {

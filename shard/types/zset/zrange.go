@@ -34,7 +34,7 @@ var zrangeSpec = command.Spec{
 		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", Description: "Takes `REV`, `BYSCORE`, `BYLEX` and `LIMIT`."},
+		{Since: "6.2.0", Description: "Adds the `REV`, `BYSCORE`, `BYLEX` and `LIMIT` options."},
 	},
 }
 

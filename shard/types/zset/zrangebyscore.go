@@ -28,7 +28,7 @@ var zrangebyscoreSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.0.0", Description: "Takes `WITHSCORES`."},
+		{Since: "2.0.0", Description: "Adds the `WITHSCORES` option."},
 	},
 	Deprecated: "6.2.0",
 	ReplacedBy: "`ZRANGE` with `BYSCORE`",
