@@ -217,7 +217,7 @@ func (f *fixture) dump() string {
 					lines = append(lines, f.describe(e, db, key))
 				}
 			}
-			if n := e.Waiting() + e.Watched(); n > 0 {
+			if n := e.BlockedKeyCount() + e.WatchedKeyCount(); n > 0 {
 				lines = append(lines, fmt.Sprintf("shard %d: %d keys with waiters or watches", i, n))
 			}
 		})

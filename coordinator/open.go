@@ -32,7 +32,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
 			Effects: o.Effects,
-			Config:  n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.opts.Log.Shard(i),
+			Config:  n.Env.Config.Load(), Recorder: newRecorder(), Changelog: n.opts.Log.Shard(i),
 			Closed:   n.opts.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,
@@ -46,7 +46,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 			e.Adopt(ks, changelog.Retained, time.Now().UnixMilli())
 			e.PublishKeyCount()
 			e.Open(e.Epoch())
-			e.Flush()
+			e.FlushEffects()
 		}
 		if shards[i], err = shard.Spawn(n.System, i, e); err != nil {
 			return err

@@ -146,7 +146,7 @@ func TestOfferSurvivesPartition(t *testing.T) {
 	f.onShard(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 0, []byte(name))
-		e.Wait(&k, &engine.Waiter{Remote: true, Saga: sagaOf(2, 1), Kind: keyspace.List})
+		e.AddWaiter(&k, &engine.Waiter{Remote: true, Saga: sagaOf(2, 1), Kind: keyspace.List})
 	})
 	p.setUnreachable(connectTimeoutMillis)
 	f.runSingleKey("RPUSH", name, "x")

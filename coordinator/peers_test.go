@@ -289,13 +289,13 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	f.onShard(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 2, []byte(name))
-		e.Wait(&k, w)
+		e.AddWaiter(&k, w)
 	})
 	f.sagas.RegisterWaiter(w)
 	f.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(remoteKey)})
 	f.runSingleKey("GET", name) // This runs after the earlier messages to the shard.
 	f.onShard(localShard, func(e *engine.Engine) {
-		if n := e.Waiting(); n != 0 {
+		if n := e.BlockedKeyCount(); n != 0 {
 			t.Errorf("%d keys still have waiters", n)
 		}
 	})
@@ -308,15 +308,15 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 		runtime.Gosched()
 	}
 	f.onShard(localShard, func(e *engine.Engine) {
-		if e.Watched() != 1 {
-			t.Errorf("%d keys are watched", e.Watched())
+		if e.WatchedKeyCount() != 1 {
+			t.Errorf("%d keys are watched", e.WatchedKeyCount())
 		}
 	})
 	p.drain()
 	f.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(remoteKey)}})
 	f.onShard(localShard, func(e *engine.Engine) {
-		if e.Watched() != 0 {
-			t.Errorf("%d keys are still watched", e.Watched())
+		if e.WatchedKeyCount() != 0 {
+			t.Errorf("%d keys are still watched", e.WatchedKeyCount())
 		}
 	})
 	if messages, want := p.drain(),

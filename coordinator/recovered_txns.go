@@ -150,7 +150,7 @@ func (r *RecoveredTxns) RestoreParticipants(cs *Coordinators) {
 		}
 		if r.incarnation != 0 {
 			for _, id := range r.committed {
-				log.RewriteCommit(id)
+				log.LogCommitAgain(id)
 			}
 		}
 		for _, incarnation := range slices.Sorted(maps.Keys(sets)) {

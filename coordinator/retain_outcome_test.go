@@ -47,8 +47,8 @@ func (port *manualPort) advanceEras() uint32 {
 // changeTopology applies a copy of the current topology, as modified by fn.
 func (f *fixture) changeTopology(fn func(*topology.Topology)) {
 	topo := *f.node.Env.Topology.Load()
-	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+
-		1, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	topo.Epoch++
+	topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	fn(&topo)
 	f.node.ApplyTopology(&topo, nil)
 }

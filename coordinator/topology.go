@@ -39,7 +39,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 		return false
 	}
 	if n.Env.Log != nil {
-		n.Env.Log.EnablePatches(keyspace.PatchFrom)
+		n.Env.Log.EnablePatches(keyspace.MinPatchBytes)
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
 	for i, h := range n.Env.Shards {

@@ -68,8 +68,9 @@ func checkBind(host string) error {
 // portsToTry is how many consecutive ports are tried when the default port is in use.
 const portsToTry = 100
 
-// listenTCP listens on the same port on all hosts. Port 0 picks a free port. If tryNext is set and the port is
-// unavailable, the following ports are tried. flag is the flag name to use in errors.
+// listenTCP listens on the same port on all hosts. Port 0 picks a free port on the first host, and picks again if
+// another host cannot use that port. If tryNext is set and the port is unavailable, the following ports are tried. flag
+// is the flag name to use in errors.
 func listenTCP(hosts []string, flag string, port int, tryNext bool) (listeners []net.Listener, err error) {
 	for attempt := range portsToTry {
 		candidate := port

@@ -52,5 +52,5 @@ func (s *shardActor) Receive(ctx actor.Context) {
 	case Message:
 		Apply(e, m)
 	}
-	e.Flush()
+	e.FlushEffects()
 }

@@ -58,7 +58,7 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: uint64(i), Handlers: handlers, Effects: n,
-			Config: n.cfg, Memory: &n.memory.Memory, Changes: log.Shard(i),
+			Config: n.cfg, Memory: &n.memory.Memory, Changelog: log.Shard(i),
 		})
 		h, err := shard.Spawn(n.actors, i, e)
 		if err != nil {

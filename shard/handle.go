@@ -97,7 +97,7 @@ func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 		h.mailbox.Unlock()
 	}()
 	h.engine.HandleTask(t)
-	h.engine.Flush()
+	h.engine.FlushEffects()
 	done = true
 	return
 }

@@ -63,7 +63,8 @@ func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 func (t *InlineTxn) Holds(shard int) bool { return t.held.Has(shard) }
 
 // TryAdd extends the transaction to a shard that it does not hold yet. It returns false if the shard is busy or is not
-// served by this node, in which case the transaction must roll back.
+// served by this node, in which case the transaction must roll back. A shard that turns out to be closed stays locked
+// until End.
 func (t *InlineTxn) TryAdd(shard int) bool {
 	h := t.shards[shard]
 	if h.RemotePrimary() != 0 || !h.TryLockSpin() {
@@ -143,7 +144,7 @@ func (t *InlineTxn) AddWaiter(shard, db int, slot uint16, name []byte, w *engine
 	e := t.engine(shard)
 	var k keyspace.Key
 	e.KS.KeyInSlot(&k, db, slot, name)
-	e.Wait(&k, w)
+	e.AddWaiter(&k, w)
 }
 
 // DependOn makes the transaction's reply wait until the log is committed up to position.
@@ -200,7 +201,7 @@ func (t *InlineTxn) End() {
 	t.held.Each(func(i int) { // Flush all shards before another goroutine can lock any of them.
 		e := t.engine(i)
 		t.invalidations = e.DrainInvalidations(t.invalidations)
-		e.Flush()
+		e.FlushEffects()
 	})
 	if len(t.invalidations) > 0 {
 		t.tracking.Invalidate(t.invalidations)

@@ -60,10 +60,10 @@ const (
 	OutOfMemory
 )
 
-// Reclaim evicts keys until the node is within maxmemory or a time limit is reached. If the caller holds a shard's
-// mailbox lock, it must pass that shard as locked; otherwise locked is nil.
-func (m *Memory) Reclaim(locked *Handle, cfg *engine.Eviction) MemoryState {
-	if m.OverLimit() && m.Freeing() && m.freeDeleted(locked) {
+// Reclaim frees deleted values, and then evicts keys, until the node is within maxmemory or a time limit is reached.
+// lockedShard is the shard whose mailbox lock the caller holds, or nil if it holds none.
+func (m *Memory) Reclaim(lockedShard *Handle, cfg *engine.Eviction) MemoryState {
+	if m.OverLimit() && m.Freeing() && m.freeDeleted(lockedShard) {
 		return Reclaiming
 	}
 	switch {
@@ -78,14 +78,14 @@ func (m *Memory) Reclaim(locked *Handle, cfg *engine.Eviction) MemoryState {
 	default:
 		ev = newEvictor(m)
 	}
-	ev.locked = locked
+	ev.lockedShard = lockedShard
 	ev.onLatency, ev.longest = m.latencyHook.Load(), 0
 	start := time.Now()
 	result := ev.run(start, evictionTimeLimit(cfg.Tenacity))
 	if ev.onLatency != nil {
 		(*ev.onLatency)(time.Since(start), ev.longest)
 	}
-	ev.locked, ev.onLatency = nil, nil
+	ev.lockedShard, ev.onLatency = nil, nil
 	select {
 	case m.idleEvictors <- ev:
 	default:
@@ -104,13 +104,13 @@ const maxFreeTime = 500 * time.Microsecond
 
 // freeDeleted frees deleted values until the node is within its limit. It reports whether it stopped early because time
 // ran out or a shard was busy. In that case the caller must neither evict keys nor reject a write, because the memory
-// is about to become available. locked is as in Reclaim.
-func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
+// is about to become available. lockedShard is as in Reclaim.
+func (m *Memory) freeDeleted(lockedShard *Handle) (unfinished bool) {
 	for start := time.Now(); m.OverLimit(); {
 		if time.Since(start) > maxFreeTime {
 			return true
 		}
-		freed, busy := m.freeShards(locked)
+		freed, busy := m.freeShards(lockedShard)
 		if f := m.replicaCollector.Load(); f != nil && m.FreeingReplicas.Load() > 0 && (*f)() {
 			freed = true
 		}
@@ -124,11 +124,11 @@ func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 var freeDeletedBatch = operation(func(e *engine.Engine) { e.FreeDeleted() })
 
 // freeShards frees one batch of deleted values in each shard that is not busy.
-func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
+func (m *Memory) freeShards(lockedShard *Handle) (freed, busy bool) {
 	for _, h := range m.shards {
 		switch {
 		case !h.Stats().Freeing.Load():
-		case h == locked:
+		case h == lockedShard:
 			h.mailbox.Invoke(freeDeletedBatch)
 			freed = true
 		case h.TryLockSpin():
@@ -165,7 +165,7 @@ func evictionTimeLimit(tenacity int) time.Duration {
 // evictor selects keys from all shards of a node and evicts them.
 type evictor struct {
 	*Memory
-	locked         *Handle // see Reclaim
+	lockedShard    *Handle // see Reclaim
 	pool           evict.Pool
 	random         func() uint64 // source of random numbers
 	cumulativeKeys []int64       // running total of evictable keys, by shard
@@ -261,7 +261,7 @@ func (ev *evictor) visit(index int, f operation, tries int) (visited bool) {
 	ev.shardIndex, ev.progressed = index, false
 	h := ev.shards[index]
 	switch {
-	case h == ev.locked:
+	case h == ev.lockedShard:
 	case h.RemotePrimary() != 0 || !tryLock(h, tries):
 		return false
 	default:
@@ -297,7 +297,8 @@ func (ev *evictor) evict(e *engine.Engine) {
 	ev.longest = max(ev.longest, time.Since(start))
 }
 
-// sampleAllShards samples the shards in turn and reports whether any of them has an evictable key.
+// sampleAllShards samples the shards in turn and reports whether any of them has an evictable key. It records the
+// answer for NothingToEvict.
 func (ev *evictor) sampleAllShards() bool {
 	ev.SetNothingToEvict()
 	for i, h := range ev.shards {

@@ -88,7 +88,7 @@ func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 			running++
 			m.end(s, engine.TaskAbort)
 		}
-		if d := m.source.Engine.KS.Differences(m.copiedData(), math.MaxInt); d != "" {
+		if d := m.source.Engine.KS.FirstDifference(m.copiedData(), math.MaxInt); d != "" {
 			t.Fatalf("seed %d: %s", seed, d)
 		}
 	}
@@ -104,7 +104,7 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 	running := 0
 	for seed := range uint64(20) {
 		log := changelog.New()
-		m := newShardFixture(t, seed, func(o *engine.Options) { o.Changes = log.Shard(0) })
+		m := newShardFixture(t, seed, func(o *engine.Options) { o.Changelog = log.Shard(0) })
 		m.generator = m.commandWithoutExpiry
 		m.begin()
 		for range 200 {
@@ -131,7 +131,7 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 		}
 		log.Flush()
 		imp.Finish()
-		if d := m.source.Engine.KS.Differences(copied, math.MaxInt); d != "" {
+		if d := m.source.Engine.KS.FirstDifference(copied, math.MaxInt); d != "" {
 			t.Fatalf("seed %d: %s", seed, d)
 		}
 	}
@@ -173,7 +173,7 @@ func TestScanFinishesUnderConstantLocks(t *testing.T) {
 	for _, s := range m.liveSagas {
 		m.end(s, engine.TaskAbort)
 	}
-	if d := m.source.Engine.KS.Differences(m.copiedData(), math.MaxInt); d != "" {
+	if d := m.source.Engine.KS.FirstDifference(m.copiedData(), math.MaxInt); d != "" {
 		t.Error(d)
 	}
 }

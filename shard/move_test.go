@@ -378,7 +378,7 @@ func (m *shardFixture) runInlineTxn() {
 	} else {
 		m.source.Engine.KS.Commit(&j)
 	}
-	m.source.Engine.Flush()
+	m.source.Engine.FlushEffects()
 }
 
 func (m *shardFixture) beginSaga() {

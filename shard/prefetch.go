@@ -74,10 +74,10 @@ func (p *Prefetcher) prefetchLookups() {
 	}
 	p.prefetchTasks(1)
 	for i := range p.lookups {
-		c := &p.lookups[i]
-		ks := c.h.engine.KS
-		ks.KeyInSlot(&c.key, int(c.key.DB), c.key.Slot, c.key.Name)
-		c.key.PrefetchTable(ks)
+		l := &p.lookups[i]
+		ks := l.h.engine.KS
+		ks.KeyInSlot(&l.key, int(l.key.DB), l.key.Slot, l.key.Name)
+		l.key.PrefetchTable(ks)
 	}
 	p.prefetchTasks(2)
 	for i := range p.lookups {

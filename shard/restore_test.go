@@ -119,7 +119,7 @@ func (h *recoveredShard) checkRestore(m *shardFixture, id engine.SagaID) {
 		}
 	}
 	h.shadow.Compare()
-	if d := m.source.Engine.KS.Differences(h.Engine.KS, math.MaxInt); d != "" {
+	if d := m.source.Engine.KS.FirstDifference(h.Engine.KS, math.MaxInt); d != "" {
 		m.t.Errorf("after task kind %d: %s", kind, d)
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/feed/propagate"
 )
 
-// Scan copies one shard for a cluster-wide snapshot. Unlike with Handle.Snapshot, the point in time is not the shard's
-// choice: the copy ends at the cut, when one saga holds locks on all keys of the cluster. All methods block.
+// Scan copies one shard for a cluster-wide snapshot. Unlike with Handle.Snapshot, the shard does not choose the copy's
+// point in time. That point, called the cut, is when one saga holds locks on all keys of the cluster. All methods
+// block.
 type Scan struct {
 	h    *Handle
 	opts ScanOptions
@@ -25,8 +26,8 @@ type ScanOptions struct {
 	SnapshotID string
 	// OnCut is called on the shard at the cut. exact reports whether the copy is complete and consistent.
 	OnCut func(exact bool)
-	// Feed, if not nil, receives the shard's changes from an exact cut on, starting after OnCut has returned. Table is
-	// the node's command table, which the feed needs.
+	// Feed, if not nil, receives the shard's changes after the cut, provided that the copy is exact. It starts after
+	// OnCut has returned. Table is the node's command table, which the feed needs.
 	Feed  *feed.Feed
 	Table *command.Table
 }
@@ -60,7 +61,7 @@ func (s *Scan) cut(e *engine.Engine) (exact bool) {
 func (s *Scan) Index() int { return s.h.Index }
 
 // Next returns about size bytes of operations for a keyspace.Import, or all remaining ones after the cut. hasMore
-// reports whether some keys have not been copied yet. The error is ErrShardMoved.
+// reports whether some keys have not been copied yet. The only possible error is ErrShardMoved.
 func (s *Scan) Next(size int) (ops []byte, hasMore bool, err error) {
 	s.h.call(func(*engine.Engine) {
 		switch {

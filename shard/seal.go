@@ -37,7 +37,7 @@ func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
 }
 
 // ReadSealed calls read on the shard with the shard's data, and returns its result. read must not change or keep the
-// data. The shard must be sealed, because it does nothing else for as long as read takes. ReadSealed blocks.
+// data. The shard must be sealed, because it can do nothing else until read returns. ReadSealed blocks.
 func (h *Handle) ReadSealed(read func(*keyspace.Keyspace) error) (err error) {
 	h.call(func(e *engine.Engine) { err = read(e.KS) })
 	return err

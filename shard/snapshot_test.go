@@ -20,7 +20,7 @@ import (
 // equal the shard.
 func TestSnapshotDuringWrites(t *testing.T) {
 	log := changelog.New()
-	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = log.Shard(0) })
+	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changelog = log.Shard(0) })
 	actors := system.New(slog.New(slog.DiscardHandler))
 	defer actors.Shutdown()
 	s, err := shard.Spawn(actors, 0, h.Engine)
@@ -69,7 +69,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	write(1000)
 	log.Flush()
 	imp.Finish()
-	if d := h.Engine.KS.Differences(copied, math.MaxInt); d != "" {
+	if d := h.Engine.KS.FirstDifference(copied, math.MaxInt); d != "" {
 		t.Error(d)
 	}
 	errDiskFull := errors.New("disk full")

@@ -97,6 +97,6 @@ func (t Transition) Release(retain func(epoch uint64, ks *keyspace.Keyspace)) {
 // incarnation had opened, because Close and Release log nothing for a closed shard.
 func (t Transition) LogClosed() {
 	if log := t.e.Changelog(); log != nil {
-		log.Close()
+		log.LogClosed()
 	}
 }

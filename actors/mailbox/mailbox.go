@@ -89,8 +89,8 @@ func (m *Mailbox) PostSystemMessage(message any) {
 	m.schedule()
 }
 
-// TryLock takes the mailbox lock if the actor is idle and its queue is empty, and reports whether it succeeded.
-// Requiring an empty queue ensures that the caller never overtakes a message that was posted earlier.
+// TryLock takes the mailbox lock if the actor is idle, is not suspended and has an empty queue, and reports whether it
+// succeeded. Requiring an empty queue ensures that the caller never overtakes a message that was posted earlier.
 func (m *Mailbox) TryLock() bool {
 	return m.state.Load() == unlocked && m.pending.Load() == 0 && !m.suspended.Load() &&
 		m.state.CompareAndSwap(unlocked, locked)

@@ -28,7 +28,7 @@ const (
 	// maxNameLength limits the names of nodes, clusters and zones, because a node's tags must fit in serf's 512-byte
 	// limit.
 	maxNameLength = 64
-	// hexIDLength is the length of node and cluster IDs.
+	// hexIDLength is the number of hexadecimal digits in a node or cluster ID.
 	hexIDLength = 40
 )
 
@@ -96,8 +96,8 @@ const (
 	awarenessMax = 4
 	// syncInterval is the time between full state exchanges with another member.
 	syncInterval = 10 * time.Second
-	// streamTimeout limits both dialing and a state exchange over TCP.
-	streamTimeout = 3 * time.Second
+	// networkTimeout limits a DNS lookup, a dial, and a state exchange over TCP.
+	networkTimeout = 3 * time.Second
 	// broadcastTimeout and leavePropagation limit the duration of Leave and SetClusterID.
 	broadcastTimeout = time.Second
 	leavePropagation = 300 * time.Millisecond
@@ -171,7 +171,7 @@ func resolveOne(host string) (string, error) {
 	if ip := net.ParseIP(host); ip != nil {
 		return host, nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), streamTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), networkTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	if err != nil {
@@ -210,7 +210,7 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	m.AwarenessMaxMultiplier = awarenessMax
 	m.GossipInterval = gossipInterval
 	m.PushPullInterval = syncInterval
-	m.TCPTimeout = streamTimeout
+	m.TCPTimeout = networkTimeout
 	m.GossipToTheDeadTime = min(m.GossipToTheDeadTime, c.Timing.Reap)
 	// Let another address reclaim a failed member's name immediately, because a restarted process may get different
 	// ports.

@@ -38,7 +38,7 @@ var (
 // at least one remote node accepts the join. Otherwise the error wraps each failure, such as nodeauth.ErrMismatch,
 // ErrSelf, ErrNoNode, or a *Refusal from a node of another cluster.
 func (m *Membership) Join(addrs []string) error {
-	ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
+	ctx, cancel := context.WithTimeout(m.ctx, networkTimeout)
 	targets, err := resolve(ctx, addrs)
 	cancel()
 	joined, joinErr := m.joinAll(targets)
@@ -110,6 +110,8 @@ func (m *Membership) maintain() {
 	}
 }
 
+// rejoin contacts up to maxRejoin missing members, starting at index first. It returns the index at which the next
+// round should start, so that every missing member gets a turn.
 func (m *Membership) rejoin(first int) (next int) {
 	missing := m.missingAddrs()
 	if len(missing) == 0 {
@@ -139,7 +141,7 @@ func (m *Membership) missingAddrs() []string {
 		}
 	}
 	if known := m.knownAddrs.Load(); known != nil {
-		ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
+		ctx, cancel := context.WithTimeout(m.ctx, networkTimeout)
 		resolved, err := resolve(ctx, (*known)())
 		cancel()
 		if err != nil {

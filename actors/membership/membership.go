@@ -38,7 +38,7 @@ type Membership struct {
 	knownAddrs   atomic.Pointer[func() []string]
 	recovery     atomic.Pointer[Recovery] // nil if the cluster was never recovered
 
-	// mu is held by SetClusterID, Leave and Shutdown.
+	// mu guards the fields below, and serializes this node's announcements with Leave and Shutdown.
 	mu            sync.Mutex
 	shutDown      bool
 	reservedPorts []net.Listener // lower discovery ports, held while this node bootstraps
@@ -58,6 +58,7 @@ func Start(c Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Only "::" is rejected. For 0.0.0.0, memberlist finds an address to advertise by itself.
 	if ip := net.ParseIP(conf.Bind); ip.IsUnspecified() && ip.To4() == nil && conf.Advertise == "" {
 		return nil, errors.New("an advertise address is required when listening on all interfaces")
 	}

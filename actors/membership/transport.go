@@ -19,7 +19,7 @@ import (
 
 // maxStreams limits the concurrent connections to the gossip port. memberlist has no limit of its own, and each
 // connection can hold memory until it times out.
-const maxStreams = 128
+const maxConns = 128
 
 // transport wraps memberlist's transport to authenticate and limit connections. memberlist would otherwise buffer up to
 // 20 MB from any sender before trying to decrypt it.
@@ -132,7 +132,7 @@ func (t *transport) admit(c net.Conn) {
 		}
 		return
 	}
-	if t.open.Add(1) > maxStreams {
+	if t.open.Add(1) > maxConns {
 		t.open.Add(-1)
 		t.logs.badInputs.Add(1)
 		t.logs.warn("too many gossip connections", c.RemoteAddr().String())

@@ -48,7 +48,7 @@ const (
 	// Up means that the member is renewing its lease.
 	Up State = iota
 	// Leaving means that the member is up, but accepts no new shards and is moving its existing shards to other
-	// members.
+	// members. It is being drained, or is in a graceful restart (see Status.Restarting).
 	Leaving
 	// Down means that the member's lease has expired. Its shards are unavailable until it returns or they fail over.
 	Down
@@ -123,8 +123,8 @@ type Status struct {
 	// same disk. The cluster does not replace it in the meantime.
 	Restarting bool
 	Since      int64 // when State last changed, in Unix milliseconds
-	// DiskReplica is a former in-sync replica of this member. It has since restarted, but its disk still holds the
-	// whole log of this member's current incarnation. It is 0 if there is no such replica.
+	// DiskReplica is a former in-sync replica of this member that has since restarted, but still has on its disk the
+	// whole log of this member's current incarnation. The field is 0 if there is no such replica.
 	DiskReplica MemberNumber
 	// TruncateAt is the position at which the member must truncate its log after a cluster-wide power failure, or 0.
 	TruncateAt uint64
@@ -157,7 +157,8 @@ type Assignment struct {
 	// MoveID identifies the move in progress, so that frames from an earlier move can be rejected.
 	MoveID uint64
 	// LostAt is when the shard last lost its data because its primary stopped, in Unix milliseconds, or 0 if it never
-	// has. LostKeys is the approximate number of keys that it held.
+	// has. LostKeys is the approximate number of keys that it held. Promoting a stale replica also counts as a loss,
+	// with LostKeys set to 0.
 	LostAt, LostKeys int64
 	// StaleEpoch is the epoch in which a stale replica last became the primary, or 0.
 	StaleEpoch uint64
@@ -179,7 +180,7 @@ type Assignment struct {
 }
 
 // FromSwitchover reports whether the primary received the shard in this epoch by a switchover rather than a failover.
-// PromotedFrom may then still be running.
+// After a switchover, the incarnation in PromotedFrom may still be running.
 func (a *Assignment) FromSwitchover() bool { return a.PromotedFrom != 0 && a.SinceEpoch == a.Epoch }
 
 // FromStaleReplica reports whether the primary was promoted from a stale replica in this epoch. Such a replica may lack
@@ -214,7 +215,7 @@ func (a *Assignment) Matches(stored StoredShard) bool {
 // Topology is an immutable snapshot of the parts of the catalog that routing needs.
 type Topology struct {
 	*Slots
-	// Epoch increases with every change to the catalog.
+	// Epoch increases with every change to the catalog, except for a new recovery point.
 	Epoch       uint64
 	ClusterID   string // 40 hexadecimal digits
 	ClusterName string

@@ -69,7 +69,8 @@ func (t *Transport) receive(ctx actor.Context) {
 	}
 }
 
-// admit returns an error if the message is malformed, from another cluster or a duplicate.
+// admit returns an error if the message is malformed, from another cluster or a duplicate. A message without a cluster
+// ID is accepted if it is a response, or if its kind has the AllowBeforeJoin or AllowCrossCluster flag.
 func (t *Transport) admit(e *troupev1.Envelope) error {
 	if e.FromId == "" || len(e.FromId) > maxName || len(e.ClusterId) > maxName || len(e.Payload) > MaxPayload ||
 		len(e.Error) > maxErrorText || e.Reply && e.Correlation == 0 {

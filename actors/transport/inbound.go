@@ -115,7 +115,8 @@ func (in *inbound) SendMsg(m any) error {
 	return nil
 }
 
-// inspect rejects messages that a Troupe node would never send.
+// inspect rejects messages that a Troupe node would never send. If the control actor's inbox is full, it empties the
+// batch instead of checking it, which drops the messages but keeps the stream open.
 func (in *inbound) inspect(m *remote.RemoteMessage) error {
 	if request := m.GetConnectRequest(); request != nil {
 		server := request.GetServerConnection()

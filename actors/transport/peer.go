@@ -150,7 +150,8 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	if len(e.Payload) > MaxPayload {
 		return ErrTooLarge
 	}
-	// Other clusters must accept errors and cross-cluster messages.
+	// Errors and cross-cluster messages carry no cluster ID, so that a node of another cluster accepts them (see
+	// Transport.admit).
 	if e.Error == "" && Kind(e.Kind)&AllowCrossCluster == 0 {
 		e.ClusterId = t.config.ClusterID()
 	}

@@ -164,7 +164,7 @@ var errPanicked = errors.New("request handler panicked")
 func (t *Transport) run(
 	ctx context.Context, handler requestHandler, from From, e *troupev1.Envelope,
 ) (payload []byte, err error) {
-	err = errPanicked
+	err = errPanicked // This value is returned only if the handler panics.
 	defer t.recoverHandler(e.Kind)
 	payload, err = handler(ctx, from, e.Payload)
 	return payload, err

@@ -55,7 +55,8 @@ type Config struct {
 	Advertise string
 	// ClusterID returns the node's cluster ID, or "" if it has not joined a cluster.
 	ClusterID func() string
-	// Self returns the node's ID, which must be 1 to 64 bytes long, and its incarnation.
+	// Self returns the node's ID, which must be 1 to 64 bytes long, and its incarnation. Epoch returns the latest
+	// catalog epoch that the node knows.
 	Self  func() (id string, incarnation uint64)
 	Epoch func() uint64
 	// Secret authenticates every connection, with or without TLS.

@@ -66,10 +66,10 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	}
 	if !slices.Equal(slices.Sorted(slices.Values(r.Target.PIDs)), slices.Sorted(slices.Values(c.PIDs()))) ||
 		!r.Target.SlotAware || len(r.Peers[0].PIDs) != 1 || len(r.Peers[1].PIDs) != 6 {
-		t.Errorf("%+v %+v", r.Target, r.Peers)
+		t.Errorf("the report describes the wrong servers: target %+v, peers %+v", r.Target, r.Peers)
 	}
 	if len(r.Memory) != 2 || len(r.Memory[1].Peers) != 2 {
-		t.Errorf("%+v", r.Memory)
+		t.Errorf("memory results are %+v, want two, the second with two peers", r.Memory)
 	}
 	if strings.Contains(stdout, "hash tag") {
 		t.Errorf("unexpected note about hash tags, although all sides use them:\n%s", stdout)
@@ -98,7 +98,7 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	r := readReport(t, cfg.Out)
 	for _, row := range r.Rows {
 		if row.Driver != DriverBuiltin || len(row.Peers) != 1 || row.Peers[0].Name != server.Version+" cluster" {
-			t.Errorf("%+v", row)
+			t.Errorf("row is %+v, want the built-in driver and one cluster peer", row)
 		}
 	}
 	for _, want := range []string{
@@ -125,14 +125,14 @@ func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 		change(&cfg)
 		err := Run(context.Background(), cfg, &bytes.Buffer{}, &bytes.Buffer{})
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v", err)
+			t.Errorf("got error %v, want one that contains %q", err, want)
 		}
 	}
 	cfg := tinyConfig(fakeServer(t, func([]string) string { return "+OK\r\n" }).Addr)
 	cfg.SlotAware = true
 	err := Run(context.Background(), cfg, &bytes.Buffer{}, &bytes.Buffer{})
 	if err == nil || !strings.Contains(err.Error(), "CLUSTER SLOTS at") {
-		t.Errorf("%v", err)
+		t.Errorf("got error %v, want one that contains \"CLUSTER SLOTS at\"", err)
 	}
 }
 
@@ -148,14 +148,14 @@ func TestWatchCluster(t *testing.T) {
 	stdout, _ := mustRun(t, cfg)
 	w := readReport(t, cfg.Out).Watch
 	if w == nil || len(w.Seconds) < 1 || w.Total.Requests+w.Total.Unsent != 440 || w.Total.Requests == 0 {
-		t.Fatalf("%+v", w)
+		t.Fatalf("watch result is %+v, want at least one second and 440 scheduled requests, some of them sent", w)
 	}
 	if w.Total.Errors != 0 || w.Total.Misses != 0 || w.Total.MaxMicros <= 0 ||
 		!slices.Equal(w.Workloads, cfg.Workloads) {
-		t.Errorf("%+v", w)
+		t.Errorf("watch result is %+v, want the configured workloads, a latency, and no errors or misses", w)
 	}
 	if !strings.HasPrefix(strings.TrimSpace(stdout), "second ") || !strings.Contains(stdout, "  total\n") {
-		t.Errorf("%s", stdout)
+		t.Errorf("output lacks the header or the total line:\n%s", stdout)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestWatchDefaultsToGetAndSet(t *testing.T) {
 	c := DefaultConfig()
 	timed, err := c.watchWorkloads()
 	if err != nil || len(timed) != 2 || timed[0].Name != "GET" || timed[1].Name != "SET" || c.Workloads[0] != "all" {
-		t.Fatalf("%+v %v", timed, err)
+		t.Fatalf("timed workloads are %+v, %v; want GET and SET, with the configuration unchanged", timed, err)
 	}
 }
 

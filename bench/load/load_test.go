@@ -119,7 +119,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 		t.Errorf("memory %+v", r.Memory)
 	}
 	if !slices.Equal(r.Target.PIDs, []int{server.PID}) || r.Target.Version == "" || len(r.Peers) != 1 {
-		t.Fatalf("%+v %+v", r.Target, r.Peers)
+		t.Fatalf("target is %+v and peers are %+v; want the server's PID, a version and one peer", r.Target, r.Peers)
 	}
 	if want := fmt.Sprintf("%d of %[1]d: EVAL P=16", len(r.Rows)); !strings.Contains(stderr, want) {
 		t.Errorf("progress output does not contain %q:\n%s", want, stderr)
@@ -208,7 +208,7 @@ func TestNonEmptyServerRequiresFlush(t *testing.T) {
 	}
 	err = Run(context.Background(), c, &bytes.Buffer{}, &bytes.Buffer{})
 	if err == nil || !strings.Contains(err.Error(), "pass --flush") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"pass --flush\"", err)
 	}
 	if after, err := server.Keys(); err != nil || after != before {
 		t.Fatalf("key count changed from %d to %d (error: %v)", before, after, err)
@@ -278,7 +278,7 @@ func TestBadRepliesFailTheRun(t *testing.T) {
 			var stdout bytes.Buffer
 			err := Run(context.Background(), cfg, &stdout, &bytes.Buffer{})
 			if err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Fatalf("%v", err)
+				t.Fatalf("got error %v, want one that contains %q", err, c.want)
 			}
 			if left, _ := os.ReadDir(filepath.Dir(cfg.Out)); stdout.Len() > 0 || len(left) > 0 {
 				t.Fatalf("a failed run left files %v and printed %q", left, stdout.String())
@@ -301,7 +301,7 @@ func TestInterruptedRunReportsFinishedRows(t *testing.T) {
 	c.Out = filepath.Join(t.TempDir(), "r.json")
 	var stdout bytes.Buffer
 	if err := Run(ctx, c, &stdout, &bytes.Buffer{}); !errors.Is(err, context.Canceled) {
-		t.Fatalf("%v", err)
+		t.Fatalf("Run returned %v, want context.Canceled", err)
 	}
 	r := readReport(t, c.Out)
 	if !r.Interrupted || len(r.Rows) != 1 || r.Rows[0].Workload != "SET" ||
@@ -422,7 +422,7 @@ func TestProgressOnATerminalRefreshesOneLine(t *testing.T) {
 	p.clear()
 	if s := b.String(); strings.Contains(s, "\n") || strings.Count(s, lineStart) != 3 ||
 		!strings.HasSuffix(s, lineStart) {
-		t.Fatalf("%q", s)
+		t.Fatalf("progress output is %q, want one line that is redrawn and finally cleared", s)
 	}
 }
 
@@ -435,7 +435,7 @@ func TestCustomCommandsAreMeasured(t *testing.T) {
 	r := readReport(t, c.Out)
 	if len(r.Rows) != 2*len(c.Pipelines) || r.Rows[0].Workload != "DBSIZE" ||
 		r.Rows[2].Workload != "GETRANGE key:__rand_int__ 0 1" {
-		t.Errorf("%+v", r.Rows)
+		t.Errorf("rows are %+v, want one for each custom command and pipeline depth", r.Rows)
 	}
 	c.Commands = []string{`GET "`}
 	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "--command") {

@@ -46,7 +46,7 @@ func TestBackup(t *testing.T) {
 		t.Helper()
 		if out, err := to.cliCommand("restore", path).CombinedOutput(); !strings.Contains(string(out), want) ||
 			(err == nil) != (want[0] == 'I') {
-			t.Fatalf("%s, %v", out, err)
+			t.Fatalf("restore printed %q and returned %v; want output that contains %q", out, err, want)
 		}
 	}
 	empty, older := startCluster(t, 1).nodes[0], filepath.Join(dir, all[0].File)

@@ -183,8 +183,8 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 func (wl *durabilityWorkload) report() {
 	acked, unknown := 0, 0
 	for _, w := range wl.writers {
-		acked, unknown = acked+w.ackedIncrs+len(w.ackedAppends), unknown+w.unknownIncrs+len(w.appended)-
-			len(w.ackedAppends)
+		acked += w.ackedIncrs + len(w.ackedAppends)
+		unknown += w.unknownIncrs + len(w.appended) - len(w.ackedAppends)
 	}
 	wl.t.Logf("%d increments and pushes were acknowledged; %d had an unknown outcome", acked, unknown)
 }

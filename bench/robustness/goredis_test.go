@@ -135,7 +135,7 @@ func goRedisTx(t *testing.T, c *redis.Client) {
 		return nil
 	})
 	if err != nil || sum.Val() != 42 {
-		t.Errorf("%d %v", sum.Val(), err)
+		t.Errorf("got %d, %v; want 42", sum.Val(), err)
 	}
 }
 
@@ -228,7 +228,7 @@ func goRedisPubSub(t *testing.T, c *redis.Client) {
 		}
 	}
 	if m, err := sub.ReceiveMessage(ctx); err != nil || m.Channel != "sport" {
-		t.Errorf("%v %v", m, err)
+		t.Errorf("received %v, %v; want a message on channel sport", m, err)
 	}
 }
 

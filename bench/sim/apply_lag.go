@@ -52,8 +52,8 @@ type applyItem struct {
 // slowDown makes the node slow to apply frames for a random period.
 func (n *node) slowDown() {
 	w := n.w
-	n.slowUntil, n.applyDelay, n.stuck = w.now+
-		w.between(50, maxCut), w.between(2, maxApplyDelay), w.rng.IntN(stuckOneIn) == 0
+	n.slowUntil = w.now + w.between(50, maxCut)
+	n.applyDelay, n.stuck = w.between(2, maxApplyDelay), w.rng.IntN(stuckOneIn) == 0
 	w.trace("node %d is slow: %+v", n.number, n.replicaFaults)
 }
 

@@ -181,8 +181,8 @@ func (w *World) checkLimits() {
 			connHeld := 0
 			for _, f := range conn.frames {
 				if f.reads < conn.reads {
-					connHeld, uncommitted = connHeld+f.size, uncommitted+f.wrote.to-
-						min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
+					connHeld += f.size
+					uncommitted += f.wrote.to - min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
 				}
 			}
 			if held += int64(connHeld); connHeld >= tightLimits.Output {

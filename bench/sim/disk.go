@@ -236,7 +236,7 @@ func (s *storage) drop(index int) {
 	if retained, ok := s.recovered[index]; ok {
 		delete(s.recovered, index)
 		retained.KS.Close()
-		s.p.shard(index).engine.Changelog().Close()
+		s.p.shard(index).engine.Changelog().LogClosed()
 		s.recoveredTxns.ShardDone(index)
 	}
 }

@@ -285,7 +285,7 @@ func (w *World) checkSurvivors() {
 			}
 			holdsShard := func(id topology.IncarnationID) bool {
 				r := survivor.replicas[w.control.processes[id]]
-				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
+				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.StoredShard(i)))
 			}
 			if !holdsShard(topo.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(topo.PreviousIncarnations,
 				func(prev topology.PreviousIncarnation) bool {

@@ -147,7 +147,7 @@ func (w *World) checkWatchLeaks() {
 	for _, n := range w.nodes[1:] {
 		for _, s := range n.p.shards {
 			if s != nil {
-				watched += s.engine.Watched()
+				watched += s.engine.WatchedKeyCount()
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func newReplicaSender(p *process, ref topology.Replica, to *process) *replicaSen
 	})
 	rs.begin = rs.log.From()
 	for _, id := range p.sagas.Outcomes() {
-		p.log.RewriteCommit(id)
+		p.log.LogCommitAgain(id)
 	}
 	rs.acknowledged = func(position uint64) {
 		if rs.gatesOutput {

@@ -114,7 +114,7 @@ func (s *Setup) engine(i int, changes *changelog.Shard) *engine.Engine {
 	first, count := topology.SlotRange(i, s.shards)
 	return engine.New(engine.Options{
 		FirstSlot: first, Slots: count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config,
-		Recorder: shadow.New(shard.Makers(), func(diff string) { panic(diff) }), Changes: changes, Closed: true,
+		Recorder: shadow.New(shard.Makers(), func(diff string) { panic(diff) }), Changelog: changes, Closed: true,
 	})
 }
 

@@ -165,7 +165,7 @@ func (s *simShard) do(f func()) {
 
 // settle flushes the engine and schedules a log write. It must be called after any work on the shard.
 func (s *simShard) settle() {
-	s.engine.Flush()
+	s.engine.FlushEffects()
 	s.p.scheduleWrite()
 }
 

@@ -55,10 +55,10 @@ func TestScreenExpandsHints(t *testing.T) {
 	defer f.Close()
 	text := "see `troupe cluster status`\n"
 	if n, err := NewScreen(f).Write([]byte(text)); n != len(text) || err != nil {
-		t.Errorf("%d %v", n, err)
+		t.Errorf("Write returned %d, %v; want %d, nil", n, err, len(text))
 	}
 	if got, _ := os.ReadFile(f.Name()); string(got) != ExpandHints(text) {
-		t.Errorf("%q", got)
+		t.Errorf("the screen wrote %q, want %q", got, ExpandHints(text))
 	}
 }
 
@@ -85,7 +85,7 @@ func TestNoColorWithoutTerminal(t *testing.T) {
 		t.Error("a buffer is treated as a terminal")
 	}
 	if got := (Style{enabled: true}).Bold("x"); got != "\x1b[1mx\x1b[0m" {
-		t.Errorf("%q", got)
+		t.Errorf("Bold returned %q, want the text between bold and reset codes", got)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestHumanReadableLog(t *testing.T) {
 	want := regexp.MustCompile(`^\d\d:\d\d:\d\d WARN node down node=n1 shards=5 error="no answer"\n` +
 		`\d\d:\d\d:\d\d INFO node up \n$`)
 	if !want.MatchString(out.String()) {
-		t.Errorf("%q", out.String())
+		t.Errorf("the log is %q, want a match for %q", out.String(), want)
 	}
 }
 

@@ -259,7 +259,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		}
 		for n, h := range node.Coordinator.Env.Shards {
 			done := make(chan string)
-			h.TestingSend(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) })
+			h.TestingSend(func(e *engine.Engine) { done <- e.KS.FirstDifference(copies[n], 1<<20) })
 			if diff := <-done; diff != "" {
 				t.Errorf("node %d, shard %d: %s", i+1, n, diff)
 			}

@@ -57,8 +57,8 @@ type TestHooks struct {
 	// CommitDelay, if not nil, gives the node a log and delays the commit of every change, which simulates a disk or a
 	// replica. With a delay of 0, changes commit immediately.
 	CommitDelay *time.Duration
-	// SliceSize, if not 0, makes every command that handles more than one element leave its event loop and run in
-	// slices of that many elements.
+	// SliceSize, if not 0, moves every command that handles more than one element off its event loop, and makes it
+	// process SliceSize elements per step.
 	SliceSize int
 	// MoveCommitter stands in for the catalog when shard moves end. It is for nodes without a Cluster, whose topology
 	// comes from calls to Node.ApplyTopology.
@@ -167,8 +167,8 @@ type ClusterConfig struct {
 	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
 	// Dir.
 	Isolated bool
-	// JoinOptions are the flags, other than --cluster and --join, to include in the suggested command for adding a
-	// node.
+	// JoinOptions are the flags that a new node needs besides --cluster and --join. They are included in the suggested
+	// join command.
 	JoinOptions []string
 }
 

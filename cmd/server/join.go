@@ -38,6 +38,7 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 	joined := make(chan error, 1)
 	go func() {
 		if cfg.Cluster == nil {
+			// Without a catalog, every shard is in epoch 1.
 			_, err := n.saver.Load(ctx, slices.Repeat([]uint64{1}, cfg.Shards), cfg.Progress)
 			joined <- err
 		} else {

@@ -12,7 +12,8 @@ import (
 // ListenInfo returns where the node accepts client connections.
 func (n *Node) ListenInfo() gateway.ListenInfo { return n.listeners.ListenInfo }
 
-// listen opens the client sockets, and then fills in the other ports that cfg.DerivedPorts lists.
+// listen opens the client sockets. Unless the operating system chose the client port, it then fills in the other ports
+// that cfg.DerivedPorts lists.
 func listen(cfg *Config) (*gateway.Listeners, error) {
 	tlsPort, _ := strconv.Atoi(cfg.Settings["tls-port"]) // config validation rejects invalid ports
 	l, err := gateway.Listen(gateway.ListenConfig{

@@ -165,7 +165,8 @@ func TestClusterMembership(t *testing.T) {
 			}
 		}
 	}
-	if description := nodes[1].Membership(); !strings.HasPrefix(description, t.Name()+", 2 nodes; this node is n2") {
+	if description := nodes[1].DescribeCluster(); !strings.HasPrefix(description,
+		t.Name()+", 2 nodes; this node is n2") {
 		t.Error(description)
 	}
 }

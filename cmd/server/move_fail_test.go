@@ -176,8 +176,8 @@ func TestMoveOfLostShard(t *testing.T) {
 			})
 			s.change(func(topo *topology.Topology) {
 				p := &topo.Assignments[0]
-				p.Primary, p.Epoch, p.LostAt, p.MoveTarget, p.MoveID = successor, p.Epoch+
-					1, time.Now().UnixMilli(), 0, 0
+				p.Primary, p.Epoch = successor, p.Epoch+1
+				p.LostAt, p.MoveTarget, p.MoveID = time.Now().UnixMilli(), 0, 0
 			})
 			s.settle()
 			for i := range 3000 {

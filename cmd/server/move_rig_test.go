@@ -228,7 +228,7 @@ func (s *moveFixture) blockedKeys(index int) (n int) {
 	node := s.nodes[s.assignment(index).Primary-1]
 	done := make(chan struct{})
 	node.Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
-		n = e.Waiting()
+		n = e.BlockedKeyCount()
 		close(done)
 	})
 	<-done

@@ -46,7 +46,7 @@ type Node struct {
 	logLines  *stats.LogBuffer // recent log lines, for the console
 	listeners *gateway.Listeners
 	failure   atomic.Pointer[error] // see Err
-	// membership is the only way in which the components that assemble creates can reach the cluster; see member.
+	// Components that are created before the node joins reach the cluster only through membership; see Node.member.
 	membership control.Membership
 
 	// These components are created by assemble, before the node knows its cluster.

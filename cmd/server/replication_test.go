@@ -171,8 +171,8 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	awaitStableTopology(t, primary) // calls to ApplyTopology must not overlap
 	before := primary.Coordinator.Env.Topology.Load()
 	topo := *before
-	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+
-		1000, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	topo.Epoch += 1000
+	topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	topo.LocalMember().IncarnationID, topo.LocalMember().Incarnation = topo.LastIncarnationID+1, 0
 	for i := range topo.Assignments {
 		topo.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self
@@ -220,7 +220,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 				continue
 			}
 			h.TestingCall(func(e *engine.Engine) {
-				if diff := e.KS.Differences(promoted.Shards[n].KS, math.MaxInt); diff != "" || e.KS.Len(0) == 0 {
+				if diff := e.KS.FirstDifference(promoted.Shards[n].KS, math.MaxInt); diff != "" || e.KS.Len(0) == 0 {
 					t.Errorf("node %d, shard %d: %s", i+1, n, diff)
 				}
 			})

@@ -262,7 +262,7 @@ func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	nodes, _ := joinAll(t, configs)
 	log := nodes[0].Coordinator.Env.Log
 	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These records simulate transactions that ended long ago.
-		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
+		log.LogCommitAgain(changelog.Saga{ID: id, Attempt: 1})
 	}
 	eventually(t, "the record that expires the outcomes", func() bool { return server.HasExpiredOutcomes(nodes[0]) })
 	nodes[0].Stop()

@@ -90,7 +90,8 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	m.recovery = recovery.NewDriver(recovery.DriverOptions{
 		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Env: env,
 		CommandCount: n.CommandCount, Logger: n.log,
-		// Recovery points and replicas depend on each other. No sync is requested before followCatalog.
+		// The recovery driver and the replication manager depend on each other, so m.replication is still nil here.
+		// That is safe because no sync is requested before followCatalog.
 		SyncReplicas: func(ctx context.Context, p *catalog.RecoveryPoint) (bool, error) {
 			return m.replication.Sync(ctx, p)
 		},
@@ -99,7 +100,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	m.replication = replication.New(replication.Options{
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
 		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology, Shards: env.Shards,
-		Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.unreachable,
+		Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
 		CommandCount: n.CommandCount, Outcomes: n.sagas.Outcomes, Logger: n.log,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, n.peers, to)
@@ -135,7 +136,7 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 	noKeepAlive := func() int { return 0 }
 	driver, err := eventloop.New(eventloop.Options{
 		Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: n.driver,
-		// With appendfsync always, sessions block on fsync.
+		// With appendfsync always, the replication links block on fsync.
 		NonBlocking: func() bool { return !n.storage.Durable() || n.storage.Policy() != persist.Always },
 	}, h, noKeepAlive)
 	if err != nil { // For example, the process is out of file descriptors.
@@ -146,7 +147,7 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 }
 
 // unreachable reports whether this node has no open connection to any other member.
-func (n *Node) unreachable() bool {
+func (n *Node) partitioned() bool {
 	topo := n.Coordinator.Env.Topology.Load()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
 		return m.Number != topo.Self && n.peers.Reachable(m.Number)
@@ -187,6 +188,8 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	if m != nil {
 		replicas = m.promoter
 		prev, cur := before.LocalMember(), topo.LocalMember()
+		// If this incarnation is no longer a member, close its replication links before its shards close. Otherwise a
+		// replica that is about to be promoted would receive the log records that drop them.
 		if topo.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
 			m.replication.CloseLinks()
 		}
@@ -209,8 +212,8 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	}
 }
 
-// Membership returns a one-line description of the node's cluster, or "" if the node is standalone.
-func (n *Node) Membership() string {
+// DescribeCluster returns a one-line description of the node's cluster, or "" if the node is standalone.
+func (n *Node) DescribeCluster() string {
 	m := n.member()
 	if m == nil || m.isolated {
 		return ""

@@ -84,7 +84,8 @@ func (b *backupRun) run() error {
 	}
 }
 
-// backUpOnce takes one backup, and prunes old backups if --keep is set.
+// backUpOnce takes one backup, and prunes old backups if --keep is set. It gets the RDB file as redis-cli --rdb does,
+// by sending SYNC with the rdb-only option.
 func (b *backupRun) backUpOnce() error {
 	defer b.node.close()
 	defer b.clearProgress()
@@ -143,7 +144,7 @@ func (b *backupRun) prune() error {
 	return err
 }
 
-// totalKeys returns the number of keys that the nodes have reported, or control.Unknown.
+// totalKeys returns the number of keys that the nodes have reported, or control.Unknown if any node's count is unknown.
 func totalKeys(st *control.ClusterStatus) (keys int64) {
 	for i := range st.Nodes {
 		if st.Nodes[i].Keys == control.Unknown {
@@ -185,6 +186,8 @@ func restoreCommand() *cobra.Command {
 	return cmd
 }
 
+// restore loads a backup into the cluster, which must be empty. path is either the file of a backup, or a backup
+// directory, in which case the newest backup is used.
 func restore(run *importRun, path string) error {
 	if err := requireLocalPath(path); err != nil {
 		return err

@@ -121,8 +121,8 @@ type authority struct {
 	secret         []byte
 }
 
-// openAuthority loads the authority from the output directory out. If create is set, it generates and saves a new
-// authority instead.
+// openAuthority loads the authority from the output directory. If create is set, it generates and saves a new authority
+// instead, unless the directory already holds certificates from an earlier one.
 func openAuthority(out string, create bool) (a authority, err error) {
 	dir := filepath.Join(out, authorityDir)
 	files := map[string]*[]byte{
@@ -152,8 +152,8 @@ func openAuthority(out string, create bool) (a authority, err error) {
 	return a, err
 }
 
-// issue creates a certificate for names. It writes the certificate, its key and the given files to the subdirectory
-// names[0] of out.
+// issue creates a certificate that is valid for all of the names. It writes the certificate, its key and the given
+// files to a subdirectory of the output directory, which is named after the first name.
 func issue(out string, signer transport.KeyPair, names []string, files map[string][]byte) error {
 	pair, err := transport.NewCertificate(signer, names...)
 	files[certFile], files[keyFile] = pair.Cert, pair.Key

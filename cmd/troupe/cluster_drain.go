@@ -48,7 +48,8 @@ func drainCommand(node *nodeClient) *cobra.Command {
 	}
 }
 
-// drain drains the nodes with the given IDs, and waits until they are empty. st is the status before the drain.
+// drain drains the nodes with the given IDs, and waits until they are empty. st is the status before the drain. If ctx
+// is cancelled, drain stops waiting and returns nil, and the nodes continue to drain.
 func drain(ctx context.Context, node *nodeClient, st *control.ClusterStatus, ids []string, out io.Writer) error {
 	usage, statsErr := fetchStats(node, time.Now()) // The sizes are read first, because moves distort them.
 	// Start all drains before waiting, so that no shard moves to a node that is also leaving.
@@ -139,8 +140,9 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 	}
 }
 
-// awaitingReplicas returns the names of the nodes whose shards, without the drained node, have fewer in-sync replicas
-// than the remaining nodes can provide. It includes a failed node whose data may survive only on the drained node.
+// awaitingReplicas returns the names of the primaries that still need the drained node. A primary needs it if the
+// remaining nodes could provide more in-sync replicas than they do now, or if the primary is down and its data may
+// survive only on the drained node.
 func awaitingReplicas(st *control.ClusterStatus, drained *control.NodeStatus) (names []string) {
 	remaining := remainingNodes(st, drained.ID)
 	wanted := min(st.ReplicationFactor, len(remaining)) - 1

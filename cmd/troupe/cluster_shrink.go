@@ -38,7 +38,7 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 			if err := drain(c.Context(), node, st, ids, c.OutOrStdout()); err != nil {
 				return err
 			}
-			return c.Context().Err()
+			return c.Context().Err() // drain returns nil if it is interrupted, but the nodes may not be empty yet.
 		},
 	}
 }

@@ -51,8 +51,8 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	return t.Flush()
 }
 
-// updateKeyCounts replaces the key counts in st, which date from each node's last heartbeat, with the fresher ones from
-// the nodes that have reported.
+// updateKeyCounts replaces the key counts in st, which date from each node's last heartbeat, with the fresher ones in
+// the reports. A node's total is replaced only if its report covers all of its shards.
 func updateKeyCounts(st *control.ClusterStatus, reports []stats.Node) {
 	for i := range reports {
 		n := st.Node(topology.MemberNumber(reports[i].Number))
@@ -127,8 +127,8 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 	}
 }
 
-// replicaList names a node's in-sync replicas and the replicas that are still syncing. A node without shards has
-// nothing to replicate, so its list is empty.
+// replicaList names a node's in-sync replicas, the replicas that are still syncing and, if the node is down, its
+// on-disk replica. A node without shards has nothing to replicate, so its list is empty.
 func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.NodeStatus) string {
 	if n.Shards == 0 {
 		return ""
@@ -178,7 +178,7 @@ func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	}
 }
 
-// sortedNodes returns the nodes sorted by name, with node-2 before node-10.
+// sortedNodes returns the nodes sorted by name, with shorter names first, so that node-2 precedes node-10.
 func sortedNodes(nodes []control.NodeStatus) (sorted []*control.NodeStatus) {
 	for i := range nodes {
 		sorted = append(sorted, &nodes[i])
@@ -356,6 +356,7 @@ func formatCount(n int64) string {
 	return health.FormatCount(n)
 }
 
+// formatAgo says how long ago a time in Unix milliseconds was. A time of 0 becomes a dash.
 func formatAgo(at int64, now time.Time) string {
 	if at == 0 {
 		return "-"

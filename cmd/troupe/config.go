@@ -118,7 +118,7 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 		return errors.New("missing value")
 	case len(d.Args) > 1 && !isList && !slices.Contains(multiArgDirectives, f.Name):
 		return errors.New("expected one value; quote a value that contains spaces, and put comments on their own line")
-	case f.Changed && !setInConfigFile(f):
+	case f.Changed && !setInConfigFile(f): // The command line and the environment override the file.
 		return nil
 	case f.Value.Type() == "stringSlice":
 		value = strings.Join(d.Args, ",")
@@ -155,7 +155,7 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 		switch {
 		case f.Changed && setInConfigFile(f) == setInConfigFile(file):
 			return fmt.Errorf("--%s and --%s cannot be combined", f.Name, file.Name)
-		case f.Changed && setInConfigFile(file):
+		case f.Changed && setInConfigFile(file): // --NAME overrides NAME-file in the configuration file.
 			continue
 		}
 		text, err := os.ReadFile(file.Value.String())
@@ -171,7 +171,8 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 	return nil
 }
 
-// ignoredSettings returns a message for each setting that was specified but has no effect.
+// ignoredSettings returns a message for each setting that was specified but has no effect. It also deletes the fixed
+// settings from cfg, so that the node uses their defaults.
 func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) {
 	for _, s := range config.All() {
 		if f := flags.Lookup(s.Name); f.Changed && s.NoEffectReason != "" {

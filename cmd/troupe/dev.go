@@ -20,8 +20,9 @@ import (
 // maxDevNodes limits the number of nodes that `troupe dev` starts.
 const maxDevNodes = 32
 
-// devFlags lists the node flags that `troupe dev` sets individually for each node.
-var devFlags = []string{
+// perNodeFlags lists the node flags that `troupe dev` sets individually for each node. newDevCluster lists their values
+// in the same order.
+var perNodeFlags = []string{
 	"port", "gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name", "cluster-mode-port",
 }
 
@@ -69,7 +70,7 @@ func devCommand() *cobra.Command {
 	setSection(f, "Clients", "port", "cluster-mode-port")
 	setSection(f, "Cluster", "nodes", "dir")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
-		if f.Lookup(flag.Name) == nil && !isDevFlag(flag.Name) && !blocksDevAccess(flag) {
+		if f.Lookup(flag.Name) == nil && !isPerNodeFlag(flag.Name) && !blocksDevAccess(flag) {
 			f.AddFlag(flag)
 		}
 	})
@@ -88,8 +89,8 @@ func blocksDevAccess(f *pflag.Flag) bool {
 	return slices.Contains([]string{"user", "aclfile", "tls-dir", "tls-port", "unixsocket"}, f.Name)
 }
 
-func isDevFlag(name string) bool {
-	for _, f := range devFlags {
+func isPerNodeFlag(name string) bool {
+	for _, f := range perNodeFlags {
 		if f == name {
 			return true
 		}
@@ -127,7 +128,7 @@ func newDevCluster(
 	var sharedArgs, secretEnv []string // flags and environment variables for every node
 	nodeFlags.VisitAll(func(f *pflag.Flag) {
 		switch {
-		case !f.Changed || isDevFlag(f.Name):
+		case !f.Changed || isPerNodeFlag(f.Name):
 		case isSecretFlag(f.Name): // arguments are visible to all users of the machine
 			secretEnv = append(secretEnv, envName(f.Name)+"="+f.Value.String())
 		default:
@@ -150,8 +151,8 @@ func newDevCluster(
 			strings.Join(join, ","), strconv.Itoa(nodes),
 			filepath.Join(dir, name), name, strconv.Itoa(clusterModePortOf(i)),
 		} {
-			if nodeFlags.Lookup(devFlags[j]) != nil {
-				args = append(args, "--"+devFlags[j]+"="+value)
+			if nodeFlags.Lookup(perNodeFlags[j]) != nil {
+				args = append(args, "--"+perNodeFlags[j]+"="+value)
 			}
 		}
 		cmd := exec.Command(program, append(args, sharedArgs...)...)

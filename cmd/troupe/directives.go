@@ -95,7 +95,7 @@ var foreignDirectives = []struct {
 	}},
 }
 
-// foreignValues maps, for each directive, the values that only newer servers accept to Troupe's closest equivalent.
+// foreignValues lists, by directive, the values that only newer servers accept, each with Troupe's closest equivalent.
 var foreignValues = map[string]map[string]string{
 	"log-level":          {"nothing": "warning"},
 	"log-format":         {"legacy": "text", "logfmt": "text"},
@@ -109,7 +109,8 @@ var foreignValues = map[string]map[string]string{
 // foreignEventClasses holds the notify-keyspace-events letters that were added after Redis 7.0.
 const foreignEventClasses = "ocaSTIV"
 
-// closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value.
+// closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value. For
+// notify-keyspace-events, it removes the foreign event classes.
 func closestArgs(name string, args []string) []string {
 	closest := make([]string, len(args))
 	for i, arg := range args {

@@ -148,8 +148,9 @@ func envName(flag string) string {
 // fromEnvAnnotation marks a flag whose value came from the environment.
 const fromEnvAnnotation = "troupe_from_env"
 
-// servicePort matches the value that Kubernetes and Docker put in X_PORT for a service named X. A service named troupe
-// or troupe-gossip therefore sets TROUPE_PORT or TROUPE_GOSSIP_PORT, and such a value must not be applied to the flag.
+// servicePort matches the value, such as tcp://10.0.0.1:6379, that Kubernetes and Docker put in the variable X_PORT for
+// a service named X. A service named troupe or troupe-gossip therefore sets TROUPE_PORT or TROUPE_GOSSIP_PORT, and such
+// a value must not be applied to the flag.
 var servicePort = regexp.MustCompile(`^(tcp|udp|sctp)://.+:\d+$`)
 
 // fromEnvironment sets each unset flag from its TROUPE_ variable. An empty variable counts as unset, because

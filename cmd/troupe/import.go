@@ -120,8 +120,8 @@ func (r *importRun) clearProgress() {
 	}
 }
 
-// await polls the import status and shows describe's result as the progress line. It returns when describe returns ""
-// or the import fails or stops.
+// await polls the import status, and shows the text that describe returns as the progress line. It returns once that
+// text is empty. It returns an error if the import fails or is stopped, or if the user interrupts the wait.
 func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Status, error) {
 	defer r.clearProgress()
 	for {
@@ -160,6 +160,9 @@ func (r *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) er
 	return nil
 }
 
+// fromServer starts an import from the server with the given URL, and waits until the cluster has copied its keys and
+// is following it. It calls confirm before it changes anything. If the import fails with the cluster's data unchanged,
+// fromServer stops it, so that the cluster accepts writes again.
 func (r *importRun) fromServer(source string, confirm func() error) error {
 	st, err := r.call("INSPECT", source)
 	if err != nil {

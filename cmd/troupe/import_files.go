@@ -79,6 +79,8 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 			_, stopErr := r.call("STOP")
 			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stopErr)
 		}
+		// At the end of the input, the chunk is empty. That marks the end of the upload, and repeating it polls the
+		// node until the files are loaded.
 		if st, err = r.call("DATA", string(chunk[:n])); err != nil || st.Phase == upstream.Done {
 			return st, err
 		}

@@ -231,7 +231,8 @@ func listenAddresses(l gateway.ListenInfo) (addrs []string) {
 const forceShutdownDelay = time.Second
 
 // waitForShutdown returns when the node is ready to stop. After a signal or a SHUTDOWN command, the node first hands
-// off its shards. A second Ctrl-C cuts the handoff short; other signals do not.
+// off its shards. A second Ctrl-C cuts the handoff short; other signals do not. There is no handoff when `troupe dev`
+// exits, because all of its nodes stop together.
 func waitForShutdown(ctx context.Context, node *server.Node) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, shutdownSignals()...)
@@ -290,7 +291,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 	if l.Port != 0 {
 		fmt.Fprintf(w, "  Bench:    %s\n", bold(withProgramName(target.Troupe("bench --peer"))))
 	}
-	if membership := node.Membership(); membership != "" {
+	if membership := node.DescribeCluster(); membership != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", membership)
 		fmt.Fprintf(w, "            %s\n", bold(withProgramName(target.Troupe("cluster status"))))
 		if warning := node.QuorumWarning(); warning != "" {

@@ -55,8 +55,9 @@ var (
 	userRules = regexp.MustCompile(`(?s)^\s*\S+\s(.*)`)
 )
 
-// secretSpan returns the byte range of the secret in arg, or an empty range if there is none. previous is the preceding
-// argument, which is needed to recognize the form `--flag value`.
+// secretSpan returns the byte range of the secret in arg, or an empty range if there is none. A secret is the value of
+// a secret flag, the ACL rules in --user, or the credentials in a URL. The previous argument is needed to recognize the
+// form `--flag value`.
 func secretSpan(previous, arg string) (start, end int) {
 	flag, isValue := strings.CutPrefix(previous, "--")
 	if !isValue || !isSecretFlag(flag) && flag != "user" {

@@ -21,7 +21,7 @@ import (
 func completeSuggestions(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(c *cobra.Command, args []string) error {
-			if c.Flags().Lookup("socket") == nil {
+			if c.Flags().Lookup("socket") == nil { // The command lacks the flags of nodeClient.addFlags.
 				return run(c, args)
 			}
 			target := targetOf(c.Flags())

@@ -15,7 +15,7 @@ func notifySystemd(state string) {
 	}
 }
 
-// withSystemdStatus wraps print so that each message also appears in `systemctl status`.
+// withSystemdStatus wraps a function that prints messages, so that each message also appears in `systemctl status`.
 func withSystemdStatus(print func(string)) func(string) {
 	var last atomic.Value // a waiting node repeats its message ten times per second
 	return func(message string) {

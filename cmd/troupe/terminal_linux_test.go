@@ -17,7 +17,7 @@ func TestWrapForTerminal(t *testing.T) {
 	tty, written := terminaltest.Open(t, columns)
 	wrapped := wrapForTerminal(text, terminal.NewScreen(tty))
 	if written() != "" || strings.Join(strings.Fields(wrapped), " ") != strings.TrimSpace(text) {
-		t.Errorf("%q", wrapped)
+		t.Errorf("wrapped text = %q, want the words of %q and no output on the terminal", wrapped, text)
 	}
 	for line := range strings.Lines(wrapped) {
 		if len(line) > columns+1 {

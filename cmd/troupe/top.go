@@ -76,7 +76,7 @@ func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.Node) {
 	var total stats.Sample
 	line := func(name string, sample *stats.Sample, processors int) {
 		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n",
-			name, sample.Values[stats.Commands], sample.Latency.Percentile(0.99).Round(time.Microsecond),
+			name, sample.Values[stats.Commands], sample.Latency.Quantile(0.99).Round(time.Microsecond),
 			formatBytes(float64(sample.Values[stats.Memory])), 100*sample.Values[stats.CPU]/float32(max(processors, 1)),
 			sample.Values[stats.Clients])
 	}

@@ -163,7 +163,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortMoves(s, v)...)
 	actions = append(actions, c.beginMoves(s, v)...)
-	return slices.DeleteFunc(actions, func(a Action) bool { return c.recentlyIssued(a, v.Now) })
+	return slices.DeleteFunc(actions, func(a Action) bool { return c.suppressRepeat(a, v.Now) })
 }
 
 // Rebalance lets the next call to Decide start balancing moves without the usual delays.
@@ -208,8 +208,9 @@ func trackSince(since map[uint64]int64, active map[uint64]bool, now int64) {
 	}
 }
 
-// recentlyIssued reports whether the same action was returned within reproposeInterval, and records it if not.
-func (c *Controller) recentlyIssued(a Action, now int64) bool {
+// suppressRepeat reports whether to leave out an action because it was already returned within reproposeInterval.
+// Otherwise it records that the action is being returned now.
+func (c *Controller) suppressRepeat(a Action, now int64) bool {
 	if _, ok := c.issuedAt[a.String()]; ok {
 		return true
 	}

@@ -426,8 +426,10 @@ func TestClusterConverges(t *testing.T) {
 			}
 			w.tick()
 		}
-		actions, fromDisk, failedOver, switchedOver = actions+w.actions, fromDisk+w.fromDisk, failedOver+
-			w.failedOver, switchedOver+w.switchedOver
+		actions += w.actions
+		fromDisk += w.fromDisk
+		failedOver += w.failedOver
+		switchedOver += w.switchedOver
 		w.actions = 0
 		for w.now < 230_000 {
 			w.tick()

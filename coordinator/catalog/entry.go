@@ -40,7 +40,8 @@ func NewLead(term uint64) *Entry {
 }
 
 // NewJoin returns an entry that adds m to the cluster, or readmits it. The catalog assigns the member's number and
-// state. settings holds the name-value pairs that m requires, and the entry is refused if the cluster's values differ.
+// state. keys holds the last key counts of m's previous incarnation, which are used to report any data loss. settings
+// holds the name-value pairs that m requires, and the entry is refused if the cluster's values differ.
 func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Join{Join: &troupev1.CatalogJoin{
 		Member: m.encodeSelf(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
@@ -91,7 +92,8 @@ func NewLeft(id string) *Entry {
 }
 
 // NewRemove returns an entry that removes a down member. It also chooses new primaries for the member's shards, which
-// restart empty. If the entry would be refused, NewRemove returns that Refusal instead.
+// restart empty unless the leader first fails them over to a replica (see Prerequisite). If the entry would be refused,
+// NewRemove returns that Refusal instead.
 func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) {
 	m := s.ByID(id)
 	switch {

@@ -14,8 +14,8 @@ import (
 // replica, remains their preferred primary, and gets them back when its next incarnation joins. The cluster does not
 // replace the member in the meantime.
 
-// NewGracefulRestart returns an entry that announces that m is about to stop and will return soon. With cancel set, the
-// entry ends the restart instead, because m is staying up after all or the cluster has stopped waiting for it.
+// NewGracefulRestart returns an entry that announces that m is about to stop and will return soon. If cancel is true,
+// the entry ends the restart instead, because m is staying up after all or the cluster has stopped waiting for it.
 func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 	return &Entry{
 		Change: &troupev1.CatalogEntry_GracefulRestart{GracefulRestart: &troupev1.CatalogGracefulRestart{
@@ -24,7 +24,7 @@ func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 	}
 }
 
-// NewSwitchover returns an entry that transfers shards from m to the replica to. m must have stopped serving the
+// NewSwitchover returns an entry that transfers shards from m to the given replica. m must have stopped serving the
 // shards, and the replica must hold all of them. temporary means that m is restarting and becomes their preferred
 // primary. The entry has no effect if a shard's epoch or m's in-sync set has changed, so NewReplicaDrop invalidates it.
 func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
@@ -41,7 +41,7 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 		return refuse(UnknownMember)
 	case m.Incarnation != e.GetIncarnation().GetIncarnation(): // Both are 0 if the member was failed over.
 		return refuse(StaleIncarnation)
-	case m.Restarting != e.GetExpired():
+	case m.Restarting != e.GetExpired(): // Expired asks to end the restart, so Restarting is already as requested.
 		return unchanged()
 	}
 	if m.Restarting = !e.GetExpired(); !m.Restarting && m.State == topology.Down {
@@ -52,8 +52,8 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 }
 
 // mayHaveStopped reports whether m's process may already have exited, because m is restarting and has no shards left. A
-// restarting member keeps running while it has a shard. It is therefore safe to promote: it learns of the promotion in
-// time to hand off the new shards too.
+// restarting member that still has a shard keeps running, so promoting it is safe: it learns of the promotion in time
+// to hand off the new shards too.
 func (s *State) mayHaveStopped(m *Member) bool {
 	return m.Restarting && s.ShardCount(m.Number) == 0
 }

@@ -279,8 +279,8 @@ func (w *leaseWorld) step() {
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
 	next := *old
-	next.incarnation, next.lease, next.leases, next.unresponsive, next.applied = old.incarnation+
-		1, Lease{}, LeaseManager{}, false, 0
+	next.incarnation = old.incarnation + 1
+	next.lease, next.leases, next.unresponsive, next.applied = Lease{}, LeaseManager{}, false, 0
 	w.nodes[i] = &next
 	join := NewJoin(testMember(next.member[:1], next.incarnation, uint64(next.member[0])), nil, w.now)
 	if old.ended = w.rng.IntN(2) == 0; old.ended {

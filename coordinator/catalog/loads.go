@@ -64,7 +64,8 @@ func (l *Loads) opsPerSec(shard int) int64 {
 	return l.shards[shard].OpsPerSec
 }
 
-// fits reports whether a shard would fit within a member's maxmemory, based on the known loads.
+// fits reports whether a shard would fit within a member's maxmemory, based on the known loads. The shards that are
+// moving to the member count too.
 func (l *Loads) fits(s *State, shard int, target *Member) bool {
 	text, _ := s.Setting("maxmemory")
 	limit, err := strconv.ParseInt(text, 10, 64)

@@ -108,7 +108,8 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 
 // rejoin readmits the existing member m, which now describes itself as next. If next is a new incarnation, the member's
 // moves are cancelled, and its shards restart empty unless their data is on its disk. The previous incarnation must be
-// down or known to have ended, because otherwise both incarnations could serve.
+// down or known to have ended, because otherwise both incarnations could serve. If a replica should be promoted in its
+// place, the join is refused until that failover has happened (see Prerequisite).
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	next.Number, next.pastIncarnations, next.inSyncVersion = m.Number, m.pastIncarnations, m.inSyncVersion
 	if next.Incarnation == m.Incarnation {
@@ -127,7 +128,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		return refuse(StaleIncarnation) // This is a delayed duplicate from an incarnation that has ended.
 	}
 	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 {
-		return refuse(DataAbandoned)
+		return refuse(DataAbandoned) // The member was failed over, so the shards on its disk are outdated.
 	}
 	if s.hasUnclaimedShards(m, e) {
 		return refuse(UnclaimedShards)
@@ -136,6 +137,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if candidate == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
+	// Ended names an incarnation that the proposer knows can no longer be serving.
 	if m.State != topology.Down && e.GetEnded() != m.Incarnation {
 		return refuse(PreviousMayServe)
 	}
@@ -192,8 +194,8 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[i
 }
 
 // discardMemoryState records that member n has lost its in-memory data. Its shards get new epochs and restart empty,
-// except for those that the join entry e reports on disk. Moves to and from the member are cancelled. e is nil if the
-// member is not returning.
+// except for those that the join entry e reports on disk, and those whose interrupted promotion the member can
+// complete. Moves to and from the member are cancelled. e is nil if the member is not returning.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}

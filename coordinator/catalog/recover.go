@@ -3,8 +3,9 @@ package catalog
 import "github.com/troupedb/troupe/actors/topology"
 
 // Recover turns s into the state of a new cluster with the given ID, after a permanent loss of quorum. It keeps only
-// the members that satisfy present. The missing members' shards fail over to surviving replicas where possible, and
-// restart empty otherwise. Recover bypasses the log, so the other surviving members receive the result as a snapshot.
+// the members for which the function present returns true. The missing members' shards fail over to surviving replicas
+// where possible, and restart empty otherwise. Recover bypasses the log, so the other surviving members receive the
+// result as a snapshot.
 func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at int64) error {
 	if s.clusterID == "" || !isID(id) {
 		return Malformed
@@ -35,8 +36,8 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 			return nil, Malformed
 		}
 		sh := &next.shards[storedShard.Shard]
-		sh.SinceEpoch, sh.Epoch, sh.SourceMoveID = max(storedShard.Epoch, 1), max(storedShard.Epoch, 1)+
-			1, storedShard.MoveID
+		sh.SinceEpoch = max(storedShard.Epoch, 1)
+		sh.Epoch, sh.SourceMoveID = sh.SinceEpoch+1, storedShard.MoveID
 		next.applied = max(next.applied, storedShard.MoveID)
 	}
 	next.recordLoss(topology.Loss{

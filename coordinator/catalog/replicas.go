@@ -161,7 +161,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		keptStale := primary.Stale
 		primary.dropReplicaOn(replica.Number)
 		switch {
-		case !e.GetRetained():
+		case !e.GetRetained(): // The replica does not keep its data, so it is not listed as stale.
 		case wasInSync:
 			primary.addStale(topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica unchanged.
@@ -265,14 +265,16 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 		s.transferPrevious(failed, promoted.Number)
 	}
 	s.retireIncarnation(failed)
+	// Until it rejoins, the member gets an ID that no process uses, so that its old ID counts as ended (see
+	// Topology.IncarnationEnded).
 	failed.IncarnationID, failed.Incarnation = s.nextIncarnationID(), 0
 	failed.setState(true, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
 // candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with the entry e.
-// It returns nil if no replica is eligible. It also returns nil if the best replica lacks some shards and the joining
-// member has all of those on its disk.
+// It returns nil if no replica is eligible. It also returns nil if the best replica lacks some shards, and the joining
+// member can restore all of the missing shards from its disk.
 func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
 	chosen, complete := s.PromotionCandidate(m, eligible)
 	if chosen == nil || complete {
@@ -293,6 +295,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 // instead truncate the logs after a power failure, or mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
+	// At most one of join and remove is set, so the concatenation is the ID from that entry.
 	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
 	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 ||
 		s.hasUnclaimedShards(m, join) {

@@ -5,12 +5,12 @@ import troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 // UsersSetting is the setting that stores the cluster's ACL users. It has its own size limit, MaxUsersBytes.
 const UsersSetting = "acl-users"
 
-// NewSettingsSwap returns a compare-and-swap entry: if the cluster's settings match before, the entry applies after.
-// Both hold name-value pairs, and an unset setting compares equal to "". If the comparison fails, the entry is refused
-// with StaleEpoch.
-func NewSettingsSwap(before, after []string) *Entry {
+// NewSettingsSwap returns a compare-and-swap entry: it applies newPairs if the cluster's settings match oldPairs. Both
+// hold name-value pairs, and an unset setting compares equal to "". If the comparison fails, the entry is refused with
+// StaleEpoch, unless the settings already have the new values.
+func NewSettingsSwap(oldPairs, newPairs []string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_SettingsSwap{SettingsSwap: &troupev1.CatalogSettingsSwap{
-		Claims: claimsOf("", before), Settings: encodeSettings(after),
+		Claims: claimsOf("", oldPairs), Settings: encodeSettings(newPairs),
 	}}}
 }
 

@@ -69,7 +69,7 @@ func (s *State) missingShards(m, replica *Member) (count int) {
 }
 
 // promotionCost ranks replica as a promotion candidate for m. Costs are compared lexicographically, and lower is
-// better.
+// better. PromotionCandidate describes the criteria.
 func (s *State) promotionCost(m, replica *Member) []int {
 	leaving, unshared, shared, ringDistance := 0, 0, 0, 0
 	if replica.Leaving {
@@ -109,7 +109,8 @@ func (s *State) topologyMembers() []topology.Member {
 }
 
 // lastResortCandidate returns the replica to promote when m is removed from the cluster. It prefers an in-sync replica,
-// then a replica on a restarted member's disk, and finally a stale replica.
+// then a replica on a restarted member's disk, and finally a stale replica. The eligible filter applies only to in-sync
+// replicas.
 func (s *State) lastResortCandidate(m *Member, eligible func(*Member) bool) *Member {
 	chosen := s.candidatePreferringRunning(m, eligible)
 	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != topology.Down {

@@ -18,8 +18,8 @@ func (r *Raft) peer(id uint64) *Peer {
 
 // nextConfChange returns the next single step toward the desired Raft configuration, in this order:
 //
-//  1. Add missing members as learners, even those marked down, because a node needs the catalog to send its first
-//     heartbeat.
+//  1. Add missing members as learners if gossip considers them alive. That includes members that are marked down,
+//     because a node needs the catalog before it can send its first heartbeat.
 //  2. Remove voters that are no longer members, because they can never vote again.
 //  3. Promote a desired voter once it has caught up.
 //  4. Demote a voter that is no longer desired.
@@ -66,7 +66,7 @@ func (c *Controller) demoteUnwanted(s *State, v View, wanted []uint64) Action {
 			if to := c.nextLeader(s, v, wanted); to != 0 {
 				return Transfer{to}
 			}
-		case p.Voter && !c.keepsQuorum(s, v, 0, p.ID):
+		case p.Voter && !c.keepsQuorum(s, v, 0, p.ID): // The quorum still needs this voter.
 		case nonMember && v.Now-c.nonMemberSince[p.ID] >= learnerRemovalDelay:
 			return ConfChange{RemoveNode, p.ID}
 		case p.Voter && !nonMember:
@@ -113,11 +113,12 @@ func isCaughtUp(v View, p *Peer) bool {
 	return p.ID == v.Raft.Self || p.Active && p.Match > 0 && p.Match+maxLearnerLag >= v.Raft.Commit
 }
 
-// keepsQuorum reports whether the reliable voters would still form a quorum after promoting add or demoting remove.
-func (c *Controller) keepsQuorum(s *State, v View, add, remove uint64) bool {
+// keepsQuorum reports whether the reliable voters would still form a quorum after a promotion or a demotion. promoteID
+// and demoteID are Raft IDs, or 0 for none.
+func (c *Controller) keepsQuorum(s *State, v View, promoteID, demoteID uint64) bool {
 	voters, live := 0, 0
 	for _, p := range v.Raft.Peers {
-		if (!p.Voter && p.ID != add) || p.ID == remove {
+		if (!p.Voter && p.ID != promoteID) || p.ID == demoteID {
 			continue
 		}
 		voters++
@@ -133,10 +134,10 @@ type voterCandidate struct {
 	member *Member
 	voter  bool
 	leader bool
-	dead   bool // remains a voter only if there is no replacement
+	dead   bool // down too long, or a restarting sole voter; chosen only if there is no replacement
 }
 
-// voterCandidates returns the members that are voters or are ready to become voters.
+// voterCandidates returns the members that are voters or are ready to become voters, except for those that are leaving.
 func (c *Controller) voterCandidates(s *State, v View) (candidates []voterCandidate) {
 	for i := range s.members {
 		m := &s.members[i]
@@ -165,7 +166,7 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 			staying++
 		}
 	}
-	size := min(MaxVoters, (staying+1)/2*2-1) // the largest odd number that does not exceed members
+	size := min(MaxVoters, (staying+1)/2*2-1) // the largest odd number that does not exceed staying
 	candidates := c.voterCandidates(s, v)
 	for i := range candidates {
 		candidates[i].dead = candidates[i].dead || size == 1 && candidates[i].member.Restarting

@@ -53,10 +53,11 @@ type taskGroup struct {
 // start runs f on a goroutine that Cluster.Stop waits for.
 func (t *taskGroup) start(f func()) { t.wg.Go(f) }
 
-// Start joins or bootstraps a cluster, and returns once the node is a member and holds a lease. If there is no node to
-// join, it waits until ctx is done.
+// Start joins or bootstraps a cluster, and returns once the node is a member and the leader has acknowledged one of its
+// heartbeats. The lease takes effect when Run delivers the topology. While the node can neither join nor bootstrap,
+// Start waits until ctx is done.
 func Start(ctx context.Context, opts Options) (*Cluster, error) {
-	if err := opts.check(); err != nil {
+	if err := opts.checkAndSetDefaults(); err != nil {
 		return nil, err
 	}
 	id, dir, err := openNodeDir(&opts)

@@ -32,10 +32,10 @@ type discovery struct {
 }
 
 // run finds other nodes, and reports whether this node should bootstrap the cluster. If the node is already a member,
-// the search continues after run returns, until the context background is done.
-func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err error) {
+// the search continues after run returns, until searchCtx is done.
+func (d *discovery) run(ctx, searchCtx context.Context) (bootstrap bool, err error) {
 	if d.net.clusterID() != "" {
-		d.rediscover(background)
+		d.rediscover(searchCtx)
 		if err := d.attempts.awaitFirstRound(ctx); len(d.opts.Join) > 0 && allRefused(err) {
 			if errors.Is(err, nodeauth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
 				return false, oneLineError(err)

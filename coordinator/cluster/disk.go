@@ -151,7 +151,7 @@ func (ld *localData) handleJoinResult(r catalog.Result) error {
 	if r.Refused == catalog.TruncationRequired && ld.opts.Disk != nil && ld.self.hooks.Load() == nil {
 		ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep " +
 			"transactions atomic")
-		if err := ld.opts.Disk.Truncate(r.Move); err != nil {
+		if err := ld.opts.Disk.Truncate(r.Move); err != nil { // For this refusal, Move holds the log position.
 			return fmt.Errorf("%w: %w", errTruncate, err)
 		}
 	}

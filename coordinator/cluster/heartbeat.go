@@ -30,10 +30,10 @@ type heartbeatSender struct {
 // run sends heartbeats until the node stops.
 func (hs *heartbeatSender) run() {
 	defer hs.lease.renew.Stop()
-	// Sequence numbers start at the incarnation number, so that an acknowledgement meant for a previous incarnation
-	// cannot renew the current lease.
 	var lastRejoin time.Time
 	quorumLost := false
+	// Sequence numbers start at the incarnation number, so that an acknowledgement meant for a previous incarnation
+	// cannot renew the current lease.
 	for seq := hs.self.incarnation; ; seq++ {
 		stalled := hs.raft.givesUpLease()
 		hs.send(seq, stalled)

@@ -19,10 +19,12 @@ import (
 const joinRetryInterval = 3 * time.Second
 
 // clusterGoneTimeout is how long a joining node waits to see a member before it gives up on the cluster. It applies
-// only if the node has none of that cluster's data. It is longer than gossip may mistake a busy node for a failed one.
+// only if the node has none of that cluster's data. It exceeds the time for which gossip may mistake a busy node for a
+// failed one.
 const clusterGoneTimeout = 5 * time.Second
 
-// errClusterGone means that no live node belongs to the cluster that this node was joining.
+// errClusterGone means that no live node belongs to the cluster that this node was joining, or that a recovery has
+// replaced that cluster with a new one.
 var errClusterGone = errors.New("the cluster no longer exists")
 
 // joiner makes this node a member of a cluster, and makes it rejoin when the catalog no longer knows it.
@@ -46,9 +48,9 @@ type joiner struct {
 }
 
 // joinOrBootstrap makes this node a member of a cluster, bootstrapping one if necessary.
-func (j *joiner) joinOrBootstrap(ctx, background context.Context) error {
+func (j *joiner) joinOrBootstrap(ctx, searchCtx context.Context) error {
 	for {
-		bootstrap, err := j.discovery.run(ctx, background)
+		bootstrap, err := j.discovery.run(ctx, searchCtx)
 		if err != nil {
 			return err
 		}
@@ -241,7 +243,7 @@ func (j *joiner) moveDataAside() error {
 	return nil
 }
 
-// awaitLease waits until this node has been granted its first lease.
+// awaitLease waits until the leader has acknowledged one of this node's heartbeats.
 func (j *joiner) awaitLease(ctx context.Context) error {
 	for {
 		r := j.raft.runner()

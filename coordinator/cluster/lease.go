@@ -20,7 +20,7 @@ type leaseHolder struct {
 	renew   *time.Ticker // fires when the next heartbeat is due
 
 	grantOnce sync.Once
-	granted   chan struct{} // closed when the first lease is granted
+	granted   chan struct{} // closed when the first heartbeat is acknowledged
 	// rejoinNeeded is signaled when the leader does not know this incarnation.
 	rejoinNeeded chan struct{}
 }

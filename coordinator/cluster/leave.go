@@ -32,12 +32,14 @@ const (
 )
 
 // Leave moves this node's shards to other members and then removes the node from the cluster. It gives up when the
-// context is done. It does not wait if all other members are leaving too. The result is valid only if the error is nil.
+// context is done. Unless savesData is set, it does not wait if all other members are leaving too. The result is valid
+// only if the error is nil.
 //
-// savesData means that this node has no Disk but saves the data when the whole cluster shuts down. In that case it
-// waits for the other members to move their shards to it.
+// savesData means that this node has no Disk but saves the data when the whole cluster shuts down. If all members then
+// leave at once, the one with the lowest number stays and collects the shards of the others (see mustStay).
 //
-// Unless the leave is interrupted or fails, the node announces its departure through gossip.
+// The node announces its departure through gossip, unless the leave is interrupted, fails, or ends in NoSuccessor with
+// savesData set.
 func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, error) {
 	c.joiner.leaving.Store(true)
 	ctx, cancel := context.WithCancelCause(parent)
@@ -65,7 +67,7 @@ func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, er
 
 // announceDeparture tells the other nodes through gossip that this node is stopping, if any of them is up.
 func (c *Cluster) announceDeparture() error {
-	if others, _ := c.net.aliveNodes(); len(others) < 2 {
+	if alive, _ := c.net.aliveNodes(); len(alive) < 2 {
 		return nil
 	}
 	return c.net.gossip.Leave()

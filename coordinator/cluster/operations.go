@@ -9,8 +9,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Propose submits an entry to the catalog's leader and returns its result. It retries until ctx is done, which is safe
-// because each entry names the state that it applies to. A refusal is returned as an error.
+// Propose submits an entry to the catalog's leader and returns its result. It retries until ctx is done, so the entry
+// may reach the log more than once. That is harmless for entries that name the state that they apply to, but an entry
+// such as NewSettings or NewScriptFlush can take effect again. A refusal is returned as an error.
 func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	return c.proposer.propose(ctx, e)
 }
@@ -97,7 +98,8 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
 }
 
-// EndMove commits or aborts a move. It returns nil once the catalog has applied the decision.
+// EndMove commits or aborts a move. It returns nil once the catalog has applied the decision. It returns
+// catalog.NotMoving if the move has already ended, which may be the work of an earlier attempt of the same call.
 func (c *Cluster) EndMove(ctx context.Context, shard int, move uint64, commit bool) error {
 	e := catalog.NewMoveAbort(shard, move)
 	if commit {
@@ -130,10 +132,10 @@ func (c *Cluster) SetSettings(ctx context.Context, pairs ...string) error {
 	return err
 }
 
-// SwapSettings is a compare-and-swap: if the cluster's settings match before, it applies after. Both hold name-value
-// pairs. It reports whether the swap took place.
-func (c *Cluster) SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error) {
-	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(before, after)); errors.Is(err, catalog.StaleEpoch) {
+// SwapSettings is a compare-and-swap: it applies newPairs if the cluster's settings match oldPairs. Both hold
+// name-value pairs. It reports whether the swap took place, or the settings already had the new values.
+func (c *Cluster) SwapSettings(ctx context.Context, oldPairs, newPairs []string) (swapped bool, err error) {
+	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(oldPairs, newPairs)); errors.Is(err, catalog.StaleEpoch) {
 		return false, nil
 	}
 	return err == nil, err

@@ -93,7 +93,7 @@ type BootstrapOptions struct {
 	InitialSettings func() []string
 	// Prepare, if not nil, is called before the node bootstraps or joins a cluster. If it fails, so does Start.
 	//
-	// A non-nil epochs holds the shard epochs, and means that Prepare may load saved data into the shards. Prepare
+	// If epochs is not nil, it holds the epoch of each shard, and Prepare may load saved data into the shards. Prepare
 	// reports whether it did. Loading is allowed in two cases: the node is about to bootstrap (other nodes wait in the
 	// meantime), or it is returning as the only member and has nothing on its Disk.
 	Prepare func(ctx context.Context, epochs []uint64) (loaded bool, err error)
@@ -130,7 +130,8 @@ type Hooks struct {
 	// ScriptsFlushed is called when all cached scripts must be dropped.
 	ScriptsFlushed func()
 	// Superseded is called once if the cluster replaces this incarnation, typically by a failover. The incarnation must
-	// not serve again, but the member may rejoin as a new incarnation.
+	// not serve again, but the member may rejoin as a new incarnation. On a witness, it is also called when all data
+	// nodes have stopped and none has a disk.
 	Superseded func()
 	// BeforeLeave is called when a leaving node has no shards left, just before it is removed. It should wait for the
 	// node's sagas to finish.
@@ -185,7 +186,8 @@ const (
 
 var errExpect = errors.New("--bootstrap-expect requires --join with the addresses of the expected nodes")
 
-func (o *Options) check() error {
+// checkAndSetDefaults validates the options, and fills in the default name and discovery ports.
+func (o *Options) checkAndSetDefaults() error {
 	switch {
 	case o.Expect > 0 && len(o.Join) == 0:
 		return errExpect

@@ -79,7 +79,9 @@ func (p *proposer) proposeAt(
 	return parseResult(b)
 }
 
-// proposeLocally proposes an entry on this node, which must be the leader.
+// proposeLocally proposes an entry on this node, which must be the leader. If the entry has a prerequisite, such as a
+// failover before a join, it proposes that first. An entry that the leader refuses, or that would change nothing, may
+// never reach the log.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if prerequisite, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
@@ -102,8 +104,8 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 		}
 	}
 	e.Request = rand.Uint64()
-	wait := p.store.await(e.Request)
-	defer p.store.cancelWait(e.Request)
+	wait := p.store.addWaiter(e.Request)
+	defer p.store.removeWaiter(e.Request)
 	if err := p.raft.runner().Propose(ctx, e.Encode()); err != nil {
 		return catalog.Result{}, err
 	}

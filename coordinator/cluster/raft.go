@@ -170,7 +170,8 @@ func (g *raftGroup) catchUp(ctx context.Context) bool {
 	return read(readIndexTimeout) || g.status().Leader != 0 && read(proposeTimeout)
 }
 
-// neededForQuorum reports whether the catalog would stall if this node stopped now.
+// neededForQuorum reports whether the catalog would stall if this node stopped now: the node is the leader, it knows of
+// no leader, or the other voters are not a majority.
 func (g *raftGroup) neededForQuorum() bool {
 	st := g.status()
 	others := 0

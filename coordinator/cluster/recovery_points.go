@@ -40,7 +40,7 @@ func (rp RecoveryPoints) LeaderTopology() *topology.Topology {
 func (rp RecoveryPoints) Send(
 	ctx context.Context, to *topology.Member, req recovery.Request,
 ) (resp recovery.Response, err error) {
-	if to.ID == rp.Cluster.store.self {
+	if to.ID == rp.Cluster.store.selfID {
 		return rp.handleLocally(ctx, req)
 	}
 	b, err := json.Marshal(req)

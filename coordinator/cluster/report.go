@@ -188,7 +188,7 @@ func (rs *reports) view(st *consensus.Status) catalog.View {
 		Alive: func(id string) bool { return id == rs.self.id.ID || rs.net.nodes.alive(id) },
 		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
 			last, ok := rs.heartbeats[m.ID]
-			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
+			// A stalled node is about to be failed over and must not be promoted, so its heartbeats do not count here.
 			ok = ok && last.incarnation == m.Incarnation && !last.stall.TimedOut
 			return catalog.HeartbeatInfo{Age: leaseNow() - last.at, MaxClusterVersion: last.maxClusterVersion}, ok
 		},
@@ -211,7 +211,7 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 }
 
 // screenProposal checks e on the leader before it is proposed. It returns an entry that must be applied first, or a
-// refusal.
+// refusal. If e drops a replica, it also starts or stops withholding the primary's lease (see reports.partitioned).
 func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry, refused catalog.Refusal) {
 	rs.store.read(func(s *catalog.State) {
 		rs.mu.Lock()
@@ -243,7 +243,8 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 }
 
 // withholdsLease reports whether to ignore a heartbeat from a partitioned node, so that its lease expires and its
-// replica is promoted.
+// replica is promoted. If no replica holds all of the node's shards any more, it clears the node's entry in
+// rs.partitioned and returns false.
 func (rs *reports) withholdsLease(s *catalog.State, hb pendingHeartbeat) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

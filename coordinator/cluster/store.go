@@ -13,7 +13,7 @@ import (
 
 // store guards this node's catalog state with a mutex, so that goroutines other than the Raft runner can read it.
 type store struct {
-	self string
+	selfID string
 
 	mu      sync.Mutex
 	state   *catalog.State
@@ -29,7 +29,7 @@ type store struct {
 
 func newStore(self string) *store {
 	s := &store{
-		self: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1),
+		selfID: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1),
 	}
 	s.machine = catalog.Machine{State: s.state, Done: s.onApplied}
 	return s
@@ -133,8 +133,8 @@ func (s *store) raftStatus() consensus.Status {
 	return s.status
 }
 
-// await returns a channel that receives the result of the entry with the given request ID.
-func (s *store) await(request uint64) chan catalog.Result {
+// addWaiter returns a channel that receives the result of the entry with the given request ID.
+func (s *store) addWaiter(request uint64) chan catalog.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := make(chan catalog.Result, 1)
@@ -142,7 +142,7 @@ func (s *store) await(request uint64) chan catalog.Result {
 	return c
 }
 
-func (s *store) cancelWait(request uint64) {
+func (s *store) removeWaiter(request uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.waiters, request)
@@ -157,7 +157,7 @@ func (s *store) read(f func(*catalog.State)) {
 
 // mutate calls f to modify the state directly, bypassing the Raft log.
 func (s *store) mutate(f func(*catalog.State)) {
-	s.read(f)
+	s.read(f) // read only takes the lock, so f can modify the state.
 	s.wake()
 }
 
@@ -172,13 +172,13 @@ func (s *store) topology() *topology.Topology {
 	if s.slots == nil {
 		s.slots = topology.EvenSlots(s.state.Shards())
 	}
-	return s.state.Topology(s.slots, s.self, s.status.Leader, s.status.Conf.Voters)
+	return s.state.Topology(s.slots, s.selfID, s.status.Leader, s.status.Conf.Voters)
 }
 
 // selfMember returns this node's member record, if it has one.
 func (s *store) selfMember() (m catalog.Member, ok bool) {
 	s.read(func(st *catalog.State) {
-		if found := st.ByID(s.self); found != nil {
+		if found := st.ByID(s.selfID); found != nil {
 			m, ok = *found, true
 		}
 	})
@@ -210,14 +210,14 @@ func (s *store) functions() *catalog.Functions {
 func (s *store) superseded(incarnation uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.state.Superseded(s.self, incarnation)
+	return s.state.Superseded(s.selfID, incarnation)
 }
 
 // shardCount returns the number of shards for which this node is the primary.
 func (s *store) shardCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m := s.state.ByID(s.self); m != nil {
+	if m := s.state.ByID(s.selfID); m != nil {
 		return s.state.ShardCount(m.Number)
 	}
 	return 0

@@ -68,7 +68,7 @@ func (w *catalogWatcher) poll() {
 				w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
 			}
 		}
-		if w.wasRemoved(topo) {
+		if w.handleRemoval(topo) {
 			w.opts.Logger.Error(errRemoved.Error())
 		}
 		w.hooks.Functions(w.store.functions())
@@ -112,9 +112,10 @@ func (w *catalogWatcher) syncScriptFlush() {
 }
 
 // updateSuspicion decides which members are suspected of being down. On the data path, a member is suspected if either
-// gossip or the catalog considers it down. For control messages only gossip counts, because a member that the catalog
-// has marked down needs those messages to be marked up again. A member that has left gossip and has no shards is not
-// suspected, because it still responds to outstanding requests and receives no new requests.
+// gossip or the catalog considers it down. For control messages, only gossip counts, because a member that the catalog
+// has marked down needs those messages to be marked up again. Gossip does not make a member suspect if that member has
+// announced its departure and has no shards, because it still responds to outstanding requests and receives no new
+// requests.
 func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range topo.Members {
@@ -246,24 +247,24 @@ func shardCount(topo *topology.Topology, n topology.MemberNumber) (shards int) {
 var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and " +
 	"rejoin empty")
 
-// wasRemoved reports whether this node has just been removed from the catalog while it has shards on its disk. If so,
-// it also stops the node from rejoining automatically, which would discard those shards.
-func (w *catalogWatcher) wasRemoved(topo *topology.Topology) bool {
+// handleRemoval reports whether this node has just been removed from the catalog while it has shards on its disk. If
+// so, it also stops the node from rejoining automatically, which would discard those shards.
+func (w *catalogWatcher) handleRemoval(topo *topology.Topology) bool {
 	return w.opts.Disk != nil && w.last != nil && topo.Self == 0 && shardCount(w.last, w.last.Self) > 0 &&
 		!w.joiner.leaving.Swap(true)
 }
 
-// logLosses logs the losses that have been added or acknowledged between before and current.
-func (w *catalogWatcher) logLosses(before, current []topology.Loss) {
+// logLosses logs the losses that have been added or acknowledged since the previous list.
+func (w *catalogWatcher) logLosses(previous, current []topology.Loss) {
 	for _, loss := range current {
-		if !slices.Contains(before, loss) {
+		if !slices.Contains(previous, loss) {
 			w.opts.Logger.Error("data lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
 				"shards", loss.Shards, "keys", loss.Keys, "at", time.UnixMilli(loss.At).Format(time.RFC3339),
 				"action", fmt.Sprintf(
 					"check or restore the data, then run `troupe cluster acknowledge-loss %d`", loss.ID))
 		}
 	}
-	for _, loss := range before {
+	for _, loss := range previous {
 		if !slices.Contains(current, loss) {
 			w.opts.Logger.Warn("data loss acknowledged", "id", loss.ID)
 		}

@@ -13,8 +13,8 @@ func (r *splitMix64) next() uint64 {
 	return z ^ z>>31
 }
 
-// electionTimer counts the ticks since the node last received a message from the leader or granted a vote. The node
-// campaigns when the count reaches limit.
+// electionTimer counts the ticks since the node last received a message from the leader or granted a vote. A voter
+// campaigns when the count reaches limit, and a sole voter campaigns on the next tick.
 type electionTimer struct {
 	random splitMix64
 	ticks  int

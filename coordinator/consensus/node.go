@@ -184,7 +184,8 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// observe detects changes of term, leader and role.
+// observe detects changes of term, leader and role. After a change, it queues the reads in flight again and forgets the
+// pending snapshots. A new term or role also restarts the election timer.
 func (n *Node) observe() {
 	s := n.node.BasicStatus()
 	if s.GetTerm() != n.term || s.RaftState != n.role || n.election.limit == 0 {

@@ -204,7 +204,7 @@ func (n *Node) compact() error {
 	s, err := n.freshSnapshot()
 	if err != nil {
 		n.oversize++
-		return nil
+		return nil // The state is too large for a snapshot, so the log keeps growing until the next attempt.
 	}
 	n.unsavedSnapshot, n.snapshotIndex = fromSnapshot(s), n.applied
 	n.unsavedFirst = 0

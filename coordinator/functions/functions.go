@@ -67,8 +67,8 @@ func encodeLibraries(prev, next *script.Functions) (encoded []*troupev1.CatalogL
 	return encoded
 }
 
-// Install installs the catalog's function libraries on this node. It does not compile them: the node's lease is not
-// valid until Install returns, so it must be fast.
+// Install installs the catalog's function libraries on this node. It must be fast, because a lease that was granted at
+// the same catalog epoch takes effect only after Install returns. It therefore does not compile the libraries.
 func (s *Store) Install(e *catalog.Functions) {
 	prev := s.scripts.Functions()
 	if e.GetVersion() <= prev.Version {

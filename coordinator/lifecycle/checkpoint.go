@@ -20,7 +20,7 @@ func (s *Storage) Maintain(env *saga.Env, commandCount func() uint64) {
 
 // checkpointIfDue starts a checkpoint of the shards if the log has grown large enough.
 func (s *Storage) checkpointIfDue(shards []*shard.Handle, commandCount func() uint64) {
-	if l := s.settings.Load(); s.store != nil && s.store.CheckpointDue(l.GrowthPercent, l.MinBytes) {
+	if cfg := s.settings.Load(); s.store != nil && s.store.CheckpointDue(cfg.GrowthPercent, cfg.MinBytes) {
 		s.StartCheckpoint(shards, commandCount)
 	}
 }
@@ -52,7 +52,7 @@ func (s *Storage) expireOutcomes() {
 }
 
 // StartCheckpoint checkpoints the shards in the background, so that older log segments can be deleted. It returns false
-// if a checkpoint is already running.
+// if a checkpoint is already running. Without an on-disk log, it does nothing and returns true.
 func (s *Storage) StartCheckpoint(shards []*shard.Handle, commandCount func() uint64) bool {
 	if s.store == nil {
 		return true

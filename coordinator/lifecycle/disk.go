@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// cleanShutdownFile is a file in --dir. It holds the ID of the last incarnation that synced its entire log before
-// exiting.
+// cleanShutdownFile is a file in --dir. It names the last incarnation that synced its entire log before exiting. The
+// value is a topology.Member.Incarnation, not an IncarnationID.
 const cleanShutdownFile = "clean-shutdown"
 
 // ID implements cluster.Disk.

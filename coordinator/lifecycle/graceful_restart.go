@@ -25,8 +25,9 @@ const (
 )
 
 // prepareRestart switches the node's shards over to a replica and disconnects its clients. If no other node is staying
-// up, the shards remain on this node's disk instead. After an error the node keeps running, but does not take back the
-// shards that it has already switched over.
+// up, the shards remain on this node's disk instead. It returns an error if a graceful restart is not possible or does
+// not finish in time, and the caller then tries to leave the cluster instead. Shards that were already switched over
+// are not taken back.
 func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, error) {
 	replicas := m.Replication
 	if topo := m.Topology(); !s.storage.Durable() || topo.ReplicationFactor < 2 || len(topo.Members) < 2 {
@@ -40,17 +41,17 @@ func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, erro
 	timeout := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
 	if err := m.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNoMemberRemains) {
-		return announce(m, retained)
+		return announceShutdown(m, retained)
 	} else if err != nil {
 		return nothingHandedOff, err
 	}
 	for began := time.Now(); ; {
-		owned, borrowed := localShards(m.Topology())
-		if len(owned)+borrowed == 0 {
+		owned, temporary := localShards(m.Topology())
+		if len(owned)+temporary == 0 {
 			break
 		}
 		if m.IsLastMember() {
-			return announce(m, retained)
+			return announceShutdown(m, retained)
 		}
 		err := errors.New("waiting to return shards to their preferred primaries")
 		if replicas.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
@@ -68,27 +69,27 @@ func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, erro
 		}
 	}
 	s.clients.Disconnect()
-	return announce(m, switchedOver)
+	return announceShutdown(m, switchedOver)
 }
 
 // announce tells the cluster that the node is stopping, and returns result. A failure does not change the outcome,
 // because the other nodes then detect the shutdown on their own.
-func announce(m *Member, result outcome) (outcome, error) {
+func announceShutdown(m *Member, result outcome) (outcome, error) {
 	_ = m.AnnounceShutdown()
 	return result, nil
 }
 
-// localShards classifies the shards that this node serves. owned lists its own shards, and borrowed counts the shards
-// that it serves temporarily for a preferred primary.
-func localShards(topo *topology.Topology) (owned []int, borrowed int) {
+// localShards classifies the shards that this node serves. owned lists its own shards, and temporary counts the shards
+// that it serves until their preferred primary returns.
+func localShards(topo *topology.Topology) (owned []int, temporary int) {
 	for i, a := range topo.Assignments {
 		switch {
 		case a.Primary != topo.Self:
 		case a.PreferredPrimary != 0:
-			borrowed++
+			temporary++
 		default:
 			owned = append(owned, i)
 		}
 	}
-	return owned, borrowed
+	return owned, temporary
 }

@@ -36,7 +36,8 @@ func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.Recovere
 		p.log.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
 	}
 	if found == nil {
-		// A previous incarnation of this node was already promoted, and its log holds the prepare records.
+		// If there is neither a replica nor an error, a previous incarnation of this node was already promoted, and its
+		// log holds the prepare records.
 		if err == nil {
 			p.sagas.AdoptWithoutVotes(primary)
 		}

@@ -34,7 +34,7 @@ func listSetAside(dir string, topo *topology.Topology) (dirs []setAsideDirectory
 	entries, _ := os.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		created, ok := persist.Created(path)
+		created, ok := persist.CreatedAt(path)
 		if !ok || !strings.HasPrefix(e.Name(), setAsidePrefix) {
 			continue
 		}
@@ -57,7 +57,8 @@ func listSetAside(dir string, topo *topology.Topology) (dirs []setAsideDirectory
 }
 
 // pruneSetAside removes set-aside directories in the background. It removes redundant directories once every shard has
-// a replica again, and keeps at most maxSetAside in any case. It is called about once a second.
+// a replica again, or immediately if the replication factor is 1. It keeps at most maxSetAside directories in any case,
+// and is called about once a second.
 func (s *Storage) pruneSetAside(topo *topology.Topology) {
 	if s.dir == "" || topo.LocalMember() == nil || !s.pruning.CompareAndSwap(false, true) {
 		return
@@ -75,6 +76,8 @@ func (s *Storage) pruneSetAside(topo *topology.Topology) {
 					"directory", old.path, "limit", maxSetAside)
 			}
 		}
-		s.pruning.Store(!waiting) // Directories are only set aside during startup, so no new ones can appear.
+		// Unless a redundant directory is still waiting, the flag stays set and pruning never runs again. Directories
+		// are set aside only during startup, so no new ones can appear.
+		s.pruning.Store(!waiting)
 	})
 }

@@ -185,7 +185,8 @@ func (s *Shutdown) Elapsed() time.Duration {
 }
 
 // Begin starts a shutdown and returns immediately. If a shutdown is already in progress, Begin merges o into its
-// options. If the shutdown is cancelled, onCancel is called on another goroutine. onCancel may be nil.
+// options. With o.Now, the node stops without a handoff, and at once unless it may have to save first. If the shutdown
+// is cancelled, onCancel is called on another goroutine. onCancel may be nil.
 func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -244,7 +245,7 @@ func (s *Shutdown) run(ctx context.Context, h *handoff, m *Member) {
 	defer close(h.done)
 	result, shards, err := s.handOffOrSave(ctx, h, m)
 	if !s.finish(ctx, h, result, shards, err) {
-		return
+		return // The shutdown was not cancelled, so the node is stopping.
 	}
 	s.cancelLeave(m)
 	reason := errShutdown
@@ -265,9 +266,10 @@ func (s *Shutdown) run(ctx context.Context, h *handoff, m *Member) {
 	}
 }
 
-// handOffOrSave saves the cluster's keys if SAVE was requested, and then moves the node's shards to other nodes. If no
-// node can accept the shards and there is no on-disk log, it saves the local keys instead. shards is the number of
-// shards that the node held.
+// handOffOrSave saves the cluster's keys if SAVE was requested, and then hands off the node's shards, unless NOW was
+// requested. It tries a graceful restart first, and otherwise leaves the cluster. If no node can accept the shards and
+// there is no on-disk log, it saves the local keys instead, provided that the options or the settings ask for a save.
+// shards is the number of shards that the node held.
 func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (result outcome, shards int, err error) {
 	if m != nil && isWitness(m.Topology()) {
 		result, err = s.leaveAsWitness(ctx, m)
@@ -414,9 +416,9 @@ func (s *Shutdown) leave(ctx context.Context, m *Member, willSave bool) (outcome
 		case err := <-done:
 			return leaveOutcome(result), err
 		case <-ticker.C:
-			if left := m.ShardCount(); left != last {
-				s.reportRemaining(left, last == 0, m.Topology().LocalMember())
-				last = left
+			if remaining := m.ShardCount(); remaining != last {
+				s.reportRemaining(remaining, last == 0, m.Topology().LocalMember())
+				last = remaining
 			}
 		}
 	}

@@ -133,7 +133,7 @@ func (s *Storage) RestoreParticipants(sagas *coordinator.Coordinators) {
 
 // CheckNoLog returns an error if dir contains an append-only log.
 func CheckNoLog(dir string) error {
-	if _, ok := persist.Created(filepath.Join(dir, dataDir)); ok {
+	if _, ok := persist.CreatedAt(filepath.Join(dir, dataDir)); ok {
 		return errLogIgnored(dir)
 	}
 	return nil
@@ -247,7 +247,7 @@ func (s *Storage) Sync() error {
 	return s.store.Sync()
 }
 
-// Empty reports whether no shard data was restored from disk.
+// Empty reports whether no shard data was restored from disk. It does not count the shards that TakeShard has returned.
 func (s *Storage) Empty() bool { return s.store == nil || len(s.restored.Shards) == 0 }
 
 // ImportShards writes the given keyspaces to the log under the given epochs, and registers them as if they had been
@@ -263,14 +263,14 @@ func (s *Storage) ImportShards(data []*keyspace.Keyspace, epochs []uint64) error
 }
 
 // ApplySettings applies new log settings.
-func (s *Storage) ApplySettings(l *LogSettings) {
+func (s *Storage) ApplySettings(cfg *LogSettings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.settings.Swap(l); old != nil && *old != *l && s.dir == "" && s.logger != nil {
+	if old := s.settings.Swap(cfg); old != nil && *old != *cfg && s.dir == "" && s.logger != nil {
 		s.logger.Warn("appendfsync and auto-aof-rewrite-* have no effect with appendonly no")
 	}
 	if s.store != nil {
-		s.store.SetPolicy(l.Policy)
+		s.store.SetPolicy(cfg.Policy)
 	}
 }
 

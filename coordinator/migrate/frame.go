@@ -43,7 +43,7 @@ const (
 	// MaxReason is the maximum length of a refusal's reason, in bytes.
 	MaxReason = 256
 	// MaxFrame is the maximum size of a frame, in bytes.
-	MaxFrame = frameHeaderSize + engine.MaxChunk
+	MaxFrame = frameHeaderSize + engine.MaxChunkBytes
 )
 
 var errFrame = errors.New("migrate: malformed frame")
@@ -74,7 +74,7 @@ func Parse(b []byte) (f Frame, err error) {
 	limit := 0
 	switch f.Kind {
 	case FrameChunk:
-		limit = engine.MaxChunk
+		limit = engine.MaxChunkBytes
 	case FrameRefuse:
 		limit = MaxReason
 	case FrameAck:

@@ -192,7 +192,7 @@ func (w *world) dispatch(n *node, actions []Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case Send:
-			if len(a.Frame.Body) > engine.MaxChunk {
+			if len(a.Frame.Body) > engine.MaxChunkBytes {
 				w.t.Fatal("oversized frame")
 			}
 			w.send(3-n.number, a.Frame.Append(nil))

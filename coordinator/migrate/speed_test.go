@@ -164,7 +164,7 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 			if err := f.to.EndImport(f.now); err != nil {
 				t.Fatal(err)
 			}
-			if d := f.from.KS.Differences(f.to.KS, math.MaxInt); d != "" {
+			if d := f.from.KS.FirstDifference(f.to.KS, math.MaxInt); d != "" {
 				t.Error(d)
 			}
 		})

@@ -35,12 +35,12 @@ func TestOpsBalanceTerminates(t *testing.T) {
 		}
 		for apply(Plan(shards, members, 64)) {
 		}
-		for round, before := 0, busiest(); apply(PlanOpsBalance(shards, members, 64, 100)); round, before = round+
-			1, busiest() {
+		for round, before := 0, busiest(); apply(PlanOpsBalance(shards, members, 64, 100)); round++ {
 			if undone := Plan(shards, members, 64); len(undone) > 0 || busiest() > before || round > 100 {
 				t.Fatalf("round %d: the highest rate is %d, was %d, and Plan returns %v",
 					round, busiest(), before, undone)
 			}
+			before = busiest()
 		}
 	})
 }

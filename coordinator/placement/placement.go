@@ -11,7 +11,7 @@ import (
 // moved. Load changes constantly, and a move costs more than a small difference does.
 const LoadSlack = 4
 
-// maxLoad caps a shard's load, so that sums over all shards cannot overflow.
+// maxLoad caps a shard's load and command rate, so that sums over all shards cannot overflow.
 const maxLoad = 1 << 48
 
 // Member describes a cluster member to Plan.
@@ -71,6 +71,7 @@ type node struct {
 	quota     int
 }
 
+// zone counts the members of a zone that are up, and the extra shards that setQuotas has given them.
 type zone struct{ members, extras int }
 
 func (n *node) deficit() int { return n.quota - len(n.shards) }

@@ -34,20 +34,21 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 	return replicas
 }
 
-// CanDropReplica reports whether the local node may now drop a replica that Replicas no longer selects. ready means
-// that all selected replicas are fully synced.
+// CanDropReplica reports whether the local node may now drop a replica that Replicas no longer selects. The caller sets
+// allSynced if all selected replicas are fully synced. Until then, the old replica may be dropped only if replication
+// is off, or to free a place in a full in-sync set.
 //
 // With a replication factor of three or more, each member needs a chained pair of replicas: replicas A and B, where B
 // is also a replica of A. The data then survives even if A is promoted and fails immediately. An old replica is
 // therefore kept until every member that relies on it has a chained pair among its selected replicas.
-func CanDropReplica(topo *topology.Topology, replica *topology.Member, ready bool) bool {
+func CanDropReplica(topo *topology.Topology, replica *topology.Member, allSynced bool) bool {
 	self := topo.LocalMember()
 	switch {
 	case topo.ReplicationFactor <= 1:
 		return true
 	case self == nil || !self.HasInSyncReplica(replica):
-		return ready
-	case !ready:
+		return allSynced
+	case !allSynced:
 		return replicaToEvict(topo, self) == replica.Number
 	}
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {

@@ -39,9 +39,9 @@ func (p *planner) swapOnce(slack int64) bool {
 	return false
 }
 
-// bestSwap finds the exchange that brings the loads of hi and lo closest together: hi gives lo the shard give, and
-// receives the shard take. The swap must shift a load of at least gain. If hi has one more shard than lo, it may
-// receive nothing, in which case take is -1.
+// bestSwap finds the exchange that brings the loads of hi and lo closest together. give is the shard that moves from hi
+// to lo, and take is the shard that moves back. The swap must narrow the difference between their loads by at least
+// 2*gain. If hi has one more shard than lo, it may receive nothing, in which case take is -1.
 func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 	takes := p.byLoad(lo)
 	oneWay := len(hi.shards) == len(lo.shards)+1

@@ -86,7 +86,7 @@ func bitop(t *saga.Tx) {
 	if !ok {
 		return
 	}
-	t.Mode().NeedsChunking(longest * len(sources) / bytesPerElementCost)
+	t.Mode().RestartIfLarge(longest * len(sources) / bytesPerElementCost)
 	if longest == 0 {
 		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
 		t.Out.Int(0)
@@ -101,6 +101,7 @@ func bitop(t *saga.Tx) {
 		defer extent.Withdraw()
 		result = extent.Offer(extent.Bytes()[:longest])
 	}
+	// For NOT, fold is nil. It is never called, because there is only one source.
 	fold.apply(result, sources)
 	if negate {
 		for i := range result {
@@ -117,16 +118,16 @@ const bytesPerElementCost = 1 << 10
 // readSources returns the string value of each key and the length of the longest. If a key holds another type, it
 // writes the error for the first such key.
 func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok bool) {
-	text := t.Find("~getstring")
+	getString := t.Find("~getstring")
 	steps := t.Steps(len(keys))
 	for i := range steps {
-		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1
+		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, [][]byte{nil, keys[i]}, 1
 	}
 	var borrowed [][]byte
 	t.DoIn(&reply.Writer{Proto: reply.RESP2, Borrowed: &borrowed}, steps)
 	sources = make([][]byte, len(steps))
 	for i := range steps {
-		if len(steps[i].Reply) == 0 {
+		if len(steps[i].Reply) == 0 { // the shard returned a view of a large string instead of a reply
 			sources[i], borrowed = borrowed[0], borrowed[1:]
 			longest = max(longest, len(sources[i]))
 			continue

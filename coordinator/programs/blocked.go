@@ -6,8 +6,9 @@ import (
 )
 
 // firstNonEmpty returns the first key for which the command sizeCmd reports any elements, or nil if there is none. If
-// an earlier key holds another type, firstNonEmpty writes the error reply and sets failed. When steps may run on other
-// nodes, all keys are checked in one round.
+// an earlier key holds another type, firstNonEmpty writes the error reply and sets failed, unless the call has resumed
+// after blocking, in which case it skips that key. When steps may run on other nodes, all keys are checked in one
+// round.
 func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, failed bool) {
 	cmd, perRound := t.Find(sizeCmd), 1
 	if t.Mode().Coordinated() {

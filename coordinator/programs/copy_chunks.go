@@ -26,7 +26,7 @@ type copySource struct {
 func parseCopySource(t *saga.Tx, resp []byte) copySource {
 	v, _ := reply.Parse(resp)
 	if resp[0] == ':' {
-		t.Mode().NeedsChunking(int(v.Int))
+		t.Mode().RestartIfLarge(int(v.Int))
 		return copySource{exists: true}
 	}
 	return copySource{exists: v.Bulk != nil, image: v.Bulk}

@@ -253,7 +253,7 @@ func readCopySource(t *saga.Tx, src []byte, db int, dst []byte, checkDest bool) 
 		if !keyExists(t, src) {
 			return copySource{}, false
 		}
-		if keyExistsIn(t, db, dst) && checkDest {
+		if keyExistsIn(t, db, dst) && checkDest { // the lookup is needed either way, to add dst to the saga
 			return copySource{exists: true}, true
 		}
 		checkDest = false
@@ -266,7 +266,7 @@ func readCopySource(t *saga.Tx, src []byte, db int, dst []byte, checkDest bool) 
 	t.Do(steps)
 	if checkDest {
 		if exists, _ := reply.Parse(steps[1].Reply); exists.Int == 1 {
-			return copySource{exists: steps[0].Reply[1] != '-'}, true
+			return copySource{exists: steps[0].Reply[1] != '-'}, true // a missing source replies with $-1
 		}
 	}
 	return parseCopySource(t, steps[0].Reply), false
@@ -379,7 +379,7 @@ func copyKey(t *saga.Tx) {
 	put := []saga.Step{{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("copy_to")}, Key: 1}}
 	if selected := t.DB; db != selected {
 		t.DB = db
-		t.Do(put)
+		t.Do(put) // DoAtPrepare would run the step after t.DB has been restored
 		t.DB = selected
 	} else {
 		t.DoAtPrepare(put)

@@ -40,7 +40,7 @@ func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElem
 			return found[:chunk.Count], true
 		}
 		if chunk.Next != nil {
-			t.Mode().NeedsChunking(t.Env().Chunks.MaxInline + 1)
+			t.Mode().RestartIfLarge(t.Env().Chunks.MaxInline + 1) // more than one chunk always counts as large
 			stepArgs[3] = chunk.Next
 			continue
 		}

@@ -90,10 +90,10 @@ func pfmerge(t *saga.Tx) {
 // unionRegisters returns the merged registers of the sketches at keys. If a key does not hold a valid sketch, it writes
 // the error reply and returns false.
 func unionRegisters(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
-	text, keys := t.Find("~getstring"), distinctKeys(keys)
+	getString, keys := t.Find("~getstring"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
 	for i := range steps {
-		steps[i].Cmd, steps[i].Args, steps[i].Key = text, [][]byte{nil, keys[i]}, 1
+		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, [][]byte{nil, keys[i]}, 1
 	}
 	t.Do(steps)
 	union := new(hll.Registers)

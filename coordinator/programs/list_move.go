@@ -96,7 +96,7 @@ func (m *listMove) run(t *saga.Tx) {
 }
 
 // try moves an element or writes an error, and reports whether it wrote a reply. It writes nothing if the source does
-// not exist.
+// not exist, or if a resumed call finds that the source holds another type.
 func (m *listMove) try(t *saga.Tx) bool {
 	src, dst := t.Args[1], t.Args[2]
 	if bytes.Equal(src, dst) {
@@ -149,7 +149,7 @@ func lmoveMany(t *saga.Tx, n int, replied func()) {
 	}
 	replied()
 	for range n - 1 {
-		_, _ = parseListMove(t)
+		_, _ = parseListMove(t) // writes the same error for each remaining call
 		replied()
 	}
 }

@@ -103,7 +103,7 @@ func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 // blockedKeys returns the number of keys that have waiters, summed over all shards.
 func (n *localNode) blockedKeys() (keys int) {
 	for _, e := range n.engines {
-		keys += e.Waiting()
+		keys += e.BlockedKeyCount()
 	}
 	return keys
 }

@@ -56,6 +56,8 @@ func parseSeconds(text []byte) (seconds float64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
+	// digits has at most 17 decimal places, so a tiny value has become 0 and now parses, whereas a huge one still
+	// fails.
 	if _, underflows := num.ParseFloat(digits); !underflows {
 		seconds = math.Inf(1)
 	} else {

@@ -34,10 +34,9 @@ type setInput struct {
 	members set.Members // nil until fetched from the shard
 }
 
-// The first step returns the members of a set, instead of just their count, if the set is no larger than one of these
-// limits. maxEagerMembers applies if the command might not need the members. maxEagerMembersFullRead applies if the
-// command reads them all anyway. A limit is needed even then, because other clients' calls may be waiting on the same
-// round.
+// The step that fetches a set's size returns the members instead if there are no more of them than one of these limits.
+// maxEagerMembers applies if the command might not need the members. maxEagerMembersFullRead applies if the command
+// reads them all anyway. A limit is needed even then, because other clients' calls may be waiting on the same round.
 var maxEagerMembers, maxEagerMembersFullRead = []byte("512"), []byte("16384")
 
 // measureSets returns the sets at keys with their sizes. When steps may run on other nodes, it also fetches the members
@@ -59,7 +58,7 @@ func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 // readSets fetches the members of every set that has not been read yet, in one round unless the sets are large. total
 // is the combined size of the sets.
 func readSets(t *saga.Tx, sets []setInput, total int) {
-	chunked := t.Mode().NeedsChunking(total)
+	chunked := t.Mode().RestartIfLarge(total)
 	var steps []saga.Step
 	for i := range sets {
 		switch in := &sets[i]; {
@@ -126,7 +125,7 @@ func (in *setInput) readAll(t *saga.Tx) set.Members {
 	if in.members != nil {
 		return in.members
 	}
-	if t.Mode().NeedsChunking(int(in.size)) {
+	if t.Mode().RestartIfLarge(int(in.size)) {
 		return readSet(t, in.key, int(in.size))
 	}
 	return t.DoOne(t.Find("smembers"), nil, in.key)
@@ -139,7 +138,7 @@ const typicalMemberBytes = 16
 // set.DiffStep.
 func (in *setInput) filter(t *saga.Tx, step string, members set.Members) set.Members {
 	if in.members == nil {
-		if t.Mode().NeedsChunking(members.Parse().Remaining) {
+		if t.Mode().RestartIfLarge(members.Parse().Remaining) {
 			return filterInChunks(t, step, in.key, members)
 		}
 		return t.DoOne(t.Find(step), nil, in.key, members)
@@ -168,7 +167,7 @@ func writeMembers(t *saga.Tx, members set.Members) {
 func storeMembers(t *saga.Tx, members set.Members) {
 	n := members.Parse().Remaining
 	t.Out.Int(int64(n))
-	if t.Mode().NeedsChunking(n) {
+	if t.Mode().RestartIfLarge(n) {
 		writer := chunkedSetWriter{t: t, key: t.Args[1]}
 		members.EachChunk(t.Env().Chunks.PerStep, maxChunkBytes, writer.add)
 		return

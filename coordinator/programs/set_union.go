@@ -67,8 +67,9 @@ func sunionstore(t *saga.Tx) {
 	sets, ok := openSets(t, distinctKeys(keys))
 	switch {
 	case !ok:
-	case t.Mode().NeedsChunking(totalMembers(sets)) &&
+	case t.Mode().RestartIfLarge(totalMembers(sets)) &&
 		!slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, dst) }):
+		// The first chunk overwrites the destination, which is why the destination must not be one of the sources.
 		union := chunkedSetWriter{t: t, key: dst} // the destination set removes duplicates
 		for i := range sets {
 			sets[i].eachChunk(t, union.add)

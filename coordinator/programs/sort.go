@@ -62,7 +62,7 @@ func (s *sorter) run() {
 	}
 	from, end := s.window()
 	if len(s.gets) > 1 {
-		t.Require((end - from) * len(s.gets) * len("$-1\r\n"))
+		t.CheckReplyLimit((end - from) * len(s.gets) * len("$-1\r\n"))
 	}
 	gets := planLookups(nil, s.gets)
 	singleRound := s.by != nil && !s.unsorted && len(s.offsets) <= sortChunk && end-from == len(s.offsets)
@@ -240,7 +240,7 @@ func (o *sortStore) begin(n int) {
 
 func (o *sortStore) add(text, _ []byte) {
 	if o.limited {
-		o.t.Require(o.bytes)
+		o.t.CheckReplyLimit(o.bytes)
 		o.bytes += len(text)
 	}
 	last := len(o.chunks) - 1

@@ -26,7 +26,7 @@ const sortLookupBytes = 128
 // charge accounts for n lookups with the given total size, and aborts the command if the limit is exceeded.
 func (s *sorter) charge(n, bytes int) {
 	s.excess += max(0, bytes-n*sortLookupBytes)
-	s.t.Require(s.excess)
+	s.t.CheckReplyLimit(s.excess)
 }
 
 // valuesPerKey returns the number of values that are fetched for each key.
@@ -68,7 +68,7 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 	for i, l := range plan {
 		size := len(l.prefix) + len(s.elements.Buf)/len(s.offsets) + len(l.suffix)
 		nameBytes += n * size
-		s.t.Require(nameBytes)
+		s.t.CheckReplyLimit(nameBytes)
 		patternBytes := len(l.prefix) + len(l.suffix)
 		for _, field := range l.fields {
 			patternBytes += len(field)

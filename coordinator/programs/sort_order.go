@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// sortItem pairs an element with an 8-byte prefix of its sort weight. Items are ordered by key, and only ties need a
-// full comparison.
+// sortItem pairs an element with an 8-byte prefix of its sort weight. That prefix is the sort key, not a Redis key.
+// Items are ordered by it, and only ties need a full comparison.
 type sortItem struct {
 	key     uint64
 	element uint32
 }
 
 // rank sorts the elements, guaranteeing the final order only for positions [from, end). It fetches the BY weights and,
-// if singleRound is set, the values for gets. It returns false if a numeric sort encounters a weight that is not a
-// number.
+// if singleRound is set, the values of the GET lookups. It returns false if a numeric sort encounters a weight that is
+// not a number.
 func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool {
 	n := len(s.offsets)
 	order, spare := s.scratch.items(n)
@@ -30,23 +30,23 @@ func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool 
 	}
 	ok := true
 	setWeight := func(element int, weight []byte) {
-		r := &s.order[element]
-		r.element = uint32(element)
+		item := &s.order[element]
+		item.element = uint32(element)
 		if !s.alpha {
 			score, isNumber := sortScore(weight)
 			ok = ok && isNumber
-			r.key = scoreKey(score)
+			item.key = scoreKey(score)
 		} else {
 			if weight != nil && s.store == nil {
 				weight = trimAtNUL(weight) // Redis uses strcoll, which stops at NUL
 			}
-			r.key = textKey(weight)
+			item.key = textKey(weight)
 			if s.by != nil {
 				weights[element] = weight
 			}
 		}
 		if s.desc {
-			r.key = ^r.key
+			item.key = ^item.key
 		}
 	}
 	if s.by == nil {
@@ -90,7 +90,7 @@ func (s *sorter) fetchWeights(setWeight func(element int, weight []byte), gets [
 	}
 }
 
-// breakTies orders the elements whose keys are equal.
+// breakTies orders the elements whose sort keys are equal, as far as they affect positions [from, end).
 func (s *sorter) breakTies(from, end int, weights [][]byte) {
 	compare := func(a, b sortItem) int {
 		c := 0
@@ -194,9 +194,9 @@ func sortByKey(list, spare []sortItem) {
 		for i, n := range count {
 			count[i], at = at, at+n
 		}
-		for _, r := range from {
-			next := &count[byte(r.key>>shift)]
-			to[*next] = r
+		for _, item := range from {
+			next := &count[byte(item.key>>shift)]
+			to[*next] = item
 			*next++
 		}
 		from, to = to, from

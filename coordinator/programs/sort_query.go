@@ -197,7 +197,8 @@ func sortReadsOtherKeys(args [][]byte) bool {
 	return len(args) > 3 && bytes.IndexByte(bytes.Join(args[2:], nil), '*') >= 0
 }
 
-// sortIsReadOnly reports whether a SORT has no STORE option.
+// sortIsReadOnly reports whether a SORT has no STORE option. It errs on the side of false, because a pattern may also
+// be spelled STORE.
 func sortIsReadOnly(args [][]byte) bool {
 	for _, arg := range args[2:] {
 		if engine.IsKeyword(arg, "STORE") {

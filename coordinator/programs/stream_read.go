@@ -228,7 +228,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 			steps[i].Reply = nil
 		case resp[0] != '-':
 			if rereads[i] && arrayLen(resp) > share {
-				t.Require(math.MaxInt) // always exceeds the reply limit, which rolls back the deliveries
+				t.CheckReplyLimit(math.MaxInt) // always exceeds the reply limit, which rolls back the deliveries
 			}
 			nonEmpty++
 		case t.Call.Resumed && r.group == nil: // keep waiting for the other streams

@@ -156,11 +156,12 @@ var lcsSpec = command.Spec{
 
 const errLCSType reply.Error = "ERR The specified keys must contain string values"
 
-// lcs compares the two strings in the coordinator, so that no shard is kept busy.
+// lcs fetches both strings and compares them itself. A slow comparison first restarts off the event loop, so that no
+// shard is kept busy.
 func lcs(t *saga.Tx) {
-	steps, text := t.Steps(2), t.Find("~getstring")
+	steps, getString := t.Steps(2), t.Find("~getstring")
 	for i := range steps {
-		steps[i] = saga.Step{Cmd: text, Args: t.Args[i : i+2], Key: 1}
+		steps[i] = saga.Step{Cmd: getString, Args: t.Args[i : i+2], Key: 1}
 	}
 	t.Do(steps)
 	a, _ := reply.Parse(steps[0].Reply)
@@ -170,7 +171,7 @@ func lcs(t *saga.Tx) {
 		return
 	}
 	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Config.Load().MaxBulkLen, t.Out); ok {
-		t.Mode().NeedsChunking(l.Cost())
+		t.Mode().RestartIfLarge(l.Cost())
 		l.Write(t.Out)
 	}
 }

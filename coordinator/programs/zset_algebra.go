@@ -83,7 +83,7 @@ func writeZset(out *reply.Writer, elements []zsetElement, withScores bool) {
 // distinct.
 func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	t.Out.Int(int64(len(elements)))
-	if t.Mode().NeedsChunking(len(elements)) {
+	if t.Mode().RestartIfLarge(len(elements)) {
 		storeZsetInChunks(t, key, event, elements)
 		return
 	}
@@ -104,7 +104,7 @@ func zsetArgs(elements []zsetElement, leadingArgs ...[]byte) [][]byte {
 	return args
 }
 
-// readAll fetches the elements of all remote inputs.
+// readAll fetches the elements of all inputs that have not been fetched yet.
 func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	size := 0
 	for i := range inputs {
@@ -112,14 +112,14 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 			size += int(inputs[i].size)
 		}
 	}
-	if t.Mode().NeedsChunking(size) {
+	if t.Mode().RestartIfLarge(size) {
 		readZsetsInChunks(t, inputs)
 		return
 	}
 	steps := t.Steps(len(inputs))[:0]
 	for i := range inputs {
 		in := &inputs[i]
-		if !in.remote() {
+		if !in.needsFetch() {
 			continue
 		}
 		cmd, name := t.Find("~zentries"), zentriesName
@@ -133,14 +133,15 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	}
 	t.Do(steps)
 	for i := range inputs {
-		if in := &inputs[i]; in.remote() {
+		if in := &inputs[i]; in.needsFetch() {
 			in.entries, steps = steps[0].Reply, steps[1:]
 		}
 	}
 }
 
-// remote reports whether the input's elements have yet to be read or looked up on its shard.
-func (in *zsetInput) remote() bool { return in.entries == nil && in.size > 0 && !in.repeat }
+// needsFetch reports whether the input's elements have yet to be read or looked up on its shard. Empty and repeated
+// inputs never need that.
+func (in *zsetInput) needsFetch() bool { return in.entries == nil && in.size > 0 && !in.repeat }
 
 // readSmall fetches each input that is small enough for reading it to be cheaper than looking up all elements in it.
 func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetElement) {
@@ -154,7 +155,7 @@ func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetEle
 	var small []zsetInput
 	var positions []int
 	for i := range inputs {
-		if in := &inputs[i]; in.remote() && in.size*lookupBytesPerElement < lookupBytes {
+		if in := &inputs[i]; in.needsFetch() && in.size*lookupBytesPerElement < lookupBytes {
 			small, positions = append(small, *in), append(positions, i)
 		}
 	}
@@ -167,11 +168,12 @@ func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetEle
 // matchFunc is called for an element found in an input, with the element's index and its score in that input.
 type matchFunc func(in *zsetInput, at int, score float64)
 
-// match calls found, one input at a time, for each element that the input contains. The elements must be distinct.
+// match visits the inputs in order, and calls the function found for each element that an input contains. The elements
+// must be distinct.
 func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, found matchFunc) {
 	q.readSmall(t, inputs, elements)
-	// Every element is looked up in every input.
-	chunked := t.Mode().NeedsChunking(len(elements) * max(1, len(inputs)/fewKeys))
+	// The work grows with the number of inputs, because every element is looked up in each of them.
+	chunked := t.Mode().RestartIfLarge(len(elements) * max(1, len(inputs)/fewKeys))
 	var replies [][]byte
 	if !chunked {
 		replies = q.lookUp(t, inputs, elements)
@@ -216,14 +218,14 @@ func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement
 	}
 }
 
-// lookUp looks up all elements in each remote input and returns one reply per such input.
+// lookUp looks up all elements in each input that has not been fetched, and returns one reply per such input.
 func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElement) (replies [][]byte) {
 	steps := t.Steps(len(inputs))[:0]
 	for i := range inputs {
-		if !inputs[i].remote() {
+		if !inputs[i].needsFetch() {
 			continue
 		}
-		steps = append(steps, inputs[i].lookUp(t, elements))
+		steps = append(steps, inputs[i].lookUpStep(t, elements))
 	}
 	if len(steps) > 0 {
 		t.Do(steps)
@@ -234,8 +236,8 @@ func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElemen
 	return replies
 }
 
-// lookUp returns the step that fetches the scores of elements from this input.
-func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
+// lookUpStep returns the step that fetches the scores of elements from this input.
+func (in *zsetInput) lookUpStep(t *saga.Tx, elements []zsetElement) saga.Step {
 	cmd, name := t.Find("~zscores"), zscoresName
 	if in.isSet {
 		cmd, name = t.Find("smismember"), smismemberName
@@ -256,6 +258,8 @@ func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
 	return dst
 }
 
+// weighted multiplies a score by the input's weight. It returns 0 instead of NaN, which is the product of 0 and an
+// infinity.
 func (in *zsetInput) weighted(score float64) float64 {
 	if score *= in.weight; math.IsNaN(score) {
 		return 0
@@ -277,7 +281,8 @@ func (in *zsetInput) each(f func(member []byte, score float64)) {
 	}
 }
 
-// eachScore calls f for each score in b, the reply to a lookUp step. The step's elements start at index firstIndex.
+// eachScore calls f for each score in b, the reply to a step from lookUpStep. The step's elements start at index
+// firstIndex.
 func (in *zsetInput) eachScore(b []byte, firstIndex int, f matchFunc) {
 	head, rest := reply.Parse(b)
 	for at := range head.Len {

@@ -24,11 +24,11 @@ func readZset(t *saga.Tx, key []byte, first, n int) []byte {
 // typicalEntryBytes is the estimated size of a member and its score in a reply.
 const typicalEntryBytes = 30
 
-// readZsetsInChunks fetches the elements of all remote inputs in chunks.
+// readZsetsInChunks does the work of zsetQuery.readAll in chunks.
 func readZsetsInChunks(t *saga.Tx, inputs []zsetInput) {
 	for i := range inputs {
 		switch in := &inputs[i]; {
-		case !in.remote():
+		case !in.needsFetch():
 		case in.isSet:
 			in.entries = readSet(t, in.key, int(in.size))
 		default:
@@ -41,7 +41,7 @@ func readZsetsInChunks(t *saga.Tx, inputs []zsetInput) {
 func (in *zsetInput) lookUpInChunks(t *saga.Tx, elements []zsetElement, f matchFunc) {
 	from := t.Mark()
 	eachChunk(t, elements, func(first int, chunk []zsetElement) {
-		step := []saga.Step{in.lookUp(t, chunk)}
+		step := []saga.Step{in.lookUpStep(t, chunk)}
 		t.Do(step)
 		in.eachScore(step[0].Reply, first, f)
 		t.DropReplies(from)
@@ -80,8 +80,9 @@ func selectRangeEntries(t *saga.Tx) []byte {
 	if v.Len != 2 || rest[0] != ':' {
 		return resp
 	}
+	// The range is large, so the step returned only its first rank and its length.
 	first, rest := reply.Parse(rest)
 	n, _ := reply.Parse(rest)
-	t.Mode().NeedsChunking(int(n.Int))
+	t.Mode().RestartIfLarge(int(n.Int))
 	return readZset(t, t.Args[2], int(first.Int), int(n.Int))
 }

@@ -200,7 +200,7 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 		steps = steps[1:]
 		v, _ := reply.Parse(resp)
 		switch {
-		case v.IsError():
+		case v.IsError(): // the key is not a sorted set, but it may be a set
 			sets, ok := measureSets(t, [][]byte{in.key})
 			if !ok {
 				return false
@@ -218,7 +218,8 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 	return true
 }
 
-// sortInputs orders the inputs by size, because starting with the smallest is cheapest.
+// sortInputs orders the inputs by size, because starting with the smallest is cheapest. The sort must be stable, so
+// that the first occurrence of a key stays ahead of its repeats.
 func (q *zsetQuery) sortInputs() {
 	slices.SortStableFunc(q.inputs, func(a, b zsetInput) int {
 		switch {

@@ -41,8 +41,8 @@ func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability,
 	}
 	durability := Durability{Primaries: true, Replicas: topology.MaxReplicationFactor - 1}
 	for i := range topo.Members {
-		if n := topo.Members[i].Number; slices.ContainsFunc(topo.Assignments, func(resp topology.Assignment) bool {
-			return resp.Primary == n
+		if n := topo.Members[i].Number; slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
+			return a.Primary == n
 		}) {
 			_, synced := replicasDurable[n]
 			durable := slices.DeleteFunc(topo.InSyncReplicas(n), func(m *topology.Member) bool {

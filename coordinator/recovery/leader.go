@@ -69,6 +69,8 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 			l.lastCurrent = began
 			continue
 		}
+		// If no new recovery point can be created, the old one is invalidated: at once if recovery points are disabled,
+		// and otherwise after maxAge.
 		wanted, err := l.createPoint(ctx, topo)
 		disabled := errors.Is(err, errDisabled)
 		if err == nil {

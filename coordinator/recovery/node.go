@@ -23,7 +23,9 @@ type Request struct {
 	Point catalog.RecoveryPoint `json:"point"`
 }
 
-// Values of Request.Step. The first three create a recovery point, and the last two implement Flush.
+// Values of Request.Step. The first three create a recovery point, and the last two implement Flush. In
+// stepFlushAdvance, a node reports its log position and waits until no rollback can go back before it. In
+// stepFlushSync, it syncs its log and replicas up to the reported positions.
 const (
 	StepProbe = iota
 	StepHold
@@ -45,12 +47,12 @@ type Response struct {
 type Disk interface {
 	// RecoveryPointsEnabled reports whether the node takes part in recovery points.
 	RecoveryPointsEnabled() bool
-	// Ready reports whether this node is incarnation p, and all of its primary shards in the given layout version are
-	// on its disk.
-	Ready(p topology.IncarnationID, layout uint64) bool
+	// Ready reports whether this node is the given incarnation, and all of its primary shards in the given layout
+	// version are on its disk.
+	Ready(incarnation topology.IncarnationID, layout uint64) bool
 	// SyncTo makes the log and the replicas durable up to the recovery point. Its first result is false if any replica
 	// exists only in memory.
-	SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (replicas bool, err error)
+	SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicas bool, err error)
 }
 
 // Node is one node's side of the recovery point protocol. Its exported fields must be set before use.
@@ -127,8 +129,8 @@ func (n *Node) release(round uint64) bool {
 const pollInterval = 10 * time.Millisecond
 
 // AwaitNewPoint blocks until recovery can no longer roll the cluster back to a time before the call. It usually takes
-// about a second, and returns immediately if the cluster has no recovery points. If no new recovery point arrives
-// within maxAge, it invalidates the latest recovery point.
+// about a second, and returns immediately if this node has not taken part in any recovery point. If no new recovery
+// point arrives within maxAge, it invalidates the latest recovery point.
 func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Lock()
 	old := n.maxStarted // Recovery points up to this number may predate the call.

@@ -63,7 +63,7 @@ func (fc *fakeCluster) SetPoint(_ context.Context, next catalog.RecoveryPoint) e
 // write appends a record on a node, and returns its position once it may be acknowledged to a client.
 func (fc *fakeCluster) write(nodeIndex int) uint64 {
 	log := fc.nodes[nodeIndex].Log
-	for log.RewriteCommit(changelog.Saga{}); log.Committed() < log.Last(); {
+	for log.LogCommitAgain(changelog.Saga{}); log.Committed() < log.Last(); {
 		time.Sleep(time.Millisecond)
 	}
 	return log.Last()

@@ -119,7 +119,7 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 		t.Fatal("the shard is missing after a restart: ", err)
 	}
 	defer ks.Close()
-	if diff := ks.Differences(extracted[0].KS, math.MaxInt); diff != "" {
+	if diff := ks.FirstDifference(extracted[0].KS, math.MaxInt); diff != "" {
 		t.Error(diff)
 	}
 
@@ -153,7 +153,7 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 		t.Fatal("the shard is missing after a restart")
 	}
 	defer ks.Close()
-	if diff := ks.Differences(extracted[0].KS, math.MaxInt); diff != "" {
+	if diff := ks.FirstDifference(extracted[0].KS, math.MaxInt); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -113,7 +113,7 @@ func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 	r := newPair(t, 0)
 	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
 	l := connect(t, 1, log, r.replica)
-	log.RewriteCommit(id)
+	log.LogCommitAgain(id)
 	log.Flush()
 	if _, err := l.request(t.Context(), frameGetInventory); err != nil {
 		t.Fatal(err)

@@ -145,7 +145,7 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	}
 	r.link.Store(l)
 	for _, id := range r.mgr.opts.Outcomes() {
-		r.mgr.opts.Log.RewriteCommit(id)
+		r.mgr.opts.Log.LogCommitAgain(id)
 	}
 	if r.switchbackOnly {
 		err := r.serveSwitchback(ctx, l)
@@ -316,7 +316,7 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 			log := r.mgr.opts.Log
 			if from := log.Last(); from != reloggedUpTo {
 				for _, id := range r.mgr.opts.Outcomes() {
-					log.RewriteCommit(id)
+					log.LogCommitAgain(id)
 				}
 				log.Flush()
 				standby.SendExpireOutcomes(from, l)

@@ -207,7 +207,7 @@ func (p *pair) compare(state *replay.State, err error) {
 	}
 	p.node.DecideAll(false)
 	for i, c := range p.node.Clients {
-		if diff := c.Engine.KS.Differences(state.Shards[i].KS, math.MaxInt); diff != "" {
+		if diff := c.Engine.KS.FirstDifference(state.Shards[i].KS, math.MaxInt); diff != "" {
 			p.t.Fatalf("shard %d: %s", i, diff)
 		}
 	}

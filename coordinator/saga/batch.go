@@ -18,7 +18,7 @@ type Batch struct {
 	interleave  bool // The calls run programs instead of plans.
 	interleaved []interleavedCall
 
-	heads       reply.Writer // the start of each call's reply, written before its steps ran
+	heads       reply.Writer // what each plan wrote before its steps ran, or the step replies of interleaved calls
 	parts       []batchPart
 	steps       []Step
 	stepScratch []Step

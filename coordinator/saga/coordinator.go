@@ -11,9 +11,9 @@ import (
 
 // Port connects a Coordinator to its participants and its client. Its methods must not call back into the Coordinator.
 type Port interface {
-	// SendRequest sends a request to the participant on member to, in incarnation p. It does not retain the request. It
-	// returns the response if one is available immediately, which is the case if the participant is unreachable, or is
-	// local and need not wait.
+	// SendRequest sends a request to the participant that runs on the given member and incarnation. It does not retain
+	// the request. It returns the response if one is available immediately, which is the case if the participant is
+	// unreachable, or is local and need not wait.
 	SendRequest(to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest) *engine.SagaResponse
 	// Post runs f on the client connection's goroutine, and then arranges for PostDone to be called.
 	Post(f func())
@@ -26,7 +26,8 @@ type Port interface {
 }
 
 // Escalator is implemented by a Port that may run on an event loop. If OnEventLoop reports true, a program that takes
-// too long is rolled back, and Escalate restarts the call off the event loop.
+// too long is rolled back, and Escalate restarts the call off the event loop. If the call is a batch, Escalate splits
+// it and runs its calls individually.
 type Escalator interface {
 	OnEventLoop() bool
 	Escalate()
@@ -228,10 +229,11 @@ func (c *Coordinator) conclude() {
 		b := c.run.blocked
 		c.port.Blocked(b)
 		c.post(func() { c.call.Block(b) })
-	case writes && c.prepare():
+	case writes && c.prepare(): // conclude runs again once the participants have responded.
 	case c.run.out.Exceeded():
 		c.failTooLarge()
 	case !c.confirmed && len(c.participants) > 1 && c.env.Liveness.mayHaveLostLocks(c.began):
+		// Send a round without steps, which confirms that the participants still hold their locks.
 		c.confirmed = true
 		c.steps, c.dest, c.locations = nil, nil, c.locations[:0]
 		for i := range c.participants {
@@ -254,8 +256,9 @@ func (c *Coordinator) writes() bool {
 }
 
 // prepare sends a prepare request to the participants that have not received one yet, and reports whether there were
-// any. The local participant goes first; package participant explains why. A purely local saga needs no prepare phase,
-// except to run the steps that the program deferred.
+// any. It also returns true if it has failed the attempt because a deferred step is unsupported. The local participant
+// goes first; package participant explains why. A purely local saga needs no prepare phase, except to run the steps
+// that the program deferred.
 func (c *Coordinator) prepare() bool {
 	if !c.participants.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
 		return false
@@ -264,7 +267,7 @@ func (c *Coordinator) prepare() bool {
 	if c.run.finalHasReply {
 		c.dest = &c.run.out
 	}
-	if !c.findParticipants() {
+	if !c.assignParticipants() {
 		return true
 	}
 	now := c.env.Liveness.now()

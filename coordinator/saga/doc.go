@@ -13,6 +13,9 @@
 //     a state machine that runs its program as a coroutine or as a Plan, which lets the simulator run it
 //     deterministically.
 //
+// A program that cannot continue where it is running escalates: it is rolled back and starts again, either under a
+// Coordinator if it was inline, or in an actor of its own if it would block an event loop.
+//
 // # Coordinated mode
 //
 // A saga has one participant per node (see package participant). The Coordinator sends the participants these requests:
@@ -21,11 +24,12 @@
 //	Commit  make the changes final and unlock
 //	Abort   roll the changes back and unlock
 //
-// The first round locks all keys that are known before the program runs, and runs the first steps. Other keys are
-// locked when a step uses them. No lock is released before the saga ends. If a participant has to wait for a lock, it
-// tells its coordinator. It also wounds any younger saga that holds the lock, by notifying that saga's coordinator. A
-// wounded saga that is itself waiting may be part of a deadlock, so it aborts and restarts with the same age. Calls
-// that are known to be read-only share their locks.
+// Each set of steps that a program submits is sent in one round of Run requests. The first round locks all keys that
+// are known before the program runs, and runs the first steps. Other keys are locked when a step uses them. No lock is
+// released before the saga ends. If a participant has to wait for a lock, it tells its coordinator. It also wounds any
+// younger saga that holds the lock, by notifying that saga's coordinator. A wounded saga that is itself waiting may be
+// part of a deadlock, so it aborts and restarts with the same age. Calls that are known to be read-only share their
+// locks.
 //
 // The calls of several clients may run as one saga, called a Batch. A script that declares its keys runs in a
 // workspace, which is a private copy of those keys on the coordinator's node.

@@ -21,7 +21,7 @@ import (
 type Env struct {
 	// The commands and their programs.
 	Table    *command.Table
-	DBSize   *command.Info // the command that runs a batch; nil if it is not in the table
+	DBSize   *command.Info // the DBSIZE command; nil if it is not in the table
 	registry registry
 
 	// Data placement.
@@ -164,8 +164,8 @@ func (e *Env) Find(name string) *command.Info {
 // ShardOf returns the index of the shard that holds key.
 func (e *Env) ShardOf(key []byte) int { return e.Slots.Shard(slot.Of(key)) }
 
-// unsupportedSteps reports whether any step would go to a node that does not support its command.
-func (e *Env) unsupportedSteps(steps []Step) bool {
+// hasUnsupportedSteps reports whether any step would go to a node that does not support its command.
+func (e *Env) hasUnsupportedSteps(steps []Step) bool {
 	if e.Topology == nil {
 		return false
 	}

@@ -29,8 +29,8 @@ const (
 // A longer script is rolled back and runs again as an actor, where it delays only the clients that need its keys.
 const inlineSteps = 200_000
 
-// inlineTicks is how many ticks may pass while a script runs on an event loop. It is needed because a script with few
-// instructions may still call slow commands.
+// inlineTicks is how many calls of ScriptTracker.Tick may occur while a script runs on an event loop. It is needed
+// because a script with few instructions may still call slow commands.
 const inlineTicks = 2
 
 // unwinding carries an executor's panic through the Lua interpreter, which swallows every panic except a script.Abort.
@@ -254,7 +254,7 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	if c.Overdue() {
 		panic(script.Abort{Reason: tooLong})
 	}
-	if c.running != nil && info.Flags&command.Write != 0 && !c.t.env.ScriptTracker.mayWrite(c.running) {
+	if c.running != nil && info.Flags&command.Write != 0 && !c.t.env.ScriptTracker.tryBeginWrite(c.running) {
 		w.Error(errScriptKilled)
 		return
 	}
@@ -348,7 +348,8 @@ func (c *scriptCaller) monitorArgs(args [][]byte) [][]byte {
 	return argbuf.Clone(args)
 }
 
-// admit asks the call's Policy whether the command may run now, and returns the error if it may not.
+// admit asks the call's Policy whether the command may run now, and returns the error if it may not. It also records
+// the script's first write, after which all commands are admitted.
 func (c *scriptCaller) admit(info *command.Info) reply.Error {
 	if c.t.Call.Admit != nil && !c.wrote {
 		flags := info.Flags
@@ -363,6 +364,7 @@ func (c *scriptCaller) admit(info *command.Info) reply.Error {
 	return ""
 }
 
+// resolve looks up a command that the script calls, and checks that the script may call it with these arguments.
 func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 	info := c.t.env.Table.Lookup(args[0])
 	if info == nil {

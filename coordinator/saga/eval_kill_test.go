@@ -11,7 +11,7 @@ func TestKillSlowSparesOthers(t *testing.T) {
 	slow, wrote := st.begin(1, 1000, nil), st.begin(2, 1000, nil)
 	st.Tick(1200, 500)
 	fast := st.begin(3, 1200, nil)
-	st.mayWrite(wrote)
+	st.tryBeginWrite(wrote)
 	if k := st.KillSlow(EvalScript); k != (KillResult{Running: 3, Oldest: 1000}) || slow.kill.Load() ||
 		fast.kill.Load() {
 		t.Errorf("with no slow scripts: %+v", k)

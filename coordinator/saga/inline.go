@@ -42,7 +42,8 @@ type escalate struct{}
 func (r *Runner) RolledBack() bool { return !r.committed }
 
 // Inline executes the call on the calling goroutine. It returns false, without any effect, if the call needs a
-// coordinator. A panic in the program propagates to the caller.
+// coordinator. A call that exceeds the reply limit is rolled back too, but Inline replies with an error and returns
+// true. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed = false
 	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
@@ -143,7 +144,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 // and keeps the shards busy, which makes other calls fall back too.
 const lockAttempts = 16
 
-// begin locks all needed shards and reports whether it succeeded.
+// begin locks the mailboxes of all needed shards and reports whether it succeeded.
 func (r *Runner) begin(writes bool) bool {
 	for range lockAttempts {
 		if r.txn.TryBegin(r.shards, writes) {

@@ -19,11 +19,11 @@ type interleavedCall struct {
 	done        bool // Its program has finished.
 }
 
-// maxDuplicateSearch is how many earlier calls are searched for one with identical arguments.
+// maxDuplicateSearch is how many calls at the start of a batch are searched for one with identical arguments.
 const maxDuplicateSearch = 4
 
 // CanInterleave reports whether the call can join an interleaved batch, and whether it is read-only.
-func (e *Env) CanInterleave(call *Call) (ok, reads bool) {
+func (e *Env) CanInterleave(call *Call) (ok, readOnly bool) {
 	c := &e.registry.commands[call.Cmd.ID]
 	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil ||
 		e.isDynamic(call.Cmd, call.Args) ||

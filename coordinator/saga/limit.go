@@ -18,9 +18,9 @@ type tooLarge struct{}
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
 func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Allowance) }
 
-// Require aborts the saga with reply.ErrTooLarge if n bytes exceed the reply limit. Programs call it before any
-// allocation that a small request could make arbitrarily large.
-func (t *Tx) Require(n int) {
+// CheckReplyLimit aborts the saga with the error of its limit class if n bytes exceed the reply limit. Programs call it
+// before any allocation that a small request could make arbitrarily large.
+func (t *Tx) CheckReplyLimit(n int) {
 	if limit := t.ReplyLimit(); limit > 0 && n > limit {
 		panic(tooLarge{})
 	}
@@ -34,7 +34,9 @@ func checkLimit(w *reply.Writer) {
 }
 
 // fetchesInput reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply
-// limit, because its replies are no larger than the stored data. BITOP of thirty large bitmaps is an example.
+// limit, because its replies are no larger than the stored data. BITOP of thirty large bitmaps is an example. The
+// replies count as input if w is the scratch buffer or borrows the shards' memory. A call under engine.Probation is
+// never exempt.
 func (t *Tx) fetchesInput(steps []Step, w *reply.Writer) bool {
 	if w != &t.scratch && w.Borrowed == nil || t.Call.Allowance == engine.Probation {
 		return false
@@ -67,7 +69,8 @@ func (c *Coordinator) allowance() engine.LimitClass {
 	return c.call.Allowance
 }
 
-// onRoundTooLarge aborts an attempt whose round exceeded the reply limit at a participant.
+// onRoundTooLarge aborts an attempt whose round exceeded the reply limit at a participant. The call fails, unless the
+// round only fetched the program's input, in which case it is retried with that round exempt.
 func (c *Coordinator) onRoundTooLarge() {
 	switch {
 	case c.mustAbort: // Another participant has already ended this attempt.

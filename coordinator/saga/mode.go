@@ -46,9 +46,10 @@ func (m Mode) RestartIfInterleaved() {
 	}
 }
 
-// NeedsChunking reports whether the program should handle n elements in chunks. If n exceeds MaxInline, it first leaves
-// the event loop and the batch.
-func (m Mode) NeedsChunking(n int) bool {
+// RestartIfLarge reports whether n elements exceed MaxInline and should therefore be handled in chunks. In that case it
+// first calls RestartIfOnEventLoop and RestartIfInterleaved, so it returns true only off the event loop and outside any
+// interleaved batch. A program that cannot split its work calls it just for the restart.
+func (m Mode) RestartIfLarge(n int) bool {
 	if n <= m.t.env.Chunks.MaxInline {
 		return false
 	}

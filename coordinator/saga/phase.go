@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// phase is the state of a coordinator. The program can be aborted in any phase before committing.
+// phase is the state of a coordinator. The order of the values matters: a phase below committing means that the attempt
+// has not begun to commit or abort.
 type phase uint8
 
 const (

@@ -243,6 +243,7 @@ func (c *Coordinator) finishAbort() {
 		c.phase.to(ended)
 	case c.run.escalated, c.run.diverged && c.call.Batch != nil:
 		c.phase.to(ended)
+		// A batch of scripts cannot run without its workspace, so it is split instead of being retried.
 		c.escalator.Escalate()
 	case c.blockReported: // The client is already blocked, and may even have been unblocked since.
 		c.run.out = reply.Writer{Proto: c.run.out.Proto}
@@ -258,6 +259,7 @@ func (c *Coordinator) finishAbort() {
 }
 
 // HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the participants again.
+// It does nothing if the saga is already committing or has ended.
 func (c *Coordinator) HandleLeaseLoss() {
 	if c.phase >= committing && c.phase != aborting && c.phase != awaitingTopology {
 		return

@@ -40,10 +40,10 @@ func (c *Coordinator) participantFor(shard int) int {
 	return len(c.participants) - 1
 }
 
-// findParticipants assigns each step to its participant. It fails the attempt and returns false if a participant does
+// assignParticipants assigns each step to its participant. It fails the attempt and returns false if a participant does
 // not support its step's command.
-func (c *Coordinator) findParticipants() bool {
-	if c.env.unsupportedSteps(c.steps) {
+func (c *Coordinator) assignParticipants() bool {
+	if c.env.hasUnsupportedSteps(c.steps) {
 		c.failure, c.mustAbort = ErrUnsupported, true
 		return false
 	}
@@ -64,10 +64,10 @@ func (c *Coordinator) findParticipants() bool {
 // participants, that round also carries the prepare request. The local participant goes first, and the others are asked
 // to prepare only if it has prepared; package participant explains why.
 func (c *Coordinator) sendRound(steps []Step, dest *reply.Writer) {
-	if c.steps, c.dest = steps, dest; !c.findParticipants() {
+	if c.steps, c.dest = steps, dest; !c.assignParticipants() {
 		return
 	}
-	firstRound := c.wholeShards != nil // the first round of a program
+	firstRound := c.wholeShards != nil // Only a program's first round has this set, and a plan never does.
 	if firstRound {
 		c.addKnownParticipants()
 	}

@@ -199,9 +199,9 @@ func (st *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind
 	st.updateBusy()
 }
 
-// Announcement returns the kind of slow script that this node is running, and whether the other nodes must be told.
-// Call it after Tick.
-func (st *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
+// NextAnnouncement returns the kind of slow script that this node is running, and whether the other nodes must be told.
+// They are told on every call while a script is slow, and once more when none is. Call it once after each Tick.
+func (st *ScriptTracker) NextAnnouncement() (busy ScriptKind, announce bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	busy = st.slowKind()
@@ -240,7 +240,8 @@ func (st *ScriptTracker) KillAll() {
 	}
 }
 
-// begin registers a running script. Its start time is since or the last tick, whichever is later.
+// begin registers a running script. The argument since is its start time in Unix milliseconds, unless the last tick is
+// later.
 func (st *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *runningScript {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -251,8 +252,8 @@ func (st *ScriptTracker) begin(client uint64, since int64, call *FunctionCall) *
 	return s
 }
 
-// setWaiting records that a script has started or stopped waiting. The change takes effect at now or at the last tick,
-// whichever is later.
+// setWaiting records that a script has started or stopped waiting. The argument now is the time of the change in Unix
+// milliseconds, unless the last tick is later.
 func (st *ScriptTracker) setWaiting(s *runningScript, waiting bool, now int64) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -269,9 +270,9 @@ func (st *ScriptTracker) end(s *runningScript) {
 	}
 }
 
-// mayWrite protects a script from Kill because it is about to write. It returns false if the script has already been
-// killed.
-func (st *ScriptTracker) mayWrite(s *runningScript) bool {
+// tryBeginWrite protects a script from Kill because it is about to write. It returns false if the script has already
+// been killed.
+func (st *ScriptTracker) tryBeginWrite(s *runningScript) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if !s.wrote && s.kill.Load() {

@@ -25,14 +25,14 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	if slow := st.Tick(1061, 50); len(slow) != 0 {
 		t.Errorf("slow scripts were reported twice: %v", slow)
 	}
-	if !st.mayWrite(b) {
+	if !st.tryBeginWrite(b) {
 		t.Error("a script that was not killed is not allowed to write")
 	}
 	st.expectKill(t, 3, 1)
 	if !a.kill.Load() || b.kill.Load() || c.kill.Load() {
 		t.Error("want only the slow script that has not written to be killed")
 	}
-	if st.mayWrite(a) {
+	if st.tryBeginWrite(a) {
 		t.Error("a killed script is allowed to write")
 	}
 	if st.end(a); !st.Busy() {
@@ -83,7 +83,7 @@ func TestScriptExecutionTime(t *testing.T) {
 func TestKillAll(t *testing.T) {
 	var st ScriptTracker
 	s := st.begin(1, 1, nil)
-	st.mayWrite(s)
+	st.tryBeginWrite(s)
 	st.KillAll()
 	if !s.kill.Load() || !st.begin(2, 2, nil).kill.Load() {
 		t.Error("a script survived KillAll")

@@ -41,8 +41,8 @@ type Command struct {
 	LoopSafe bool
 	// Workspace means that the program is a script and may run in a workspace.
 	Workspace bool
-	// AnyShard, if not nil, reports whether the program may discover keys on any shard. Such a program is best started
-	// with all shards locked.
+	// AnyShard, if not nil, reports whether the program may discover keys on any shard. If such a program runs inline,
+	// it starts with the mailboxes of all shards locked.
 	AnyShard func(args [][]byte) bool
 	// SharesLocks, if not nil, reports whether the program is read-only and can share its locks. A Plan needs no
 	// SharesLocks, because its steps are known.
@@ -212,7 +212,8 @@ type buffers struct {
 // Mark returns a position to pass to DropReplies.
 func (b *buffers) Mark() int { return len(b.scratch.Buf) }
 
-// DropReplies invalidates the replies received since mark, so that later steps can reuse their memory.
+// DropReplies invalidates the replies received since the call of Mark that returned mark, so that later steps can reuse
+// their memory.
 func (b *buffers) DropReplies(mark int) { b.scratch.Buf = b.scratch.Buf[:mark] }
 
 // Index returns n zeros for use as a hash table. The next call of Index reuses the memory.
@@ -232,8 +233,9 @@ func (t *Tx) Do(steps []Step) {
 }
 
 // DoAtPrepare runs the program's last steps, which must not fail and whose replies are not needed. In coordinated mode
-// the shards run them when they prepare, which saves a round trip. Their arguments must therefore stay valid after the
-// program returns. If a step fails anyway, the whole call is rolled back.
+// the shards run them when they prepare, which saves a round trip, so their arguments must stay valid after the program
+// returns. They run immediately if the saga is inline, or if the program is inside EXEC or a script. If a step fails
+// anyway, the whole call is rolled back.
 func (t *Tx) DoAtPrepare(steps []Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && r.workspace == nil {
 		for i := range steps {
@@ -251,7 +253,8 @@ func (t *Tx) DoAtPrepare(steps []Step) {
 }
 
 // DoLast runs the program's last step, which must not fail. The step's reply completes the client's reply. In
-// coordinated mode the step is sent with the prepare request, which saves a round trip.
+// coordinated mode the step is sent with the prepare request, which saves a round trip. It runs immediately if the saga
+// is inline, or if the program is inside EXEC, a script or an interleaved batch.
 func (t *Tx) DoLast(s Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && !r.interleaved {
 		r.finalSteps, r.finalHasReply = []Step{s}, true

@@ -40,7 +40,7 @@ type pendingWrites struct {
 	baseChanges    uint64       // the engine's change count at that time
 	steps          []Step       // the script's writes, with copies of their arguments
 	postponed      int          // how many steps have ReplyUnused set and have not run yet
-	size           int          // the total size of the steps' arguments
+	size           int          // the total size of the steps' arguments, in bytes
 	replies        reply.Writer // the replies of the steps that ran in the workspace
 	ends           []int        // the end offset of each reply
 	mixedProtocols bool         // The replies are in both RESP2 and RESP3.

@@ -34,9 +34,9 @@ func (r *run) loadDeclaredKeys() {
 }
 
 // declaredKeys returns the keys that a script declares, or nil if there are too many for a workspace.
-func declaredKeys(script *Call) [][]byte {
-	n, ok := num.ParseInt(script.Args[2])
-	if rest := script.Args[3:]; ok && n >= 0 && n <= int64(min(len(rest), maxDeclaredKeys)) {
+func declaredKeys(call *Call) [][]byte {
+	n, ok := num.ParseInt(call.Args[2])
+	if rest := call.Args[3:]; ok && n >= 0 && n <= int64(min(len(rest), maxDeclaredKeys)) {
 		return rest[:n]
 	}
 	return nil
@@ -67,8 +67,9 @@ func (r *run) loadKeys(names [][]byte) {
 			ws.put(t, steps[i].Args[1], v.Bulk)
 		}
 	}
-	ws.baseJournalLen, ws.baseChanges = ws.baseJournalLen+ws.journal.Len()-journalLen, ws.baseChanges+ws.engine.Changes-
-		changes
+	// Loading keys must not count as a change by the script; see effectiveWrites.
+	ws.baseJournalLen += ws.journal.Len() - journalLen
+	ws.baseChanges += ws.engine.Changes - changes
 }
 
 // ensureWorkspace returns the script's workspace, and opens an empty one if there is none.
@@ -151,12 +152,15 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 		r.flushAndEndWorkspace()
 	}
 	if r.loadKeys(names); len(steps) == 1 && !r.workspace.holds(names[0]) {
+		// The key turned out to be shard-only, so stop reading ahead from this reply.
 		r.readahead.window = 0
 	}
 	return true
 }
 
-// runAtShards runs steps on their shards, after any pending writes to the same keys.
+// runAtShards runs steps on their shards, after any pending writes to the same keys. A step that is not a single-key
+// step (see isSingleKey) may use any key, so all pending writes run first, and the workspace is closed if the steps
+// write.
 func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 	ws := r.workspace
 	switch {

@@ -54,6 +54,8 @@ func (t *argTable) fill(L *lua.LState, items [][]byte) {
 // clear empties the table and drops all references from its retained capacity. filled is the number of items that were
 // passed to fill.
 func (t *argTable) clear(filled int) {
+	// The table and t.blank share one array. Writing nil through the table wipes that array but also lengthens the
+	// table, so the table is reset a second time.
 	used := min(max(filled, t.table.MaxN()), retainedArgs)
 	t.table = t.blank
 	for i := range used {

@@ -321,7 +321,7 @@ func (c *Cache) codeOf(req *Request) (*compiled, error) {
 	if e != nil {
 		size = len(e.body)
 	}
-	if err := req.mayCompile(size); err != nil {
+	if err := req.checkCompileSize(size); err != nil {
 		return nil, err
 	}
 	if size > maxInlineCompile {

@@ -43,7 +43,7 @@ func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 	// Check the total size, because the command copies every argument even if they all share one Lua string.
 	if m.chargeWork(L, size/bytesPerWork); size > m.input+m.engine.opts.MemoryLimit {
 		m.terminate(errMemory)
-		m.stop(L)
+		m.unwind(L)
 	}
 	return m.args, ""
 }
@@ -74,7 +74,8 @@ func (m *vm) redisCallDiscard(L *lua.LState) int {
 	return 0
 }
 
-// redisCallReturn implements a redis.call whose result the script returns directly.
+// redisCallReturn implements a redis.call whose result the script returns directly. If converting the reply to Lua and
+// back would not change it, the function returns the sentinel m.rawReply instead.
 func (m *vm) redisCallReturn(L *lua.LState) int {
 	if message := m.send(L, true); message != "" {
 		m.raise(L, m.errorTable(message))
@@ -134,7 +135,7 @@ func (m *vm) send(L *lua.LState, replyUsed bool) (message string) {
 	m.call(args, replyUsed)
 	m.steps++
 	if m.stopReason != nil {
-		m.stop(L)
+		m.unwind(L)
 	}
 	m.charge(L, len(m.callReply.Buf))
 	return ""
@@ -147,7 +148,7 @@ func (m *vm) receive(L *lua.LState) lua.LValue {
 	if !ok || len(p.buf) != 0 {
 		m.terminate(errPanic)
 		m.engine.recovered.Add(1)
-		m.stop(L)
+		m.unwind(L)
 	}
 	return v
 }

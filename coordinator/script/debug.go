@@ -37,13 +37,13 @@ type debugger struct {
 // frame is the debugger's view of a running function.
 type frame struct {
 	name       string
-	line, stop int          // see rewriter.stop; 0 if the function is not part of the script
+	line, stop int          // stop numbers the rewriter.debugHook call; 0 if the function is outside the script
 	locals     []lua.LValue // alternating names and values
 }
 
-// Debug runs a request that has a Body under the debugger. It stops at the first line and at each breakpoint to prompt
-// the console. Output is buffered in log, and the Caller may add lines of its own. Any output after the last prompt is
-// still in log when Debug returns.
+// Debug runs the script in req.Body under the debugger. It stops at the first line and at each breakpoint to prompt the
+// console. Output is buffered in the Log, and the Caller may add lines of its own. Any output after the last prompt is
+// still in the Log when Debug returns.
 func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Writer) error {
 	c, err := compileScript(shaOf(req.Body), string(req.Body), debugChunk)
 	if err != nil {
@@ -91,7 +91,7 @@ func (m *vm) activeDebugger() *debugger {
 // currentFrame returns the frame of the statement that runs next.
 func (d *debugger) currentFrame() *frame { return &d.frames[len(d.frames)-1] }
 
-// statement is called before each statement, with the arguments that rewriter.stop generated.
+// statement is called before each statement, with the arguments that rewriter.debugHook generated.
 func (d *debugger) statement(L *lua.LState) {
 	pos, _ := positionAt(L, 1)
 	prev := d.enter(L, pos.line)
@@ -115,7 +115,7 @@ func (d *debugger) statement(L *lua.LState) {
 	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", pos.line, reason))
 	d.showLine(pos.line)
 	if aborted := d.promptLoop(); d.m.stopReason != nil {
-		d.m.stop(L)
+		d.m.unwind(L)
 	} else if aborted {
 		d.m.raiseRedisError(L, "script aborted for user request")
 	}

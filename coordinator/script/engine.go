@@ -89,7 +89,7 @@ func (e *Engine) resolve(req *Request) (*compiled, error) {
 	if code := l.code.Load(); code != nil {
 		return code, nil
 	}
-	if err := req.mayCompile(len(l.Code)); err != nil {
+	if err := req.checkCompileSize(len(l.Code)); err != nil {
 		return nil, err
 	}
 	if len(l.Code) > maxInlineCompile {

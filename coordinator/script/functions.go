@@ -37,7 +37,7 @@ func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
 	}
 }
 
-// ReadLibraries calls ReadLibrary for each library of a file and returns them as a set.
+// ReadLibraries reads each source as ReadLibrary does, and returns the libraries as a set.
 func (e *Engine) ReadLibraries(sources []string) (*Functions, error) {
 	return e.readLibraries(sources, math.MaxInt64, math.MaxInt)
 }
@@ -129,7 +129,8 @@ func (s *Functions) Bytes() (n int) {
 	return n
 }
 
-// With returns the union of two sets. If replace is set, libraries in other replace those with the same names.
+// With returns the union of two sets. If both sets have a library with the same name, With fails, unless replace is
+// set, in which case the library from the argument wins.
 func (s *Functions) With(other *Functions, replace bool) (*Functions, error) {
 	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool {
 		return replace && other.Library(l.Name) != nil

@@ -18,7 +18,7 @@ func textOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b))
 func (m *vm) reserve(L *lua.LState, n int) {
 	if n > m.engine.opts.StringLimit || n < 0 {
 		m.terminate(errMemory)
-		m.stop(L)
+		m.unwind(L)
 	}
 	m.charge(L, n+sizeElement)
 }
@@ -142,8 +142,9 @@ func (m *vm) forNumber(L *lua.LState) int {
 	return 1
 }
 
-// checkKey charges for the memory that an assignment to t[k] may allocate, and returns k.
-func (m *vm) checkKey(L *lua.LState) int {
+// chargeAssignment implements helperKey. It charges for the memory that an assignment to t[k] may allocate, and returns
+// k.
+func (m *vm) chargeAssignment(L *lua.LState) int {
 	t, _ := L.Get(1).(*lua.LTable)
 	k := L.Get(2)
 	if t != nil && t.Metatable != lua.LNil && t.RawGet(k) == lua.LNil {
@@ -151,13 +152,13 @@ func (m *vm) checkKey(L *lua.LState) int {
 			t = nil
 		}
 	}
-	m.countKey(L, t, k)
+	m.chargeKey(L, t, k)
 	L.SetTop(2)
 	return 1
 }
 
-// countKey charges for the memory that an assignment to key k of t may allocate. t is nil if it is not known.
-func (m *vm) countKey(L *lua.LState, t *lua.LTable, k lua.LValue) {
+// chargeKey charges for the memory that an assignment to key k of t may allocate. t is nil if it is not known.
+func (m *vm) chargeKey(L *lua.LState, t *lua.LTable, k lua.LValue) {
 	if index := arrayIndex(k); index > 0 {
 		if t != nil {
 			trimArray(t, index)
@@ -174,8 +175,8 @@ func (m *vm) countKey(L *lua.LState, t *lua.LTable, k lua.LValue) {
 	}
 }
 
-// allocated charges for a newly created table or closure.
-func (m *vm) allocated(L *lua.LState) int {
+// chargeAllocated charges for a newly created table or closure.
+func (m *vm) chargeAllocated(L *lua.LState) int {
 	switch v := L.Get(1).(type) {
 	case *lua.LTable:
 		m.charge(L, cap(*arrayOf(v))*sizeElement)

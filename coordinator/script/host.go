@@ -14,8 +14,8 @@ import (
 // Functions can therefore use their library's variables only as a cache, because a later call may not see the values.
 type host struct {
 	m *vm
-	// loadGlobals holds the globals that a library's top-level code sees. loading collects the functions that the code
-	// registers, and is nil unless the code is running.
+	// loadGlobals holds the globals that a library's top-level code sees. The field loading collects the functions that
+	// the code registers, and is nil unless the code is running.
 	loadGlobals *lua.LTable
 	loading     *registry
 	instances   map[*Library]instance
@@ -95,7 +95,7 @@ func (h *host) call(f *Function, c *compiled) error {
 		h.instances[f.library] = inst
 		m.meter.reset(m.max)
 	}
-	// The function cannot retain its arguments, so they need not be copied.
+	// A function of a stateless library cannot retain its arguments, so they need not be copied.
 	if m.L.Push(inst.callbacks[f.index]); !inst.stateful {
 		m.keys.fill(m.L, m.req.Keys)
 		m.argv.fill(m.L, m.req.Args)

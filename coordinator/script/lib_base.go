@@ -219,7 +219,7 @@ func (m *vm) setElement(L *lua.LState, t *lua.LTable, k, v lua.LValue) {
 	if n, ok := k.(lua.LNumber); ok && n != n {
 		m.fail(L, 0, "table index is NaN")
 	}
-	m.countKey(L, t, k)
+	m.chargeKey(L, t, k)
 	t.RawSet(k, v)
 }
 

@@ -33,6 +33,7 @@ func (m *vm) newThread(L *lua.LState) *lua.LState {
 	L.Options.CallStackSize, L.Options.RegistrySize = coroutineDepth, coroutineRegisters
 	th, cancel := L.NewThread()
 	L.Options = options
+	// NewThread derives a cancelable context, but the coroutine must call the meter directly.
 	cancel()
 	th.SetContext(&m.meter)
 	if m.threads == nil {
@@ -76,9 +77,10 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 		errValue = m.errorValue(err)
 	}
 	if m.stopReason != nil {
-		m.stop(L)
+		m.unwind(L)
 	}
 	m.charge(L, grown*sizeElement)
+	// gopher-lua reports a single nil for a coroutine that returns nothing.
 	if state == lua.ResumeOK && len(results) == 1 && results[0] == lua.LNil {
 		results = nil
 	}

@@ -204,7 +204,8 @@ type unpacker struct {
 	data string
 }
 
-// maxUnpackDepth bounds the nesting of decoded values. It is the depth at which the Lua stack overflows in Redis.
+// maxUnpackDepth bounds the nesting of decoded MessagePack values, and also caps the depth settings of cjson. It is the
+// depth at which the Lua stack overflows in Redis.
 const maxUnpackDepth = 7990
 
 func (u *unpacker) read(n uint64) string {

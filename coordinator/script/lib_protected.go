@@ -20,7 +20,7 @@ func (m *vm) protectedCall(L *lua.LState, nargs int) (n int, errValue lua.LValue
 	}
 	v := m.errorValue(err)
 	if m.stopReason != nil {
-		m.stop(L)
+		m.unwind(L)
 	}
 	return 0, v
 }
@@ -101,9 +101,9 @@ const (
 )
 
 func (m *vm) loadText(L *lua.LState, text, name string) int {
-	if err := m.req.mayCompile(len(text)); err != nil {
+	if err := m.req.checkCompileSize(len(text)); err != nil {
 		m.terminate(err)
-		m.stop(L)
+		m.unwind(L)
 	}
 	m.charge(L, min(len(text)*compileCost, maxCompileCost))
 	m.chargeWork(L, len(text))

@@ -128,7 +128,7 @@ func (m *vm) redisSetresp(L *lua.LState) int {
 // redisSetRepl only validates its argument, because a script's writes are always replicated.
 func (m *vm) redisSetRepl(L *lua.LState) int {
 	if L.GetTop() != 1 {
-		m.raiseRedisError(L, "redis.set_repl() requires two arguments.")
+		m.raiseRedisError(L, "redis.set_repl() requires two arguments.") // The count is wrong in Redis too.
 	}
 	f, _ := toNumber(L.Get(1))
 	if truncate(f)&^replAll != 0 {

@@ -83,7 +83,7 @@ func (m *vm) strLen(L *lua.LState) int {
 	return 1
 }
 
-// strMap changes the case of the letters from lo to hi.
+// strMap flips the case of every letter in the range [lo, hi].
 func (m *vm) strMap(L *lua.LState, lo, hi byte) int {
 	s := m.checkString(L, 1)
 	m.reserve(L, len(s))
@@ -105,7 +105,7 @@ func (m *vm) strRep(L *lua.LState) int {
 	}
 	if n > m.engine.opts.StringLimit/len(s) {
 		m.terminate(errMemory)
-		m.stop(L)
+		m.unwind(L)
 	}
 	m.reserve(L, n*len(s))
 	L.Push(lua.LString(strings.Repeat(s, n)))
@@ -246,7 +246,7 @@ func (m *vm) strGsub(L *lua.LState) int {
 			out = append(out, s[at])
 			at++
 		default:
-			anchored = true
+			anchored = true // The subject is exhausted, so leave the loop.
 		}
 		if anchored {
 			break
@@ -286,12 +286,12 @@ func (m *vm) replacement(ms *matcher, out []byte, repl lua.LValue, from, to int)
 	return append(out, text...)
 }
 
-// reserveGrowth checks the limits and charges for growing a buffer by n bytes. The bytes are charged again when the
-// buffer becomes a string.
+// reserveGrowth checks the limits and charges for adding n bytes to a buffer of the given size. The bytes are charged
+// again when the buffer becomes a string.
 func (m *vm) reserveGrowth(L *lua.LState, size, n int) {
 	if size > m.engine.opts.StringLimit-n {
 		m.terminate(errMemory)
-		m.stop(L)
+		m.unwind(L)
 	}
 	m.charge(L, n)
 }

@@ -167,7 +167,7 @@ func (m *vm) packString(L *lua.LState, out []byte, opt byte, size, arg int) []by
 		size = len(s)
 	}
 	if len(s) < size {
-		m.argError(L, arg+1, "string too short")
+		m.argError(L, arg+1, "string too short") // Redis also reports the position of the next argument.
 	}
 	m.reserveGrowth(L, len(out), size+1)
 	out = append(out, s[:size]...)

@@ -110,7 +110,7 @@ func (m *vm) tabInsert(L *lua.LState) int {
 		t.RawSetInt(end, L.Get(2))
 	case 3:
 		pos := m.checkInt(L, 2)
-		m.countKey(L, t, lua.LNumber(max(pos, end)))
+		m.chargeKey(L, t, lua.LNumber(max(pos, end)))
 		if 1 <= pos && pos < end {
 			m.chargeWork(L, (end-pos)>>3)
 			t.Insert(pos, L.Get(3))

@@ -96,7 +96,7 @@ func (mt *meter) check() <-chan struct{} {
 		case kill != nil && kill.Load():
 			mt.terminate(errKilled)
 		case mt.max != 0 && mt.steps > mt.max, mt.vm.req.overdue():
-			mt.terminate(mt.vm.req.overrun())
+			mt.terminate(mt.vm.req.overrunError())
 		default:
 			mt.charge(executed * bytesPerStep)
 		}
@@ -124,7 +124,8 @@ func (mt *meter) terminate(reason error) {
 	mt.nextCheck = 0
 }
 
-// charge counts n allocated bytes and reports whether the run may continue.
+// charge counts n allocated bytes and reports whether the run may continue. Once enough bytes have accumulated, it
+// measures the live memory and terminates the run if that exceeds the limit.
 func (mt *meter) charge(n int) bool {
 	mt.charged += n
 	limit := mt.vm.engine.opts.MemoryLimit
@@ -161,7 +162,7 @@ func (m *vm) charge(L *lua.LState, n int) {
 		m.chargeWork(L, n/bytesPerWork)
 	}
 	if !m.meter.charge(n) {
-		m.stop(L)
+		m.unwind(L)
 	}
 }
 
@@ -169,12 +170,12 @@ func (m *vm) charge(L *lua.LState, n int) {
 func (m *vm) chargeWork(L *lua.LState, n int) {
 	m.steps += uint64(n)
 	if m.steps >= m.nextCheck && m.check() != nil {
-		m.stop(L)
+		m.unwind(L)
 	}
 }
 
-// stop unwinds a run that has been terminated.
-func (m *vm) stop(L *lua.LState) { m.fail(L, 0, m.stopReason.Error()) }
+// unwind raises an error in a run that has been terminated.
+func (m *vm) unwind(L *lua.LState) { m.fail(L, 0, m.stopReason.Error()) }
 
 // heapWalker adds up the size of everything that is reachable from the interpreter.
 type heapWalker struct {

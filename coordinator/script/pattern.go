@@ -40,8 +40,8 @@ func (s *matcher) step() {
 	}
 }
 
-// scanned charges for n bytes that one step has examined.
-func (s *matcher) scanned(n int) {
+// chargeScan charges for n bytes that one step has examined.
+func (s *matcher) chargeScan(n int) {
 	if n >= bytesPerWork {
 		s.m.chargeWork(s.L, n/8)
 	}
@@ -65,7 +65,7 @@ func (s *matcher) itemEnd(p int) int {
 		return p + 2
 	case '[':
 		end := s.setEnd(p + 1)
-		s.scanned(end - p)
+		s.chargeScan(end - p)
 		return end
 	}
 	return p + 1
@@ -127,7 +127,7 @@ func inClass(c, class byte) bool {
 
 // inSet reports whether c is in the set pat[p:end], which includes the brackets.
 func (s *matcher) inSet(c byte, p, end int) bool {
-	s.scanned(end - p)
+	s.chargeScan(end - p)
 	in := true
 	p++
 	if s.pat[p] == '^' {
@@ -350,7 +350,7 @@ func (s *matcher) backReference(i int, digit byte) int {
 		s.fail("invalid capture index")
 	}
 	c := s.capture[l]
-	s.scanned(c.size / 8)
+	s.chargeScan(c.size / 8)
 	if c.size < 0 || len(s.src)-i < c.size || s.src[c.at:c.at+c.size] != s.src[i:i+c.size] {
 		return -1
 	}

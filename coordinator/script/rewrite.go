@@ -16,7 +16,7 @@ const (
 	helperCallReturn  = hidden + "reply"  // a redis.call whose result the script returns
 	helperDebugHook   = hidden + "stop"   // a statement in a script that is being debugged
 	hiddenTable       = hidden + "table"  // the table in an assignment with a computed key
-	hiddenSpare       = hidden + "spare"
+	hiddenSpare       = hidden + "spare"  // an unused second name in "local f = function"
 
 	helperMod       = hidden + "mod"       // a % b
 	helperPow       = hidden + "pow"       // a ^ b
@@ -25,7 +25,7 @@ const (
 )
 
 // maxConcat is the maximum number of operands in one call to helperConcat. Each operand needs a register, and a
-// function has only 200 registers.
+// function has only 250 registers, of which its locals may use 200.
 const maxConcat = 60
 
 type rewriter struct {

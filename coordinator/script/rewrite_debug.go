@@ -8,7 +8,7 @@ import (
 )
 
 // maxShownLocals limits the locals that the debugger can see to the most recently declared ones. Passing a local to the
-// debugger takes two extra registers, and a function has only 200.
+// debugger takes two extra registers, and a function has only 250.
 const maxShownLocals = 32
 
 // variable is a local variable along with its name.

@@ -21,8 +21,8 @@ var directNames = [...]string{
 
 const nameCall = "redis.call"
 
-// singleResult lists the directNames that are often called at the end of a table constructor and always return exactly
-// one value.
+// singleResult lists entries of directNames that always return exactly one value. They were chosen because they are
+// often called at the end of a table constructor.
 var singleResult = []string{nameCall, "redis.pcall", "tonumber", "tostring", "math.floor", "math.ceil", "cjson.encode"}
 
 // returnsOneValue reports whether the rewritten expression e calls a function in singleResult.

@@ -67,17 +67,17 @@ func (r *Request) overdue() bool {
 	return ok && p.Overdue()
 }
 
-// mayCompile returns an Abort if the request runs on an event loop and a text of this size is too long to be compiled
-// there.
-func (r *Request) mayCompile(size int) error {
+// checkCompileSize returns an Abort if the request runs on an event loop and a text of this size is too long to be
+// compiled there.
+func (r *Request) checkCompileSize(size int) error {
 	if size > maxInlineCompile && r.OnEventLoop {
-		return r.overrun()
+		return r.overrunError()
 	}
 	return nil
 }
 
-// overrun returns the reason for terminating a script that has exceeded its budget.
-func (r *Request) overrun() error {
+// overrunError returns the reason for terminating a script that has exceeded its budget.
+func (r *Request) overrunError() error {
 	if r.OutOfSteps != nil {
 		return Abort{r.OutOfSteps}
 	}
@@ -102,8 +102,8 @@ type run struct {
 	callReply    reply.Writer
 }
 
-// Run executes one script and appends its reply, in the protocol version of
-// out. If the Caller aborts, Run returns the Abort and appends nothing.
+// Run executes one script and appends its reply, in the protocol version of out. If the run ends with an Abort, Run
+// returns it and appends nothing. Any other failure becomes an error reply.
 func (e *Engine) Run(req *Request, out *reply.Writer) error {
 	c, err := e.resolve(req)
 	if isAbort(err) {
@@ -140,7 +140,7 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	return nil
 }
 
-// isAbort reports whether a run was terminated by its Caller.
+// isAbort reports whether err is an Abort, which comes from the Caller or from Request.OutOfSteps.
 func isAbort(err error) bool {
 	_, ok := err.(Abort)
 	return ok

@@ -15,9 +15,9 @@ var (
 	positionsOffset = fieldOffset[lua.LTable, map[lua.LValue]int]("k2i")
 )
 
-// maxArraySlots is the smallest positive integer key that a table stores in its hash part instead of its array.
-// gopher-lua allocates a slot for every index below the largest one in the array. With its default of 2^26, one large
-// key, such as a user ID, could exceed the memory limit.
+// maxArraySlots limits a table's array part: integer keys of this value or more are stored in the hash part. gopher-lua
+// allocates a slot for every index below the largest one in the array. With its default of 2^26, one large key, such as
+// a user ID, could exceed the memory limit.
 //
 // At this size, a sparse array fits within DefaultMemoryLimit, but a full array does not (see minElementValue). A
 // sequence can therefore never continue into the hash part, so the length operator need not look there.

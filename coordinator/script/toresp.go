@@ -37,8 +37,8 @@ func (m *vm) writeResult(v lua.LValue, out *reply.Writer) {
 	}
 }
 
-// withinLimits charges for converting v and reports whether the conversion may continue.
-func (r *resultWriter) withinLimits(v lua.LValue) bool {
+// tryCharge charges for converting v and reports whether the conversion may continue.
+func (r *resultWriter) tryCharge(v lua.LValue) bool {
 	size := 0
 	switch v := v.(type) {
 	case lua.LString:
@@ -55,7 +55,7 @@ func (r *resultWriter) withinLimits(v lua.LValue) bool {
 
 // value appends one value. It returns false if the conversion must stop.
 func (r *resultWriter) value(v lua.LValue, depth int) bool {
-	if !r.withinLimits(v) {
+	if !r.tryCharge(v) {
 		return false
 	}
 	if depth > maxResultDepth {

@@ -46,11 +46,12 @@ type vm struct {
 		script *compiled
 		main   *lua.LFunction
 	}
-	host    *host // nil unless the interpreter runs functions
-	tainted bool
+	host    *host         // nil unless the interpreter runs functions
+	tainted bool          // The interpreter may be inconsistent and must not be reused.
 	numbers []lua.LNumber // the unused part of the current block; see number
 }
 
+// library maps names to the Go functions of a built-in Lua library, such as string. It is unrelated to Library.
 type library map[string]lua.LGFunction
 
 func newVM(e *Engine) *vm {
@@ -82,11 +83,11 @@ func (m *vm) openHelpers() {
 	m.helpers = map[string]*lua.Upvalue{
 		helperConcat:      closedUpvalue(m.L.NewFunction(m.concat)),
 		helperNumber:      closedUpvalue(m.L.NewFunction(m.forNumber)),
-		helperKey:         closedUpvalue(m.L.NewFunction(m.checkKey)),
+		helperKey:         closedUpvalue(m.L.NewFunction(m.chargeAssignment)),
 		helperMod:         closedUpvalue(m.L.NewFunction(m.operator("mod"))),
 		helperPow:         closedUpvalue(m.L.NewFunction(m.operator("pow"))),
 		helperLength:      closedUpvalue(m.L.NewFunction(m.length)),
-		helperAllocated:   closedUpvalue(m.L.NewFunction(m.allocated)),
+		helperAllocated:   closedUpvalue(m.L.NewFunction(m.chargeAllocated)),
 		helperCallDiscard: closedUpvalue(m.L.NewFunction(m.redisCallDiscard)),
 		helperCallReturn:  closedUpvalue(m.L.NewFunction(m.redisCallReturn)),
 		helperDebugHook: closedUpvalue(m.L.NewFunction(func(L *lua.LState) int {

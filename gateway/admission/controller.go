@@ -62,7 +62,7 @@ const (
 )
 
 // CheckForwarded returns the error for a forwarded command with these flags if it must not run on this node, and ""
-// otherwise.
+// otherwise. It first evicts keys if the node is over maxmemory, whatever the flags are.
 func (c *Controller) CheckForwarded(flags command.Flag) reply.Error {
 	l := c.Limits()
 	if l.MaxMemory > 0 && c.EvictAndCheckOOM(nil) && flags&command.DenyOOM != 0 {

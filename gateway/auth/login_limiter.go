@@ -83,6 +83,7 @@ func (l *LoginLimiter) RecordFailure(remote, name, password string, limit int, n
 	if l.byAddress == nil {
 		l.byAddress = map[netip.Prefix]failures{}
 	}
+	// If the address is new and the map is full, evict an arbitrary address.
 	for other := range l.byAddress {
 		if known || len(l.byAddress) < maxAddresses {
 			break

@@ -7,8 +7,8 @@ import (
 )
 
 // ClientTLSConfig returns the TLS configuration for outgoing connections to another server, as used by imports and
-// MIGRATE. The setting parameter looks up a setting by name. The configuration trusts both the system's certificate
-// authorities and the configured ones. Unlike in Redis, the server's certificate must match the host name.
+// MIGRATE. It reads the tls-* settings by calling setting with their names. The configuration trusts both the system's
+// certificate authorities and the configured ones. Unlike in Redis, the server's certificate must match the host name.
 func ClientTLSConfig(setting func(name string) string) (*tls.Config, error) {
 	o := TLSOptions{
 		CertFile: setting("tls-client-cert-file"), KeyFile: setting("tls-client-key-file"),

@@ -24,7 +24,8 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// Deps holds the components that commands act on. What sessions need themselves, handlers find in session.Server.
+// Deps holds the components that commands act on. Components that sessions also use are not listed here, because
+// handlers reach them through session.Server.
 type Deps struct {
 	Settings *config.Store
 	Info     *info.Reporter
@@ -37,7 +38,7 @@ type Deps struct {
 	Importer *upstream.Importer
 }
 
-// Register makes srv run the commands of Specs, with handlers that act on d.
+// Register installs a handler in srv for each command in Specs. The handlers use the components in d.
 func Register(srv *session.Server, d Deps) {
 	srv.Register(d.commands())
 	srv.Env.Register(d.programs())

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// value is a parameter's value. text is the form that CONFIG GET returns, and n is the numeric form of a number or
-// boolean.
+// value is a parameter's value. text is the form that CONFIG GET returns, and n is the numeric form, if there is one: a
+// number, 0 or 1 for a boolean, the index of an enum keyword, or a set of flags.
 type value struct {
 	text string
 	n    int64
@@ -164,8 +164,8 @@ func (percentiles) parse(_ value, text string) (value, string) {
 		if !(p >= 0 && p <= 100) {
 			return value{}, "latency-tracking-info-percentiles parameters should sit between [0.0,100.0]"
 		}
-		const digits = 1e6 // six decimal places, as in Redis
-		list[i] = strconv.FormatFloat(math.Round(p*digits)/digits, 'f', -1, 64)
+		const scale = 1e6 // six decimal places, as in Redis
+		list[i] = strconv.FormatFloat(math.Round(p*scale)/scale, 'f', -1, 64)
 	}
 	return value{text: strings.Join(list, " ")}, ""
 }

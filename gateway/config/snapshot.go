@@ -11,7 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Snapshot is an immutable copy of the settings, in the form that each component uses.
+// Snapshot is a copy of the settings, in the form that each component uses. The subscriber fills in the fields of
+// Limits that depend on other state, such as Users and DiskFull. After that, a Snapshot must not be modified.
 type Snapshot struct {
 	Limits      *admission.Limits
 	Engine      *engine.Config
@@ -129,7 +130,7 @@ func (s *Store) engine() *engine.Config {
 		Eviction: engine.Eviction{
 			MaxMemory: s.number("maxmemory"), Policy: policy,
 			Samples: int(s.number("maxmemory-samples")), Tenacity: int(s.number("maxmemory-eviction-tenacity")),
-			MaxClients: s.clientMemoryLimit(),
+			MaxClientBytes: s.clientMemoryLimit(),
 		},
 	}
 }

@@ -190,9 +190,9 @@ func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err
 // Adopt applies cluster-wide settings, given as pairs of name and value. The error lists the settings that this node
 // could not apply. All others are applied regardless.
 //
-// Cluster-wide values take precedence over the node's startup values. Adopt does not
-// check for conflicts between values: the node that set them has already checked, and all nodes must reach the same
-// result after concurrent changes.
+// Cluster-wide values take precedence over the node's startup values. Adopt does not check for conflicts between
+// values: the node that set them has already checked, and all nodes must reach the same result after concurrent
+// changes.
 func (s *Store) Adopt(pairs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -229,7 +229,8 @@ func (s *Store) adopt(pairs []string) error {
 }
 
 // previewPairs validates pairs and applies them to a copy of the current values, leaving the store unchanged. It
-// returns the affected parameters in argument order, and the copy.
+// returns the affected parameters in argument order, and the copy. If requirepass changes, requirepassSuperseded is
+// cleared and appended to those parameters.
 func (s *Store) previewPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
 	if len(pairs)%2 != 0 {
 		return nil, nil, reply.ErrSyntax

@@ -25,7 +25,7 @@ func (s *Store) storedUsers() acl.Stored {
 		Superseded: s.text(requirepassSuperseded) != ""}
 }
 
-// SwapSettings implements control.SettingsSwapper for a node started with --isolated.
+// SwapSettings implements control.SettingsSwapper for a node that has no catalog or has not joined yet.
 func (s *Store) SwapSettings(_ context.Context, before, after []string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -122,7 +122,8 @@ func (c *Conn) Close() error {
 }
 
 // Protect exempts the connection from eviction until Unprotect is called. It returns false if half of the pool is
-// already protected, because the other half must remain available to new connections.
+// already protected, because the other half must remain available to new connections. It also returns false if the
+// connection is already protected or has left the pool.
 func (c *Conn) Protect() bool {
 	p := c.pool
 	p.mu.Lock()

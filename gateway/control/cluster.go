@@ -73,8 +73,8 @@ type ClusterSettings interface {
 // SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, and a
 // config.Store for its own node.
 type SettingsSwapper interface {
-	// SwapSettings applies the settings in after if the current values match before. Both are lists of name and value
-	// pairs.
+	// SwapSettings takes two lists of name-value pairs. If the current settings match the first list, it applies the
+	// second.
 	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
 }
 
@@ -91,8 +91,8 @@ type ScriptStore interface {
 
 // FunctionStore is implemented by a Cluster that stores function libraries.
 type FunctionStore interface {
-	// SwapFunctions replaces the cluster's libraries with next, provided that they are still at the version of the
-	// second argument. It returns false if another change committed first. Each node installs the new libraries
+	// SwapFunctions replaces the cluster's libraries with next, provided that their version still equals was.Version.
+	// It returns false if another change committed first. Each node installs the new libraries
 	// (Env.Scripts.SetFunctions) shortly afterwards, and always before its lease is renewed.
 	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
 }

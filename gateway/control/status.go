@@ -240,6 +240,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 				Restarting: m.Restarting},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(topo, m)
+		// m.Stale lists the most recent replica first, so iterating backwards leaves the most recent usable one.
 		for _, stale := range slices.Backward(m.Stale[:]) {
 			if replica := topo.Member(stale.Member); replica != nil && replica.State != topology.Down {
 				st.Nodes[i].StaleAt = replica.Number

@@ -483,7 +483,7 @@ func (l *loop) pauseAccept(listener int) {
 	time.AfterFunc(acceptBackoff, func() {
 		l.post(func() {
 			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(listener)}
-			// EPOLL_CTL_MOD allocates nothing, so it cannot fail.
+			// EPOLL_CTL_MOD allocates nothing, so it fails only if the listener has been closed.
 			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev)
 		})
 	})

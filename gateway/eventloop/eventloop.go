@@ -152,7 +152,8 @@ type connDriver interface {
 }
 
 // Post schedules f on the connection's loop. It may be called from any goroutine and never blocks. f does not run if
-// the connection has been closed.
+// the connection has been closed. Post calls AwaitCommit before f runs, so any output that f writes waits for the
+// node's earlier changes to commit.
 func (c *Conn) Post(f func()) { c.drv.post(f) }
 
 // PostLoop schedules f on the connection's loop, even if the connection has been closed. f must flush any connections

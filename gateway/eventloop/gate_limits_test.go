@@ -56,7 +56,7 @@ func TestGateLimits(t *testing.T) {
 			for _, portable := range []bool{false, true} {
 				f := &floodedNode{log: changelog.New(), writes: c.writes}
 				slow := f.log.AddReader(func(*changelog.Reader, []byte, uint64) {})
-				f.log.RewriteCommit(changelog.Saga{})
+				f.log.LogCommitAgain(changelog.Saga{})
 				done := f.flood(t, portable, c.clients, c.size)
 				f.await(t, c.limit*9/10)
 				for before := int64(0); before != f.consumed.Load(); time.Sleep(100 * time.Millisecond) {

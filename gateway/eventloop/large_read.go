@@ -40,9 +40,9 @@ func (r *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64)
 
 func (r *LargeRead) buffer() []byte { return r.extent.Bytes()[:min(r.size, len(r.extent.Bytes()))] }
 
-// Complete reports whether all bytes have arrived. If not, it grows the buffer and continues the read. While the read
-// is active, call it from every Session.Data call.
-func (r *LargeRead) Complete(c *Conn) bool {
+// TryFinish returns true if all bytes have arrived. Otherwise it grows the buffer and continues the read. While the
+// read is active, call it from every Session.Data call.
+func (r *LargeRead) TryFinish(c *Conn) bool {
 	if r.target.Filled == r.size {
 		return true
 	}

@@ -54,6 +54,7 @@ func underlyingConn(sock net.Conn) net.Conn {
 // connWriter is the SocketWriter for a connection without a file descriptor, such as a tls.Conn.
 type connWriter struct{ net.Conn }
 
+// TryWrite writes nothing, because a net.Conn offers no way to write without blocking.
 func (connWriter) TryWrite([]byte) (int, error) { return 0, nil }
 
 func (w connWriter) Disconnect() { w.Close() }

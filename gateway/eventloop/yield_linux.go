@@ -21,7 +21,8 @@ type yielder struct {
 	backoff  int  // the value of skip after the next unproductive yield
 }
 
-// shouldYield reports whether to yield after a wait that found n ready sockets.
+// shouldYield reports whether to yield after a wait that found n ready sockets. During a backoff, it counts the skipped
+// wakeup.
 func (y *yielder) shouldYield(n int) bool {
 	if n >= yieldThreshold || !y.mayYield {
 		return false

@@ -64,7 +64,8 @@ type policy struct {
 	minimizeHeap       bool // always use minimalPercent
 }
 
-// shouldRelease reports whether the node has just become idle and holds more memory than it needs.
+// shouldRelease reports whether the node has just become idle and holds more memory than it needs. It updates the idle
+// detector, so it must be called exactly once for each sample.
 func (p *policy) shouldRelease(s *sample) bool {
 	return p.idle.observe(s, s.now.Sub(p.lastGC) >= costFactor*p.lastForcedDuration)
 }
@@ -79,6 +80,8 @@ type idleDetector struct {
 	floor uint64
 }
 
+// observe processes a sample, and reports whether to release memory now. It returns true at most once per idle period,
+// and never while mayCollect is false.
 func (d *idleDetector) observe(s *sample, mayCollect bool) bool {
 	switch {
 	case s.commandCount != d.commandCount || d.since.IsZero():

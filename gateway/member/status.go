@@ -60,6 +60,7 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 			control.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
 	}
 	for _, move := range r.Moves {
+		// An ID of 0 marks a full sync rather than a shard move. Its end is extrapolated from its speed so far.
 		if move.ID == 0 && move.Keys > 0 && move.Shard < len(st.Shards) {
 			if n := st.Node(st.Shards[move.Shard].Primary); n != nil && len(n.Syncing) > 0 {
 				n.SyncETA = max(n.SyncETA, now+move.Age*move.KeysLeft/move.Keys)

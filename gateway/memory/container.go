@@ -45,11 +45,11 @@ func InitialSettings(maxMemory string, limit int64, log *slog.Logger) map[string
 	case limit == 0:
 		return nil
 	}
-	percent := limit / 100
-	data := max(min(percent*containerDataPercent, limit-minContainerHeadroom), percent*minContainerDataPercent)
+	onePercent := limit / 100
+	data := max(min(onePercent*containerDataPercent, limit-minContainerHeadroom), onePercent*minContainerDataPercent)
 	log.Info("maxmemory derived from the container memory limit", "maxmemory", data, "container_limit", limit)
 	return map[string]string{
 		"maxmemory":         strconv.FormatInt(data, 10),
-		"maxmemory-clients": strconv.FormatInt(percent*containerClientsPercent, 10),
+		"maxmemory-clients": strconv.FormatInt(onePercent*containerClientsPercent, 10),
 	}
 }

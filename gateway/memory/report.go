@@ -96,7 +96,7 @@ func (r *Reporter) Broadcast(periodic bool) {
 // findFullShards returns the shards of this node that had reached data.Capacity at their last tick.
 func (r *Reporter) findFullShards() (shards []int) {
 	for i, h := range r.env.Shards {
-		if h.RemotePrimary() == 0 && h.Stats().Utilization.Load() >= 1000 {
+		if h.RemotePrimary() == 0 && h.Stats().Utilization.Load() >= 1000 { // in thousandths
 			shards = append(shards, i)
 		}
 	}

@@ -72,6 +72,6 @@ func (n *Network) accept(server *nodeauth.Server, c net.Conn, seq int) {
 		err = errNotMember
 	}
 	if err != nil && !errors.Is(err, io.EOF) && n.ctx.Err() == nil { // EOF usually comes from a port probe.
-		n.refuse(remote, err)
+		n.recordRefusal(remote, err)
 	}
 }

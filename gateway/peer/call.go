@@ -27,7 +27,8 @@ func (c *scriptCalls) clear() {
 	}
 }
 
-// handleCall runs a multi-key command or script, or refuses it if it cannot run immediately.
+// handleCall runs a multi-key command or script, or refuses it if it cannot run immediately. The barrier generation at
+// the start of the frame applies only to single-key commands, and is skipped.
 func (c *inboundConn) handleCall(f *frame) error {
 	_, content, ok := readUvarint(f.content, true)
 	if !ok {

@@ -31,10 +31,10 @@ type inboundConn struct {
 	bursts       bursts
 	run          engine.Request
 	sagaRequests wire.SagaRequestParser
-	locked       *shard.Handle
-	now          int64
-	fenced       bool
-	served       uint64 // commands and saga requests served in the current call to Data
+	locked       *shard.Handle // the shard whose mailbox lock is held, or nil
+	now          int64         // start of the current call to Data, in Unix milliseconds
+	fenced       bool          // the node was fenced at that time
+	served       uint64        // commands and saga requests served in the current call to Data
 	scriptCalls  scriptCalls
 }
 
@@ -77,7 +77,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 			c.conn.Close()
 		}
 	}()
-	if c.large.Active() && !c.checkError(c.large.deliver(c.conn, c.handleFrame)) {
+	if c.large.Active() && !c.okOrClose(c.large.deliver(c.conn, c.handleFrame)) {
 		return 0
 	}
 	for !c.large.Active() && !c.conn.Closing() && !c.conn.Paused() && len(c.conn.W.Buf) < eventloop.SoftOutputLimit {
@@ -89,7 +89,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 		if err == nil && n > 0 {
 			err = c.handleFrame(&f)
 		}
-		if !c.checkError(err) {
+		if !c.okOrClose(err) {
 			return consumed
 		}
 		if n == 0 {
@@ -100,13 +100,13 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 	return consumed
 }
 
-// checkError returns true if err is nil. Otherwise it records the error and closes the connection once its output has
+// okOrClose returns true if err is nil. Otherwise it records the error and closes the connection once its output has
 // been sent.
-func (c *inboundConn) checkError(err error) bool {
+func (c *inboundConn) okOrClose(err error) bool {
 	if err == nil {
 		return true
 	}
-	c.net.refuse(c.conn.Remote, err)
+	c.net.recordRefusal(c.conn.Remote, err)
 	c.conn.CloseAfterReply()
 	return false
 }
@@ -384,6 +384,7 @@ func (c *inboundConn) Closed() {
 	c.large.Release()
 	c.helloTimer.Stop()
 	if c.piggyback.used {
+		// Piggybacked messages travel with replies, so an inbound connection carries the outbound ones.
 		c.net.hooks.Piggybacker.OutboundLost(c.from)
 	}
 }

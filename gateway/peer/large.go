@@ -28,7 +28,7 @@ func (l *largeFrame) start(c *eventloop.Conn, rest []byte, limit int) (consumed 
 
 // deliver calls f with the large frame if it has arrived completely.
 func (l *largeFrame) deliver(c *eventloop.Conn, f func(*frame) error) error {
-	if !l.Complete(c) {
+	if !l.TryFinish(c) {
 		return nil
 	}
 	e, buf := l.Take()

@@ -5,7 +5,7 @@ import "github.com/troupedb/troupe/actors/topology"
 // Link describes one peer connection, for CLUSTER LINKS.
 type Link struct {
 	Peer    topology.MemberNumber
-	Inbound bool  // the peer opened the connection
+	Inbound bool  // the peer opened the connection; Links never sets this
 	Up      bool  // false while the peer is being dialed
 	Since   int64 // Unix milliseconds
 	Unsent  int   // in bytes

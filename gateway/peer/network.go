@@ -25,10 +25,10 @@ import (
 type Sagas interface {
 	// HandleRequest executes a saga request without retaining it. It returns nil if there is no response, or if the
 	// response will be sent later.
-	HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
+	HandleRequest(req *engine.SagaRequest) *engine.SagaResponse
 	// HandleResponseOn delivers a saga response. It is called on the event loop that received it, and the response is
 	// only valid during the call.
-	HandleResponseOn(loop any, a *engine.SagaResponse)
+	HandleResponseOn(loop any, resp *engine.SagaResponse)
 }
 
 // Options configures a Network.
@@ -78,7 +78,7 @@ type Network struct {
 	steps    []bool // indexed by command ID: whether the command may be a saga step
 	driver   eventloop.Driver
 	shared   bool // all loops share all connections (portable driver)
-	refusals rejectionLogger
+	refusals refusalLogger
 	served   atomic.Uint64
 
 	ctx    context.Context
@@ -131,7 +131,8 @@ func (n *Network) reportPanic(p any) { n.OnPanic(p) }
 
 func (n *Network) checkCommand(flags command.Flag) reply.Error { return n.CheckCommand(flags) }
 
-func (n *Network) refuse(remote string, reason error) {
+// recordRefusal counts and logs a refused connection or frame. It does not close the connection.
+func (n *Network) recordRefusal(remote string, reason error) {
 	if errors.Is(reason, errNotMember) {
 		return // expected during startup; the peer redials
 	}

@@ -29,9 +29,9 @@ type outboundConn struct {
 
 	out         []byte // encoded frames; out[sent:] has not been passed to conn yet
 	sent        int
-	gated       changelog.OutputQueue
-	watchingLog bool // the log will call back when the commit position advances
-	midFrame    bool // out starts in the middle of a frame
+	gated       changelog.OutputQueue // frames waiting for a commit; see endFrame
+	watchingLog bool                  // the log will call back when the commit position advances
+	midFrame    bool                  // out starts in the middle of a frame
 	history     sentFrames
 
 	dirty      bool // the connection is in loop.dirty
@@ -213,7 +213,7 @@ func (c *outboundConn) Data(in []byte) (consumed int) {
 			c.conn.Close()
 		}
 	}()
-	if c.large.Active() && !c.checkError(c.large.deliver(c.conn, c.handleFrame)) {
+	if c.large.Active() && !c.okOrClose(c.large.deliver(c.conn, c.handleFrame)) {
 		return 0
 	}
 	for !c.large.Active() && !c.conn.Closing() && !c.closeIfDrained() {
@@ -221,7 +221,7 @@ func (c *outboundConn) Data(in []byte) (consumed int) {
 		if err == nil && n > 0 {
 			err = c.handleFrame(&f)
 		}
-		if !c.checkError(err) {
+		if !c.okOrClose(err) {
 			return consumed
 		}
 		if n == 0 {
@@ -232,12 +232,12 @@ func (c *outboundConn) Data(in []byte) (consumed int) {
 	return consumed
 }
 
-// checkError returns true if err is nil. Otherwise it records the error and closes the connection.
-func (c *outboundConn) checkError(err error) bool {
+// okOrClose returns true if err is nil. Otherwise it records the error and closes the connection.
+func (c *outboundConn) okOrClose(err error) bool {
 	if err == nil {
 		return true
 	}
-	c.net.refuse(c.conn.Remote, err)
+	c.net.recordRefusal(c.conn.Remote, err)
 	c.conn.Close()
 	return false
 }
@@ -289,6 +289,7 @@ func (c *outboundConn) handleFrame(f *frame) error {
 			q.handler.Deferred(q.ticket, request)
 			break
 		}
+		// Only the first refusal of a generation starts a new one; see barrier.
 		c.generation.CompareAndSwap(generation, generation+1)
 		q.handler.Refused(q.ticket, request)
 	case kindSagaResponse:
@@ -329,6 +330,7 @@ func (c *outboundConn) Closed() {
 	}
 	c.net.removeConn(c)
 	if c.net.hooks.Piggybacker != nil && !c.draining {
+		// Piggybacked messages travel with replies, so an outbound connection carries the inbound ones.
 		c.net.hooks.Piggybacker.InboundLost(c.to)
 	}
 	unanswered := c.pending.drain()

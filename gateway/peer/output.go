@@ -34,8 +34,8 @@ func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uin
 		c.history.requests(unanswered[0].id), map[clientSlot]bool{}, map[ReplyHandler]bool{}
 	for _, q := range slices.Backward(unanswered) {
 		handler := q.handler
-		if f, ok := handler.(crossLoopHandler); ok {
-			handler = f.handler
+		if wrapper, ok := handler.(crossLoopHandler); ok {
+			handler = wrapper.handler
 		}
 		var r wire.Request
 		request, table := requests[q.id], c.net.env.Table

@@ -20,7 +20,7 @@ func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	return n.unwrapTLS(c)
+	return n.spliceTLS(c)
 }
 
 // detachForReplication removes the connection from its event loop, sends the welcome, and passes the connection to
@@ -33,7 +33,7 @@ func (c *inboundConn) detachForReplication(h *hello) error {
 	from := *c.net.env.Topology.Load().ByID(h.id)
 	sock, err := c.conn.Detach()
 	if err == nil {
-		sock, err = c.net.unwrapTLS(sock)
+		sock, err = c.net.spliceTLS(sock)
 	}
 	if err != nil {
 		return err

@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// unwrapTLS returns a connection that a driver can read while other goroutines write to it through an
+// spliceTLS returns a connection that a driver can read while other goroutines write to it through an
 // eventloop.SocketWriter. It returns c itself, unless c is encrypted and the driver uses epoll. In that case it returns
 // one end of a socket pair, and two goroutines copy between the other end and c.
-func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
+func (n *Network) spliceTLS(c net.Conn) (net.Conn, error) {
 	outer, encrypted := c.(*tls.Conn)
 	if !encrypted || n.shared {
 		return c, nil

@@ -148,14 +148,14 @@ func (n *Network) dispatch(from topology.MemberNumber, content []byte, respond f
 	return f(from, content[1:], respond)
 }
 
-// rejectionLogger counts refused connections and frames, and logs them at most once a second.
-type rejectionLogger struct {
+// refusalLogger counts refused connections and frames, and logs them at most once a second.
+type refusalLogger struct {
 	logger *slog.Logger
 	count  atomic.Uint64
 	last   atomic.Int64 // Unix nanoseconds
 }
 
-func (r *rejectionLogger) add(remote string, reason error) {
+func (r *refusalLogger) add(remote string, reason error) {
 	n := r.count.Add(1)
 	now := time.Now().UnixNano()
 	if last := r.last.Load(); now-last > int64(time.Second) && r.last.CompareAndSwap(last, now) {

@@ -25,7 +25,7 @@ func (h *Hub) confirm(s *session.Session, sub *subscriber, start int) {
 	held := append([]byte(nil), s.Conn.W.Buf[start:]...)
 	s.Conn.W.Buf = s.Conn.W.Buf[:start]
 	sub.setHeld(true)
-	respond := s.Postpone()
+	respond := s.ReplyLater()
 	h.awaitPeers(func() {
 		respond(func(*reply.Writer) {
 			s.Conn.W.Raw(held)

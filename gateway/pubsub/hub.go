@@ -70,8 +70,8 @@ type Hub struct {
 }
 
 // New returns a hub without subscribers. It must be called before peer connections are opened.
-func New(env *saga.Env, net *peer.Network, limits *admission.Controller) *Hub {
-	h := &Hub{env: env, net: net, admission: limits,
+func New(env *saga.Env, net *peer.Network, controller *admission.Controller) *Hub {
+	h := &Hub{env: env, net: net, admission: controller,
 		sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{},
 		peers: map[topology.MemberNumber]*peerNode{}}
 	for k := range h.topics {

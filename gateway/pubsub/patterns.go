@@ -66,8 +66,8 @@ func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 }
 
 // matchLocal finds the patterns that match a channel name and have subscribers on this node, and appends them to list.
-// If matching exceeds the budget, overBudget holds the subscribers that have unevaluated patterns. The caller must hold
-// h.mu.
+// If matching exceeds the budget, it starts over with matchFairly, and overBudget holds the subscribers that still have
+// unevaluated patterns. The caller must hold h.mu.
 func (h *Hub) matchLocal(list []*topic, name []byte) (matched []*topic, overBudget []*subscriber, steps int) {
 	budget := matchBudget(name)
 	for _, t := range h.patterns {

@@ -65,8 +65,8 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 			n, steps := h.publish(k, name, message, s, h.senderOf(s))
 			if steps < yieldSteps {
 				r.Out.Int(int64(n))
-			} else { // Postpone the reply to yield the event loop to other clients and the watchdog.
-				s.Postpone()(func(out *reply.Writer) { out.Int(int64(n)) })
+			} else { // Delay the reply, which yields the event loop to other clients and the watchdog.
+				s.ReplyLater()(func(out *reply.Writer) { out.Int(int64(n)) })
 			}
 			return
 		}

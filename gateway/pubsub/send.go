@@ -33,11 +33,11 @@ type target struct {
 	count int
 }
 
-// inlineTargets is the capacity of the stack-allocated buffer for targets.
-const inlineTargets = 8
+// stackTargets is the capacity of the stack-allocated buffer for targets.
+const stackTargets = 8
 
-// inlineMatches is the capacity of the stack-allocated buffer for matching patterns.
-const inlineMatches = 8
+// stackMatches is the capacity of the stack-allocated buffer for matching patterns.
+const stackMatches = 8
 
 // publish sends a message to all subscribers. It returns the number of subscribers and the steps spent on pattern
 // matching. self is the publishing session if publish runs on that session's event loop, and nil otherwise. If self is
@@ -50,7 +50,7 @@ func (h *Hub) publish(k kind, name, message []byte, self *session.Session, peers
 func (h *Hub) send(
 	topic peer.Topic, k kind, name, message []byte, self *session.Session, peers sender,
 ) (receivers, steps int) {
-	var buf [inlineTargets]target
+	var buf [stackTargets]target
 	h.mu.RLock()
 	receivers, steps = h.deliverLocal(k, name, message, self, false)
 	targets, remoteSteps := h.appendTargets(buf[:0], k, name)
@@ -93,7 +93,7 @@ func (h *Hub) deliverLocal(
 	if k == shardChannelKind || k == monitorKind {
 		return receivers, 0
 	}
-	var buf [inlineMatches]*topic
+	var buf [stackMatches]*topic
 	matched, overBudget, steps := h.matchLocal(buf[:0], name)
 	for _, sub := range overBudget {
 		if !remoteEvent || !sub.s.Port.ClusterMode {
@@ -205,14 +205,14 @@ func (t *topic) appendTargets(list []target) []target {
 // countReceivers returns the number of subscribers that a message would reach now. mustSend reports whether the message
 // must be published. It can be true even if n is 0, because some subscriptions may be unknown.
 func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
-	var buf [inlineTargets]target
+	var buf [stackTargets]target
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if t := h.topics[k][string(name)]; t != nil {
 		n = len(t.subs)
 	}
 	if k != shardChannelKind {
-		var buf [inlineMatches]*topic
+		var buf [stackMatches]*topic
 		matched, overBudget, _ := h.matchLocal(buf[:0], name)
 		for _, t := range matched {
 			n += len(t.subs)
@@ -228,8 +228,9 @@ func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 	return n, mustSend || n > 0 || len(targets) > 0
 }
 
-// peerListener returns the listener for messages from peers, or for their keyspace events if events is true.
-func (h *Hub) peerListener(events bool) peer.Listener {
+// peerListener returns the listener for messages from peers, or for their keyspace events and MONITOR lines if
+// forEvents is true.
+func (h *Hub) peerListener(forEvents bool) peer.Listener {
 	return func(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 		k, name, message, err := parseMessage(content)
 		if err != nil || respond != nil {
@@ -242,7 +243,7 @@ func (h *Hub) peerListener(events bool) peer.Listener {
 		h.flushEvents() // deliver queued events first, because they may precede this message
 		h.mu.RLock()
 		defer h.mu.RUnlock()
-		h.deliverLocal(k, name, message, nil, events)
+		h.deliverLocal(k, name, message, nil, forEvents)
 		return nil
 	}
 }

@@ -102,9 +102,9 @@ func (q *Queue) StartCommand() *reply.Writer {
 // Suppressing reports whether CLIENT REPLY suppresses the reply of the running command or of the next one.
 func (q *Queue) Suppressing() bool { return q.muted || q.Mode != On }
 
-// NeedsEmit reports whether the caller must arrange for Emit to be called, because replies are ready and no such call
-// is pending yet.
-func (q *Queue) NeedsEmit() bool {
+// ClaimEmit returns true if replies are ready and no call to Emit is pending yet. The caller must then arrange for that
+// call, and ClaimEmit returns false until it has been made.
+func (q *Queue) ClaimEmit() bool {
 	if q.emitting || len(q.ready) == 0 && q.Len() > 0 {
 		return false
 	}

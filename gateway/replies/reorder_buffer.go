@@ -103,7 +103,8 @@ func (b *reorderBuffer) FirstTicket() uint64 { return b.first }
 // NextTicket returns the ticket that the next call to Push will assign.
 func (b *reorderBuffer) NextTicket() uint64 { return b.first + uint64(b.Len()) }
 
-// MarkImmediate orders everything written to immediate so far after the last pending reply.
+// MarkImmediate orders the output that has been written to Queue.Out after the last pending reply. Call it after each
+// inline reply.
 func (b *reorderBuffer) MarkImmediate() {
 	if b.Len() > 0 {
 		b.pending[len(b.pending)-1].end = len(b.immediate.Buf)

@@ -239,10 +239,10 @@ func TestLostBytesPanic(t *testing.T) {
 func TestErrorReply(t *testing.T) {
 	got := string(ErrBulkLength.AppendReply([]byte("+OK\r\n")))
 	if got != "+OK\r\n-ERR Protocol error: invalid bulk length\r\n" || ErrBulkLength.Silent() {
-		t.Errorf("%q", got)
+		t.Errorf("ErrBulkLength.AppendReply = %q, want the error appended to +OK and Silent to be false", got)
 	}
 	if got := ErrQuerySize.AppendReply(nil); len(got) != 0 || !ErrQuerySize.Silent() {
-		t.Errorf("%q", got)
+		t.Errorf("ErrQuerySize.AppendReply = %q, want no reply and Silent to be true", got)
 	}
 }
 
@@ -281,6 +281,6 @@ func TestNumbers(t *testing.T) {
 func TestDefaultLimits(t *testing.T) {
 	want := Limits{MaxArgs: 2147483647, MaxBulk: 536870912, MaxInline: 65536, MaxQuery: 1073741824}
 	if got := DefaultLimits(); got != want {
-		t.Errorf("%+v", got)
+		t.Errorf("DefaultLimits() = %+v, want %+v", got, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// This file implements the gateway's side of pipeline flow control. Package peer describes the protocol.
+// This file implements the gateway's side of pipeline flow control. The protocol is described in peer/burst.go.
 
 // setFlowControl fills in a request's flow control fields (see package peer): the reply limits granted to it and, if
 // other replies are pending, the pipeline burst that it belongs to.

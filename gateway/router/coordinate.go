@@ -44,8 +44,9 @@ func (t *wakeupTimer) arm() {
 	}
 }
 
-// runOnLoop runs a call whose keys are on several nodes as a saga that the client's own event loop coordinates. It
-// returns false if the call could occupy the loop for too long or could block its client.
+// runOnLoop starts a call that could not run inline. Unless dbSizer or a single remote node can serve the call, it
+// becomes a saga that the client's own event loop coordinates. runOnLoop returns false if the node never has peers, or
+// if the call could occupy the loop for too long or block its client.
 func (rt *Router) runOnLoop(call *saga.Call) bool {
 	l := rt.loop
 	if l.peers == nil || call.Cmd.Flags&command.Blocking != 0 || !l.env.LoopSafe(call) {

@@ -11,7 +11,8 @@ import (
 )
 
 // delegate sends a whole call to the remote node that holds all of its keys or, for SCAN, the keys at its cursor. It
-// reports whether the call was sent. See peer.Loop.Call.
+// reports whether the call was sent. It does not send internal commands, and sends nothing while the nodes run
+// different versions. See peer.Loop.Call.
 func (rt *Router) delegate(call *saga.Call, ticket uint64) bool {
 	if call.Cmd.Flags&command.Internal != 0 || rt.topo.MixedVersions || !rt.client.MayDelegate() {
 		return false
@@ -99,7 +100,8 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 	})
 }
 
-// Unknown implements peer.ReplyHandler.
+// Unknown implements peer.ReplyHandler. A call that cannot write may be run once more, coordinated by this node; see
+// startProbation.
 func (d *delegatedCall) Unknown(ticket uint64, request []byte) {
 	if pending := d.replies.Find(ticket); len(request) > 0 && pending != nil && pending.Cmd.CannotWrite() &&
 		startProbation(pending) {

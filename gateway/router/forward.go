@@ -153,7 +153,7 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte) {
 // startProbation reports whether a read may be resent after the connection to its node broke, and restricts the read if
 // so. The read itself may have crashed the node, and must not do the same to the promoted replica. It is therefore
 // resent only once, under the limits of engine.Probation. A script is never resent, because those limits do not bound
-// its cost.
+// its cost. The NoScript flag identifies scripts here, since they cannot call each other.
 func startProbation(p *replies.Pending) bool {
 	if p.Allowance == engine.Probation || p.Cmd.Flags&command.NoScript != 0 {
 		return false
@@ -215,16 +215,17 @@ func (rt *Router) retryAll() {
 	r.delay = min(max(2*r.delay, minRetryDelay), maxRetryDelay)
 	r.due = time.Now().Add(r.delay)
 	rt.burst++
-	for next := rt.replies.FirstTicket(); len(r.list) > 0; {
+	// nextInOrder is the oldest ticket that this attempt has not resent yet; see replies.Queue.Backlogged.
+	for nextInOrder := rt.replies.FirstTicket(); len(r.list) > 0; {
 		first := r.list[0]
 		if pending := rt.replies.Find(first.ticket); pending.Deferred {
-			if rt.replies.Backlogged(first.ticket == next) {
+			if rt.replies.Backlogged(first.ticket == nextInOrder) {
 				break
 			}
 			pending.Deferred, pending.Deadline = false, time.Now().Add(routeTimeout)
 		}
-		if first.ticket == next {
-			next++
+		if first.ticket == nextInOrder {
+			nextInOrder++
 		}
 		reason, sent := rt.resend(&first)
 		if !sent && reason == "" {
@@ -241,8 +242,8 @@ func (rt *Router) retryAll() {
 	rt.scheduleRetry()
 }
 
-// resend sends a command to its shard. If the command is not sent, reason is the error for the client, or "" if the
-// command can be retried.
+// resend sends a command to its shard. A deferred multi-shard call goes through resendCall instead. If the command is
+// not sent, reason is the error for the client, or "" if the command can be retried.
 func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
 	if r.cmd.Route != command.RouteSingle {
 		rt.resendCall(r)

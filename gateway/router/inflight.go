@@ -44,7 +44,7 @@ func (rt *Router) complete(ticket uint64, out []byte) {
 		rt.topo, rt.keys, rt.sagas, rt.keyspaceReads, rt.anyKey, rt.retries = nil, keySet{}, 0, 0, false, nil
 	}
 	switch {
-	case !rt.replies.NeedsEmit():
+	case !rt.replies.ClaimEmit():
 	case rt.loop.peers != nil:
 		rt.loop.peers.EmitLater((*emitter)(rt))
 	default:
@@ -75,7 +75,8 @@ func (e *emitter) Emit() {
 
 // CanPipeline reports whether a command may start while others are in flight. Commands on the same key must execute in
 // order. Single-key commands always do, because they travel to the same node on the same connection. A saga may be
-// restarted, so it must not share a key with the commands before or after it.
+// restarted, so it must not share a key with the commands before or after it, unless it can be chained after them (see
+// canChain).
 func (rt *Router) CanPipeline(info *command.Info, args [][]byte, db int, client engine.Client) bool {
 	if rt.replies.Mode != replies.On || rt.replies.Full() || rt.retries.pending() || rt.topo != rt.env.Topology.Load() {
 		return false

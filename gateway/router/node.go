@@ -25,9 +25,9 @@ type Node struct {
 // Sagas runs calls as message-driven sagas.
 type Sagas interface {
 	// Submit runs the call, which must own its memory. done is called once, on any goroutine, when the reply is in
-	// call.Out or the call has blocked.
+	// call.Out or the call has blocked. The event loop of d coordinates the saga, or an actor does if d is nil.
 	Submit(d coordinator.Driver, call *saga.Call, done func())
-	// Drive is like Submit, but the saga is coordinated by the event loop of d.
+	// Drive runs the call as a saga on the event loop of d, and passes the reply to d.Done together with the ticket.
 	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
 	// NewBatcher returns a batcher, which combines calls from one event loop into a single saga.
 	NewBatcher() *coordinator.Batcher

@@ -162,8 +162,8 @@ const (
 )
 
 // RunCall runs a multi-shard call, inline if all of its shards are idle. It puts the call in flight only if
-// replyToClient is true, which means that the caller does not need to see the reply. The router must not hold a mailbox
-// lock.
+// replyToClient is true, because the reply to an in-flight call goes straight to the client. The router must not hold a
+// mailbox lock.
 func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	switch {
 	case rt.loop.fenced:
@@ -181,8 +181,9 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	return NeedsActor
 }
 
-// Submit pauses the connection and passes a call, which must own its memory, to a coordinator actor. When the reply is
-// in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
+// Submit pauses the connection and passes a call, which must own its memory, to a coordinator actor. If possible, a
+// blocking call is coordinated by the event loop instead, so that its first requests precede the loop's later commands.
+// When the reply is in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
 func (rt *Router) Submit(call *saga.Call, done func()) {
 	call.Post = rt.poster.PostAlways
 	rt.conn.Pause()

@@ -30,7 +30,8 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 		return nil, ErrTooManyFailures
 	}
 	loading := srv.Loading.Err()
-	// The cluster may have users and passwords that the node does not know yet.
+	// A loading node does not know the cluster's users yet. It therefore cannot reject a named user, or trust that the
+	// default user has no password.
 	if loading != "" && (u == nil && name != acl.DefaultName || u == l.Users.Default && u.NoPass()) {
 		return nil, loading
 	}
@@ -87,6 +88,8 @@ func (s *Session) refreshUser(users *acl.Users) {
 
 func isACL(info *command.Info) bool { return info.Parent != nil && info.Parent.Name == "acl" }
 
+// closeDeletedUser closes the connection of a client whose user has been deleted. While a reply is pending it does
+// nothing, and endIteration calls it again later.
 func (s *Session) closeDeletedUser() {
 	if !s.Conn.Paused() && s.Replies.Len() == 0 {
 		s.Conn.CloseAfterReply()
@@ -111,7 +114,8 @@ func (s *Session) revalidateLogin(users *acl.Users) {
 	}
 }
 
-// checkACL checks a command of a restricted user. It returns the error for the client, or "" if the command is allowed.
+// checkACL checks a command of a restricted user. It returns "" if the command is allowed. Otherwise it adds an entry
+// to the ACL log and returns the error for the client.
 func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 	d := s.User.Check(info, args, &s.w.keys)
 	if d.Reason == acl.Allowed {

@@ -45,11 +45,14 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 	w.Done = func(out []byte) { b.reply(append([]byte(nil), out...)) }
 	block.Retry = func() { rerunBlocked([]*blockedCommand{b}) }
 	b.prepareRerun(call)
+	// A single shard cannot serve a list move or a wait that involves other nodes. The shard hands the ready key to a
+	// saga instead, which reruns the command; see router.Handoffs.
 	if block.Resume || b.hasRemoteKey(topo) {
 		handoff := uint64(0)
 		begin := s.Server.Sagas.Handoff(w.Saga, b.call, func() {
 			othersBlocked := s.Server.Stats.Blocked.Load() > 1
-			// A list move may wake another client when the destination shard commits.
+			// A list move may wake another client when the shard of its destination key, Args[2], commits. The handoff
+			// must last until then.
 			if b.rerunDone(); block.Resume && othersBlocked {
 				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() {
 					s.Server.routing.Handoffs.End(handoff)

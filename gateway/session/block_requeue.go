@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// When a shard moves or its node fails, it loses the clients that are blocked on its keys. Their gateways detect this
-// from the topology and rerun the blocked commands. Each command is then served or blocks again on the shard's new
+// A shard's queues of blocked clients are lost when the shard moves or its node fails. Each client's gateway detects
+// this from the topology and reruns the blocked command. Each command is then served or blocks again on the shard's new
 // primary, or fails because the node is down. If a replica is about to be promoted, the commands wait for the failover.
 
 // waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
@@ -60,24 +60,24 @@ func rerunBlocked(waits []*blockedCommand) {
 	})
 }
 
-// TopologyChanged requeues the blocked clients that are affected by the change of the topology from before to topo.
-// Call it once topo has been published. It is cheap unless clients are blocked and a shard has moved
-// or a node has gone down.
-func (srv *Server) TopologyChanged(before, topo *topology.Topology) {
-	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, topo) {
+// TopologyChanged requeues the blocked clients that are affected by a topology change. Call it once topo has been
+// published in place of prev. It is cheap unless clients are blocked and a shard has moved or a node has gone down.
+func (srv *Server) TopologyChanged(prev, topo *topology.Topology) {
+	if srv.Stats.Blocked.Load() > 0 && placementChanged(prev, topo) {
 		requeueBlocked(srv.Clients.blocked(), func(b *blockedCommand) *waitQueue { return b.movedQueue(topo) })
 	}
 }
 
-// requeueBlocked reruns the blocked commands for which lost returns a queue, preserving their order within each queue.
-func requeueBlocked(clients []*blockedCommand, lost func(*blockedCommand) *waitQueue) {
+// requeueBlocked reruns the blocked commands that have lost their place in a queue, preserving their order within each
+// queue. lostQueueOf returns that queue, or nil if a command is not affected.
+func requeueBlocked(clients []*blockedCommand, lostQueueOf func(*blockedCommand) *waitQueue) {
 	type queue struct {
 		db  int
 		key string
 	}
 	queues := map[queue][]*blockedCommand{}
 	for _, b := range clients {
-		if lostQueue := lost(b); lostQueue != nil {
+		if lostQueue := lostQueueOf(b); lostQueue != nil {
 			q := queue{b.block.DB, string(lostQueue.key)}
 			queues[q] = append(queues[q], b)
 		}

@@ -49,7 +49,7 @@ func (srv *Server) WatchScripts(now int64) {
 		slog.Warn("slow script detected", "client", slow.Client, "elapsed_ms", slow.Millis,
 			"stop_with", slow.Kind.KillCommand())
 	}
-	if busy, changed := srv.Env.ScriptTracker.Announcement(); changed {
+	if busy, changed := srv.Env.ScriptTracker.NextAnnouncement(); changed {
 		srv.broadcastBusy(busy)
 	}
 	if srv.Env.ScriptTracker.Busy() {

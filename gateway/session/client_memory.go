@@ -40,10 +40,11 @@ func (i *ClientInfo) limitedBytes(unsent int) int64 {
 func (s *Session) accountMemory() {
 	i := &s.shared.info // No lock is needed, because only this goroutine modifies it.
 	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.LargeArgSize)
+	// A large argument that is still arriving is not recorded, but its announced size counts toward the limit.
 	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
 	}
-	if limit := s.Server.Env.Config.Load().MaxClients; limit > 0 && s.Server.ClientBytes()+announced > limit {
+	if limit := s.Server.Env.Config.Load().MaxClientBytes; limit > 0 && s.Server.ClientBytes()+announced > limit {
 		s.Server.evictClients(s, n)
 	}
 }
@@ -55,7 +56,7 @@ func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 // evictClients implements EvictClients. If current is not nil, it is a session that has just been measured, and
 // currentBytes is its size including the output of the current iteration.
 func (srv *Server) evictClients(current *Session, currentBytes int64) {
-	limit := srv.Env.Config.Load().MaxClients
+	limit := srv.Env.Config.Load().MaxClientBytes
 	if limit == 0 {
 		return
 	}

@@ -61,7 +61,8 @@ func (c *Clients) add(s *Session) {
 	c.addLocked(s)
 }
 
-// admit registers a session, and reports whether maxclients allows that. now is in Unix milliseconds.
+// admit registers a session if maxclients allows it, and reports whether it did. At the limit, it first tries to make
+// space by disconnecting an unauthenticated client. now is in Unix milliseconds.
 func (c *Clients) admit(s *Session, l *admission.Limits, now int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

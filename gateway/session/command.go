@@ -2,8 +2,8 @@ package session
 
 import "github.com/troupedb/troupe/shard/command"
 
-// LocalHandler runs a command of RouteLocal. It either appends one reply to r.Out, or pauses the connection and replies
-// later.
+// LocalHandler runs a command whose route is RouteLocal. It either appends one reply to r.Out, or pauses the connection
+// and replies later.
 type LocalHandler func(s *Session, r *LocalCall)
 
 // Command pairs a command spec with its handlers.
@@ -13,8 +13,8 @@ type Command struct {
 	// ForPeer is set for commands that involve all nodes. It runs this node's part of the command when a peer queries
 	// for it.
 	ForPeer PeerHandler
-	// AlsoInTx is true if a postponed command also runs locally at its original position in a transaction, because
-	// later commands may depend on it.
+	// AlsoInTx is true if a postponed command (see transaction.postpone) also runs locally at its original position in
+	// a transaction, because later commands may depend on it.
 	AlsoInTx bool
 	// Prepare is optional. It returns the part of the command that is too slow for an event loop, or nil if there is
 	// none. A transaction does that work on its own goroutine before it calls Run, which finds the result in

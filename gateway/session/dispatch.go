@@ -25,7 +25,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.runTimed(info, args)
 		return
 	}
-	if loop.HotKeySampleDue() {
+	if loop.AdvanceHotKeySampler() {
 		loop.SampleFastKey(info, args)
 	}
 	if loop.AlreadySampled(info) {
@@ -149,7 +149,7 @@ func (s *Session) deliver(out *reply.Writer, onReply func(*reply.Writer)) {
 	onReply(out)
 }
 
-// runLocal runs a command of RouteLocal.
+// runLocal runs a command whose route is RouteLocal.
 func (s *Session) runLocal(info *command.Info, args [][]byte) {
 	c := &s.w.local
 	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
@@ -219,7 +219,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 		if c := &s.Server.commands[cmd.ID]; c.AlsoInTx {
 			c.Run(s, &LocalCall{Cmd: cmd, Args: args, Out: &reply.Writer{Proto: out.Proto}, Tx: t, DB: db})
 		}
-		out.Null() // a placeholder, which splice replaces
+		out.Null() // a placeholder, which transaction.splice replaces
 		return
 	}
 	if s.Server.unsupportedByPeer(cmd) {

@@ -38,7 +38,8 @@ func (srv *Server) DrainClients() {
 }
 
 // closeIfIdle closes a client's connection, unless the client is still waiting for the reply to a command that may have
-// taken effect.
+// taken effect. A client that is neither blocked nor held by CLIENT PAUSE is also spared during the grace period; see
+// drainIdleTime. waited is the time since the drain began.
 func (s *Session) closeIfIdle(waited time.Duration) {
 	switch b := s.blocked; {
 	case b != nil && b.block.Waiter.Claim():

@@ -50,7 +50,7 @@ func (in *input) beginLargeArg(s *Session, rest []byte) (consumed int) {
 
 // finishLargeArg passes the large argument to the parser. It returns false if the argument is still incomplete.
 func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
-	if !in.largeArg.Complete(c) {
+	if !in.largeArg.TryFinish(c) {
 		return false
 	}
 	e, arg := in.largeArg.Take()

@@ -74,6 +74,7 @@ type invalidationQueue struct {
 func (s *Session) Invalidate(inv Invalidation) {
 	q := &s.invalidations
 	q.mu.Lock()
+	// An invalidation of all keys replaces everything that is queued.
 	if q.keys += len(inv.Keys); inv.Keys == nil && inv.BrokenRedirect == 0 || q.keys > maxPendingInvalidations {
 		inv.Redirected = inv.Redirected ||
 			slices.ContainsFunc(q.list, func(s Invalidation) bool { return s.Redirected })
@@ -154,7 +155,8 @@ func (inv *Invalidation) write(w *reply.Writer, subscribed bool) {
 	}
 }
 
-// Overlap returns a tracked prefix that starts with prefix, or that prefix starts with. ok is false if there is none.
+// Overlap returns a tracked prefix that overlaps the given one, meaning that one of the two starts with the other. ok
+// is false if there is none.
 func (t *Tracking) Overlap(prefix string) (other string, ok bool) {
 	i := slices.IndexFunc(t.Prefixes, func(p string) bool { n := min(len(p), len(prefix)); return p[:n] == prefix[:n] })
 	if i < 0 {

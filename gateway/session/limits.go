@@ -89,8 +89,8 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 }
 
 // checkMemory returns an OOM error if any of the command's keys is in a full shard or on a full node. For a command
-// without keys, it checks this node's memory instead. Outside a transaction, a single-key command is always sent to its
-// primary, which makes its own decision.
+// without keys, it checks this node's memory instead. Outside a transaction, a single-key command is rejected here only
+// if its key is local and this node is full. The key's primary makes all other checks.
 func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	controller, fullShards := s.Server.Admission, s.input.settings.FullShards
 	now := s.w.routing.Now()
@@ -133,9 +133,10 @@ func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 	}
 }
 
-// ReapIdle disconnects clients that have been idle for longer than the timeout setting, unless they are blocked or
-// subscribed. It also disconnects clients that have exceeded auth-timeout or have been over their soft output limit for
-// too long. It is called about once per second. now is in Unix milliseconds.
+// ReapIdle disconnects clients that have been idle for longer than the timeout setting, except for blocked clients,
+// subscribers, monitors and replication links. It also disconnects clients that have exceeded auth-timeout or have been
+// over their soft output limit for too long, and enforces maxmemory-clients. It is called about once per second. now is
+// in Unix milliseconds.
 func (srv *Server) ReapIdle(now int64) {
 	if srv.reapingPaused.Load() {
 		return

@@ -87,9 +87,9 @@ func (r *LocalCall) Delegate(s *Session, call *saga.Call) {
 	s.runCall(call, r.done)
 }
 
-// Postpone pauses the connection. The caller must call respond exactly once, from any goroutine, to send the reply and
-// resume the connection.
-func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
+// ReplyLater pauses the connection. The caller must call respond exactly once, from any goroutine, to send the reply
+// and resume the connection.
+func (s *Session) ReplyLater() (respond func(write func(*reply.Writer))) {
 	s.Conn.Pause()
 	return func(write func(*reply.Writer)) {
 		s.poster.PostIfOpen(func() {

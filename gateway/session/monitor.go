@@ -18,6 +18,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		return
 	}
 	redacted := argbuf.Clone(stats.Redacted(info, args)) // a shard may take ownership of large arguments
+	// SkipMonitor marks scripts. Despite its name, the flag does not hide the command.
 	if info.Flags&command.SkipMonitor != 0 {
 		s.feedMonitors(s.DB, redacted)
 		s.run(info, args)

@@ -14,14 +14,14 @@ import (
 
 // transaction holds a client's MULTI and WATCH state.
 type transaction struct {
-	s          *Session
-	queue      *multiQueue // nil outside MULTI
-	watches    []saga.Watch
-	watchError reply.Error     // error from a failed WATCH since the last EXEC, DISCARD or UNWATCH
-	watchBytes int             // total length of the watched keys; valid only if watches is not empty
-	running    []*command.Info // the commands of the last EXEC
-	postponing bool            // some commands of the running transaction are postponed; see postpone
-	setDB      func(db int)    // applies a SELECT that ran inside the transaction
+	s            *Session
+	queue        *multiQueue // nil outside MULTI
+	watches      []saga.Watch
+	watchError   reply.Error     // error from a failed WATCH since the last EXEC, DISCARD or UNWATCH
+	watchBytes   int             // total length of the watched keys; valid only if watches is not empty
+	execCommands []*command.Info // the commands of the last EXEC
+	postponing   bool            // some commands of the running transaction are postponed; see postpone
+	setDB        func(db int)    // applies a SELECT that ran inside the transaction
 }
 
 // multiQueue holds the commands queued between MULTI and EXEC.
@@ -263,11 +263,11 @@ func (q *multiQueue) appendSlowlogArgs(dst argbuf.Packed) argbuf.Packed {
 
 // recordCommands saves the commands of a transaction that is about to run, for use by countFailed.
 func (t *transaction) recordCommands(queue []saga.Queued) {
-	if t.running = t.running[:0]; cap(t.running) > maxReusedCommands {
-		t.running = nil
+	if t.execCommands = t.execCommands[:0]; cap(t.execCommands) > maxReusedCommands {
+		t.execCommands = nil
 	}
 	for i := range queue {
-		t.running = append(t.running, queue[i].Cmd)
+		t.execCommands = append(t.execCommands, queue[i].Cmd)
 	}
 }
 
@@ -278,10 +278,10 @@ func (t *transaction) countFailed(exec []byte) (failed uint64) {
 		return 0
 	}
 	v, rest := reply.Parse(exec)
-	if v.Kind != '*' || v.Len != len(t.running) {
+	if v.Kind != '*' || v.Len != len(t.execCommands) {
 		return 0
 	}
-	for _, info := range t.running {
+	for _, info := range t.execCommands {
 		if rest[0] == '-' {
 			t.s.w.stats.CountFailed(info)
 			failed++

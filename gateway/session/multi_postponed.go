@@ -27,8 +27,9 @@ func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 }
 
 // postpone returns the commands of a transaction that involve all nodes and must run after it. A node that is not in
-// a cluster has no peers to wait for, so it postpones them only if one of them is asynchronous or changes state.
-// Function libraries and ACL users must not change while the transaction can still be rolled back.
+// a cluster has no peers to wait for, so it postpones them only if one of them is asynchronous, writes, or is an ACL
+// command. That is because function libraries and ACL users must not change while the transaction can still be rolled
+// back.
 func (t *transaction) postpone(queue []saga.Queued) (postponedCmds []postponed) {
 	s := t.s
 	mustPostpone := func(q saga.Queued) bool {
@@ -72,7 +73,8 @@ func (t *transaction) splice(exec []byte, postponedCmds []postponed) {
 	})
 }
 
-// runPostponed runs the commands sequentially while the connection is paused.
+// runPostponed runs the commands sequentially while the connection is paused, and then calls done. parts holds the
+// elements of the reply to EXEC, in which each command's reply replaces its placeholder.
 func (t *transaction) runPostponed(postponedCmds []postponed, parts [][]byte, done func()) {
 	s := t.s
 	s.Conn.Pause()

@@ -117,7 +117,8 @@ func (p *Port) Mode() string {
 	return "standalone"
 }
 
-// Setting returns the value of a setting that depends on the port. ok is false for all other settings.
+// Setting returns the value of a setting that depends on the port. ok is false if the node-wide value applies instead.
+// For "port", that is the case on every port except the cluster-mode port.
 func (p *Port) Setting(name string) (value string, ok bool) {
 	switch name {
 	case "port":

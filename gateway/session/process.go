@@ -148,7 +148,8 @@ func errSubscribed(name string) reply.Error {
 		"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
-// resolve looks up the command named by args. It returns an error if the command must be rejected.
+// resolve looks up the command named by args. It returns an error if the command must be rejected. Its checks have side
+// effects: they may evict keys or add an entry to the ACL log.
 func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	info := s.Server.Table.Lookup(args[0])
 	if info == nil || len(info.Subs()) > 0 || !info.AcceptsArgCount(len(args)) {

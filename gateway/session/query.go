@@ -16,9 +16,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Clients, scripts and counters are not stored in shards; each node has its own. A command that covers them for the
-// whole cluster does this node's part and queries the other nodes for theirs. The query consists of the command itself.
-// The peer runs it without a session (see Command.ForPeer), so a query never triggers further queries.
+// Clients, scripts and counters are not stored in shards; each node has its own. A cluster-wide command such as CLIENT
+// LIST does this node's part and queries the other nodes for theirs. The query consists of the command itself. The peer
+// runs it without a session (see Command.ForPeer), so a query never triggers further queries.
 
 // topicQuery is the peer message topic for queries.
 const topicQuery peer.Topic = 'A'
@@ -209,8 +209,8 @@ func appendQuery(dst []byte, cmd *command.Info, args [][]byte) []byte {
 
 var errMalformedQuery = errors.New("malformed peer query")
 
-func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
-	id, n := binary.Uvarint(b)
+func parseQuery(b []byte) (number uint64, args [][]byte, err error) {
+	number, n := binary.Uvarint(b)
 	if n <= 0 {
 		return 0, nil, errMalformedQuery
 	}
@@ -222,7 +222,7 @@ func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
 		args = append(args, b[n:n+int(size)])
 		b = b[n+int(size):]
 	}
-	return id, args, nil
+	return number, args, nil
 }
 
 // QueryPeers asks all other nodes for their part of the command, unless the command is scoped to this node. The client

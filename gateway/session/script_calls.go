@@ -40,7 +40,8 @@ func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
 	}
 }
 
-// EncodeScriptCalls implements peer.Hooks.EncodeScriptCalls.
+// EncodeScriptCalls implements peer.Hooks.EncodeScriptCalls. It also sends the calls to MONITOR clients, because the
+// encoded message omits their arguments.
 func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
 	srv.monitorScriptCalls(calls)
 	for i := range calls {

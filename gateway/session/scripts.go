@@ -65,7 +65,8 @@ func (s *Session) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Qu
 	return true
 }
 
-// HasScript reports whether this node has a script, either in its cache or in the catalog.
+// HasScript reports whether this node has a script, either in its cache or in the catalog. A script that is only in the
+// catalog is added to the cache.
 func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
 		return true

@@ -20,7 +20,8 @@ import (
 // Sagas runs calls as message-driven sagas, and manages the waiters and watches that they leave on shards.
 type Sagas interface {
 	router.Sagas
-	// Handoff prepares a blocked call to continue as its waiter's saga. done is called as in router.Sagas.Submit.
+	// Handoff returns a function that reruns a blocked call, as the saga with the given ID, when one of its keys
+	// becomes ready. done is called as in router.Sagas.Submit.
 	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
 	// RegisterWaiter registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter
 	// removes a waiter from the queues of its keys.

@@ -94,13 +94,13 @@ type ClientInfo struct {
 	QueuedArgs     int
 	Blocked        bool
 	Proto          uint8
-	Unread, Unsent int
+	Unread, Unsent int // bytes of buffered input and output
 	// ArgBytes is the total size of the complete large arguments of an unfinished command. LargeArgSize is the size of
 	// the argument that is being read, and LargeArgReceived is how much of it has arrived.
 	ArgBytes, LargeArgSize, LargeArgReceived int
 	Watches, WatchBytes                      int   // the number of watched keys, and the total length of their names
 	LastActive                               int64 // time of the last input, in Unix milliseconds
-	// When the client connected or was logged out by RESET, in Unix milliseconds.
+	// authStart is when the client connected or was logged out by RESET, in Unix milliseconds.
 	authStart int64
 }
 
@@ -141,8 +141,8 @@ func (s *Session) Reset() {
 	s.Refresh()
 }
 
-// Refresh applies changes to the node's settings, or to the session's authentication, that were made during the current
-// iteration.
+// Refresh applies any changes to the node's settings or to the session's authentication. It closes the connection if
+// the client's user is no longer valid; see refreshUser.
 func (s *Session) Refresh() {
 	l := s.Server.Admission.Limits()
 	if l != s.input.settings && !s.poster.Closed() {
@@ -160,20 +160,20 @@ func (s *Session) Info() ClientInfo {
 	return info
 }
 
-// SetLibrary sets the version of the client's library if version is true, and its name otherwise.
-func (s *Session) SetLibrary(version bool, value string) {
+// SetLibrary sets the version of the client's library if isVersion is true, and its name otherwise.
+func (s *Session) SetLibrary(isVersion bool, value string) {
 	s.shared.mu.Lock()
 	defer s.shared.mu.Unlock()
-	if version {
+	if isVersion {
 		s.shared.info.Library[1] = value
 	} else {
 		s.shared.info.Library[0] = value
 	}
 }
 
-// UpdateInfo updates the snapshot that Info returns. input is the minimum number of unread bytes to report, which
-// accounts for a command whose reply is written in a later iteration.
-func (s *Session) UpdateInfo(input int) {
+// UpdateInfo updates the snapshot that Info returns. It reports at least minUnread bytes of unread input, which lets a
+// command that replies in a later iteration account for its own input.
+func (s *Session) UpdateInfo(minUnread int) {
 	queued, queuedBytes, queuedArgs := -1, 0, 0
 	if q := s.tx.queue; q != nil {
 		queued, queuedBytes, queuedArgs = len(q.commands), q.args.Size(), q.args.Len()
@@ -187,7 +187,7 @@ func (s *Session) UpdateInfo(input int) {
 	info := &shared.info // updated in place, because a copy would cost about 20 ns per iteration
 	info.ConnSettings, info.Command, info.Queued, info.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
 	info.Blocked, info.Proto, info.LastActive = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.lastActive
-	info.Unread = max(s.Conn.Unread(), s.input.size, input)
+	info.Unread = max(s.Conn.Unread(), s.input.size, minUnread)
 	info.ArgBytes, info.LargeArgSize, info.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
 	info.QueuedArgs = queuedArgs
 	if info.WatchBytes = 0; info.Watches > 0 {

@@ -54,7 +54,7 @@ func (s *Session) submitSlowlog(
 ) {
 	if t := s.pendingTiming(ticket, start); t != nil {
 		t.Args = appendArgs(t.Args[:0])
-	} else if limits := &s.Server.Admission.Limits().Slow; s.Server.Metrics.CheckLatency(limits, took) {
+	} else if limits := &s.Server.Admission.Limits().Slow; s.Server.Metrics.ObserveLatency(limits, took) {
 		s.Server.Metrics.LogSlow(limits, s, start, took, appendArgs(nil))
 	}
 }

@@ -4,9 +4,9 @@
 // A snapshot holds the keys and the function libraries at a single point in time, called the cut. It is taken while the
 // cluster is online, in three steps:
 //
-//  1. Every primary scans its shards (see source) and encodes their contents as a stream of operations. After visiting
-//     all keys, a scan keeps reporting changes to them. The node that takes the snapshot collects the operations in a
-//     temporary file.
+//  1. Every primary scans its shards and encodes their contents as a stream of operations. A node's scans are called
+//     its source. After visiting all keys, a scan keeps reporting changes to them. The node that takes the snapshot
+//     collects the operations in a temporary file.
 //  2. One transaction locks all keys of all shards, so that no other transaction is half applied, and ends the scans.
 //     This is the cut. Clients wait for about two round trips.
 //  3. One shard at a time is rebuilt in memory from its operations and written as RDB.

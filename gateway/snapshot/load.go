@@ -20,8 +20,12 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Load reads the RDB file into one keyspace per entry of epochs, and reports whether a file was loaded. The caller
-// passes nil epochs if it finds that other nodes hold the shards. Load then discards anything that it loaded earlier.
+// Load reads the RDB file into one keyspace per shard, and reports whether a file was loaded. epochs holds each shard's
+// epoch. The file is not read if the node has restored shards from its on-disk log. A node with such a log stores the
+// loaded keys there; on any other node, the caller gets them from TakeKeyspaces.
+//
+// The caller passes nil epochs if it finds that other nodes hold the shards. Load then discards any keyspaces that are
+// still waiting for TakeKeyspaces.
 func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string)) (loaded bool, err error) {
 	switch {
 	case epochs == nil && sv.content != nil:

@@ -46,7 +46,8 @@ func (sv *Saver) Begin(done func(error)) bool {
 	return true
 }
 
-// finishSave records the result of a save and publishes it to the other nodes.
+// finishSave records the result of a save. It publishes the result to the other nodes, unless the save was cancelled or
+// failed with an UnavailableError.
 func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.SaveRecord, err error) {
 	last, reason := sv.settings.Load().Last, ""
 	if last.Failed = err != nil; err == nil {
@@ -73,7 +74,8 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	close(job.done)
 }
 
-// SaveAndWait starts a new save and waits for it to finish.
+// SaveAndWait starts a new save and waits for it to finish. If ctx is cancelled, so is the save in progress, even if
+// another caller started it.
 func (sv *Saver) SaveAndWait(ctx context.Context) error {
 	defer context.AfterFunc(ctx, sv.stopSaving)()
 	ended := make(chan error, 1)
@@ -197,8 +199,9 @@ func (sv *Saver) Status() SaveStatus {
 	return st
 }
 
-// Rewrite starts compacting the node's on-disk log. It returns false if a compaction is already in progress.
-func (sv *Saver) Rewrite() bool {
+// StartCheckpoint starts compacting the node's on-disk log, for BGREWRITEAOF. It returns false if a checkpoint is
+// already in progress.
+func (sv *Saver) StartCheckpoint() bool {
 	return sv.opts.Storage.StartCheckpoint(sv.env.Shards, sv.opts.CommandCount)
 }
 

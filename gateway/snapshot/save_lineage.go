@@ -19,8 +19,8 @@ import (
 // therefore records the lineage of its data in the catalog, and every node compares its own files with that lineage. If
 // the cluster's data does not descend from a file, the file is reported and never overwritten.
 
-// lineageSetting returns a name-value pair that starts a new run (see dump.Origin) from the data that this node loaded.
-// losses is the current result of sumOfLosses.
+// lineageSetting returns the name and value of the setting that starts a new run (see dump.Origin) from the data that
+// this node loaded. The value has the form seed/losses/ancestors, where losses is the current result of sumOfLosses.
 func (sv *Saver) lineageSetting(losses int64) []string {
 	return []string{config.SnapshotLineage, fmt.Sprintf("%s/%d/%s", sv.runID, losses, sv.ancestors)}
 }

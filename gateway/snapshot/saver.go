@@ -103,8 +103,9 @@ func (sv *Saver) ApplySettings(p *config.Persistence) { sv.settings.Store(p) }
 // Cancel interrupts background work without waiting for it; see Stop.
 func (sv *Saver) Cancel() { sv.cancel() }
 
-// BeginRun runs before the node serves clients. c is the cluster that the node has joined, or nil. If the node loaded
-// its file, BeginRun tells the cluster that a new run has begun and that there are no unsaved changes.
+// BeginRun must be called before the node serves clients. c is the cluster that the node has joined, or nil. BeginRun
+// removes the temporary files of interrupted saves. If the node loaded its file or has no cluster, it also records that
+// a new run (see dump.Origin) has begun and that there are no unsaved changes.
 func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	if sv.file == nil {
 		return
@@ -143,9 +144,9 @@ func (sv *Saver) HasSavePoints() bool {
 
 var errNoDirectory = errors.New("no directory is configured for the snapshot file")
 
-// SealAndSave saves the keys when the cluster's last node shuts down. It seals the shards first, so clients cannot
-// make changes that the file would miss, and unseals them if the save fails. If some shards were lost with other nodes,
-// the previous complete file is preserved as well.
+// SealAndSave saves the keys when the cluster's last node shuts down. It seals the shards first, so clients cannot make
+// changes that the file would miss, and unseals them if the save fails. If this node does not have all shards, the
+// previous file is preserved, and the new one gets another name.
 func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
 	var shards []*shard.Handle
 	for _, h := range sv.env.Shards {
@@ -200,8 +201,8 @@ type SaveStatus struct {
 	Changes uint64        // the shards' change count at that save
 	Failed  bool          // a later save has failed
 	Began   time.Time     // start of the save in progress, or zero
-	Took    time.Duration // duration of this node's last save, or -1 if there was none
-	Count   int           // number of saves by this node
+	Took    time.Duration // duration of this node's last successful save, or 0 if there was none
+	Count   int           // number of successful saves by this node
 	Done    int64         // keys written by the save in progress
 	// Unloaded is a snapshot file on this node whose data the cluster has not loaded, or nil.
 	Unloaded *stats.SnapshotFile

@@ -27,6 +27,8 @@ var snapshotSpec = command.Spec{
 	Flags: command.ReadOnly | command.Internal, Route: command.RouteBroadcast,
 }
 
+// takeCut implements ~snapshot. It runs ~keycount only for its lock on all keys of a shard, and then ~snapshotpoint,
+// which ends the shard's scan.
 func takeCut(t *saga.Tx) {
 	runOnAllShards := func(name string, args [][]byte) []saga.Step {
 		steps := make([]saga.Step, t.Shards())
@@ -83,8 +85,10 @@ func (svc *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, err
 	return svc.retry(ctx, reqStream)
 }
 
+// retry makes attempts at a snapshot until one succeeds, fails with an error other than UnavailableError, or reaches a
+// limit. The begin request is reqSnapshot or reqStream.
 func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
-	for attempts, stalled := 1, 0; ; attempts++ {
+	for attempts, sameLayout := 1, 0; ; attempts++ {
 		layout := svc.srv.Env.Topology.Load().LayoutVersion()
 		snap, sources, err := svc.attempt(ctx, begin)
 		if !errors.As(err, new(UnavailableError)) {
@@ -96,9 +100,9 @@ func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sourc
 		case <-time.After(retryDelay):
 		}
 		if svc.srv.Env.Topology.Load().LayoutVersion() == layout {
-			stalled++
+			sameLayout++
 		}
-		if stalled == maxAttempts || attempts == maxAttemptsWhileMoving {
+		if sameLayout == maxAttempts || attempts == maxAttemptsWhileMoving {
 			return nil, nil, err
 		}
 	}
@@ -161,6 +165,8 @@ func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
 	return nil
 }
 
+// copyAll collects the operations of all scans until they have visited every key. It then takes the cut, and collects
+// the changes that were made up to the cut.
 func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	spool := snap.Keys
 	for {

@@ -77,8 +77,9 @@ func (svc *Service) startSource(name string, withFeed bool) error {
 	return nil
 }
 
-// onCut notes the node's function libraries and starts reading the feed. It runs on each shard while one saga holds
-// locks on all keys of the cluster.
+// onCut notes the node's function libraries and, if a change stream follows, starts reading the feed. It runs on each
+// shard while one saga holds locks on all keys of the cluster. exact is false if the shard's scan is incomplete or
+// inconsistent.
 func (s *source) onCut(exact bool) {
 	if exact && s.reader != nil {
 		s.reader()

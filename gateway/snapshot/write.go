@@ -52,7 +52,7 @@ type WriteOptions struct {
 	NoKeys bool
 	// Lineage is recorded in the file, unless it is empty.
 	Lineage dump.Lineage
-	// Progress, if not nil, receives the number of keys written so far after every few kilobytes. It may sleep to slow
+	// Progress, if not nil, receives the number of keys written so far after about every 64 KiB. It may sleep to slow
 	// the writer down.
 	Progress func(keys int)
 }
@@ -63,8 +63,8 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 	if o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
-	w.Lineage(o.Lineage)
-	w.Libraries(s.Libraries)
+	w.WriteLineage(o.Lineage)
+	w.WriteLibraries(s.Libraries)
 	if !o.NoKeys {
 		if err := s.eachShard(ctx, func(ks *keyspace.Keyspace) error { return w.Add(ctx, ks) }); err != nil {
 			return 0, err
@@ -77,6 +77,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) error) (err error) {
 	for i := 0; s.Keys != nil && i < len(s.svc.srv.Env.Shards) && err == nil; i++ {
 		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
+			// Account for the rebuilt shard as transit memory, which does not count toward maxmemory.
 			transit, size := &s.svc.srv.Env.Memory.Transit, ks.Arena.Footprint()
 			transit.Add(size)
 			defer transit.Add(-size)

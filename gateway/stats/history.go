@@ -25,8 +25,8 @@ type History struct {
 type window struct {
 	first   int64 // time of the first sample, in steps since the Unix epoch
 	samples []Sample
-	sum     Sample // sum of the one-second samples that will form the next sample
-	seconds float32
+	sum     Sample  // sum of the one-second samples that will form the next sample
+	seconds float32 // number of samples in sum
 }
 
 // Add records the sample for a second, given in Unix time. Skipped seconds get empty samples.

@@ -23,10 +23,10 @@ type hotKeySampler struct {
 }
 
 type keySample struct {
-	end   int // end offset of the key in names
-	id    int // command ID
-	took  time.Duration
-	calls float64 // number of calls that the sample represents
+	end   int           // end offset of the key in names
+	id    int           // command ID
+	took  time.Duration // 0 if the call was not timed, in which case the command's average is used
+	calls float64       // number of calls that the sample represents
 }
 
 const (
@@ -42,8 +42,8 @@ const (
 	largeArgBytes = 1 << 10
 )
 
-// HotKeySampleDue counts a call that is not timed individually, and reports whether to pass it to SampleFastKey.
-func (l *Loop) HotKeySampleDue() bool {
+// AdvanceHotKeySampler counts a call that is not timed individually, and reports whether to pass it to SampleFastKey.
+func (l *Loop) AdvanceHotKeySampler() bool {
 	l.hot.untilNextSample--
 	return l.hot.untilNextSample < 0
 }

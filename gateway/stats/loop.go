@@ -116,7 +116,7 @@ func (l *Loop) flushCommands(tracking bool) {
 			took = total.average()
 		}
 		switch pending := l.pendingTiming(id); {
-		case pending != nil && pending.took == 0:
+		case pending != nil && pending.took == 0: // the sampled call is still running; FinishTiming records the batch
 			pending.calls = batched
 		case pending != nil:
 			total.recordLatency(pending.took, batched, tracking)

@@ -76,7 +76,7 @@ type MemoryVitals struct {
 
 // Connectivity describes a node's ability to reach the other nodes.
 type Connectivity struct {
-	CertExpiry int64 `json:"cert_expiry"` // Unix milliseconds; 0 if there is no node-to-node certificate
+	CertExpiry int64 `json:"cert_expiry"` // earliest expiry of the node's certificates in Unix milliseconds, or 0
 	// Unreachable lists the nodes that this node cannot reach although they are not marked down. It maps each node
 	// number to the length of the outage in milliseconds.
 	Unreachable map[int]int64 `json:"unreachable,omitempty"`
@@ -88,7 +88,7 @@ type Job struct {
 	Reason string `json:"reason"`
 	Unit   string `json:"unit"` // of Done and Left, such as "keys"
 	Done   int64  `json:"done"` // a lower bound, because the node may not see all progress
-	Left   int64  `json:"left"`
+	Left   int64  `json:"left"` // may be RemainingKeys
 }
 
 // RemainingKeys is a sentinel value for Job.Left. It means that the remaining work is the cluster's total key count

@@ -121,7 +121,8 @@ func (p *Patterns) List() []Pattern {
 }
 
 // appendPattern appends a key name's pattern to dst. The pattern is the name with * in place of each colon-separated
-// segment that looks like an ID.
+// segment that looks like an ID. If the name has more than maxSegments segments, one * replaces everything from segment
+// maxSegments onward.
 func appendPattern(dst, name []byte) []byte {
 	for i := 0; ; i++ {
 		part, rest, hasMore := bytes.Cut(name, []byte(":"))

@@ -61,9 +61,9 @@ func (h *Histogram) Add(other *Histogram) {
 	}
 }
 
-// Percentile returns the latency at a quantile from 0 to 1, or 0 if the histogram is empty. It interpolates linearly
+// Quantile returns the latency at a quantile from 0 to 1, or 0 if the histogram is empty. It interpolates linearly
 // within a bucket, so it can be off by a few tens of percent.
-func (h *Histogram) Percentile(quantile float64) time.Duration {
+func (h *Histogram) Quantile(quantile float64) time.Duration {
 	var sum uint64
 	for _, n := range h {
 		sum += uint64(n)

@@ -30,7 +30,7 @@ type Sampler struct {
 	Survey     Surveyor
 
 	DiskUsage  atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
-	CertExpiry atomic.Int64 // expiry of the node's certificate in Unix milliseconds; probed outside the event loops
+	CertExpiry atomic.Int64 // earliest certificate expiry in Unix milliseconds; probed outside the event loops
 
 	previous counterSnapshot
 }
@@ -52,7 +52,7 @@ func NewSampler(totals *Counters, metrics *CommandMetrics, env *saga.Env) *Sampl
 // Sample records the node's memory usage in bytes, its number of clients and its counters. It is called a few times per
 // second, and calls must not be concurrent. now is in Unix milliseconds.
 func (s *Sampler) Sample(now, usedMemory int64, clients int) {
-	s.Peak(usedMemory)
+	s.UpdatePeak(usedMemory)
 	s.add(sample{now, s.totals.Commands.Load(), s.totals.NetIn.Load(), s.totals.NetOut.Load()})
 	if now/1000 != s.previous.at/1000 {
 		s.recordHistory(now, clients)
@@ -82,20 +82,20 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		shardCommands[i] = h.Stats().CommandCount.Load()
 	}
 	s.ShardRates.Update(shardCommands, float64(max(now-before.at, 1))/1000)
-	m := Sample{}
+	entry := Sample{}
 	for i, n := range next.counts { // a counter that has decreased was reset, so count from zero
 		if n < before.counts[i] {
 			before.counts[i] = 0
 		}
-		m.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
+		entry.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
-	m.Values[Memory], m.Values[Clients] = float32(s.env.Memory.Used()), float32(clients)
+	entry.Values[Memory], entry.Values[Clients] = float32(s.env.Memory.Used()), float32(clients)
 	next.latency = s.metrics.LatencyCounts()
-	for i := range m.Latency {
-		m.Latency[i] = uint32(next.latency[i] - min(before.latency[i], next.latency[i]))
+	for i := range entry.Latency {
+		entry.Latency[i] = uint32(next.latency[i] - min(before.latency[i], next.latency[i]))
 	}
 	if before.at != 0 {
-		s.History.Add(now/1000, &m)
+		s.History.Add(now/1000, &entry)
 	}
 	*before = next
 }
@@ -129,8 +129,8 @@ func (s *Sampler) SetBuffers(unread, unsent int64) {
 	s.unsent.Store(unsent)
 }
 
-// Peak records a memory usage and returns the highest usage recorded so far.
-func (s *Sampler) Peak(used int64) (peak int64) { return storeMax(&s.peak, used) }
+// UpdatePeak records a memory usage and returns the highest usage recorded so far.
+func (s *Sampler) UpdatePeak(used int64) (peak int64) { return storeMax(&s.peak, used) }
 
 // storeMax atomically raises peak to n if n is greater, and returns the resulting value.
 func storeMax(peak *atomic.Int64, n int64) int64 {

@@ -27,14 +27,14 @@ func TestBucketBounds(t *testing.T) {
 
 func TestPercentile(t *testing.T) {
 	var h Histogram
-	if h.Percentile(0.5) != 0 {
+	if h.Quantile(0.5) != 0 {
 		t.Error("an empty histogram has a non-zero percentile")
 	}
 	h[BucketOf(100*time.Microsecond)], h[BucketOf(50*time.Millisecond)] = 98, 2
-	if p := h.Percentile(0.5); p < 70*time.Microsecond || p > 140*time.Microsecond {
+	if p := h.Quantile(0.5); p < 70*time.Microsecond || p > 140*time.Microsecond {
 		t.Errorf("p50 = %v, want about 100µs", p)
 	}
-	if p := h.Percentile(0.99); p < 35*time.Millisecond || p > 70*time.Millisecond {
+	if p := h.Quantile(0.99); p < 35*time.Millisecond || p > 70*time.Millisecond {
 		t.Errorf("p99 = %v, want about 50ms", p)
 	}
 }

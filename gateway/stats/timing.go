@@ -88,7 +88,7 @@ func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Dura
 // FinishTiming records the duration of a command whose reply has arrived. The caller must not use t afterwards.
 func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 	took := max(time.Since(t.Start)-t.Blocked, 1)
-	if len(t.Args) > 0 && l.metrics.CheckLatency(limits, took) {
+	if len(t.Args) > 0 && l.metrics.ObserveLatency(limits, took) {
 		l.metrics.LogSlow(limits, client, t.Start, took, t.Args)
 	}
 	if t.info != nil && t.calls == 0 {
@@ -101,9 +101,9 @@ func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 	l.recycle(t)
 }
 
-// CheckLatency passes a command's duration to the latency monitor, and reports whether the command belongs in the slow
-// log.
-func (m *CommandMetrics) CheckLatency(limits *SlowLimits, took time.Duration) (slow bool) {
+// ObserveLatency passes a command's duration to the latency monitor, and reports whether the command belongs in the
+// slow log.
+func (m *CommandMetrics) ObserveLatency(limits *SlowLimits, took time.Duration) (slow bool) {
 	m.Latency.Record(CommandEvent, took, limits.SpikeMillis)
 	return limits.Micros >= 0 && took.Microseconds() >= limits.Micros
 }

@@ -8,11 +8,11 @@ import (
 // Parameters of Trend.
 const (
 	minutesPerDay         = 24 * 60
-	baselineRadiusMinutes = 30 // minutes before and after the same time of day
-	minBaselineMinutes    = 10 // minimum history for a baseline
-	growthMinutes         = 5  // memory growth is sustained if it occurs in two consecutive periods of this length
-	slowSteps             = 3  // consecutive ten-second samples that must be slow for latency to count as high
-	minCommands           = 100
+	baselineRadiusMinutes = 30  // minutes before and after the same time of day
+	minBaselineMinutes    = 10  // minimum history for a baseline
+	growthMinutes         = 5   // memory growth is sustained if it occurs in two consecutive periods of this length
+	p99Samples            = 3   // consecutive ten-second samples that must be slow for latency to count as high
+	minCommands           = 100 // commands that a sample needs for its p99 latency to count
 )
 
 // Range is the 10th and 90th percentile of a set of per-minute values.
@@ -26,7 +26,7 @@ type Baseline struct {
 	P99      Range `json:"p99"` // milliseconds
 }
 
-// Add adds another node's baseline.
+// Add adds another node's baseline. Rates are summed, and the higher latencies are kept.
 func (b *Baseline) Add(other *Baseline) {
 	b.Daily = b.Daily && other.Daily
 	for i := range 2 {
@@ -39,7 +39,7 @@ func (b *Baseline) Add(other *Baseline) {
 // Trend compares a node's current behavior with its history.
 type Trend struct {
 	Baseline *Baseline `json:"baseline"` // nil until there is enough history
-	// The lowest of the p99 latencies of the last slowSteps ten-second samples, in milliseconds.
+	// P99 is the sustained p99 latency in milliseconds: the lowest value among the last p99Samples ten-second samples.
 	P99    float64 `json:"p99"`
 	Growth float64 `json:"growth"` // sustained memory growth over the last 10 minutes, in bytes per second
 }
@@ -52,9 +52,9 @@ func (h *History) Trend(now int64) (t Trend) {
 	if h.baselineMinute != now/60 {
 		h.baselineMinute, h.baseline = now/60, minutes.baseline(now/60)
 	}
-	if t.Baseline = h.baseline; len(tenSecondSamples) >= slowSteps {
+	if t.Baseline = h.baseline; len(tenSecondSamples) >= p99Samples {
 		t.P99 = math.MaxFloat64
-		for i := len(tenSecondSamples) - slowSteps; i < len(tenSecondSamples); i++ {
+		for i := len(tenSecondSamples) - p99Samples; i < len(tenSecondSamples); i++ {
 			t.P99 = min(t.P99, p99(&tenSecondSamples[i]))
 		}
 	}
@@ -74,7 +74,7 @@ func p99(s *Sample) float64 {
 	if commands < minCommands {
 		return 0
 	}
-	return s.Latency.Percentile(0.99).Seconds() * 1000
+	return s.Latency.Quantile(0.99).Seconds() * 1000
 }
 
 // baseline computes the baseline from the per-minute window. now is in minutes since the Unix epoch.

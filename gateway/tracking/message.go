@@ -156,8 +156,8 @@ func (m *message) parse(b []byte) error {
 	return nil
 }
 
-// parseResponse returns the IDs of the disconnected redirect targets in a response. accepted is false if the peer did
-// not apply the message.
+// parseResponse returns the IDs of the disconnected redirect targets in a response. ok is false if no response arrived.
+// accepted is true only if the peer is known to have applied the message.
 func parseResponse(response []byte, ok bool) (disconnected []uint64, accepted bool) {
 	if !ok || len(response) == 0 || response[0] != statusAccepted {
 		return nil, false

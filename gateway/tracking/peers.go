@@ -97,8 +97,8 @@ func (t *Tracker) syncPeers() {
 	}
 }
 
-// enqueue calls appendRecords to add records to the peer's queue. It starts sending them unless they can be piggybacked
-// on a reply.
+// enqueue calls appendRecords, with p.mu held, to add records to the peer's queue. It starts sending them unless they
+// can be piggybacked on a reply.
 func (p *peerState) enqueue(t *Tracker, appendRecords func([]byte) []byte) {
 	p.mu.Lock()
 	before := len(p.pending)

@@ -64,9 +64,9 @@ func BootstrapSettings(srv *session.Server) []string {
 // storeTimeout is how long a starting node waits for the catalog to store its users.
 const storeTimeout = 30 * time.Second
 
-// Reconcile decides which users apply once the node is a member. The node's own users win if the cluster has no users
-// or no other members. Otherwise the cluster's users are kept, because an outdated file on one machine must not bring
-// back a deleted user. members is the size of the cluster.
+// Reconcile decides which users apply once the node is a member. The node's configured users replace the cluster's if
+// the cluster has no users or no other members. Otherwise the cluster's users are kept, because an outdated file on one
+// machine must not bring back a deleted user. members is the size of the cluster.
 func (c *Config) Reconcile(srv *session.Server, settings *config.Store, members int, log *slog.Logger) error {
 	if !c.isSet() {
 		return nil

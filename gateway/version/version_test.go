@@ -30,6 +30,6 @@ func TestDescribeBuild(t *testing.T) {
 		}
 	}
 	if line := Line(); !strings.HasPrefix(line, "troupe "+Number+" (") {
-		t.Errorf("%q", line)
+		t.Errorf("Line() = %q, want it to start with the program name and version %s", line, Number)
 	}
 }

@@ -21,7 +21,8 @@ const (
 	DescribeName = "~describe"
 )
 
-// Stats holds the statistics of one or more shards.
+// Stats holds the statistics of one or more shards. Waiting counts the keys with blocked clients, Watched the keys
+// under WATCH, and Garbage the deleted values and flushed databases that have yet to be freed.
 type Stats struct {
 	Changes                   uint64
 	Used, Resident            int64 // see engine.Engine.MemoryUsage
@@ -32,7 +33,8 @@ type Stats struct {
 	reports []engine.CounterReport // one per node; History turns them into totals
 }
 
-// DB holds a shard's statistics for one database.
+// DB holds the statistics of one database: the number of keys, the number of those that have an expiry, and their
+// average time to live in milliseconds.
 type DB struct{ Keys, Volatile, TTL int64 }
 
 // statsSpec declares the command that returns Stats as a flat array of integers.
@@ -75,7 +77,7 @@ const fixedStatCount = 10
 // AddEngine adds one shard's statistics to s. The caller must have exclusive access to e. Average TTLs are weighted by
 // the number of keys with an expiry.
 func (s *Stats) AddEngine(e *engine.Engine) {
-	watched, waiting := e.Watched(), e.Waiting()
+	watched, waiting := e.WatchedKeyCount(), e.BlockedKeyCount()
 	s.Changes += e.Changes
 	s.AddReport(e.CounterReport())
 	used, resident := e.MemoryUsage()

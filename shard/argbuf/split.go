@@ -35,7 +35,7 @@ func SplitInPlace(line []byte, emit func(from, to int)) bool {
 func token(line []byte, i int) (end, next int, ok bool) {
 	for ; i < len(line); i++ {
 		switch line[i] {
-		// \v and \f separate arguments but do not end one, as in Redis.
+		// As in Redis, \v and \f are skipped between arguments, but do not end an unquoted argument.
 		case ' ', '\t', '\r', '\n':
 			return i, i, true
 		case '"':

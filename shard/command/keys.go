@@ -30,8 +30,9 @@ func (s *Spec) HasKeys() bool {
 // len(args) must satisfy info's arity. Every returned position is a valid index into args, even if args is malformed.
 //
 // Keys returns ErrInvalidArgs if the command requires keys but args does not fully determine them. It still appends the
-// keys that it could determine. The error does not imply an invalid command: PFMERGE with only a destination is legal
-// but causes it. A router should therefore use the returned keys and leave any rejection to the handler.
+// keys that it could determine. The error does not imply an invalid command: PFMERGE with only a destination is legal,
+// yet Keys returns the error for it. A router should therefore use the returned keys and leave any rejection to the
+// handler.
 func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 	if info.KeyPos > 0 && info.find == nil {
 		if info.KeyPos >= len(args) {

@@ -101,8 +101,9 @@ const (
 	Sessionless
 	// BySHA marks commands that run the script whose SHA1 is their first argument.
 	BySHA
-	// Nondeterministic marks single-key commands whose result depends on the current time, randomness or other keys,
-	// and not only on their arguments and the key's value.
+	// Nondeterministic marks single-key commands whose result could differ on a copy of the key, because it depends on
+	// the absolute time, randomness, other keys or how the value is stored. A saga does not run them in its workspace,
+	// which holds such copies. TTL is not marked, because a copy keeps the remaining time to live.
 	Nondeterministic
 )
 
@@ -135,7 +136,7 @@ const (
 // KeyAccess is a set of flags that describe what a command does with the keys of a key spec.
 type KeyAccess uint16
 
-// Key spec flags, as COMMAND INFO names them.
+// Key spec flags, as COMMAND INFO names them. RW, RO, OW and RM stand for read-write, read-only, overwrite and remove.
 const (
 	RW KeyAccess = 1 << iota
 	RO

@@ -30,9 +30,9 @@ const (
 // page is the metadata of one page or subpage. Free blocks form a linked list, in which the first two bytes of each
 // block hold the offset of the next, in units.
 type page struct {
-	class      int8 // -1 if the page is empty and belongs to no class
-	size       uint8
-	live       uint16
+	class      int8   // -1 if the page is empty and belongs to no class
+	size       uint8  // page size number, not bytes; see sizeBytes
+	live       uint16 // number of allocated blocks
 	bump       uint16 // first unit that has never been allocated
 	free       uint16 // first free block, or noBlock
 	next, prev int32  // links in the class's list of pages with free blocks
@@ -47,14 +47,14 @@ func (p *page) bytes() int64 { return sizeBytes(p.size) }
 
 // Arena allocates the records of one shard. It is not safe for concurrent use.
 type Arena struct {
-	// RetainPages makes each size class keep its last page even when the page is empty. It suits an arena that is
-	// repeatedly filled and emptied, because acquiring and releasing a page can each cost a page fault.
+	// RetainPages makes each size class keep one page with free blocks, even when that page is empty. It suits an arena
+	// that is repeatedly filled and emptied, because acquiring and releasing a page can each cost a page fault.
 	RetainPages bool
 
 	arenaCounters                   // placed first, next to the other fields that PrefetchMetadata fetches
 	base           []unsafe.Pointer // base address of each page; nil if the page is not held
 	pages          []page
-	partial        [numClasses]int32
+	partial        [numClasses]int32  // first page with free blocks in each class, or noPage
 	classPageUnits [numClasses]uint32 // total size of each class's pages, in units
 	spare          []int32            // unused page numbers
 	// empty is a cached empty page that belongs to no class, or noPage. A growing collection passes through many size
@@ -238,8 +238,8 @@ func (a *Arena) acquirePage(size uint8) int32 {
 	return i
 }
 
-// retire removes an empty page from its class. The arena caches one empty page for reuse by any class, until Trim is
-// called or the last record is freed.
+// retire removes an empty page from its class. Unless RetainPages is set, the arena caches one empty page for reuse by
+// any class, until Trim is called or the last record is freed.
 func (a *Arena) retire(i int32) {
 	a.pages[i].class = -1
 	if a.empty == noPage && a.resident > a.pages[i].bytes() && !a.RetainPages {

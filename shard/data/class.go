@@ -1,7 +1,7 @@
 package data
 
-// Size classes are 8 bytes apart up to 256 bytes, 32 bytes apart up to 1024, and about an eighth apart above that.
-// Rounding up therefore wastes at most 7 bytes of a small record and roughly an eighth of a large one.
+// Size classes are 8 bytes apart up to 256 bytes, 32 bytes apart up to 1024, and at most a fifth apart above that.
+// Rounding up therefore wastes only a few bytes in the smallest classes, and at most a sixth of a block in the largest.
 const (
 	numClasses = 31 + 24 + 11
 	fineStep   = 8

@@ -51,8 +51,8 @@ func (e *Extent) Release() {
 }
 
 // Offer registers part, a subslice of the extent's memory, so that a shard that stores exactly these bytes can adopt
-// them instead of copying them. From then on, the bytes are not modified while the caller holds its reference. Offer
-// returns part. Call Withdraw to end the offer.
+// them instead of copying them. From then on, the bytes are not modified while the caller holds its reference. A part
+// shorter than MinExtentSize is not registered. Offer returns part. Call Withdraw to end the offer.
 func (e *Extent) Offer(part []byte) []byte {
 	if len(part) < MinExtentSize {
 		return part

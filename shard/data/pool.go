@@ -26,7 +26,7 @@ const (
 // pool provides pages to all arenas in the process, so that shards share huge pages instead of each filling its own.
 var pool = pagePool{byAddr: map[uintptr]*block{}}
 
-// block is one huge page, divided into arena pages.
+// block is one huge page, divided into arena pages. It is unrelated to the blocks of an Arena, which hold records.
 type block struct {
 	base      unsafe.Pointer
 	free      uint32 // one bit per free page

@@ -49,7 +49,8 @@ func (t *Table) likelyBlock(a *Arena, h uint64) Ref {
 	return 0
 }
 
-// PrefetchMetadata prefetches the arena fields that every lookup and allocation reads.
+// PrefetchMetadata prefetches the arena fields that every lookup and allocation reads, and the entries of Arena.partial
+// for the smallest size classes.
 func (a *Arena) PrefetchMetadata() { PrefetchFields(&a.arenaCounters, &a.partial[len(a.partial)/4]) }
 
 // Prefetch prefetches a record, unless it is a large record.
@@ -100,8 +101,8 @@ func (t *Table) likelyRecord(h uint64) Ref {
 	return *l.ref(i)
 }
 
-// prefetchRecords prefetches the records of group g, if that group exists, so that walk stalls on memory once per group
-// instead of once per record.
+// prefetchRecords prefetches the records of group g, if that group exists, so that segment.walk stalls on memory once
+// per group instead of once per record.
 func (s *segment) prefetchRecords(a *Arena, g int) {
 	if g == s.groups() {
 		return

@@ -42,6 +42,7 @@ func (s *segment) groups() int { return 1 << s.log2 }
 // maxLoad returns the number of records that 1<<log2 groups may hold, which is 7/8 of their slots.
 func maxLoad(log2 uint8) int { return groupSize << log2 * 7 / 8 }
 
+// tagOf returns the control byte for hash h. This tag is unrelated to the tag in a record.
 func tagOf(h uint64) byte { return ctrlUsed | byte(h>>tagShift) }
 
 // line points to the cache line of one group.
@@ -56,7 +57,8 @@ func (l line) ctrl(i int) *byte { return (*byte)(unsafe.Add(l.p, i)) }
 // because it was full.
 func (l line) overflow() *uint32 { return (*uint32)(unsafe.Add(l.p, groupSize)) }
 
-// words returns the 12 control bytes: 8 in head and 4 in the low half of tail.
+// words returns the 12 control bytes: 8 in head and 4 in the low half of tail. The high half of tail is the overflow
+// counter.
 func (l line) words() (head, tail uint64) {
 	b := (*[16]byte)(l.p)
 	return binary.LittleEndian.Uint64(b[:8]), binary.LittleEndian.Uint64(b[8:])
@@ -98,7 +100,7 @@ func (s *segment) find(a *Arena, h uint64, key []byte) tableSlot {
 				return tableSlot{l, i}
 			}
 		}
-		if tail>>32 == 0 {
+		if tail>>32 == 0 { // the overflow counter
 			break
 		}
 	}

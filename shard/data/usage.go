@@ -40,7 +40,8 @@ func (a *Arena) Utilization() float64 {
 	return max(records, pages)
 }
 
-// Full reports whether commands that add data must be refused because the arena has reached its Capacity.
+// Full reports whether commands that add data must be refused because the arena has reached its Capacity or is running
+// out of pages; see Utilization.
 func (a *Arena) Full() bool { return len(a.pages) >= a.maxPages/2 && a.Utilization() >= 1 }
 
 // Exhausted reports whether the arena is about to run out of pages. Replication and shard moves must accept whatever

@@ -38,13 +38,13 @@ func (e *Engine) Open(epoch uint64) {
 	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
 	e.assignment.closed, e.assignment.epoch = false, epoch
 	if e.outbox.log != nil {
-		e.outbox.log.Open(epoch, e.transfers.origin.source, e.transfers.origin.move)
+		e.outbox.log.LogOpened(epoch, e.transfers.origin.source, e.transfers.origin.move)
 	}
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 }
 
-// Seal starts sealing the shard for a move. It holds back new commands and sagas, and wounds the running sagas so that
-// they roll back. Sealed reports when the seal is complete.
+// Seal starts sealing the shard for a move. It holds back new commands and sagas, and wounds the running sagas, so that
+// they roll back if they have to wait for a lock. Sealed reports when the seal is complete.
 func (e *Engine) Seal() { SealForMove.Seal(e) }
 
 // Sealer identifies a reason for sealing a shard. A move and a switchover can overlap without knowing about each other,
@@ -88,7 +88,7 @@ func (s Sealer) Unseal(e *Engine) {
 // discarded along with the data.
 func (e *Engine) Close() {
 	if e.outbox.log != nil && !e.assignment.closed {
-		e.outbox.log.Close()
+		e.outbox.log.LogClosed()
 	}
 	e.assignment.closed = true
 	e.counters.retire(e.KS)
@@ -101,10 +101,11 @@ func (e *Engine) Close() {
 	e.runUnblocked()
 }
 
-// RejectWaiters rejects the commands that are waiting for locks. It is called when the node is no longer allowed to
-// serve, because the lock holders might then never finish.
+// RejectWaiters rejects the commands that are waiting for locks. It is called when the lock holders might not finish
+// for a long time, for example because the node is no longer allowed to serve.
 func (e *Engine) RejectWaiters() {
 	e.assignment.rejectingWaiters = true
+	// Each function calls runAfterWait, which refuses its request while rejectingWaiters is set.
 	for _, reject := range e.locks.RemoveCommands() {
 		reject()
 	}
@@ -120,5 +121,5 @@ func (e *Engine) woundForSeal() {
 
 // Importing reports whether the shard is importing data for the given move. If move is 0, any move matches.
 func (e *Engine) Importing(move uint64) bool {
-	return e.transfers.imports != nil && (move == 0 || e.transfers.imports.move == move)
+	return e.transfers.incoming != nil && (move == 0 || e.transfers.incoming.move == move)
 }

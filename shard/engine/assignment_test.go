@@ -103,7 +103,7 @@ func TestRemoteWaiters(t *testing.T) {
 	var k keyspace.Key
 	s.Engine.KS.Key(&k, 0, []byte("l"))
 	for _, saga := range []engine.SagaID{20, 21, 22} {
-		s.Engine.Wait(&k, &engine.Waiter{Remote: true, Saga: saga, Kind: keyspace.List})
+		s.Engine.AddWaiter(&k, &engine.Waiter{Remote: true, Saga: saga, Kind: keyspace.List})
 	}
 	s.Engine.RemoveSagaWaiter(&k, 21)
 	s.Do("RPUSH l x")
@@ -114,8 +114,8 @@ func TestRemoteWaiters(t *testing.T) {
 	s.do(&engine.Task{Kind: engine.TaskAbort, Saga: 20, Now: s.Now}, "22 offered")
 	s.do(s.runTask(22, 1, "LPOP l"), "22 ran $1 x")
 	s.commit(22)
-	if *popped != "$-1" || s.Engine.Waiting() != 0 {
-		t.Errorf("popped %q, and %d keys have waiters", *popped, s.Engine.Waiting())
+	if *popped != "$-1" || s.Engine.BlockedKeyCount() != 0 {
+		t.Errorf("popped %q, and %d keys have waiters", *popped, s.Engine.BlockedKeyCount())
 	}
 	s.expectIdle()
 }

@@ -15,13 +15,13 @@ import (
 // exists until the saga commits or aborts.
 type branch struct {
 	saga          SagaID
-	attempt       uint64                 // 0 if the branch was created by a lock handoff and has had no task yet
+	attempt       uint64                 // 0 if grantKey created the branch and it has had no task yet
 	inheritedFrom topology.IncarnationID // see changelog.Saga
 	waitingTask   *Task                  // the task that is waiting for locks, or nil
 	startTime     int64                  // time of the first task; key expiry is frozen at this time for the saga
 	offer         *SagaResponse          // lock offer to a remote waiter; resent until a task arrives
 	inDoubt       bool                   // see markInDoubt
-	readOnly      bool                   // all tasks so far were read-only
+	readOnly      bool                   // all tasks so far were read-only, or the offer was withdrawn
 	lastNotified  int64                  // when the coordinator was last notified of the wait or the offer
 	next          *branch                // link in the free list
 	logged        changelog.Branch
@@ -72,7 +72,9 @@ func (e *Engine) HandleTask(t *Task) {
 	e.runUnblocked()
 }
 
-// startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first.
+// startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first. The task
+// finishes with WrongNode if the shard does not serve its epoch, if a later attempt has started, or if the shard has
+// lost the attempt's earlier tasks.
 func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
 	case !e.assignment.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
@@ -98,8 +100,8 @@ func (e *Engine) startTask(b *branch, t *Task) {
 	e.lockAndRun(b, t)
 }
 
-// lockAndRun requests a task's locks and runs the task once it holds them. A lock on all keys subsumes every other
-// lock.
+// lockAndRun requests a task's locks and runs the task once it holds them. The task does not wait for a saga that is in
+// doubt, and finishes with InDoubt instead. A lock on all keys subsumes every other lock.
 func (e *Engine) lockAndRun(b *branch, t *Task) {
 	owner, acquire := uint64(b.saga), e.locks.Acquire
 	if t.ReadOnly {
@@ -130,7 +132,8 @@ func (e *Engine) lockAndRun(b *branch, t *Task) {
 	}
 }
 
-// parkTask stores a task that is waiting for locks.
+// parkTask stores a task that is waiting for locks. If the task's sender still owns its memory, parkTask stores a copy
+// and gives the original the result Waiting.
 func (e *Engine) parkTask(b *branch, t *Task) {
 	if !t.async {
 		t.Result = Waiting
@@ -192,7 +195,8 @@ func (e *Engine) expireSharedKeys(t *Task) {
 }
 
 // runTask runs the steps of a task that holds all its locks. The task fails if a step panics or its reply does not
-// satisfy SagaStep.Expect. A panic propagates to the shard's supervisor.
+// satisfy SagaStep.Expect, and it finishes with TooLarge if it exceeds its limits. A panic propagates to the shard's
+// supervisor.
 func (e *Engine) runTask(b *branch, t *Task) {
 	if b.startTime == 0 {
 		b.startTime = e.KS.Now()
@@ -239,7 +243,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		step, from := &t.Steps[i], len(w.Buf)
 		e.ctx.abandoned = false
 		if e.runSagaStep(b, step, w, t); e.ctx.abandoned || w.Exceeded() {
-			w.Exceed() // so that the round's remaining tasks stop at their first step
+			w.MarkExceeded() // so that the round's remaining tasks stop at their first step
 			w.Buf, t.Budget, result = nil, w.Budget, TooLarge
 			return
 		}
@@ -305,7 +309,7 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	if s.Position > 0 {
 		e.blocked.insert(&k, s.Wait, s.Position)
 	} else {
-		e.Wait(&k, s.Wait)
+		e.AddWaiter(&k, s.Wait)
 	}
 	e.KS.SetJournal(&b.journal)
 	e.KS.AddUndo(func() { e.RemoveWaiter(&k, s.Wait) })
@@ -340,7 +344,7 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 }
 
 // dropBranches ends all branches of a closed shard. Their changes have either been lost or been transferred to another
-// node.
+// node, so their journals are released without a rollback.
 func (e *Engine) dropBranches() {
 	for _, id := range e.branches.sagaIDs() {
 		b := e.branches.live.Get(id)

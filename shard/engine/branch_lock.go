@@ -32,7 +32,8 @@ func (e *Engine) woundHolders(key locks.Key, waiter uint64) {
 	}
 }
 
-// grantKey locks k for a blocked client's saga, ahead of any lock waiters. The key must not be locked by any saga.
+// grantKey creates a branch for a blocked client's saga and locks k for it, ahead of any lock waiters. The key must not
+// be locked by any saga.
 func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 	key := *k
 	key.Name = slices.Clone(k.Name)

@@ -226,7 +226,7 @@ func TestServedAtCommit(t *testing.T) {
 	}
 	s.do(wait(1), "3 ran")
 	s.abort(3)
-	if s.Engine.Waiting() != 0 {
+	if s.Engine.BlockedKeyCount() != 0 {
 		t.Error("the waiter of an aborted saga is still queued")
 	}
 	s.do(wait(2), "3 ran")

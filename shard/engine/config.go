@@ -23,6 +23,7 @@ type Config struct {
 }
 
 // HasUpstream reports whether the cluster follows an upstream Redis server. If so, all writes come from that server.
+// NoExpiry is set only in that case, so it doubles as the flag.
 func (c *Config) HasUpstream() bool { return c.NoExpiry }
 
 // Eviction holds the settings that control eviction when a node exceeds maxmemory.
@@ -31,8 +32,8 @@ type Eviction struct {
 	Policy    keyspace.Policy // maxmemory-policy
 	Samples   int             // maxmemory-samples
 	Tenacity  int             // maxmemory-eviction-tenacity, 0 to 100
-	// MaxClients is maxmemory-clients, the limit in bytes on the buffers of all clients together. Zero means no limit.
-	MaxClients int64
+	// MaxClientBytes is maxmemory-clients, the limit on the buffers of all clients together. Zero means no limit.
+	MaxClientBytes int64
 }
 
 // DefaultConfig returns Redis's defaults.

@@ -66,7 +66,8 @@ type shardCounters struct {
 	resets uint64        // the last reset that the shard has applied
 }
 
-// retire moves the counters of a shard that is being closed to its node.
+// retire adds the counters of a shard that is being closed to the node's totals, and zeroes them. They are dropped
+// instead if the node has been reset and the shard has not applied that reset yet.
 func (c *shardCounters) retire(ks *keyspace.Keyspace) {
 	if c.node == nil {
 		return

@@ -30,8 +30,9 @@ type Ctx struct {
 }
 
 // ExceedsBudget reports whether reading n elements would take too long while an event loop is waiting for the command.
-// If so, the handler must return immediately without replying or changing anything, and the command is run again off
-// the event loop. Reads are cheaper than writes, so readsPerWrite reads count as one element of the budget.
+// If so, it marks the command as abandoned: the handler must return immediately without replying or changing anything,
+// and the command is run again off the event loop. Under Probation, the command fails instead. Reads are cheaper than
+// writes, so readsPerWrite reads count as one element of the budget.
 func (c *Ctx) ExceedsBudget(n int) bool {
 	c.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
 	return c.abandoned
@@ -46,7 +47,8 @@ func (c *Ctx) Now() int64 { return c.KS.Now() }
 // Find returns the key's record, or 0 if the key does not exist. It counts as an access.
 func (c *Ctx) Find() data.Ref { return c.KS.Find(&c.Key) }
 
-// FindNoTouch returns the key's record, or 0 if the key does not exist. It does not update the key's access clock.
+// FindNoTouch returns the key's record, or 0 if the key does not exist. Neither it nor any later lookup by the same
+// command updates the key's access clock.
 func (c *Ctx) FindNoTouch() data.Ref {
 	c.KS.NoTouch = true
 	return c.KS.Find(&c.Key)
@@ -103,7 +105,7 @@ func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 	return o, 0, false
 }
 
-// Changed signals to watchers that the key's value has changed, and publishes a keyspace event.
+// Changed records that the key's value has changed, for WATCH and for Engine.Changes, and publishes a keyspace event.
 func (c *Ctx) Changed(class Class, event string) {
 	c.engine.keyChanged(&c.Key)
 	c.Notify(class, event)

@@ -1,6 +1,6 @@
 package engine
 
-// This file holds the accessors that INFO needs.
+// This file holds accessors for code that works on the engine itself rather than on a key.
 
 // Engine returns the engine on which the command is running, for commands that inspect the shard.
 func (c *Ctx) Engine() *Engine { return c.engine }

@@ -29,8 +29,8 @@ func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 	return n
 }
 
-// Flush empties a database on this shard. Its watched keys count as changed.
-func (c *Ctx) Flush(db int) {
+// FlushDB empties a database on this shard. Its watched keys count as changed.
+func (c *Ctx) FlushDB(db int) {
 	c.engine.watches.touchDB(c.KS, db, db)
 	c.engine.tracking.clearForFlush(c.KS)
 	c.engine.Changes += uint64(c.KS.Flush(db))

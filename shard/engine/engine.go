@@ -74,7 +74,7 @@ type Options struct {
 	Config           *Config
 	Recorder         Recorder         // optional
 	Tracking         *Tracking        // nil disables client-side caching
-	Changes          *changelog.Shard // nil if the node has no log
+	Changelog        *changelog.Shard // nil if the node has no log
 	// Closed creates the shard in the closed state. It does not serve until Open is called.
 	Closed bool
 	Memory *Memory // the node's memory accounting; optional
@@ -148,12 +148,13 @@ type Request struct {
 	// Epoch is the shard's epoch as known to the sender. Zero matches any epoch.
 	Epoch uint64
 	// Refused reports that the request was not executed, because the shard is not on this node, its epoch differs from
-	// Epoch, or the key is in doubt. It is set before Handle returns or before Done is called.
+	// Epoch, or the key is in doubt. A request that is waiting for a lock is also refused by Admit and by
+	// Engine.RejectWaiters. It is set before Handle returns or before Done is called.
 	Refused bool
 }
 
-// Handle executes a request and returns false, or returns true if the request cannot run yet because a saga has locked
-// its key or because it exceeds MaxElements.
+// Handle executes or refuses a request and returns false; see Request.Refused. It returns true if the request cannot
+// run yet because a saga has locked its key or because it exceeds MaxElements.
 //
 // If the key is locked and r.Done is set, the request is queued on the lock and runs later, so it must own its memory.
 // If r.Done is nil, the request is not queued and is left unexecuted.
@@ -268,7 +269,8 @@ func (e *Engine) notifyRecorders() {
 }
 
 // waitIfLocked reports whether a lock blocks the request. A request without a key is blocked by any lock on the shard.
-// If a blocked request has a Done function, it is added to the lock's queue.
+// If a blocked request has a Done function, it is added to the lock's queue. If the lock belongs to a saga in doubt,
+// waitIfLocked sets r.Refused and returns false instead.
 func (e *Engine) waitIfLocked(r *Request) bool {
 	key := locks.Key{DB: uint8(r.DB)}
 	if r.Key > 0 {
@@ -283,12 +285,12 @@ func (e *Engine) waitIfLocked(r *Request) bool {
 		return false
 	}
 	if r.Done != nil {
-		e.locks.Wait(key, func() { e.runAfterWait(r) })
+		e.locks.QueueCommand(key, func() { e.runAfterWait(r) })
 	}
 	return true
 }
 
-// runAfterWait runs a request that has been waiting for a lock.
+// runAfterWait runs or refuses a request that has been waiting for a lock, and calls r.Done.
 func (e *Engine) runAfterWait(r *Request) {
 	completed := false
 	defer func() {
@@ -350,10 +352,10 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 // Abandoned reports whether the last command did nothing because it exceeded Request.MaxElements.
 func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
 
-// Flush appends pending changes to the node's log, delivers invalidations, and updates the node's memory accounting and
-// KeyCounter. The holder of the mailbox lock must call Flush after its last command and before it unlocks. The
-// KeyCounter stays marked dirty while any saga that may write holds locks on the shard.
-func (e *Engine) Flush() {
+// FlushEffects appends pending changes to the node's log, delivers invalidations, and updates the node's memory
+// accounting and KeyCounter. The holder of the mailbox lock must call FlushEffects after its last command and before it
+// unlocks. The KeyCounter stays marked dirty while any saga that may write holds locks on the shard.
+func (e *Engine) FlushEffects() {
 	if invariants.Enabled {
 		e.checkInvariants()
 	}
@@ -440,7 +442,8 @@ func (e *Engine) notify(k *keyspace.Key, class Class, event string) {
 	e.outbox.events = append(e.outbox.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 }
 
-// keyChanged counts a change to a key and notifies its watchers.
+// keyChanged counts a change to a key and marks the key as changed for WATCH. It also schedules a check of the key's
+// blocked clients if any of them must fail when the key is deleted.
 func (e *Engine) keyChanged(k *keyspace.Key) {
 	e.Changes++
 	if e.watches.len() > 0 {

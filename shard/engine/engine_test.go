@@ -59,7 +59,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("%s: %s, want %s", c.name, got, want)
 		}
 		h.Do("~unwatch k")
-		if n := h.Engine.Watched(); n != 0 {
+		if n := h.Engine.WatchedKeyCount(); n != 0 {
 			t.Errorf("%s: %d keys are still watched", c.name, n)
 		}
 	}
@@ -127,7 +127,7 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	h := newHarness(t)
 	var got []string
 	for _, name := range []string{"first", "second", "third"} {
-		h.Engine.Wait(key(h, "q"), newWaiter(h, &got, name))
+		h.Engine.AddWaiter(key(h, "q"), newWaiter(h, &got, name))
 	}
 	h.Expect("RPUSH q a b", ":2")
 	if want := []string{"first=$1 a", "second=$1 b"}; !slices.Equal(got, want) {
@@ -139,7 +139,7 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	h.Expect("LLEN q", ":1")
-	if n := h.Engine.Waiting(); n != 0 {
+	if n := h.Engine.BlockedKeyCount(); n != 0 {
 		t.Errorf("%d keys still have waiters", n)
 	}
 }
@@ -148,8 +148,8 @@ func TestWaiterOnSeveralKeysIsServedOnce(t *testing.T) {
 	h := newHarness(t)
 	var got []string
 	w := newWaiter(h, &got, "it")
-	h.Engine.Wait(key(h, "p"), w)
-	h.Engine.Wait(key(h, "q"), w)
+	h.Engine.AddWaiter(key(h, "p"), w)
+	h.Engine.AddWaiter(key(h, "q"), w)
 	h.Do("RPUSH q x")
 	h.Do("RPUSH p y")
 	if len(got) != 1 {
@@ -161,7 +161,7 @@ func TestWaiterOnSeveralKeysIsServedOnce(t *testing.T) {
 func TestWaiterIgnoresOtherTypesAndOtherDatabases(t *testing.T) {
 	h := newHarness(t)
 	var got []string
-	h.Engine.Wait(key(h, "q"), newWaiter(h, &got, "it"))
+	h.Engine.AddWaiter(key(h, "q"), newWaiter(h, &got, "it"))
 	h.Do("SET q text")
 	h.DB = 1
 	h.Do("RPUSH q x")
@@ -179,12 +179,12 @@ func TestRemoveWaiter(t *testing.T) {
 	h := newHarness(t)
 	var got []string
 	w := newWaiter(h, &got, "it")
-	h.Engine.Wait(key(h, "q"), w)
+	h.Engine.AddWaiter(key(h, "q"), w)
 	h.Engine.RemoveWaiter(key(h, "q"), w)
 	h.Engine.RemoveWaiter(key(h, "q"), w)
 	h.Do("RPUSH q x")
-	if len(got) != 0 || h.Engine.Waiting() != 0 {
-		t.Errorf("served %q, and %d keys have waiters", got, h.Engine.Waiting())
+	if len(got) != 0 || h.Engine.BlockedKeyCount() != 0 {
+		t.Errorf("served %q, and %d keys have waiters", got, h.Engine.BlockedKeyCount())
 	}
 }
 
@@ -192,11 +192,11 @@ func TestRenamedAndMovedValuesServeWaiters(t *testing.T) {
 	h := newHarness(t)
 	var got []string
 	h.Do("RPUSH from x")
-	h.Engine.Wait(key(h, "to"), newWaiter(h, &got, "renamed"))
+	h.Engine.AddWaiter(key(h, "to"), newWaiter(h, &got, "renamed"))
 	h.Expect("~rename from to", ":1")
 	h.Do("RPUSH m y")
 	h.DB = 2
-	h.Engine.Wait(key(h, "m"), newWaiter(h, &got, "moved"))
+	h.Engine.AddWaiter(key(h, "m"), newWaiter(h, &got, "moved"))
 	h.DB = 0
 	h.Expect("~move m 2", ":1")
 	if want := []string{"renamed=$1 x", "moved=$1 y"}; !slices.Equal(got, want) {
@@ -224,7 +224,7 @@ func TestTickExpires(t *testing.T) {
 	if n := h.Engine.KS.Len(0); n > 1+5000/4 {
 		t.Errorf("%d keys remain", n)
 	}
-	h.Engine.Flush()
+	h.Engine.FlushEffects()
 	if len(h.Events) != 5001-h.Engine.KS.Len(0) || !strings.HasPrefix(h.Events[0], "expired k") {
 		t.Errorf("got %d events, starting with %s", len(h.Events), h.Events[0])
 	}

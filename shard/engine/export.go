@@ -24,10 +24,10 @@ const (
 	chunkPartial        // operations that continue in the next chunk
 
 	chunkHeaderSize = 25
-	// MaxChunk is the maximum size of a chunk in bytes, including its header.
-	MaxChunk = MaxChunkSize + chunkHeaderSize
-	// MaxChunkSize is the maximum size of a chunk's body in bytes.
-	MaxChunkSize = 256 << 10
+	// MaxChunkBytes is the maximum size of a chunk in bytes, including its header.
+	MaxChunkBytes = MaxChunkBody + chunkHeaderSize
+	// MaxChunkBody is the maximum size of a chunk's body in bytes.
+	MaxChunkBody = 256 << 10
 )
 
 type export struct {
@@ -65,7 +65,7 @@ func (e *Engine) ExportChunk(move uint64, maxSize int) (chunk []byte, done bool)
 	case x.seq == 0:
 		return x.finishChunk(e.appendParams(x.newChunk(chunkBegin, 0))), false
 	}
-	maxSize = min(maxSize, MaxChunkSize)
+	maxSize = min(maxSize, MaxChunkBody)
 	hasMore := false
 	if len(x.ops) == 0 {
 		x.ops, hasMore = x.scan.Next(maxSize, e.sealHeld())
@@ -114,7 +114,7 @@ func (e *Engine) EndExport(keep bool) {
 		panic("engine: cannot drop the data of an open shard")
 	}
 	_, _, seed := e.KS.Params()
-	e.retire(e.newEmptyKeyspace(seed))
+	e.installKeyspace(e.newEmptyKeyspace(seed))
 }
 
 // newChunk returns the header of a chunk, with spare capacity for its body.

@@ -47,11 +47,11 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 		panic("engine: cannot import into an open shard")
 	}
 	e.AbortImport()
-	e.transfers.imports = &importState{move: move, makers: makers}
+	e.transfers.incoming = &importState{move: move, makers: makers}
 	for db := range keyspace.Databases {
 		if e.KS.Len(db) > 0 {
 			_, _, seed := e.KS.Params()
-			e.retire(e.newEmptyKeyspace(seed))
+			e.installKeyspace(e.newEmptyKeyspace(seed))
 			return
 		}
 	}
@@ -59,7 +59,7 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 
 // ImportChunk applies a chunk, which comes from the network and may be malformed. Duplicate chunks are ignored.
 func (e *Engine) ImportChunk(chunk []byte) error {
-	imp := e.transfers.imports
+	imp := e.transfers.incoming
 	if imp == nil || len(chunk) < chunkHeaderSize {
 		return errChunk
 	}
@@ -87,7 +87,7 @@ func (e *Engine) ImportChunk(chunk []byte) error {
 func (e *Engine) importNext(imp *importState, chunk []byte) error {
 	kind, body := chunk[0], chunk[chunkHeaderSize:]
 	now := binary.LittleEndian.Uint64(chunk[17:])
-	if now > maxTime || imp.complete || (kind == chunkBegin) != (imp.seq == 0) || len(chunk) > MaxChunk {
+	if now > maxTime || imp.complete || (kind == chunkBegin) != (imp.seq == 0) || len(chunk) > MaxChunkBytes {
 		return errChunk
 	}
 	if kind == chunkBegin {
@@ -152,12 +152,12 @@ func (imp *importState) finish(body []byte) error {
 
 // ImportComplete reports whether the last chunk has been applied.
 func (e *Engine) ImportComplete() bool {
-	return e.transfers.imports != nil && e.transfers.imports.complete
+	return e.transfers.incoming != nil && e.transfers.incoming.complete
 }
 
 // ImportProgress returns the progress of the current import. Remaining is not set, because only the source knows it.
 func (e *Engine) ImportProgress() Progress {
-	imp := e.transfers.imports
+	imp := e.transfers.incoming
 	if imp == nil || imp.data == nil {
 		return Progress{}
 	}
@@ -167,12 +167,12 @@ func (e *Engine) ImportProgress() Progress {
 // EndImport installs the imported data as the shard's keyspace. now is in Unix milliseconds. The shard stays closed
 // until Open is called.
 func (e *Engine) EndImport(now int64) error {
-	imp := e.transfers.imports
+	imp := e.transfers.incoming
 	if imp == nil || !imp.complete {
 		return errPartial
 	}
-	e.transfers.imports = nil
-	e.retire(imp.ks)
+	e.transfers.incoming = nil
+	e.installKeyspace(imp.ks)
 	e.transfers.origin = dataOrigin{changelog.Moved, imp.move}
 	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {
@@ -187,8 +187,8 @@ func (e *Engine) EndImport(now int64) error {
 
 // AbortImport cancels the import, if there is one, and drops its data.
 func (e *Engine) AbortImport() {
-	if imp := e.transfers.imports; imp != nil && imp.ks != nil {
+	if imp := e.transfers.incoming; imp != nil && imp.ks != nil {
 		e.transfers.discard(imp.ks)
 	}
-	e.transfers.imports = nil
+	e.transfers.incoming = nil
 }

@@ -34,14 +34,14 @@ type keyCounterStripe struct {
 }
 
 // Keys returns the number of keys in a database. ok is false if the counter stays dirty, or if the number of open
-// shards on this node differs from shards.
-func (c *KeyCounter) Keys(db, shards int) (n int64, ok bool) {
+// shards on this node differs from wantOpen.
+func (c *KeyCounter) Keys(db, wantOpen int) (n int64, ok bool) {
 	if c == nil {
 		return 0, false
 	}
 	for range maxReadAttempts {
 		if n, ok = c.trySum(db); ok {
-			return n, c.open.Load() == int64(shards)
+			return n, c.open.Load() == int64(wantOpen)
 		}
 	}
 	return 0, false

@@ -106,7 +106,7 @@ const (
 // MayPad reports whether there is enough memory to extend a string by n zero bytes, and replies with an error if there
 // is not. The usual maxmemory check before each command is not sufficient, because a 30-byte request can allocate 512
 // MB. If maxmemory is set and the engine does not know the node's memory use, as in a script's workspace, all large
-// padding is refused.
+// padding is refused. Writes from an upstream server are never refused.
 func (c *Ctx) MayPad(n int) bool {
 	e, limit := c.engine, c.Cfg.MaxMemory
 	if n <= uncheckedPadding || limit == 0 || c.Cfg.HasUpstream() {

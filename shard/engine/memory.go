@@ -122,7 +122,7 @@ func (e *Engine) reportMemory(minChange int64) {
 }
 
 // SampleForEviction offers a random sample of the shard's keys to pool. It returns false if none of the shard's keys
-// can be evicted.
+// can be evicted, which includes a shard that is closed or being sealed.
 func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, random func() uint64) bool {
 	if e.KS.Evictable(e.cfg.Policy) == 0 || e.assignment.closed || e.assignment.sealing {
 		return false

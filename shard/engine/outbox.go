@@ -30,7 +30,7 @@ type outbox struct {
 }
 
 func newOutbox(opts *Options) outbox {
-	o := outbox{effects: opts.Effects, recorder: opts.Recorder, log: opts.Changes}
+	o := outbox{effects: opts.Effects, recorder: opts.Recorder, log: opts.Changelog}
 	if o.log != nil && o.log.Log().Disabled() {
 		o.log, o.disabledLog = nil, o.log
 	}

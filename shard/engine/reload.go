@@ -32,7 +32,7 @@ func (e *Engine) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64
 		panic("engine: cannot replace the data of an open shard")
 	}
 	ks.Advance(now)
-	e.retire(ks)
+	e.installKeyspace(ks)
 	e.transfers.origin.source = origin
 	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {

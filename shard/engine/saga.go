@@ -232,5 +232,5 @@ const (
 // Coordinators receives a shard's unsolicited responses, such as wounds and key offers. Respond is called under the
 // shard's mailbox lock, so it must not block or call back into the shard.
 type Coordinators interface {
-	Respond(a *SagaResponse)
+	Respond(resp *SagaResponse)
 }

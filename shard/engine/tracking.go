@@ -125,7 +125,7 @@ func (t *trackingTable) remove(key string) []uint64 {
 const maxTrackedNameBytes = 16 << 20
 
 // trim evicts the oldest tracked keys, and invalidates them for their readers, until the node tracks at most maxKeys
-// keys. If maxKeys is 0, there is no limit.
+// keys and this shard is within maxTrackedNameBytes. If maxKeys is 0, neither limit applies.
 func (t *trackingTable) trim(maxKeys int64) {
 	if t.node == nil {
 		return

@@ -31,7 +31,7 @@ func TestTrackingSurvivesRepeatedFlushes(t *testing.T) {
 		}
 		for flushes := range 20 {
 			h.Engine.Handle(&get)
-			if h.Engine.Flush(); evicted || tracking.Keys.Load() != 1 {
+			if h.Engine.FlushEffects(); evicted || tracking.Keys.Load() != 1 {
 				t.Errorf("the only key is no longer tracked after %d flushes (rolled back: %v)", flushes, rollBack)
 				break
 			}

@@ -10,11 +10,11 @@ import (
 
 // transfers holds the shard's data that is being exported, imported, scanned or freed.
 type transfers struct {
-	export  *export              // nil unless the shard is moving away
-	imports *importState         // nil unless the shard is arriving
-	origin  dataOrigin           // where the shard's current data came from
-	scans   []*SnapshotScan      // scans in progress, including the export's
-	retired []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
+	export   *export              // nil unless the shard is moving away
+	incoming *importState         // nil unless the shard is arriving
+	origin   dataOrigin           // where the shard's current data came from
+	scans    []*SnapshotScan      // scans in progress, including the export's
+	retired  []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
 }
 
 // dataOrigin records where the shard's data came from.
@@ -49,7 +49,7 @@ func (t *transfers) collectRetired() (hasMore bool) {
 
 // footprint returns the size in bytes of the data that is arriving or has yet to be freed.
 func (t *transfers) footprint() (n int64) {
-	if imp := t.imports; imp != nil && imp.ks != nil {
+	if imp := t.incoming; imp != nil && imp.ks != nil {
 		n += imp.ks.Arena.Footprint()
 	}
 	for _, ks := range t.retired {
@@ -59,7 +59,8 @@ func (t *transfers) footprint() (n int64) {
 }
 
 // hasUncommittedChanges reports whether k is locked by a saga that has made changes and may still roll them back. If k
-// is nil, it reports whether such a saga has locked all keys.
+// is nil, it reports whether such a saga has locked all keys. While the lock on all keys is held, the result for any
+// individual key is false, so callers must ask both questions.
 func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	if e.locks.Len() == 0 {
 		return false
@@ -104,8 +105,10 @@ func (e *Engine) newEmptyKeyspace(seed uint64) *keyspace.Keyspace {
 	return ks
 }
 
-// retire replaces the shard's keyspace with fresh and queues the old keyspace for Tick to free incrementally.
-func (e *Engine) retire(fresh *keyspace.Keyspace) { e.transfers.discard(e.replaceKeyspace(fresh)) }
+// installKeyspace replaces the shard's keyspace with fresh and queues the old keyspace for Tick to free incrementally.
+func (e *Engine) installKeyspace(fresh *keyspace.Keyspace) {
+	e.transfers.discard(e.replaceKeyspace(fresh))
+}
 
 // DetachKeyspace removes and returns the keyspace of a closed shard. It returns nil if the shard is open or is being
 // scanned.
@@ -131,7 +134,7 @@ func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspa
 	e.KS, e.ctx.KS = fresh, fresh
 	fresh.Events = e
 	e.outbox.attach(fresh)
-	fresh.DirtyCounts, fresh.BeforeCountChange, old.BeforeCountChange = 1<<keyspace.Databases-
-		1, old.BeforeCountChange, nil
+	fresh.DirtyCounts = 1<<keyspace.Databases - 1
+	fresh.BeforeCountChange, old.BeforeCountChange = old.BeforeCountChange, nil
 	return old
 }

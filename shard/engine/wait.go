@@ -41,8 +41,8 @@ type Waiter struct {
 	Done func(reply []byte)
 }
 
-// Wait adds w to the end of the key's queue.
-func (e *Engine) Wait(k *keyspace.Key, w *Waiter) { e.blocked.add(k, w) }
+// AddWaiter adds w to the end of the key's queue.
+func (e *Engine) AddWaiter(k *keyspace.Key, w *Waiter) { e.blocked.add(k, w) }
 
 // RemoveWaiter removes w from the key's queue, if it is present.
 func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) { e.blocked.remove(k, w) }
@@ -50,8 +50,8 @@ func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) { e.blocked.remove(k, 
 // RemoveSagaWaiter removes the remote waiter of the given saga from the key's queue.
 func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) { e.blocked.removeRemote(k, saga) }
 
-// Waiting returns the number of keys with blocked clients.
-func (e *Engine) Waiting() int { return e.blocked.len() }
+// BlockedKeyCount returns the number of keys with blocked clients.
+func (e *Engine) BlockedKeyCount() int { return e.blocked.len() }
 
 // ServeReady serves the waiters of all ready keys. It is called at the end of a command or of a whole saga. Keys are
 // handled in the order in which they became ready, and each key's waiters in queue order. Serving a waiter may make

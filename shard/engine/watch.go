@@ -99,5 +99,5 @@ func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
 // Unwatch removes one watcher from a key.
 func (e *Engine) Unwatch(k *keyspace.Key) { e.watches.remove(keyID{k.DB, string(k.Name)}) }
 
-// Watched returns the number of watched keys.
-func (e *Engine) Watched() int { return e.watches.len() }
+// WatchedKeyCount returns the number of watched keys.
+func (e *Engine) WatchedKeyCount() int { return e.watches.len() }

@@ -111,7 +111,7 @@ func (h *Harness) Expect(line, want string) {
 // ExpectEvents fails the test unless the keyspace events since the last call are exactly want, and then clears them.
 func (h *Harness) ExpectEvents(want ...string) {
 	h.t.Helper()
-	h.Engine.Flush()
+	h.Engine.FlushEffects()
 	if !slices.Equal(h.Events, want) {
 		h.t.Errorf("events\n got %q\nwant %q", h.Events, want)
 	}

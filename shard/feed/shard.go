@@ -48,7 +48,8 @@ func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 	}
 }
 
-// AddRemoval adds a DEL for a key that has expired or been evicted.
+// AddRemoval adds a DEL for a key that has expired or been evicted. The DEL accounts for the observed removal, which is
+// therefore subtracted from Count.
 func (s *Shard) AddRemoval(k *keyspace.Key) {
 	s.Count, s.Expired = s.Count-1, s.Expired+1
 	s.Add(removal, k.DB, "DEL", k.Name)
@@ -62,7 +63,8 @@ func (s *Shard) MarkPropagated() {
 	s.Touched = Touched{}
 }
 
-// CheckPropagated breaks the feed if anything has changed since MarkPropagated.
+// CheckPropagated breaks the feed if anything has changed since MarkPropagated, unless a rollback may have made the
+// change. It then forgets the observed changes.
 func (s *Shard) CheckPropagated() {
 	if s.Count > 0 && !s.undoing {
 		s.Break(ErrUnpropagated)
@@ -103,7 +105,7 @@ func (s *Shard) BeginSagaTask() {
 }
 
 // EndSagaTask adds the commands collected since BeginSagaTask to the feed. readOnly means that the saga writes on no
-// shard.
+// shard. Any other saga gets an entry even if there are no commands.
 func (s *Shard) EndSagaTask(id Saga, readOnly bool) {
 	if s.inSaga = false; len(s.commands) > 0 || !readOnly {
 		s.sagas[id] = true

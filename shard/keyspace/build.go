@@ -84,10 +84,11 @@ func AppendCount(ops []byte, n int) []byte {
 // milliseconds.
 func IdleClock(now, idle int64) uint32 { return uint32(now/msPerSecond-idle) & data.ClockMask }
 
-// FrequencyClock returns the access clock of a key with the given frequency; see Keyspace.Frequency and NewFrequency.
+// FrequencyClock returns the access clock of a key with the given frequency; see Keyspace.Frequency and
+// InitialFrequency.
 func FrequencyClock(now int64, frequency uint8) uint32 {
 	return uint32(now/msPerMinute)&lfuMinuteMask<<lfuCounterBits | uint32(frequency)
 }
 
-// NewFrequency is the frequency of a new key.
-const NewFrequency = lfuInitial
+// InitialFrequency is the frequency of a new key.
+const InitialFrequency = lfuInitial

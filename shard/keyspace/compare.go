@@ -77,8 +77,8 @@ func sameList(a, b ListObject) bool {
 	return len(encoded) == 0
 }
 
-// Differences compares all keys and returns the first difference, or "" if there is none. See Difference.
-func (ks *Keyspace) Differences(other *Keyspace, limit int) string {
+// FirstDifference compares all keys and returns the first difference, or "" if there is none. See Difference.
+func (ks *Keyspace) FirstDifference(other *Keyspace, limit int) string {
 	for db := range ks.dbs {
 		if a, b := ks.Len(db), other.Len(db); a != b {
 			return fmt.Sprintf("database %d: %d keys, but %d in the copy", db, a, b)

@@ -17,7 +17,8 @@ const (
 )
 
 // Digest returns a checksum of one slot. Two keyspaces with the same seed have the same digest if the slot's contents
-// are equal, and very likely different digests otherwise; see Difference. Digest takes at most about a millisecond.
+// are equal, and very likely different digests otherwise, except in data that the limits above leave out; see
+// Difference. Digest takes at most about a millisecond.
 func (ks *Keyspace) Digest(slot int) (sum uint64) {
 	for db := range ks.dbs {
 		if ks.dbs[db].tables == nil {

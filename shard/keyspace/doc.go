@@ -6,7 +6,7 @@
 // record refers to by number. Time, the hash seed and random numbers are supplied by the caller, so the same calls
 // produce the same keyspace on every replica.
 //
-// Callers never see an expired key; its memory is freed on the next access or by ExpireSome. Collect frees large values
-// and flushed databases incrementally. SnapshotScan and Import copy a keyspace incrementally too, while the shard keeps
-// serving.
+// Lookups treat an expired key as missing, unless AccessPolicy.NoExpiry is set. The key is removed by the next lookup
+// or by ExpireSome. Collect frees large values and flushed databases incrementally. SnapshotScan and Import copy a
+// keyspace incrementally too, while the shard keeps serving.
 package keyspace

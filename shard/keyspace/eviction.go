@@ -66,7 +66,8 @@ func (d *db) evictable(p Policy) int {
 const maxSampled = 64
 
 // Sample calls f for about n keys, chosen roughly uniformly from the keys that p may evict in all databases. Keys with
-// higher scores should be evicted first. random supplies random numbers.
+// higher scores should be evicted first. If p evicts at random, Sample chooses only one key. random supplies random
+// numbers.
 func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int, r data.Ref, score uint64)) {
 	total := ks.Evictable(p)
 	if total == 0 {
@@ -95,8 +96,8 @@ func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int,
 	}
 }
 
-// pickDB numbers the evictable keys of all databases consecutively, and returns the database that contains key number
-// at.
+// pickDB numbers the evictable keys of all databases consecutively, and returns the database that contains the key with
+// the given number.
 func (ks *Keyspace) pickDB(p Policy, at int) (int, *db) {
 	for i := range ks.dbs {
 		d := &ks.dbs[i]

@@ -17,7 +17,7 @@ func (ks *Keyspace) ExpiredTotal() uint64 { return ks.counters.expired }
 
 // ExpireSome checks about n keys that have an expiry, continuing where the previous call stopped. It removes the keys
 // that have expired and returns how many it removed. Keys for which skip returns true, such as keys locked by a saga,
-// are left in place.
+// are left in place. ExpireSome does nothing while ActiveExpiryOff, Paused or AccessPolicy.NoExpiry is set.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
 	if ks.ActiveExpiryOff || ks.Paused || ks.accessPolicy.NoExpiry {
 		return 0

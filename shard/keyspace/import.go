@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Import applies the operations produced by a SnapshotScan or a Recorder. The target keyspace must start out empty and
-// have the same slots and seed as the source. An Import's changes are reported to journals and observers like any
-// others.
+// Import applies the operations produced by a SnapshotScan or a Recorder. To build a full copy, the target keyspace
+// must start out empty and have the same slots and seed as the source. An Import's changes are reported to journals and
+// observers like any others.
 //
 // The operations come from the network and are not trusted: memory is allocated only for data that has been received,
 // never for announced lengths. After an error caused by malformed operations, the keyspace must not be used.

@@ -234,15 +234,15 @@ func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 // changed range. Saving the whole string avoids allocating a closure.
 const shortString = 64
 
-// journalBytes saves part of the string in record r before it is changed. It saves the string's length and bytes, which
-// is the range that starts at offset from.
-func (ks *Keyspace) journalBytes(k *Key, r data.Ref, bytes []byte, from int) {
+// journalBytes saves part of the string in record r before it is changed. The argument oldBytes is that part, which
+// starts at offset from. The string's length is saved as well.
+func (ks *Keyspace) journalBytes(k *Key, r data.Ref, oldBytes []byte, from int) {
 	if len(ks.Arena.Val(r)) <= shortString {
 		ks.journalKey(k, r)
 		return
 	}
 	key, t, n := k.clone(), ks.Arena.Tag(r), len(ks.Arena.Val(r))
-	saved := append([]byte(nil), bytes...)
+	saved := append([]byte(nil), oldBytes...)
 	ks.AddUndo(func() {
 		ks.notify(Observer.Key, &key)
 		r := ks.lookup(&key)

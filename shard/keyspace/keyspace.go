@@ -15,7 +15,7 @@ const Databases = 16
 // Kind is the type of a value.
 type Kind byte
 
-// The kinds, numbered as in Redis's RDB files.
+// The kinds. Their values are encoded in operations, and so must never change.
 const (
 	String Kind = iota
 	List
@@ -194,7 +194,8 @@ func (d *db) table(ks *Keyspace, k *Key) *data.Table {
 	return &d.tables[int(k.Slot)-ks.first]
 }
 
-// Peek returns the key's record, or 0 if the key does not exist or has expired. It does not count as an access.
+// Peek returns the key's record, or 0 if the key does not exist or has expired. It removes an expired key unless
+// HideExpired is set. It does not count as an access.
 func (ks *Keyspace) Peek(k *Key) data.Ref {
 	d := &ks.dbs[k.DB]
 	if d.keys == 0 {
@@ -387,9 +388,9 @@ func (ks *Keyspace) Swap(a, b int) {
 	ks.dbs[a], ks.dbs[b] = ks.dbs[b], ks.dbs[a]
 }
 
-// Random returns the record of a uniformly chosen key, or 0 if the database is empty. It removes any expired keys that
-// it encounters. random supplies random numbers.
-func (ks *Keyspace) Random(db int, random func() uint64) data.Ref {
+// RandomKey returns the record of a uniformly chosen key, or 0 if the database is empty. It removes any expired keys
+// that it encounters. random supplies random numbers.
+func (ks *Keyspace) RandomKey(db int, random func() uint64) data.Ref {
 	d := &ks.dbs[db]
 	for d.keys > 0 {
 		at := int(random() % uint64(d.keys))

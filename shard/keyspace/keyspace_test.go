@@ -382,7 +382,7 @@ func TestRandomIsFair(t *testing.T) {
 	}
 	drawn := map[string]int{}
 	for range 200 * n {
-		drawn[string(ks.Arena.Key(ks.Random(0, next)))]++
+		drawn[string(ks.Arena.Key(ks.RandomKey(0, next)))]++
 	}
 	if len(drawn) != n {
 		t.Errorf("drew %d of %d keys", len(drawn), n)

@@ -9,8 +9,8 @@ import (
 
 // A keyspace's data and changes are transferred as operations. A SnapshotScan or a Recorder writes them, and an Import
 // applies them in order. An operation is a one-byte code followed by its arguments: numbers are uvarints, and byte
-// strings are prefixed with their length. The codes must never change, because the source and target of a move may run
-// different versions.
+// strings are prefixed with their length plus one. The codes must never change, because the source and target of a move
+// may run different versions.
 const (
 	// opDatabases is followed by one byte per database. Byte i is the number of the database that moves to index i, or
 	// emptyDB. Databases that are not listed are flushed.
@@ -34,7 +34,7 @@ const (
 	opExpire  = 15 // key, expiry
 	opCount   = 16 // expected number of elements in the table
 	// opPatch modifies an existing small collection. It is followed by a key, kind and form, expiry, access clock, and
-	// the output of appendPatch. See Recorder.PatchFrom.
+	// the output of appendPatch. See Recorder.MinPatchBytes.
 	opPatch = 17
 )
 

@@ -12,8 +12,8 @@ import (
 // ranges are found by comparing the two values, without any knowledge of their format.
 
 const (
-	// PatchFrom is the minimum size in bytes of a value for which a patch pays off.
-	PatchFrom = 256
+	// MinPatchBytes is the minimum size in bytes of a value for which a patch pays off.
+	MinPatchBytes = 256
 	// anchorBytes is the length of an anchor: a piece of the new value that locate searches for in the old value. An
 	// anchor is longer than any element under Redis's default limits, because a single element's value often repeats.
 	anchorBytes = 160
@@ -37,7 +37,8 @@ type span struct{ from, to int }
 
 func (s span) len() int { return s.to - s.from }
 
-// appendPatch appends the length and checksum of new, followed by the instructions that build it from old.
+// appendPatch appends the length and checksum of the new value, followed by the instructions that build it from the old
+// one.
 func appendPatch(dst, old, new []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(len(new))), xxh3.Hash(new))
 	p := patcher{ops: dst, old: old, new: new}
@@ -67,11 +68,11 @@ func (p *patcher) compare(o, n span, depth int) {
 	}
 }
 
-// locate takes the anchor at offset at in the new value and searches for it in span o of the old value. It returns the
-// anchor's offset in the old value. If there is no match, it returns the offset that lies as far into o as at lies into
-// n.
-func (p *patcher) locate(o, n span, at int) int {
-	anchor, expected, growth := p.new[at:at+anchorBytes], o.from+at-n.from, n.len()-o.len()
+// locate takes the anchor that starts at anchorPos in the new value, and searches for it in span o of the old value. It
+// returns the anchor's offset in the old value. If there is no match, it assumes that the anchor is as far from the
+// start of o as it is from the start of n.
+func (p *patcher) locate(o, n span, anchorPos int) int {
+	anchor, expected, growth := p.new[anchorPos:anchorPos+anchorBytes], o.from+anchorPos-n.from, n.len()-o.len()
 	for _, offset := range [...]int{expected, expected - growth} {
 		if offset >= o.from && bytes.HasPrefix(p.old[min(offset, o.to):o.to], anchor) {
 			return offset

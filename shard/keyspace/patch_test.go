@@ -18,7 +18,7 @@ func recordPatch(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
 	copied.PutPacked(&k, 0, Hash, old, 0)
 	at := ks.PutPacked(&k, 0, Hash, old, 0)
 	r := NewDetachedRecorder(ks)
-	r.PatchFrom = 1
+	r.MinPatchBytes = 1
 	defer ks.Observe(r)()
 	ks.EditPacked(&k, at)
 	ks.StorePacked(&k, at, new)

@@ -29,15 +29,16 @@ type lookup struct {
 	key Key
 }
 
-// Add queues a key for the next Fetch without copying its name. It does nothing if MaxPrefetch keys are already queued.
+// Add queues a key for the next Fetch without copying its name. It does nothing if MaxPrefetch keys are already queued,
+// or if the database has fewer than prefetchMinKeys keys.
 func (p *Prefetcher) Add(ks *Keyspace, db int, keySlot uint16, name []byte) {
 	if p.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys {
 		return
 	}
-	c := &p.list[p.n]
-	c.ks = ks
-	ks.KeyInSlot(&c.key, db, keySlot, name)
-	c.key.PrefetchTable(ks)
+	l := &p.list[p.n]
+	l.ks = ks
+	ks.KeyInSlot(&l.key, db, keySlot, name)
+	l.key.PrefetchTable(ks)
 	p.n++
 }
 

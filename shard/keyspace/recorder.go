@@ -13,8 +13,8 @@ import (
 // The Recorder only notes which keys change, and reads their values when Drain is called. A key that a command changes
 // ten times therefore appears in the change record once. For a large value, only the changed elements are included.
 type Recorder struct {
-	// PatchFrom, if not 0, is the minimum size in bytes at which a changed small collection is encoded as a patch.
-	PatchFrom int
+	// MinPatchBytes, if not 0, is the minimum size in bytes at which a changed small collection is encoded as a patch.
+	MinPatchBytes int
 
 	writer
 	oldValues     []byte             // see keyChanges.before
@@ -218,7 +218,7 @@ func (r *Recorder) Key(k *Key) { r.touch(k).fullValue = true }
 func (r *Recorder) Packed(k *Key, before []byte) {
 	switch t := r.touch(k); {
 	case t.fullValue, t.before.to > 0:
-	case r.PatchFrom == 0 || len(before) < r.PatchFrom:
+	case r.MinPatchBytes == 0 || len(before) < r.MinPatchBytes:
 		t.fullValue = true
 	default:
 		t.before = span{len(r.oldValues), len(r.oldValues) + len(before)}

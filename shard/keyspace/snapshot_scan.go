@@ -136,8 +136,9 @@ func (s *SnapshotScan) Generation() uint64 {
 
 // Next returns the operations for all changes since the last call, followed by the operations for the scan's next keys.
 // It copies about targetBytes of keys. If the changes were larger than that, it copies as many bytes of keys as of
-// changes, so that the scan finishes even under a high write rate. The returned slice remains valid during the
-// following call to Next, but no longer.
+// changes, so that the scan finishes even under a high write rate. Either amount is capped at maxInlineCopyBytes. Next
+// returns nothing while a saga that may have made changes holds the lock on all keys. The returned slice remains valid
+// during the following call to Next, but no longer.
 //
 // frozen means that the keyspace will not change before the scan ends. In that case Next also copies the large values
 // that were deferred because they changed too often. hasMore reports whether another call would make progress now, that
@@ -286,7 +287,8 @@ func (s *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
 	return true
 }
 
-// copied reports whether the scan has copied the key, in which case changes to it must be recorded.
+// copied reports whether the scan has copied the key or is inside its value, in which case changes to it must be
+// recorded.
 func (s *SnapshotScan) copied(k *Key) bool {
 	d := s.dbs[k.DB]
 	_, locked := d.locked[string(k.Name)]

@@ -11,7 +11,8 @@ type scanObserver struct{ *SnapshotScan }
 var _ Observer = scanObserver{}
 
 // mustRecord reports whether a change that is about to be made to k must be recorded. If the change belongs to a saga,
-// earlier changes to the key are written first, because they must not wait for the saga to end.
+// earlier changes to the key are written first, because they must not wait for the saga to end. Writing them can make
+// the key pending again, which is why copied is checked twice.
 func (s scanObserver) mustRecord(k *Key) bool {
 	if !s.copied(k) {
 		return false

@@ -136,9 +136,8 @@ func (t *Table) Locked(key Key) bool {
 // HasSharedKeys reports whether any key is shared by more than one saga.
 func (t *Table) HasSharedKeys() bool { return t.multiShared > 0 }
 
-// Upgrade makes owner the sole holder of a key on which it has a shared lock, and reports whether owner may proceed. If
-// other sagas share the key, owner gives up its shared lock and is queued for an exclusive lock, and Upgrade returns
-// false.
+// Upgrade reports whether owner, which has a shared lock on key, is the key's only holder. If so, the lock is left as
+// it is. Otherwise owner gives up its shared lock and is queued for an exclusive lock.
 func (t *Table) Upgrade(key Key, owner uint64) bool {
 	e := t.find(key)
 	if e == nil || len(e.sharers) < 2 || !e.heldBy(owner) {
@@ -151,8 +150,8 @@ func (t *Table) Upgrade(key Key, owner uint64) bool {
 	return t.Acquire(key, owner)
 }
 
-// Wait adds a command to the queue of key.
-func (t *Table) Wait(key Key, run func()) {
+// QueueCommand adds a command to the queue of key.
+func (t *Table) QueueCommand(key Key, run func()) {
 	t.arrivals++
 	key.Name = strings.Clone(key.Name)
 	t.enqueue(Waiter{Key: key, Run: run, rank: rank{t.youngest, t.arrivals}})

@@ -57,11 +57,11 @@ func TestQueueOrder(t *testing.T) {
 			t.Fatalf("%s was not granted immediately", label)
 		}
 	}
-	l.Wait(key("a"), command("x"))
+	l.QueueCommand(key("a"), command("x"))
 	if l.Acquire(key("a"), 7) || l.Acquire(key("a"), 3) {
 		t.Fatal("a locked key was granted")
 	}
-	l.Wait(key("a"), command("y"))
+	l.QueueCommand(key("a"), command("y"))
 	expect(t, "while the key is locked", drainRunnable(&l), "")
 	l.Release(5)
 	expect(t, "the older saga goes first", drainRunnable(&l), "3")
@@ -86,7 +86,7 @@ func TestAllKeys(t *testing.T) {
 	if !l.Acquire(key("d"), 2) {
 		t.Fatal("an older saga was blocked by a younger waiter")
 	}
-	l.Wait(key("e"), command("e"))
+	l.QueueCommand(key("e"), command("e"))
 	if !l.Blocks(key("e")) || !l.Blocks(allKeysLock) {
 		t.Error("later commands are not blocked")
 	}
@@ -143,7 +143,7 @@ func TestSharedKey(t *testing.T) {
 	if !l.AcquireShared(key("a"), 4) {
 		t.Fatal("an older saga was blocked by a younger waiter")
 	}
-	l.Wait(key("a"), command("x"))
+	l.QueueCommand(key("a"), command("x"))
 	if !l.Locked(key("a")) || !l.HasSharedKeys() {
 		t.Error("a shared key is not reported as locked and shared")
 	}
@@ -231,7 +231,7 @@ func TestRandom(t *testing.T) {
 			case 2:
 				if k := randomKey(); l.Blocks(k) {
 					waited++
-					l.Wait(k, func() { ran++ })
+					l.QueueCommand(k, func() { ran++ })
 				}
 			default:
 				l.Release(owner)
@@ -309,11 +309,11 @@ func BenchmarkHotKey(b *testing.B) {
 	var l Table
 	l.Acquire(key("hot"), 1)
 	for range 1000 {
-		l.Wait(key("hot"), command(""))
+		l.QueueCommand(key("hot"), command(""))
 	}
 	b.ReportAllocs()
 	for i := range b.N {
-		l.Wait(key("hot"), command(""))
+		l.QueueCommand(key("hot"), command(""))
 		l.Release(uint64(i + 1))
 		l.Next()
 		l.ForceAcquire(key("hot"), uint64(i+2))
@@ -325,11 +325,11 @@ func TestRemoveCommands(t *testing.T) {
 	l.Acquire(key("a"), 5)
 	var ran []string
 	recordRun := func(name string) func() { return func() { ran = append(ran, name) } }
-	l.Wait(key("a"), recordRun("x"))
+	l.QueueCommand(key("a"), recordRun("x"))
 	l.Acquire(key("a"), 7)
 	l.Acquire(allKeysLock, 8)
-	l.Wait(key("b"), recordRun("y"))
-	l.Wait(allKeysLock, recordRun("z"))
+	l.QueueCommand(key("b"), recordRun("y"))
+	l.QueueCommand(allKeysLock, recordRun("z"))
 	for _, run := range l.RemoveCommands() {
 		run()
 	}

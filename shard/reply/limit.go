@@ -51,16 +51,17 @@ func (w *Writer) Limited() bool { return w.end != 0 }
 // Exceeded reports whether the reply is too large. Long loops use it to stop early.
 func (w *Writer) Exceeded() bool { return w.end != 0 && len(w.Buf) > w.end }
 
-// Exceed marks the reply as too large if a limit is in force. It is for callers that know a reply's size before
+// MarkExceeded marks the reply as too large if a limit is in force. It is for callers that know a reply's size before
 // building it.
-func (w *Writer) Exceed() {
+func (w *Writer) MarkExceeded() {
 	if w.end != 0 {
 		w.end = overflowed
 	}
 }
 
-// fits reports whether a value with a payload of n bytes may be appended.
-func (w *Writer) fits(n int) bool {
+// admit reports whether a value with a payload of n bytes may be appended. A value that exceeds the limit either
+// extends it or marks the reply as too large; see extend.
+func (w *Writer) admit(n int) bool {
 	return w.end == 0 || len(w.Buf)+n+scalarSize <= w.end || w.extend(n)
 }
 

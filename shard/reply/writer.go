@@ -38,7 +38,7 @@ func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
 
 // Simple appends a simple string. s must not contain a line break.
 func (w *Writer) Simple(s string) {
-	if w.fits(len(s)) {
+	if w.admit(len(s)) {
 		w.Buf = redcon.AppendString(w.Buf, s)
 	}
 }
@@ -53,7 +53,7 @@ func (w *Writer) Error(e Error) {
 
 // Int appends an integer reply.
 func (w *Writer) Int(n int64) {
-	if !w.fits(0) {
+	if !w.admit(0) {
 		return
 	}
 	if n >= 0 && n <= 9 {
@@ -65,7 +65,7 @@ func (w *Writer) Int(n int64) {
 
 // Bulk appends a bulk string.
 func (w *Writer) Bulk(b []byte) {
-	if !w.fits(len(b)) {
+	if !w.admit(len(b)) {
 		return
 	}
 	w.bulkHeader(len(b))
@@ -75,7 +75,7 @@ func (w *Writer) Bulk(b []byte) {
 
 // BulkString appends a bulk string.
 func (w *Writer) BulkString(s string) {
-	if !w.fits(len(s)) {
+	if !w.admit(len(s)) {
 		return
 	}
 	w.bulkHeader(len(s))
@@ -109,7 +109,7 @@ func (w *Writer) length(n int) {
 
 // Null appends a null: $-1 in RESP2, or _ in RESP3.
 func (w *Writer) Null() {
-	if !w.fits(0) {
+	if !w.admit(0) {
 		return
 	}
 	if w.Resp3() {
@@ -121,7 +121,7 @@ func (w *Writer) Null() {
 
 // NullArray appends a null array: *-1 in RESP2, or _ in RESP3.
 func (w *Writer) NullArray() {
-	if !w.fits(0) {
+	if !w.admit(0) {
 		return
 	}
 	if w.Resp3() {
@@ -170,7 +170,7 @@ func (w *Writer) Push(n int) {
 }
 
 func (w *Writer) aggregate(kind byte, n int) {
-	if !w.fits(0) {
+	if !w.admit(0) {
 		return
 	}
 	w.Buf = append(w.Buf, kind)
@@ -194,7 +194,7 @@ func (w *Writer) double(text []byte) {
 		w.Bulk(text)
 		return
 	}
-	if !w.fits(len(text)) {
+	if !w.admit(len(text)) {
 		return
 	}
 	w.Buf = append(w.Buf, ',')
@@ -233,7 +233,7 @@ func (w *Writer) Verbatim(format string, text []byte) {
 		w.Bulk(text)
 		return
 	}
-	if !w.fits(len(text)) {
+	if !w.admit(len(text)) {
 		return
 	}
 	w.Buf = append(w.Buf, '=')
@@ -246,7 +246,7 @@ func (w *Writer) Verbatim(format string, text []byte) {
 
 // Raw appends replies that are already encoded.
 func (w *Writer) Raw(b []byte) {
-	if w.fits(len(b)) {
+	if w.admit(len(b)) {
 		w.Buf = append(w.Buf, b...)
 	}
 }

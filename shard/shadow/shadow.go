@@ -42,7 +42,7 @@ func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 	s.ks, s.copy = ks, ks.NewReplacement(seed)
 	s.copy.Advance(ks.Now())
 	s.recorder, s.importer = keyspace.NewRecorder(ks), keyspace.NewImport(s.copy, s.makers)
-	s.recorder.PatchFrom = 1 // so that every change to a small collection exercises patches
+	s.recorder.MinPatchBytes = 1 // so that every change to a small collection exercises patches
 }
 
 // Done implements engine.Recorder.
@@ -65,7 +65,7 @@ func (s *Shadow) Done() {
 		keys += s.ks.Len(db)
 	}
 	if s.records++; keys <= compareAllBelow || s.records%compareAllInterval == 0 {
-		s.report(s.ks.Differences(s.copy, maxComparedLen))
+		s.report(s.ks.FirstDifference(s.copy, maxComparedLen))
 		return
 	}
 	for i := range touched {
@@ -76,7 +76,7 @@ func (s *Shadow) Done() {
 // Compare compares the full values of all keys.
 func (s *Shadow) Compare() {
 	if s.Done(); !s.failed && s.ks != nil {
-		s.report(s.ks.Differences(s.copy, math.MaxInt))
+		s.report(s.ks.FirstDifference(s.copy, math.MaxInt))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Request is a single-key command that is forwarded to a shard on another node.
+// Request is a command that is forwarded to another node. It has a single key, unless it is decoded by ParseCall.
 type Request struct {
 	Cmd   *command.Info
 	DB    int
@@ -84,7 +84,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	return appendArgs(dst, r.Args)
 }
 
-// ParseRequest decodes a request into r, reusing the memory of r.Args.
+// ParseRequest decodes a request for a single-key command into r, reusing the memory of r.Args.
 func ParseRequest(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
@@ -150,6 +150,8 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	return nil
 }
 
+// command reads a command's number. If the number is unknown, it fails and returns an arbitrary command, so that
+// callers need no check for nil.
 func (r *reader) command(table *command.Table) *command.Info {
 	info := table.ByNumber(r.uint())
 	if info == nil {

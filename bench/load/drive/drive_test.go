@@ -83,7 +83,7 @@ func TestKeysDiffer(t *testing.T) {
 	seen := map[string]bool{}
 	for _, args := range server.Commands("SET") {
 		if len(args[1]) != 16 || args[1] >= "key:000000000500" || args[2] != shape.Value() {
-			t.Fatalf("%q", args)
+			t.Fatalf("server received %q, want a 16-byte key numbered below 500 and the configured value", args)
 		}
 		seen[args[1]] = true
 	}
@@ -98,7 +98,7 @@ func TestTimedRoundEnds(t *testing.T) {
 		s := openSession(t, d, jobFor(t, server.Addr, "SET", 2, 2, 1))
 		out, err := s.Round(context.Background(), Limit{Duration: 10 * time.Millisecond})
 		if err != nil || out.Requests == 0 || out.Elapsed < 10*time.Millisecond {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("Round returned %+v, %v; want some requests and at least 10 ms", out, err)
 		}
 	})
 }
@@ -142,7 +142,7 @@ func TestBadServersFailTheRound(t *testing.T) {
 				s := openSession(t, d, jobFor(t, server.Addr, "SET", 1, 3, 2))
 				_, err := s.Round(context.Background(), Limit{Requests: 100})
 				if err == nil || !strings.Contains(err.Error(), c.want) {
-					t.Fatalf("%v", err)
+					t.Fatalf("got error %v, want one that contains %q", err, c.want)
 				}
 			})
 		})
@@ -155,7 +155,7 @@ func TestCancelStopsBlockedRound(t *testing.T) {
 		server := resptest.Start(t, 0, func([]string) string { cancel(); return "" })
 		s := openSession(t, d, jobFor(t, server.Addr, "SET", 1, 2, 1))
 		if _, err := s.Round(ctx, Limit{Requests: 100}); !errors.Is(err, context.Canceled) {
-			t.Fatalf("%v", err)
+			t.Fatalf("Round returned %v, want context.Canceled", err)
 		}
 	})
 }
@@ -175,7 +175,7 @@ func TestPipelineLargerThanSocketBuffers(t *testing.T) {
 		s := openSession(t, d, job)
 		out, err := s.Round(context.Background(), Limit{Requests: 400})
 		if err != nil || out.Requests != 400 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("Round returned %+v, %v; want 400 requests", out, err)
 		}
 		for _, args := range server.Commands("SET") {
 			if len(args[1]) != 16 || args[2] != job.Shape.Value() {
@@ -210,7 +210,7 @@ func TestOpenFailsWithoutServer(t *testing.T) {
 	l.Close()
 	_, err = Builtin{}.Open(context.Background(), jobFor(t, l.Addr().String(), "SET", 1, 2, 1))
 	if err == nil || !strings.Contains(err.Error(), "cannot connect to") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"cannot connect to\"", err)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestParseBenchmark(t *testing.T) {
 			Max: 903 * time.Microsecond},
 	}
 	if out != want {
-		t.Fatalf("%+v", out)
+		t.Fatalf("parsed %+v, want %+v", out, want)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestParseBenchmarkRejectsTruncatedOutput(t *testing.T) {
 func TestParseBenchmarkRejectsZeroDuration(t *testing.T) {
 	_, err := parseBenchmark(strings.Replace(longOutput, "25000.00 req", "inf req", 1))
 	if err == nil || !strings.Contains(err.Error(), "raise --requests") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"raise --requests\"", err)
 	}
 }
 
@@ -87,12 +87,12 @@ func TestBenchmarkArguments(t *testing.T) {
 		"-r", "10", "SUNION", "set:__rand_int__", "set:__rand_int__",
 	}
 	if err != nil || !slices.Equal(args, want) {
-		t.Fatalf("%q, %v", args, err)
+		t.Fatalf("arguments are %q, %v; want %q", args, err, want)
 	}
 	args, err = benchmarkSession{job: jobFor(t, "[::1]:7000", "SADD", 1, 7, 1)}.args(5)
 	want = []string{"-h", "::1", "-p", "7000", "-c", "7", "-n", "5", "-P", "1", "-r", "500", "-d", "20", "-t", "sadd"}
 	if err != nil || !slices.Equal(args, want) {
-		t.Fatalf("%q, %v", args, err)
+		t.Fatalf("arguments are %q, %v; want %q", args, err, want)
 	}
 }
 
@@ -101,19 +101,19 @@ func TestBenchmarkFailuresAreReported(t *testing.T) {
 	s := openSession(t, RedisBenchmark{Path: fakeBinary(t, "echo Error from server: OOM >&2; exit 1")}, job)
 	if _, err := s.Round(context.Background(), Limit{Requests: 10}); err == nil ||
 		!strings.Contains(err.Error(), "Error from server: OOM") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that includes the program's output", err)
 	}
 	if _, err := s.Round(context.Background(), Limit{Duration: time.Second}); err == nil ||
 		!strings.Contains(err.Error(), "--requests") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"--requests\"", err)
 	}
 	_, err := RedisBenchmark{Path: "no-such-benchmark"}.Open(context.Background(), job)
 	if err == nil || !strings.Contains(err.Error(), "install redis-tools") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"install redis-tools\"", err)
 	}
 	_, err = RedisBenchmark{Path: "sh"}.Open(context.Background(), jobFor(t, "127.0.0.1:1", "EXEC", 1, 1, 1))
 	if err == nil || !strings.Contains(err.Error(), "--driver builtin") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"--driver builtin\"", err)
 	}
 }
 
@@ -123,6 +123,6 @@ func TestBenchmarkStopsWhenServerIsUnreachable(t *testing.T) {
 	s := openSession(t, RedisBenchmark{Path: fakeBinary(t, "exec sleep 600")}, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, err := s.Round(context.Background(), Limit{Requests: 10})
 	if err == nil || !strings.Contains(err.Error(), "became unreachable") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"became unreachable\"", err)
 	}
 }

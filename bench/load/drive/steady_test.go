@@ -80,7 +80,7 @@ func TestSteadyLatencyIncludesStall(t *testing.T) {
 	// A request is scheduled every 10 ms. About 30 of the 50 requests wait more than 100 ms to be sent, although every
 	// request but the first gets an immediate reply.
 	if total.Latency.P50 < 100*time.Millisecond || total.Latency.Max < 400*time.Millisecond || total.Requests < 2 {
-		t.Fatalf("%+v", total)
+		t.Fatalf("total is %+v, want latencies that include the time spent waiting to be sent", total)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestSteadyCountsErrorsAndMisses(t *testing.T) {
 	third := total.Requests / 3
 	if total.Requests < 6 || total.Errors < third || total.Errors > third+1 || total.Misses < third ||
 		total.Misses > third+1 {
-		t.Fatalf("%+v", total)
+		t.Fatalf("total is %+v, want at least 6 requests, a third of them errors and a third misses", total)
 	}
 	if !strings.Contains(texts, "CLUSTERDOWN gone") || strings.Contains(texts, "\n") {
 		t.Fatalf("want one distinct error, got:\n%s", texts)
@@ -116,7 +116,7 @@ func TestSteadySurvivesLostConnections(t *testing.T) {
 	})
 	total, _, texts := runSteady(t, steadyFor(300*time.Millisecond, 200, f.job(t, "SET", false)))
 	if total.Errors == 0 || total.Requests == 0 || !strings.Contains(texts, "1 requests lost at "+f.servers[0].Addr) {
-		t.Fatalf("%+v %s", total, texts)
+		t.Fatalf("total is %+v with errors %s; want some requests, and one reported as lost", total, texts)
 	}
 }
 
@@ -136,7 +136,7 @@ func TestSteadyFollowsMovedSlots(t *testing.T) {
 	s := steadyFor(1500*time.Millisecond, 400, f.job(t, "SET", true))
 	total, _, texts := runSteady(t, s)
 	if total.Errors == 0 || total.Errors > total.Requests/4 || !strings.Contains(texts, "MOVED") {
-		t.Fatalf("%+v %s", total, texts)
+		t.Fatalf("total is %+v with errors %s; want MOVED errors for at most a quarter of the requests", total, texts)
 	}
 	if n := len(f.servers[0].Commands("SET")); n > 60 {
 		t.Errorf("%d requests went to the node that gave up its slots", n)
@@ -147,7 +147,7 @@ func TestSteadyFailsIfItCannotConnect(t *testing.T) {
 	s := steadyFor(time.Second, 0, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, _, err := s.Run(context.Background(), func(Second) {})
 	if err == nil || !strings.Contains(err.Error(), "connection 1 of 6: cannot connect to 127.0.0.1:1") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that names the connection and the address", err)
 	}
 }
 
@@ -157,6 +157,6 @@ func TestSteadyStopsOnCancel(t *testing.T) {
 	s := steadyFor(time.Hour, 10, jobFor(t, server.Addr, "SET", 1, 1, 1))
 	total, _, err := s.Run(ctx, func(Second) {})
 	if err == nil || total.Errors != 0 || total.Unsent != 0 {
-		t.Fatalf("%+v %v", total, err)
+		t.Fatalf("got %+v, %v; want an error, and no failed or unsent requests", total, err)
 	}
 }

@@ -69,21 +69,22 @@ func sample() *Report {
 func TestRowComputesMediansAndRatios(t *testing.T) {
 	row := sample().Rows[0]
 	if row.Target.Median.OpsPerSecond != 200 || row.Peers[0].Median.OpsPerSecond != 50 {
-		t.Fatalf("%+v %+v", row.Target.Median, row.Peers[0].Median)
+		t.Fatalf("medians are %+v and %+v, want 200 and 50 operations per second",
+			row.Target.Median, row.Peers[0].Median)
 	}
 	want := Ratios{OpsPerSecond: 4, CPU: 4, P50: 1, P99: 1, P999: 0, RSS: 1}
 	if row.Peers[0].Ratios != want {
-		t.Fatalf("%+v", row.Peers[0].Ratios)
+		t.Fatalf("ratios are %+v, want %+v", row.Peers[0].Ratios, want)
 	}
 }
 
 func TestMemoryComputesUnitCost(t *testing.T) {
 	m := sample().Memory[0]
 	if want := float64(1<<20) / 1000; m.Target.EachBytes != want || m.Peers[0].EachBytes != 2*want {
-		t.Fatalf("%+v %+v", m.Target, m.Peers)
+		t.Fatalf("target is %+v and peers are %+v; want EachBytes of %v and twice that", m.Target, m.Peers, want)
 	}
 	if m.Peers[0].Ratios.Each != 0.5 || math.Abs(m.Peers[0].Ratios.RSS-2.0/3) > 1e-9 {
-		t.Fatalf("%+v", m.Peers[0].Ratios)
+		t.Fatalf("ratios are %+v, want 0.5 for Each and 2/3 for RSS", m.Peers[0].Ratios)
 	}
 }
 
@@ -298,7 +299,7 @@ func TestWatchChart(t *testing.T) {
 func TestEmptyChartIsValid(t *testing.T) {
 	var b bytes.Buffer
 	if err := (&Report{}).WriteHTML(&b); err != nil || !strings.Contains(b.String(), "</svg>") {
-		t.Fatalf("%v %s", err, b.String())
+		t.Fatalf("WriteHTML returned %v, want a page with a chart:\n%s", err, b.String())
 	}
 }
 

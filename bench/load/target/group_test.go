@@ -71,23 +71,23 @@ func TestMembersWithoutLoadAreCounted(t *testing.T) {
 		a.Addr, b.Addr, replica.Addr)
 	g := attachTestGroup(t, endpointsOf(a))
 	if g.Addr() != a.Addr || g.Version() != "redis 1, redis 2" || len(g.Servers) != 3 || g.Source() != SourceInfo {
-		t.Fatalf("%+v", g)
+		t.Fatalf("group is %+v, want the first address, both versions and 3 servers measured through INFO", g)
 	}
 	if !slices.Equal(g.Unreachable, []string{"127.0.0.1:1"}) {
 		t.Errorf("unreachable: %q", g.Unreachable)
 	}
 	to, err := g.Meter()
 	if err != nil || g.CPU(make([]Meter, 3), to).Seconds() != 21 {
-		t.Errorf("%v %v", to, err)
+		t.Errorf("meters are %v, %v; want 21 s of CPU time in total", to, err)
 	}
 	if m, err := g.Memory(); err != nil || m.RSS != 1550 {
-		t.Errorf("%+v %v", m, err)
+		t.Errorf("Memory returned %+v, %v; want an RSS of 1550", m, err)
 	}
 	if n, err := g.Keys(); err != nil || !slices.Equal(n, []int64{42, 42}) {
-		t.Errorf("%v %v", n, err)
+		t.Errorf("Keys returned %v, %v; want [42 42]", n, err)
 	}
 	if err := g.Flush(); err != nil || len(replica.Commands("FLUSHALL")) != 0 || len(b.Commands("FLUSHALL")) != 1 {
-		t.Errorf("%v", err)
+		t.Errorf("Flush returned %v; want success, with one FLUSHALL for the primary and none for the replica", err)
 	}
 }
 
@@ -99,10 +99,10 @@ func TestGroupUsageUnknownIfAnyServerUnknown(t *testing.T) {
 	g := attachTestGroup(t, endpointsOf(a, b))
 	to, err := g.Meter()
 	if err != nil || g.Source() != SourceNone || g.CPU(make([]Meter, 2), to) != 0 {
-		t.Fatalf("%v %v", g.Source(), err)
+		t.Fatalf("source is %v, %v; want no measurement source and no CPU time", g.Source(), err)
 	}
 	if m, err := g.Memory(); err != nil || m != (Memory{}) {
-		t.Fatalf("%+v %v", m, err)
+		t.Fatalf("Memory returned %+v, %v; want zero", m, err)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestTwoAddressesOfOneProcessAreCountedOnce(t *testing.T) {
 	a := fakeMember(t, "run_id:same\r\n", &nodes)
 	b := fakeMember(t, "run_id:same\r\n", &nodes)
 	if g := attachTestGroup(t, endpointsOf(a, b)); len(g.Servers) != 1 || len(g.Endpoints) != 2 {
-		t.Fatalf("%+v", g)
+		t.Fatalf("group is %+v, want endpoints with the same run ID to count as one server", g)
 	}
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("this system has no /proc")
@@ -122,7 +122,7 @@ func TestTwoAddressesOfOneProcessAreCountedOnce(t *testing.T) {
 	c := fakeMember(t, "run_id:c\r\n"+info, &nodes)
 	d := fakeMember(t, "run_id:d\r\n"+info, &nodes)
 	if g := attachTestGroup(t, endpointsOf(c, d)); len(g.Servers) != 1 || !slices.Equal(g.PIDs(), []int{os.Getpid()}) {
-		t.Fatalf("%+v", g)
+		t.Fatalf("group is %+v, want endpoints with the same PID to count as one server", g)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestParseSlots(t *testing.T) {
 	}
 	m, err := parseSlots(valueOf(reply), "asked:7")
 	if err != nil || !slices.Equal(m.Nodes, []string{"10.0.0.1:1", "asked:2"}) {
-		t.Fatalf("%v %v", m, err)
+		t.Fatalf("slot map is %v, %v; want nodes 10.0.0.1:1 and asked:2", m, err)
 	}
 	if m.SlotCount(0) != 100+383 || m.SlotCount(1) != slot.Count-483 {
 		t.Fatalf("%d and %d slots", m.SlotCount(0), m.SlotCount(1))
@@ -201,11 +201,11 @@ func TestClusterLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(c.PIDs()) != 6 || len(c.Endpoints) != 3 || c.Source() != SourceKernel {
-		t.Errorf("%+v", c.Group)
+		t.Errorf("group is %+v, want 6 processes and 3 endpoints, measured through the kernel", c.Group)
 	}
 	m, err := c.Slots(ctx)
 	if err != nil || len(m.Nodes) != 3 {
-		t.Fatalf("%v %v", m, err)
+		t.Fatalf("slot map is %v, %v; want 3 nodes", m, err)
 	}
 	for i := range m.Nodes {
 		if n := m.SlotCount(i); n < slot.Count/3 || n > slot.Count/3+1 {

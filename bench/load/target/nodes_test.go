@@ -135,7 +135,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(s.Servers) != 3 || len(s.Endpoints) != 3 {
-		t.Errorf("%+v", s.Group)
+		t.Errorf("group is %+v, want 3 servers and 3 endpoints", s.Group)
 	}
 	if m, err := s.Slots(context.Background()); err != nil || m.SlotCount(0) != 1 || m.SlotCount(1) != 1 {
 		t.Errorf("StartNodes returned while slots were still moving: %v, %v", m.slotCounts, err)
@@ -176,6 +176,6 @@ func TestNodeThatDoesNotStartShowsItsOutput(t *testing.T) {
 	launch := Launch{Program: os.Args[0], Args: []string{fakeNodeFlag, "/no/such/place", "{port}", "{dir}"}}
 	_, err := StartNodes(context.Background(), "target", launch, 2)
 	if err == nil || !strings.Contains(err.Error(), "exited during startup: open /no/such/place") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that includes the node's output", err)
 	}
 }

@@ -65,7 +65,7 @@ func TestPeerLifecycle(t *testing.T) {
 		t.Errorf("200 INFOs took %v of CPU, %v", used, err)
 	}
 	if m, err := p.Memory(); err != nil || m.RSS < 1<<20 || m.Peak < m.RSS {
-		t.Errorf("%+v %v", m, err)
+		t.Errorf("Memory returned %+v, %v; want an RSS of at least 1 MiB and a peak no lower", m, err)
 	}
 	if err := p.Stop(); err != nil {
 		t.Fatal(err)
@@ -86,11 +86,11 @@ func TestPeerThatExitsEarlyShowsItsOutput(t *testing.T) {
 	}
 	if _, err := StartPeer(context.Background(), "peer", path, 1); err == nil ||
 		!strings.Contains(err.Error(), "bad luck") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that includes the program's output", err)
 	}
 	_, err := StartPeer(context.Background(), "peer", "no-such-redis-server", 1)
 	if err == nil || !strings.Contains(err.Error(), "apt-get install redis-server") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"apt-get install redis-server\"", err)
 	}
 }
 
@@ -100,20 +100,20 @@ func TestPIDOfAnotherProcessIsIgnored(t *testing.T) {
 		"used_cpu_user:2.25\r\nused_memory_rss:4096\r\n")
 	s := attach(t, server.Addr, 0)
 	if s.PID != 0 || s.Source != SourceInfo || s.Version != "redis 9" {
-		t.Fatalf("%+v", s)
+		t.Fatalf("server is %+v, want redis 9, measured through INFO and without a PID", s)
 	}
 	m, err := s.Meter()
 	if err != nil || s.CPU(Meter{}, m) != 3750*time.Millisecond {
-		t.Fatalf("%+v %v", m, err)
+		t.Fatalf("meter is %+v, %v; want 3.75 s of CPU time", m, err)
 	}
 	if mem, err := s.Memory(); err != nil || mem.RSS != 4096 {
-		t.Fatalf("%+v %v", mem, err)
+		t.Fatalf("Memory returned %+v, %v; want an RSS of 4096", mem, err)
 	}
 	if n, err := s.Keys(); err != nil || n != 42 {
-		t.Fatalf("%d %v", n, err)
+		t.Fatalf("Keys returned %d, %v; want 42", n, err)
 	}
 	if err := s.Flush(); err == nil || !strings.Contains(err.Error(), "ERR no") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that contains \"ERR no\"", err)
 	}
 }
 
@@ -138,10 +138,10 @@ func TestServerWithEmptyInfo(t *testing.T) {
 	s := attach(t, infoServer(t, "").Addr, 0)
 	m, err := s.Meter()
 	if s.Source != SourceNone || err != nil || s.CPU(m, m) != 0 {
-		t.Fatalf("%+v %v", s, err)
+		t.Fatalf("server is %+v, %v; want no measurement source and no CPU time", s, err)
 	}
 	if mem, err := s.Memory(); err != nil || mem != (Memory{}) {
-		t.Fatalf("%+v %v", mem, err)
+		t.Fatalf("Memory returned %+v, %v; want zero", mem, err)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestAttachErrors(t *testing.T) {
 		}
 	}
 	if got := wrongPass.Commands("AUTH"); len(got) != 1 || strings.Join(got[0], " ") != "AUTH a b" {
-		t.Errorf("%q", got)
+		t.Errorf("server received %q, want one AUTH a b", got)
 	}
 }
 
@@ -196,7 +196,7 @@ func TestCPUBetweenSamples(t *testing.T) {
 func TestParseStat(t *testing.T) {
 	const line = "4081 (a b) c) S 4078 4078 2281 0 -1 4194560 1038 0 0 0 71 61 0 0 20 0 5 0 82296\n"
 	if d, err := parseStat([]byte(line)); err != nil || d != 1320*time.Millisecond {
-		t.Fatalf("%v %v", d, err)
+		t.Fatalf("parseStat returned %v, %v; want 1.32 s", d, err)
 	}
 	for _, bad := range []string{"", "1 (x", "1 (x) S 1 2", strings.Replace(line, "71", "x", 1)} {
 		if d, err := parseStat([]byte(bad)); err == nil {
@@ -212,7 +212,7 @@ func TestListeners(t *testing.T) {
    2: 0100007F:18EC 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 333 1
 `
 	if got := listeners(table, 6379); len(got) != 1 || got[0] != "111" {
-		t.Fatalf("%q", got)
+		t.Fatalf("listeners returned %q, want only inode 111", got)
 	}
 }
 

@@ -72,13 +72,13 @@ func TestTemplateIsPatchedInPlace(t *testing.T) {
 		{"HSET", "h:000000000007", "f:999999999999", "__rand_other"},
 	}
 	if got := parseCommands(t, buf); !slices.EqualFunc(got, want, slices.Equal) {
-		t.Fatalf("%q", got)
+		t.Fatalf("patched commands are %q, want %q", got, want)
 	}
 	sources[CollectionSpace] = NewSequence(1)
 	sources[KeySpace] = fixedSource{3, 3}.source() // shorter numbers must overwrite all digits of longer ones
 	tpl.Patch(buf, sources)
 	if got := parseCommands(t, buf)[0][2]; got != "f:000000000003" {
-		t.Fatalf("%q", got)
+		t.Fatalf("field is %q, want f:000000000003", got)
 	}
 	if parseCommands(t, tpl.Bytes)[0][1] != "h:000000000000" {
 		t.Fatal("the template itself was modified")
@@ -140,7 +140,7 @@ func TestEveryWorkloadIsWellFormed(t *testing.T) {
 func TestUnknownWorkloadListsAlternatives(t *testing.T) {
 	_, err := ByName("FROB", shape)
 	if err == nil || !strings.Contains(err.Error(), "SUNION") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got error %v, want one that lists the known workloads", err)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestUniformStaysInBoundsAndReachesThem(t *testing.T) {
 		seen[s.Next()]++
 	}
 	if len(seen) != 10 || seen[0] == 0 || seen[9] == 0 {
-		t.Fatalf("%v", seen)
+		t.Fatalf("drew %v, want every number from 0 to 9", seen)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestSequenceWrapsAround(t *testing.T) {
 
 func TestValueIsSizedAndDeterministic(t *testing.T) {
 	if v := shape.Value(); len(v) != 5 || v != shape.Value() {
-		t.Fatalf("%q", v)
+		t.Fatalf("Value returned %q, want the same 5 bytes on every call", v)
 	}
 	if (Shape{}).Value() != "" {
 		t.Fatal("a value of size 0 is not empty")
@@ -247,7 +247,7 @@ func TestCustomCommandsUseRedisCLIQuoting(t *testing.T) {
 	}
 	want := []string{"SETRANGE", "key:__rand_int__", "0", "two words"}
 	if len(w.Request) != 1 || !slices.Equal(w.Request[0], want) || w.Key != want[1] || w.Prefill == nil {
-		t.Errorf("%+v", w)
+		t.Errorf("workload is %+v, want the request %q, its key and a prefill", w, want)
 	}
 	for _, text := range []string{"", "  ", `GET "x`} {
 		if _, err := Custom(text, shape); err == nil {

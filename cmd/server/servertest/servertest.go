@@ -154,6 +154,7 @@ func (c *Client) ID() string {
 // Info returns the value of an INFO field.
 func (c *Client) Info(field string) string {
 	c.T.Helper()
+	// Read quotes the reply, so its line breaks are escaped.
 	for _, line := range strings.Split(c.Do("INFO everything"), `\r\n`) {
 		if value, ok := strings.CutPrefix(line, field+":"); ok {
 			return value

@@ -40,7 +40,7 @@ type Log struct {
 	pending   []chunk
 	queued    uint64 // total number of updates buffered so far
 	synced    uint64 // number of queued updates that are durable
-	truncated int64
+	truncated int64  // see Stats.Truncated
 
 	file vfs.File // the last segment written; used only by the flush in progress
 }

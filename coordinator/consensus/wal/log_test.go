@@ -401,7 +401,7 @@ func TestHeaderRoundTrip(t *testing.T) {
 	}
 	d := decoder{b: appendHeader(nil, groups)}
 	if got := d.header(); d.bad || len(d.b) > 0 || !reflect.DeepEqual(got[3], groups[3]) || got[0].first != 1 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("decoded header = %+v (malformed: %t, %d bytes left), want %+v", got, d.bad, len(d.b), groups)
 	}
 }
 

@@ -59,10 +59,10 @@ func segmentNumbers(names []string) ([]uint64, error) {
 
 // segmentContent is the result of reading one segment.
 type segmentContent struct {
-	groups  map[uint64]*group           // the groups' states at the end of the segment
-	entries map[uint64]map[uint64]Entry // the latest version of each entry, by group and index
-	offset  int64                       // end of the last valid record
-	marked  int64
+	groups       map[uint64]*group           // the groups' states at the end of the segment
+	entries      map[uint64]map[uint64]Entry // the latest version of each entry, by group and index
+	offset       int64                       // end of the last valid record
+	markedOffset int64
 }
 
 // replay reads the segments, truncates a torn write in the newest, and reconstructs the state of every group. It
@@ -81,7 +81,7 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 		}
 		contents[seqs[i]] = c
 		if newest {
-			l.groups, l.seq, l.offset, l.markedOffset = c.groups, seqs[i], c.offset, c.marked
+			l.groups, l.seq, l.offset, l.markedOffset = c.groups, seqs[i], c.offset, c.markedOffset
 			l.durableOffset = c.offset
 		}
 	}
@@ -162,7 +162,7 @@ func (c *segmentContent) applyRecord(seq uint64, body []byte) bool {
 		if len(d.b) != 8 {
 			return false
 		}
-		c.marked, d.b = int64(binary.LittleEndian.Uint64(d.b)), nil
+		c.markedOffset, d.b = int64(binary.LittleEndian.Uint64(d.b)), nil
 	case kindUpdate:
 		u := d.update()
 		g := c.groups[id]

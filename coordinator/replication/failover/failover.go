@@ -170,7 +170,7 @@ func missingShards(topo *topology.Topology, replica Replica, epochs map[int]uint
 	rest := maps.Clone(epochs)
 	replica.WithLog(func(l Log) {
 		maps.DeleteFunc(rest, func(n int, _ uint64) bool {
-			return topo.Assignments[n].Matches(l.Standby().Retained(n))
+			return topo.Assignments[n].Matches(l.Standby().StoredShard(n))
 		})
 	})
 	return rest
@@ -235,7 +235,7 @@ func mergeInto(dst *standby.Standby, src Replica, failed topology.IncarnationID,
 // survivor may not have received the new topology yet.
 func hasAll(l Log, epochs map[int]uint64) bool {
 	for n := range epochs { // iteration order does not matter
-		if !l.Standby().Retained(n).HasData() {
+		if !l.Standby().StoredShard(n).HasData() {
 			return false
 		}
 	}

@@ -59,7 +59,7 @@ func (f *function) arithmetic(e *ast.ArithmeticOpExpr, dst int) {
 		f.reserve(1) // The result must not overwrite an operand. Registers are plentiful, so use one to avoid a move.
 	}
 	p := slowPath{op: op, dst: dst, line: e.Line()}
-	// Lua adds the left constant to the table last, which matters for the sign of zero.
+	// Lua adds a left-hand literal to the constant table after the right operand, which matters for the sign of zero.
 	if _, ok := e.Lhs.(*ast.NumberExpr); ok {
 		p.b, p.a = f.operand(e.Rhs), f.operand(e.Lhs)
 	} else {

@@ -149,8 +149,8 @@ func (f *function) evaluate(e ast.Expr, dst int) {
 	f.free = free
 }
 
-// operator evaluates the operator expression e into dst. free is the first register that evaluate's caller does not
-// use.
+// operator evaluates the operator expression e into dst. The argument free is the value of f.free when evaluate was
+// called.
 func (f *function) operator(e ast.Expr, dst, free int) {
 	unary := func(op int, operand ast.Expr) {
 		r := f.register(operand)

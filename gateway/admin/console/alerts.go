@@ -38,7 +38,7 @@ type alert struct {
 // alertState tracks pending and firing alerts. It is safe for concurrent use.
 type alertState struct {
 	mu     sync.Mutex
-	since  map[string]time.Time
+	since  map[string]time.Time // when each pending or firing alert was first seen, by finding name
 	firing map[string]health.Finding
 }
 
@@ -58,8 +58,8 @@ func (a *alertState) active() []health.Finding {
 	})
 }
 
-// update compares the current findings with the previous ones and returns the state changes. New alerts fire only if
-// mayRaise is set. A warning that becomes critical fires again.
+// update compares the current findings with the previous ones, and returns the alerts that have fired or resolved. New
+// alerts fire only if mayRaise is set. A firing warning that becomes critical fires again.
 func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool) (changes []alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

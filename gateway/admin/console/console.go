@@ -38,7 +38,7 @@ const (
 	headerTimeout   = 5 * time.Second
 	maxRequestBytes = 1 << 20          // for a request body
 	maxLoginBytes   = 64 << 10         // for a login body; smaller because the client is not yet authenticated
-	maxRuns         = 8                // concurrent commands
+	maxRuns         = 8                // commands from the console that may run concurrently
 	readTimeout     = 10 * time.Second // for a whole request
 	writeTimeout    = 10 * time.Second // for a response, or for each update in an event stream
 	// evictionGrace is how long a new connection is protected from eviction, so that it can send its request during a
@@ -153,7 +153,7 @@ func (c *Console) routes() http.Handler {
 		c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))
 	mux.Handle("POST /run", c.guard.requireViewer(c.handleRun))
 	mux.Handle("GET /", staticHandler())
-	return c.guard.checkOrigin(c.watcher.isConsoleOrigin, mux)
+	return c.guard.checkAccess(c.watcher.isConsoleOrigin, mux)
 }
 
 // handleReady reports whether this node is ready to receive client traffic.
@@ -185,6 +185,7 @@ func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	c.watcher.refreshReports(r.Context())
 	for v := c.currentView(r); ; {
+		// Authenticate again for each view, so that the stream ends if the token expires or the user loses access.
 		user := c.guard.authenticate(r)
 		if user == nil || !c.guard.mayView(user) {
 			return

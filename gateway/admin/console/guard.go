@@ -26,7 +26,7 @@ type guard struct {
 }
 
 // tlsConfigForClient returns the node's TLS configuration with client certificates made optional, because monitoring
-// systems do not present them. checkOrigin enforces the certificate requirement for all non-public paths.
+// systems do not present them. checkAccess enforces the certificate requirement for all non-public paths.
 func (g *guard) tlsConfigForClient(*tls.ClientHelloInfo) (*tls.Config, error) {
 	c := g.certs.Config().Clone()
 	c.ClientAuth, c.SessionTicketsDisabled = min(c.ClientAuth, tls.VerifyClientCertIfGiven), true
@@ -53,8 +53,9 @@ func isTrusted(r *http.Request) bool {
 	return hasVerifiedCert(r) || isLocal(r.RemoteAddr) && isLocal(r.Host)
 }
 
-// checkOrigin is the outermost handler. It enforces the certificate, local-access and cross-origin rules.
-func (g *guard) checkOrigin(isKnownOrigin func(origin string) bool, next http.Handler) http.Handler {
+// checkAccess is the outermost handler. It enforces the certificate, local-access and cross-origin rules on all paths
+// except publicPaths.
+func (g *guard) checkAccess(isKnownOrigin func(origin string) bool, next http.Handler) http.Handler {
 	protected := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if publicPaths[r.URL.Path] {

@@ -15,6 +15,10 @@ import (
 // serves a logged-in user. New connections are therefore always admitted, and /health and /ready stay reachable no
 // matter how many connections other clients hold open.
 
+// connKey is the context key for a request's *connlimit.Conn. At the connection limit, the server evicts (closes) an
+// existing connection to admit a new one. Apart from evictionGrace, a connection is protected from eviction only while
+// it serves a logged-in user, so /health and /ready stay reachable no matter how many connections other clients hold
+// open.
 type connKey struct{}
 
 // withConn implements http.Server.ConnContext.
@@ -37,8 +41,8 @@ func serveProtected(next http.HandlerFunc, w http.ResponseWriter, r *http.Reques
 	next(w, r)
 }
 
-// bufferResponse runs next to completion before sending its response. Only a few scrapes may run concurrently, and
-// buffering keeps a slow reader from tying one of them up.
+// bufferResponse runs next to completion before sending its response. The metrics handler serves only a few scrapes at
+// a time, and without buffering, a client that reads slowly would count against that limit until it had finished.
 func bufferResponse(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b := &bufferedResponse{ResponseWriter: w}

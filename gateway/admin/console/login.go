@@ -58,13 +58,14 @@ func (g *guard) newToken(users *acl.Users, u *acl.User, expiry int64) string {
 	return fmt.Sprintf("%d.%x.%s", expiry, u.Name, hex.EncodeToString(mac.Sum(nil)))
 }
 
-// validExpiry reports whether a token's expiry time, in Unix seconds, is in the future but no later than that of a
-// newly issued token, allowing for clock skew.
+// validExpiry reports whether a token's expiry time, in Unix seconds, is acceptable. It must be in the future, but by
+// no more than tokenLifetime plus maxClockSkew.
 func validExpiry(expiry int64, now time.Time) bool {
 	return now.Unix() < expiry && expiry <= now.Add(tokenLifetime+maxClockSkew).Unix()
 }
 
-// authenticate returns the request's user, or nil if the client must log in.
+// authenticate returns the user named by the request's token. Without a valid token, it returns the default user if
+// that user needs no password and the request is trusted, and otherwise nil, which means that the client must log in.
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	expiry, name := int64(0), ""

@@ -72,7 +72,8 @@ var scriptCommands = map[string]bool{
 }
 
 // mayRevealKeys reports whether a command could reveal keys that the user may not read. A command with key arguments is
-// safe unless it runs a script, because the node checks those arguments against the user's ACL rules.
+// safe unless it runs a script, because the node checks those arguments against the user's ACL rules. A command without
+// any is safe only if it is a HELP subcommand or is in allowedKeylessCommands.
 func mayRevealKeys(u *acl.User, info *command.Info) bool {
 	container, sub, _ := strings.Cut(info.FullName, "|")
 	switch {
@@ -105,14 +106,14 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 	case "slowlog|get":
 		const argsIndex = 3 // position of the arguments in a SLOWLOG entry
 		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool {
-			return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems)
+			return !mayShowSlowlogEntry(u, table, e.Elems[argsIndex].Elems)
 		})
 	}
 }
 
 // mayReadAllArgs reports whether a SLOWLOG entry may be shown to the user. The entry's command must have at least one
 // key, and the user must be allowed to read every key that appears in the entry.
-func mayReadAllArgs(u *acl.User, table *command.Table, elems []client.Value) bool {
+func mayShowSlowlogEntry(u *acl.User, table *command.Table, elems []client.Value) bool {
 	args := make([][]byte, len(elems))
 	for i := range elems {
 		args[i] = elems[i].Text

@@ -88,8 +88,8 @@ type taskProgress struct {
 	total             int64
 }
 
-// update records the current state of the jobs and returns a task, the displayed form, for each. stalled names a job
-// that has made no progress for stallAfter, if there is one.
+// update records the current state of the jobs, and returns each as a task, which is the form that the console
+// displays. stalled names a job that has made no progress for stallAfter, if there is one.
 func (t *taskTracker) update(jobs []stats.Job, now time.Time) (tasks []task, stalled string) {
 	previous := t.jobs
 	if now.Sub(t.updated) > taskExpiry {

@@ -121,7 +121,7 @@ func newSecondStats(sample *stats.Sample) secondStats {
 		sample = &stats.Sample{}
 	}
 	v, millis := &sample.Values, func(quantile float64) float64 {
-		return float64(sample.Latency.Percentile(quantile).Microseconds()) / 1000
+		return float64(sample.Latency.Quantile(quantile).Microseconds()) / 1000
 	}
 	return secondStats{
 		Commands: v[stats.Commands], Reads: v[stats.Reads], Errors: v[stats.Errors], In: v[stats.BytesIn],

@@ -44,7 +44,7 @@ type watcher struct {
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
 	reports map[topology.MemberNumber]*statsReport
-	pending map[topology.MemberNumber]chan struct{} // outstanding requests; each is closed when it ends
+	pending map[topology.MemberNumber]chan struct{} // closed when the node's outstanding request ends
 	tasks   taskTracker
 }
 
@@ -63,7 +63,8 @@ func newWatcher(cfg *Config) *watcher {
 	}
 }
 
-// run is the watcher's loop, which ends when ctx is done. It sends a view every second, and immediately when a node
+// run is the watcher's loop, which ends when ctx is done. While a console is open, it polls the nodes every second, and
+// sends a view one tick later, when their responses have had time to arrive. It also sends a view as soon as a node
 // disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
@@ -95,7 +96,8 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
-// publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers.
+// publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers. It also
+// moves the importer's events into the journal.
 func (w *watcher) publishEvents(before, after *topology.Topology) {
 	for _, e := range w.journal.Observe(after, time.Now().UnixMilli()) {
 		if e.IsLoadBalancing() && after.Leader == after.Self {
@@ -254,7 +256,7 @@ func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 }
 
 // gather requests stats from all nodes and waits for the responses. If they do not arrive in time, it returns only this
-// node's stats.
+// node's stats. step is the resolution of the history in seconds, and since is its start in Unix seconds.
 func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...string) []stats.Node {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 	defer cancel()

@@ -88,7 +88,7 @@ func leavingNodes(st *control.ClusterStatus) []*control.NodeStatus {
 	})
 }
 
-// promotionCandidates returns the comma-separated names of n's reachable in-sync replicas.
+// promotionCandidates returns the names of n's reachable in-sync replicas as an English list, or "" if there are none.
 func promotionCandidates(st *control.ClusterStatus, n *control.NodeStatus) string {
 	var candidates []*control.NodeStatus
 	for _, number := range n.InSync {

@@ -97,8 +97,9 @@ func Evaluate(c *Cluster) []Finding {
 	return findings
 }
 
-// merge combines two findings that the same check produced for different nodes, and returns the result. Either may be
-// nil. A check must yield at most one finding, because alerts and silences are identified by the finding's name.
+// merge combines two findings that the same check produced for different nodes, and returns the result. It modifies f
+// and drops the other finding's actions. Either finding may be nil. A check must yield at most one finding, because
+// alerts and silences are identified by the finding's name.
 func (f *Finding) merge(other *Finding) *Finding {
 	if f == nil || other == nil {
 		return cmp.Or(f, other)
@@ -128,7 +129,7 @@ var checks = []func(*Cluster) *Finding{
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	checkUnderReplicated, checkNodeCount, perNode(checkReplicasOnDisk), perNode(checkLastSave),
 	perNode(checkUnloadedSnapshot), perNode(checkMemory), checkHotKey, checkHotShard, perNode(checkLatency),
-	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkSyncTime),
+	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkVersions, checkImport,
 }
@@ -158,7 +159,8 @@ func (c *Cluster) unreportedNodes() []*control.NodeStatus {
 	})
 }
 
-// silenced reports whether the alert-silence setting has an unexpired entry for the named finding.
+// silenced reports whether the alert-silence setting has an unexpired entry for the named finding. An entry has the
+// form name:expiry, where the expiry is in Unix seconds.
 func (c *Cluster) silenced(name string) bool {
 	if len(c.Nodes) == 0 {
 		return false

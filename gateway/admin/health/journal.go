@@ -109,8 +109,8 @@ func describeChange(before, after *topology.Member) string {
 	return "is back up"
 }
 
-// restarted reports whether a member has a new incarnation. It returns false for a member that is down, because a
-// failover also changes the failed member's incarnation.
+// restarted reports whether a member's process has restarted, which gives it a new incarnation. It returns false for a
+// member that is down, because a failover also changes the failed member's incarnation.
 func restarted(before, after *topology.Member) bool {
 	return before.Incarnation != after.Incarnation && after.State != topology.Down
 }
@@ -131,7 +131,8 @@ func memberName(after, before *topology.Topology, n topology.MemberNumber) strin
 	return topology.RemovedMemberName
 }
 
-// recordMoves records the shards that moved between live nodes.
+// recordMoves records the shards that were moved or switched over between live nodes. It skips shards that failed over
+// or lost data, which have their own events.
 func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 	var moves []shardMove
 	for i := range min(len(after.Assignments), len(before.Assignments)) {

@@ -47,6 +47,8 @@ func checkHotKey(c *Cluster) *Finding {
 	return f
 }
 
+// checkHotShard reports a shard that runs far more commands than the average. It reports nothing if a hot key already
+// explains the load, or if some nodes have not reported, because the average would then be too low.
 func checkHotShard(c *Cluster) *Finding {
 	var busiest stats.Shard
 	total := int64(0)

@@ -16,7 +16,7 @@ const (
 	memoryForecast    = 2 * time.Hour
 	slowFactor        = 3 // multiple of the baseline p99
 	minSlowMillis     = 2 // lower latencies are never reported
-	maxSyncMillis     = 100
+	maxFsyncMillis    = 100
 	maxOutputBuffer   = 16e6 // bytes in one client's output buffer
 	maxKeyBytes       = 64e6
 	certExpiryWarning = 30 * 24 * time.Hour
@@ -49,6 +49,7 @@ func warning(name, summary, detail string) *Finding {
 	return &Finding{Name: name, Level: Warn, Summary: summary, Detail: detail}
 }
 
+// checkLatency reports a node whose p99 latency is far above its usual range. Baseline.P99[1] is the top of that range.
 func checkLatency(n *nodeStats) *Finding {
 	v := &n.Vitals
 	if v.Baseline == nil || v.Baseline.P99[1] == 0 || v.P99 < max(minSlowMillis, slowFactor*v.Baseline.P99[1]) {
@@ -115,8 +116,8 @@ func checkDiskUsage(n *nodeStats) *Finding {
 			"grow. Free up space, or add a node to take over some of its keys.")
 }
 
-func checkSyncTime(n *nodeStats) *Finding {
-	if n.Vitals.SyncMillis <= maxSyncMillis {
+func checkFsyncTime(n *nodeStats) *Finding {
+	if n.Vitals.SyncMillis <= maxFsyncMillis {
 		return nil
 	}
 	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", n.name, n.Vitals.SyncMillis),

@@ -9,8 +9,10 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// underReplicated counts the available shards that have no in-sync replica, or fewer than the nodes that are up could
-// provide, and returns their primaries. It considers a shard only if include returns true for the shard's primary.
+// underReplicated counts the available shards that lack replicas, and returns their primaries. A shard lacks replicas
+// if it has no in-sync replica, if it has fewer than the replication factor requires and the nodes that are up could
+// provide, or if its replicas have not received it since a failover. A shard is counted only if include returns true
+// for its primary.
 func underReplicated(
 	st *control.ClusterStatus, include func(primary *control.NodeStatus) bool,
 ) (shards int, primaries []*control.NodeStatus) {
@@ -29,8 +31,8 @@ func underReplicated(
 	return shards, primaries
 }
 
-// checkUnderReplicated reports shards that lack in-sync replicas. It leaves those that are waiting for a restarting
-// node to checkRestartingNodes, and a cluster with no second node to checkNodeCount.
+// checkUnderReplicated reports shards that lack in-sync replicas. Two cases are reported elsewhere: shards that are
+// waiting for a node to restart (checkRestartingNodes), and a cluster without a second node (checkNodeCount).
 func checkUnderReplicated(c *Cluster) *Finding {
 	st := c.Status
 	restartPending := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Restarting })

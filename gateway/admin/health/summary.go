@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// healthyFinding returns the finding for a cluster that raises no alert, which describes the failures that it
-// tolerates. It says that no action is needed only if it has no reservation and suggests nothing.
+// healthyFinding returns the finding for a cluster that raises no alert. The finding describes which failures the
+// cluster tolerates. Its summary says that no action is needed only if the detail contains no caveat or suggestion.
 func healthyFinding(c *Cluster) Finding {
 	const available = "All data is available."
 	st := c.Status
@@ -103,7 +103,7 @@ func quorumCriticalNode(st *control.ClusterStatus) *control.NodeStatus {
 }
 
 // quorumCriticalZone returns a zone whose loss would leave the catalog without quorum. It returns "" if there is none,
-// or if all nodes are in that zone, because such a cluster is not meant to outlive it.
+// or if all nodes are in one zone, because such a cluster is not meant to survive the loss of a zone.
 func quorumCriticalZone(st *control.ClusterStatus) string {
 	voters := map[string]int{}
 	for _, number := range st.Voters {

@@ -9,6 +9,8 @@ import (
 func (c *collector) collectLatencies(s sink) {
 	var count uint64
 	sum, buckets := 0.0, map[float64]uint64{}
+	// The sum is an overestimate, because it counts each command at its bucket's upper bound. Only every second bucket
+	// is exported, which loses no commands, because Prometheus buckets are cumulative.
 	for bucket, n := range c.srv.Metrics.LatencyCounts() {
 		count += n
 		sum += float64(n) * stats.BucketUpperBound(bucket).Seconds()

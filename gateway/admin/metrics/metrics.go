@@ -41,6 +41,7 @@ func (c *collector) Describe(chan<- *prometheus.Desc) {}
 // sink receives the metrics of one scrape.
 type sink struct{ out chan<- prometheus.Metric }
 
+// emit sends one metric. labels holds each label's name followed by its value.
 func (s sink) emit(k kind, name, help string, value float64, labels ...string) {
 	names, values := make([]string, 0, len(labels)/2), make([]string, 0, len(labels)/2)
 	for i := 0; i < len(labels); i += 2 {

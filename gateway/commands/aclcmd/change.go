@@ -107,15 +107,15 @@ func (h *handlers) runUserChange(
 	})
 }
 
-// aclEpochForPeer replies with the epoch of the set of ACL users that this node enforces. The users themselves are
-// distributed through the catalog.
+// aclEpochForPeer replies with the epoch of this node's ACL users, which counts the changes to them. The users
+// themselves are distributed through the catalog.
 func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(currentUsers(srv).Epoch))
 }
 
-// ChangeUsers applies edit to the cluster's ACL users, or to the node's own users if it was started with --isolated. It
-// returns once this node enforces the result. If a concurrent change commits first, edit is called again on the updated
-// users.
+// ChangeUsers applies edit to the cluster's ACL users, or to the node's own users if it has no catalog or has not
+// joined yet. It returns once this node enforces the result. If a concurrent change commits first, edit is called again
+// on the updated users.
 func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Store, edit func(*acl.Draft) error) error {
 	store, ok := srv.Membership.Cluster().(control.SettingsSwapper)
 	if !ok {
@@ -139,6 +139,8 @@ func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Stor
 		if err != nil || swapped && unchanged {
 			return err
 		}
+		// Wait until this node enforces newer users: the result of this swap or, if the swap failed, the concurrent
+		// change.
 		for current := currentUsers(srv); current == before ||
 			swapped && current.Epoch == before.Epoch; current = currentUsers(srv) {
 			select {

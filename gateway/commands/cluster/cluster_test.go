@@ -303,7 +303,7 @@ func TestTroupeStatus(t *testing.T) {
 	st := statusOf(t, servertest.Dial(t, node))
 	if st.Epoch != 40 || st.Leader != 2 || len(st.Voters) != 3 || len(st.Nodes) != 3 || len(st.Shards) != 4 ||
 		len(st.Moves) != 1 {
-		t.Errorf("%+v", st)
+		t.Errorf("status %+v, want epoch 40, leader 2, 3 voters, 3 nodes, 4 shards and 1 move", st)
 	}
 	if n := st.Node(1); n == nil || n.Shards != 2 || n.State != "up" || n.Keys != control.Unknown {
 		t.Errorf("node 1: %+v", n)
@@ -339,7 +339,7 @@ func TestIsolatedNodeClusterReplies(t *testing.T) {
 	st := statusOf(t, c)
 	if n := st.Node(1); n == nil || n.ID != runID || n.ClientPort != node.Addr().Port || n.ClusterModePort != port ||
 		n.Keys != 2 || n.Shards != 4 {
-		t.Errorf("%+v", st.Nodes)
+		t.Errorf("nodes %+v, want node 1 with the run ID, both client ports, 2 keys and 4 shards", st.Nodes)
 	}
 	if shardIndex := node.Coordinator.Env.ShardOf([]byte("a")); st.Shards[shardIndex].Keys != 1 ||
 		!st.Shards[shardIndex].Up {

@@ -15,7 +15,7 @@ import (
 // lost quorum, or if any slot's primary is missing, down or unreachable.
 func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := h.newClusterView(s)
-	assigned, failed, suspected, size := 0, 0, 0, map[topology.MemberNumber]bool{}
+	assigned, failed, suspected, primaries := 0, 0, 0, map[topology.MemberNumber]bool{}
 	for _, span := range v.slotRanges() {
 		primary := v.topo.Member(span.primary)
 		if primary == nil {
@@ -23,7 +23,7 @@ func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 		}
 		n := span.last - span.first + 1
 		assigned += n
-		size[span.primary] = true
+		primaries[span.primary] = true
 		switch {
 		case primary.State == topology.Down:
 			failed += n
@@ -47,7 +47,7 @@ func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 		"cluster_stats_messages_sent:0\r\n"+
 		"cluster_stats_messages_received:0\r\n"+
 		"total_cluster_links_buffer_limit_exceeded:0\r\n",
-		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.topo.Epoch,
+		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(primaries), v.topo.Epoch,
 		v.epoch(v.topo.Self)))
 }
 

@@ -10,8 +10,9 @@ import (
 
 // The functions in this file choose which of a member's addresses to advertise to a client.
 
-// advertisedPort returns m's counterpart of the port that the client connected to (main, TLS or cluster-mode). If m
-// has no separate cluster-mode port, its client port also serves cluster-mode clients.
+// advertisedPort returns m's counterpart of the port that the client connected to (main, TLS or cluster-mode). A port
+// that m announces takes precedence. If m has no separate cluster-mode port, its client port also serves cluster-mode
+// clients.
 func advertisedPort(s *session.Session, m *topology.Member) int {
 	switch ports := &s.Server.Ports; {
 	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
@@ -22,8 +23,9 @@ func advertisedPort(s *session.Session, m *topology.Member) int {
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)
 }
 
-// advertisedIP returns the IP address at which the client can reach m. A member with a loopback address runs on the
-// same host as this node, so a remote client is given the address that it already connected to.
+// advertisedIP returns the IP address at which the client can reach m. An IP address that m announces takes precedence.
+// A member with a loopback address runs on the same host as this node, so a remote client is given the address that it
+// already connected to.
 func advertisedIP(s *session.Session, m *topology.Member) string {
 	addr, _ := netip.ParseAddr(m.Host) // a host name fails to parse and is treated as non-loopback
 	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && addr.IsLoopback() && !local.Addr().IsLoopback() {

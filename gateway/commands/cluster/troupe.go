@@ -66,7 +66,7 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 		r.Out.Error(errInTransaction)
 		return
 	}
-	respond := s.Postpone()
+	respond := s.ReplyLater()
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), handler.CatalogTimeout)
 		defer cancel()

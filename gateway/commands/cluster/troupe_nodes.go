@@ -83,8 +83,8 @@ func errUnconfirmedLoss(n *control.NodeStatus) reply.Error {
 		n.Shards))
 }
 
-// troupeRecover implements TROUPE RECOVER. It discards the data of the missing nodes only if the client confirms with
-// YES.
+// troupeRecover implements TROUPE RECOVER. If the missing nodes hold any shards, the client must confirm with YES,
+// because their data is discarded.
 func troupeRecover(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
 	if len(r.Args) > 2 && !confirmed {

@@ -40,8 +40,8 @@ func writeStatus(w *reply.Writer, st *control.ClusterStatus) {
 
 const isolatedStatusName = "~isolatedstatus"
 
-// The internal command ~isolatedstatus implements TROUPE STATUS on a node started with --isolated, which holds all
-// shards.
+// The internal command ~isolatedstatus implements TROUPE STATUS on an isolated node that has no catalog. Such a node
+// holds all shards.
 var isolatedStatusSpec = command.Spec{
 	Name: isolatedStatusName, Number: 308, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal, Route: command.RouteBroadcast,

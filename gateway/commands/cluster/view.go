@@ -24,8 +24,8 @@ type clusterView struct {
 	links   []control.PeerLink
 }
 
-// newClusterView returns the view for a session. The topology of a node started with --isolated lacks the node's own ID
-// and address, so they are filled in here. The address is the one that the client connected to.
+// newClusterView returns the view for a session. If the node has no catalog, its topology lacks the node's own ID and
+// address, so they are filled in here. The address is the one that the client connected to.
 func (h *handlers) newClusterView(s *session.Session) clusterView {
 	v := clusterView{topo: s.Server.Env.Topology.Load()}
 	v.members = slices.Clone(v.topo.Members)

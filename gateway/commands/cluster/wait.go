@@ -64,7 +64,7 @@ func (h *handlers) wait(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	downstreamAcks := h.exporter.Acknowledged()
+	downstreamAcks := h.exporter.RequestAcks()
 	count := func() int64 {
 		topo := s.Server.Env.Topology.Load()
 		if s.Port.ClusterMode {

@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Troupe says "setting" throughout. The argument names below say "parameter" because COMMAND DOCS must match Redis.
+// Troupe's own help text says "setting". The argument names below say "parameter" because COMMAND DOCS must match
+// Redis.
 
 var configSpec = command.Spec{
 	Name:       "config",

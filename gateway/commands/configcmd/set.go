@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// configSet implements CONFIG SET. It commits cluster-wide settings to the catalog and replies once all reachable nodes
-// have applied them.
+// configSet implements CONFIG SET. It commits cluster-wide settings to the catalog and waits for the other nodes to
+// apply them. It then applies the node-local settings and replies. A node without a catalog applies all settings
+// locally.
 func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 	if reason := s.Server.Loading.Err(); reason != "" { // the catalog is not available yet
 		r.Out.Error(reason)

@@ -77,6 +77,7 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		killed := replies.Sum() + killMatching(s.Server, f, s)
 		unresponsive := s.Server.Unresponsive(replies)
 		switch {
+		// The legacy form names one address, so an unresponsive node does not matter once that client has been found.
 		case unresponsive != "" && (f.legacy && killed == 0 || !f.legacy):
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients were not checked; "+
 				strconv.FormatInt(killed, 10)+" connections were closed on other nodes"))

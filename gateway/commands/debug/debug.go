@@ -169,6 +169,7 @@ func debugForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.OK()
 }
 
+// debugLocalNode applies a cluster-wide DEBUG subcommand to this node. See debugIsClusterWide.
 func debugLocalNode(srv *session.Server, args [][]byte) {
 	if handler.EqualFold(args[1], "set-active-expire") {
 		setActiveExpire(srv, leadingInt(args[2]) != 0)
@@ -189,6 +190,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		quicklist.SetPlainThreshold(n)
 		return
 	}
+	// The remaining subcommands are RELOAD and LOADAOF.
 	for i, h := range srv.Env.Shards {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
 			reloaded, err := dump.RoundTrip(ks, i, len(srv.Env.Shards), srv.Env.Config.Load())
@@ -235,7 +237,7 @@ func debugSleep(s *session.Session, r *session.LocalCall) {
 		r.Out.OK()
 		return
 	}
-	respond := s.Postpone()
+	respond := s.ReplyLater()
 	time.AfterFunc(duration, func() { respond((*reply.Writer).OK) })
 }
 

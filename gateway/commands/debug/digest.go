@@ -83,6 +83,7 @@ func digestOf(t *saga.Tx, key []byte) (d digest) {
 			pair = nil
 		}
 	}
+	// Each digest starts with Redis's number for the type, as four big-endian bytes. A missing key has a zero digest.
 	switch string(kind.Bulk) {
 	case "string":
 		d.mix([]byte{0, 0, 0, 0})

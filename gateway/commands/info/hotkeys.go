@@ -188,7 +188,7 @@ func hotkeysStart(t *stats.HotTracking, args [][]byte) (*stats.HotTracking, repl
 			} else if n > 0 {
 				next.Until = now.Add(time.Duration(n) * time.Second)
 			}
-		case "sample":
+		case "sample": // validated but ignored, because the sampling ratio is fixed
 			if !ok || n < 1 {
 				return t, "ERR SAMPLE ratio must be positive"
 			}
@@ -270,7 +270,7 @@ func hotkeysGet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		local, tracking := localHotKeys(s.Server)
-		if tracking.Count == 0 {
+		if tracking.Count == 0 { // tracking has not been started, or has been reset
 			r.Out.Null()
 			return
 		}

@@ -42,8 +42,9 @@ const (
 )
 
 // The internal command ~info <totals> [<section> ...] implements INFO by reading all shards at one point in time.
-// ~infopartial is used when some shards are unavailable, and reads the remaining ones individually. ~infonode reads
-// only this node's shards, and is used on the cluster-mode port.
+// <totals> holds the other nodes' statistics; see totals.encode. ~infopartial is used when some shards are unavailable,
+// and reads the remaining ones individually. ~infonode reads only this node's shards, and is used on the cluster-mode
+// port.
 var (
 	infoAllSpec = command.Spec{
 		Name: infoAllName, Number: 284, Group: command.GroupServer, Arity: -2,
@@ -152,6 +153,8 @@ func (rp *Reporter) info(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { rp.infoWithTotals(s, r, replies) })
 }
 
+// infoWithTotals writes the reply to INFO, through a saga if it needs shard statistics and the node is not fenced.
+// replies holds the peers' values for the cluster totals, and is nil if the peers were not asked for them.
 func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
 	if r.Tx == nil && s.Server.Lease.Fenced() {
 		rp.infoFenced(s, r, replies)

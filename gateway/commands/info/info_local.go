@@ -16,7 +16,7 @@ func (rp *Reporter) LocalFields() map[string]string {
 	}
 	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
-		if topo.IsLocal(i) && lockShard(h) {
+		if topo.IsLocal(i) && tryLockShard(h) {
 			h.View().AddStatsTo(&w.nodeStats)
 			h.Unlock()
 		}
@@ -36,7 +36,7 @@ func (rp *Reporter) LocalFields() map[string]string {
 const shardLockTimeout = 500 * time.Millisecond
 
 // lockShard tries to lock a shard's mailbox for up to shardLockTimeout, and reports whether it succeeded.
-func lockShard(h *shard.Handle) bool {
+func tryLockShard(h *shard.Handle) bool {
 	for end := time.Now().Add(shardLockTimeout); !h.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
 			return false

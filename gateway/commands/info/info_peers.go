@@ -63,8 +63,8 @@ func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 // shardLockAttempts is how many times localShardStats tries to lock a busy shard.
 const shardLockAttempts = 16
 
-// localShardStats returns the summed statistics of this node's shards, and the topology epoch in which it owns them. ok
-// is false if a shard is busy or has just moved, or if the node is fenced.
+// localShardStats returns the summed statistics of this node's shards, and the epoch of the topology that assigns those
+// shards to it. ok is false if a shard is busy or has just moved, or if the node is fenced.
 func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok bool) {
 	topo := srv.Env.Topology.Load()
 	sum.AddReport(srv.Env.KeyCounters.Report()) // added directly, because the node may have no shard to report them

@@ -41,7 +41,7 @@ func replicationSection(w *infoReport) {
 	}
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_replication_factor", topo.ReplicationFactor,
-		"troupe_replicas_in_sync", topo.FaultTolerance()+1,
+		"troupe_replicas_in_sync", topo.FaultTolerance()+1, // counts the primary, as the replication factor does
 		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen",
 		0,

@@ -78,6 +78,7 @@ func withClusterLatencies(
 		}
 		for e := range merged {
 			h := &merged[e]
+			// If several nodes had a spike in the same second, keep the highest.
 			slices.SortFunc(h.Spikes, func(a, b stats.Spike) int {
 				return cmp.Or(cmp.Compare(a.Second, b.Second), cmp.Compare(b.Millis, a.Millis))
 			})
@@ -208,7 +209,8 @@ var latencyAdvice = [...]string{
 	stats.EvictionDelEvent:   "Large values are slow to free.",
 }
 
-// latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared.
+// latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared. If that number
+// differs between nodes, it uses the highest.
 func latencyReset(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		n := resetLatency(s.Server, r.Args)

@@ -118,6 +118,7 @@ func writeHistogram(w *reply.Writer, h *stats.LatencyHistogram) {
 	for i, n := range h {
 		sum += int64(n)
 		upper := stats.LatencyBucketBound(i)
+		// Emit a bound only if it adds calls, and only at a power of two below maxNanos or at the last bucket.
 		if last := i == len(h)-1; sum == counted ||
 			!last && (upper >= maxNanos || bits.OnesCount64(uint64(upper)) != 1) {
 			continue

@@ -27,7 +27,7 @@ func (w *infoReport) memory() memoryUsage {
 		resident: process.Sample().resident,
 	}
 	m.used = w.nodeStats.Used + m.replicas + m.overhead.Total()
-	m.peak = w.srv.Samples.Peak(m.used)
+	m.peak = w.srv.Samples.UpdatePeak(m.used)
 	return m
 }
 
@@ -126,7 +126,7 @@ const (
 func (rp *Reporter) memoryDoctor(s *session.Session, r *session.LocalCall) {
 	samples := s.Server.Samples
 	used, resident, limit := rp.Memory.Used(), process.Sample().resident, s.Server.Admission.Limits().MaxMemory
-	peak := samples.Peak(used)
+	peak := samples.UpdatePeak(used)
 	maxInput, maxOutput := samples.Buffers()
 	var problems []string
 	if float64(peak) > doctorMaxRatio*float64(used) {

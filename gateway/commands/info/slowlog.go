@@ -130,6 +130,7 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 			list = append(list, parseSlowlogEntries(replies[i].Reply)...)
 		}
 		if len(replies) > 0 {
+			// Order the entries by completion time, newest first, as in each node's own log.
 			slices.SortStableFunc(list, func(a, b stats.SlowCommand) int {
 				return cmp.Compare(b.Began+b.Took, a.Began+a.Took)
 			})

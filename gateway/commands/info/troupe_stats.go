@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
+// TroupeStatsSpec describes TROUPE STATS. It is exported because package cluster defines the TROUPE command.
 var TroupeStatsSpec = command.Spec{
 	Name:       "stats",
 	Number:     440,
@@ -199,10 +200,10 @@ func (rp *Reporter) backgroundJobs(saves *snapshot.SaveStatus) (jobs []stats.Job
 
 func commandStats(srv *session.Server) (list []stats.Command) {
 	for _, c := range srv.Metrics.List() {
-		classes := c.Latency.Coarse()
+		coarse := c.Latency.Coarse()
 		list = append(list, stats.Command{
 			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos,
-			Latency: classes.Pairs(),
+			Latency: coarse.Pairs(),
 		})
 	}
 	return list

@@ -120,7 +120,7 @@ func LastSaved(srv *session.Server, saver *snapshot.Saver) time.Time {
 
 func (h *handlers) bgrewriteaof(s *session.Session, r *session.LocalCall) {
 	switch {
-	case !h.saver.Rewrite():
+	case !h.saver.StartCheckpoint():
 		r.Out.Error(errRewriting)
 	case r.Tx != nil:
 		r.Out.Simple("Background append only file rewriting scheduled")

@@ -69,7 +69,7 @@ func (h *handlers) shutdown(s *session.Session, r *session.LocalCall) {
 	case !opts.NoSave && s.Server.Env.ScriptTracker.Busy():
 		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
 	default:
-		respond := s.Postpone()
+		respond := s.ReplyLater()
 		h.stopper.Begin(opts, func(reason reply.Error) {
 			respond(func(w *reply.Writer) { w.Error(reason) })
 		})
@@ -77,7 +77,7 @@ func (h *handlers) shutdown(s *session.Session, r *session.LocalCall) {
 }
 
 func (h *handlers) abortShutdown(s *session.Session) {
-	respond := s.Postpone()
+	respond := s.ReplyLater()
 	go func() {
 		aborted := h.stopper.Abort()
 		respond(func(w *reply.Writer) {

@@ -193,8 +193,8 @@ func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*
 		version, err = swapFunctions(ctx, s.Server, edit)
 		return err
 	}
-	// An unresponsive node is waited for until its lease has expired. It cannot renew the lease until it has applied
-	// the change.
+	// The command waits for an unresponsive node until that node's lease has expired. The node cannot renew the lease
+	// until it has applied the change.
 	allApplied := func(replies session.PeerReplies) bool {
 		applied := 0
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) {

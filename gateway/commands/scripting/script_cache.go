@@ -16,8 +16,8 @@ import (
 )
 
 // The script cache is cluster-wide: a script that any node has cached can be run on every node. SCRIPT LOAD and SCRIPT
-// FLUSH contact all nodes before they reply. If the catalog stores scripts, they also update it, so that nodes that
-// join later receive the scripts.
+// FLUSH contact all nodes before they reply. If there is a catalog, both commands also update the scripts that it
+// stores, so that nodes that join later receive them.
 
 // scriptStoreTimeout is how long SCRIPT LOAD waits for the catalog. After a timeout, the script is still sent to all
 // current nodes.

@@ -40,8 +40,8 @@ type debugger struct {
 	disconnected atomic.Bool       // the client has disconnected
 
 	// These fields belong to the script's goroutine.
-	request debugRequest
-	calls   debugExecutor
+	request  debugRequest
+	executor debugExecutor
 }
 
 // debugRequest is a debugger command from the client.
@@ -74,7 +74,7 @@ func (d *debugger) Handle(s *session.Session, r *session.LocalCall) {
 		request := debugRequest{submit: s.Submitter(), done: done}
 		if d.requests == nil {
 			d.requests, d.request = make(chan debugRequest, 1), request
-			d.calls = debugExecutor{debugger: d, env: s.Server.Env, db: s.DB, user: s.User}
+			d.executor = debugExecutor{debugger: d, env: s.Server.Env, db: s.DB, user: s.User}
 			go d.run(&saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}})
 			return
 		}
@@ -100,7 +100,7 @@ var errDebuggerDisconnected = errors.New("ERR the client has disconnected")
 
 // run executes the script of an EVAL command and sends its result to the client.
 func (d *debugger) run(eval *saga.Call) {
-	executor, out := &d.calls, eval.Out
+	executor, out := &d.executor, eval.Out
 	executor.req = script.Request{Body: eval.Args[1], Caller: executor, Kill: &d.disconnected}
 	if reason := saga.ParseScriptArgs(&executor.req, eval.Cmd, eval.Args); reason != "" {
 		out.Error(reason)
@@ -116,7 +116,7 @@ func (d *debugger) run(eval *saga.Call) {
 // Prompt implements script.Console.
 func (d *debugger) Prompt(lines []string) []string {
 	if !d.syncMode {
-		d.calls.rollback()
+		d.executor.rollback()
 	}
 	d.request.done(debugReply{lines: lines})
 	var open bool

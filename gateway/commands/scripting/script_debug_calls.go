@@ -144,7 +144,7 @@ func (e *debugExecutor) finish(abortErr error) error {
 // debugSagaProgram is the saga program that runs a debugged script's commands. Like any saga program, it may be
 // interrupted at any step and restarted from the beginning.
 func debugSagaProgram(t *saga.Tx) {
-	executor := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
+	executor := &t.Call.Local.(*session.Session).Debugger.(*debugger).executor
 	s, proxy := executor.saga, saga.NewProxy(t, &executor.req)
 	for _, call := range executor.history {
 		replayed := reply.Writer{Proto: call.out.Proto}

@@ -22,6 +22,7 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 	}
 	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, replies session.PeerReplies) {
 		local := s.Server.Env.ScriptTracker.KillSlow(k.kind)
+		// oldest is the start time of the longest-running script. oldestNode is 0 while that script is on this node.
 		running, slow, killed, oldest, oldestNode :=
 			local.Running, local.Slow, local.Killed, local.Oldest, topology.MemberNumber(0)
 		for _, peerReply := range replies {
@@ -74,6 +75,8 @@ func (k scriptKiller) writeReply(s *session.Session, r *session.LocalCall, runni
 // killSlow and killOldest are the peer query arguments that select which scripts to kill.
 var killSlow, killOldest = []byte("slow"), []byte("oldest")
 
+// killResult is a peer's response to a kill query. It counts scripts, except for oldest, which is the start time of the
+// longest-running one in Unix milliseconds.
 type killResult struct {
 	running, slow, killed int
 	oldest                int64

@@ -37,7 +37,7 @@ func Follow(store *config.Store, t Targets) (certs *auth.TLSSource, err error) {
 	store.Subscribe(a.apply)
 	if t.TLS {
 		if a.certs, err = auth.NewTLSSource(a.tls, t.Logger); err != nil {
-			return nil, fmt.Errorf("--%w", err)
+			return nil, fmt.Errorf("--%w", err) // the error starts with the name of a setting, which is also a flag
 		}
 	}
 	return a.certs, nil

@@ -82,7 +82,7 @@ func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 		next, ok = num.ParseInt(call.Args[2])
 	}
 	switch link, master := s.LinkCopy(), s.Server.Admission.Limits().Upstream; {
-	case link.Role != redisync.RoleClient:
+	case link.Role != redisync.RoleClient: // Ignore the command on a connection that already replicates.
 	case !ok:
 		call.Out.Error(reply.ErrNotInteger)
 	case len(call.Args) > 3 && engine.IsKeyword(call.Args[3], "FAILOVER"):
@@ -90,6 +90,7 @@ func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 	case master != nil && master.EffectiveState(s.Server.Env.Topology.Load()) != redisync.UpstreamUp:
 		call.Out.Error(errNoMaster)
 	default:
+		// PSYNC names the next byte that it wants, counting from 1, so the follower has next-1 bytes.
 		f, resumed := x.register(s, isPSync, id, next-1)
 		switch {
 		case resumed:

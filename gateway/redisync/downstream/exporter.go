@@ -71,7 +71,7 @@ func (x *Exporter) streamingFollowers() (followers []*follower) {
 	return followers
 }
 
-// Status returns the state of each server, oldest first, and the synchronization counters.
+// Status returns the state of each follower that has a stream, oldest first, and the synchronization counters.
 func (x *Exporter) Status() (statuses []redisync.DownstreamStatus, counts redisync.SyncCounts) {
 	for _, f := range x.streamingFollowers() {
 		statuses = append(statuses, f.status())
@@ -81,7 +81,7 @@ func (x *Exporter) Status() (statuses []redisync.DownstreamStatus, counts redisy
 	return statuses, x.counts
 }
 
-// BufferedBytes returns the size of the changes retained for the servers, including servers that have disconnected.
+// BufferedBytes returns the size of the changes retained for followers, including those that have disconnected.
 func (x *Exporter) BufferedBytes() (n int64) {
 	x.mu.Lock()
 	streams := slices.Collect(maps.Values(x.streams))
@@ -94,8 +94,9 @@ func (x *Exporter) BufferedBytes() (n int64) {
 	return n
 }
 
-// Acknowledged asks the servers to acknowledge all writes so far. The count function returns how many have done so.
-func (x *Exporter) Acknowledged() (count func() int) {
+// RequestAcks asks the followers to acknowledge all writes so far. The returned function counts those that have done
+// so.
+func (x *Exporter) RequestAcks() (count func() int) {
 	var checks []func() bool
 	for _, f := range x.streamingFollowers() {
 		if f.sendsAcks {

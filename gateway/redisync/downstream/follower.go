@@ -25,8 +25,8 @@ const (
 	// sendChunk bytes are unsent, so the output buffer never exceeds 2*sendChunk. That is below
 	// eventloop.SoftOutputLimit, above which the node would stop reading the follower's acknowledgements.
 	sendChunk = 256 << 10
-	// drainPollInterval is how often a connection with too much unsent output is checked.
-	drainPollInterval = time.Millisecond
+	// unsentPollInterval is how often a connection with too much unsent output is checked.
+	unsentPollInterval = time.Millisecond
 	// keepAliveInterval is how often a follower is sent a newline while its snapshot is being taken.
 	keepAliveInterval = time.Second
 )
@@ -143,7 +143,7 @@ func (f *follower) sendSnapshot() error {
 	if _, err = io.Copy(f, payload); err != nil {
 		return err
 	}
-	return f.drain(0)
+	return f.waitUntilSent(0)
 }
 
 // waitWithKeepAlive waits for the result while keeping the connection alive.
@@ -232,7 +232,7 @@ func (f *follower) timedOut() bool {
 func (f *follower) Write(b []byte) (n int, err error) {
 	c := f.session.Conn
 	for chunk := range slices.Chunk(b, sendChunk) {
-		if err := f.drain(sendChunk); err != nil {
+		if err := f.waitUntilSent(sendChunk); err != nil {
 			return n, err
 		}
 		buf, written := bytes.Clone(chunk), make(chan struct{})
@@ -253,9 +253,10 @@ func (f *follower) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// drain waits until the connection has at most limit bytes unsent.
-func (f *follower) drain(limit int64) error {
-	for began := time.Now(); f.session.Conn.Unsent() > limit && f.ctx.Err() == nil; time.Sleep(drainPollInterval) {
+// waitUntilSent waits until the connection has at most limit bytes unsent. It fails if the follower times out or is
+// cancelled.
+func (f *follower) waitUntilSent(limit int64) error {
+	for began := time.Now(); f.session.Conn.Unsent() > limit && f.ctx.Err() == nil; time.Sleep(unsentPollInterval) {
 		if time.Since(began) > f.exporter.srv.Admission.Limits().Timeout && f.timedOut() {
 			return errTimeout
 		}

@@ -53,6 +53,7 @@ type stream struct {
 	detachedAt     time.Time     // when reader became nil
 }
 
+// roundEnd is the stream offset at which a polling round's commands end.
 type roundEnd struct {
 	round  uint64
 	offset int64
@@ -93,9 +94,9 @@ func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsV
 	}
 }
 
-// add appends commands to the stream, which then contains all commits up to the given round. It adds a GETACK if an
-// acknowledgement was requested, and fails if the backlog is too large or the follower has been disconnected for too
-// long.
+// add appends commands to the stream, which then contains all commits up to the given polling round. It adds a GETACK
+// if an acknowledgement was requested, and fails if the backlog is too large or the follower has been disconnected for
+// too long.
 func (s *stream) add(commands []byte, round uint64, limits *admission.Limits) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

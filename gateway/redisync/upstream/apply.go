@@ -53,7 +53,8 @@ func (a *applier) do(name string, args ...[]byte) error {
 	return a.run(feed.AppendCommand(nil, name, args...), 1, false)
 }
 
-// selectDB selects the database in which the source's next commands run.
+// selectDB selects the database in which the source's next commands run. A database that Troupe lacks is only recorded
+// in missingDB, because the import need not fail unless the source writes to it.
 func (a *applier) selectDB(db int64) error {
 	if db >= keyspace.Databases {
 		a.missingDB = db
@@ -103,13 +104,13 @@ func (a *applier) advice() string {
 
 // run executes n commands, optionally as a transaction, and returns the first error.
 func (a *applier) run(commands []byte, n int, transaction bool) error {
-	text := net.Buffers{commands}
+	buffers := net.Buffers{commands}
 	if transaction {
-		text = net.Buffers{feed.AppendCommand(nil, "MULTI"), commands, feed.AppendCommand(nil, "EXEC")}
+		buffers = net.Buffers{feed.AppendCommand(nil, "MULTI"), commands, feed.AppendCommand(nil, "EXEC")}
 	}
 	// Write concurrently, because a session stops reading requests until its replies have been read.
 	var writer sync.WaitGroup
-	writer.Go(func() { _, _ = text.WriteTo(a.conn) })
+	writer.Go(func() { _, _ = buffers.WriteTo(a.conn) })
 	defer writer.Wait()
 	describeEach := func(i int) string { return describeCommand(commands, i) }
 	if !transaction {
@@ -173,8 +174,9 @@ func classifyError(err error) error {
 // controlCommands lists the commands that appear in a replication stream although they are not flagged as writes.
 var controlCommands = []string{"select", "multi", "exec", "function", "script", "xgroup"}
 
-// checkAllowed returns an error for a command that no master would propagate. The session has full permissions, so this
-// check keeps a source or a file from changing the cluster's settings or users.
+// checkAllowed is a batchReader filter. It returns an error for a command that Troupe lacks or that no master would
+// propagate, and true for any other. The session has full permissions, so this check keeps a source or a file from
+// changing the cluster's settings or users.
 func (a *applier) checkAllowed(name []byte) (bool, error) {
 	switch info := a.job.Server.Table.Lookup(name); {
 	case info == nil:

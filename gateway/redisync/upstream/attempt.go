@@ -15,8 +15,8 @@ import (
 // lagPollInterval is how often the masters are polled for their replication offsets.
 const lagPollInterval = 250 * time.Millisecond
 
-// attempt is one full sync and the replication that follows it. If any master needs a new full sync, the attempt ends
-// and the next attempt resyncs all masters.
+// attempt is one full sync and the replication that follows it. The source may be a Redis Cluster, so there is one link
+// per master. If any master needs a new full sync, the attempt ends and the next attempt resyncs all masters.
 type attempt struct {
 	job    *job
 	dialer *dialer
@@ -116,8 +116,8 @@ func (a *attempt) setLinkState(l *masterLink, downErr error) error {
 	return nil
 }
 
-// monitorLag tracks a link's replication lag until the attempt ends, the source's slot layout changes, or this cluster
-// loses data.
+// monitorLag tracks a link's replication lag, and records the master's replicas for a later switch. It returns nil when
+// the attempt ends, and an error if the source's slot layout changes or this cluster loses data.
 func (a *attempt) monitorLag(l *masterLink) error {
 	var s *sourceConn
 	for sleep(a.ctx, lagPollInterval) == nil {

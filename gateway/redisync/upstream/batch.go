@@ -54,8 +54,8 @@ type batchReader struct {
 	batch     batch
 }
 
-// next waits for the next batch, which is valid until the next call. On an error, the batch holds the complete commands
-// that preceded it. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
+// next waits for the next batch, which is valid until the next call. On an error, it also returns the complete commands
+// that preceded the error. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
 func (r *batchReader) next() (*batch, error) {
 	b, pos, inTxn, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
 	if b.encoded, b.ends = b.encoded[:0], b.ends[:0]; cap(b.encoded) > maxRetainedBytes {

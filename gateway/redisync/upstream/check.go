@@ -57,7 +57,7 @@ func (j *job) beginCheck() error {
 		c.result.Done, c.result.Slots = true, len(c.slots)
 		j.updateStatus(func(s *Status) {
 			s.Check = &c.result
-			j.busy.Unlock()
+			j.busy.Unlock() // Unlock here, so that a client that sees the result can start a switch at once.
 		})
 	}()
 	return nil
@@ -109,6 +109,7 @@ func (c *checker) connect(ctx context.Context) error {
 	}
 	for _, cc := range append([]*checkConn{c.local}, c.sources...) {
 		// Servers before Redis 7.2 reject NO-TOUCH, in which case the check counts as an access to each key.
+		// PEXPIRETIME is sent only to find out whether the server has that command.
 		replies, err := cc.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
 		if err != nil {
 			return err
@@ -118,8 +119,8 @@ func (c *checker) connect(ctx context.Context) error {
 	return nil
 }
 
-// slotSources parses a Redis Cluster slot layout, which has one line per master, and returns each slot's master as a
-// line index.
+// slotSources returns, for each slot, the index of the master that serves it. The layout has one line per master, in
+// the order of the links. For a source that is not a Redis Cluster, the layout is empty and every index is 0.
 func slotSources(layout string) []int {
 	masters := make([]int, slot.Count)
 	for i, line := range strings.Split(layout, "\n") {
@@ -146,6 +147,7 @@ func (c *checker) compareDatabase() error {
 	if _, err := c.local.doOne(selectDB); err != nil {
 		return err
 	}
+	// An ERR reply to SELECT means that the source has no such database, as in a Redis Cluster.
 	for i := 0; i < len(c.sources) && c.db > 0 && sourceHasDB; i++ {
 		replies, err := c.sources[i].do(selectDB)
 		if err != nil {

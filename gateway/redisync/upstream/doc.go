@@ -9,4 +9,8 @@
 // data, and then sends the keys to their shards. After that, an applier passes the master's commands to a local
 // session, which routes and executes them like any client's commands. A failed command is never skipped: the job either
 // starts over or stops with an explanation.
+//
+// The operator finishes a live import in two steps. A check compares every key with the source (check.go). A switch
+// makes the source refuse writes and the cluster accept them (switch.go). It is unrelated to a switchover of shards
+// between Troupe nodes.
 package upstream

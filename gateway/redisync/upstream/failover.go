@@ -82,8 +82,7 @@ func (fi *failoverInfo) observe(args [][]byte) {
 	}
 }
 
-// announcements returns each Sentinel's latest announcement, omitting those that were not received after the given
-// time.
+// announcements returns the latest announcement of each Sentinel that has been heard from after the given time.
 func (fi *failoverInfo) announcements(after time.Time) map[string]hello {
 	fi.mu.Lock()
 	defer fi.mu.Unlock()
@@ -160,7 +159,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		return fmt.Errorf("no Sentinel has confirmed that %s is still the master; try again, or stop the Sentinels",
 			m.addr)
 	}
-	replicas := failover.addReplicas(nil)
+	replicas := failover.addReplicas(nil) // adds nothing, and returns all known replicas
 	for sentinel, h := range failover.announcements(time.Time{}) {
 		m.monitored = true
 		// Trust an old announcement only if it names a known replica. A Sentinel that has since disconnected may have
@@ -227,13 +226,15 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	})
 }
 
-// checkReplica reports whether the server behind s replicates the master. It returns an error if that server shows
-// evidence of a failover. It returns false and no error if the server does not respond or is unrelated to the source.
+// checkReplica reports whether the server at the other end of s replicates the master. It returns an error if that
+// server shows evidence of a failover. It returns false and no error if the server does not respond or is unrelated to
+// the source.
 func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failoverErr error) {
 	info, err := s.info("replication")
 	if err != nil {
 		return false, nil
 	}
+	// After a failover, a server reports its former master's replication ID as master_replid2.
 	id, isMaster := m.link.id.Load(), info["role"] == "master"
 	switch {
 	case info["master_replid"] == id:
@@ -257,7 +258,7 @@ func (m *sourceMaster) blockReplicas() error {
 			return nil
 		}
 		var err error
-		if r.savedConfig = r.conn.readWriteBlockConfig(); r.savedConfig != nil {
+		if r.savedConfig = r.conn.fetchWriteBlockConfig(); r.savedConfig != nil {
 			err = r.conn.setWriteBlockConfig(nil)
 		}
 		follows, failoverErr := m.checkReplica(r, r.conn)

@@ -100,7 +100,7 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 func (j *job) readFiles() error {
 	err := j.replaceFromUpload()
 	nodeCtx := j.Importer.ctx // the job's own context is cancelled when the setting is cleared
-	if inactiveErr := j.checkActive(nodeCtx); inactiveErr != nil {
+	if inactiveErr := j.awaitActive(nodeCtx); inactiveErr != nil {
 		return cmp.Or(err, inactiveErr)
 	}
 	switch m := j.Importer.master(); {
@@ -116,6 +116,8 @@ func (j *job) readFiles() error {
 	return errors.Join(err, j.setClusterSetting(nodeCtx, config.Upstream, ""))
 }
 
+// replaceFromUpload parses the upload twice: first to verify it while it is copied to a temporary file, and then to
+// load it from that file.
 func (j *job) replaceFromUpload() error {
 	a, err := newApplier(j, "files:0")
 	if err != nil {
@@ -132,7 +134,7 @@ func (j *job) replaceFromUpload() error {
 	}
 	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, true) }
 	apply := func(b *batch) error {
-		if err := j.checkActive(j.ctx); err != nil {
+		if err := j.awaitActive(j.ctx); err != nil {
 			return err
 		}
 		return a.apply(b, boundary{}, b.ends[len(b.ends)-1])
@@ -147,7 +149,8 @@ func IsRDB(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
 }
 
-// readUpload parses an upload. It passes each RDB file to readRDB, and each batch of AOF commands to apply.
+// readUpload parses an upload. It calls readRDB for each RDB file, and the apply function for each batch of AOF
+// commands.
 func readUpload(
 	a *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
 ) error {

@@ -100,8 +100,8 @@ func (im *Importer) Changed() {
 	}
 }
 
-// Offset returns the offset in the upstream server's stream up to which this node has applied it, or 0 if another node
-// runs the import.
+// Offset returns how far this node has applied the upstream server's stream, in bytes. For a Redis Cluster, it is the
+// sum over all masters. It is 0 if another node runs the import.
 func (im *Importer) Offset() (sum int64) {
 	if j := im.job.Load(); j != nil {
 		if a := j.attempt.Load(); a != nil {
@@ -113,8 +113,11 @@ func (im *Importer) Offset() (sum int64) {
 	return sum
 }
 
+// master returns the import's source according to the cluster's settings, or nil if no import is in progress.
 func (im *Importer) master() *redisync.Upstream { return im.Server.Admission.Limits().Upstream }
 
+// reconcile makes this node's job match the cluster's settings. It stops a job whose import has ended or been replaced,
+// and starts a job if the import is assigned to this node.
 func (im *Importer) reconcile() {
 	m, j := im.master(), im.job.Load()
 	if j != nil {
@@ -172,7 +175,8 @@ func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	return im.setMaster(string(text))
 }
 
-// setMaster stops the current job and then sets the cluster's source. An empty string clears it.
+// setMaster stops the current job and then sets the cluster's source, given as a redisync.Upstream in JSON. An empty
+// string clears the source.
 func (im *Importer) setMaster(master string) error {
 	if im.master() == nil && master == "" {
 		return nil

@@ -26,8 +26,8 @@ type sourceInfo struct {
 
 var errResharding = errors.New("the source is migrating slots between masters")
 
-// inspect queries a source's version, size and topology. fallbacks lists other servers of the source to try if the
-// configured address does not respond.
+// inspect queries a source's version, size and topology. fallbacks lists the source's masters from an earlier
+// inspection. If there are several, they are tried when the configured address does not respond.
 func (d *dialer) inspect(ctx context.Context, fallbacks []string) (*sourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections

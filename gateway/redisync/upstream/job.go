@@ -127,21 +127,20 @@ func (j *job) recordInterruption(err error) {
 // publish announces the link's state to all nodes through the catalog. It fails if the cluster has stopped or replaced
 // the job.
 //
-// Each published value contains a nonce. When this node sees the value, it must therefore have applied all earlier
-// catalog changes too. A node that started with stale settings thus learns that its job has ended before it changes any
-// data.
+// Each published value contains a nonce, so this node cannot see it before it has applied all earlier catalog changes.
+// A node that started with stale settings thus learns that its job has ended before it changes any data.
 func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
-	if err := j.checkActive(ctx); err != nil {
+	if err := j.awaitActive(ctx); err != nil {
 		return err
 	}
 	if err := j.setClusterSetting(ctx, config.UpstreamState, j.master.ID+" "+string(state)+" "+nonce()); err != nil {
 		return err
 	}
-	return j.checkActive(ctx)
+	return j.awaitActive(ctx)
 }
 
-// checkActive waits until the node is not fenced, and returns an error if the cluster has stopped or replaced the job.
-func (j *job) checkActive(ctx context.Context) error {
+// awaitActive waits until the node is not fenced, and returns an error if the cluster has stopped or replaced the job.
+func (j *job) awaitActive(ctx context.Context) error {
 	if err := waitUntil(ctx, func() bool { return !j.Server.Lease.Fenced() }); err != nil {
 		return err
 	}

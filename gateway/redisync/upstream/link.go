@@ -125,7 +125,8 @@ func (l *masterLink) run() (err error) {
 // only the first link imports them.
 func (l *masterLink) isFirst() bool { return l == l.links[0] }
 
-// resume reconnects until the master responds, and attempts a partial resync.
+// resume reconnects until the master responds, and requests a partial resync. It returns errBacklogLost if the master
+// offers only a full sync. cause is the error that ended the previous connection.
 func (l *masterLink) resume(cause error) (*sourceConn, error) {
 	if err := l.setLinkState(l, cause); err != nil {
 		return nil, err
@@ -188,12 +189,12 @@ func (l *masterLink) shouldApply(name []byte) (bool, error) {
 		return false, nil
 	case isCommand("CLUSTER"), isCommand("TRIMSLOTS"): // These are steps of an atomic slot migration.
 		return false, errResharding
-	case len(l.links) == 1:
+	case len(l.links) == 1: // The remaining cases concern only a source with several masters.
 	case isCommand("FUNCTION"):
 		return l.isFirst(), nil
 	case isCommand("RESTORE-ASKING"):
 		return false, errResharding
-	case isCommand("FLUSHALL"), isCommand("FLUSHDB"):
+	case isCommand("FLUSHALL"), isCommand("FLUSHDB"): // Here it would also delete the other masters' keys.
 		return false, errFlushed
 	}
 	return l.applier.checkAllowed(name)
@@ -210,7 +211,7 @@ func (l *masterLink) apply(b *batch) error {
 			}
 			return n > 0
 		})
-		if err := cmp.Or(err, l.job.checkActive(l.ctx)); err != nil {
+		if err := cmp.Or(err, l.job.awaitActive(l.ctx)); err != nil {
 			return err
 		}
 		if err := l.applier.apply(b, applied, rest[n-1]); err != nil {

@@ -67,7 +67,7 @@ func (a *applier) addLibraries(codes []string) error {
 }
 
 // loadKeys adds the keys of an RDB file to the cluster. fromSource is true for imported keys, which count toward the
-// progress and must fit within maxmemory. It is false for a rollback.
+// progress and must fit within maxmemory, and false for the keys that a rollback restores.
 func loadKeys(ctx context.Context, j *job, in io.Reader, fromSource bool) (*rdb.Summary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -112,7 +112,7 @@ func hasHeadroom(srv *session.Server, shard int) bool {
 
 // sendOps applies operations to a shard. If mustFit is set, it fails if the shard's primary has reached maxmemory.
 func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
-	if err := j.checkActive(ctx); err != nil {
+	if err := j.awaitActive(ctx); err != nil {
 		return err
 	}
 	srv := j.Server

@@ -19,7 +19,7 @@ import (
 // Valkey writes an old RDB format, and closes the connection without explanation if that format cannot represent a key.
 const valkeyVersion = "9.1.0"
 
-// noPosition is the position that requests a full sync.
+// noPosition is the position that requests a full sync. psync adds 1 to the offset, which gives PSYNC ? -1.
 var noPosition = position{"?", -2}
 
 // psyncRefused matches the error from a server that does not support PSYNC or forbids it. Other errors, such as

@@ -81,8 +81,9 @@ func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	return sum, nil
 }
 
-// replaceData deletes all keys and function libraries and then calls loadData to load the verified parts. On failure,
-// the cluster keeps its previous data unless the error says otherwise.
+// replaceData deletes all keys and function libraries, and then calls loadData to load the verified parts. If that
+// fails, it restores the previous data, and the error says so if that fails too. Nothing is restored if an earlier
+// attempt had already left the data incomplete.
 func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData func() error) error {
 	if err := j.checkStaged(parts); err != nil {
 		return err

@@ -119,6 +119,7 @@ func concurrently[T any](items []T, f func(*T) error) error {
 
 // stopWrites makes the masters refuse writes, and returns once the cluster has applied every write that they accepted.
 // It pauses writes before blocking them, so that clients see no errors until the switch is almost certain to succeed.
+// It catches up again after blocking them, because the pause may have expired or been unsupported.
 func (masters sourceMasters) stopWrites() error {
 	for _, step := range []func(*sourceMaster) error{
 		(*sourceMaster).pause, (*sourceMaster).catchUp, (*sourceMaster).blockWrites, (*sourceMaster).catchUp,
@@ -136,7 +137,7 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	if m.sourceConn, err = m.link.dialer.dial(ctx, m.link.addr); err != nil {
 		return err
 	}
-	m.savedConfig = m.readWriteBlockConfig()
+	m.savedConfig = m.fetchWriteBlockConfig()
 	if err := m.catchUp(); err != nil {
 		return err
 	}
@@ -155,9 +156,9 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	}
 }
 
-// readWriteBlockConfig returns the server's current values for the settings in writeBlockConfig. It writes each value
+// fetchWriteBlockConfig returns the server's current values for the settings in writeBlockConfig. It writes each value
 // back as a test, and returns nil if the settings cannot be changed.
-func (s *sourceConn) readWriteBlockConfig() (values []string) {
+func (s *sourceConn) fetchWriteBlockConfig() (values []string) {
 	for _, setting := range writeBlockConfig {
 		value, err := s.do("CONFIG", "GET", setting[0])
 		if err == nil {
@@ -171,8 +172,8 @@ func (s *sourceConn) readWriteBlockConfig() (values []string) {
 	return values
 }
 
-// setWriteBlockConfig restores the values that readWriteBlockConfig returned. If values is nil, it makes the server
-// refuse writes.
+// setWriteBlockConfig restores the values that fetchWriteBlockConfig returned. If values is nil, it makes the server
+// refuse writes instead.
 func (s *sourceConn) setWriteBlockConfig(values []string) error {
 	for i, setting := range writeBlockConfig {
 		if values != nil {
@@ -218,6 +219,7 @@ func (m *sourceMaster) pause() error {
 	return nil
 }
 
+// blockWrites makes the master refuse writes or, if it does not allow CONFIG SET, pause them for a day.
 func (m *sourceMaster) blockWrites() error {
 	if m.savedConfig != nil {
 		return m.setWriteBlockConfig(nil)

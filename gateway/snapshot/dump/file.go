@@ -80,7 +80,8 @@ func (f *File) Exists() bool {
 	return err == nil
 }
 
-// Unloaded returns the directory's snapshot files whose data is not superseded by the given lineage.
+// Unloaded returns the snapshot files with data that the cluster has not loaded, given the lineage of its current data.
+// It ignores a file with an alternative name, such as dump-1.rdb, unless Troupe wrote it.
 func (f *File) Unloaded(current Lineage) (found []Stored) {
 	for n := range maxNames {
 		s, err := f.inspect(f.path(n))
@@ -94,7 +95,8 @@ func (f *File) Unloaded(current Lineage) (found []Stored) {
 	return found
 }
 
-// target returns the first path that is free, or whose file is obsolete.
+// target returns the first path that is free, or whose file is obsolete. A file with an alternative name is replaced
+// only if Troupe wrote it.
 func (f *File) target(current Lineage) (string, error) {
 	for n := range maxNames {
 		switch s, err := f.inspect(f.path(n)); {
@@ -107,8 +109,9 @@ func (f *File) target(current Lineage) (string, error) {
 	return "", fmt.Errorf("%s and its %d alternative names are all in use", f.path(0), maxNames)
 }
 
-// Write saves the output of write, whose data has the lineage current. The old file stays in place until the new file
-// is durable. If the file with the configured name had to be preserved, Write returns its path.
+// Write saves a snapshot, which the write function produces. current is the lineage of the snapshot's data. The old
+// file stays in place until the new file is durable. If the file with the configured name had to be preserved, Write
+// returns that file's path.
 func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer) error) (preserved string, err error) {
 	temp, err := os.CreateTemp(f.dir, tempPattern)
 	if err != nil {

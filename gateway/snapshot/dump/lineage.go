@@ -54,7 +54,8 @@ func (l Lineage) Extend(o Origin) Lineage {
 	return append(slices.Clone(l[max(0, len(l)-maxLineage+1):]), o)
 }
 
-// Supersedes reports whether data with lineage l equals or descends from the snapshot with lineage other.
+// Supersedes reports whether the data with lineage l makes the other lineage's snapshot outdated. That is the case if
+// the data equals that snapshot or descends from it.
 func (l Lineage) Supersedes(other Lineage) bool {
 	if len(other) == 0 {
 		return false

@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// RoundTrip encodes the keys of shard index as RDB and loads them into a new keyspace, which the caller must close.
+// RoundTrip encodes one shard's keys as RDB and loads them into a new keyspace, which the caller must close. index is
+// the shard's number, and shards is the number of shards in the cluster.
 func RoundTrip(ks *keyspace.Keyspace, index, shards int, cfg *engine.Config) (*keyspace.Keyspace, error) {
 	var file bytes.Buffer
 	w := NewWriter(&file, "", false)

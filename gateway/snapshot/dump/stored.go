@@ -70,8 +70,9 @@ func describe(path string, info fs.FileInfo) Stored {
 	return s
 }
 
-// obsolete reports whether the file can be replaced by data with the given lineage without losing anything. A newer
-// empty file with a related lineage is not obsolete, because it records that the keys were deleted.
+// obsolete reports whether the file can be replaced by data with the given lineage without losing anything. That is the
+// case if the data supersedes the file, or if it is an empty file from an unrelated Troupe cluster. A newer empty file
+// with a related lineage is not obsolete, because it records that the keys were deleted.
 func (s *Stored) obsolete(current Lineage) bool {
 	return current.Supersedes(s.lineage) || s.empty && s.fromTroupe && !current.related(s.lineage)
 }

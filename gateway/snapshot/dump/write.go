@@ -38,15 +38,15 @@ func NewWriter(out io.Writer, version string, compress bool) *Writer {
 	return w
 }
 
-// Lineage records the lineage of the data, unless it is empty. It must be called before Libraries and Add.
-func (w *Writer) Lineage(l Lineage) {
+// WriteLineage records the data's lineage, unless that is empty. It must be called before WriteLibraries and Add.
+func (w *Writer) WriteLineage(l Lineage) {
 	if len(l) > 0 {
 		w.file.Aux(lineageProperty, l.String())
 	}
 }
 
-// Libraries writes the source code of the function libraries. It must be called before Add.
-func (w *Writer) Libraries(codes []string) { w.file.Libraries(codes) }
+// WriteLibraries writes the source code of the function libraries. It must be called before Add.
+func (w *Writer) WriteLibraries(codes []string) { w.file.Libraries(codes) }
 
 // Keys returns the number of keys written.
 func (w *Writer) Keys() int { return w.keys }

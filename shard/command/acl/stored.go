@@ -32,10 +32,10 @@ func (s Stored) SameUsers(other Stored) bool {
 	return s == other
 }
 
-// Store returns the draft's users in stored form. If no signing secret has been stored yet, random becomes the secret.
-// It must not contain spaces.
-func (d *Draft) Store(random string) Stored {
-	b := fmt.Appendf(nil, "%d %s", d.base.Epoch+1, cmp.Or(d.base.secret, random))
+// Store returns the draft's users in stored form. If no signing secret has been stored yet, it uses newSecret, which
+// must not contain spaces.
+func (d *Draft) Store(newSecret string) Stored {
+	b := fmt.Appendf(nil, "%d %s", d.base.Epoch+1, cmp.Or(d.base.secret, newSecret))
 	for _, u := range sortedUsers(d.byName) {
 		b = fmt.Appendf(b, "\n%d\t%s", u.Created, u.LoginRules())
 		for _, s := range u.Selectors {
@@ -99,6 +99,7 @@ func readUser(table *command.Table, line string) (*User, error) {
 		s := rc.newSelector()
 		var commands []string
 		for rule := range strings.SplitSeq(rules, " ") {
+			// An unknown name is skipped, because a node with a newer version may have written the rule.
 			if err := s.apply(table, rule); errors.Is(err, errUnknown) {
 				u.hasUnknownCommands = true
 			} else if err != nil {

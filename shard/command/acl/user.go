@@ -21,7 +21,7 @@ type User struct {
 	// from a deleted user of the same name.
 	Created uint64
 	// Restricted reports whether any command, key or channel might be denied. Check can be skipped for unrestricted
-	// users.
+	// users. Read computes the field; a Draft does not keep it up to date.
 	Restricted bool
 	// Selectors holds the root selector, followed by the selectors that were given in parentheses.
 	Selectors []*Selector

@@ -32,6 +32,7 @@ func Decode(score float64) Point {
 // String returns the standard 11-character geohash of p. The last character is always 0.
 func (p Point) String() string {
 	const letters = "0123456789bcdefghjkmnpqrstuvwxyz"
+	// Unlike a score, a standard geohash covers latitudes up to the poles.
 	bits := encode(p, 90, fullSteps).bits
 	var text [11]byte
 	for i := range 10 {

@@ -92,7 +92,8 @@ func (s *Shape) bounds() area {
 	return area{s.Center.Lat - lat, s.Center.Lat + lat, s.Center.Lon - lon, s.Center.Lon + lon}
 }
 
-// steps returns the finest grid resolution at which nine cells cover the shape.
+// steps estimates the finest grid resolution at which nine cells cover the shape. Ranges uses the next coarser grid if
+// they do not.
 func (s *Shape) steps() int {
 	reach := s.Radius
 	if s.Box {

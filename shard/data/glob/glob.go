@@ -71,6 +71,7 @@ func skipStars(pattern []byte, p int) int {
 }
 
 // matchOne matches c against the element at p, which must not be a star, and returns the start of the next element.
+// Callers that only need to skip the element pass any c.
 func matchOne(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) {
 	switch pattern[p] {
 	case '?':

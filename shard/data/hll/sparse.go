@@ -68,7 +68,7 @@ type sparsePos struct {
 var runTable = func() (table [256]struct{ registers, long int16 }) {
 	for b := range table {
 		r := runAt([]byte{byte(b)}, 0)
-		// Long is -1 (all bits set) for a two-byte run, and 0 otherwise.
+		// The long field is -1 (all bits set) for a two-byte run, and 0 otherwise.
 		table[b].registers, table[b].long = int16(r.len), int16(1-r.size)
 	}
 	return table
@@ -112,11 +112,11 @@ func skip(h []byte, index int) (offset, first int) {
 // find locates the run that contains a register. ok is false if the sketch ends before it.
 func find(h []byte, index int) (pos sparsePos, ok bool) {
 	pos.offset, pos.first = skip(h, index)
-	for pos.prev = -1; pos.offset < len(h); pos.prev, pos.offset, pos.first = pos.offset, pos.offset+
-		pos.size, pos.first+pos.len {
+	for pos.prev = -1; pos.offset < len(h); {
 		if pos.run = runAt(h, pos.offset); index < pos.first+pos.len {
 			return pos, pos.offset+pos.size <= len(h)
 		}
+		pos.prev, pos.offset, pos.first = pos.offset, pos.offset+pos.size, pos.first+pos.len
 	}
 	return pos, false
 }

@@ -151,7 +151,7 @@ func (v *LongDouble) round(m uint64, roundUp bool) {
 	if roundUp {
 		m++
 	}
-	if m == 0 {
+	if m == 0 { // the increment overflowed
 		m = topBit
 		v.exp++
 	}

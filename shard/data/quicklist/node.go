@@ -242,6 +242,7 @@ func (l *List) split(n *node, at int) {
 	m := l.newNode(n, len(moved))
 	m.buf = append(m.buf, moved...)
 	n.buf = n.buf[:at]
+	// m.count temporarily counts the entries that stay in n.
 	for left := n.buf[n.lo:]; len(left) > 0; left = left[listpack.SizeAt(left):] {
 		m.count++
 	}

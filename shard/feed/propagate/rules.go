@@ -103,13 +103,13 @@ func emitExpiry(c *call) {
 }
 
 // pop returns the emit function for a pop step. The step's arguments are a key, the end to pop from and an optional
-// count. It is propagated as the command ifMatch if its second argument equals end, and as otherwise if not. With a
-// count, the step's reply holds the key and an array of the popped elements.
-func pop(end, ifMatch, otherwise string) func(*call) {
+// count. If the step pops from the given end, it is propagated as endCmd, and otherwise as otherCmd. With a count, the
+// step's reply holds the key and an array of the popped elements.
+func pop(end, endCmd, otherCmd string) func(*call) {
 	return func(c *call) {
-		name := otherwise
+		name := otherCmd
 		if isKeyword(end)(c.args[2]) {
-			name = ifMatch
+			name = endCmd
 		}
 		if len(c.args) == 3 {
 			c.emit(name)

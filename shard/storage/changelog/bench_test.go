@@ -24,7 +24,7 @@ func BenchmarkLog(b *testing.B) {
 					if logged {
 						l := changelog.New()
 						l.AddReader(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
-						o.Changes = l.Shard(0)
+						o.Changelog = l.Shard(0)
 					}
 				})
 				h.Config.Notify = 0

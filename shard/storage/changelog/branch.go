@@ -48,7 +48,7 @@ func (s *Shard) EndSaga(b *Branch, id Saga) {
 	}
 }
 
-// Commit appends the saga's changes to the log, unless another shard has already done so.
+// Commit appends the saga's changes to the log, unless another shard or Log.Decide has already done so.
 func (s *Shard) Commit(b *Branch) {
 	if b.saga != nil {
 		s.advance(&b.keys, s.log.endBranch(b.saga, s.number, true))

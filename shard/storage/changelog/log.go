@@ -24,7 +24,7 @@ type Log struct {
 	// These settings are read for every record and rarely change.
 	disabled        atomic.Bool  // shards do not append to the log
 	hasRemoteReader atomic.Bool  // committing a record needs a round trip; see Reader.SetRemote
-	patchFrom       atomic.Int32 // see EnablePatches
+	minPatchBytes   atomic.Int32 // see EnablePatches
 
 	_ [36]byte // padding, so that loads of the fields above do not contend with appends
 
@@ -51,8 +51,8 @@ type Log struct {
 func (l *Log) Enable() { l.disabled.Store(false) }
 
 // EnablePatches allows future records to encode changes to small collections of at least minSize bytes as patches. See
-// keyspace.Recorder.PatchFrom.
-func (l *Log) EnablePatches(minSize int32) { l.patchFrom.Store(minSize) }
+// keyspace.Recorder.MinPatchBytes.
+func (l *Log) EnablePatches(minSize int32) { l.minPatchBytes.Store(minSize) }
 
 // batch is a run of complete records.
 type batch struct {
@@ -114,6 +114,7 @@ func (l *Log) write(kind Kind, parts []Part, headers ...[]byte) uint64 {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Without readers, the record is never encoded. The position advances by an upper bound on the record's size.
 	if len(l.readers) == 0 {
 		end := l.last.Load() + uint64(size)
 		l.last.Store(end)

@@ -105,7 +105,7 @@ func (l *Log) addSagaChanges(b *Branch, id Saga, p Part) {
 }
 
 // endBranch ends a saga on one of its shards. On commit, the first call appends a single record with the saga's changes
-// on all shards, and every call returns that record's position.
+// on all shards, unless Decide has already done so. Every call returns that record's position.
 func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -164,16 +164,16 @@ func (l *Log) Decide(id Saga, commit bool) {
 	l.sagas.removeIfFinished(c)
 }
 
-// RewriteCommit logs a saga's commit again, so that the outcome survives the removal of the original record.
-func (l *Log) RewriteCommit(id Saga) { l.writeSaga(Committed, id, nil, nil) }
+// LogCommitAgain logs a saga's commit again, so that the outcome survives the removal of the original record.
+func (l *Log) LogCommitAgain(id Saga) { l.writeSaga(Committed, id, nil, nil) }
 
-// ExpireOutcomes logs that all saga outcomes logged so far are obsolete, except for those returned by needed. Without
-// such records, a process that replays the log would have to remember every transaction in it. ExpireOutcomes returns
-// the number of bytes by which the log grew during the call.
-func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
+// ExpireOutcomes logs that all saga outcomes logged so far are obsolete, except for those of the sagas that stillNeeded
+// returns, which it logs again. Without such records, a process that replays the log would have to remember every
+// transaction in it. ExpireOutcomes returns the number of bytes by which the log grew during the call.
+func (l *Log) ExpireOutcomes(stillNeeded func() []Saga) (bytes uint64) {
 	until := l.Last()
-	for _, id := range needed() {
-		l.RewriteCommit(id)
+	for _, id := range stillNeeded() {
+		l.LogCommitAgain(id)
 	}
 	return l.write(OutcomesExpired, nil, binary.LittleEndian.AppendUint64(nil, until)) - until
 }
@@ -190,8 +190,7 @@ func (l *Log) RestorePrepared(id Saga, position uint64) {
 	}
 }
 
-// DecidedUpTo returns the highest position at which the log contains no Prepared record of a saga that is still
-// undecided.
+// DecidedUpTo returns the highest position such that every saga that was prepared up to it has been decided.
 func (l *Log) DecidedUpTo() uint64 {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()

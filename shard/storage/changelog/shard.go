@@ -53,7 +53,8 @@ func (l *Log) Shard(number int) *Shard {
 // Log returns the log that the shard's records go to.
 func (s *Shard) Log() *Log { return s.log }
 
-// Attach makes ks the shard's keyspace. Subsequent changes to ks are logged, but its current contents are not.
+// Attach makes ks the shard's keyspace. Subsequent changes to ks are logged, but its current contents are not. The
+// buffered changes of any running sagas are discarded.
 func (s *Shard) Attach(ks *keyspace.Keyspace) {
 	if s.stopObserving != nil {
 		s.stopObserving()
@@ -65,8 +66,8 @@ func (s *Shard) Attach(ks *keyspace.Keyspace) {
 	s.Observer, s.stopObserving = s.commandRecorder, ks.Observe(s)
 }
 
-// Open logs that the node is the shard's primary under epoch. Subsequent records carry that epoch.
-func (s *Shard) Open(epoch uint64, origin Origin, move uint64) {
+// LogOpened logs that the node is the shard's primary under epoch. Subsequent records carry that epoch.
+func (s *Shard) LogOpened(epoch uint64, origin Origin, move uint64) {
 	s.epoch = epoch
 	first, slots, seed := s.ks.Params()
 	info := OpenInfo{First: first, Slots: slots, Seed: seed, From: origin, Move: move}
@@ -81,8 +82,8 @@ func (s *Shard) AttachAtEpoch(ks *keyspace.Keyspace, epoch uint64) {
 	s.Attach(ks)
 }
 
-// Close logs that another node has become the shard's primary.
-func (s *Shard) Close() { s.log.write(Closed, []Part{s.part(nil)}) }
+// LogClosed logs that another node has become the shard's primary.
+func (s *Shard) LogClosed() { s.log.write(Closed, []Part{s.part(nil)}) }
 
 // LogMoveStarted logs that the shard has started moving to this node. ks is the keyspace that will receive the data.
 func (s *Shard) LogMoveStarted(move uint64, ks *keyspace.Keyspace) {
@@ -91,7 +92,8 @@ func (s *Shard) LogMoveStarted(move uint64, ks *keyspace.Keyspace) {
 	s.log.write(MoveStarted, []Part{{Shard: s.number, Epoch: move, Operations: info.Encode()}})
 }
 
-// LogShardData logs all data in ks, followed by a record that opens the shard with that data under epoch.
+// LogShardData logs all data in ks, followed by a record that opens the shard with that data under epoch. The data is
+// logged as if it had arrived by a shard move.
 func (l *Log) LogShardData(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	const move, chunk = 1, 1 << 20
 	s := &Shard{log: l, number: shard, epoch: epoch, ks: ks}
@@ -106,7 +108,7 @@ func (l *Log) LogShardData(shard int, epoch uint64, ks *keyspace.Keyspace) {
 		}
 	}
 	s.LogMoveFinished(move)
-	s.Open(epoch, Moved, move)
+	s.LogOpened(epoch, Moved, move)
 	l.Flush()
 }
 
@@ -138,7 +140,7 @@ func (s *Shard) CaughtUp() bool {
 // Packed implements keyspace.Observer.
 func (s *Shard) Packed(k *keyspace.Key, before []byte) {
 	r := cmp.Or(s.sagaRecorder, s.commandRecorder)
-	r.PatchFrom = int(s.log.patchFrom.Load())
+	r.MinPatchBytes = int(s.log.minPatchBytes.Load())
 	r.Packed(k, before)
 }
 

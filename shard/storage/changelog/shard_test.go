@@ -38,7 +38,7 @@ func newFixture(t *testing.T) *fixture {
 		}
 		f.in.Finish()
 	})
-	f.Harness = enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = f.log.Shard(3) })
+	f.Harness = enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changelog = f.log.Shard(3) })
 	f.copy = f.Engine.KS.NewReplacement(1)
 	t.Cleanup(f.copy.Close)
 	f.copy.Advance(f.Now)
@@ -106,7 +106,7 @@ func TestRecordsReproduceShard(t *testing.T) {
 	f.Journal = nil
 	f.Do("~del l")
 	f.log.Flush()
-	if diff := f.Engine.KS.Differences(f.copy, 1000); diff != "" {
+	if diff := f.Engine.KS.FirstDifference(f.copy, 1000); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -128,7 +128,7 @@ func TestReloadLogsReencodedValues(t *testing.T) {
 	if !f.Engine.Reload(reloaded) {
 		t.Fatal("the shard was not reloaded")
 	}
-	f.Engine.Flush()
+	f.Engine.FlushEffects()
 	f.replyPosition("HSET", "h", "b", "2")
 	f.log.Flush() // the reader fails the test if a record does not apply
 }

@@ -42,7 +42,7 @@ const checkpointRetryDelay = 10 * time.Second
 
 // CheckpointDue reports whether a checkpoint round should start. A round is due after a failed sync, or when the log is
 // larger than both minBytes and the given percentage of the last round's total size. A percent of 0 disables the size
-// trigger.
+// trigger. No round is due while one is running, or within checkpointRetryDelay of the start of a failed one.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
 	if st.Running || st.Err != nil && now(s.opts.Driver).Sub(st.Started) < checkpointRetryDelay {
@@ -55,7 +55,8 @@ func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 var ErrRunning = errors.New("a checkpoint is already in progress")
 
 // Checkpoint takes a checkpoint of each shard on this node in turn, while the shards keep serving, and then removes the
-// part of the log that is no longer needed. commandCount is used as shard.SnapshotOptions.CommandCount.
+// part of the log that is no longer needed. If a shard arrives or leaves during the round, nothing is removed.
+// commandCount is used as shard.SnapshotOptions.CommandCount.
 func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) error {
 	state := &s.checkpoints
 	if !state.running.TryLock() {
@@ -77,7 +78,7 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandC
 }
 
 // CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. Once it
-// returns, the log must never be truncated to a position before the log's end at that moment; see Truncate.
+// returns, the log must never be truncated to a position earlier than its end at that moment; see Truncate.
 func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, commandCount func() uint64) error {
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()
@@ -117,7 +118,7 @@ func (s *Store) checkpointAll(
 	}
 	if s.opts.Outcomes != nil {
 		for _, id := range s.opts.Outcomes() {
-			s.opts.Log.RewriteCommit(id)
+			s.opts.Log.LogCommitAgain(id)
 		}
 	}
 	var written []checkpointMeta
@@ -145,7 +146,8 @@ func (s *Store) checkpointAll(
 	}
 	for _, h := range shards {
 		if state := h.State(); state.Closed == done[h.Index] || state.Importing {
-			// The shard has moved or is arriving, so its data may be only in the log.
+			// The shard has closed since its checkpoint, is open without one, or is arriving. Its data may be only in
+			// the log.
 			return bytes, keys, nil
 		}
 	}

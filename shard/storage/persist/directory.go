@@ -15,8 +15,8 @@ import (
 var storeFileName = regexp.MustCompile(
 	`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
 
-// Created returns when a Store was first opened in dir. ok is false if that has never happened.
-func Created(dir string) (at time.Time, ok bool) {
+// CreatedAt returns when a Store was first opened in dir. ok is false if that has never happened.
+func CreatedAt(dir string) (at time.Time, ok bool) {
 	info, err := os.Stat(filepath.Join(dir, identityName))
 	if err != nil {
 		return at, false
@@ -26,7 +26,7 @@ func Created(dir string) (at time.Time, ok bool) {
 
 // HasUnrelatedFiles reports whether dir has never held a Store and contains files that belong to something else.
 func HasUnrelatedFiles(dir string) bool {
-	if _, ok := Created(dir); ok {
+	if _, ok := CreatedAt(dir); ok {
 		return false
 	}
 	entries, _ := os.ReadDir(dir) // Opening the store reports the error.
@@ -38,7 +38,8 @@ func HasUnrelatedFiles(dir string) bool {
 	return false
 }
 
-// ReleaseReserved frees the disk space that was reserved beyond the end of the log segments in dir.
+// ReleaseReserved frees the disk space that was reserved beyond the end of the log segments in dir, by truncating each
+// segment to its current size.
 func ReleaseReserved(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -51,7 +52,7 @@ func ReleaseReserved(dir string) error {
 }
 
 // Remove deletes the files of a Store, and then dir itself. Any other file is left in place and makes Remove fail. The
-// identity file is deleted last, so that Created still finds a directory whose removal was interrupted.
+// identity file is deleted last, so that CreatedAt still finds a directory whose removal was interrupted.
 func Remove(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {

@@ -19,7 +19,7 @@ func FuzzOpen(f *testing.F) {
 	log.AddReader(func(_ *changelog.Reader, b []byte, _ uint64) {
 		records = append(records, append([]byte(nil), b...))
 	})
-	h := enginetest.New(f, shard.Commands(), func(o *engine.Options) { o.Changes, o.Closed = log.Shard(0), true })
+	h := enginetest.New(f, shard.Commands(), func(o *engine.Options) { o.Changelog, o.Closed = log.Shard(0), true })
 	h.Engine.Open(1)
 	for i := range 20 {
 		h.Do(fmt.Sprintf("SET s%d x", i))

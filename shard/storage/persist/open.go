@@ -56,6 +56,7 @@ func Open(opts Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	// Data that came from Options.PromotedData is in neither a checkpoint nor the log, so it is logged now.
 	for n, ks := range l.promoted { // iteration order does not matter
 		if d := restored.Shards[n]; d.KS == ks {
 			opts.Log.LogShardData(n, d.Epoch, ks)

@@ -155,7 +155,7 @@ func (n *node) check(restored *persist.Restored, last uint64) {
 		return
 	}
 	for i, ks := range keyspaces {
-		if diff := restored.Shards[i].KS.Differences(ks, math.MaxInt); diff != "" {
+		if diff := restored.Shards[i].KS.FirstDifference(ks, math.MaxInt); diff != "" {
 			n.t.Fatalf("shard %d: %s", i, diff)
 		}
 	}

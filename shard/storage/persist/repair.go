@@ -176,7 +176,7 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 	return err
 }
 
-// repairLog truncates the log at the first damage.
+// repairLog truncates the log at the first damage. It leaves a torn write in the last segment for Open to remove.
 func (r *repair) repairLog(segments []segment) error {
 	end, truncated := uint64(0), false
 	if len(segments) > 0 {

@@ -32,7 +32,8 @@ const spoolName = "%08d.copy"
 var errSpoolClosed = errors.New("spool is closed")
 
 // OpenSpool passes every piece stored in the directory to onPiece, and returns a Spool that appends after them. onPiece
-// may retain the pieces. A torn write is truncated; any other damage results in ErrCorrupt.
+// may retain the pieces. A torn write is truncated, and any files after it or after a missing file are removed. Any
+// other damage results in ErrCorrupt.
 func OpenSpool(fs vfs.FS, onPiece func(piece []byte) error) (*Spool, error) {
 	names, err := fs.List()
 	s, continues := &Spool{fs: fs}, true
@@ -136,6 +137,7 @@ func (s *Spool) Bytes() int64 {
 func (s *Spool) Rotate() (file int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// An empty frame marks the current file as complete.
 	if s.write() == nil {
 		s.err = s.startFile(s.last + 1)
 	}

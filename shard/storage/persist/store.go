@@ -53,8 +53,8 @@ type Options struct {
 	// Outcomes, if not nil, returns the sagas that have committed on this node and may still be queried for their
 	// outcome.
 	Outcomes func() []changelog.Saga
-	// Full, if not nil, is called when the disk runs out of space for the log, and again when space becomes available.
-	// In between, writes must be rejected before they are executed. Full must not block.
+	// Full, if not nil, is called when the disk stops accepting the log, and again when it recovers; see Store.Full. In
+	// between, writes must be rejected before they are executed. Full must not block.
 	Full func(full bool)
 	// AwaitRecoveryPoint, if not nil, blocks until the log written so far is covered by a recovery point, so that
 	// Truncate will never be called with an earlier position.
@@ -98,7 +98,8 @@ type segment struct {
 
 func (s segment) name() string { return fmt.Sprintf("%016x.log", s.start) }
 
-// Full reports whether the disk is out of space, in which case writes must be rejected before they are executed.
+// Full reports whether the disk is out of space or a write or sync has failed. If so, writes must be rejected before
+// they are executed.
 func (s *Store) Full() bool { return s.full.Load() }
 
 // SetPolicy changes the sync policy.
@@ -211,6 +212,7 @@ func (s *Store) consume(r *changelog.Reader, records []byte, end uint64) {
 }
 
 // commitWritten commits the log up to the written position or, if the policy requires a sync first, wakes the syncer.
+// It commits nothing until the store has recovered from a failed sync.
 func (s *Store) commitWritten(r *changelog.Reader) {
 	switch {
 	case Policy(s.policy.Load()) == Always:
@@ -263,7 +265,8 @@ func (s *Store) Close() error {
 }
 
 // writeCloseMarker writes an empty frame that declares the whole log durable, and closes the file. The marker ensures
-// that later corruption of the last records is not mistaken for a torn write.
+// that later corruption of the last records is not mistaken for a torn write. It is omitted if the log is not in fact
+// durable.
 func (s *Store) writeCloseMarker() error {
 	if s.syncer.durable.Load() != s.end {
 		return s.file.Close()
@@ -285,8 +288,8 @@ func (s *Store) Bytes() (size int64) {
 	return size
 }
 
-// rotate starts a new segment, unless the current segment is empty, and returns the starting position of the last
-// segment.
+// rotate starts a new segment, unless the current segment is empty and no sync has failed. It returns the starting
+// position of the last segment.
 func (s *Store) rotate() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -130,8 +130,8 @@ func (s *Store) maintain(syncDue bool) {
 	}
 }
 
-// takeRetired removes and returns the retired segments. If syncing them fails, the caller puts them back with
-// restoreRetired.
+// takeRetired removes and returns the retired segments, except in stateFailed, which leaves them to rewriteSegments. If
+// syncing them fails, the caller puts them back with restoreRetired.
 func (sy *syncer) takeRetired() (retired []vfs.File, state syncState) {
 	sy.mu.Lock()
 	defer sy.mu.Unlock()
@@ -147,7 +147,8 @@ func (sy *syncer) restoreRetired(retired []vfs.File) {
 	sy.retired = append(retired, sy.retired...)
 }
 
-// Sync makes everything written so far durable.
+// Sync makes everything written so far durable, and commits the log up to that position. It commits nothing until the
+// store has recovered from a failed sync.
 func (s *Store) Sync() error {
 	sy := &s.syncer
 	sy.syncMu.Lock()

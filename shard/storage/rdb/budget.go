@@ -25,7 +25,7 @@ var errExpansion = errors.New("the value expands to far more than its encoded si
 type budget struct {
 	limit int64 // maximum bytes of memory for one value; 0 means no limit
 	// atomic is set if the value is written in one transaction. The transaction keeps the expanded form in memory until
-	// it commits.
+	// it commits. This applies to RESTORE payloads, so the flag also enables maxExpansion.
 	atomic   bool
 	start    int64 // the offset of the value in the input
 	expanded int64 // bytes produced so far
@@ -47,11 +47,11 @@ func (s *source) charge(expanded, stored int) bool {
 	if b.atomic && b.expanded > freeExpansion+maxExpansion*(s.offset()-b.start) {
 		s.fail("%w", errExpansion)
 	}
-	return s.canAfford(0)
+	return s.checkFits(0)
 }
 
-// canAfford reports whether the budget allows n more temporary bytes. If it does not, reading fails.
-func (s *source) canAfford(n int) bool {
+// checkFits reports whether the budget allows n more temporary bytes. If it does not, reading fails.
+func (s *source) checkFits(n int) bool {
 	if b := &s.budget; b.limit > 0 && b.stored+int64(n) > b.limit {
 		s.fail("%w", ErrTooLarge)
 	}

@@ -15,7 +15,7 @@ import (
 type Encoder struct {
 	// NoCompression disables LZF compression of strings.
 	NoCompression bool
-	// Access includes each key's idle time or, if LFU is also set, its access frequency.
+	// If Access is set, the output includes each key's idle time or, if LFU is also set, its access frequency.
 	Access, LFU bool
 
 	lzf         compressor

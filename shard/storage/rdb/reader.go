@@ -229,7 +229,7 @@ func (r *reader) entry(rdbType byte) {
 	}
 	switch {
 	case r.Config.LFU:
-		r.Clock = keyspace.FrequencyClock(r.Now, keyspace.NewFrequency)
+		r.Clock = keyspace.FrequencyClock(r.Now, keyspace.InitialFrequency)
 		if r.frequency >= 0 {
 			r.Clock = keyspace.FrequencyClock(r.Now, uint8(r.frequency))
 		}

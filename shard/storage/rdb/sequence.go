@@ -97,7 +97,8 @@ func (s *sequence) next() (text []byte, ok bool) {
 
 func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.parity][:0], n) }
 
-// cut consumes and returns the next n bytes.
+// cut consumes and returns the next n bytes. If fewer remain, it marks the sequence as malformed and returns up to 8
+// zeros, so that callers can decode an integer without a check.
 func (s *sequence) cut(n uint64) []byte {
 	if n > uint64(len(s.rest)) {
 		s.malformed, s.rest = true, nil

@@ -173,7 +173,7 @@ func (s *source) compressed() []byte {
 		return nil
 	}
 	packed := s.raw(compressedLen)
-	if !s.canAfford(n) {
+	if !s.checkFits(n) {
 		return nil
 	}
 	var ok bool

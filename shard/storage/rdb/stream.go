@@ -236,7 +236,7 @@ func (r *streamReader) node(base stream.ID, seq *sequence) {
 // fieldCount reads a field count and checks it against both the remaining node size and the budget.
 func (s items) fieldCount(r *streamReader) int {
 	n := s.number()
-	if s.malformed = s.malformed || n < 0 || n > int64(len(s.rest)) || !r.canAfford(int(n)*fieldOverhead); s.malformed {
+	if s.malformed = s.malformed || n < 0 || n > int64(len(s.rest)) || !r.checkFits(int(n)*fieldOverhead); s.malformed {
 		return 0
 	}
 	return int(n)
@@ -326,7 +326,7 @@ func (r *streamReader) group(rdbType byte, state *stream.State, name string) {
 			r.fail("duplicate pending entry in a consumer group")
 		}
 		pending[id] = delivery{int64(r.uint64()), int64(min(r.length(), math.MaxInt64))}
-		r.canAfford(len(pending) * partOverhead)
+		r.checkFits(len(pending) * partOverhead)
 	}
 	consumers := map[string]bool{}
 	for n := r.length(); n > 0 && r.err == nil; n-- {

@@ -12,9 +12,10 @@ func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
 	return &Data{KS: ks, importer: keyspace.NewImport(ks, makers), Unsaved: true}
 }
 
-// ApplyPromotion mirrors a failover in which the primary that r replicates is promoted in place of failedIncarnation.
-// src is the result of replaying failedIncarnation's log. r takes all of src's sagas, and the shards listed in epochs
-// under the given epochs. The rest of src is freed. position is the current position of r's log.
+// ApplyPromotion mirrors a failover on a surviving replica. r replicates the node that has been promoted in place of
+// failedIncarnation, and src is the result of replaying failedIncarnation's log. r takes all of src's sagas, and each
+// shard that has an entry in epochs, under that epoch. The rest of src is freed. position is the current position of
+// r's log.
 func (r *Replay) ApplyPromotion(src *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
 	for n, epoch := range epochs { // iteration order does not matter
 		if s, ok := src.Shards[n]; ok {

@@ -170,6 +170,7 @@ func (r *Replay) Finish() (*State, error) {
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
 	if err := cmp.Or(r.workers.err(), r.checkComplete()); err != nil {
+		// The workers have exited, and Close must not close their channels again.
 		r.workers.list = nil
 		r.Close()
 		return nil, err
@@ -341,6 +342,8 @@ func (r *Replay) drop(n int, d **Data) {
 	}
 }
 
+// applyOpened applies an Opened record. The shard keeps its data if the record says that the data was retained, or if
+// the data of this promotion has already been installed. Otherwise the record's origin determines the new data.
 func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 	info, err := changelog.ParseOpenInfo(p.Operations)
 	if err != nil {

@@ -68,7 +68,7 @@ func (r *Replay) applyOutcome(rec *changelog.Record, position uint64) error {
 	i, known := r.sagas[rec.Saga]
 	r.outcomes = append(r.outcomes, Outcome{rec.Saga, rec.Kind == changelog.Committed, position})
 	if !known {
-		return nil // prepared before the snapshots were taken, so they contain its changes
+		return nil // the outcome was logged again, or the snapshots already contain the saga's changes
 	}
 	p := r.prepared[i]
 	r.prepared[i] = Prepared{}

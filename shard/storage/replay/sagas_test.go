@@ -42,7 +42,7 @@ func TestCommitAfterShardMovedAway(t *testing.T) {
 		ks, s := keyspace.New(0, 1, 1), log.Shard(3)
 		defer ks.Close()
 		s.AttachAtEpoch(ks, 1)
-		s.Close()
+		s.LogClosed()
 		log.Flush()
 		if state, err := r.Finish(); err != nil || len(state.Outcomes) != 1 {
 			t.Errorf("partial %v: %+v, %v", partial, state, err)
@@ -58,15 +58,15 @@ func TestExpiredOutcomesAreNotRecovered(t *testing.T) {
 		}
 	})
 	for id := range uint64(1000) {
-		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
+		log.LogCommitAgain(changelog.Saga{ID: id, Attempt: 1})
 	}
 	needed, concurrent, later :=
 		changelog.Saga{ID: 7, Attempt: 1}, changelog.Saga{ID: 1000, Attempt: 1}, changelog.Saga{ID: 1001, Attempt: 1}
 	log.ExpireOutcomes(func() []changelog.Saga {
-		log.RewriteCommit(concurrent) // commits just after the list was built
+		log.LogCommitAgain(concurrent) // commits just after the list was built
 		return []changelog.Saga{needed}
 	})
-	log.RewriteCommit(later)
+	log.LogCommitAgain(later)
 	log.Flush()
 	state, err := r.Finish()
 	if err != nil {

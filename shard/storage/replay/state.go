@@ -13,6 +13,7 @@ type Shard struct {
 }
 
 // Prepared is a prepared saga whose outcome is not in the log. Its changes have not been applied to the shards.
+// Position is never 0, because the Replay uses 0 to mark an unused entry.
 type Prepared struct {
 	changelog.Saga
 	changelog.RecordCopy

@@ -17,7 +17,7 @@ const (
 	frameSnapshotData             // shard; operations
 	// shard, epoch, time, position; the last operations, which make the snapshot consistent at position
 	frameSnapshotEnd
-	frameExpireOutcomes // position before which saga outcomes are no longer needed
+	frameExpireOutcomes // position up to which saga outcomes are no longer needed
 	frameDigest         // shard, epoch, slot, and the slot's digest on the primary
 	// These kinds appear only on disk; see Standby.Save.
 	frameSagas // position; records that hold the complete saga state

@@ -24,9 +24,9 @@ const undecidedPollInterval = 5 * time.Millisecond
 // clients too.
 const fullSyncPauseFactor = 20
 
-// FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The standby must
-// already be receiving log's records over the same link. commandCount is used as shard.SnapshotOptions.CommandCount.
-// The error is shard.ErrShardMoved or comes from ctx or the link.
+// FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. log is the reader
+// that is already sending the node's records to the standby over the same link. commandCount is used as
+// shard.SnapshotOptions.CommandCount. The error is shard.ErrShardMoved or comes from ctx or the link.
 func FullSync(
 	ctx context.Context, h *shard.Handle, log *changelog.Reader, link Link, commandCount func() uint64,
 ) error {
@@ -84,7 +84,7 @@ func DigestFrame(n int, epoch uint64, slot int, digest uint64) []byte {
 	return appendHeader(nil, frameDigest, uint64(n), epoch, uint64(slot), digest)
 }
 
-// SendExpireOutcomes makes the standby drop the saga outcomes that were logged before position.
+// SendExpireOutcomes makes the standby drop the saga outcomes that were logged up to position.
 func SendExpireOutcomes(position uint64, link Link) {
 	link.Enqueue(appendHeader(nil, frameExpireOutcomes, position))
 }

@@ -103,20 +103,20 @@ func (s *Standby) endSaving() {
 // Loader rebuilds a Standby from frames that were saved on disk.
 type Loader struct {
 	s         *Standby
-	until     uint64
-	pastLimit bool // records beyond until have been seen
+	limit     uint64
+	pastLimit bool // records beyond the limit have been seen
 }
 
-// NewLoader returns a Loader that ignores everything after the log position until. Zero means no limit. The caller must
-// call Finish.
-func NewLoader(makers *keyspace.Makers, until uint64) *Loader {
-	return &Loader{s: New(makers, nil), until: cmp.Or(until, math.MaxUint64)}
+// NewLoader returns a Loader that ignores all frames after the log position limit. Zero means no limit. The caller must
+// call IntoStandby, and then close or finish the result.
+func NewLoader(makers *keyspace.Makers, limit uint64) *Loader {
+	return &Loader{s: New(makers, nil), limit: cmp.Or(limit, math.MaxUint64)}
 }
 
 // Position returns the position up to which the log has been applied.
 func (l *Loader) Position() uint64 { return l.s.position }
 
-// Reset discards everything that has been loaded so far.
+// Reset discards everything that has been loaded so far. It does nothing once the Loader has passed its limit.
 func (l *Loader) Reset() {
 	if !l.pastLimit {
 		l.s.Close()
@@ -124,7 +124,8 @@ func (l *Loader) Reset() {
 	}
 }
 
-// MarkHandedOff records that the primary handed off shard n in its current state.
+// MarkHandedOff records that the primary handed off shard n in its current state. It does nothing once the Loader has
+// passed its limit.
 func (l *Loader) MarkHandedOff(n int) {
 	if !l.pastLimit {
 		l.s.replay.MarkHandedOff(n)
@@ -145,8 +146,8 @@ func (l *Loader) Apply(b []byte) error {
 		l.s.position = f.fields[0]
 		return l.s.replay.RestoreSagas(f.body, f.fields[0])
 	case f.kind == frameRecords:
-		if l.pastLimit = f.fields[0] > l.until; l.pastLimit {
-			f.body, f.fields[0] = f.body[:uint64(len(f.body))-min(f.fields[0]-l.until, uint64(len(f.body)))], l.until
+		if l.pastLimit = f.fields[0] > l.limit; l.pastLimit {
+			f.body, f.fields[0] = f.body[:uint64(len(f.body))-min(f.fields[0]-l.limit, uint64(len(f.body)))], l.limit
 		}
 	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) &&
 		l.s.snapshots[snapshotKey{int(f.fields[0]), local}] == nil:

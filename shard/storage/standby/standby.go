@@ -43,7 +43,8 @@ func New(makers *keyspace.Makers, promotedData func(n int, epoch uint64) *keyspa
 const smallFrame = 128 << 10
 
 // TryApplyInline applies a small frame of records from the network without retaining its memory. It does nothing and
-// returns false if b is any other frame, or if earlier frames are still being applied.
+// returns false if b is any other frame, if the records open a shard or commit a large saga, or if earlier frames are
+// still being applied.
 func (s *Standby) TryApplyInline(b []byte) (done bool, err error) {
 	if s.err != nil || len(b) > smallFrame || len(b) == 0 || b[0] != frameRecords {
 		return false, s.err
@@ -178,8 +179,8 @@ func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 // Epochs returns the epoch of each shard for which the standby has consistent data.
 func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
 
-// Retained describes the data that Finish would return for shard n.
-func (s *Standby) Retained(n int) topology.StoredShard {
+// StoredShard describes the data that Finish would return for shard n.
+func (s *Standby) StoredShard(n int) topology.StoredShard {
 	info := s.replay.Peek(n)
 	return topology.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
 }

@@ -133,7 +133,7 @@ func TestStandby(t *testing.T) {
 		}
 		n.DecideAll(false)
 		for i, c := range n.Clients {
-			if d := c.Engine.KS.Differences(state.Shards[i].KS, math.MaxInt); d != "" ||
+			if d := c.Engine.KS.FirstDifference(state.Shards[i].KS, math.MaxInt); d != "" ||
 				state.Shards[i].Epoch != c.Engine.Epoch() {
 				t.Fatalf("seed %d, shard %d, epoch %d: %s", seed, i, state.Shards[i].Epoch, d)
 			}

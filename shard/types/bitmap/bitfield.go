@@ -276,7 +276,7 @@ func (op *fieldOp) parse(c *engine.Ctx, i int) (ok bool) {
 		c.Out.Error(errFieldType)
 		return false
 	}
-	if op.offset, ok = offset(c, c.Args[i+2], int64(op.width)); !ok {
+	if op.offset, ok = parseOffset(c, c.Args[i+2], int64(op.width)); !ok {
 		return false
 	}
 	if op.verb != fieldGet {

@@ -30,9 +30,9 @@ const (
 	errOnlyGet  reply.Error = "ERR BITFIELD_RO only supports the GET subcommand"
 )
 
-// offset parses a bit offset. If width is not 0, it also accepts "#n", which means n*width. On failure it writes the
-// error reply.
-func offset(c *engine.Ctx, arg []byte, width int64) (bitOffset int64, ok bool) {
+// parseOffset parses a bit offset. If width is not 0, it also accepts "#n", which means n*width. On failure it writes
+// the error reply.
+func parseOffset(c *engine.Ctx, arg []byte, width int64) (bitOffset int64, ok bool) {
 	multiplier := int64(1)
 	if width > 0 && len(arg) > 0 && arg[0] == '#' {
 		arg, multiplier = arg[1:], width

@@ -50,7 +50,7 @@ func bitpos(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if r == 0 { // a missing key is all zeros
+	if r == 0 { // a missing key is all zeros, so the reply is 0 for bit 0 and -1 for bit 1
 		c.Out.Int(-bit)
 		return
 	}

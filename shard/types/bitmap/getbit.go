@@ -24,7 +24,7 @@ var getbitSpec = command.Spec{
 }
 
 func getbit(c *engine.Ctx) {
-	pos, ok := offset(c, c.Args[2], 0)
+	pos, ok := parseOffset(c, c.Args[2], 0)
 	if !ok {
 		return
 	}

@@ -25,11 +25,11 @@ var setbitSpec = command.Spec{
 }
 
 func setbit(c *engine.Ctx) {
-	pos, ok := offset(c, c.Args[2], 0)
+	pos, ok := parseOffset(c, c.Args[2], 0)
 	if !ok {
 		return
 	}
-	if len(c.Args[3]) != 1 || c.Args[3][0]&^1 != '0' {
+	if len(c.Args[3]) != 1 || c.Args[3][0]&^1 != '0' { // neither '0' nor '1'
 		c.Out.Error(errBitValue)
 		return
 	}

@@ -138,8 +138,9 @@ func pexpireat(c *engine.Ctx) { setExpiry(c, 0, 1) }
 // expireConditions holds the options that follow the time argument.
 type expireConditions struct{ nx, xx, gt, lt bool }
 
-// setExpiry sets the key's expiry to base + ttl*unit in Unix milliseconds, where ttl is c.Args[2]. It deletes the key
-// if that time has passed.
+// setExpiry sets the key's expiry to base + ttl*unit in Unix milliseconds, where ttl is c.Args[2]. If that time has
+// passed, it deletes the key. While the cluster follows an upstream server, which decides when keys expire, the key is
+// deleted only if the time is not positive.
 func setExpiry(c *engine.Ctx, base, unit int64) {
 	conditions, ok := parseConditions(c)
 	if !ok {

@@ -36,8 +36,8 @@ func stepExportChunk(c *engine.Ctx) {
 	c.Out.Bulk(next)
 }
 
-// ~importchunk <key> <operations> [<event>] applies operations produced by ~exportchunk. The event is passed with the
-// last chunk. It writes no reply.
+// ~importchunk <key> <operations> [<event>] applies operations produced by ~exportchunk. The last chunk also carries
+// the keyspace event to emit. The step writes no reply.
 var stepImportChunkSpec = keyStep(466, "~importchunk", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {

@@ -35,6 +35,7 @@ func stepDump(c *engine.Ctx) {
 	if cursor == 0 {
 		chunk, rest = e.Value(chunk, c.KS, r)
 	} else {
+		// A cursor is a position plus 1, because 0 marks the start and the end of the dump.
 		rest = rdb.Resume(c.KS, r, uint64(cursor-1))
 	}
 	if rest != nil {
@@ -53,7 +54,7 @@ func stepDump(c *engine.Ctx) {
 // writes no reply. The last chunk also carries the arguments of RESTORE:
 //
 //   - ttl is in milliseconds, or 0 if there is no expiry or the operations include it.
-//   - access is the idle time in seconds or, under an LFU policy, the frequency. -1 selects the value for a new key.
+//   - access is the idle time in seconds or, under an LFU policy, the frequency. -1 means the default for a new key.
 //   - The options are passed along for downstream Redis servers.
 var stepLoadSpec = keyStep(321, "~load", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
@@ -74,7 +75,7 @@ func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	clock := keyspace.IdleClock(c.KS.Now(), max(access, 0))
 	if c.Cfg.LFU {
 		if access < 0 {
-			access = keyspace.NewFrequency
+			access = keyspace.InitialFrequency
 		}
 		clock = keyspace.FrequencyClock(c.KS.Now(), uint8(access))
 	}

@@ -35,7 +35,8 @@ func stepImage(c *engine.Ctx) {
 	}
 }
 
-// ImageExpiry returns the expiry stored in an image's header.
+// ImageExpiry returns the expiry stored in an image's header. If ~image was called with its optional arguments, this is
+// the remaining TTL in milliseconds.
 func ImageExpiry(image []byte) int64 { return int64(binary.LittleEndian.Uint64(image)) }
 
 // SetImageExpiry sets the expiry in an image's header.

@@ -41,7 +41,8 @@ func boolToInt(b bool) int64 {
 }
 
 // ~rename <key> <new name> [NX] performs a complete RENAME when both keys are on this shard, by moving the value
-// itself. The caller must have locked both keys.
+// without copying it. It replies with 1, with 0 if NX prevents the rename, or with an error if the key does not exist.
+// The two names must differ, and the caller must have locked both keys.
 var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic,
 	command.RW|command.Access|command.Delete)
 

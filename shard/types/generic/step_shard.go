@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// ~keycount replies with the number of keys in the database and a random number.
+// ~keycount replies with two integers: the number of keys in the database, and a non-negative random number from the
+// shard's generator.
 var stepKeyCountSpec = shardStep(266, "~keycount", 1, command.ReadOnly|command.Fast)
 
 func stepKeyCount(c *engine.Ctx) {
@@ -24,11 +25,11 @@ var (
 	stepFlushAllSpec = shardStep(277, "~flushall", 1, command.Write)
 )
 
-func stepFlushDB(c *engine.Ctx) { c.Flush(int(c.Key.DB)) }
+func stepFlushDB(c *engine.Ctx) { c.FlushDB(int(c.Key.DB)) }
 
 func stepFlushAll(c *engine.Ctx) {
 	for db := range keyspace.Databases {
-		c.Flush(db)
+		c.FlushDB(db)
 	}
 }
 
@@ -106,7 +107,7 @@ func sameType(name []byte, kind keyspace.Kind) bool {
 var stepRandomKeySpec = shardStep(294, "~randomkey", 1, command.ReadOnly)
 
 func stepRandomKey(c *engine.Ctx) {
-	r := c.KS.Random(int(c.Key.DB), c.Rand.Uint64)
+	r := c.KS.RandomKey(int(c.Key.DB), c.Rand.Uint64)
 	if r == 0 {
 		c.Out.Null()
 		return

@@ -30,9 +30,11 @@ type Chunk struct {
 	Count    int64  // the COUNT option; 0 means all
 	Any      bool   // the ANY option
 	Farthest bool   // keep the farthest results instead of the nearest
-	Found    []byte // three bulk strings per result: member, score and distance, encoded like a score
+	Found    []byte // three bulk strings per result: member, score and distance; see zset.AppendScore
 }
 
+// chunkHeaderBytes is the size of a ChunkStep reply's header: one byte that is 1 if the search continues, the three
+// words of the next searchCursor, a flags byte (1 for Any, 2 for Farthest) and the COUNT option.
 const chunkHeaderBytes = 1 + 3*8 + 1 + 8
 
 // ParseChunk parses a ChunkStep reply. The reply must not be an error.

@@ -46,8 +46,9 @@ func pointOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
 
 const errUnit reply.Error = "ERR unsupported unit provided. please use M, KM, FT, MI"
 
-// unit parses argument i as a distance unit and returns its length in meters. On failure it writes the error reply.
-func unit(c *engine.Ctx, i int) (meters float64, ok bool) {
+// parseUnit parses argument i as a distance unit and returns its length in meters. On failure it writes the error
+// reply.
+func parseUnit(c *engine.Ctx, i int) (meters float64, ok bool) {
 	switch {
 	case c.ArgIs(i, "M"):
 		return 1, true

@@ -65,7 +65,7 @@ options:
 	var scoreBuf [8]float64
 	scores := scoreBuf[:0]
 	for at := i; at < len(c.Args); at += 3 {
-		p, ok := point(c, at)
+		p, ok := parsePoint(c, at)
 		if !ok {
 			return
 		}
@@ -74,13 +74,13 @@ options:
 	var pairBuf [16][]byte
 	pairs := pairBuf[:0]
 	for at := 0; at < len(items); at += 3 {
-		pairs = append(pairs, nil, items[at+2])
+		pairs = append(pairs, nil, items[at+2]) // AddScores reads only the members
 	}
 	zset.AddScores(c, nx, xx, ch, scores, pairs)
 }
 
-// point parses arguments i and i+1 as a longitude and a latitude. On failure it writes the error reply.
-func point(c *engine.Ctx, i int) (p geohash.Point, ok bool) {
+// parsePoint parses arguments i and i+1 as a longitude and a latitude. On failure it writes the error reply.
+func parsePoint(c *engine.Ctx, i int) (p geohash.Point, ok bool) {
 	if p.Lon, ok = c.Float(i); !ok {
 		return p, false
 	}

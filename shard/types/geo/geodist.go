@@ -35,7 +35,7 @@ func geodist(c *engine.Ctx) {
 	}
 	if len(c.Args) == 5 {
 		var ok bool
-		if meters, ok = unit(c, 4); !ok {
+		if meters, ok = parseUnit(c, 4); !ok {
 			return
 		}
 	}

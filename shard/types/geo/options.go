@@ -33,7 +33,8 @@ const (
 	farthest
 )
 
-// options holds the parameters of a search. The caller sets the first four fields, which identify the command.
+// options holds the parameters of a search. The caller sets the first four fields, which identify the command. The
+// FROMMEMBER option also sets byMember, and STORE or STOREDIST sets store.
 type options struct {
 	isSearch bool // GEOSEARCH or GEOSEARCHSTORE, as opposed to the GEORADIUS family
 	byMember bool // GEORADIUSBYMEMBER
@@ -77,10 +78,10 @@ func (o *options) parse(c *engine.Ctx, z *zset.ZSet, exists bool) bool {
 }
 
 // parseCircle parses the center and radius of GEORADIUS or GEORADIUSBYMEMBER, and returns the index of the first
-// option.
+// option. If the key does not exist, the radius of GEORADIUSBYMEMBER is not validated.
 func (o *options) parseCircle(c *engine.Ctx, z *zset.ZSet, exists bool) (next int, ok bool) {
 	if !o.byMember {
-		if o.shape.Center, ok = point(c, 2); !ok {
+		if o.shape.Center, ok = parsePoint(c, 2); !ok {
 			return 0, false
 		}
 		return 6, o.parseRadius(c, 4)
@@ -107,7 +108,7 @@ func (o *options) parseRadius(c *engine.Ctx, i int) (ok bool) {
 		c.Out.Error(errNegative)
 		return false
 	}
-	o.meters, ok = unit(c, i+1)
+	o.meters, ok = parseUnit(c, i+1)
 	o.shape.Radius = r * o.meters
 	return ok
 }
@@ -125,7 +126,7 @@ func (o *options) parseBox(c *engine.Ctx, i int) bool {
 		c.Out.Error(errNegativeBox)
 		return false
 	}
-	o.meters, ok = unit(c, i+2)
+	o.meters, ok = parseUnit(c, i+2)
 	o.shape.Box, o.shape.Width, o.shape.Height = true, w*o.meters, h*o.meters
 	return ok
 }
@@ -184,7 +185,7 @@ func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, remaini
 		return 2, !exists || o.parseMember(c, z, i+1)
 	case c.ArgIs(i, "FROMLONLAT") && remaining >= 2 && !byMember:
 		o.hasCenter = true
-		o.shape.Center, ok = point(c, i+1)
+		o.shape.Center, ok = parsePoint(c, i+1)
 		return 3, ok
 	case c.ArgIs(i, "BYRADIUS") && remaining >= 2 && !box:
 		o.hasShape = true

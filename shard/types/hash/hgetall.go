@@ -95,7 +95,8 @@ func writeFields(c *engine.Ctx, withFields, withValues bool) {
 	h.Each(writePair)
 }
 
-// eachInChunk calls f with the fields in one chunk of a large hash.
+// eachInChunk calls f with the fields in one chunk of a large hash. It ignores the result of f, and sets chunk.Next if
+// more fields follow.
 func (h *Hash) eachInChunk(chunk *engine.Slice, f func(field, value Value) bool) {
 	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), chunk.From, chunk.MaxElements, func(r data.Ref) {
 		name, val := h.dict.Record(r)

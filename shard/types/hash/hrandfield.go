@@ -50,7 +50,7 @@ func hrandfield(c *engine.Ctx) {
 }
 
 func hrandfieldCount(c *engine.Ctx) {
-	n, distinct, ok := sample.Count(c, 2)
+	n, distinct, ok := sample.ParseCount(c, 2)
 	if !ok {
 		return
 	}
@@ -105,8 +105,8 @@ func (w *fieldWriter) pair(field, value Value) {
 	}
 }
 
-// random returns a uniformly chosen field and its value. intn and next are the Intn and Uint64 methods of the engine's
-// random number generator.
+// random returns a random field and its value. For a table, the choice is only approximately uniform. intn and next are
+// the Intn and Uint64 methods of the engine's random number generator.
 func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Value) {
 	if h.dict != nil {
 		return h.record(h.dict.Table().Random(next))

@@ -30,7 +30,7 @@ var hscanSpec = command.Spec{
 }
 
 func hscan(c *engine.Ctx) {
-	cursor, ok := scan.Cursor(c.Args[2])
+	cursor, ok := scan.ParseCursor(c.Args[2])
 	if !ok {
 		c.Out.Error(reply.ErrInvalidCursor)
 		return
@@ -40,7 +40,7 @@ func hscan(c *engine.Ctx) {
 		return
 	}
 	if !h.Exists() {
-		scan.Header(c, 0, 0)
+		scan.WriteHeader(c, 0, 0)
 		return
 	}
 	opts, ok := scan.Parse(c, 3)
@@ -51,8 +51,8 @@ func hscan(c *engine.Ctx) {
 		h.scanPack(c, &opts)
 		return
 	}
-	next, found := opts.Table(c, h.dict.Table(), cursor)
-	scan.Header(c, next, 2*len(found))
+	next, found := opts.ScanTable(c, h.dict.Table(), cursor)
+	scan.WriteHeader(c, next, 2*len(found))
 	for _, r := range found {
 		c.Out.Bulk(c.KS.Arena.Key(r))
 		c.Out.Bulk(c.KS.Arena.Val(r))
@@ -69,7 +69,7 @@ func (h *Hash) scanPack(c *engine.Ctx, opts *scan.Options) {
 		}
 		return true
 	})
-	scan.Header(c, 0, len(found))
+	scan.WriteHeader(c, 0, len(found))
 	for _, v := range found {
 		write(c, v)
 	}

@@ -4,5 +4,6 @@
 //
 // A key never holds an empty list. Instead of removing the last elements, a handler deletes the key with the elements
 // still in it, and the keyspace frees them later. Deleting a long list is therefore as cheap as deleting a short one,
-// and a transaction that rolls back finds the list intact.
+// and a transaction that rolls back finds the list intact. LREM is the exception: it empties the list first and then
+// deletes the key.
 package list

@@ -65,6 +65,6 @@ func store(c *engine.Ctx) {
 func extend(c *engine.Ctx) {
 	if l, _, ok := find(c); ok {
 		l.Push(c.Cfg, right, argbuf.Packed(c.Args[2]).Args()...)
-		c.Changed(0, "")
+		c.Changed(0, "") // marks the key as changed without emitting another event
 	}
 }

@@ -128,7 +128,7 @@ func TestServesWaiters(t *testing.T) {
 	wait := func(claim bool) {
 		key := keyspace.Key{}
 		h.Engine.KS.Key(&key, 0, []byte("l"))
-		h.Engine.Wait(&key, &engine.Waiter{
+		h.Engine.AddWaiter(&key, &engine.Waiter{
 			Kind: keyspace.List, Serve: h.Table.Internal("~lpopfirst"),
 			Args:  func(key []byte) [][]byte { return [][]byte{nil, key, []byte("RIGHT")} },
 			Claim: func() bool { return claim },
@@ -143,7 +143,7 @@ func TestServesWaiters(t *testing.T) {
 	if want := "*2\r\n$1\r\nl\r\n$1\r\nc\r\n,*2\r\n$1\r\nl\r\n$1\r\nb\r\n"; strings.Join(got, ",") != want {
 		t.Errorf("served %q", got)
 	}
-	if n := h.Engine.Waiting(); n != 0 {
+	if n := h.Engine.BlockedKeyCount(); n != 0 {
 		t.Errorf("%d keys still have waiters", n)
 	}
 	wait(true)

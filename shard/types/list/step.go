@@ -56,6 +56,7 @@ func rotate(c *engine.Ctx) {
 	from, to := parseEnd(c.Args[2]), parseEnd(c.Args[3])
 	outermost := l.cursorFrom(from)
 	val := outermost.Value().Append(nil)
+	// Push first, so that a list of one element never becomes empty.
 	l.Push(c.Cfg, to, val)
 	l.Drop(from, 1)
 	c.Changed(engine.NotifyList, to.pushEvent())

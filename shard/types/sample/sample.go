@@ -20,9 +20,9 @@ const (
 const errCountRange reply.Error = "ERR value is out of range, value must between -9223372036854775807 and " +
 	"9223372036854775807"
 
-// Count parses argument i as a number of random elements. A negative argument allows repeats, so Count returns its
-// absolute value and sets distinct to false. On failure it writes the error reply.
-func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
+// ParseCount parses argument i as a number of random elements. A negative argument allows repeats, so ParseCount
+// returns its absolute value and sets distinct to false. On failure it writes the error reply.
+func ParseCount(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 	n, ok = c.Int(i)
 	switch {
 	case !ok:

@@ -19,9 +19,9 @@ type Options struct {
 	pattern []byte // nil matches everything
 }
 
-// Cursor parses b as Redis does with C's strtoul: an optional sign followed by digits, up to the first NUL byte. An
-// empty string is 0, and a negative number wraps around.
-func Cursor(b []byte) (cursor uint64, ok bool) {
+// ParseCursor parses b as Redis does with C's strtoul: an optional sign followed by digits, up to the first NUL byte.
+// An empty string is 0, and a negative number wraps around.
+func ParseCursor(b []byte) (cursor uint64, ok bool) {
 	for i, c := range b {
 		if c == 0 {
 			b = b[:i]
@@ -82,10 +82,10 @@ func (o *Options) Matches(element []byte) bool {
 	return o.pattern == nil || glob.Match(o.pattern, element, false)
 }
 
-// Table scans one page of t, starting at cursor. It returns the next cursor, which is 0 at the end, and the matching
-// records.
-func (o *Options) Table(c *engine.Ctx, t *data.Table, cursor uint64) (next uint64, found []data.Ref) {
-	// The count is capped near the table's size, so that the scan can double it without overflow.
+// ScanTable scans one page of t, starting at cursor. It returns the next cursor, which is 0 at the end, and the
+// matching records.
+func (o *Options) ScanTable(c *engine.Ctx, t *data.Table, cursor uint64) (next uint64, found []data.Ref) {
+	// COUNT can be any positive int64, but a count above the table's size has no further effect.
 	want := int(min(o.Count, int64(t.Len())+1))
 	next, done := t.ScanPage(c.KS.Arena, c.KS.Hasher(), cursor, want, func(r data.Ref) {
 		if o.Matches(c.KS.Arena.Key(r)) {
@@ -98,8 +98,8 @@ func (o *Options) Table(c *engine.Ctx, t *data.Table, cursor uint64) (next uint6
 	return next, found
 }
 
-// Header writes the start of the reply: the next cursor and the array header for the given number of values.
-func Header(c *engine.Ctx, next uint64, values int) {
+// WriteHeader writes the start of the reply: the next cursor and the array header for the given number of values.
+func WriteHeader(c *engine.Ctx, next uint64, values int) {
 	var digits [num.MaxIntLen]byte
 	c.Out.Array(2)
 	c.Out.Bulk(strconv.AppendUint(digits[:0], next, 10))

@@ -18,7 +18,7 @@ func TestCursor(t *testing.T) {
 		{"18446744073709551616", 0, false}, {" 1", 0, false}, {"1 ", 0, false}, {"x", 0, false}, {"-", 0, false},
 		{"+", 0, false}, {"0x1", 0, false}, {"1_0", 0, false}, {"1.0", 0, false},
 	} {
-		if got, ok := scan.Cursor([]byte(c.text)); got != c.want || ok != c.ok {
+		if got, ok := scan.ParseCursor([]byte(c.text)); got != c.want || ok != c.ok {
 			t.Errorf("Cursor(%q) = %d, %v; want %d, %v", c.text, got, ok, c.want, c.ok)
 		}
 	}

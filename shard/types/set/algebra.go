@@ -114,6 +114,7 @@ func store(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
+	// Build a new set, which put then stores in place of the key's current value.
 	s := At(c.KS, &c.Key, 0)
 	s.addAll(c, members)
 	s.put(r, 0)
@@ -125,7 +126,7 @@ func extend(c *engine.Ctx) {
 	s := At(c.KS, &c.Key, c.KS.Peek(&c.Key))
 	s.addAll(c, Members(c.Args[2]).Parse())
 	s.store()
-	c.Changed(0, "")
+	c.Changed(0, "") // marks the key as changed without emitting another event
 	c.Out.Int(int64(s.Len()))
 }
 

@@ -44,7 +44,7 @@ func (s *Set) add(maxInts int, member []byte) bool {
 		}
 		s.convertToDict()
 	}
-	if s.ref == 0 {
+	if s.ref == 0 { // the table is not stored at a key yet, so there is no change to record
 		return s.dict.AddUnobserved(member, nil)
 	}
 	return s.dict.Add(member, nil)

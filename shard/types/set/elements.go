@@ -8,9 +8,9 @@ import (
 // scanBatch is the number of members visited between checks of the reply size.
 const scanBatch = 1024
 
-// WriteChunk writes approximately n members starting at position pos, which is 0 for the first chunk. It stops early
-// after about limit bytes. It returns the number written and the next position, which is 0 at the end. Positions are
-// valid until the set is modified.
+// WriteChunk writes approximately n members starting at position pos, which is 0 for the first chunk. For a table, it
+// stops early after about limit bytes. It returns the number written and the next position, which is 0 at the end.
+// Positions are valid until the set is modified.
 func (s *Set) WriteChunk(w *reply.Writer, pos uint64, n, limit int) (written int, next uint64) {
 	if s.dict == nil {
 		for i := int(pos); i < s.ints.Len(); i++ {

@@ -75,7 +75,8 @@ func (s *Set) Each(f func(member []byte) bool) {
 	s.ints.All(func(v int64) bool { return f(num.AppendInt(digits[:0], v)) })
 }
 
-// Random returns a uniformly chosen member, which is valid until the next modification. The set must not be empty.
+// Random returns a random member, which is valid until the next modification. For a table, the choice is only
+// approximately uniform. The set must not be empty.
 func (s *Set) Random(r *rng.Rand) []byte {
 	if s.dict != nil {
 		return s.ks.Arena.Key(s.dict.Table().Random(r.Uint64))

@@ -51,7 +51,7 @@ func srandmemberCount(c *engine.Ctx) {
 		c.Out.Error(reply.ErrSyntax)
 		return
 	}
-	n, distinct, ok := sample.Count(c, 2)
+	n, distinct, ok := sample.ParseCount(c, 2)
 	if !ok {
 		return
 	}

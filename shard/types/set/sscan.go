@@ -31,7 +31,7 @@ var sscanSpec = command.Spec{
 }
 
 func sscan(c *engine.Ctx) {
-	cursor, ok := scan.Cursor(c.Args[2])
+	cursor, ok := scan.ParseCursor(c.Args[2])
 	if !ok {
 		c.Out.Error(reply.ErrInvalidCursor)
 		return
@@ -41,7 +41,7 @@ func sscan(c *engine.Ctx) {
 		return
 	}
 	if !s.Exists() {
-		scan.Header(c, 0, 0)
+		scan.WriteHeader(c, 0, 0)
 		return
 	}
 	opts, ok := scan.Parse(c, 3)
@@ -52,8 +52,8 @@ func sscan(c *engine.Ctx) {
 		s.scanInts(c, &opts)
 		return
 	}
-	next, found := opts.Table(c, s.dict.Table(), cursor)
-	scan.Header(c, next, len(found))
+	next, found := opts.ScanTable(c, s.dict.Table(), cursor)
+	scan.WriteHeader(c, next, len(found))
 	for _, r := range found {
 		c.Out.Bulk(c.KS.Arena.Key(r))
 	}
@@ -68,7 +68,7 @@ func (s *Set) scanInts(c *engine.Ctx, opts *scan.Options) {
 		}
 		return true
 	})
-	scan.Header(c, 0, len(found))
+	scan.WriteHeader(c, 0, len(found))
 	for _, member := range found {
 		c.Out.Bulk(member)
 	}

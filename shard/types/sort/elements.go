@@ -15,12 +15,12 @@ import (
 
 // ElementsStep is the name of the step that reads the elements of a list, set or sorted set in chunks:
 //
-//	~elements key cursor max skip count reverse
+//	~elements <key> <cursor> <max> <skip> <count> <reverse>
 //
-// For a list or sorted set, it skips skip elements and then reads count elements, or all if count is negative. If
-// reverse is 1, it starts from the last element. A set is always read in full, in its own order. Each reply holds about
-// max elements, and its ChunkHeader.Next is the cursor for the next call. The step writes nothing if the key does not
-// exist.
+// For a list or sorted set, it skips <skip> elements and then reads <count> elements, or all if <count> is negative. If
+// <reverse> is 1, it starts from the last element. A set is always read in full, in its own order. Each reply holds
+// about <max> elements, and its ChunkHeader.Next is the cursor for the next call. The step writes nothing if the key
+// does not exist.
 const ElementsStep = "~elements"
 
 var elementsSpec = command.Spec{

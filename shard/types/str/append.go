@@ -36,7 +36,7 @@ func appendTo(c *engine.Ctx) {
 		Put(c, 0, c.Args[2], 0)
 	} else {
 		size := stringLen(c, r)
-		if !fits(c, int64(size), n) {
+		if !checkLength(c, int64(size), n) {
 			return
 		}
 		n += size
@@ -46,9 +46,9 @@ func appendTo(c *engine.Ctx) {
 	c.Out.Int(int64(n))
 }
 
-// fits reports whether n bytes can be written at the given offset without exceeding the maximum string length. If not,
-// it writes the error reply.
-func fits(c *engine.Ctx, offset int64, n int) bool {
+// checkLength reports whether n bytes can be written at the given offset without exceeding the maximum string length.
+// If not, it writes the error reply.
+func checkLength(c *engine.Ctx, offset int64, n int) bool {
 	if total := offset + int64(n); total < offset || total > c.Cfg.MaxBulkLen {
 		c.Out.Error(reply.ErrStringTooLong)
 		return false

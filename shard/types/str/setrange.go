@@ -47,7 +47,7 @@ func setrange(c *engine.Ctx) {
 		c.Out.Int(int64(size))
 		return
 	}
-	if !fits(c, offset, len(patch)) || !c.MayPad(int(offset)-size) {
+	if !checkLength(c, offset, len(patch)) || !c.MayPad(int(offset)-size) {
 		return
 	}
 	from, to := int(offset), int(offset)+len(patch)

@@ -42,6 +42,8 @@ func plainSet(c *engine.Ctx) {
 }
 
 // ~getstring replies with the string, with null if the key does not exist, or with WRONGTYPE if it holds another type.
+// If Out.Borrowed is set, a string of at least data.MinExtentSize bytes is appended to it instead, without a copy or a
+// reply.
 var getStringSpec = command.Spec{
 	Name: "~getstring", Number: 306, Group: command.GroupString, Arity: 2,
 	Flags: command.ReadOnly | command.Internal,

@@ -60,6 +60,8 @@ func parseRangeEnd(c *engine.Ctx, i int) (ID, bool) {
 	return parseRangeBound(c, i, maxID.Seq, ID.prev, errEndID)
 }
 
+// parseRangeBound parses argument i as one end of a range. seq is the sequence number to use if the ID has none. For an
+// exclusive bound, adjacent returns the next ID inside the range, and errEmpty is the reply if there is none.
 func parseRangeBound(
 	c *engine.Ctx, i int, seq uint64, adjacent func(ID) (ID, bool), errEmpty reply.Error,
 ) (id ID, ok bool) {

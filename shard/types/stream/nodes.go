@@ -173,6 +173,7 @@ func appendEntry(dst []byte, sameFields bool, base, id ID, pairs [][]byte) []byt
 	return dst
 }
 
+// hasNames reports whether pairs has exactly the field names in head, which is a node's header.
 func hasNames(head []byte, pairs [][]byte) bool {
 	if uvarint(&head) != uint64(len(pairs)/2) {
 		return false
@@ -271,8 +272,9 @@ func (s *nodes) edgeID(last bool) (id ID) {
 	return id
 }
 
-// add appends an entry after all others. It calls full to decide whether to start a new node, passing the last node's
-// entry count, including removed entries, and its listpack size.
+// add appends an entry after all others. It starts a new node if the last one could exceed maxNode, or if the function
+// full returns true. That function receives the last node's entry count, including removed entries, and its listpack
+// size plus the bytes of the new fields and values.
 func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	size := 0
 	for _, text := range pairs {
@@ -411,10 +413,10 @@ func (s *nodes) split(i int, id ID) (rest node) {
 }
 
 // rebuild creates a node with the given base from the entries in b[from:]. b is the contents of an existing node whose
-// base is old.
-func (s *nodes) rebuild(base ID, b []byte, old ID, from int) (n node) {
+// base is oldBase.
+func (s *nodes) rebuild(base ID, b []byte, oldBase ID, from int) (n node) {
 	head, _ := cutText(b)
-	r := reader{base: old, names: head, rest: b[from:]}
+	r := reader{base: oldBase, names: head, rest: b[from:]}
 	out, pack := r.appendRest(appendText(nil, head), head, base)
 	n = node{base: base, ref: s.ks.Arena.Alloc(0, nil, len(out), 0), packBytes: listpackHeaderSize(head) + pack}
 	copy(s.ks.Arena.Val(n.ref), out)

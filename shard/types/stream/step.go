@@ -90,6 +90,7 @@ func readGroup(c *engine.Ctx) {
 		c.Out.Error(errNoGroupRead(c.Args[1], c.Args[4]))
 		return
 	}
+	// Redis represents ">" as the greatest ID, so that ID also requests new entries.
 	if after, _ := ParseID(c.Args[2], 0); string(c.Args[2]) != NewEntries && after != maxID {
 		s.readPending(c, g, after, countArg(c))
 		return
@@ -104,7 +105,7 @@ const NewEntries = ">"
 
 // readNew delivers new entries to the consumer and writes them to the reply.
 func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
-	cons := s.activeConsumer(c, g, c.Args[5])
+	cons := s.markSeen(c, g, c.Args[5])
 	if count == 0 {
 		count = math.MaxInt64
 	}
@@ -120,7 +121,7 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 		}
 		last = e.ID
 		writeEntry(c.Out, e)
-		if len(c.Args) == 6 {
+		if len(c.Args) == 6 { // NOACK was not given
 			s.deliver(g, e.ID, d)
 		}
 		n++
@@ -133,7 +134,7 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 // readPending redelivers the consumer's pending entries after the given ID and writes them to the reply. For a deleted
 // entry it writes only the ID.
 func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
-	cons := s.activeConsumer(c, g, c.Args[5])
+	cons := s.markSeen(c, g, c.Args[5])
 	if count == 0 {
 		count = math.MaxInt64
 	}
@@ -170,7 +171,7 @@ const (
 )
 
 // ~xserve runs ~xread or ~xreadgroup, depending on its arguments, for a blocked client. Its output is the client's
-// complete reply.
+// complete reply, or nothing if the client must keep waiting.
 var serveSpec = command.Spec{
 	Name: "~xserve", Number: 359, Group: command.GroupStream, Arity: -4,
 	Flags: command.Write | command.Internal | command.Nondeterministic,

@@ -33,8 +33,8 @@ type trim struct {
 	hasLimit bool  // LIMIT was given
 }
 
-// Without LIMIT, an approximate trim removes at most limitNodes times the configured entries per stream node, capped at
-// limitMax. If there is no such configured limit, it removes at most limitDefault entries.
+// Without LIMIT, an approximate trim removes at most limitNodes × stream-node-max-entries entries, and never more than
+// limitMax. If that setting is 0, it removes at most limitDefault entries.
 const (
 	limitNodes   = 100
 	limitDefault = 10_000
@@ -47,7 +47,7 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 	remaining := len(c.Args) - 1 - i
 	switch {
 	case remaining > 0 && c.ArgIs(i, "MAXLEN"):
-		if i, ok = t.threshold(c, i, trimMaxLen); !ok {
+		if i, ok = t.parseStrategy(c, i, trimMaxLen); !ok {
 			return i, false
 		}
 		if t.maxLen, ok = c.Int(i); ok && t.maxLen < 0 {
@@ -56,7 +56,7 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 		}
 		return i + 1, ok
 	case remaining > 0 && c.ArgIs(i, "MINID"):
-		if i, ok = t.threshold(c, i, trimMinID); !ok {
+		if i, ok = t.parseStrategy(c, i, trimMinID); !ok {
 			return i, false
 		}
 		t.minID, ok = parseIDArg(c, i)
@@ -72,9 +72,9 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 	return i, true
 }
 
-// threshold parses the optional "=" or "~" after the option at argument i, and returns the index of the threshold
-// argument.
-func (t *trim) threshold(c *engine.Ctx, i, strategy int) (next int, ok bool) {
+// parseStrategy records the strategy that the option at argument i selects, and parses the optional "=" or "~" after
+// it. It returns the index of the threshold argument.
+func (t *trim) parseStrategy(c *engine.Ctx, i, strategy int) (next int, ok bool) {
 	if t.strategy != trimNone {
 		c.Out.Error(errTwoTrims)
 		return i, false

@@ -73,7 +73,7 @@ func xadd(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if pairs := len(c.Args) - first; pairs < 2 || pairs%2 == 1 {
+	if remaining := len(c.Args) - first; remaining < 2 || remaining%2 == 1 {
 		c.Out.Error(reply.WrongArity(c.Name))
 		return
 	}

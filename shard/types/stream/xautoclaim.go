@@ -97,6 +97,7 @@ func xautoclaim(c *engine.Ctx) {
 // IDs of the deleted entries that it removed from the pending list.
 func (cl *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 	var deleted []ID
+	// The reply starts with the next cursor, which is not known yet, so the entries are collected separately.
 	var claimed reply.Writer
 	out := c.Out
 	claimed.Proto = out.Proto

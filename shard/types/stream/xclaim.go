@@ -170,7 +170,7 @@ func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 // state, or nil if it was not pending.
 func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	if cl.consumer == nil {
-		cl.consumer = cl.s.activeConsumer(c, cl.group, c.Args[3])
+		cl.consumer = cl.s.markSeen(c, cl.group, c.Args[3])
 	}
 	updated := delivery{time: cl.time, consumerNum: cl.consumer.number, count: 1}
 	if d != nil {
@@ -191,8 +191,9 @@ func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	writeEntry(c.Out, &e)
 }
 
-// activeConsumer returns the named consumer, creating it if necessary, and marks it as seen now.
-func (s *Stream) activeConsumer(c *engine.Ctx, g *group, name []byte) *consumer {
+// markSeen sets the last-seen time of the named consumer and returns the consumer. It creates a missing consumer and
+// emits the keyspace event for that.
+func (s *Stream) markSeen(c *engine.Ctx, g *group, name []byte) *consumer {
 	isNew := g.consumer(name) == nil
 	result := s.touchConsumer(g, name, c.Now())
 	if isNew {

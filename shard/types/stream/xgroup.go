@@ -304,7 +304,7 @@ func xgroupCreateconsumer(c *engine.Ctx) {
 	case g.consumer(c.Args[4]) != nil:
 		c.Out.Int(0)
 	default:
-		s.activeConsumer(c, g, c.Args[4])
+		s.markSeen(c, g, c.Args[4])
 		c.Out.Int(1)
 	}
 }

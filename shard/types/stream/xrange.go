@@ -57,7 +57,7 @@ func replyRange(c *engine.Ctx, from, to int, reverse bool) {
 	case !ok:
 	case s == nil:
 		c.Out.Array(0)
-	case count == 0:
+	case count == 0: // as in Redis, COUNT 0 gives a null rather than an empty array
 		c.Out.NullArray()
 	default:
 		s.entries.writeRange(c.Out, first, last, reverse, max(count, 0))

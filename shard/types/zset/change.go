@@ -78,7 +78,7 @@ const initialPackBytes = 512
 // insert adds an element to the listpack.
 func (z *ZSet) insert(member []byte, score float64) {
 	var scratch [maxScoreText]byte
-	text := appendScore(scratch[:0], score)
+	text := appendScoreText(scratch[:0], score)
 	m, s := listpack.Str(member), listpack.Str(text)
 	z.pack = packInsert(z.ks.GrowPacked(z.pack, m.Size()+s.Size()), member, score, text)
 }
@@ -134,7 +134,7 @@ func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
 	pack := listpack.Init(c.KS.GrowPacked(nil, total))
 	var scratch [maxScoreText]byte
 	for i := 0; i < len(pairs); i += 2 {
-		pack = pack.Append(pairs[i]).Append(appendScore(scratch[:0], ScoreOf(pairs[i+1])))
+		pack = pack.Append(pairs[i]).Append(appendScoreText(scratch[:0], ScoreOf(pairs[i+1])))
 	}
 	c.KS.PutPacked(&c.Key, r, keyspace.SortedSet, pack, 0)
 }

@@ -17,7 +17,7 @@ const maxScoreText = 24
 func packNext(p listpack.Pack, off int) int { return p.Next(off + listpack.SizeAt(p[off:])) }
 
 func packScore(p listpack.Pack, off int) float64 {
-	return scoreOf(p.Get(off + listpack.SizeAt(p[off:])))
+	return parseScoreText(p.Get(off + listpack.SizeAt(p[off:])))
 }
 
 // packStep returns the score of the element at off and the offset of the next element, which is p.End() after the last
@@ -27,12 +27,12 @@ func packStep(p listpack.Pack, off int) (score float64, next int) {
 	if v := listpack.ValueAt(rest); v.IsInt() {
 		score = float64(v.Int)
 	} else {
-		score = scoreOf(v)
+		score = parseScoreText(v)
 	}
 	return score, len(p) - len(rest) + listpack.SizeAt(rest)
 }
 
-func scoreOf(v listpack.Value) float64 {
+func parseScoreText(v listpack.Value) float64 {
 	if v.IsInt() {
 		return float64(v.Int)
 	}
@@ -43,8 +43,8 @@ func scoreOf(v listpack.Value) float64 {
 	return score
 }
 
-// appendScore appends a score in the text form stored in a listpack. As in Redis, negative zero is stored as 0.
-func appendScore(dst []byte, score float64) []byte {
+// appendScoreText appends a score in the text form stored in a listpack. As in Redis, negative zero is stored as 0.
+func appendScoreText(dst []byte, score float64) []byte {
 	if score == 0 {
 		return append(dst, '0')
 	}

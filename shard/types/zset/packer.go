@@ -58,7 +58,7 @@ func (p *Packer) Pack() []byte {
 	p.pack = listpack.Init(p.pack)
 	var text [maxScoreText]byte
 	for _, e := range p.elements {
-		p.pack = p.pack.Append(p.names[e.from:e.to]).Append(appendScore(text[:0], e.score))
+		p.pack = p.pack.Append(p.names[e.from:e.to]).Append(appendScoreText(text[:0], e.score))
 	}
 	return p.pack
 }

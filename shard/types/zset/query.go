@@ -54,7 +54,7 @@ func (q *rangeQuery) parse(c *engine.Ctx) (ok bool) {
 			return false
 		}
 	}
-	if q.count != -1 && q.by == byRank {
+	if q.count != -1 && q.by == byRank { // as in Redis, a LIMIT with a count of -1 is accepted and ignored
 		c.Out.Error(errLimitByRank)
 		return false
 	}

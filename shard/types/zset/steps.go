@@ -204,7 +204,7 @@ func extend(c *engine.Ctx) {
 		z.Add(c.Cfg, z.Find(pairs[0]), pairs[0], ScoreOf(pairs[1]))
 	}
 	z.Store()
-	c.Changed(0, "")
+	c.Changed(0, "") // marks the key as changed without emitting another event
 }
 
 // Arguments that select the end from which a step pops.
@@ -228,8 +228,8 @@ func popOne(c *engine.Ctx) {
 	removePopped(c, &z, w, side)
 }
 
-// popMany (~zmpop key MIN|MAX count) pops up to count elements and replies with the key and member and score pairs. It
-// writes nothing if the key does not exist.
+// popMany (~zmpop key MIN|MAX count) pops up to count elements and replies with the key and an array of [member, score]
+// pairs. It writes nothing if the key does not exist.
 func popMany(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok || r == 0 {

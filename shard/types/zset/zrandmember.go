@@ -53,7 +53,7 @@ func writeRandom(c *engine.Ctx, z *ZSet, withScores bool) {
 }
 
 func zrandmemberCount(c *engine.Ctx) {
-	count, distinct, ok := sample.Count(c, 2)
+	count, distinct, ok := sample.ParseCount(c, 2)
 	if !ok {
 		return
 	}
@@ -73,7 +73,7 @@ func zrandmemberCount(c *engine.Ctx) {
 		c.Out.Array(0)
 	case !distinct:
 		writeWithRepeats(c, &z, count, withScores)
-	case count >= int64(z.Len()):
+	case count >= int64(z.Len()): // like Redis, return the whole set in descending order
 		writeWindow(c, &z, Window{0, z.Len()}, true, withScores)
 	case sample.PreferDraws(int(count), z.Len()):
 		writeDistinct(c, &z, int(count), withScores)

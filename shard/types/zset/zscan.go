@@ -31,7 +31,7 @@ var zscanSpec = command.Spec{
 }
 
 func zscan(c *engine.Ctx) {
-	cursor, ok := scan.Cursor(c.Args[2])
+	cursor, ok := scan.ParseCursor(c.Args[2])
 	if !ok {
 		c.Out.Error(reply.ErrInvalidCursor)
 		return
@@ -41,7 +41,7 @@ func zscan(c *engine.Ctx) {
 		return
 	}
 	if r == 0 {
-		scan.Header(c, 0, 0)
+		scan.WriteHeader(c, 0, 0)
 		return
 	}
 	o, ok := scan.Parse(c, 3)
@@ -62,7 +62,7 @@ func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 			matching++
 		}
 	}
-	scan.Header(c, 0, 2*matching)
+	scan.WriteHeader(c, 0, 2*matching)
 	for off := p.First(); off != listpack.None; off = packNext(p, off) {
 		if member := textOf(p.Get(off), &scratch); o.Matches(member) {
 			c.Out.Bulk(member)
@@ -74,8 +74,8 @@ func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 // scanLarge replies with one page of a large sorted set. As in Redis, the scores are bulk strings in both RESP2 and
 // RESP3.
 func scanLarge(c *engine.Ctx, o *scan.Options, l *large, cursor uint64) {
-	next, found := o.Table(c, &l.members, cursor)
-	scan.Header(c, next, 2*len(found))
+	next, found := o.ScanTable(c, &l.members, cursor)
+	scan.WriteHeader(c, next, 2*len(found))
 	var scratch [maxScoreText]byte
 	for _, r := range found {
 		c.Out.Bulk(l.arena.Key(r))

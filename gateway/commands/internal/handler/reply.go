@@ -9,6 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
+// RejectWith returns a handler that always replies with the given error, after adding this node's address to any
+// command that the error suggests.
 func RejectWith(reason reply.Error) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) { r.Out.Error(s.Server.Suggest(reason)) }
 }

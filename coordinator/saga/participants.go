@@ -21,7 +21,7 @@ type participantState struct {
 	idleSinceTick  bool // Nothing has been sent since the last tick.
 	waitsForLocks  bool
 	wrote          bool
-	stepsSent      bool // Steps were sent to it, as opposed to failing immediately on this node.
+	stepsSent      bool // A run request was sent to it and did not get an immediate response.
 	lost           bool // It became unreachable before the attempt was decided.
 
 	// The replies of the latest round.
@@ -42,7 +42,8 @@ func (list participantList) indexOfMember(n topology.MemberNumber) int {
 	return -1
 }
 
-// indexOfIncarnation returns the index of the participant that incarnation p responds for, or -1 if there is none.
+// indexOfIncarnation returns the index of the participant that runs in the given incarnation, or else of one that has
+// that incarnation as its successor (see topology.Topology.Successor). It returns -1 if there is none.
 func (list participantList) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
 	if i := slices.IndexFunc(list, func(part participantState) bool { return part.incarnation == p }); i >= 0 {
 		return i
