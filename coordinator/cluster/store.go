@@ -169,7 +169,7 @@ func (s *store) topology() *topology.Topology {
 	if s.state.Shards() == 0 {
 		return nil
 	}
-	if s.slots == nil {
+	if s.slots == nil || s.slots.Shards() != s.state.Shards() {
 		s.slots = topology.EvenSlots(s.state.Shards())
 	}
 	return s.state.Topology(s.slots, s.selfID, s.status.Leader, s.status.Conf.Voters)
