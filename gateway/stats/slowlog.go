@@ -149,7 +149,9 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 		return args
 	}
 	shown := slices.Clone(args)
-	for i, arg := range shown {
+	// Keywords are looked up in args, because a value that looks like a keyword may already have caused a real one to
+	// be redacted in shown.
+	for i, arg := range args {
 		for j := range min(secretCounts[strings.ToLower(string(arg))], len(shown)-i-1) {
 			shown[i+1+j] = []byte("(redacted)")
 		}
