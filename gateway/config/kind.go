@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// value is a parameter's value. text is the form that CONFIG GET returns, and n is the numeric form, if there is one: a
-// number, 0 or 1 for a boolean, the index of an enum keyword, or a set of flags.
+// value is a parameter's value. text is its canonical form, and n is the numeric form, if there is one: a number,
+// 0 or 1 for a boolean, the index of an enum keyword, or a set of flags.
 type value struct {
 	text string
 	n    int64

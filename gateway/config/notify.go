@@ -74,6 +74,16 @@ func allEvents() (all engine.Class) {
 	return all
 }
 
+// displayEvents returns the text that CONFIG GET reports. Like Redis, it omits "n" next to "A", although new-key events
+// stay enabled.
+func displayEvents(set engine.Class) string {
+	if all := allEvents(); set&all == all {
+		set &^= engine.NotifyNew
+	}
+	return formatEvents(set)
+}
+
+// formatEvents returns a text that parses to the same set.
 func formatEvents(set engine.Class) string {
 	var b strings.Builder
 	if all := allEvents(); set&all == all {
@@ -84,9 +94,9 @@ func formatEvents(set engine.Class) string {
 				b.WriteRune(c.letter)
 			}
 		}
-		if set&engine.NotifyNew != 0 {
-			b.WriteRune(newKeyLetter)
-		}
+	}
+	if set&engine.NotifyNew != 0 {
+		b.WriteRune(newKeyLetter)
 	}
 	for _, c := range eventTargets {
 		if set&c.class != 0 {

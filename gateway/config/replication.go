@@ -3,7 +3,6 @@ package config
 import (
 	"encoding/json"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -40,14 +39,4 @@ func (s *Store) upstream() *redisync.Upstream {
 		upstream.State = redisync.UpstreamState(state[1])
 	}
 	return upstream
-}
-
-// displayValue returns a parameter's value as CONFIG GET reports it.
-func (s *Store) displayValue(p *parameter) string {
-	if p.name == "replicaof" {
-		if upstream := s.upstream(); upstream != nil {
-			return upstream.Host + " " + strconv.Itoa(upstream.Port)
-		}
-	}
-	return s.values[p].text
 }

@@ -384,3 +384,22 @@ func TestAdoptMaxClientsAboveCapacity(t *testing.T) {
 		t.Errorf("error: %v, MaxClients = %d", err, node.last.Limits.MaxClients)
 	}
 }
+
+// CONFIG GET omits "n" next to "A", as Redis does, but the value that is sent to the other nodes must keep it.
+func TestNewKeyEventsReachOtherNodes(t *testing.T) {
+	origin, _ := newStore(t, nil)
+	clusterWide, _, errReply := origin.Split([][]byte{[]byte("notify-keyspace-events"), []byte("KEAn")})
+	if errReply != "" {
+		t.Fatal(errReply)
+	}
+	other, _ := newStore(t, nil)
+	if err := other.Adopt(clusterWide); err != nil {
+		t.Fatal(err)
+	}
+	if classes := engine.Class(other.number("notify-keyspace-events")); classes&engine.NotifyNew == 0 {
+		t.Errorf("new-key events are off after adopting %q", clusterWide)
+	}
+	if got, want := get(other, "notify-keyspace-events"), "notify-keyspace-events=AKE"; got != want {
+		t.Errorf("CONFIG GET returned %s, want %s", got, want)
+	}
+}

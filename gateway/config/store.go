@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/data/glob"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -140,6 +142,19 @@ func (s *Store) Get(patterns [][]byte) []Pair {
 	return found
 }
 
+// displayValue returns a parameter's value as CONFIG GET reports it.
+func (s *Store) displayValue(p *parameter) string {
+	switch p.name {
+	case "replicaof":
+		if upstream := s.upstream(); upstream != nil {
+			return upstream.Host + " " + strconv.Itoa(upstream.Port)
+		}
+	case "notify-keyspace-events":
+		return displayEvents(engine.Class(s.values[p].n))
+	}
+	return s.values[p].text
+}
+
 // Set atomically applies pairs of name and value. It returns the error reply for the client, or "" on success.
 func (s *Store) Set(pairs [][]byte) reply.Error {
 	s.mu.Lock()
@@ -169,7 +184,7 @@ func (s *Store) apply(values map[*parameter]value) {
 }
 
 // Split validates pairs like Set, and separates the cluster-wide settings from the node-local ones. The cluster-wide
-// values are normalized to the form that CONFIG GET returns.
+// values are in their canonical form.
 func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err reply.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
