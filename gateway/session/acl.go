@@ -130,6 +130,15 @@ func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 		"s used as arguments")
 }
 
+// deniedByACL reports whether checkACL would reject the command, without recording anything.
+func (s *Session) deniedByACL(args [][]byte) bool {
+	if !s.User.Restricted {
+		return false
+	}
+	info, err := s.Server.Table.Resolve(args)
+	return err == "" && s.User.Check(info, args, &s.w.keys).Reason != acl.Allowed
+}
+
 // The internal command ~denied <reason> replaces a queued command that the user is no longer allowed to run.
 var deniedSpec = command.Spec{
 	Name: "~denied", Number: 574, Group: command.GroupTransactions, Arity: 2,

@@ -102,6 +102,9 @@ func (in *input) clearHeld(s *Session) {
 // blocks reports whether the pause applies to the command. Commands that would be rejected fail immediately, and CLIENT
 // UNPAUSE is never paused.
 func (p *pause) blocks(s *Session, args [][]byte) bool {
+	if s.deniedByACL(args) {
+		return false // resolve would record the denial, which handleCommand is about to do
+	}
 	info, err := s.resolve(args)
 	if err != "" || info.FullName == "client|unpause" || s.Link.Is(redisync.RoleDownstream) {
 		return false

@@ -206,3 +206,15 @@ func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseLogsACLDenialOnce(t *testing.T) {
+	node := servertest.Start(t)
+	admin, limited := servertest.Dial(t, node), servertest.Dial(t, node)
+	admin.Expect("ACL SETUSER limited on nopass +ping", "+OK")
+	limited.Expect("AUTH limited any", "+OK")
+	admin.Expect("CLIENT PAUSE 100000 WRITE", "+OK")
+	limited.Expect("SET k 1", "-NOPERM this user has no permissions to run the 'set' command")
+	if log := admin.Do("ACL LOG"); !strings.Contains(log, `"count" :1 `) {
+		t.Errorf("want one denial in ACL LOG, got %s", log)
+	}
+}
