@@ -79,10 +79,10 @@ func (t *Tree) splitIfFull(n *node, i int) (target *node, index int, right *node
 		return n, i, nil
 	}
 	right = t.newLike(n)
-	// Only leaves are linked, so the two cases below apply to every inner node, not just those at the tree's edges.
 	middle := count / 2
 	switch {
-	case i == count && n.next == nil: // keep nodes full under ascending insertion
+	case !n.leaf(): // always split evenly, which bounds the tree's height; see maxDepth
+	case i == count && n.next == nil: // keep leaves full under ascending insertion
 		middle = count
 	case i == 0 && n.prev == nil: // likewise under descending insertion
 		middle = 0

@@ -464,3 +464,18 @@ func BenchmarkMillion(b *testing.B) {
 		}
 	})
 }
+
+// Insertions must not leave nearly empty inner nodes inside the tree, because maxDepth relies on that.
+func TestInnerNodesSplitEvenly(t *testing.T) {
+	tree := New(&table{members: [][]byte{[]byte("m")}})
+	const n = 3 * fanout * leafCap
+	for i := range n {
+		tree.Insert(float64(i), 0)
+	}
+	tree.Insert(fanout*leafCap-1.5, 0) // This splits the last leaf of an inner node.
+	for i, child := range tree.root.children[:tree.root.len()] {
+		if child.len() < fanout/4 {
+			t.Errorf("inner node %d has %d children, want at least %d", i, child.len(), fanout/4)
+		}
+	}
+}
