@@ -8,6 +8,7 @@ type thread struct {
 	status      string
 	nativeCalls int // the value of m.nativeCalls when it was resumed
 	slots       int // the number of stack slots charged so far
+	yielded     int // the number of values that it last yielded
 }
 
 func (m *vm) coroutineFunctions() library {
@@ -80,8 +81,11 @@ func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue,
 		m.unwind(L)
 	}
 	m.charge(L, grown*sizeElement)
-	// gopher-lua reports a single nil for a coroutine that returns nothing.
-	if state == lua.ResumeOK && len(results) == 1 && results[0] == lua.LNil {
+	// gopher-lua reports a single nil if a coroutine yields or returns nothing. A returned nil looks the same, so it is
+	// dropped too.
+	switch {
+	case state == lua.ResumeYield && co.yielded == 0,
+		state == lua.ResumeOK && len(results) == 1 && results[0] == lua.LNil:
 		results = nil
 	}
 	return results, errValue
@@ -141,6 +145,7 @@ func (m *vm) coYield(L *lua.LState) int {
 	if co == nil || m.nativeCalls != co.nativeCalls {
 		m.fail(L, 0, "attempt to yield across metamethod/C-call boundary")
 	}
+	co.yielded = L.GetTop()
 	return L.Yield(arguments(L, 1)...)
 }
 

@@ -284,6 +284,8 @@ local co co=coroutine.create(function() return coroutine.status(co) end) return 
 ---
 return {coroutine.running()}
 ---
+local co=coroutine.create(function() coroutine.yield() coroutine.yield(nil) end) return {select('#',coroutine.resume(co)),select('#',coroutine.resume(co)),select('#',coroutine.resume(co))}
+---
 local f=coroutine.wrap(function() for i=1,3 do coroutine.yield(i) end end) return {f(),f(),f()}
 ---
 local r={} for i in coroutine.wrap(function() for i=1,3 do coroutine.yield(i) end end) do r[#r+1]=i end return r
