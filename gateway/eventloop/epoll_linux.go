@@ -3,6 +3,7 @@ package eventloop
 import (
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -475,16 +476,19 @@ func (l *loop) listen(ln listener) error {
 }
 
 // pauseAccept stops polling a listener for acceptBackoff.
-func (l *loop) pauseAccept(listener int) {
-	ev := unix.EpollEvent{Fd: int32(listener)}
-	if unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) != nil {
+func (l *loop) pauseAccept(fd int) {
+	ev := unix.EpollEvent{Fd: int32(fd)}
+	if unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, fd, &ev) != nil {
 		return // the accept is then retried immediately
 	}
 	time.AfterFunc(acceptBackoff, func() {
 		l.post(func() {
-			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(listener)}
-			// EPOLL_CTL_MOD allocates nothing, so it fails only if the listener has been closed.
-			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev)
+			// If the listener has been closed meanwhile, its descriptor number may belong to a connection by now.
+			if !slices.ContainsFunc(l.listeners, func(ln listener) bool { return ln.fd == fd }) {
+				return
+			}
+			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)}
+			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, fd, &ev) // cannot fail, because it allocates nothing
 		})
 	})
 }
