@@ -226,20 +226,21 @@ func moveCommand(node *nodeClient) *cobra.Command {
 // findNode looks up a node by name, ID, ID prefix or address, as the server does. It returns nil if there is no unique
 // match.
 func findNode(st *control.ClusterStatus, query string) *control.NodeStatus {
-	var found *control.NodeStatus
+	const minPrefixLen = 4
+	var found []*control.NodeStatus
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		if n.ID == query || n.Name == query {
 			return n
 		}
-		if strings.HasPrefix(n.ID, query) || nodeAddress(n) == query {
-			if found != nil {
-				return nil
-			}
-			found = n
+		if len(query) >= minPrefixLen && strings.HasPrefix(n.ID, query) || nodeAddress(n) == query {
+			found = append(found, n)
 		}
 	}
-	return found
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
 }
 
 // progressLine shows a line of changing text. On a terminal it updates the line in place; otherwise it prints each

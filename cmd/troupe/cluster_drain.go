@@ -192,10 +192,7 @@ func drainLine(st *control.ClusterStatus, n *control.NodeStatus) string {
 	line := fmt.Sprintf("%s: %s left", nodeName(n), plural(n.Shards, "shard"))
 	for i := range st.Moves {
 		if m := &st.Moves[i]; m.From == n.Number {
-			line += fmt.Sprintf(", shard %d → %s", m.Shard, nameOf(st, m.To))
-			if percent := movePercent(m); percent != "?" {
-				line += " " + percent
-			}
+			line += fmt.Sprintf(", shard %d → %s %s", m.Shard, nameOf(st, m.To), movePercent(m))
 		}
 	}
 	return line

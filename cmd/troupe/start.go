@@ -62,7 +62,7 @@ func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 		cmd.SetContext(withParentLifetime(cmd.Context(), cmd.InOrStdin()))
 	}
 	if err = n.serve(cmd); err != nil && cfg.Settings["logfile"] != "" {
-		cfg.Logger.Error("node failed to start", "error", err)
+		cfg.Logger.Error("node exited with an error", "error", err)
 	}
 	return err
 }
