@@ -180,16 +180,12 @@ func MoveReason(a *topology.Assignment) string {
 	return placement.Reason(a.MoveReason).String()
 }
 
-// PeerLink describes one connection between this node and a peer.
+// PeerLink describes one connection that this node opened to a peer.
 type PeerLink struct {
-	Peer         topology.MemberNumber `json:"peer"`
-	Inbound      bool                  `json:"inbound"` // the peer opened the connection
-	Up           bool                  `json:"up"`
-	Since        int64                 `json:"since"`
-	LastReceived int64                 `json:"last_received"` // when data was last received
-	// Unsent is the number of bytes waiting to be sent, and Allocated is the size of the buffers that hold them.
-	Unsent    int `json:"unsent"`
-	Allocated int `json:"allocated"`
+	Peer   topology.MemberNumber `json:"peer"`
+	Up     bool                  `json:"up"`
+	Since  int64                 `json:"since"`  // Unix milliseconds
+	Unsent int                   `json:"unsent"` // bytes that are waiting to be sent
 }
 
 // StatusOf returns a ClusterStatus with the fields that can be derived from the topology alone.

@@ -94,9 +94,7 @@ func (m *Member) JoinCommand() string { return m.opts.JoinCommand }
 func (m *Member) Links() []control.PeerLink {
 	var links []control.PeerLink
 	for _, l := range m.opts.Peers.Links() {
-		links = append(links, control.PeerLink{
-			Peer: l.Peer, Inbound: l.Inbound, Up: l.Up, Since: l.Since, Unsent: l.Unsent, Allocated: l.Unsent,
-		})
+		links = append(links, control.PeerLink{Peer: l.Peer, Up: l.Up, Since: l.Since, Unsent: l.Unsent})
 	}
 	return links
 }

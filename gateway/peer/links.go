@@ -4,11 +4,10 @@ import "github.com/troupedb/troupe/actors/topology"
 
 // Link describes one peer connection, for CLUSTER LINKS.
 type Link struct {
-	Peer    topology.MemberNumber
-	Inbound bool  // the peer opened the connection; Links never sets this
-	Up      bool  // false while the peer is being dialed
-	Since   int64 // Unix milliseconds
-	Unsent  int   // in bytes
+	Peer   topology.MemberNumber
+	Up     bool  // false while the peer is being dialed
+	Since  int64 // Unix milliseconds
+	Unsent int   // in bytes
 }
 
 // Links returns this node's outbound peer connections, sorted by peer.

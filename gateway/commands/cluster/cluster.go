@@ -142,9 +142,8 @@ func (h *handlers) clusterReplicas(s *session.Session, r *session.LocalCall) {
 	inSync := v.topo.InSyncReplicas(m.Number)
 	r.Out.Array(len(inSync))
 	for _, replica := range inSync {
-		_, lastSeen := v.linkState(replica)
-		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", replica.ID, advertisedIP(s, replica),
-			advertisedPort(s, replica), replica.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
+		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 0 %d connected", replica.ID, advertisedIP(s, replica),
+			advertisedPort(s, replica), replica.GossipPort, m.ID, v.epoch(m.Number)))
 	}
 }
 

@@ -110,8 +110,8 @@ func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
 	}
 	topo.Advance(&next)
 	f := &fakeCluster{topology: topo.Load, links: []control.PeerLink{
-		{Peer: 2, Up: true, Since: 11, LastReceived: 22, Unsent: 5, Allocated: 64},
-		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
+		{Peer: 2, Up: true, Since: 11, Unsent: 5},
+		{Peer: 2, Up: true, Since: 12},
 		{Peer: 3, Since: 13},
 	}}
 	node.Server.Membership.SetJoined(f)
@@ -121,7 +121,7 @@ func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
 const (
 	wantClusterNodes = "1111111111111111111111111111111111111111 10.0.0.1:7001@7946 myself,master - 0 0 7 connected " +
 		"0-8191\n" +
-		"2222222222222222222222222222222222222222 10.0.0.2:7002@7947 master - 0 22 6 connected 8192-12287\n" +
+		"2222222222222222222222222222222222222222 10.0.0.2:7002@7947 master - 0 0 6 connected 8192-12287\n" +
 		"3333333333333333333333333333333333333333 10.0.0.3:6381@7948 master,fail - 0 0 4 disconnected 12288-16383\n"
 	wantClusterInfo = "cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:12288\r\n" +
 		"cluster_slots_pfail:0\r\n" +
@@ -146,12 +146,11 @@ func TestThreeNodeClusterReplies(t *testing.T) {
 		c.Expect("CLUSTER SHARDS", "["+
 			shardsEntry(1, 7001, ":0 :8191", "online")+" "+shardsEntry(2, 7002, ":8192 :12287", "online")+" "+
 			shardsEntry(3, 6381, ":12288 :16383", "fail")+"]")
-		link := func(direction string, since int, events string, allocated, used int) string {
-			return fmt.Sprintf(`["direction" %q "node" %q "create-time" :%d "events" %q "send-buffer-allocated" :%d `+
-				`"send-buffer-used" :%d]`,
-				direction, nodeID(2), since, events, allocated, used)
+		link := func(since int, events string, unsent int) string {
+			return fmt.Sprintf(`["direction" "to" "node" %q "create-time" :%d "events" %q "send-buffer-allocated" :%d `+
+				`"send-buffer-used" :%d]`, nodeID(2), since, events, unsent, unsent)
 		}
-		c.Expect("CLUSTER LINKS", "["+link("to", 11, "rw", 64, 5)+" "+link("from", 12, "r", 0, 0)+"]")
+		c.Expect("CLUSTER LINKS", "["+link(11, "rw", 5)+" "+link(12, "r", 0)+"]")
 		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+nodeID(2), ":0")
 		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+nodeID(3), ":1")
 		c.Expect("CLUSTER REPLICAS "+nodeID(3), "[]")
@@ -188,7 +187,7 @@ func TestReplicaCounts(t *testing.T) {
 	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,`+
 		`lag=0\\r\\n.*troupe_replicas_in_sync:1`)
 	clusterMode.Expect("CLUSTER REPLICAS "+nodeID(1),
-		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+nodeID(1)+` 0 22 7 connected"]`)
+		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+nodeID(1)+` 0 0 7 connected"]`)
 	clusterMode.Expect("WAIT 1 0", ":1")
 	c.Expect("WAIT 0 0", ":0")
 	c.Expect("WAIT 1 10", ":0") // the third node has no replica

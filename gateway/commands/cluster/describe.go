@@ -65,14 +65,10 @@ func (h *handlers) clusterNodes(s *session.Session, r *session.LocalCall) {
 	for i := range v.members {
 		m := &v.members[i]
 		flags, link := "master", "connected"
-		var lastSeen int64
 		if m.Number == v.topo.Self {
 			flags = "myself,master"
-		} else {
-			var up bool
-			if up, lastSeen = v.linkState(m); !up {
-				link = "disconnected"
-			}
+		} else if !v.connectedTo(m) {
+			link = "disconnected"
 		}
 		if m.State == topology.Down {
 			flags += ",fail"
@@ -83,7 +79,7 @@ func (h *handlers) clusterNodes(s *session.Session, r *session.LocalCall) {
 			m.GossipPort); m.Announced.Hostname != "" {
 			out = fmt.Appendf(out, ",%s", m.Announced.Hostname)
 		}
-		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, lastSeen, v.epoch(m.Number), link)
+		out = fmt.Appendf(out, " %s - 0 0 %d %s", flags, v.epoch(m.Number), link)
 		for _, span := range ranges {
 			if span.primary != m.Number {
 				continue
@@ -164,16 +160,13 @@ func (h *handlers) clusterLinks(s *session.Session, r *session.LocalCall) {
 	})
 	r.Out.Array(len(links))
 	for _, l := range links {
-		direction, events := "to", "r"
-		if l.Inbound {
-			direction = "from"
-		}
+		events := "r"
 		if l.Unsent > 0 {
 			events = "rw"
 		}
 		r.Out.Map(6)
 		r.Out.BulkString("direction")
-		r.Out.BulkString(direction)
+		r.Out.BulkString("to")
 		r.Out.BulkString("node")
 		r.Out.BulkString(v.member(l.Peer).ID)
 		r.Out.BulkString("create-time")
@@ -181,7 +174,7 @@ func (h *handlers) clusterLinks(s *session.Session, r *session.LocalCall) {
 		r.Out.BulkString("events")
 		r.Out.BulkString(events)
 		r.Out.BulkString("send-buffer-allocated")
-		r.Out.Int(int64(l.Allocated))
+		r.Out.Int(int64(l.Unsent)) // the capacity of the buffers is not tracked
 		r.Out.BulkString("send-buffer-used")
 		r.Out.Int(int64(l.Unsent))
 	}

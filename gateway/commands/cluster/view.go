@@ -132,15 +132,9 @@ func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
 	return newest
 }
 
-// linkState reports whether this node is connected to m. lastSeen is the time when data last arrived from m, in Unix
-// milliseconds.
-func (v *clusterView) linkState(m *topology.Member) (up bool, lastSeen int64) {
-	for _, l := range v.links {
-		if l.Peer == m.Number {
-			up, lastSeen = up || l.Up, max(lastSeen, l.LastReceived)
-		}
-	}
-	return up, lastSeen
+// connectedTo reports whether this node has a peer connection to m.
+func (v *clusterView) connectedTo(m *topology.Member) bool {
+	return slices.ContainsFunc(v.links, func(l control.PeerLink) bool { return l.Peer == m.Number && l.Up })
 }
 
 // memberFromArg returns the member that argument i identifies. If there is no unique match, it writes an error and
