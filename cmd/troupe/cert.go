@@ -189,6 +189,9 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	for _, host := range hosts {
 		show("%s --tls-dir %s --bind %s%s", terminal.Program(), quotedPath(host), host, join)
 	}
+	if len(hosts) > 0 {
+		fmt.Fprintln(w, "Add --dir DIR to keep the node's data on disk.")
+	}
 	if len(hosts) > 0 && !firstRun {
 		fmt.Fprintln(w, "A new node also needs --join. A running node reloads its files without a restart.")
 	}

@@ -105,13 +105,22 @@ var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restor
 // connection options.
 var addressOption = regexp.MustCompile(` --(?:host|port|socket) `)
 
+// addressOnly matches a command that names a node by its address and has no other connection options.
+var addressOnly = regexp.MustCompile(` --host \S+ --port \d+$`)
+
 // Mentions reports whether text may contain a suggested command. It is a cheap test that avoids building a Target.
 func Mentions(text string) bool { return strings.Contains(text, "`troupe ") }
 
-// Complete adds the target's connection options to every suggested command in text that does not name a node yet.
+// Complete adds the target's connection options to every suggested command in text that does not name a node yet. A
+// command that names a node only by its address gets the login and TLS options, which all nodes of a cluster share.
 func (t Target) Complete(text string) string {
 	return rewrite(text, func(subcommand string) string {
-		if addressOption.MatchString(subcommand) || strings.HasSuffix(subcommand, "--help") {
+		switch {
+		case addressOnly.MatchString(subcommand):
+			login := t
+			login.Host, login.Socket = "", ""
+			return login.Troupe(subcommand)
+		case addressOption.MatchString(subcommand), strings.HasSuffix(subcommand, "--help"):
 			return "troupe " + subcommand
 		}
 		return t.Troupe(subcommand)
