@@ -124,8 +124,8 @@ func (dm diskManager) handleError(replica *localReplica, err error) {
 	_ = replica.disk.files.close() // would report the same error
 	replica.disk = diskState{failedAt: time.Now()}
 	replica.memoryOnly.Store(true)
-	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "primary",
-		replica.primary.Member,
+	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers",
+		"primary", dm.opts.Topology.Load().NameOf(replica.primary.Member),
 		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID))))
 }
 

@@ -265,8 +265,8 @@ func (r *localReplica) applyFrame(b []byte) error {
 // OnClose implements LinkReader. The replica keeps its data.
 func (r *localReplica) OnClose(error) {
 	if err := r.failure.Load(); err != nil && !errors.Is(*err, errFull) {
-		r.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", r.primary.Member, "error",
-			*err)
+		r.mgr.opts.Logger.Error("local replica is unusable and needs a full sync",
+			"primary", r.mgr.opts.Topology.Load().NameOf(r.primary.Member), "error", *err)
 	}
 	now := time.Now()
 	r.disconnectedAt.Store(&now)
