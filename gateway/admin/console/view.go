@@ -150,14 +150,14 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 			n.Age = now.Sub(report.at).Milliseconds()
 			n.Version, n.Started, n.Processors = report.node.Version, report.node.Started, report.node.Processors
 			n.Limit = cmp.Or(report.node.MemoryLimit, report.node.MachineMemory)
-			if report.node.MemoryLimit != 0 || !machines[st.Nodes[i].Host] {
-				v.Limit += n.Limit
-			}
-			machines[st.Nodes[i].Host] = true
 			last := report.node.History.Last()
 			n.Second = newSecondStats(last)
 			if n.Age < maxStatsAge.Milliseconds() {
 				c.Nodes = append(c.Nodes, *report.node)
+				if report.node.MemoryLimit != 0 || !machines[st.Nodes[i].Host] {
+					v.Limit += n.Limit
+				}
+				machines[st.Nodes[i].Host] = true
 				if last != nil {
 					total.Add(last)
 				}

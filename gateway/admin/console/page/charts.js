@@ -103,7 +103,8 @@ function openSelection(plot) {
 function axisRange(chart, peak) {
   const top = Math.max(peak, baselineOf(chart)[1]) || 1
   if (chart.logarithmic) return [MIN_LATENCY_MILLIS, Math.max(10, 10 ** Math.ceil(Math.log10(top)))]
-  const padded = top * 1.15, magnitude = 10 ** Math.floor(Math.log10(padded))
+  // A shorter axis would have fractional ticks, whose rounded labels repeat.
+  const padded = Math.max(10, top * 1.15), magnitude = 10 ** Math.floor(Math.log10(padded))
   const rounded = magnitude * [1, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10].find(factor => factor * magnitude >= padded)
   return [0, Math.max(chart.axisTop?.(peak) || 0, rounded)]
 }

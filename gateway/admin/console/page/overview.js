@@ -29,11 +29,12 @@ export function ShardMap() {
   const nodeShards = (node, i) => html`
     <svg x=${i * width} width=${width - 6}>
       ${fittedGrid(shards.filter(shard => shard.primary == node.number), mostShards, width - 14, shardClass)}
-      <text y="96">${node.name}${node.state == 'up' ? '' : ' ' + node.state}</text>
+      <text y="96">${node.name}</text>
+      ${node.state != 'up' && html`<text y="109" class="node-state">${node.state}</text>`}
     </svg>`
   return html`
     <a class="shard-map" href="#cluster" aria-label="All shards, by node">
-      <svg viewBox="0 0 340 100">
+      <svg viewBox="0 0 340 112">
         ${nodes.length <= MAX_DETAILED_NODES ? nodes.map(nodeShards) : html`
           ${fittedGrid(nodes, nodes.length, 340, node => isResponsive(node) ? 'load-1' : 'unavailable')}
           <text y="96">${nodes.filter(isResponsive).length} of ${nodes.length} nodes are up</text>`}
