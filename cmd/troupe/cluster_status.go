@@ -110,6 +110,10 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
 			state = v.style.Bad(state)
 		}
+		if n.State == topology.Up.String() && !n.Witness && len(reports) > 0 &&
+			!slices.ContainsFunc(reports, func(r stats.Node) bool { return r.Number == int(n.Number) }) {
+			state += ", no recent report"
+		}
 		if n.Stall != "" {
 			state += ", " + v.style.Bad("stalled")
 		}
@@ -128,7 +132,8 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 }
 
 // replicaList names a node's in-sync replicas, the replicas that are still syncing and, if the node is down, its
-// on-disk replica. A node without shards has nothing to replicate, so its list is empty.
+// on-disk replica. A syncing replica is a replacement if the node already has enough in-sync replicas. A node without
+// shards has nothing to replicate, so its list is empty.
 func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.NodeStatus) string {
 	if n.Shards == 0 {
 		return ""
@@ -147,8 +152,16 @@ func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.Nod
 	if n.SyncETA != 0 {
 		until = " until about " + time.UnixMilli(n.SyncETA).Format(time.TimeOnly)
 	}
+	cluster := health.Cluster{Status: st, Nodes: reports}
 	for _, replica := range n.Syncing {
-		names = append(names, nameOf(st, replica)+" (syncing"+until+")")
+		note := "syncing" + until
+		if cluster.ReplicaMayNotFit(n.Number, replica) {
+			note = "waiting, may not fit"
+		}
+		if len(n.InSync) >= st.ReplicationFactor-1 {
+			note = "replacement, " + note
+		}
+		names = append(names, nameOf(st, replica)+" ("+note+")")
 	}
 	if n.StoredAt != 0 && n.State == topology.Down.String() {
 		names = append(names, nameOf(st, n.StoredAt)+" (on disk)")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // withoutShards gives a node's shards to the third node, and puts the node into the given state.
@@ -18,6 +19,13 @@ func withoutShards(st *control.ClusterStatus, number topology.MemberNumber, stat
 			st.Shards[i].Primary = 3
 		}
 	}
+}
+
+// oversizedReplica chooses the third node as a replica of the first, whose shards do not fit there.
+func oversizedReplica(c *Cluster) {
+	c.Status.Nodes[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 56
+	c.Nodes[2].Vitals.Memory.MaxMemory = 100
+	c.Nodes[2].History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}}
 }
 
 // Each case starts from a healthy cluster, and lists what the operator must and must not be told.
@@ -65,10 +73,37 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].InSync = "x", "x", nil
 		}, []string{"a and b are down. No node in zone x is up.", "\nRemove a: `", "\nRemove b: `",
 			"No other node is up to hold a replica"}, "maxmemory"},
+		"a node is down and replicas are missing": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			st.Nodes[2].InSync = nil
+		}, []string{"a is down. All data is available. 8 shards are under-replicated."}, reassurance},
+		"two graceful shutdowns in different zones": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			withoutShards(st, 2, topology.Down)
+			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone, st.Nodes[1].Restarting = "x", "y", "x", true
+		}, []string{"a is down. All data", "Restart a.", "so that b could shut down"}, "cluster remove"},
+		"a new node has no data": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Up)
+			st.Nodes[2].InSync = []topology.MemberNumber{2}
+		}, []string{"replicated on 2 of 3 nodes"}, "warn"},
+		"primary on a full disk": {func(c *Cluster, _ *control.ClusterStatus) {
+			c.Nodes[1].Vitals.DiskFull = true
+		}, []string{"Drain b: `troupe cluster drain b`"}, reassurance},
+		"missing replica does not fit": {func(c *Cluster, st *control.ClusterStatus) {
+			oversizedReplica(c)
+			st.Nodes[0].InSync = nil
+		}, []string{"do not fit within maxmemory on c"}, "is automatic"},
+		"replacement replica does not fit": {func(c *Cluster, _ *control.ClusterStatus) {
+			oversizedReplica(c)
+		}, []string{"warn: A replica of a may not fit on c."}, "under-replicated"},
+		"large replica is being sent": {func(c *Cluster, _ *control.ClusterStatus) {
+			oversizedReplica(c)
+			c.Nodes[0].Jobs = []stats.Job{{Name: "Full sync"}}
+		}, []string{"still syncing"}, "fit"},
 		"replica on a node that has just failed": {func(c *Cluster, st *control.ClusterStatus) {
 			st.Nodes[1].InSync, c.Nodes = nil, c.Nodes[:2]
 			c.Nodes[0].Vitals.Memory.MaxMemory = 1 << 30
-		}, []string{"served by b", "c is not responding"}, "maxmemory"},
+		}, []string{"served by b", "no recent report from c"}, "maxmemory"},
 		"replica on a full disk": {func(c *Cluster, st *control.ClusterStatus) {
 			st.Nodes[1].InSync, c.Nodes[2].Vitals.DiskFull = nil, true
 		}, []string{"Free up disk space on c"}, "maxmemory"},
@@ -104,6 +139,22 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		if strings.Contains(text, tc.avoid) {
 			t.Errorf("%s: %q must not appear:\n%s", name, tc.avoid, text)
 		}
+	}
+}
+
+func TestSwitchbackIsNotCalledARestart(t *testing.T) {
+	var j Journal
+	members := []topology.Member{{Number: 1, Name: "a"}, {Number: 2, Name: "b"}}
+	var got []string
+	for i, a := range []topology.Assignment{{Primary: 1}, {Primary: 2, PreferredPrimary: 1}, {Primary: 1}} {
+		topo := &topology.Topology{Epoch: uint64(i), Members: members, Assignments: []topology.Assignment{a}}
+		for _, e := range j.Observe(topo, 0) {
+			got = append(got, e.Message)
+		}
+	}
+	want := "Shard 0 moved from a to b: a node is restarting; Shard 0 moved from b to a: moving back after a restart"
+	if s := strings.Join(got, "; "); s != want {
+		t.Errorf("got  %s\nwant %s", s, want)
 	}
 }
 

@@ -111,19 +111,26 @@ func checkDownNodes(c *Cluster) *Finding {
 		return nil
 	}
 	f := &Finding{Name: "node_down", Level: Warn, Summary: namesAre(down) + " down."}
-	for _, zone := range downZones(st) {
+	for _, zone := range downZones(st, down) {
 		f.Summary += " No node in zone " + zone + " is up."
 	}
-	if checkUnavailableShards(c) == nil {
-		f.Summary += " All data is available."
-	}
+	f.Summary += dataSummary(c)
+	// The catalog ends a node's graceful restart early if it blocks the handoff of a second node, and the first node
+	// then looks as if it had failed. Removal is therefore not suggested while any node is restarting.
+	restarting := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting })
 	for _, n := range down {
 		f.Detail += DisplayName(n) + " has not responded" + forSuffix(c, n) + ". "
-		f.suggestRemoval("Remove "+DisplayName(n), n)
+		if len(restarting) == 0 {
+			f.suggestRemoval("Remove "+DisplayName(n), n)
+		}
 	}
-	if len(down) == 1 {
+	switch {
+	case len(restarting) > 0:
+		f.Detail += "Restart " + joinNames(down) + ". A node that was stopped gracefully also counts as down if the " +
+			"cluster stopped waiting for it so that " + joinNames(restarting) + " could shut down."
+	case len(down) == 1:
 		f.Detail += "Restart it, or remove it if it will not return."
-	} else {
+	default:
 		f.Detail += "Restart them, or remove those that will not return."
 	}
 	if quorumCriticalNode(st) != nil {
@@ -134,10 +141,22 @@ func checkDownNodes(c *Cluster) *Finding {
 	return f
 }
 
-// downZones returns the zones in which no node is responding.
-func downZones(st *control.ClusterStatus) (zones []string) {
+// dataSummary returns the sentences that tell the operator how the absence of a node affects the data. They mention
+// under-replication because a summary is often read without the findings that follow it.
+func dataSummary(c *Cluster) (text string) {
+	if checkUnavailableShards(c) == nil {
+		text = " All data is available."
+	}
+	if count, _ := underReplicated(c.Status, func(*control.NodeStatus) bool { return true }); count > 0 {
+		text += " " + countIs(count, "shard") + " under-replicated."
+	}
+	return text
+}
+
+// downZones returns those zones of the given nodes in which no node is responding.
+func downZones(st *control.ClusterStatus, nodes []*control.NodeStatus) (zones []string) {
 	unresponsive := unresponsiveNodes(st)
-	for _, n := range unresponsive {
+	for _, n := range nodes {
 		responding := selectNodes(st, func(other *control.NodeStatus) bool {
 			return other.Zone == n.Zone && !slices.Contains(unresponsive, other)
 		})
@@ -157,9 +176,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	}
 	f := warning("node_restarting", namesAre(stopped)+" stopped and expected to restart.",
 		"Restart "+joinNames(stopped)+". Other nodes are serving the keys.")
-	if checkUnavailableShards(c) == nil {
-		f.Summary += " All data is available."
-	}
+	f.Summary += dataSummary(c)
 	if len(c.Nodes) > 0 {
 		f.Detail += fmt.Sprintf(" Re-replication starts once a node has been down for %d s (replace-after).",
 			c.Nodes[0].Vitals.ReplaceAfter)

@@ -154,6 +154,7 @@ func FormatCount(n int64) string {
 var moveReasons = map[string]string{
 	"evacuate":     "a node is leaving",
 	"restart":      "a node is restarting",
+	"switchback":   "moving back after a restart",
 	"shard_count":  "evening out the number of shards per node",
 	"data_size":    "evening out data size",
 	"command_load": "evening out command load",

@@ -128,7 +128,7 @@ var checks = []func(*Cluster) *Finding{
 	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull),
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	checkUnderReplicated, checkNodeCount, perNode(checkReplicasOnDisk), perNode(checkLastSave),
-	perNode(checkUnloadedSnapshot), perNode(checkMemory), checkHotKey, checkHotShard, perNode(checkLatency),
+	perNode(checkUnloadedSnapshot), checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkVersions, checkImport,

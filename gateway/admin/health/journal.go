@@ -142,7 +142,9 @@ func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 			continue
 		}
 		reason := control.MoveReason(cur)
-		if cur.PreferredPrimary != 0 || prev.PreferredPrimary != 0 {
+		if prev.PreferredPrimary == cur.Primary {
+			reason = "switchback"
+		} else if cur.PreferredPrimary != 0 || prev.PreferredPrimary != 0 {
 			reason = "restart"
 		}
 		index := slices.IndexFunc(moves, func(m shardMove) bool {

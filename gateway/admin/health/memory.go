@@ -3,8 +3,10 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/data"
 )
@@ -19,6 +21,47 @@ func checkOutOfMemory(c *Cluster) *Finding {
 		Summary: namesAre(full) + " out of memory and refusing writes.",
 		Detail: "Writes that need memory there fail with an OOM error, because maxmemory is reached and no key can " +
 			"be evicted. Reads and deletions still work. Raise maxmemory, delete keys, or add a node."}
+}
+
+// ReplicaMayNotFit reports whether a replica that lacks shards of the primary appears to be waiting for memory. Nodes
+// do not report that directly, so this is an estimate: the primary is not running a full sync, and the missing shards,
+// with the margin of an eighth that a full sync requires, would take the replica's node over maxmemory.
+func (c *Cluster) ReplicaMayNotFit(primary, replica topology.MemberNumber) bool {
+	n, source, target := c.Status.Node(primary), c.report(primary), c.report(replica)
+	if n == nil || source == nil || target == nil || target.Vitals.Memory.MaxMemory == 0 ||
+		slices.ContainsFunc(source.Jobs, func(j stats.Job) bool { return j.Name == "Full sync" }) {
+		return false
+	}
+	syncing, inSync, missing := slices.Contains(n.Syncing, replica), slices.Contains(n.InSync, replica), int64(0)
+	for _, s := range source.Shards {
+		if syncing || inSync && s.Shard < len(c.Status.Shards) && c.Status.Shards[s.Shard].UnderReplicated {
+			missing += s.Bytes
+		}
+	}
+	last := target.History.Last()
+	return missing > 0 && last != nil &&
+		int64(last.Values[stats.Memory])+missing+missing/8 > target.Vitals.Memory.MaxMemory
+}
+
+// checkMemoryPressure reports nodes that are running out of memory, or that lack the memory for a replacement replica.
+func checkMemoryPressure(c *Cluster) *Finding {
+	found := perNode(checkMemory)(c)
+	for _, n := range upDataNodes(c.Status) {
+		if n.Shards == 0 || len(n.InSync) < c.Status.ReplicationFactor-1 {
+			continue // If replicas are missing, checkUnderReplicated reports the cause.
+		}
+		for _, replica := range n.Syncing {
+			// A cache eventually evicts keys to accept the replica.
+			if c.ReplicaMayNotFit(n.Number, replica) && !c.report(replica).Vitals.Evicts {
+				found = found.merge(warning("memory",
+					fmt.Sprintf("A replica of %s may not fit on %s.", DisplayName(n), NameOf(c.Status, replica)),
+					"The previous replica is kept until its replacement is in sync. It does not count toward "+
+						"maxmemory, so the node that holds it can use more than maxmemory. Raise maxmemory, or "+
+						"delete keys."))
+			}
+		}
+	}
+	return found
 }
 
 // checkMemory warns about a node that is running out of memory, and says what will happen when it does.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -92,9 +93,16 @@ func checkDiskFull(n *nodeStats) *Finding {
 			Detail: n.name + " is not the primary of any shard, so this can affect only the writes of clients that " +
 				"are connected to it. Free up space on that disk."}
 	}
-	return &Finding{Name: "disk_full", Level: Critical,
+	f := &Finding{Name: "disk_full", Level: Critical,
 		Summary: n.name + " is refusing writes, because it cannot write to its disk.",
 		Detail:  "Reads still work. Free up space on that disk, and writes resume automatically."}
+	up := upDataNodes(n.status)
+	if len(up) > 1 && slices.Contains(up, n.status.Node(topology.MemberNumber(n.Number))) {
+		f.Detail += " If you cannot, drain the node to move its shards to other nodes, and do not restart it until " +
+			"its disk has space."
+		f.withAction("Drain "+n.name, "TROUPE DRAIN "+n.name)
+	}
+	return f
 }
 
 func checkMinReplicas(n *nodeStats) *Finding {

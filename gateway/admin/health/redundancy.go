@@ -57,6 +57,11 @@ func replicationAdvice(c *Cluster) string {
 	st := c.Status
 	fullDisks := c.nodesReporting(func(v *stats.Vitals) bool { return v.DiskFull })
 	limited := c.nodesReporting(func(v *stats.Vitals) bool { return v.Memory.MaxMemory > 0 })
+	tooSmall := selectNodes(st, func(replica *control.NodeStatus) bool {
+		return slices.ContainsFunc(st.Nodes, func(primary control.NodeStatus) bool {
+			return c.ReplicaMayNotFit(primary.Number, replica.Number)
+		})
+	})
 	switch failed, unreported := unresponsiveNodes(st), c.unreportedNodes(); {
 	case len(c.partitions()) > 0:
 		return "A primary cannot sync a replica that it cannot reach; do not stop any node until the partition is " +
@@ -64,10 +69,14 @@ func replicationAdvice(c *Cluster) string {
 	case len(failed) > 0 && len(upDataNodes(st)) < 2:
 		return "No other node is up to hold a replica. Restart " + joinNames(failed) + ", or add a node."
 	case len(unreported) > 0 && len(c.Nodes) > 0:
-		return namesAre(unreported) + " not responding and may have just failed. " + automatic
+		return "There is no recent report from " + joinNames(unreported) + ", which may have just failed. " + automatic
 	case len(fullDisks) > 0:
 		return "Free up disk space on " + joinNames(fullDisks) + ", and do not stop any node until re-replication " +
 			"finishes."
+	case len(tooSmall) > 0:
+		return "Re-replication is waiting, probably because the replicas do not fit within maxmemory on " +
+			joinNames(tooSmall) + ". Raise maxmemory, add a node, or restart any node that is down. Do not stop any " +
+			"node until re-replication finishes."
 	case len(failed) > 0 && len(limited) > 0:
 		return namesAre(failed) + " not responding. " + automatic + " If this persists, the replicas may not fit " +
 			"within maxmemory on the remaining nodes."

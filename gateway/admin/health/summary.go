@@ -14,7 +14,7 @@ import (
 func healthyFinding(c *Cluster) Finding {
 	const available = "All data is available."
 	st := c.Status
-	shards, nodes := countIs(len(st.Shards), "shard"), len(upDataNodes(st))
+	shards, nodes := countIs(len(st.Shards), "shard"), len(nodesWithData(st))
 	replicated := fmt.Sprintf("%s available and replicated on %d of %d nodes.", shards, nodes, dataNodeCount(st))
 	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}
 	switch voter, zone := quorumCriticalNode(st), quorumCriticalZone(st); {
@@ -52,6 +52,15 @@ func healthyFinding(c *Cluster) Finding {
 		f.Detail += " There is no recent report on memory, disk and clients from " + joinNames(unreported) + "."
 	}
 	return f
+}
+
+// nodesWithData returns the nodes that are up and hold a shard, either as its primary or as an in-sync replica.
+func nodesWithData(st *control.ClusterStatus) []*control.NodeStatus {
+	return slices.DeleteFunc(upDataNodes(st), func(n *control.NodeStatus) bool {
+		return n.Shards == 0 && !slices.ContainsFunc(st.Nodes, func(primary control.NodeStatus) bool {
+			return primary.Shards > 0 && slices.Contains(primary.InSync, n.Number)
+		})
+	})
 }
 
 // drainMessage says which drained nodes are safe to stop and which are not yet. It returns "" if no node is drained.

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+// The table explains a surplus replica, a replica that is not being synced, and a node that has not reported.
+func TestNodeTableExplainsReplicas(t *testing.T) {
+	st := threeNodeStatus()
+	st.ReplicationFactor, st.Nodes[2].State = 2, topology.Up.String()
+	st.Nodes[0].InSync, st.Nodes[0].Syncing = []topology.MemberNumber{3}, []topology.MemberNumber{2}
+	for maxMemory, want := range map[int64]string{
+		200: "node-3, node-2 (replacement, syncing)",
+		100: "node-3, node-2 (replacement, waiting, may not fit)",
+	} {
+		reports := []stats.Node{{Number: 1, Shards: []stats.Shard{{Bytes: 80}}}, {Number: 2}}
+		reports[1].Vitals.Memory.MaxMemory = maxMemory
+		reports[1].History.Samples = []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}
+		var out strings.Builder
+		new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
+		if !strings.Contains(out.String(), want) || !strings.HasSuffix(out.String(), "up, no recent report\n") {
+			t.Errorf("want %q, and no recent report from node-3:\n%s", want, out.String())
+		}
+	}
+}
