@@ -105,15 +105,24 @@ func (f *follower) serve(resumed bool, offset int64) {
 		}
 	}
 	if err != nil && !errors.Is(err, errDisconnected) && f.exporter.ctx.Err() == nil {
-		f.exporter.log.Warn("downstream link closed; the server will resync", "downstream", f.session.Conn.Remote,
-			"error",
-			err)
+		f.logFailure(err)
 	}
 	f.cancel(err)
 	f.session.Kill()
 	f.exporter.mu.Lock()
 	defer f.exporter.mu.Unlock()
 	delete(f.exporter.followers, f.session.ID)
+}
+
+// logFailure logs the error that ends the connection. A follower that wants only the snapshot is a tool such as
+// `troupe backup` or redis-cli --rdb, so it does not resync.
+func (f *follower) logFailure(err error) {
+	if f.stream == nil {
+		f.exporter.log.Warn("backup failed", "client", f.session.Conn.Remote, "error", err)
+		return
+	}
+	f.exporter.log.Warn("downstream link closed; the server will resync",
+		"downstream", f.session.Conn.Remote, "error", err)
 }
 
 // sendSnapshot sends an RDB file. The protocol requires the length up front, so the snapshot is first written to a
