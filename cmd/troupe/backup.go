@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/snapshot/backup"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -21,6 +22,9 @@ import (
 
 // backupRetryDelay is the delay before a failed periodic backup is retried, unless the next one is due sooner.
 const backupRetryDelay = 30 * time.Second
+
+// backupStatusInterval is how often a backup checks for unavailable shards while it waits for its snapshot.
+const backupStatusInterval = 5 * time.Second
 
 func backupCommand() *cobra.Command {
 	node, b := &nodeClient{}, backupRun{}
@@ -30,6 +34,8 @@ func backupCommand() *cobra.Command {
 		Long: "Adds a backup to the local directory DIR while the cluster stays online. The backup is a single " +
 			"RDB file, readable by redis-server, with the keys and functions of all nodes at one point in time. " +
 			"DIR/index.json lists the backups. Users and settings are not included.\n\n" +
+			"While shards are unavailable, the backup says that it is waiting for them, or fails. While a data " +
+			"loss is unacknowledged, it prints a warning, and --keep deletes nothing.\n\n" +
 			"During the backup, the node that you connect to needs free disk space for twice the size of the data.",
 		Example: "  troupe backup /backups\n  troupe backup /backups --every 1h --keep 24",
 		Args:    cobra.ExactArgs(1),
@@ -102,30 +108,91 @@ func (b *backupRun) backUpOnce() error {
 	if err := conn.Send([]byte("SYNC")); err != nil {
 		return err
 	}
+	checked := time.Now()
 	file, size, err := conn.Snapshot(replyTimeout, func() {
-		b.progress(fmt.Sprintf("Taking a snapshot of %s (%s elapsed).",
-			formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
+		if time.Since(checked) >= backupStatusInterval {
+			latest, _ := b.freshStatus() // If this fails, the previous status is good enough for a progress line.
+			st, checked = cmp.Or(latest, st), time.Now()
+		}
+		b.progress(snapshotProgress(st, time.Since(b.began)))
 	})
-	if err != nil {
-		return cmp.Or(b.ctx.Err(), snapshotError(b.node.addr(), err))
+	if err != nil && b.ctx.Err() != nil {
+		return b.ctx.Err()
 	}
-	e, err := b.store.Add(st.Name, b.began, io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}))
+	// Read the status again, because shards may have become unavailable or lost their data during the snapshot.
+	latest, statusErr := b.freshStatus()
+	if st = cmp.Or(latest, st); err != nil {
+		return snapshotError(b.node.addr(), st, err)
+	}
+	e, err := b.store.Add(st.Name, b.began, len(st.Losses) > 0,
+		io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}))
 	if err != nil {
 		return cmp.Or(b.ctx.Err(), fmt.Errorf("no backup was added to %s: %w", b.dir, err))
 	}
 	b.printf("Saved %s to %s in %s.",
 		formatKeys(e.Keys), filepath.Join(b.dir, e.File), formatDuration(time.Since(b.began)))
-	if b.keep > 0 {
+	switch {
+	case e.AfterLoss:
+		b.warnOfLoss(st.Losses[0])
+	case b.keep > 0 && statusErr != nil:
+		b.printf("No backup was deleted despite --keep %d, because the check for data loss failed: %v.",
+			b.keep, statusErr)
+	case b.keep > 0:
 		return b.prune()
 	}
 	return nil
 }
 
-// snapshotError adds advice to the error with which the node at addr failed to take a snapshot.
-func snapshotError(addr string, err error) error {
+// freshStatus returns the cluster's status. It opens a second connection, because SYNC occupies the first.
+func (b *backupRun) freshStatus() (*control.ClusterStatus, error) {
+	node := *b.node
+	node.conn = nil
+	defer node.close()
+	return node.status()
+}
+
+// warnOfLoss says that the new backup follows an unacknowledged loss, and names the newest backup that precedes it.
+func (b *backupRun) warnOfLoss(loss control.LossStatus) {
+	at := time.UnixMilli(loss.At)
+	b.printf("WARNING: this backup follows an unacknowledged data loss, and may lack the lost data. At %s, %s.",
+		at.Format(time.DateTime), health.DescribeLoss(loss))
+	if e := b.store.NewestBeforeLoss(at); e != nil {
+		b.printf("The newest backup from before the loss is %s (%s). See \"Restore lost shards\" in "+
+			"docs/operating/backup.md.", filepath.Join(b.dir, e.File), formatKeys(e.Keys))
+	}
+	if b.keep > 0 {
+		b.printf("No backup is deleted despite --keep %d until the loss is acknowledged.", b.keep)
+	}
+}
+
+// unavailableShards returns the number of shards that are not being served.
+func unavailableShards(st *control.ClusterStatus) (n int) {
+	for i := range st.Shards {
+		if !st.Shards[i].Up {
+			n++
+		}
+	}
+	return n
+}
+
+// snapshotProgress returns the progress line of a backup that is waiting for its snapshot.
+func snapshotProgress(st *control.ClusterStatus, elapsed time.Duration) string {
+	if n := unavailableShards(st); n > 0 {
+		return fmt.Sprintf("Waiting for %s (%s elapsed). A backup needs all shards.",
+			plural(n, "unavailable shard"), formatDuration(elapsed))
+	}
+	return fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", formatKeys(totalKeys(st)), formatDuration(elapsed))
+}
+
+// snapshotError adds advice to the error with which the node at addr failed to take a snapshot. st is the most
+// recent status of the cluster.
+func snapshotError(addr string, st *control.ClusterStatus, err error) error {
 	if strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The node's error arrives as text.
-		return fmt.Errorf("the node at %s cannot take a snapshot: %w; free disk space for twice the size of the "+
-			"data, or select another node with --host and --port", addr, err)
+		return fmt.Errorf("%w; free disk space for twice the size of the data on the node at %s, or select another "+
+			"node with --host and --port", err, addr)
+	}
+	if n := unavailableShards(st); n > 0 {
+		err = fmt.Errorf("the backup failed because of %s (%w)", plural(n, "unavailable shard"), err)
 	}
 	return fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are available and none is moving",
 		err)
@@ -212,6 +279,10 @@ func restore(run *importRun, path string) error {
 			suggest.Quote(filepath.Join(dir, earlier.File)))
 	}
 	run.printf("The backup taken at %s contains %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
+	if e.AfterLoss {
+		run.printf("WARNING: this backup follows a data loss, and may lack the lost data. To restore that data, pass " +
+			"the file of an earlier backup instead.")
+	}
 	if err := e.Verify(dir); err != nil {
 		return fmt.Errorf("%w; pass the file of an earlier backup instead", err)
 	}

@@ -2,10 +2,15 @@ package main
 
 import (
 	"errors"
+	"log/slog"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
 // An empty backup neither displaces nor hides the last one with keys, and deleted backups are named.
@@ -33,13 +38,62 @@ func TestEmptyBackupKeepsLastData(t *testing.T) {
 }
 
 func TestSnapshotErrorAdvice(t *testing.T) {
-	for cause, want := range map[string]string{
-		"write /data/temp: no space left on device": "free disk space", "a shard has moved": "none is moving",
+	const prefix = "cannot take a snapshot: "
+	for _, tc := range []struct {
+		cause, want string
+		up          bool
+	}{
+		{"write /data/temp: no space left on device", "free disk space", true},
+		{"a shard has moved", "none is moving", true},
+		{"timeout", "because of 1 unavailable shard", false},
 	} {
-		if err := snapshotError("127.0.0.1:6379", errors.New(cause)); !strings.Contains(err.Error(), want) {
-			t.Errorf("got %q, want %q", err, want)
+		st := &control.ClusterStatus{Shards: []control.ShardStatus{{Up: true}, {Up: tc.up}}}
+		got := snapshotError("127.0.0.1:6379", st, errors.New(prefix+tc.cause)).Error()
+		if !strings.Contains(got, tc.want) || strings.Count(got, prefix) != 1 {
+			t.Errorf("got %q, want %q and a single %q", got, tc.want, prefix)
+		}
+		if got := snapshotProgress(st, time.Second); strings.HasPrefix(got, "Waiting for 1 unavailable") == tc.up {
+			t.Errorf("up = %v: the progress line is %q", tc.up, got)
 		}
 	}
+}
+
+// While a loss is unacknowledged, a backup warns, names the last backup from before the loss, and deletes nothing.
+func TestBackupAfterLoss(t *testing.T) {
+	cluster := &fakeCluster{st: &control.ClusterStatus{}}
+	// startTestNode would also fake the topology, which makes the shards unavailable.
+	cfg := server.DefaultConfig()
+	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops, cfg.Logger = 0, true, 4, 1, slog.New(slog.DiscardHandler)
+	node, err := server.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Stop()
+	node.Server.Membership.SetJoined(cluster)
+	port, dir := strconv.Itoa(node.Addr().Port), t.TempDir()
+	backUp := func(want string, count int) []backup.Entry {
+		t.Helper()
+		time.Sleep(time.Millisecond) // Backups are named after the millisecond in which they start.
+		expectText(t, want, "backup", dir, "--keep", "1", "--port", port)
+		entries, err := backup.List(dir)
+		if err != nil || len(entries) != count {
+			t.Fatalf("got %v, %v; want %d backups", entries, err, count)
+		}
+		return entries
+	}
+	setLosses := func(losses ...control.LossStatus) {
+		cluster.mu.Lock()
+		defer cluster.mu.Unlock()
+		cluster.st.Losses = losses
+	}
+	good := backUp("Saved", 1)[0]
+	// The later backups start before the time of the loss, like one that has waited for the lost shards.
+	setLosses(control.LossStatus{ID: 1, Shards: 1, At: time.Now().Add(time.Hour).UnixMilli()})
+	backUp("WARNING: this backup follows an unacknowledged data loss", 2)
+	backUp(good.File, 3)
+	expectText(t, "WARNING: this backup follows a data loss", "restore", dir, "--port", port)
+	setLosses()
+	backUp("because of --keep 1", 1)
 }
 
 // expectText runs a command, and checks that its output or its error contains want.

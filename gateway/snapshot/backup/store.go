@@ -31,6 +31,8 @@ type Entry struct {
 	Keys    int64     `json:"keys"`
 	Bytes   int64     `json:"bytes"`
 	SHA256  string    `json:"sha256"`
+	// AfterLoss is true if the cluster had an unacknowledged data loss, so the backup may lack the lost data.
+	AfterLoss bool `json:"after_loss,omitempty"`
 }
 
 // List returns the backups in a directory, oldest first.
@@ -89,9 +91,9 @@ func Open(dir string) (*Store, error) {
 func (s *Store) Close() error { return s.fs.Close() }
 
 // Add stores an RDB file as a new backup. It fails unless the whole file can be decoded.
-func (s *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, error) {
+func (s *Store) Add(cluster string, started time.Time, afterLoss bool, file io.Reader) (Entry, error) {
 	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster,
-		Started: started.UTC().Truncate(time.Millisecond)}
+		Started: started.UTC().Truncate(time.Millisecond), AfterLoss: afterLoss}
 	err := s.writeFile(e.File, func(w io.Writer) error {
 		sum := sha256.New()
 		read, err := rdb.Read(io.TeeReader(file, io.MultiWriter(w, sum)), rdb.Options{
@@ -113,6 +115,17 @@ func (s *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, e
 func NewestWithKeys(entries []Entry) *Entry {
 	for _, e := range slices.Backward(entries) {
 		if e.Keys > 0 {
+			return &e
+		}
+	}
+	return nil
+}
+
+// NewestBeforeLoss returns the newest backup from before the data loss at the given time, or nil if there is none. The
+// start time alone cannot decide that, because a backup may start before a loss and take its snapshot afterwards.
+func (s *Store) NewestBeforeLoss(at time.Time) *Entry {
+	for _, e := range slices.Backward(s.entries) {
+		if !e.AfterLoss && e.Started.Before(at) {
 			return &e
 		}
 	}
