@@ -275,5 +275,6 @@ func constantString(n ast.Node) (value string, ok bool) {
 // actionArguments holds the arguments that findings append to their actions at run time.
 var actionArguments = map[string]string{
 	"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1",
+	"TROUPE DRAIN ":                  "NODE",
 	"CONFIG SET replication-factor ": "2",
 }
