@@ -37,7 +37,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	}
 	updateKeyCounts(st, nodes)
 	v.printHealth(w, st, nodes, now)
-	if err != nil {
+	if err != nil && st.Quorum { // Without quorum, the error would only repeat the finding above.
 		fmt.Fprintf(w, "Memory, disk and client checks were skipped: %v\n", err)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
