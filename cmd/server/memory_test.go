@@ -82,7 +82,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 1, 4, false)
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory", "1mb")
-	if limit := nodes[0].Coordinator.Env.Config.Load().MaxClients; limit != 64<<20 {
+	if limit := nodes[0].Coordinator.Env.Config.Load().MaxClientBytes; limit != 64<<20 {
 		t.Errorf("client memory limit is %d bytes, want 64 MiB", limit)
 	}
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
