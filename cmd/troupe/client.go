@@ -87,8 +87,8 @@ func (n *nodeClient) dial() (c net.Conn, err error) {
 		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, "+
 			"and --host", n.addr(), verifyErr.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("no node is listening at %s; start one with `troupe`, or select another with --host "+
-			"and --port", n.addr())
+		return nil, fmt.Errorf("no node is listening at %s; start that node, or select another with --host and "+
+			"--port", n.addr())
 	case err != nil:
 		return nil, fmt.Errorf("cannot connect to %s (%w); check --host and the network", n.addr(), err)
 	}

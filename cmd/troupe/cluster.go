@@ -174,16 +174,16 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		warning := "Node %s is down with %s and %s that no other node has.\n" +
 			"Removing it permanently loses this data, even if the node comes back."
 		if n.OnDisk {
-			warning = "Node %s is down with %s and %s stored only on its disk. Restart the node to recover them.\n" +
-				"Removing it abandons this data: if the node comes back, it moves its files aside and the cluster " +
-				"never reads them."
+			warning = "Node %s is down with %s and %s on its disk, and no replica has all of them. Restart the node " +
+				"to recover them.\nRemoving it abandons that disk: if the node comes back, it moves its files aside " +
+				"and the cluster never reads them."
 		}
 		if err := confirmer.confirm(c,
 			fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(n.Keys))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
-		result = fmt.Sprintf("Shards restarting empty on other nodes: %d.", n.Shards)
+		result = "Its shards that no replica has are restarting empty on other nodes."
 	}
 	if _, err := node.call(args...); err != nil {
 		return err

@@ -73,8 +73,12 @@ func waitUntilAvailable(ctx context.Context, node *nodeClient, out io.Writer) er
 		}
 		summary := fmt.Sprintf("%d of %d shards are available", availableShards(st), len(st.Shards))
 		if allShardsAvailable(st) {
-			return p.finish(nil, fmt.Sprintf("Recovery complete: %s, %s, all available.",
-				plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
+			result := fmt.Sprintf("Recovery complete: %s, %s, all available.",
+				plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard"))
+			if len(st.Losses) > 0 {
+				result += " Some data was lost; see `troupe cluster status`."
+			}
+			return p.finish(nil, result)
 		}
 		if time.Now().After(end) {
 			return p.finish(fmt.Errorf("recovery has started but not finished: %s\n"+

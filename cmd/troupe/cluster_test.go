@@ -295,7 +295,8 @@ func TestClusterCommands(t *testing.T) {
 		{"rebalance --dry-run", "Shard 1 would move from node-1 to node-2: evening out command load", ""},
 		{"rebalance", "Shards to move: 3. Track progress", "rebalance"},
 		{"move 2 node-2", "Moving shard 2 to node-2.", "move 2 to 2"},
-		{"remove node-3 --yes", "Node node-3 was removed. Shards restarting empty on other nodes: 1.", "remove 3"},
+		{"remove node-3 --yes",
+			"Node node-3 was removed. Its shards that no replica has are restarting empty on other nodes.", "remove 3"},
 		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\n" +
 			"Node node-1 is empty and can be stopped", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
@@ -331,7 +332,7 @@ func TestClusterErrors(t *testing.T) {
 	l.Close()
 	for _, c := range []struct{ args, port, want string }{
 		{"status", unusedPort, "no node is listening at 127.0.0.1:" + unusedPort +
-			"; start one with `troupe`, or select another with --host and --port"},
+			"; start that node, or select another with --host and --port"},
 		{"status", passwordPort, "the node at 127.0.0.1:" + passwordPort + " requires a password; set --pass"},
 		{"status --pass wrong", passwordPort, "rejected the password"},
 		{"status --pass x", isolatedPort, "rejected the password"},

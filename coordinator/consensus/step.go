@@ -71,8 +71,9 @@ func (n *Node) validate(m *pb.Message) error {
 	case pb.MsgHeartbeat:
 		// A leader sends a commit index only up to what this node has acknowledged.
 		if m.GetCommit() > last {
-			return invalidMessage("commit index %d is beyond the last log index %d: the log may have been lost",
-				m.GetCommit(), last)
+			return invalidMessage("commit index %d is beyond the last log index %d: this node's catalog log has lost "+
+				"entries, as it does if --dir is replaced by an older copy; remove the node from the cluster and "+
+				"restart it", m.GetCommit(), last)
 		}
 	case pb.MsgAppResp:
 		if n.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == n.term {

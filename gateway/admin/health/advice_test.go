@@ -113,7 +113,7 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"primary is down and its replica has restarted": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].State, st.Nodes[1].OnDisk, st.Nodes[1].InSync = topology.Down.String(), true, nil
-		}, []string{"ago. Restart b:", "removing it empties its 4 shards", "Remove b and lose all keys"}, reassurance},
+		}, []string{"ago. Restart b:", "removing it can empty its 4 shards", "Remove b and lose the"}, reassurance},
 		"shards restarted empty": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}
 			for _, i := range []int{1, 2, 11} {

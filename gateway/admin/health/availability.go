@@ -81,12 +81,13 @@ func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, r
 	case stale != nil:
 		return fmt.Sprintf("%s has a stale replica, which lacks the latest writes. That replica is promoted when %s "+
 			"is restarted or removed.", DisplayName(stale), name), "Remove " + name + " and lose its latest writes"
+	case n.OnDisk && st.ReplicationFactor > 1:
+		return restart + " Remove it only if that disk is permanently lost, because removing it can empty its " +
+				shards + ". A failover needs a replica that has all of them and has not restarted; there is none.",
+			"Remove " + name + " and lose the keys that no running replica has"
 	case n.OnDisk:
 		advice = restart + " Remove it only if that disk is permanently lost, because removing it empties its " +
 			shards + "."
-		if st.ReplicationFactor > 1 {
-			advice += " No replica can take over, not even one that has restarted with its disk intact."
-		}
 	default:
 		advice = "Its data has no replica and is not on disk, so restarting or removing it empties its " + shards + "."
 	}
