@@ -290,9 +290,7 @@ func TestInvalidStreams(t *testing.T) {
 	if conn.Invoke(testContext(t), "/no.Such/Method", &remote.DisconnectRequest{}, &remote.DisconnectRequest{}) == nil {
 		t.Error("an unknown method succeeded")
 	}
-	if b.Refused() < before+3 {
-		t.Errorf("Refused() = %d, want at least %d + 3", b.Refused(), before)
-	}
+	eventually(t, "all three calls are counted", func() bool { return b.Refused() >= before+3 })
 	checkHealthy(t, b, a)
 }
 
