@@ -392,6 +392,7 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	e.resendNotifications(now)
 	e.tracking.updateObserver(e.KS)
 	hasMore = e.transfers.collectRetired() || hasMore
+	e.transfers.arrival.expire(now)
 	e.publishStats()
 	return hasMore || e.KS.HasGarbage()
 }

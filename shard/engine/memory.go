@@ -102,9 +102,40 @@ func (e *Engine) MemoryUsage() (used, resident int64) {
 	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
 
+// arrivalGraceMillis is how long the data of a moved shard stays in transit on its new primary.
+const arrivalGraceMillis = 2000
+
+// arrival records the size in bytes of a shard that a move has just brought to this node, and the Unix time in
+// milliseconds at which it arrived.
+type arrival struct{ bytes, at int64 }
+
+// expire forgets the arrival once its grace period is over, or if the clock has been set back by as much.
+func (a *arrival) expire(now int64) {
+	if max(now-a.at, a.at-now) >= arrivalGraceMillis {
+		*a = arrival{}
+	}
+}
+
+// cutoverBytes returns how many bytes of an open shard are in transit because of a move's cutover.
+//
+// The source and the target apply the cutover at different times, and either may hold the other's replica. Such a node
+// briefly has the shard twice, which must not cause eviction. The source therefore stops counting the shard when it is
+// sealed, and the target starts counting the imported data only after a grace period.
+func (e *Engine) cutoverBytes() int64 {
+	switch {
+	case !e.memory.limited || e.assignment.closed:
+		return 0
+	case e.assignment.sealers&SealForMove != 0:
+		return e.KS.Arena.Footprint()
+	case e.transfers.arrival.bytes == 0:
+		return 0
+	}
+	return min(e.transfers.arrival.bytes, e.KS.Arena.Footprint())
+}
+
 // reportMemory reports the shard's size to the node's Memory if it has changed by at least minChange bytes.
 func (e *Engine) reportMemory(minChange int64) {
-	size, freeing := e.KS.Arena.Footprint(), e.KS.HasGarbage()
+	size, freeing := e.KS.Arena.Footprint()-e.cutoverBytes(), e.KS.HasGarbage()
 	if e.assignment.closed {
 		size, freeing = 0, false
 	}

@@ -35,7 +35,7 @@ func (e *Engine) publishStats() {
 	}
 	if e.memory.node != nil {
 		e.reportMemory(1)
-		transit := e.transfers.footprint()
+		transit := e.transfers.footprint() + e.cutoverBytes()
 		if e.assignment.closed {
 			transit += e.KS.Arena.Footprint()
 		}

@@ -12,6 +12,7 @@ import (
 type transfers struct {
 	export   *export              // nil unless the shard is moving away
 	incoming *importState         // nil unless the shard is arriving
+	arrival  arrival              // the latest import, until its grace period ends
 	origin   dataOrigin           // where the shard's current data came from
 	scans    []*SnapshotScan      // scans in progress, including the export's
 	retired  []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
