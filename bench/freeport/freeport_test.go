@@ -33,8 +33,23 @@ func TestFindSkipsUsedPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	next.Add(-1) // make the search revisit the port
+	next-- // make the search revisit the port
 	if again, err := Find(1); err != nil || again[0] == ports[0] {
 		t.Error(again, err)
+	}
+}
+
+func TestFindSkipsBlocksOfOtherProcesses(t *testing.T) {
+	ports, err := Find(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := ports[0] - ports[0]%blockSize
+	held := claims[block]
+	defer held.Close()
+	delete(claims, block) // The listener now stands for another process's claim.
+	next = block - firstPort
+	if again, err := Find(1); err != nil || again[0]-again[0]%blockSize == block {
+		t.Errorf("Find returned %v, %v; want a port outside the block at %d", again, err, block)
 	}
 }
