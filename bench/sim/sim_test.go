@@ -291,7 +291,9 @@ func TestWorldsLeakNoGoroutines(t *testing.T) {
 	slowtest.Skip(t)
 	before := runtime.NumGoroutine()
 	for _, sc := range scenarios {
-		run(t, sc.options(t, *first))
+		for seed := range uint64(3) {
+			run(t, sc.options(t, seed))
+		}
 	}
 	for end := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -305,7 +307,7 @@ func TestWorldsLeakNoGoroutines(t *testing.T) {
 func TestRunsAreDeterministic(t *testing.T) {
 	slowtest.Skip(t)
 	for _, sc := range scenarios {
-		for seed := uint64(1); seed <= 2; seed++ {
+		for seed := uint64(1); seed <= 4; seed++ {
 			a, b := NewWorld(sc.options(t, seed)), NewWorld(sc.options(t, seed))
 			a.Run()
 			b.Run()
