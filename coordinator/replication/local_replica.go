@@ -342,7 +342,8 @@ func (r *localReplica) extractShards(shards []int) (result map[int]replay.Shard,
 }
 
 // dropMovedShards frees the shards that topo no longer assigns to the primary. Any shards that moved to this node must
-// already have been extracted.
+// already have been extracted. A shard whose handoff the replica has not received is kept, but no longer counts toward
+// maxmemory.
 func (r *localReplica) dropMovedShards(topo *topology.Topology) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -358,6 +359,8 @@ func (r *localReplica) dropMovedShards(topo *topology.Topology) {
 			}
 			return a.Epoch
 		})
+		latest := r.mgr.opts.Topology.Load() // Calls for successive topologies may run out of order.
+		r.standby.MarkServedElsewhere(func(n int) bool { return latest.Assignments[n].Primary != r.primary.Member })
 	}
 }
 

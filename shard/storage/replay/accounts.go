@@ -102,6 +102,14 @@ func (d *Data) uncharge(l *ledger) {
 	d.charged = usage{}
 }
 
+// MarkServedElsewhere charges each shard to Accounts.Transit if elsewhere reports that another node now serves it, and
+// to Accounts.Data otherwise. The log may never say that a shard has left, because the replica may be disconnected.
+func (r *Replay) MarkServedElsewhere(elsewhere func(n int) bool) {
+	for n, s := range r.shards { // iteration order does not matter
+		r.setInTransit(n, s.data, elsewhere(n))
+	}
+}
+
 // setInTransit moves the charges for shard n's data between Accounts.Data and Accounts.Transit. The move takes effect
 // after all operations queued so far have been applied.
 func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {

@@ -202,6 +202,14 @@ func (s *Standby) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	}
 }
 
+// MarkServedElsewhere stops counting the shards that another node now serves; see replay.Replay.MarkServedElsewhere.
+func (s *Standby) MarkServedElsewhere(elsewhere func(n int) bool) {
+	if s.err == nil {
+		s.replay.MarkServedElsewhere(elsewhere)
+		s.err = s.replay.Flush()
+	}
+}
+
 // Collect frees one batch of deleted values and reports whether more remain; see replay.Replay.Collect.
 func (s *Standby) Collect() (hasMore bool) { return s.err == nil && s.replay.Collect() }
 

@@ -1,0 +1,38 @@
+package replay
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// A replica that is disconnected does not see its primary hand a shard off. The shard must still stop counting as data,
+// because its keys are counted again on the new primary and that primary's replicas.
+func TestShardServedElsewhereIsInTransit(t *testing.T) {
+	var data, transit atomic.Int64
+	r, log := New(nil, true), changelog.New()
+	defer r.Close()
+	r.ChargeTo(Accounts{Data: &data, Transit: &transit})
+	log.AddReader(func(_ *changelog.Reader, records []byte, end uint64) {
+		if err := r.Apply(records, end); err != nil {
+			t.Error(err)
+		}
+	})
+	ks, s := keyspace.New(0, 1, 1), log.Shard(3)
+	defer ks.Close()
+	s.Attach(ks)
+	s.LogOpened(1, changelog.Empty, 0)
+	log.Flush()
+
+	for _, elsewhere := range []bool{true, false} {
+		r.MarkServedElsewhere(func(int) bool { return elsewhere })
+		applied := make(chan struct{})
+		r.Do(3, func() { close(applied) })
+		<-applied
+		if (transit.Load() > 0) != elsewhere || (data.Load() > 0) == elsewhere {
+			t.Errorf("served elsewhere = %v: %d bytes of data, %d in transit", elsewhere, data.Load(), transit.Load())
+		}
+	}
+}
