@@ -172,12 +172,19 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	mustDoAt(t, node, "SET", "new", "1")
 
 	// This Sentinel already knows the node's address, as it would if a Redis replica had run there before.
+	bystander := dial(t, node)
+	do(t, bystander, "PING")
 	startSentinel(t, source, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
 	eventuallySlow(t, "Sentinel to send REPLICAOF", func() bool {
 		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") ||
 			infoField(t, node, "role") != "master"
 	})
-	expectReply(t, node, "2", "INCR", "new")
+	eventuallySlow(t, "Sentinel to send CLIENT KILL", func() bool {
+		return infoField(t, node, "cmdstat_client|kill") != ""
+	})
+	if got := do(t, bystander, "INCR", "new"); !strings.Contains(got, "2") {
+		t.Errorf("INCR on a connection that was open before Sentinel's commands: %s", got)
+	}
 
 	if log := server.Log(); !strings.Contains(log, "replacing all data") ||
 		!strings.Contains(log, "user default at 127.0.0.1") {

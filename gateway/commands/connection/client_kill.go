@@ -65,6 +65,11 @@ type killFilter struct {
 }
 
 func clientKill(s *session.Session, r *session.LocalCall) {
+	// Sentinel follows its REPLICAOF, which is refused, with a CLIENT KILL that would disconnect every client.
+	if s.IsSentinel() {
+		r.Out.Error(session.ErrSentinel)
+		return
+	}
 	f, err := parseKillFilter(r.Args)
 	if err == "" && f.user != nil && s.Server.Admission.Limits().Users.Find(string(f.user)) == nil {
 		err = reply.Error("ERR No such user '" + handler.OneLine(f.user) + "'")

@@ -5,7 +5,6 @@ import (
 	"math"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -81,11 +80,7 @@ var ImportSpec = command.Spec{
 const (
 	errPort        reply.Error = "ERR Invalid master port"
 	errClusterPort reply.Error = "ERR REPLICAOF not allowed in cluster mode."
-	errSentinel    reply.Error = "ERR Sentinel cannot reconfigure this cluster, which handles its own failover."
 )
-
-// sentinelName matches the client name of Sentinel's command connection, which Sentinel uses to reconfigure a server.
-var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
 
 // describeRequester describes a client for the log and for cluster events.
 func describeRequester(s *session.Session) string {
@@ -99,11 +94,11 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 	switch m := im.master(); {
 	case s.Port.ClusterMode:
 		r.Out.Error(errClusterPort)
-	case sentinelName.MatchString(s.Name):
+	case s.IsSentinel():
 		// Sentinel may still associate this address with a Redis server that previously listened on it.
 		im.Log.Warn("refused REPLICAOF from Sentinel; run SENTINEL RESET or SENTINEL REMOVE on that Sentinel", "client",
 			requestedBy)
-		r.Out.Error(errSentinel)
+		r.Out.Error(session.ErrSentinel)
 	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
 		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
