@@ -62,7 +62,7 @@ func (n *Node) assemble(cfg *Config) (err error) {
 func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
 	opts := lifecycle.StorageOptions{
 		NoLog: cfg.Dump.NoLog, AwaitRecoveryPoint: n.awaitRecoveryPoint, CommitDelay: cfg.Test.CommitDelay,
-		Logger: n.log,
+		Disk: cfg.Disk, Logger: n.log,
 	}
 	if c := cfg.Cluster; c != nil {
 		opts.Clustered, opts.Dir, opts.Witness = true, c.Dir, c.Witness
@@ -120,9 +120,9 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 // assembleServices creates the components that commands, the console and the background work use.
 func (n *Node) assembleServices(cfg *Config) {
 	env, log := n.Coordinator.Env, cmp.Or(n.log, slog.Default())
-	n.snapshots = snapshot.New(n.Server, n.Settings, version.Redis)
+	n.snapshots = snapshot.New(n.Server, n.Settings, cfg.Disk, version.Redis)
 	n.saver = snapshot.NewSaver(n.Server, snapshot.SaverOptions{
-		Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
+		Disk: cfg.Disk, Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
 		Settings: n.Settings, Snapshots: n.snapshots, Peers: n.peers, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
@@ -176,7 +176,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		Bind: cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
 		Certs: n.certs, CertExpiry: n.certExpiry(cfg.Cluster), MaxConns: n.files.Console,
 		Server: n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
-		Log: n.log, Connect: n.connect, Dir: n.storage.Dir(),
+		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(),
 		Publish: func(channel, message string) { n.hub.Announce(channel, message) },
 	}
 	if n.listeners.Addr.Port == 0 && !c.PortGiven { // A TCP console would bypass the Unix socket's permissions.

@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/users"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Config is the startup configuration of a node.
@@ -42,6 +43,9 @@ type Config struct {
 	Notify, Progress func(string)
 	Level            *slog.LevelVar // level of Logger, for CONFIG SET loglevel; nil if it is fixed
 	Dump             DumpConfig
+	// Disk holds the data directory, the RDB file and temporary files. If it is nil, the operating system's is used.
+	// Configuration, TLS, ACL and secret files always come from the operating system.
+	Disk vfs.Disk
 	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
 	// from the Cluster configuration.
 	PeerListener *net.TCPListener

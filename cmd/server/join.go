@@ -75,7 +75,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	if err != nil {
 		return listenError(bind, c, err)
 	}
-	storage := cluster.Storage{Dir: c.Dir}
+	storage := cluster.Storage{Dir: c.Dir, Files: cfg.Disk}
 	if n.storage.Durable() {
 		if err := n.storage.Restore(cfg.Progress, n.sagas.Outcomes, n.Server.Admission.SetDiskFull); err != nil {
 			l.Close()

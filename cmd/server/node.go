@@ -31,6 +31,7 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/gateway/watchdog"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Node is a running node. It owns the components and connects them to each other.
@@ -83,6 +84,9 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	cfg.Loops = cmp.Or(cfg.Loops, DefaultLoops())
+	if cfg.Disk == nil {
+		cfg.Disk = vfs.OS{}
+	}
 	if cfg.Cluster != nil && cfg.Cluster.Witness {
 		cfg.Dump = DumpConfig{NoLog: true}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const repairWarning = "A repair permanently discards the acknowledged writes in the unreadable part, even if a " +
@@ -30,7 +31,7 @@ func repairCommand() *cobra.Command {
 			if err := requireLocalPath(dir); err != nil {
 				return fmt.Errorf("--dir: %w", err)
 			}
-			found, err := lifecycle.Repair(dir, true)
+			found, err := lifecycle.Repair(vfs.OS{}, dir, true)
 			if err != nil {
 				return err
 			}
@@ -45,7 +46,7 @@ func repairCommand() *cobra.Command {
 			if err := confirmer.confirm(c, report.String()+repairWarning); err != nil {
 				return err
 			}
-			if _, err := lifecycle.Repair(dir, false); err != nil {
+			if _, err := lifecycle.Repair(vfs.OS{}, dir, false); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged, and the writes in the unreadable part "+

@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // testTimeout is long enough that a passing test never reaches it.
@@ -122,7 +123,7 @@ func (g *group) options() Options {
 	return Options{
 		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
 		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t),
-		BootstrapOptions: BootstrapOptions{Shards: 12},
+		Storage: Storage{Files: vfs.OS{}}, BootstrapOptions: BootstrapOptions{Shards: 12},
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 
@@ -31,6 +30,8 @@ type identity struct {
 const (
 	identityFile = "node.json"
 	logDir       = "log"
+	// tempSuffix ends the name of a file that is still being written.
+	tempSuffix = ".new"
 )
 
 // newRaftID returns a random Raft ID for a new log.
@@ -56,9 +57,10 @@ func ephemeralIdentity(cluster, name string) identity {
 
 // nodeDir is the directory that holds a node's identity and Raft log. If dir is empty, both are kept in memory.
 type nodeDir struct {
-	dir  string
-	lock *vfs.OS // keeps other processes from using the directory
-	log  *wal.Log
+	dir   string
+	files vfs.FS         // the files in dir
+	lock  *vfs.LockedDir // keeps other processes from using the directory
+	log   *wal.Log
 	// dropLogOnClose makes the next incarnation start without a log.
 	dropLogOnClose atomic.Bool
 }
@@ -71,8 +73,8 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 		nd.log, err = wal.Open(vfs.NewMemory(), wal.Options{})
 		return ephemeralIdentity(opts.Cluster, opts.Name), nd, err
 	}
-	nd = &nodeDir{dir: opts.Dir}
-	nd.lock, err = vfs.OpenOS(filepath.Join(opts.Dir, logDir))
+	nd = &nodeDir{dir: opts.Dir, files: vfs.Dir(opts.Files, opts.Dir)}
+	nd.lock, err = vfs.LockDir(opts.Files, filepath.Join(opts.Dir, logDir))
 	if errors.Is(err, vfs.ErrInUse) {
 		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", opts.Dir)
 	}
@@ -95,7 +97,7 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 // loadIdentity reads the node's identity, or creates one. It refuses to create one if there is shard data, because that
 // data belongs to an existing identity.
 func (nd *nodeDir) loadIdentity(hasData bool) (identity, error) {
-	id, err := readIdentity(nd.dir)
+	id, err := nd.readIdentity()
 	if err != nil {
 		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node",
 			filepath.Join(nd.dir, identityFile),
@@ -127,7 +129,7 @@ func (nd *nodeDir) resetLog(id identity) (identity, error) {
 	if nd.dir == "" {
 		return id, nil
 	}
-	if err := writeIdentity(nd.dir, id); err != nil {
+	if err := nd.writeIdentity(id); err != nil {
 		return id, fmt.Errorf("--dir %s: %w", nd.dir, err)
 	}
 	return id, nil
@@ -139,7 +141,7 @@ func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries, shard
 		return nil
 	}
 	id.Cluster, id.Recoveries, id.Shards = cluster, recoveries, shards
-	return writeIdentity(nd.dir, *id)
+	return nd.writeIdentity(*id)
 }
 
 func (nd *nodeDir) close() (err error) {
@@ -159,8 +161,8 @@ func (nd *nodeDir) close() (err error) {
 	return err
 }
 
-func readIdentity(dir string) (id identity, err error) {
-	b, err := os.ReadFile(filepath.Join(dir, identityFile))
+func (nd *nodeDir) readIdentity() (id identity, err error) {
+	b, err := nd.files.ReadFile(identityFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, nil
 	}
@@ -172,26 +174,28 @@ func readIdentity(dir string) (id identity, err error) {
 
 // writeIdentity replaces the identity file atomically. It syncs the file, because a log must never outlive its
 // identity.
-func writeIdentity(dir string, id identity) error {
+func (nd *nodeDir) writeIdentity(id identity) error {
 	b, err := json.Marshal(id)
 	if err != nil {
 		return err
 	}
-	name := filepath.Join(dir, identityFile)
-	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	return vfs.WriteAtomic(nd.files, identityFile, identityFile+tempSuffix, vfs.Contents(append(b, '\n')))
+}
+
+// writeUnsynced replaces a file with the JSON encoding of value. The replacement is atomic if the process crashes, but
+// a power loss can leave the file outdated or damaged.
+func (nd *nodeDir) writeUnsynced(name string, value any) error {
+	b, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(b, '\n'))
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(name+".new", name); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
+	f, err := nd.files.Create(name + tempSuffix)
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	_, err = f.Write(b)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return nd.files.Rename(name+tempSuffix, name)
 }

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -39,28 +37,16 @@ func (ld *localData) recordKeyCounts() {
 		}
 		if recorded == nil || !slices.Equal(keys, recorded) {
 			recorded = keys
-			if err := ld.self.dir.writeKeys(keys); err != nil {
+			if err := ld.self.dir.writeUnsynced(keysFile, keys); err != nil {
 				ld.opts.Logger.Warn("cannot save key counts", "error", err)
 			}
 		}
 	}
 }
 
-func (nd *nodeDir) writeKeys(keys []catalog.KeyCount) error {
-	b, err := json.Marshal(keys)
-	if err != nil {
-		return err
-	}
-	name := filepath.Join(nd.dir, keysFile)
-	if err := os.WriteFile(name+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(name+".new", name)
-}
-
 // readKeys returns the key counts that the previous incarnation saved, or nil if they cannot be read.
 func (nd *nodeDir) readKeys() (keys []catalog.KeyCount) {
-	b, err := os.ReadFile(filepath.Join(nd.dir, keysFile))
+	b, err := nd.files.ReadFile(keysFile)
 	if err != nil || json.Unmarshal(b, &keys) != nil || len(keys) > catalog.MaxShards {
 		return nil
 	}

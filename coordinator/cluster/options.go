@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Options configures Start.
@@ -55,6 +56,8 @@ type Options struct {
 type Storage struct {
 	// Dir is the directory for the node's identity and catalog log. If it is empty, both are kept in memory.
 	Dir string
+	// Files is the file tree that holds Dir. It is required if Dir is set.
+	Files vfs.Disk
 	// Disk persists the node's shards. If it is nil, they are lost when the process stops. Disk requires Dir.
 	Disk Disk
 }

@@ -3,8 +3,6 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
@@ -31,20 +29,12 @@ func (nd *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err erro
 	if nd.dir == "" {
 		return 0, nil
 	}
-	name := filepath.Join(nd.dir, incarnationFile)
 	current, previous := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
-	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &previous) == nil &&
+	if b, err := nd.files.ReadFile(incarnationFile); err == nil && json.Unmarshal(b, &previous) == nil &&
 		previous.Boot == current.Boot && current.Boot != "" {
 		ended = previous.Incarnation
 	}
-	b, err := json.Marshal(current)
-	if err == nil {
-		err = os.WriteFile(name+".new", b, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(name+".new", name)
-	}
-	if err != nil {
+	if err := nd.writeUnsynced(incarnationFile, current); err != nil {
 		return 0, fmt.Errorf("--dir %s: %w", nd.dir, err)
 	}
 	return ended, nil

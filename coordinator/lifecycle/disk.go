@@ -42,10 +42,10 @@ func (s *Storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(time.Now().UnixMilli(), 10))
-	if err := os.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
+	if err := s.disk.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
 		return "", err
 	}
-	fs, err := vfs.OpenOS(filepath.Join(s.dir, dataDir))
+	fs, err := vfs.LockDir(s.disk, filepath.Join(s.dir, dataDir))
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func (s *Storage) MoveAside() (path string, err error) {
 	s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &s.restored.State)
 	err = errors.Join(err, s.fs.Close())
 	s.fs = fs
-	if err := persist.ReleaseReserved(path); err != nil {
+	if err := persist.ReleaseReserved(s.disk, path); err != nil {
 		s.logger.Warn("cannot release reserved disk space", "directory", path, "error", err)
 	}
 	return path, err
@@ -66,19 +66,20 @@ func (s *Storage) MoveAside() (path string, err error) {
 
 // RestartInfo implements cluster.Disk.
 func (s *Storage) RestartInfo() catalog.RestartInfo {
-	text, _ := os.ReadFile(filepath.Join(s.dir, cleanShutdownFile)) // a missing file means no known clean shutdown
+	// A missing file means that no clean shutdown is known.
+	text, _ := vfs.ReadFile(s.disk, filepath.Join(s.dir, cleanShutdownFile))
 	cleanIncarnation, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return catalog.RestartInfo{
-		ReplicaLogs: replication.StoredReplicas(filepath.Join(s.dir, replicasDir)),
+		ReplicaLogs: replication.StoredReplicas(s.disk, filepath.Join(s.dir, replicasDir)),
 		BootID:      recovery.BootID(), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
 	}
 }
 
 // ClaimSwitchoverShards implements cluster.Disk.
 func (s *Storage) ClaimSwitchoverShards(oldPrimary topology.IncarnationID, epochs map[int]uint64) error {
-	shards, err := replication.LoadSwitchedOver(filepath.Join(s.dir, replicasDir), oldPrimary, epochs)
+	shards, err := replication.LoadSwitchedOver(s.disk, filepath.Join(s.dir, replicasDir), oldPrimary, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, loaded := range shards { // iteration order does not matter
@@ -116,11 +117,11 @@ func (s *Storage) closeStore(incarnation uint64) error {
 	if err := errors.Join(s.Sync(), s.store.Close()); err != nil || incarnation == 0 {
 		return err
 	}
-	f, err := os.Create(filepath.Join(s.dir, cleanShutdownFile))
+	f, err := s.disk.OpenFile(filepath.Join(s.dir, cleanShutdownFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(strconv.FormatUint(incarnation, 10))
+	_, err = f.Write(strconv.AppendUint(nil, incarnation, 10))
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
@@ -130,7 +131,7 @@ func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
 		return replication.DiskOptions{}
 	}
 	return replication.DiskOptions{
-		Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy,
+		Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy,
 		ShardsDurable: driver.ShardsDurable, AwaitRecoveryPoint: driver.Node().AwaitNewPoint,
 		MinRewriteSize: func() int64 { return s.settings.Load().MinBytes },
 	}

@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // If a node restarts and finds that its shards were failed over or abandoned, it moves its data directory aside (see
@@ -30,11 +30,11 @@ type setAsideDirectory struct {
 
 // listSetAside returns the set-aside directories in removal order: redundant directories first, and oldest first within
 // each group.
-func listSetAside(dir string, topo *topology.Topology) (dirs []setAsideDirectory) {
-	entries, _ := os.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
+func listSetAside(disk vfs.Disk, dir string, topo *topology.Topology) (dirs []setAsideDirectory) {
+	entries, _ := disk.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		created, ok := persist.CreatedAt(path)
+		created, ok := persist.CreatedAt(disk, path)
 		if !ok || !strings.HasPrefix(e.Name(), setAsidePrefix) {
 			continue
 		}
@@ -64,12 +64,12 @@ func (s *Storage) pruneSetAside(topo *topology.Topology) {
 		return
 	}
 	s.wg.Go(func() {
-		dirs, waiting := listSetAside(s.dir, topo), false
+		dirs, waiting := listSetAside(s.disk, s.dir, topo), false
 		for i, old := range dirs {
 			if len(dirs)-i <= maxSetAside &&
 				(!old.redundant || topo.ReplicationFactor > 1 && topo.FaultTolerance() == 0) {
 				waiting = waiting || old.redundant
-			} else if err := persist.Remove(old.path); err != nil {
+			} else if err := persist.Remove(s.disk, old.path); err != nil {
 				s.logger.Warn("cannot remove an outdated data directory", "directory", old.path, "error", err)
 			} else if !old.redundant {
 				s.logger.Warn("removed the oldest data directory that was set aside",

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -26,7 +25,8 @@ import (
 // for concurrent use once Restore has returned.
 type Storage struct {
 	log           *changelog.Log // nil if the log can never have a reader
-	dir           string         // "" if there is no on-disk log
+	disk          vfs.Disk
+	dir           string // "" if there is no on-disk log
 	repairCommand string
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
@@ -44,7 +44,7 @@ type Storage struct {
 
 	mu            sync.Mutex
 	options       persist.Options
-	fs            *vfs.OS
+	fs            *vfs.LockedDir
 	store         *persist.Store    // nil if the data is in memory only
 	restored      *persist.Restored // data loaded from disk that no shard has claimed yet
 	recoveredTxns *coordinator.RecoveredTxns
@@ -55,8 +55,9 @@ type Storage struct {
 type StorageOptions struct {
 	// Clustered is true if the node is a cluster member. Only members have replicas that read the log.
 	Clustered bool
-	Dir       string // the node's --dir, or "" if it has none
-	NoLog     bool   // do not write the log to Dir
+	Disk      vfs.Disk // holds Dir; required if Dir is set
+	Dir       string   // the node's --dir, or "" if it has none
+	NoLog     bool     // do not write the log to Dir
 	Witness   bool
 	// RepairCommand is the command to suggest if the data in Dir is corrupt.
 	RepairCommand string
@@ -85,11 +86,11 @@ const (
 
 // NewStorage creates a node's change log. It does not open the data directory; see Restore.
 func NewStorage(o StorageOptions) (*Storage, error) {
-	s := &Storage{logger: o.Logger, repairCommand: o.RepairCommand, awaitPoint: o.AwaitRecoveryPoint}
+	s := &Storage{disk: o.Disk, logger: o.Logger, repairCommand: o.RepairCommand, awaitPoint: o.AwaitRecoveryPoint}
 	if !o.NoLog {
 		s.dir = o.Dir
 	} else if o.Dir != "" {
-		if _, err := os.Stat(filepath.Join(o.Dir, dataDir)); err == nil && o.Witness {
+		if _, err := o.Disk.Stat(filepath.Join(o.Dir, dataDir)); err == nil && o.Witness {
 			return nil, fmt.Errorf(
 				"--dir %s contains keys, but a witness stores none: give the witness its own directory", o.Dir)
 		} else if err == nil {
@@ -132,8 +133,8 @@ func (s *Storage) RestoreParticipants(sagas *coordinator.Coordinators) {
 }
 
 // CheckNoLog returns an error if dir contains an append-only log.
-func CheckNoLog(dir string) error {
-	if _, ok := persist.CreatedAt(filepath.Join(dir, dataDir)); ok {
+func CheckNoLog(disk vfs.Disk, dir string) error {
+	if _, ok := persist.CreatedAt(disk, filepath.Join(dir, dataDir)); ok {
 		return errLogIgnored(dir)
 	}
 	return nil
@@ -150,11 +151,11 @@ func errLogIgnored(dir string) error {
 // Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
 // human-readable status messages. outcomes and onDiskFull are passed on in persist.Options.
 func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Saga, onDiskFull func(bool)) error {
-	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(data) {
+	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(s.disk, data) {
 		return fmt.Errorf(
 			"%s contains files that do not belong to Troupe: give the node its own directory with --dir", data)
 	}
-	fs, err := vfs.OpenOS(filepath.Join(s.dir, dataDir))
+	fs, err := vfs.LockDir(s.disk, filepath.Join(s.dir, dataDir))
 	if errors.Is(err, vfs.ErrInUse) {
 		return fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", s.dir)
 	}
@@ -179,7 +180,7 @@ const UseReplicaAdvice = "If another node has a replica, no data needs to be los
 // load reads the node's data from disk and starts appending to the on-disk log.
 func (s *Storage) load() error {
 	o := s.options
-	baseLoader := replication.BaseLoader{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
+	baseLoader := replication.BaseLoader{Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
 	defer baseLoader.Close()
 	o.FS, o.Policy, o.PromotedData = s.fs, s.Policy(), baseLoader.Base
 	store, found, err := persist.Open(o)
@@ -206,11 +207,11 @@ func (s *Storage) load() error {
 
 // Repair makes the data in a node's --dir loadable again; see persist.Repair. If dryRun is set, it only reports the
 // damage.
-func Repair(dir string, dryRun bool) ([]persist.Damage, error) {
-	if _, err := os.Stat(filepath.Join(dir, dataDir)); err != nil {
+func Repair(disk vfs.Disk, dir string, dryRun bool) ([]persist.Damage, error) {
+	if _, err := disk.Stat(filepath.Join(dir, dataDir)); err != nil {
 		return nil, fmt.Errorf("%s contains no node data: %w", dir, err)
 	}
-	fs, err := vfs.OpenOS(filepath.Join(dir, dataDir))
+	fs, err := vfs.LockDir(disk, filepath.Join(dir, dataDir))
 	if errors.Is(err, vfs.ErrInUse) {
 		return nil, fmt.Errorf("--dir %s is in use: stop the node first", dir)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // makeStore creates a directory that persist.Created recognizes as a store created at the given Unix second.
@@ -28,13 +29,13 @@ func makeStore(t *testing.T, dir string, created int64) {
 
 func TestStorageRefusesToIgnoreLog(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := NewStorage(StorageOptions{Dir: dir, NoLog: true}); err != nil {
+	if _, err := NewStorage(StorageOptions{Disk: vfs.OS{}, Dir: dir, NoLog: true}); err != nil {
 		t.Fatalf("empty directory: %v", err)
 	}
 	makeStore(t, filepath.Join(dir, dataDir), 100)
 	for want, o := range map[string]StorageOptions{
-		"--appendonly yes": {Dir: dir, NoLog: true},
-		"witness":          {Dir: dir, NoLog: true, Witness: true},
+		"--appendonly yes": {Disk: vfs.OS{}, Dir: dir, NoLog: true},
+		"witness":          {Disk: vfs.OS{}, Dir: dir, NoLog: true, Witness: true},
 	} {
 		if _, err := NewStorage(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error that mentions %q", err, want)
@@ -55,7 +56,7 @@ func TestSetAsideRemovalOrder(t *testing.T) {
 		Failovers:   []topology.Failover{{From: 1, At: 400_000}, {From: 2, At: 600_000}},
 	}
 	var order, redundant []string
-	for _, d := range listSetAside(dir, topo) {
+	for _, d := range listSetAside(vfs.OS{}, dir, topo) {
 		name := strings.TrimPrefix(filepath.Base(d.path), setAsidePrefix)
 		if order = append(order, name); d.redundant {
 			redundant = append(redundant, name)

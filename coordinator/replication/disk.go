@@ -3,7 +3,6 @@ package replication
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -12,11 +11,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // DiskOptions configures how a node stores its replicas on disk.
 type DiskOptions struct {
 	Dir string // if "", replicas are kept in memory only and the other fields are unused
+	// Files is the file tree that holds Dir.
+	Files vfs.Disk
 	// Policy returns the current fsync policy.
 	Policy func() persist.Policy
 	// MinRewriteSize returns the size in bytes above which a replica's files may be rewritten. The files must also be
@@ -55,30 +57,35 @@ type diskState struct {
 // diskManager maintains the files of a node's local replicas.
 type diskManager struct{ *Manager }
 
+// replicaPath returns the directory of the replica of the given primary.
+func (dm diskManager) replicaPath(primary topology.IncarnationID) string {
+	return replicaDir(dm.opts.Disk.Dir, primary)
+}
+
 // open opens a replica's files when its first link starts. If reload is set, the replica resumes from the existing
 // files instead of starting empty. It runs on the replica's apply goroutine.
 func (dm diskManager) open(replica *localReplica, reload bool) {
 	replica.mu.Lock()
 	skip := dm.opts.Disk.Dir == "" || replica.disk != diskState{}
 	replica.mu.Unlock()
-	path := replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID)
+	path := dm.replicaPath(replica.primary.IncarnationID)
 	if skip {
 		return
 	}
 	// The link is from a failed primary. Leave its files alone, because they may still be needed.
-	if _, promoted := promotedAt(path); promoted {
+	if _, promoted := promotedAt(dm.opts.Disk.Files, path); promoted {
 		return
 	}
 	var f *replicaFiles
 	var l *standby.Loader
 	var err error
 	if reload {
-		if f, l, err = loadFiles(path, 0); err != nil {
+		if f, l, err = loadFiles(dm.opts.Disk.Files, path, 0); err != nil {
 			dm.opts.Logger.Warn("cannot load replica from disk; it needs a full sync", "error", err)
 		}
 	}
 	if f == nil {
-		f, err = newFiles(path)
+		f, err = newFiles(dm.opts.Disk.Files, path)
 	}
 	replica.mu.Lock()
 	defer replica.mu.Unlock()
@@ -126,7 +133,7 @@ func (dm diskManager) handleError(replica *localReplica, err error) {
 	replica.memoryOnly.Store(true)
 	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers",
 		"primary", dm.opts.Topology.Load().NameOf(replica.primary.Member),
-		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID))))
+		"error", errors.Join(err, dm.opts.Disk.Files.RemoveAll(dm.replicaPath(replica.primary.IncarnationID))))
 }
 
 // run saves, rewrites, syncs and removes replica files until the node stops.
@@ -271,7 +278,7 @@ func (dm diskManager) rewrite(replica *localReplica, topo *topology.Topology) {
 func (dm diskManager) startRewrite(replica *localReplica) {
 	var err error
 	if replica.disk.savedBytes = 0; replica.disk.files == nil {
-		replica.disk.files, err = newFiles(replicaDir(dm.opts.Disk.Dir, replica.primary.IncarnationID))
+		replica.disk.files, err = newFiles(dm.opts.Disk.Files, dm.replicaPath(replica.primary.IncarnationID))
 	} else {
 		replica.disk.obsoleteBefore, err = replica.disk.files.Rotate()
 	}
@@ -329,7 +336,7 @@ func (dm diskManager) save(replica *localReplica, topo *topology.Topology) {
 // removeObsolete deletes the directories of replicas that are no longer needed.
 func (dm diskManager) removeObsolete() {
 	trash := filepath.Join(dm.opts.Disk.Dir, "trash")
-	for _, primary := range StoredReplicas(dm.opts.Disk.Dir) {
+	for _, primary := range StoredReplicas(dm.opts.Disk.Files, dm.opts.Disk.Dir) {
 		dm.swapMu.Lock()
 		topo := dm.opts.Topology.Load()
 		m := topo.ByIncarnation(primary)
@@ -338,10 +345,10 @@ func (dm diskManager) removeObsolete() {
 		if !needed && topo.LocalMember() != nil && dm.findLocal(primary) == nil &&
 			dm.opts.Disk.ShardsDurable(topo.LayoutVersion()) && dm.ctx.Err() == nil {
 			// Deleting can be slow, so it is done outside the lock.
-			err = os.Rename(replicaDir(dm.opts.Disk.Dir, primary), trash)
+			err = dm.opts.Disk.Files.Rename(dm.replicaPath(primary), trash)
 		}
 		dm.swapMu.Unlock()
-		if err = errors.Join(err, os.RemoveAll(trash)); err != nil {
+		if err = errors.Join(err, dm.opts.Disk.Files.RemoveAll(trash)); err != nil {
 			dm.opts.Logger.Warn("cannot remove obsolete replica files", "error", err)
 		}
 	}

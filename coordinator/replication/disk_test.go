@@ -23,7 +23,8 @@ import (
 func onDisk(dir string) func(*Options) {
 	return func(o *Options) {
 		o.Disk = DiskOptions{
-			Dir: dir, Policy: func() persist.Policy { return persist.Never }, MinRewriteSize: func() int64 {
+			Files: vfs.OS{}, Dir: dir,
+			Policy: func() persist.Policy { return persist.Never }, MinRewriteSize: func() int64 {
 				return math.MaxInt64
 			},
 			ShardsDurable: func(uint64) bool { return true }, AwaitRecoveryPoint: func(context.Context) error {
@@ -62,7 +63,7 @@ func TestReplicaOnDisk(t *testing.T) {
 		if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 			t.Errorf("seed %d: got files %v, want one", seed, names)
 		}
-		f, l, err := loadFiles(replicaDir(dir, 1), 0)
+		f, l, err := loadFiles(vfs.OS{}, replicaDir(dir, 1), 0)
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +81,8 @@ func TestBaseLoader(t *testing.T) {
 	p.work(1000)
 	p.awaitCommit()
 	p.promoteAndCompare()
-	loader, found := BaseLoader{Dir: dir, Logger: slog.Default()}, &replay.State{Shards: map[int]replay.Shard{}}
+	loader := BaseLoader{Files: vfs.OS{}, Dir: dir, Logger: slog.Default()}
+	found := &replay.State{Shards: map[int]replay.Shard{}}
 	defer loader.Close()
 	for n := range shards {
 		found.Shards[n] = replay.Shard{KS: loader.Base(n, 1)}
@@ -112,7 +114,7 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 
 	crashed := t.TempDir()
 	replica.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
-	o := BaseLoader{Dir: crashed, Logger: slog.Default()}
+	o := BaseLoader{Files: vfs.OS{}, Dir: crashed, Logger: slog.Default()}
 	defer o.Close()
 	ks := o.Base(0, 1)
 	if err != nil || ks == nil {
@@ -146,7 +148,7 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	}
 	defer extracted[0].KS.Close()
 	p.replica.Stop()
-	loader := BaseLoader{Dir: dir, Logger: slog.Default()}
+	loader := BaseLoader{Files: vfs.OS{}, Dir: dir, Logger: slog.Default()}
 	defer loader.Close()
 	ks := loader.Base(0, 1)
 	if ks == nil {

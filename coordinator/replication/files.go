@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -30,7 +30,7 @@ const promotedMarker = "promoted-%d"
 // replicaFiles holds the open files of one replica.
 type replicaFiles struct {
 	*persist.Spool
-	fs *vfs.OS
+	fs *vfs.LockedDir
 }
 
 func replicaDir(dir string, primary topology.IncarnationID) string {
@@ -38,8 +38,11 @@ func replicaDir(dir string, primary topology.IncarnationID) string {
 }
 
 // StoredReplicas returns the incarnations whose replicas are stored in dir, which is a DiskOptions.Dir.
-func StoredReplicas(dir string) (primaries []topology.IncarnationID) {
-	entries, _ := os.ReadDir(dir) // an unreadable directory holds no usable replicas
+func StoredReplicas(disk vfs.Disk, dir string) (primaries []topology.IncarnationID) {
+	if dir == "" {
+		return nil
+	}
+	entries, _ := disk.ReadDir(dir) // an unreadable directory holds no usable replicas
 	for _, e := range entries {
 		if n, err := strconv.ParseUint(e.Name(), 10, 16); err == nil {
 			primaries = append(primaries, topology.IncarnationID(n))
@@ -50,13 +53,13 @@ func StoredReplicas(dir string) (primaries []topology.IncarnationID) {
 
 // loadFiles loads the replica in the directory at path, creating the directory if necessary. If until is not 0, loading
 // stops at that log position and fails if the files do not reach it.
-func loadFiles(path string, until uint64) (*replicaFiles, *standby.Loader, error) {
-	fs, err := vfs.OpenOS(path)
+func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *standby.Loader, error) {
+	dir, err := vfs.LockDir(disk, path)
 	if err != nil {
 		return nil, nil, err
 	}
 	l := standby.NewLoader(shard.Makers(), until)
-	spool, err := persist.OpenSpool(fs, func(piece []byte) error {
+	spool, err := persist.OpenSpool(dir, func(piece []byte) error {
 		for b := range splitFrames(piece) {
 			if len(b) > 0 && b[0] == frameReset {
 				l.Reset()
@@ -75,17 +78,17 @@ func loadFiles(path string, until uint64) (*replicaFiles, *standby.Loader, error
 	}
 	if err != nil {
 		l.IntoStandby(nil, false).Close()
-		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), fs.Close())
+		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), dir.Close())
 	}
-	return &replicaFiles{spool, fs}, l, nil
+	return &replicaFiles{spool, dir}, l, nil
 }
 
 // newFiles replaces the contents of the directory at path with empty replica files.
-func newFiles(path string) (*replicaFiles, error) {
-	if err := os.RemoveAll(path); err != nil {
+func newFiles(disk vfs.Disk, path string) (*replicaFiles, error) {
+	if err := disk.RemoveAll(path); err != nil {
 		return nil, err
 	}
-	f, l, err := loadFiles(path, 0)
+	f, l, err := loadFiles(disk, path, 0)
 	if err == nil {
 		l.IntoStandby(nil, false).Close()
 	}
@@ -119,9 +122,9 @@ func (f *replicaFiles) closePromoted(position uint64) error {
 
 // promotedAt reports whether the replica in the directory at path was promoted, and at which log position; see
 // closePromoted.
-func promotedAt(path string) (position uint64, promoted bool) {
-	entries, _ := os.ReadDir(path) // loadFiles reports any error
-	promoted = slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+func promotedAt(disk vfs.Disk, path string) (position uint64, promoted bool) {
+	entries, _ := disk.ReadDir(path) // loadFiles reports any error
+	promoted = slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		_, err := fmt.Sscanf(e.Name(), promotedMarker, &position)
 		return err == nil
 	})
@@ -130,11 +133,13 @@ func promotedAt(path string) (position uint64, promoted bool) {
 
 // LoadSwitchedOver loads the shards that primary switched over to a previous incarnation of this node. It reads them
 // from the replica files in dir. epochs maps each shard to its epoch after the switchover.
-func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int]uint64) (map[int]replay.Shard, error) {
-	if !slices.Contains(StoredReplicas(dir), primary) {
+func LoadSwitchedOver(
+	disk vfs.Disk, dir string, primary topology.IncarnationID, epochs map[int]uint64,
+) (map[int]replay.Shard, error) {
+	if !slices.Contains(StoredReplicas(disk, dir), primary) {
 		return nil, nil
 	}
-	f, l, err := loadFiles(replicaDir(dir, primary), 0)
+	f, l, err := loadFiles(disk, replicaDir(dir, primary), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +163,8 @@ func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int
 // BaseLoader reads the replica files to find the data that promoted shards had at promotion. It is needed if the node
 // stopped before checkpointing those shards in its own data directory.
 type BaseLoader struct {
-	Dir      string // DiskOptions.Dir
+	Files    vfs.Disk // DiskOptions.Files
+	Dir      string   // DiskOptions.Dir
 	Logger   *slog.Logger
 	loaded   bool
 	replicas []*replay.State
@@ -169,7 +175,7 @@ type BaseLoader struct {
 func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 	if !b.loaded {
 		b.loaded = true
-		for _, primary := range StoredReplicas(b.Dir) {
+		for _, primary := range StoredReplicas(b.Files, b.Dir) {
 			if err := b.load(replicaDir(b.Dir, primary)); err != nil {
 				b.Logger.Warn("cannot load replica from disk", "error", err)
 			}
@@ -194,8 +200,8 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 // load reads one replica. If the replica was not promoted on this node, load keeps only the shards that its primary
 // handed off.
 func (b *BaseLoader) load(path string) error {
-	until, promoted := promotedAt(path)
-	f, l, err := loadFiles(path, until)
+	until, promoted := promotedAt(b.Files, path)
+	f, l, err := loadFiles(b.Files, path, until)
 	if err != nil {
 		return err
 	}

@@ -48,13 +48,14 @@ func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.Inca
 	i := slices.IndexFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
 		return prev.IncarnationID == primary
 	})
-	if len(epochs) == 0 || i < 0 || !slices.Contains(StoredReplicas(p.opts.Disk.Dir), primary) {
+	disk, dir := p.opts.Disk.Files, p.opts.Disk.Dir
+	if len(epochs) == 0 || i < 0 || !slices.Contains(StoredReplicas(disk, dir), primary) {
 		return nil, nil
 	}
 	p.survivorLinks().CloseSurvivors(topo, primary)
 	p.opts.Logger.Warn("promoting replica from disk; this node is unavailable until loading finishes",
 		"shards", len(epochs))
-	diskFiles, loader, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), topo.PreviousIncarnations[i].TruncateAt)
+	diskFiles, loader, err := loadFiles(disk, replicaDir(dir, primary), topo.PreviousIncarnations[i].TruncateAt)
 	if err != nil {
 		return nil, err
 	}

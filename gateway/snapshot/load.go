@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -40,13 +39,13 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 		}
 		return false, nil
 	case !sv.opts.Storage.Durable():
-		if err := lifecycle.CheckNoLog(sv.opts.Dir); err != nil {
+		if err := lifecycle.CheckNoLog(sv.opts.Disk, sv.opts.Dir); err != nil {
 			return false, err
 		}
 	}
 	for _, setting := range []string{"appenddirname", "appendfilename"} { // the AOF of Redis 7, and of older versions
 		aofName := sv.opts.Settings.Value(setting)
-		if _, err := os.Stat(filepath.Join(sv.opts.Dir, aofName)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := sv.opts.Disk.Stat(filepath.Join(sv.opts.Dir, aofName)); !errors.Is(err, fs.ErrNotExist) {
 			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. "+
 				"Nothing was changed. Start in another directory or with another --dir, "+
 				"then load it with `troupe import %s`",

@@ -23,6 +23,7 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Saver loads the node's RDB file at startup and saves the cluster's keys to it: for SAVE and BGSAVE, at save
@@ -68,7 +69,8 @@ type Saver struct {
 
 // SaverOptions holds the configuration and the dependencies of a Saver.
 type SaverOptions struct {
-	// Dir and Name locate the file. If Dir is "", there is no file and every save fails.
+	// Disk, Dir and Name locate the file. If Dir is "", there is no file and every save fails.
+	Disk      vfs.Disk
 	Dir, Name string
 	// Load makes the node load the file if it bootstraps a cluster.
 	Load bool
@@ -90,7 +92,7 @@ func NewSaver(srv *session.Server, o SaverOptions) *Saver {
 	sv := &Saver{opts: o, srv: srv, env: srv.Env, runID: strconv.FormatUint(rand.Uint64(), 16)}
 	sv.ctx, sv.cancel = context.WithCancel(context.Background())
 	if o.Dir != "" {
-		sv.file = dump.NewFile(o.Dir, o.Name)
+		sv.file = dump.NewFile(o.Disk, o.Dir, o.Name)
 	}
 	o.Peers.Listen(topicSave, sv.handleRequest)
 	sv.env.OnFlushAll = sv.onFlushAll

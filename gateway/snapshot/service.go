@@ -9,7 +9,9 @@ import (
 
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Service takes snapshots of the cluster, and contributes this node's shards to snapshots taken by other nodes. It is
@@ -17,7 +19,8 @@ import (
 type Service struct {
 	srv          *session.Server
 	settings     *config.Store
-	redisVersion string // for the header of RDB files
+	disk         vfs.Disk // holds the temporary files
+	redisVersion string   // for the header of RDB files
 	feed         feed.Feed
 	ctx          context.Context // cancelled when the node stops
 	cancel       context.CancelFunc
@@ -28,8 +31,10 @@ type Service struct {
 }
 
 // New returns a Service. It must be called before peer connections are opened, and the caller must call Stop.
-func New(srv *session.Server, settings *config.Store, redisVersion string) *Service {
-	svc := &Service{srv: srv, settings: settings, redisVersion: redisVersion, sources: map[string]*source{}}
+func New(srv *session.Server, settings *config.Store, disk vfs.Disk, redisVersion string) *Service {
+	svc := &Service{
+		srv: srv, settings: settings, disk: disk, redisVersion: redisVersion, sources: map[string]*source{},
+	}
 	svc.feed.Now = func() int64 { return time.Now().UnixNano() }
 	svc.ctx, svc.cancel = context.WithCancel(context.Background())
 	srv.PeerNet.Listen(topic, svc.handlePeerMessage)
@@ -38,6 +43,11 @@ func New(srv *session.Server, settings *config.Store, redisVersion string) *Serv
 
 // Feed returns the feed that carries commands other than key changes to downstream servers.
 func (svc *Service) Feed() *feed.Feed { return &svc.feed }
+
+// TempFile returns a temporary file in the node's directory; see dump.TempFile.
+func (svc *Service) TempFile() (vfs.Handle, error) {
+	return dump.TempFile(svc.disk, svc.settings.Value("dir"))
+}
 
 // Stop closes this node's sources for all snapshots. The shards must still be running.
 func (svc *Service) Stop() {

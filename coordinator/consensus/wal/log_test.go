@@ -72,7 +72,7 @@ func segments(t testing.TB, fs vfs.FS) []string {
 }
 
 func TestGroupsAreIndependent(t *testing.T) {
-	dir, err := vfs.OpenOS(t.TempDir() + "/wal")
+	dir, err := vfs.LockDir(vfs.OS{}, t.TempDir()+"/wal")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -367,17 +367,17 @@ func TestFailedSyncIsFinal(t *testing.T) {
 
 func TestDirectoryIsLocked(t *testing.T) {
 	path := t.TempDir() + "/a/b"
-	dir, err := vfs.OpenOS(path)
+	dir, err := vfs.LockDir(vfs.OS{}, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := vfs.OpenOS(path); !errors.Is(err, vfs.ErrInUse) {
+	if _, err := vfs.LockDir(vfs.OS{}, path); !errors.Is(err, vfs.ErrInUse) {
 		t.Fatal(err)
 	}
 	if err := dir.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if dir, err = vfs.OpenOS(path); err != nil {
+	if dir, err = vfs.LockDir(vfs.OS{}, path); err != nil {
 		t.Fatal(err)
 	}
 	_ = dir.Close()

@@ -30,26 +30,7 @@ func snapshotHeader(id uint64, s *Snapshot) []byte {
 // writeSnapshot durably writes a snapshot file. It must be called before a record refers to the file.
 func writeSnapshot(fs vfs.FS, id uint64, s *Snapshot) error {
 	tempName := fmt.Sprintf("%s%016x", tempPrefix, id)
-	f, err := fs.Create(tempName)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(snapshotHeader(id, s))
-	if err == nil {
-		_, err = f.Write(s.Data)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = fs.Rename(tempName, snapshotName(id, s))
-	}
-	if err == nil {
-		err = fs.SyncDir()
-	}
+	err := vfs.WriteAtomic(fs, snapshotName(id, s), tempName, vfs.Contents(snapshotHeader(id, s), s.Data))
 	if err != nil {
 		return fmt.Errorf("wal: snapshot: %w", err)
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/watchdog"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // DefaultPort is the port of redis_exporter, so that existing scrape jobs work unchanged.
@@ -63,6 +64,7 @@ type Config struct {
 	Certs      *auth.TLSSource                          // enables HTTPS unless nil
 	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
 	Log        *slog.Logger
+	Disk       vfs.Disk                      // holds Dir
 	Dir        string                        // directory of the node's change log, or "" if the node has no log
 	CertExpiry func() time.Time              // nil if the node has no certificate
 	Publish    func(channel, message string) // publishes to this node's subscribers

@@ -132,7 +132,7 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 // sampleDiskAndCert samples the disk usage and the certificate's expiry time.
 func (w *watcher) sampleDiskAndCert() {
 	if w.cfg.Dir != "" {
-		w.srv.Samples.DiskUsage.Store(int64(1000 * stats.DiskUsed(w.cfg.Dir)))
+		w.srv.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
 	}
 	if w.cfg.CertExpiry != nil {
 		w.srv.Samples.CertExpiry.Store(w.cfg.CertExpiry().UnixMilli())

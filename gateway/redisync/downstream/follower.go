@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
-	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const (
@@ -128,26 +127,29 @@ func (f *follower) logFailure(err error) {
 // sendSnapshot sends an RDB file. The protocol requires the length up front, so the snapshot is first written to a
 // temporary file.
 func (f *follower) sendSnapshot() error {
-	var file *os.File
+	var file vfs.Handle
 	done := make(chan error)
 	go func() {
 		var err error
-		if file, err = dump.TempFile(f.exporter.settings.Value("dir")); err == nil {
+		if file, err = f.exporter.snapshots.TempFile(); err == nil {
 			err = f.writeSnapshot(file)
 		}
 		done <- err
 	}()
 	err := f.waitWithKeepAlive(done)
-	defer file.Close()
+	if file != nil {
+		defer file.Close()
+	}
 	if err != nil {
 		_, _ = fmt.Fprintf(f, "-ERR cannot take a snapshot: %v\r\n", err) // the connection is about to be closed anyway
 		return err
 	}
-	size, err := file.Seek(0, io.SeekCurrent)
+	info, err := file.Stat()
 	if err != nil {
 		return err
 	}
 	f.setState(stateSending)
+	size := info.Size()
 	payload := io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", size)), io.NewSectionReader(file, 0, size))
 	if _, err = io.Copy(f, payload); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,9 +15,9 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/snapshot"
-	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // The cluster's data is replaced in three steps. First, the job receives the new data into temporary files and decodes
@@ -29,7 +28,7 @@ import (
 // stagedData is replacement data in a temporary file.
 type stagedData struct {
 	job     *job
-	file    *os.File
+	file    vfs.Handle
 	keys    int
 	memory  int64    // a low estimate of the bytes that this node's shards will need
 	modules []string // Redis modules whose auxiliary (non-key) data is skipped
@@ -41,7 +40,7 @@ type stagedData struct {
 var serverGlobal = regexp.MustCompile(`(?s)^#![^\n]*\bname=(\S+).*[^\w.]server\.\w`)
 
 func newStagedData(j *job) (*stagedData, error) {
-	file, err := dump.TempFile(j.Settings.Value("dir"))
+	file, err := j.Snapshots.TempFile()
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
 	}

@@ -70,13 +70,13 @@ func (e *Entry) Verify(dir string) error {
 
 // Store is a backup directory that this process has locked for writing.
 type Store struct {
-	fs      *vfs.OS
+	fs      *vfs.LockedDir
 	entries []Entry
 }
 
 // Open locks a backup directory, creating it if necessary. The caller must call Close.
 func Open(dir string) (*Store, error) {
-	fs, err := vfs.OpenOS(dir)
+	fs, err := vfs.LockDir(vfs.OS{}, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -172,12 +172,5 @@ func (s *Store) writeIndex(entries []Entry) error {
 
 // writeFile creates a file atomically and durably.
 func (s *Store) writeFile(name string, write func(io.Writer) error) error {
-	file, err := s.fs.Create(tempName)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(write(file), file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, s.fs.Remove(tempName))
-	}
-	return errors.Join(s.fs.Rename(tempName, name), s.fs.SyncDir())
+	return vfs.WriteAtomic(s.fs, name, tempName, write)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // keyspaceWith returns a keyspace that covers all slots and holds the given string keys.
@@ -64,7 +65,7 @@ func TestReadAllOrNothing(t *testing.T) {
 // A failed or cancelled write leaves the old file intact and no temporary file behind.
 func TestFailedWriteKeepsOldFile(t *testing.T) {
 	dir := t.TempDir()
-	f := dump.NewFile(dir, "dump.rdb")
+	f := dump.NewFile(vfs.OS{}, dir, "dump.rdb")
 	text := func(text string, err error) func(io.Writer) error {
 		return func(w io.Writer) error {
 			_, _ = io.WriteString(w, text)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 // it holds data that the cluster has not loaded. If such a file has the configured name, File uses the first free name
 // among dump-1.rdb, dump-2.rdb and so on. File is safe for concurrent use, except that calls to Write must not overlap.
 type File struct {
+	disk      vfs.Disk
 	dir, name string
 
 	mu      sync.Mutex
@@ -34,8 +34,8 @@ const (
 )
 
 // NewFile returns the File with the given name in dir.
-func NewFile(dir, name string) *File {
-	f := &File{dir: dir, name: name, stored: map[string]Stored{}}
+func NewFile(disk vfs.Disk, dir, name string) *File {
+	f := &File{disk: disk, dir: dir, name: name, stored: map[string]Stored{}}
 	f.written = f.path(0)
 	return f
 }
@@ -58,7 +58,7 @@ func (f *File) path(n int) string {
 
 // inspect describes the file at a path.
 func (f *File) inspect(path string) (Stored, error) {
-	info, err := os.Stat(path)
+	info, err := f.disk.Stat(path)
 	if err != nil {
 		return Stored{}, err
 	}
@@ -66,7 +66,7 @@ func (f *File) inspect(path string) (Stored, error) {
 	s := f.stored[path]
 	f.mu.Unlock()
 	if s.stamp != stamp(info) || s.lineage == nil {
-		s = describe(path, info)
+		s = describe(f.disk, path, info)
 		f.mu.Lock()
 		f.stored[path] = s
 		f.mu.Unlock()
@@ -76,7 +76,7 @@ func (f *File) inspect(path string) (Stored, error) {
 
 // Exists reports whether there is a file at Path.
 func (f *File) Exists() bool {
-	_, err := os.Stat(f.Path())
+	_, err := f.disk.Stat(f.Path())
 	return err == nil
 }
 
@@ -113,13 +113,13 @@ func (f *File) target(current Lineage) (string, error) {
 // file stays in place until the new file is durable. If the file with the configured name had to be preserved, Write
 // returns that file's path.
 func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer) error) (preserved string, err error) {
-	temp, err := os.CreateTemp(f.dir, tempPattern)
+	temp, err := f.disk.CreateTemp(f.dir, tempPattern)
 	if err != nil {
 		return "", err
 	}
-	defer temp.Close()           // writeAndSync has already synced it
-	defer os.Remove(temp.Name()) // does nothing after a successful rename
-	_ = vfs.Lock(temp)           // Without file locking, RemoveAbandoned removes nothing.
+	defer temp.Close()               // writeAndSync has already synced it
+	defer f.disk.Remove(temp.Name()) // does nothing after a successful rename
+	_ = temp.Lock()                  // Without file locking, RemoveAbandoned removes nothing.
 	if err := errors.Join(writeAndSync(temp, write), ctx.Err()); err != nil {
 		return "", err
 	}
@@ -127,7 +127,7 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	if err != nil {
 		return "", err
 	}
-	if err := os.Rename(temp.Name(), path); err != nil {
+	if err := f.disk.Rename(temp.Name(), path); err != nil {
 		return "", err
 	}
 	f.mu.Lock()
@@ -136,20 +136,23 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	if path != f.path(0) {
 		preserved = f.path(0)
 	}
-	return preserved, syncDir(f.dir)
+	return preserved, f.disk.SyncDir(f.dir)
 }
 
 // RemoveAbandoned removes the temporary files of saves that were interrupted by a crash. It skips files that another
 // node in the same directory is still writing.
 func (f *File) RemoveAbandoned() (err error) {
-	names, _ := fs.Glob(os.DirFS(f.dir), tempPattern) // The only error is a malformed pattern.
-	for _, name := range names {
-		temp, openErr := os.Open(filepath.Join(f.dir, name))
+	entries, _ := f.disk.ReadDir(f.dir) // A directory that cannot be listed cannot be cleaned either.
+	for _, e := range entries {
+		if isTemp, _ := filepath.Match(tempPattern, e.Name()); !isTemp { // The only error is a malformed pattern.
+			continue
+		}
+		temp, openErr := vfs.Open(f.disk, filepath.Join(f.dir, e.Name()))
 		if openErr != nil {
 			continue // The file was just renamed, or belongs to another user.
 		}
-		if vfs.Lock(temp) == nil {
-			err = errors.Join(err, os.Remove(temp.Name()))
+		if temp.Lock() == nil {
+			err = errors.Join(err, f.disk.Remove(temp.Name()))
 		}
 		temp.Close()
 	}
@@ -162,7 +165,7 @@ const fileMode = 0o644
 // writeBuffer is the size of the write buffer in bytes.
 const writeBuffer = 256 << 10
 
-func writeAndSync(f *os.File, write func(io.Writer) error) error {
+func writeAndSync(f vfs.Handle, write func(io.Writer) error) error {
 	if err := f.Chmod(fileMode); err != nil {
 		return err
 	}
@@ -174,13 +177,4 @@ func writeAndSync(f *os.File, write func(io.Writer) error) error {
 		return err
 	}
 	return f.Sync()
-}
-
-// syncDir makes the entries of a directory durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

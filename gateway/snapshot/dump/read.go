@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"sync"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // ErrChanged reports that the file changed while it was being read.
@@ -44,7 +44,7 @@ func (c *Content) Close() {
 func (f *File) ReadFile(
 	ctx context.Context, shards int, cfg *engine.Config, progress func(read, total int64),
 ) (*Content, error) {
-	in, err := os.Open(f.path(0))
+	in, err := vfs.Open(f.disk, f.path(0))
 	if err != nil {
 		return nil, err
 	}

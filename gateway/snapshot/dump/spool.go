@@ -5,19 +5,19 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Spool stores the contents of all shards in a temporary file, as operations for a keyspace.Import, so that only one
 // shard at a time needs to be in memory.
 type Spool struct {
-	file *os.File
+	file vfs.Handle
 
 	mu      sync.Mutex
 	size    int64
@@ -31,15 +31,15 @@ type extent struct {
 
 // TempFile returns an unlinked file, which disappears when it is closed or the process exits. The file is created in
 // dir, or in the system's temporary directory if that fails.
-func TempFile(dir string) (*os.File, error) {
+func TempFile(disk vfs.Disk, dir string) (vfs.Handle, error) {
 	const pattern = "troupe-snapshot-*"
-	f, err := os.CreateTemp(dir, pattern)
+	f, err := disk.CreateTemp(dir, pattern)
 	if err != nil {
-		if f, _ = os.CreateTemp("", pattern); f == nil {
+		if f, _ = disk.CreateTemp("", pattern); f == nil {
 			return nil, err
 		}
 	}
-	if err := os.Remove(f.Name()); err != nil {
+	if err := disk.Remove(f.Name()); err != nil {
 		f.Close()
 		return nil, err
 	}
@@ -47,8 +47,8 @@ func TempFile(dir string) (*os.File, error) {
 }
 
 // NewSpool returns an empty spool, backed by a TempFile, for a cluster with the given number of shards.
-func NewSpool(dir string, shards int) (*Spool, error) {
-	f, err := TempFile(dir)
+func NewSpool(disk vfs.Disk, dir string, shards int) (*Spool, error) {
+	f, err := TempFile(disk, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +62,12 @@ func (s *Spool) Add(index int, ops []byte) error {
 	if index >= len(s.extents) {
 		return fmt.Errorf("no such shard: %d", index)
 	}
-	if _, err := s.file.WriteAt(ops, s.size); err != nil {
+	offset := s.size
+	n, err := s.file.Write(ops)
+	if s.size += int64(n); err != nil {
 		return err
 	}
-	s.extents[index] = append(s.extents[index], extent{s.size, len(ops)})
-	s.size += int64(len(ops))
+	s.extents[index] = append(s.extents[index], extent{offset, n})
 	return nil
 }
 

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Stored describes a snapshot file on disk.
@@ -38,12 +38,12 @@ const (
 
 // describe reads the header of a file. If the file has no lineage, for example because Redis wrote it, a lineage is
 // derived from its content. Copies of the file in several directories are then recognized as the same snapshot.
-func describe(path string, info fs.FileInfo) Stored {
+func describe(disk vfs.Disk, path string, info fs.FileInfo) Stored {
 	s := Stored{Path: path, Modified: info.ModTime(), stamp: stamp(info)}
 	if !info.Mode().IsRegular() {
 		return s
 	}
-	f, err := os.Open(path)
+	f, err := vfs.Open(disk, path)
 	if err != nil {
 		return s
 	}

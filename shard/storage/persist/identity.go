@@ -24,19 +24,6 @@ func loadOrCreateID(fs vfs.FS, names []string) (uint64, error) {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never returns an error; it crashes the process instead
 	b[0] |= 1              // the ID must not be 0
-	f, err := fs.Create(identityName + tempSuffix)
-	if err != nil {
-		return 0, err
-	}
-	if _, err = f.Write(b[:]); err == nil {
-		err = f.Sync()
-	}
-	_ = f.Close()
-	if err == nil {
-		err = fs.Rename(identityName+tempSuffix, identityName)
-	}
-	if err == nil {
-		err = fs.SyncDir()
-	}
+	err := vfs.WriteAtomic(fs, identityName, identityName+tempSuffix, vfs.Contents(b[:]))
 	return binary.LittleEndian.Uint64(b[:]), err
 }

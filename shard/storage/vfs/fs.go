@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -38,74 +39,102 @@ type File interface {
 	Reserve(bytes int64) error
 }
 
-// file implements File with an operating system file.
-type file struct{ *os.File }
-
-// OS is an FS backed by an operating system directory. Only one process at a time can have it open.
-type OS struct {
-	dir  string
-	lock *os.File
+// WriteAtomic durably creates or replaces the file with the given name, so that a crash leaves either the old contents
+// or all that write produces. It writes to a file named temp first, which it removes if writing fails.
+func WriteAtomic(dir FS, name, temp string, write func(io.Writer) error) error {
+	f, err := dir.Create(temp)
+	if err != nil {
+		return err
+	}
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = dir.Remove(temp) // The next attempt replaces a file that is left behind.
+		return err
+	}
+	if err := dir.Rename(temp, name); err != nil {
+		return err
+	}
+	return dir.SyncDir()
 }
 
-// ErrInUse means that another process has locked the directory.
-var ErrInUse = errors.New("the directory is in use by another process")
+// Contents returns a function for WriteAtomic that writes the given pieces in order.
+func Contents(pieces ...[]byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		for _, piece := range pieces {
+			if _, err := w.Write(piece); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// LockedDir is an FS that only one process at a time can have open.
+type LockedDir struct {
+	directory
+	lock Handle
+}
 
 const lockName = "LOCK"
 
-// OpenOS locks and opens dir, creating it if necessary. It returns ErrInUse if another process holds the lock.
-func OpenOS(dir string) (*OS, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+// LockDir locks and opens the directory at path, creating it if necessary. It returns ErrInUse if another process holds
+// the lock.
+func LockDir(disk Disk, path string) (*LockedDir, error) {
+	if err := disk.MkdirAll(path, 0o700); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := disk.OpenFile(filepath.Join(path, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if err := Lock(f); err != nil {
+	if err := f.Lock(); err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("%w: %s", err, dir)
+		return nil, fmt.Errorf("%w: %s", err, path)
 	}
 	// The directory's entry in its parent must be durable too. A permission error is ignored, because this process
 	// cannot have created the directory in a parent that it may not read.
-	if err := syncDir(filepath.Dir(filepath.Clean(dir))); err != nil && !errors.Is(err, os.ErrPermission) {
+	if err := disk.SyncDir(filepath.Dir(filepath.Clean(path))); err != nil && !errors.Is(err, fs.ErrPermission) {
 		_ = f.Close()
 		return nil, err
 	}
-	return &OS{dir, f}, nil
+	return &LockedDir{directory{disk, path}, f}, nil
 }
 
 // Close unlocks the directory.
-func (d *OS) Close() error { return d.lock.Close() }
+func (d *LockedDir) Close() error { return d.lock.Close() }
 
-func (d *OS) path(name string) string { return filepath.Join(d.dir, name) }
+// Dir returns the directory at path, which it neither creates nor locks.
+func Dir(disk Disk, path string) FS { return directory{disk, path} }
+
+// directory implements FS with a directory of a Disk.
+type directory struct {
+	disk Disk
+	dir  string
+}
+
+func (d directory) path(name string) string { return filepath.Join(d.dir, name) }
 
 // Create implements FS.
-func (d *OS) Create(name string) (File, error) {
-	return openFile(d.path(name), os.O_CREATE|os.O_TRUNC)
+func (d directory) Create(name string) (File, error) {
+	return d.disk.OpenFile(d.path(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 }
 
 // Append implements FS.
-func (d *OS) Append(name string) (File, error) {
-	return openFile(d.path(name), os.O_APPEND)
-}
-
-func openFile(path string, flags int) (File, error) {
-	f, err := os.OpenFile(path, flags|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	return file{f}, nil
+func (d directory) Append(name string) (File, error) {
+	return d.disk.OpenFile(d.path(name), os.O_WRONLY|os.O_APPEND, 0)
 }
 
 // Open implements FS.
-func (d *OS) Open(name string) (io.ReadCloser, error) { return os.Open(d.path(name)) }
+func (d directory) Open(name string) (io.ReadCloser, error) { return Open(d.disk, d.path(name)) }
 
 // ReadFile implements FS.
-func (d *OS) ReadFile(name string) ([]byte, error) { return os.ReadFile(d.path(name)) }
+func (d directory) ReadFile(name string) ([]byte, error) { return ReadFile(d.disk, d.path(name)) }
 
 // List implements FS.
-func (d *OS) List() ([]string, error) {
-	entries, err := os.ReadDir(d.dir)
+func (d directory) List() ([]string, error) {
+	entries, err := d.disk.ReadDir(d.dir)
 	var names []string
 	for _, e := range entries {
 		if e.Type().IsRegular() {
@@ -116,14 +145,14 @@ func (d *OS) List() ([]string, error) {
 }
 
 // Rename implements FS.
-func (d *OS) Rename(from, to string) error { return os.Rename(d.path(from), d.path(to)) }
+func (d directory) Rename(from, to string) error { return d.disk.Rename(d.path(from), d.path(to)) }
 
 // Remove implements FS.
-func (d *OS) Remove(name string) error { return os.Remove(d.path(name)) }
+func (d directory) Remove(name string) error { return d.disk.Remove(d.path(name)) }
 
 // Truncate implements FS.
-func (d *OS) Truncate(name string, size int64) error {
-	f, err := os.OpenFile(d.path(name), os.O_WRONLY, 0)
+func (d directory) Truncate(name string, size int64) error {
+	f, err := d.disk.OpenFile(d.path(name), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -135,13 +164,4 @@ func (d *OS) Truncate(name string, size int64) error {
 }
 
 // SyncDir implements FS.
-func (d *OS) SyncDir() error { return syncDir(d.dir) }
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
-}
+func (d directory) SyncDir() error { return d.disk.SyncDir(d.dir) }

@@ -2,7 +2,5 @@
 
 package vfs
 
-import "os"
-
-// Lock does nothing on this platform, which lacks file locks that are released when their process exits.
-func Lock(*os.File) error { return nil }
+// Lock implements Handle. It does nothing on this platform, which lacks locks that end with their process.
+func (file) Lock() error { return nil }

@@ -1,273 +1,179 @@
 package vfs
 
 import (
-	"bytes"
-	"io"
-	"io/fs"
-	"maps"
+	"errors"
+	"math"
 	"slices"
 	"sync"
+	"time"
 )
 
-// Memory is an in-memory FS for tests, simulations and nodes without a data directory. It is safe for concurrent use.
+// Memory is the disk of a simulated machine. It serves tests, simulations and nodes without a data directory. It is
+// safe for concurrent use, and never sleeps or waits for anything but its own mutex.
+//
+// Disk returns the view of the process that currently runs on the machine. Memory is also an FS for its root directory,
+// which is the working directory of every process. That FS belongs to no process, so it outlives crashes. There are no
+// links, and permissions are recorded but not enforced.
 type Memory struct {
-	mu          sync.Mutex
-	files       map[string]*memFile
-	syncedFiles map[string]*memFile // the directory as of the last SyncDir
-	unsyncedOps []func(map[string]*memFile)
-	syncs       int
+	directory
 
-	failMu sync.Mutex // guards Fail; see SetFail
+	// Fail, if not nil, is called before each operation that changes or syncs something. op is "create", "write",
+	// "reserve", "truncate", "chmod", "sync", "mkdir", "rename", "remove" or "syncdir". No lock is held during the call,
+	// so Fail may call Crash or PowerLoss, which also prevents the operation. Calls may be concurrent.
+	//
+	// If Fail returns an error, the operation returns it and has no effect, with two exceptions. A failed write still
+	// writes half of its data. If a sync fails with syscall.EIO, the data that it covered stays readable, but no later
+	// sync makes it durable, as on Linux.
+	//
+	// Set Fail before first use, or call SetFail.
+	Fail func(op, path string) error
 
-	// Fail, if not nil, injects errors. It is called before each change or sync with the name of the operation
-	// ("write", "sync", "create" and so on), and the operation returns its error. A failed write still writes half of
-	// its data. Set Fail before first use, or call SetFail.
-	Fail func(op, name string) error
+	mu       sync.Mutex
+	root     *inode
+	current  *process
+	open     map[*memHandle]struct{} // the open files of live processes
+	capacity int64                   // in bytes
+	lastTime time.Time               // the most recent modification time
+	syncs    int
+	temps    int // the number of temporary names used
 }
 
-// memFile is a file in a Memory. data[:synced] survives a power loss.
-type memFile struct {
-	data   []byte
-	synced int
+// Unlimited is the capacity of a Memory that is never full.
+const Unlimited = math.MaxInt64
+
+// ErrCrashed is the result of every operation by a process that has crashed; see Memory.Crash.
+var ErrCrashed = errors.New("the process has crashed")
+
+// NewMemory returns an empty Memory with unlimited capacity.
+func NewMemory() *Memory { return newMemory(newDirectory(0o700, time.Now()), time.Time{}) }
+
+func newMemory(root *inode, lastTime time.Time) *Memory {
+	m := &Memory{root: root, open: map[*memHandle]struct{}{}, capacity: Unlimited, lastTime: lastTime}
+	m.directory, m.current = directory{&process{m: m}, "."}, &process{m: m}
+	return m
 }
 
-// NewMemory returns an empty Memory.
-func NewMemory() *Memory {
-	return &Memory{files: map[string]*memFile{}, syncedFiles: map[string]*memFile{}}
+// Disk returns the disk as the current process sees it. The result is usable until the next Crash or PowerLoss.
+func (m *Memory) Disk() Disk {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.current
 }
 
-// Syncs returns the number of file syncs so far.
+// Crash ends the current process. Its locks are released, and its later operations fail with ErrCrashed and have no
+// effect. The next process sees everything that was written, but what was not synced can still be lost in a PowerLoss.
+func (m *Memory) Crash() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.crash()
+}
+
+func (m *Memory) crash() {
+	for h := range m.open { // iteration order does not matter
+		if h.process == m.current {
+			delete(m.open, h)
+		}
+	}
+	m.current.crashed = true
+	m.current = &process{m: m}
+}
+
+// PowerLoss ends the current process as Crash does. Everything that was synced survives, and seed determines how much
+// of the rest does:
+//
+//   - Each directory keeps a prefix of its unsynced changes.
+//   - Each file keeps a prefix of its unsynced data, which may end at any byte and may have one sector zeroed.
+//   - An unsynced truncation may be undone.
+//   - Data whose sync failed (see Fail) is either intact or zeroed.
+//
+// As on journaling file systems, syncing a directory also makes the path to that directory durable.
+func (m *Memory) PowerLoss(seed uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.crash()
+	rnd := random(seed)
+	m.root = m.root.afterPowerLoss(&rnd)
+}
+
+// AfterPowerLoss returns a separate Memory with the files that PowerLoss would leave. It does not modify m.
+func (m *Memory) AfterPowerLoss(seed uint64) *Memory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	rnd := random(seed)
+	return newMemory(m.root.afterPowerLoss(&rnd), m.lastTime)
+}
+
+// AfterProcessExit returns a separate Memory with everything that was written, whether synced or not. Unlike after a
+// Crash, all of it is durable there. It does not modify m.
+func (m *Memory) AfterProcessExit() *Memory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return newMemory(m.root.durableCopy(), m.lastTime)
+}
+
+// SetFail sets Fail while m may be in use.
+func (m *Memory) SetFail(f func(op, path string) error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.Fail = f
+}
+
+// SetCapacity sets the size of the disk in bytes, so SetCapacity(Used()) fills it. An operation that needs more space
+// than is free fails with syscall.ENOSPC. Space that a file has reserved stays writable.
+func (m *Memory) SetCapacity(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.capacity = bytes
+}
+
+// Used returns the number of bytes that files hold or have reserved. A removed file counts until it is closed.
+func (m *Memory) Used() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.used()
+}
+
+func (m *Memory) used() (bytes int64) {
+	files := map[*inode]struct{}{}
+	m.root.collectFiles(files)
+	for h := range m.open { // iteration order does not matter
+		files[h.file] = struct{}{}
+	}
+	for f := range files { // iteration order does not matter
+		bytes += f.allocated()
+	}
+	return bytes
+}
+
+func (m *Memory) free() int64 {
+	if m.capacity == Unlimited {
+		return Unlimited
+	}
+	return max(m.capacity-m.used(), 0)
+}
+
+// Syncs returns the number of successful file syncs so far.
 func (m *Memory) Syncs() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.syncs
 }
 
-func (m *Memory) injectedError(op, name string) error {
-	m.failMu.Lock()
-	fail := m.Fail
-	m.failMu.Unlock()
-	if fail == nil {
-		return nil
-	}
-	return fail(op, name)
-}
-
-// SetFail sets Fail while m may be in use.
-func (m *Memory) SetFail(f func(op, name string) error) {
-	m.failMu.Lock()
-	defer m.failMu.Unlock()
-	m.Fail = f
-}
-
-// change applies a directory operation immediately. It becomes durable with the next SyncDir.
-func (m *Memory) change(op, name string, apply func(map[string]*memFile)) error {
-	if err := m.injectedError(op, name); err != nil {
-		return err
-	}
-	apply(m.files)
-	m.unsyncedOps = append(m.unsyncedOps, apply)
-	return nil
-}
-
-// Create implements FS.
-func (m *Memory) Create(name string) (File, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f := &memFile{}
-	err := m.change("create", name, func(dir map[string]*memFile) { dir[name] = f })
-	return &memHandle{m, f, name}, err
-}
-
-func (m *Memory) find(op, name string) (*memFile, error) {
-	f := m.files[name]
-	if f == nil {
-		return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
-	}
-	return f, nil
-}
-
-// Append implements FS.
-func (m *Memory) Append(name string) (File, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f, err := m.find("append", name)
-	return &memHandle{m, f, name}, err
-}
-
-// ReadFile implements FS.
-func (m *Memory) ReadFile(name string) ([]byte, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f, err := m.find("read", name)
-	if err != nil {
-		return nil, err
-	}
-	return slices.Clone(f.data), nil
-}
-
-// Open implements FS.
-func (m *Memory) Open(name string) (io.ReadCloser, error) {
-	b, err := m.ReadFile(name)
-	return io.NopCloser(bytes.NewReader(b)), err
-}
-
-// List implements FS.
-func (m *Memory) List() ([]string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Sorted(maps.Keys(m.files)), nil
-}
-
-// Rename implements FS.
-func (m *Memory) Rename(from, to string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f, err := m.find("rename", from)
-	if err != nil {
-		return err
-	}
-	return m.change("rename", from, func(dir map[string]*memFile) {
-		delete(dir, from)
-		dir[to] = f
-	})
-}
-
-// Remove implements FS.
-func (m *Memory) Remove(name string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if _, err := m.find("remove", name); err != nil {
-		return err
-	}
-	return m.change("remove", name, func(dir map[string]*memFile) { delete(dir, name) })
-}
-
-// Truncate implements FS.
-func (m *Memory) Truncate(name string, size int64) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f, err := m.find("truncate", name)
-	if err == nil {
-		err = m.injectedError("truncate", name)
-	}
-	if err == nil {
-		f.data = f.data[:size:size]
-		f.synced = int(size)
-	}
-	return err
-}
-
-// SyncDir implements FS.
-func (m *Memory) SyncDir() error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if err := m.injectedError("syncdir", ""); err != nil {
-		return err
-	}
-	m.syncedFiles, m.unsyncedOps = maps.Clone(m.files), nil
-	return nil
-}
-
-// SetFile durably replaces the contents of a file. Tests use it to simulate corruption.
+// SetFile durably replaces a file in the root directory. Tests use it to simulate corruption.
 func (m *Memory) SetFile(name string, data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	f := &memFile{data: slices.Clone(data), synced: len(data)}
-	m.files[name], m.syncedFiles[name] = f, f
+	f := newFile(0o600, m.now(), slices.Clone(data))
+	m.root.entries[name], m.root.syncedEntries[name] = f, f
 }
 
-// AfterProcessExit returns the state that a restarted process would find after an exit or crash: everything that was
-// written, whether synced or not. It does not modify m.
-func (m *Memory) AfterProcessExit() *Memory {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	after := NewMemory()
-	for name, f := range m.files {
-		g := &memFile{slices.Clone(f.data), len(f.data)}
-		after.files[name], after.syncedFiles[name] = g, g
+// now returns a new modification time. The times increase even while a simulated clock stands still, because callers
+// compare them to detect changes.
+func (m *Memory) now() time.Time {
+	if now := time.Now().Round(0); now.After(m.lastTime) {
+		m.lastTime = now
+	} else {
+		m.lastTime = m.lastTime.Add(time.Nanosecond)
 	}
-	return after
+	return m.lastTime
 }
-
-// AfterPowerLoss returns a state that could remain after a power loss. It does not modify m.
-//
-// The state contains everything that was synced, and seed determines how much of the rest survives. A prefix of the
-// unsynced directory operations is applied. Each file keeps a prefix of its unsynced data, which may end at any byte
-// and may have one sector zeroed.
-func (m *Memory) AfterPowerLoss(seed uint64) *Memory {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	rnd := random(seed)
-	dir := maps.Clone(m.syncedFiles)
-	for _, step := range m.unsyncedOps[:rnd.intn(len(m.unsyncedOps)+1)] {
-		step(dir)
-	}
-	after := NewMemory()
-	for _, name := range slices.Sorted(maps.Keys(dir)) {
-		f := dir[name]
-		end := f.synced + rnd.intn(len(f.data)-f.synced+1)
-		data := slices.Clone(f.data[:end])
-		if rnd.intn(2) == 0 {
-			zeroSector(data, f.synced, &rnd)
-		}
-		g := &memFile{data, len(data)}
-		after.files[name], after.syncedFiles[name] = g, g
-	}
-	return after
-}
-
-// zeroSector zeroes a random sector in data[synced:].
-func zeroSector(data []byte, synced int, rnd *random) {
-	const sector = 512
-	first := (synced + sector - 1) / sector
-	if n := (len(data)+sector-1)/sector - first; n > 0 {
-		from := (first + rnd.intn(n)) * sector
-		clear(data[from:min(from+sector, len(data))])
-	}
-}
-
-// random is a SplitMix64 generator.
-type random uint64
-
-func (r *random) intn(n int) int {
-	*r += 0x9e3779b97f4a7c15
-	z := uint64(*r)
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return int((z ^ z>>31) % uint64(n))
-}
-
-type memHandle struct {
-	m    *Memory
-	f    *memFile
-	name string
-}
-
-func (h *memHandle) Write(p []byte) (int, error) {
-	h.m.mu.Lock()
-	defer h.m.mu.Unlock()
-	n, err := len(p), h.m.injectedError("write", h.name)
-	if err != nil {
-		n /= 2
-	}
-	h.f.data = append(h.f.data, p[:n]...)
-	return n, err
-}
-
-func (h *memHandle) Sync() error {
-	// Fail may block here, so it is called without holding the mutex.
-	if err := h.m.injectedError("sync", h.name); err != nil {
-		return err
-	}
-	h.m.mu.Lock()
-	defer h.m.mu.Unlock()
-	h.m.syncs++
-	h.f.synced = len(h.f.data)
-	return nil
-}
-
-func (h *memHandle) Close() error { return nil }
-
-// Reserve implements File.
-func (h *memHandle) Reserve(int64) error { return h.m.injectedError("reserve", h.name) }

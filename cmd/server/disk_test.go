@@ -1,0 +1,36 @@
+package server_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// TestNodeOnMemoryDisk verifies that a node keeps its data across a crash and a power loss on the disk that it is
+// given, and that it creates nothing on the real file system.
+func TestNodeOnMemoryDisk(t *testing.T) {
+	realDir, machine := t.TempDir(), vfs.NewMemory()
+	t.Setenv("TMPDIR", realDir) // Temporary files fall back to this directory.
+	dir := filepath.Join(realDir, "node")
+	for run, end := range []func(){machine.Crash, func() { machine.PowerLoss(1) }, machine.Crash} {
+		cfg := bootstrapConfigs(t, 1)[0]
+		cfg.Disk, cfg.Cluster.Dir = machine.Disk(), dir
+		cfg.Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb", Load: true, Sync: "always"}
+		nodes, clients := joinAll(t, []server.Config{cfg})
+		mustDo(t, clients[0], "SAVE") // before the write, so that only the log has the latest value
+		if got, err := clients[0].Incr(t.Context(), "runs").Result(); err != nil || got != int64(run+1) {
+			t.Errorf("INCR = %d, %v, want %d", got, err, run+1)
+		}
+		end()
+		nodes[0].Stop()
+	}
+	if _, err := machine.Disk().Stat(filepath.Join(dir, "dump.rdb")); err != nil {
+		t.Error(err)
+	}
+	if entries, err := os.ReadDir(realDir); err != nil || len(entries) > 0 {
+		t.Errorf("the real directory contains %v (error %v), want nothing", entries, err)
+	}
+}
