@@ -17,7 +17,6 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 	rt := &actorRuntime{env: env}
 	cs := New(env, rt)
 	env.Liveness.Clock = func() int64 { return clock.Now().Milliseconds() }
-	env.Dial = dial
 	cs.AttachShards()
 	props := actor.PropsFromProducer(func() actor.Actor { return supervisor{} }, system.AlwaysRestart())
 	pid, err := s.Root.SpawnNamed(props, "coordinators")

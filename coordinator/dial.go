@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -8,29 +9,32 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// dial implements saga.Dial.
-func dial(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) {
-	c, err := net.DialTimeout("tcp", net.JoinHostPort(host, port), timeout)
-	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return refusedConn{err}, nil
-	case err != nil:
-		return nil, err
+// Dial returns a saga.Dial that connects over n.
+func Dial(n network.Network) saga.Dial {
+	return func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) {
+		c, err := network.DialTimeout(context.Background(), n, net.JoinHostPort(host, port), timeout)
+		switch {
+		case errors.Is(err, syscall.ECONNREFUSED):
+			return refusedConn{err}, nil
+		case err != nil:
+			return nil, err
+		}
+		return &timeoutConn{c, timeout}, nil
 	}
-	return &timeoutConn{c, timeout}, nil
 }
 
 // DialTLS returns a saga.Dial that connects over TLS. It calls config for each connection.
-func DialTLS(config func() (*tls.Config, error)) saga.Dial {
+func DialTLS(n network.Network, config func() (*tls.Config, error)) saga.Dial {
 	return func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) {
 		tlsConfig, err := config()
 		if err != nil {
 			return nil, err
 		}
-		c, err := tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", net.JoinHostPort(host, port), tlsConfig)
+		c, err := network.DialTLS(context.Background(), n, net.JoinHostPort(host, port), tlsConfig, timeout)
 		if err != nil {
 			return nil, err
 		}

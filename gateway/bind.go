@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/troupedb/troupe/actors/network"
 )
 
 // maxBindAddresses is the maximum number of addresses that a node listens on. Redis has the same limit.
@@ -21,11 +23,11 @@ const maxBindAddresses = 16
 // BindAddresses parses the value of --bind and returns at least one address. Addresses are separated by spaces or
 // commas; "*" and "::*" mean all IPv4 and all IPv6 addresses. An address that cannot be bound is an error, unless it
 // has a "-" prefix, in which case it is skipped.
-func BindAddresses(bind string) (hosts []string, err error) {
+func BindAddresses(n network.Network, bind string) (hosts []string, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(bind, ",", " ")) {
 		host, optional := strings.CutPrefix(word, "-")
 		host = cmp.Or(map[string]string{"*": "0.0.0.0", "::*": "::"}[host], host)
-		if err := checkBind(host); err != nil && !optional {
+		if err := checkBind(n, host); err != nil && !optional {
 			return nil, err
 		} else if err == nil && !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
@@ -38,8 +40,8 @@ func BindAddresses(bind string) (hosts []string, err error) {
 	return hosts, nil
 }
 
-// tcpNetwork returns the network name that restricts net.Listen to the IP version of host.
-func tcpNetwork(host string) string {
+// tcpProtocol returns the protocol name that restricts a listener to the IP version of host.
+func tcpProtocol(host string) string {
 	switch ip := net.ParseIP(host); {
 	case ip == nil:
 		return "tcp"
@@ -49,8 +51,8 @@ func tcpNetwork(host string) string {
 	return "tcp6"
 }
 
-func checkBind(host string) error {
-	l, err := net.Listen(tcpNetwork(host), net.JoinHostPort(host, "0"))
+func checkBind(n network.Network, host string) error {
+	l, err := n.Listen(tcpProtocol(host), net.JoinHostPort(host, "0"))
 	var dnsErr *net.DNSError
 	switch {
 	case errors.As(err, &dnsErr):
@@ -71,13 +73,15 @@ const portsToTry = 100
 // listenTCP listens on the same port on all hosts. Port 0 picks a free port on the first host, and picks again if
 // another host cannot use that port. If tryNext is set and the port is unavailable, the following ports are tried. flag
 // is the flag name to use in errors.
-func listenTCP(hosts []string, flag string, port int, tryNext bool) (listeners []net.Listener, err error) {
+func listenTCP(
+	n network.Network, hosts []string, flag string, port int, tryNext bool,
+) (listeners []net.Listener, err error) {
 	for attempt := range portsToTry {
 		candidate := port
 		if port != 0 {
 			candidate += attempt
 		}
-		if listeners, err = listenAll(hosts, candidate); err == nil {
+		if listeners, err = listenAll(n, hosts, candidate); err == nil {
 			return listeners, nil
 		} else if port != 0 && !tryNext {
 			break
@@ -96,13 +100,13 @@ func listenTCP(hosts []string, flag string, port int, tryNext bool) (listeners [
 	return nil, fmt.Errorf("--%s %d: %w", flag, port, err)
 }
 
-func listenAll(hosts []string, port int) (listeners []net.Listener, err error) {
+func listenAll(n network.Network, hosts []string, port int) (listeners []net.Listener, err error) {
 	for _, host := range hosts {
-		network := tcpNetwork(host)
+		protocol := tcpProtocol(host)
 		if len(hosts) == 1 {
-			network = "tcp" // on its own, 0.0.0.0 means all IPv4 and IPv6 addresses
+			protocol = "tcp" // on its own, 0.0.0.0 means all IPv4 and IPv6 addresses
 		}
-		l, err := net.Listen(network, net.JoinHostPort(host, strconv.Itoa(port)))
+		l, err := n.Listen(protocol, net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
 			for _, opened := range listeners {
 				opened.Close()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -16,7 +17,8 @@ import (
 // ListenConfig specifies where a node accepts client connections. As in Redis, a Port of 0 disables plaintext TCP if
 // TLSPort or Socket is set. Otherwise a Port of 0 picks a free port.
 type ListenConfig struct {
-	Bind         string // see BindAddresses
+	Network      network.Network // for TCP ports; a Unix socket always belongs to the operating system
+	Bind         string          // see BindAddresses
 	Port         int
 	PortExplicit bool // Port was set explicitly, so never fall back to another port
 	TLSPort      int  // 0 if there is none
@@ -53,6 +55,7 @@ func (l *ListenInfo) UsesTLS() bool { return l.TLSPort != 0 || l.ClusterModeTLS 
 // Listeners holds the sockets that accept client connections.
 type Listeners struct {
 	ListenInfo
+	network   network.Network
 	listeners []listener
 	accepting sync.WaitGroup
 	closeOnce sync.Once
@@ -65,7 +68,7 @@ type listener struct {
 
 // Listen opens the sockets. Clients wait in the kernel's backlog until Serve is called.
 func Listen(cfg ListenConfig) (*Listeners, error) {
-	l := &Listeners{}
+	l := &Listeners{network: cfg.Network}
 	if err := l.listen(cfg); err != nil {
 		l.Close()
 		return nil, err
@@ -74,7 +77,7 @@ func Listen(cfg ListenConfig) (*Listeners, error) {
 }
 
 func (l *Listeners) listen(cfg ListenConfig) (err error) {
-	if l.Hosts, err = BindAddresses(cfg.Bind); err != nil {
+	if l.Hosts, err = BindAddresses(l.network, cfg.Bind); err != nil {
 		return err
 	}
 	if cfg.Socket != "" {
@@ -127,7 +130,7 @@ func (l *Listeners) listenClusterMode(cfg ListenConfig) (err error) {
 
 // open listens on a port on all hosts and returns the first host's address.
 func (l *Listeners) open(kind listener, flag string, port int, tryNext bool) (*net.TCPAddr, error) {
-	listeners, err := listenTCP(l.Hosts, flag, port, tryNext)
+	listeners, err := listenTCP(l.network, l.Hosts, flag, port, tryNext)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"net"
 	"strconv"
 	"syscall"
+
+	"github.com/troupedb/troupe/actors/network"
 )
 
 // portOffsets gives the offset of each default port from the client port. With client port 6379 the ports are 7579,
@@ -26,9 +28,9 @@ func DerivedPort(flag string, clientPort int) int { return clientPort + portOffs
 // DerivePort returns the default value of a port flag, after checking that the port is available on host. It fails if
 // the port cannot be used, because falling back to another port would invalidate seed addresses and firewall rules.
 // Ports can be derived only if FixedPort is set.
-func (l *ListenInfo) DerivePort(flag, host string) (int, error) {
+func (l *Listeners) DerivePort(flag, host string) (int, error) {
 	port := DerivedPort(flag, l.Addr.Port)
-	if problem := portProblem(host, port); problem != "" {
+	if problem := portProblem(l.network, host, port); problem != "" {
 		return 0, fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: "+
 			"set --%[1]s or choose another --port", flag, port, l.Addr.Port, portOffsets[flag], problem)
 	}
@@ -37,11 +39,11 @@ func (l *ListenInfo) DerivePort(flag, host string) (int, error) {
 
 // portProblem returns a description if a port is out of range or in use, and "" otherwise. Other failures are reported
 // when the port is opened.
-func portProblem(host string, port int) string {
+func portProblem(n network.Network, host string, port int) string {
 	if port > math.MaxUint16 {
 		return "is out of range"
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	l, err := n.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return "is already in use"
 	}

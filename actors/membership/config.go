@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
@@ -34,6 +35,7 @@ const (
 
 // Config configures a node's participation in gossip.
 type Config struct {
+	Network network.Network
 	// Name is the node's name, which must be unique in the cluster. It may contain letters, digits, '-', '.' and '_'.
 	Name string
 	// Bind is the address to listen on, or "" for loopback only. Port is the gossip port, or 0 for the first free port
@@ -45,7 +47,8 @@ type Config struct {
 	// Discoverable makes a node with a fixed Port also listen on the next free discovery port, on loopback, so that
 	// other nodes on this machine find it.
 	Discoverable bool
-	// Advertise is the host or host:port that other nodes use to reach this node. It defaults to the listening address.
+	// Advertise is the host or host:port that other nodes use to reach this node. It defaults to the listening address,
+	// and is required if the node listens on all interfaces.
 	Advertise string
 	// Secret authenticates connections and encrypts all gossip.
 	Secret nodeauth.Secret
@@ -124,7 +127,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	var err error
-	if c.Bind, err = resolveOne(c.Bind); err != nil {
+	if c.Bind, err = c.resolveOne(c.Bind); err != nil {
 		return c, fmt.Errorf("listen address: %w", err)
 	}
 	switch {
@@ -167,17 +170,17 @@ func isHexID(s string) bool {
 }
 
 // resolveOne resolves host to a single IP address.
-func resolveOne(host string) (string, error) {
+func (c *Config) resolveOne(host string) (string, error) {
 	if ip := net.ParseIP(host); ip != nil {
 		return host, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), networkTimeout)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	ips, err := c.Network.LookupIP(ctx, host)
 	if err != nil {
 		return "", fmt.Errorf("resolve %q: %w", host, err)
 	}
-	return ips[0].IP.String(), nil
+	return ips[0].String(), nil
 }
 
 // serfConfig returns the serf configuration for a node that listens on transport.
@@ -223,7 +226,7 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	if err != nil {
 		host, portText = c.Advertise, strconv.Itoa(port)
 	}
-	if m.AdvertiseAddr, err = resolveOne(strings.Trim(host, "[]")); err != nil {
+	if m.AdvertiseAddr, err = c.resolveOne(strings.Trim(host, "[]")); err != nil {
 		return nil, fmt.Errorf("advertise address: %w", err)
 	}
 	if m.AdvertisePort, err = strconv.Atoi(portText); err != nil || m.AdvertisePort < 1 || m.AdvertisePort > 65535 {

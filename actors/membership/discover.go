@@ -185,7 +185,7 @@ func (s *portScanner) tryClaimBootstrap() bool {
 	m := s.m
 	var reserved []net.Listener
 	for port := m.conf.BasePort; port < min(m.localPort(), m.conf.BasePort+PortSpan); port++ {
-		listener, err := net.Listen("tcp", net.JoinHostPort(m.conf.Bind, strconv.Itoa(port)))
+		listener, err := m.conf.Network.Listen("tcp", net.JoinHostPort(m.conf.Bind, strconv.Itoa(port)))
 		if err == nil {
 			reserved = append(reserved, listener)
 			continue

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
@@ -39,7 +40,7 @@ var (
 // ErrSelf, ErrNoNode, or a *Refusal from a node of another cluster.
 func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, networkTimeout)
-	targets, err := resolve(ctx, addrs)
+	targets, err := resolve(ctx, m.conf.Network, addrs)
 	cancel()
 	joined, joinErr := m.joinAll(targets)
 	if len(joined) == 0 {
@@ -142,7 +143,7 @@ func (m *Membership) missingAddrs() []string {
 	}
 	if known := m.knownAddrs.Load(); known != nil {
 		ctx, cancel := context.WithTimeout(m.ctx, networkTimeout)
-		resolved, err := resolve(ctx, (*known)())
+		resolved, err := resolve(ctx, m.conf.Network, (*known)())
 		cancel()
 		if err != nil {
 			m.logs.logger.Debug("cannot resolve member addresses", "error", err)
@@ -263,7 +264,7 @@ func (m *Membership) isSelf(addr string) bool {
 }
 
 // resolve returns every address of every host, as ip:port, or as a bare IP address if no port was given.
-func resolve(ctx context.Context, addrs []string) ([]string, error) {
+func resolve(ctx context.Context, n network.Network, addrs []string) ([]string, error) {
 	var resolved []string
 	var errs []error
 	for _, addr := range addrs {
@@ -272,11 +273,11 @@ func resolve(ctx context.Context, addrs []string) ([]string, error) {
 		if !hasPort {
 			host = strings.Trim(addr, "[]")
 		}
-		if n, err := strconv.ParseUint(port, 10, 16); hasPort && (err != nil || n == 0) || host == "" {
+		if p, err := strconv.ParseUint(port, 10, 16); hasPort && (err != nil || p == 0) || host == "" {
 			errs = append(errs, fmt.Errorf("invalid join address %q", addr))
 			continue
 		}
-		ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+		ips, err := n.LookupIP(ctx, host)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("resolve %q: %w", host, err))
 			continue

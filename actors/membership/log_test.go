@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/serf/serf"
+	"github.com/troupedb/troupe/actors/network"
 )
 
 func TestLogAdapter(t *testing.T) {
@@ -90,7 +91,8 @@ func TestParseMember(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
-	got, err := resolve(context.Background(), []string{"10.0.0.1", "[fd00::1]:9", "fd00::2", "10.0.0.1:7946", "x:y:z"})
+	got, err := resolve(context.Background(), network.OS{},
+		[]string{"10.0.0.1", "[fd00::1]:9", "fd00::2", "10.0.0.1:7946", "x:y:z"})
 	want := "10.0.0.1 10.0.0.1:7946 [fd00::1]:9 fd00::2"
 	if strings.Join(got, " ") != want || err == nil {
 		t.Errorf("resolve = %q, %v", got, err)
@@ -98,7 +100,7 @@ func TestResolve(t *testing.T) {
 }
 
 func TestConfig(t *testing.T) {
-	good := Config{Name: "a", Cluster: "blue", ID: id("a")}
+	good := Config{Network: network.OS{}, Name: "a", Cluster: "blue", ID: id("a")}
 	if _, err := good.withDefaults(); err != nil {
 		t.Fatal(err)
 	}

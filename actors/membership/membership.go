@@ -58,13 +58,12 @@ func Start(c Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only "::" is rejected. For 0.0.0.0, memberlist finds an address to advertise by itself.
-	if ip := net.ParseIP(conf.Bind); ip.IsUnspecified() && ip.To4() == nil && conf.Advertise == "" {
+	if net.ParseIP(conf.Bind).IsUnspecified() && conf.Advertise == "" {
 		return nil, errors.New("an advertise address is required when listening on all interfaces")
 	}
 	logs := &logAdapter{logger: conf.Logger.With("part", "membership"), now: time.Now}
 	logger := log.New(logs, "", 0)
-	transport, port, err := conf.listen(logger, logs)
+	transport, port, err := conf.listen(logs)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +78,7 @@ func Start(c Config) (*Membership, error) {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	sc, err := conf.serfConfig(port, transport, logger)
 	if err != nil {
-		transport.abandon()
+		_ = transport.Shutdown()
 		return nil, err
 	}
 	events := make(chan serf.Event, eventBuffer)
@@ -87,7 +86,7 @@ func Start(c Config) (*Membership, error) {
 	sc.Merge = m.admission
 	sc.Tags = conf.tags(conf.ClusterID, Recovery{})
 	if m.serf, err = serf.Create(sc); err != nil {
-		transport.abandon()
+		_ = transport.Shutdown()
 		return nil, fmt.Errorf("start serf: %w", err)
 	}
 	local := m.serf.LocalMember()

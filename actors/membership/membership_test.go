@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
@@ -48,7 +49,8 @@ var testSecret, _ = nodeauth.Parse("the cluster secret of these tests")
 func testConfig(t *testing.T, base int, name string) Config {
 	t.Helper()
 	return Config{
-		Name: name, BasePort: base, Cluster: "test", ID: id(fmt.Sprintf("%x", name)), Incarnation: 1,
+		Network: network.OS{},
+		Name:    name, BasePort: base, Cluster: "test", ID: id(fmt.Sprintf("%x", name)), Incarnation: 1,
 		ClientPort: 6380, ActorPort: 7950, PeerPort: 7960, Zone: "north", Secret: testSecret,
 		Timing: Timing{Rejoin: 300 * time.Millisecond, DiscoveryTimeout: 500 * time.Millisecond},
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
@@ -21,7 +22,10 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		os.Exit(m.Run())
 	}
-	c := Config{Name: "child", BasePort: base, Cluster: "test", ID: id("c"), Incarnation: 1, Secret: testSecret}
+	c := Config{
+		Network: network.OS{},
+		Name:    "child", BasePort: base, Cluster: "test", ID: id("c"), Incarnation: 1, Secret: testSecret,
+	}
 	node, err := Start(c)
 	if err == nil {
 		err = node.Join([]string{fmt.Sprint("127.0.0.1:", base)})

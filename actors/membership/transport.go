@@ -5,48 +5,54 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"strconv"
-	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
-// maxStreams limits the concurrent connections to the gossip port. memberlist has no limit of its own, and each
+// maxConns limits the concurrent connections to the gossip port. memberlist has no limit of its own, and each
 // connection can hold memory until it times out.
 const maxConns = 128
 
-// transport wraps memberlist's transport to authenticate and limit connections. memberlist would otherwise buffer up to
-// 20 MB from any sender before trying to decrypt it.
+// transport implements memberlist.NodeAwareTransport. It authenticates and limits connections, because memberlist would
+// otherwise buffer up to 20 MB from any sender before trying to decrypt it.
 type transport struct {
-	*memberlist.NetTransport
-	auth      nodeauth.Server
+	network   network.Network
+	listener  net.Listener
+	udp       net.PacketConn
 	discovery net.Listener // nil if the node has no discovery port
+	auth      nodeauth.Server
 	streams   chan net.Conn
+	packets   chan *memberlist.Packet
 	open      atomic.Int32
 	logs      *logAdapter
 	ctx       context.Context // cancelled by Shutdown
 	cancel    context.CancelFunc
+	loops     sync.WaitGroup
 }
 
-func newTransport(c *Config, port int, logger *log.Logger, logs *logAdapter) (*transport, error) {
-	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-		BindAddrs: []string{c.Bind}, BindPort: port, Logger: logger,
-	})
+func newTransport(c *Config, port int, logs *logAdapter) (*transport, error) {
+	listener, udp, err := openSockets(c, port)
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: logs}
+	t := &transport{
+		network: c.Network, listener: listener, udp: udp, logs: logs,
+		streams: make(chan net.Conn), packets: make(chan *memberlist.Packet),
+	}
 	// The recipient is not checked. Everything after the handshake is encrypted, so an attacker gains nothing by
 	// relaying the handshake to another node.
 	t.auth = nodeauth.Server{Secret: c.Secret, Purpose: nodeauth.Gossip, IsRecipient: func(string) bool { return true }}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	go t.acceptLoop()
+	t.loops.Go(func() { t.acceptLoop(listener) })
+	t.loops.Go(t.receiveLoop)
 	return t, nil
 }
 
@@ -57,23 +63,12 @@ func (t *transport) listenForDiscovery(c *Config) int {
 		return 0
 	}
 	for port := c.BasePort; port < c.BasePort+PortSpan; port++ {
-		l, err := net.Listen("tcp", net.JoinHostPort(c.loopback(), strconv.Itoa(port)))
+		l, err := c.Network.Listen("tcp", net.JoinHostPort(c.loopback(), strconv.Itoa(port)))
 		if err != nil {
 			continue
 		}
 		t.discovery = l
-		go func() {
-			for {
-				switch conn, err := l.Accept(); {
-				case err == nil:
-					go t.admit(conn)
-				case errors.Is(err, net.ErrClosed):
-					return
-				default: // The process may have run out of file descriptors.
-					time.Sleep(discoverInterval)
-				}
-			}
-		}()
+		t.loops.Go(func() { t.acceptLoop(l) })
 		return port
 	}
 	t.logs.logger.Warn("no free discovery port: other local nodes need --join to find this node",
@@ -82,48 +77,33 @@ func (t *transport) listenForDiscovery(c *Config) int {
 }
 
 // listen opens the configured port or, if there is none, the first free discovery port.
-func (c *Config) listen(logger *log.Logger, logs *logAdapter) (*transport, int, error) {
+func (c *Config) listen(logs *logAdapter) (*transport, int, error) {
 	if c.Port != 0 {
 		deadline := time.Now().Add(bindTimeout)
 		for {
-			t, err := newTransport(c, c.Port, logger, logs)
+			t, err := newTransport(c, c.Port, logs)
 			if err == nil {
 				return t, c.Port, nil
 			}
-			if !isAddrInUse(err) || time.Now().After(deadline) {
+			if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
 				return nil, 0, fmt.Errorf("open gossip port: %w", err)
 			}
 			time.Sleep(bindTimeout / 40)
 		}
 	}
 	for port := c.BasePort; port < c.BasePort+PortSpan; port++ {
-		t, err := newTransport(c, port, logger, logs)
+		t, err := newTransport(c, port, logs)
 		if err == nil {
 			return t, port, nil
 		}
-		if !isAddrInUse(err) {
+		if !errors.Is(err, syscall.EADDRINUSE) {
 			return nil, 0, fmt.Errorf("open gossip port: %w", err)
 		}
 	}
 	return nil, 0, fmt.Errorf("no free gossip port in the range %d to %d", c.BasePort, c.BasePort+PortSpan-1)
 }
 
-// isAddrInUse reports whether err is EADDRINUSE. It matches the text because memberlist does not wrap the error.
-func isAddrInUse(err error) bool { return strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) }
-
-// acceptLoop authenticates incoming connections to the gossip port.
-func (t *transport) acceptLoop() {
-	for {
-		select {
-		case c := <-t.NetTransport.StreamCh():
-			go t.admit(c)
-		case <-t.ctx.Done():
-			return
-		}
-	}
-}
-
-// admit authenticates a connection and passes it to memberlist, unless maxStreams connections are already open.
+// admit authenticates a connection and passes it to memberlist, unless maxConns connections are already open.
 func (t *transport) admit(c net.Conn) {
 	if err := t.auth.Accept(t.ctx, c); err != nil {
 		if !errors.Is(err, io.EOF) && t.ctx.Err() == nil {
@@ -150,7 +130,7 @@ func (t *transport) admit(c net.Conn) {
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	c, err := t.network.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -168,31 +148,16 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown implements memberlist.Transport. It stops acceptLoop last, because memberlist's listeners cannot exit until
-// the connections they have accepted are consumed.
+// Shutdown implements memberlist.Transport. It may be called more than once.
 func (t *transport) Shutdown() error {
-	err := t.NetTransport.Shutdown()
+	t.cancel()
+	_ = t.listener.Close()
+	_ = t.udp.Close()
 	if t.discovery != nil {
 		_ = t.discovery.Close()
 	}
-	t.cancel()
-	return err
-}
-
-// abandon shuts down a transport that was never handed to a running memberlist.
-func (t *transport) abandon() {
-	go func() {
-		for {
-			select {
-			case <-t.PacketCh():
-			case c := <-t.streams:
-				_ = c.Close()
-			case <-t.ctx.Done():
-				return
-			}
-		}
-	}()
-	_ = t.Shutdown()
+	t.loops.Wait()
+	return nil
 }
 
 // countedConn decrements the count of open connections when it is closed.

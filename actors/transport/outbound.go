@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/remote"
+	"github.com/troupedb/troupe/actors/network"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
@@ -43,11 +44,10 @@ var (
 )
 
 func (t *Transport) dialOptions() []grpc.DialOption {
-	dialer := &net.Dialer{Timeout: dialTimeout}
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(t.guard),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "tcp", addr)
+			return network.DialTimeout(ctx, t.config.Network, addr, dialTimeout)
 		}),
 		grpc.WithStreamInterceptor(t.openStream),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}),

@@ -8,14 +8,13 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 )
@@ -23,9 +22,6 @@ import (
 // controlName is the name of the actor that receives all control messages. No other actor is reachable from outside the
 // node.
 const controlName = "control"
-
-// portAttempts is how many free ports Start tries, because another process may take a port before Start binds it.
-const portAttempts = 16
 
 // Kind identifies the type of a message's payload.
 type Kind uint32
@@ -48,6 +44,7 @@ type From struct {
 
 // Config configures a Transport. Its functions must be safe to call from any goroutine at any time.
 type Config struct {
+	Network network.Network
 	// Bind is the address to listen on, or "" for all interfaces. If Port is 0, any free port is used.
 	Bind string
 	Port int
@@ -68,13 +65,14 @@ type Config struct {
 
 // Transport sends and receives control messages. It is safe for concurrent use.
 type Transport struct {
-	config  Config
-	addr    string
-	port    int
-	system  *actor.ActorSystem
-	remote  *remote.Remote
-	guard   *connGuard
-	control *actor.PID
+	config   Config
+	addr     string
+	port     int
+	system   *actor.ActorSystem
+	remote   *remote.Remote
+	listener net.Listener
+	guard    *connGuard
+	control  *actor.PID
 
 	ctx    context.Context // cancelled by Stop
 	cancel context.CancelFunc
@@ -110,21 +108,15 @@ func Start(system *actor.ActorSystem, config Config) (*Transport, error) {
 	if id, _ := config.Self(); id == "" || len(id) > maxName {
 		return nil, fmt.Errorf("transport: invalid node ID length %d", len(id))
 	}
-	for attempt := 1; ; attempt++ {
-		port, err := config.Port, error(nil)
-		if port == 0 {
-			if port, err = freePort(config.Bind); err != nil {
-				return nil, fmt.Errorf("transport: %w", err)
-			}
-		}
-		t := newTransport(system, config, host, port)
-		if err = t.start(); err == nil {
-			return t, nil
-		}
-		if config.Port != 0 || attempt == portAttempts {
-			return nil, fmt.Errorf("transport: %w", err)
-		}
+	listener, err := config.Network.Listen("tcp", net.JoinHostPort(config.Bind, strconv.Itoa(config.Port)))
+	if err != nil {
+		return nil, fmt.Errorf("transport: %w", err)
 	}
+	t := newTransport(system, config, host, listener.Addr().(*net.TCPAddr).Port)
+	if err := t.start(listener); err != nil {
+		return nil, fmt.Errorf("transport: %w", err)
+	}
+	return t, nil
 }
 
 func newTransport(system *actor.ActorSystem, config Config, host string, port int) *Transport {
@@ -162,33 +154,13 @@ func (t *Transport) isOwnAddr(addr string) bool {
 	defer cancel()
 	advertised, _, _ := net.SplitHostPort(t.addr)
 	// A name that does not resolve matches nothing.
-	advertisedIPs, _ := net.DefaultResolver.LookupIP(ctx, "ip", advertised)
+	advertisedIPs, _ := t.config.Network.LookupIP(ctx, advertised)
 	return slices.ContainsFunc(advertisedIPs, net.ParseIP(host).Equal)
 }
 
-// freePort returns a port that was free at the time of the call.
-func freePort(bind string) (int, error) {
-	l, err := net.Listen("tcp", net.JoinHostPort(bind, "0"))
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
-}
-
 // start starts Proto.Actor's remote server and the control actor.
-func (t *Transport) start() (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			t.cancel()
-			err = panicError(r)
-		}
-	}()
-	bind := t.config.Bind
-	if strings.Contains(bind, ":") {
-		bind = "[" + bind + "]"
-	}
-	config := remote.Configure(bind, t.port,
+func (t *Transport) start(listener net.Listener) (err error) {
+	config := remote.Configure(t.config.Bind, t.port,
 		remote.WithAdvertisedHost(t.addr),
 		remote.WithServerOptions(t.serverOptions()...),
 		remote.WithDialOptions(t.dialOptions()...),
@@ -196,23 +168,13 @@ func (t *Transport) start() (err error) {
 		remote.WithEndpointWriterQueueSize(maxBatch), // initial size; the queue grows as needed
 		func(c *remote.Config) { c.MaxRetryCount = 1 })
 	r := remote.NewRemote(t.system, config)
-	startRemote(r, t.system, config)
-	t.remote = r
+	startRemote(r, t.system, config, listener)
+	t.remote, t.listener = r, listener
 	props := actor.PropsFromFunc(t.receive, actor.WithMailbox(actor.Unbounded(&t.inbox)), system.AlwaysRestart())
 	if t.control, err = t.system.Root.SpawnNamed(props, controlName); err != nil {
 		t.shutdown()
 	}
 	return err
-}
-
-// panicError converts a panic from Proto.Actor into an error. The panic does not wrap its cause, so panicError detects
-// EADDRINUSE in the text and wraps it. That is the only cause that a caller can act on.
-func panicError(panicked any) error {
-	text := fmt.Sprint(panicked)
-	if errInUse := syscall.EADDRINUSE; strings.HasSuffix(text, errInUse.Error()) {
-		return fmt.Errorf("%s%w", strings.TrimSuffix(text, errInUse.Error()), errInUse)
-	}
-	return errors.New(text)
 }
 
 // Addr returns the host:port that other nodes use to reach this node.
@@ -252,6 +214,7 @@ func (t *Transport) shutdown() {
 	t.requests.fail(nil, ErrStopped)
 	t.guard.close()
 	t.remote.Shutdown(false)
+	_ = t.listener.Close() // The server has not closed it if its goroutine has yet to start.
 	for _, id := range []string{controlName, "activator", "EndpointSupervisor"} {
 		if _, alive := t.system.ProcessRegistry.GetLocal(id); alive {
 			_ = t.system.Root.StopFuture(t.system.NewLocalPID(id)).Wait()

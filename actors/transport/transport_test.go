@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/bench/slowtest"
@@ -66,6 +67,7 @@ func start(t testing.TB, name string, change func(*Config)) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	incarnation := incarnations.Add(1)
 	config := Config{
+		Network:   network.OS{},
 		Bind:      "127.0.0.1",
 		ClusterID: func() string { return "one" },
 		Self:      func() (string, uint64) { return name, incarnation },
@@ -294,11 +296,9 @@ func TestInboxIsBounded(t *testing.T) {
 // seconds.
 func TestClosedPort(t *testing.T) {
 	a := start(t, "a", nil)
-	port, err := freePort("127.0.0.1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := fmt.Sprint("127.0.0.1:", port)
+	stopped := start(t, "b", nil)
+	stopped.Stop()
+	addr := stopped.Addr()
 	for range 5 {
 		if _, err := a.Request(testContext(t), addr, kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 			t.Fatal(err)

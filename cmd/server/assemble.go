@@ -87,6 +87,7 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 	env := n.Coordinator.Env
 	env.Liveness.Wall = func() int64 { return time.Now().UnixMilli() }
 	env.Liveness.Fenced = lease.Fenced
+	env.Dial = coordinator.Dial(cfg.Network)
 	if size := cfg.Test.SliceSize; size != 0 {
 		env.Chunks = saga.ChunkLimits{MaxInline: 1, PerStep: size}
 	}
@@ -128,7 +129,8 @@ func (n *Node) assembleServices(cfg *Config) {
 	})
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Node{
-		Server: n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
+		Network: cfg.Network,
+		Server:  n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
 	n.Memory = memory.NewMeter(n.Server, n.downstream, cfg.ContainerMemory)
 	n.memoryReporter = memory.NewReporter(env, n.peers, n.Server.Admission)
@@ -173,7 +175,8 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		return nil
 	}
 	c := console.Config{
-		Bind: cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
+		Network: cfg.Network,
+		Bind:    cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
 		Certs: n.certs, CertExpiry: n.certExpiry(cfg.Cluster), MaxConns: n.files.Console,
 		Server: n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(),

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
@@ -36,6 +37,9 @@ type Config struct {
 	Portable       bool // see eventloop.Options
 	ColdKeys       int  // see coordinator.Options
 	DedicatedProcs bool // see eventloop.Options
+	// Network is where the node listens and dials. If it is nil, the node uses the operating system's network. Any other
+	// network requires Portable.
+	Network network.Network
 	ClientConfig
 	Logger *slog.Logger
 	// Notify receives human-readable messages about loads, saves and shutdown progress. Progress receives the reason
@@ -48,7 +52,7 @@ type Config struct {
 	Disk vfs.Disk
 	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
 	// from the Cluster configuration.
-	PeerListener *net.TCPListener
+	PeerListener net.Listener
 	// PeerTLS configures mutual TLS for peer connections. If it is nil, they are not encrypted.
 	PeerTLS *PeerTLS
 	// Cluster configures cluster membership. If it is nil, the node does not join a cluster.

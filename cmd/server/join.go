@@ -71,7 +71,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // Clients and peers use different interfaces.
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)))
+	l, err := cfg.Network.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)))
 	if err != nil {
 		return listenError(bind, c, err)
 	}
@@ -84,7 +84,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		storage.Disk = n.storage
 	}
 	n.cluster, err = cluster.Start(ctx, cluster.Options{
-		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
+		Network: cfg.Network, Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints: topology.Endpoints{
 			ClusterModePort: n.listeners.ClusterModeAddr.Port, ConsolePort: int(n.Server.Ports.Console.Load()),
 			Announced: config.AnnouncedAddress(n.Settings),
@@ -99,7 +99,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		l.Close()
 		return joinError(err)
 	}
-	cfg.Shards, cfg.PeerListener = n.cluster.Topology().Shards(), l.(*net.TCPListener)
+	cfg.Shards, cfg.PeerListener = n.cluster.Topology().Shards(), l
 	return nil
 }
 

@@ -17,7 +17,8 @@ func (n *Node) ListenInfo() gateway.ListenInfo { return n.listeners.ListenInfo }
 func listen(cfg *Config) (*gateway.Listeners, error) {
 	tlsPort, _ := strconv.Atoi(cfg.Settings["tls-port"]) // config validation rejects invalid ports
 	l, err := gateway.Listen(gateway.ListenConfig{
-		Bind: cfg.Bind, Port: cfg.Port, PortExplicit: cfg.PortExplicit, TLSPort: tlsPort, TLSOnly: cfg.TLSOnly,
+		Network: cfg.Network, Bind: cfg.Bind, Port: cfg.Port, PortExplicit: cfg.PortExplicit,
+		TLSPort: tlsPort, TLSOnly: cfg.TLSOnly,
 		ClusterModePort:       cfg.ClusterModePort,
 		DeriveClusterModePort: slices.Contains(cfg.DerivedPorts, "cluster-mode-port"),
 		ClusterModeTLS:        strings.EqualFold(cfg.Settings["tls-cluster"], "yes"),
@@ -27,7 +28,7 @@ func listen(cfg *Config) (*gateway.Listeners, error) {
 	if err != nil || !l.FixedPort {
 		return l, err
 	}
-	if err := cfg.deriveInternalPorts(&l.ListenInfo); err != nil {
+	if err := cfg.deriveInternalPorts(l); err != nil {
 		l.Close()
 		return nil, err
 	}
@@ -35,7 +36,7 @@ func listen(cfg *Config) (*gateway.Listeners, error) {
 }
 
 // deriveInternalPorts fills in the console and peer ports that c.DerivedPorts lists.
-func (c *Config) deriveInternalPorts(l *gateway.ListenInfo) (err error) {
+func (c *Config) deriveInternalPorts(l *gateway.Listeners) (err error) {
 	ports := map[string]*int{"console-port": &c.Console.Port}
 	if c.Cluster != nil && !c.Cluster.Isolated { // No other node needs to know an isolated node's internal ports.
 		clusterCfg := *c.Cluster // Do not modify the caller's ClusterConfig.

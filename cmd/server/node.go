@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/functions"
@@ -82,6 +83,9 @@ func Start(cfg Config) (*Node, error) { return Join(context.Background(), cfg) }
 func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Test.readEnvironment(); err != nil {
 		return nil, err
+	}
+	if cfg.Network == nil {
+		cfg.Network = network.OS{}
 	}
 	cfg.Loops = cmp.Or(cfg.Loops, DefaultLoops())
 	if cfg.Disk == nil {

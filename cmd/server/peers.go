@@ -17,7 +17,7 @@ func (n *Node) newPeerNetwork(
 	cfg *Config, controller *admission.Controller, lease *admission.Lease, counters *stats.Counters,
 ) *peer.Network {
 	opts := peer.Options{
-		Env: n.Coordinator.Env, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
+		Dialer: cfg.Network, Env: n.Coordinator.Env, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
 		CheckCommand: controller.CheckForwarded, Fenced: lease.Fenced, OnPanic: counters.RecordPanic,
 		User: func(name string) *acl.User { return controller.Limits().Users.Find(name) },
 		AcceptReplication: func(from *topology.Member, c net.Conn) {

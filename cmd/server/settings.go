@@ -42,7 +42,7 @@ func (n *Node) applySettings(cfg *Config) (err error) {
 		return err
 	}
 	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
-		n.Server.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) {
+		n.Server.Env.Dial = coordinator.DialTLS(cfg.Network, func() (*tls.Config, error) {
 			return auth.ClientTLSConfig(n.Settings.Value)
 		})
 	}

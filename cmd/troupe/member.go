@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/cmd/server"
@@ -90,7 +91,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("shards") {
 		cfg.Shards = server.ShardsFor(m.Expect)
 	}
-	binds, err := gateway.BindAddresses(cfg.Bind)
+	binds, err := gateway.BindAddresses(network.OS{}, cfg.Bind)
 	if err := cmp.Or(err, m.resolveTLSFiles(cfg)); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ type Cluster struct {
 	self       *localNode
 	tasks      *taskGroup
 	store      *store
-	net        *network
+	net        *nodeNetwork
 	raft       *raftGroup
 	lease      *leaseHolder
 	reports    *reports
@@ -87,7 +87,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 			opts.Progress(PendingNode{c}, status)
 		}
 	}
-	c.net = &network{opts: c.opts, self: c.self, store: c.store}
+	c.net = &nodeNetwork{opts: c.opts, self: c.self, store: c.store}
 	c.raft = &raftGroup{opts: c.opts, self: c.self, store: c.store, net: c.net}
 	c.lease = &leaseHolder{
 		opts: c.opts, self: c.self,

@@ -24,7 +24,7 @@ const (
 type discovery struct {
 	opts *Options
 	self *localNode
-	net  *network
+	net  *nodeNetwork
 
 	progress func(status string) // reports what the node is waiting for
 	attempts *joinAttempts       // attempts to contact the other members after a restart

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -121,7 +122,8 @@ func newGroup(t testing.TB) *group {
 // options returns the options for the next node, without starting it.
 func (g *group) options() Options {
 	return Options{
-		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
+		Network: network.OS{},
+		Name:    fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
 		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t),
 		Storage: Storage{Files: vfs.OS{}}, BootstrapOptions: BootstrapOptions{Shards: 12},
 	}

@@ -20,7 +20,7 @@ type heartbeatSender struct {
 	opts   *Options
 	self   *localNode
 	tasks  *taskGroup
-	net    *network
+	net    *nodeNetwork
 	raft   *raftGroup
 	lease  *leaseHolder
 	leader *leader

@@ -33,7 +33,7 @@ type joiner struct {
 	self      *localNode
 	tasks     *taskGroup
 	store     *store
-	net       *network
+	net       *nodeNetwork
 	raft      *raftGroup
 	lease     *leaseHolder
 	proposer  *proposer

@@ -34,7 +34,7 @@ type leader struct {
 	self     *localNode
 	tasks    *taskGroup
 	store    *store
-	net      *network
+	net      *nodeNetwork
 	raft     *raftGroup
 	lease    *leaseHolder
 	reports  *reports

@@ -18,9 +18,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// network connects this node to the other nodes. It owns the control port and gossip, and tracks each node's address
-// and liveness.
-type network struct {
+// nodeNetwork connects this node to the other nodes. It owns the control port and gossip, and tracks each node's
+// address and liveness.
+type nodeNetwork struct {
 	opts  *Options
 	self  *localNode
 	store *store
@@ -33,7 +33,7 @@ type network struct {
 }
 
 // clusterID returns the ID of the cluster that this node belongs to or is trying to join, or "" if there is none.
-func (n *network) clusterID() (id string) {
+func (n *nodeNetwork) clusterID() (id string) {
 	id, _ = n.store.cluster()
 	if joiningID := n.joining.Load(); id == "" && joiningID != nil {
 		return *joiningID
@@ -43,23 +43,19 @@ func (n *network) clusterID() (id string) {
 
 // startTransport opens the control port, which is either the configured port or the first free one in the default
 // range.
-func (n *network) startTransport() error {
+func (n *nodeNetwork) startTransport() error {
 	first, tries := n.opts.ActorPort, 1
 	if first == 0 {
 		first, tries = firstActorPort, actorPortSpan
 	}
 	id := n.self.id.ID
 	for port := first; port < first+tries; port++ {
-		// Check the port first, because Proto.Actor is slow to report a port that is in use.
-		l, err := net.Listen("tcp", net.JoinHostPort(n.opts.Bind, strconv.Itoa(port)))
-		if err == nil {
-			l.Close()
-			n.transport, err = transport.Start(n.opts.System, transport.Config{
-				Bind: n.opts.Bind, Port: port, Advertise: n.opts.Host, ClusterID: n.clusterID,
-				Self:  func() (string, uint64) { return id, n.self.incarnation },
-				Epoch: n.store.epoch, Secret: n.opts.Secret, TLS: n.opts.TLS, Logger: n.opts.Logger,
-			})
-		}
+		var err error
+		n.transport, err = transport.Start(n.opts.System, transport.Config{
+			Network: n.opts.Network, Bind: n.opts.Bind, Port: port, Advertise: n.opts.Host, ClusterID: n.clusterID,
+			Self:  func() (string, uint64) { return id, n.self.incarnation },
+			Epoch: n.store.epoch, Secret: n.opts.Secret, TLS: n.opts.TLS, Logger: n.opts.Logger,
+		})
 		switch {
 		case err == nil:
 			return nil
@@ -75,9 +71,10 @@ func (n *network) startTransport() error {
 }
 
 // startGossip starts gossip. origin is the original ID of this node's cluster, or "" if it has none.
-func (n *network) startGossip(origin string) (err error) {
+func (n *nodeNetwork) startGossip(origin string) (err error) {
 	n.gossip, err = membership.Start(membership.Config{
-		Name: n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort,
+		Network: n.opts.Network,
+		Name:    n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort,
 		Advertise: n.opts.Host, Discoverable: n.opts.Discoverable, Secret: n.opts.Secret,
 		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
 		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone,
@@ -99,7 +96,7 @@ func (n *network) startGossip(origin string) (err error) {
 
 // actorAddr returns a member's control address. If the member has restarted, it prefers the address from gossip,
 // because the catalog may still have the previous incarnation's.
-func (n *network) actorAddr(m *topology.Member) string {
+func (n *nodeNetwork) actorAddr(m *topology.Member) string {
 	host, port := m.Host, m.ActorPort
 	if node, ok := n.nodes.lookup(m.ID); ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation {
 		port = node.ActorPort
@@ -111,7 +108,7 @@ func (n *network) actorAddr(m *topology.Member) string {
 }
 
 // raftAddr returns the control address for a Raft ID, or "" if it is unknown.
-func (n *network) raftAddr(id uint64) (addr string) {
+func (n *nodeNetwork) raftAddr(id uint64) (addr string) {
 	if id == 0 {
 		return ""
 	}
@@ -128,7 +125,7 @@ func (n *network) raftAddr(id uint64) (addr string) {
 
 // memberAddrs returns the other members' gossip addresses according to the catalog, which includes members that gossip
 // has forgotten.
-func (n *network) memberAddrs() (addrs []string) {
+func (n *nodeNetwork) memberAddrs() (addrs []string) {
 	if topo := n.store.topology(); topo != nil {
 		for i := range topo.Members {
 			m := &topo.Members[i]
@@ -141,7 +138,7 @@ func (n *network) memberAddrs() (addrs []string) {
 }
 
 // selfMember returns this node's description for a bootstrap or join entry.
-func (n *network) selfMember() catalog.Member {
+func (n *nodeNetwork) selfMember() catalog.Member {
 	capabilities := topology.Capabilities{Commands: n.opts.Commands, Witness: n.opts.Witness}
 	if n.opts.Disk != nil {
 		capabilities.DiskID = n.opts.Disk.ID()
@@ -156,7 +153,7 @@ func (n *network) selfMember() catalog.Member {
 
 // aliveNodes returns the sorted names of all live nodes, including the local node, and whether any of them belongs to a
 // cluster.
-func (n *network) aliveNodes() (names []string, hasCluster bool) {
+func (n *nodeNetwork) aliveNodes() (names []string, hasCluster bool) {
 	for _, m := range n.gossip.Members() {
 		if m.Status == membership.Alive {
 			names = append(names, m.Name)
@@ -168,7 +165,7 @@ func (n *network) aliveNodes() (names []string, hasCluster bool) {
 }
 
 // unresponsiveMembers returns a comma-separated list of the members that gossip does not consider alive.
-func (n *network) unresponsiveMembers() string {
+func (n *nodeNetwork) unresponsiveMembers() string {
 	var names []string
 	n.store.read(func(s *catalog.State) {
 		for _, m := range s.Members() {
@@ -182,7 +179,7 @@ func (n *network) unresponsiveMembers() string {
 
 // isPresent reports whether a member is alive and still has its data. A member that has restarted has its data only if
 // it uses a disk.
-func (n *network) isPresent(m *catalog.Member) bool {
+func (n *nodeNetwork) isPresent(m *catalog.Member) bool {
 	node, ok := n.nodes.lookup(m.ID)
 	return m.ID == n.self.id.ID ||
 		ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
@@ -190,7 +187,7 @@ func (n *network) isPresent(m *catalog.Member) bool {
 
 // recoveredClusterNode detects that another node has recovered this node's cluster. It returns a live node of the most
 // recently recovered cluster, or nil if there is none.
-func (n *network) recoveredClusterNode() (found *membership.Member) {
+func (n *nodeNetwork) recoveredClusterNode() (found *membership.Member) {
 	origin, recoveries := "", 0
 	n.store.read(func(s *catalog.State) { origin, recoveries = s.Origin() })
 	if origin == "" {
@@ -207,7 +204,7 @@ func (n *network) recoveredClusterNode() (found *membership.Member) {
 // hasSurvivor reports whether any data node's current incarnation is still alive according to gossip. Such a node may
 // be marked down only because the catalog had no leader, and may have acknowledged writes after the last recovery
 // point.
-func (n *network) hasSurvivor(s *catalog.State) bool {
+func (n *nodeNetwork) hasSurvivor(s *catalog.State) bool {
 	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
 		node, ok := n.nodes.lookup(m.ID)
 		return ok && !m.Witness && node.Status == membership.Alive && node.Incarnation == m.Incarnation
@@ -215,13 +212,13 @@ func (n *network) hasSurvivor(s *catalog.State) bool {
 }
 
 // restartedWithoutState reports whether a member has restarted without any record of the cluster.
-func (n *network) restartedWithoutState(m *catalog.Member) bool {
+func (n *nodeNetwork) restartedWithoutState(m *catalog.Member) bool {
 	node, ok := n.nodes.lookup(m.ID)
 	return ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation && node.ClusterID == ""
 }
 
 // isRunning reports whether the given incarnation responds at addr.
-func (n *network) isRunning(ctx context.Context, addr string, incarnation uint64) bool {
+func (n *nodeNetwork) isRunning(ctx context.Context, addr string, incarnation uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
 	defer cancel()
 	b, err := n.transport.Request(ctx, addr, kindCheckName, nil)
@@ -230,13 +227,13 @@ func (n *network) isRunning(ctx context.Context, addr string, incarnation uint64
 }
 
 // handleCheckName responds to a query from isRunning.
-func (n *network) handleCheckName(context.Context, transport.From, []byte) ([]byte, error) {
+func (n *nodeNetwork) handleCheckName(context.Context, transport.From, []byte) ([]byte, error) {
 	return binary.AppendUvarint(nil, n.self.incarnation), nil
 }
 
 // otherMemberFlags returns the flags that direct a suggested command to another live node of the cluster. They contain
 // placeholders if this node knows of none.
-func (n *network) otherMemberFlags() string {
+func (n *nodeNetwork) otherMemberFlags() string {
 	self := n.gossip.Self().ID
 	for _, m := range n.gossip.Members() {
 		if m.Status == membership.Alive && m.ClusterID != "" && m.ID != self && m.ClientPort != 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
@@ -22,6 +23,7 @@ import (
 
 // Options configures Start.
 type Options struct {
+	Network network.Network
 	// Name is the node's name, which must be unique in the cluster. Cluster is the cluster's name.
 	Name, Cluster, Zone string
 	// Bind is the listening address for the gossip and control ports. Host is the address that other nodes use to reach

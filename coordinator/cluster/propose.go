@@ -31,7 +31,7 @@ type proposer struct {
 	self    *localNode
 	tasks   *taskGroup
 	store   *store
-	net     *network
+	net     *nodeNetwork
 	raft    *raftGroup
 	reports *reports
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/slowtest"
@@ -26,7 +27,8 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	g.waitOneCluster(2)
 	logger := slog.New(slog.DiscardHandler)
 	outsider, err := transport.Start(system.New(logger), transport.Config{
-		Bind: "127.0.0.1", Logger: logger, ClusterID: g.nodes[0].net.clusterID, Epoch: func() uint64 { return 0 },
+		Network: network.OS{},
+		Bind:    "127.0.0.1", Logger: logger, ClusterID: g.nodes[0].net.clusterID, Epoch: func() uint64 { return 0 },
 		Self: func() (string, uint64) { return strings.Repeat("e", 40), 1 },
 	})
 	if err != nil {

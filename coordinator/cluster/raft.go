@@ -21,7 +21,7 @@ type raftGroup struct {
 	opts  *Options
 	self  *localNode
 	store *store
-	net   *network
+	net   *nodeNetwork
 
 	current atomic.Pointer[runner.Runner] // nil while Raft is not running
 	// replacing is held while this node recovers the cluster or joins a recovered one.

@@ -45,7 +45,7 @@ type recoverer struct {
 	opts    *Options
 	self    *localNode
 	store   *store
-	net     *network
+	net     *nodeNetwork
 	raft    *raftGroup
 	lease   *leaseHolder
 	reports *reports

@@ -55,7 +55,7 @@ type reports struct {
 	opts  *Options
 	self  *localNode
 	store *store
-	net   *network
+	net   *nodeNetwork
 	raft  *raftGroup
 
 	mu         sync.Mutex

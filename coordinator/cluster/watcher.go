@@ -19,7 +19,7 @@ type catalogWatcher struct {
 	self   *localNode
 	tasks  *taskGroup
 	store  *store
-	net    *network
+	net    *nodeNetwork
 	lease  *leaseHolder
 	joiner *joiner
 

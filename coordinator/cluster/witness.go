@@ -15,7 +15,7 @@ type witness struct {
 	self  *localNode
 	tasks *taskGroup
 	store *store
-	net   *network
+	net   *nodeNetwork
 }
 
 // run watches the data nodes until this node stops. When all of them have stopped and none has a disk, it discards the

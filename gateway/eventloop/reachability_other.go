@@ -5,14 +5,11 @@ package eventloop
 // retransmitting always returns false on this platform, where TCP state is not inspected.
 func retransmitting(int) bool { return false }
 
-// Abort is the same as Close on this platform. Undelivered data is not discarded.
-func Abort(c *Conn) { c.Close() }
+// discardOnClose does nothing on this platform.
+func discardOnClose(int) {}
 
-// EnableProbes does nothing on this platform.
-func EnableProbes(*Conn) {}
-
-// Unreachable always returns false on this platform.
-func Unreachable(*Conn) bool { return false }
+// enableProbes does nothing on this platform.
+func enableProbes(int) {}
 
 // unreachable always returns false on this platform.
 func unreachable(int) bool { return false }

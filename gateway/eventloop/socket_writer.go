@@ -6,6 +6,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/troupedb/troupe/actors/network"
 	"golang.org/x/sys/unix"
 )
 
@@ -27,6 +28,9 @@ type SocketWriter interface {
 
 // NewSocketWriter returns a writer for sock. Call it before a driver adopts the connection.
 func NewSocketWriter(sock net.Conn) SocketWriter {
+	if v, ok := sock.(network.VirtualConn); ok {
+		return virtualWriter{v}
+	}
 	if s, ok := sock.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
 			w := &fdWriter{underlying: underlyingConn(sock)}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -33,8 +34,10 @@ type Sagas interface {
 
 // Options configures a Network.
 type Options struct {
-	Env   *saga.Env
-	Sagas Sagas
+	// Dialer is the network on which connections to peers are dialed.
+	Dialer network.Network
+	Env    *saga.Env
+	Sagas  Sagas
 	// LoopOf returns the Loop that belongs to an event loop's worker.
 	LoopOf func(worker any) *Loop
 	// CheckCommand returns an error reply if a command with the given flags must not run on this node right now, and ""
@@ -329,8 +332,7 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 
 // dialAndHandshake dials a member, authenticates, and exchanges the hello and the welcome.
 func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: handshakeTimeout}
-	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)))
+	c, err := network.DialTimeout(ctx, n.Dialer, net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), handshakeTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
@@ -160,7 +161,7 @@ func startNode(t testing.TB, o options) *node {
 		t.Fatal(err)
 	}
 	po := Options{
-		Env: n.node.Env, Sagas: sagas, Logger: logger,
+		Dialer: network.OS{}, Env: n.node.Env, Sagas: sagas, Logger: logger,
 		LoopOf:       func(w any) *Loop { return w.(*nodeLoop).loop },
 		CheckCommand: func(command.Flag) reply.Error { return "" },
 		Fenced:       n.fenced.Load,

@@ -2,16 +2,19 @@ package console
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
@@ -101,7 +104,7 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 }
 
 // notifyAlerts logs the state changes and posts them to the webhook, if one is configured.
-func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
+func notifyAlerts(changes []alert, cluster, webhook string, n network.Network, log *slog.Logger) {
 	for _, a := range changes {
 		if a.Cluster = cluster; a.State == "resolved" {
 			a.Text = cluster + ": resolved: " + a.Summary
@@ -112,17 +115,20 @@ func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
 				"detail", strings.ReplaceAll(a.Advice(), "\n", " "))
 		}
 		if webhook != "" {
-			go postWebhook(webhook, a, log)
+			go postWebhook(n, webhook, a, log)
 		}
 	}
 }
 
-func postWebhook(webhook string, a alert, log *slog.Logger) {
+func postWebhook(n network.Network, webhook string, a alert, log *slog.Logger) {
 	text, err := json.Marshal(a)
 	if err != nil {
 		return // cannot happen: every field can be encoded
 	}
-	client := http.Client{Timeout: webhookTimeout}
+	client := http.Client{Timeout: webhookTimeout, Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Dial(ctx, addr) },
+	}}
 	r, err := client.Post(webhook, "application/json", bytes.NewReader(text))
 	if err == nil {
 		r.Body.Close()

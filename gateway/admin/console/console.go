@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
@@ -51,6 +52,7 @@ const (
 
 // Config holds the options for Start.
 type Config struct {
+	Network    network.Network
 	Bind       string
 	Port       int  // 0 disables the HTTP server; alerts still run
 	PortGiven  bool // if false, listen on any free port instead of Port
@@ -119,7 +121,7 @@ func listen(cfg *Config) (net.Listener, error) {
 	if cfg.PortGiven {
 		port = cfg.Port
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(port)))
+	l, err := cfg.Network.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(port)))
 	if err != nil {
 		return nil, fmt.Errorf("--console-port %d: %w; choose another port, or 0 to disable the console", port, err)
 	}

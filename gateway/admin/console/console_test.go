@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admission"
@@ -116,7 +117,7 @@ func TestAlerts(t *testing.T) {
 		{nil, "resolved high_latency"},
 	} {
 		changes := a.update(step.found, now.Add(time.Duration(i)*alertDelay/2), true)
-		notifyAlerts(changes, "shop", hook.URL, slog.New(slog.DiscardHandler))
+		notifyAlerts(changes, "shop", hook.URL, network.OS{}, slog.New(slog.DiscardHandler))
 		if step.want == "" {
 			if len(changes) > 0 {
 				t.Fatalf("step %d: %+v", i, changes)

@@ -125,7 +125,7 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 		w.pollNodes(time.Now())
 	case tick == ticksPerSecond:
 		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), topo.ClusterName,
-			w.cfg.Settings.Value("alert-webhook"), w.cfg.Log)
+			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
@@ -42,13 +42,14 @@ func ParseURL(text string) (*url.URL, error) {
 
 // dialer connects to the servers of a source.
 type dialer struct {
+	network  network.Network
 	settings *config.Store
 	srv      *session.Server
 	url      *url.URL
 	auth     []string // the AUTH command, or nil if none is needed
 }
 
-func newDialer(srv *session.Server, settings *config.Store, u *url.URL) *dialer {
+func newDialer(n network.Network, srv *session.Server, settings *config.Store, u *url.URL) *dialer {
 	limits := srv.Admission.Limits()
 	user, password := limits.MasterUser, limits.MasterAuth
 	if urlPassword, ok := u.User.Password(); ok {
@@ -56,7 +57,7 @@ func newDialer(srv *session.Server, settings *config.Store, u *url.URL) *dialer 
 	} else if u.User != nil { // userinfo without a colon is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
-	d := &dialer{srv: srv, settings: settings, url: u}
+	d := &dialer{network: n, srv: srv, settings: settings, url: u}
 	if user != "" {
 		d.auth = []string{"AUTH", user, password}
 	} else if password != "" {
@@ -74,18 +75,21 @@ type sourceConn struct {
 	stopAutoClose func() bool
 }
 
+// connect opens a connection to a server, with TLS if the source requires it.
+func (d *dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if d.url.Scheme != "rediss" && d.settings.Value("tls-replication") != "yes" {
+		return network.DialTimeout(ctx, d.network, addr, replyTimeout)
+	}
+	tlsConfig, err := auth.ClientTLSConfig(d.settings.Value)
+	if err != nil {
+		return nil, err
+	}
+	return network.DialTLS(ctx, d.network, addr, tlsConfig, replyTimeout)
+}
+
 // dial connects to a server and authenticates. The connection is closed when ctx is done.
 func (d *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
-	plain := &net.Dialer{Timeout: replyTimeout}
-	dial := plain.DialContext
-	if d.url.Scheme == "rediss" || d.settings.Value("tls-replication") == "yes" {
-		tlsConfig, err := auth.ClientTLSConfig(d.settings.Value)
-		if err != nil {
-			return nil, err
-		}
-		dial = (&tls.Dialer{NetDialer: plain, Config: tlsConfig}).DialContext
-	}
-	socket, err := dial(ctx, "tcp", addr)
+	socket, err := d.connect(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -164,7 +164,8 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		m.monitored = true
 		// Trust an old announcement only if it names a known replica. A Sentinel that has since disconnected may have
 		// known this same master under an address that is not in masterAddrs.
-		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, masterAddrs) {
+		if (h.received.After(began) || slices.Contains(replicas, h.master)) &&
+			!m.link.dialer.resolvesTo(ctx, h.master, masterAddrs) {
 			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from "+
 				"that server (if both addresses are the same server, stop the Sentinels and switch again)",
 				m.addr, sentinel, h.master)
@@ -174,13 +175,15 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 }
 
 // resolvesTo reports whether addr, which may have a host name, is one of the given addresses.
-func resolvesTo(ctx context.Context, addr string, addrs []string) bool {
+func (d *dialer) resolvesTo(ctx context.Context, addr string, addrs []string) bool {
 	if slices.Contains(addrs, addr) {
 		return true
 	}
 	host, port, _ := net.SplitHostPort(addr)
-	ips, _ := net.DefaultResolver.LookupHost(ctx, host) // A name that cannot be resolved matches nothing.
-	return slices.ContainsFunc(ips, func(ip string) bool { return slices.Contains(addrs, net.JoinHostPort(ip, port)) })
+	ips, _ := d.network.LookupIP(ctx, host) // A name that cannot be resolved matches nothing.
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		return slices.Contains(addrs, net.JoinHostPort(ip.String(), port))
+	})
 }
 
 // sourceReplica is a current or former replica of one of the source's masters, during a switch.

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
@@ -36,6 +37,7 @@ const (
 
 // Node holds the dependencies of an Importer.
 type Node struct {
+	Network   network.Network
 	Server    *session.Server
 	Settings  *config.Store
 	Snapshots *snapshot.Service

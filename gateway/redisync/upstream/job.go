@@ -93,7 +93,7 @@ func (j *job) followSource() error {
 	}
 	j.publishLinkDown() // the link may still be marked as up from before this node restarted
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
-		err = j.runAttempt(newDialer(j.Server, j.Settings, u))
+		err = j.runAttempt(newDialer(j.Network, j.Server, j.Settings, u))
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
@@ -53,7 +54,7 @@ func scriptedMaster(t *testing.T, credentials string, script ...exchange) (*dial
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newDialer(srv, settings, u), u.Host
+	return newDialer(network.OS{}, srv, settings, u), u.Host
 }
 
 // handshake returns a script for the replication handshake, ending with the psync exchange. The master is too old to
