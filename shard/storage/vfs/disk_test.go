@@ -211,7 +211,8 @@ func testLocks(t *testing.T, disk vfs.Disk, dir string) {
 func testWriteAtomic(t *testing.T, disk vfs.Disk, dir string) {
 	files, failed := vfs.Dir(disk, dir), errors.New("failed")
 	must(t, vfs.WriteAtomic(files, "f", "f.new", vfs.Contents([]byte("a"), []byte("b"))))
-	expectError(t, "failed write", vfs.WriteAtomic(files, "f", "f.new", func(io.Writer) error { return failed }), failed)
+	err := vfs.WriteAtomic(files, "f", "f.new", func(io.Writer) error { return failed })
+	expectError(t, "failed write", err, failed)
 	expectFile(t, disk, filepath.Join(dir, "f"), "ab")
 	expectEntries(t, disk, dir, "f")
 }

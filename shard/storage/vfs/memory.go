@@ -18,8 +18,8 @@ type Memory struct {
 	directory
 
 	// Fail, if not nil, is called before each operation that changes or syncs something. op is "create", "write",
-	// "reserve", "truncate", "chmod", "sync", "mkdir", "rename", "remove" or "syncdir". No lock is held during the call,
-	// so Fail may call Crash or PowerLoss, which also prevents the operation. Calls may be concurrent.
+	// "reserve", "truncate", "chmod", "sync", "mkdir", "rename", "remove" or "syncdir". No lock is held during the
+	// call, so Fail may call Crash or PowerLoss, which also prevents the operation. Calls may be concurrent.
 	//
 	// If Fail returns an error, the operation returns it and has no effect, with two exceptions. A failed write still
 	// writes half of its data. If a sync fails with syscall.EIO, the data that it covered stays readable, but no later
