@@ -1,0 +1,102 @@
+package history
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/bench/redistest"
+)
+
+// A faultyConn counts its writes, and applies a fault to some of them.
+type faultyConn struct {
+	net.Conn
+	writes *atomic.Int64
+	fault  func(conn net.Conn, request []byte)
+}
+
+func (c faultyConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if c.writes.Add(1) > setUpWrites && c.fault != nil && rand.IntN(20) == 0 {
+		c.fault(c.Conn, b)
+	}
+	return n, err
+}
+
+// setUpWrites is at least the number of requests that create the initial data.
+const setUpWrites = 10
+
+// runOnRedis runs all workloads against redis-server until the clients have sent the given number of requests.
+func runOnRedis(t *testing.T, addr string, requests int64, fault func(net.Conn, []byte)) *History {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var writes atomic.Int64
+	run, err := Start(ctx, Options{Seed: rand.Uint64(), Addrs: []string{addr}, Clients: 24, Pause: time.Millisecond,
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			return faultyConn{conn, &writes, fault}, err
+		}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for writes.Load() < requests && sleep(ctx, 10*time.Millisecond) {
+	}
+	h, err := run.Finish(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func TestRedisHasNoAnomalies(t *testing.T) {
+	t.Parallel()
+	h := runOnRedis(t, redistest.Start(t), 4000, nil)
+	start := time.Now()
+	for _, a := range h.Check(CheckOptions{}) {
+		t.Error(a)
+	}
+	t.Logf("checked %d operations in %v", len(h.Ops), time.Since(start))
+
+	var text strings.Builder
+	if _, err := h.WriteTo(&text); err != nil {
+		t.Fatal(err)
+	}
+	if lines := strings.Count(text.String(), "\n"); lines != 1+len(h.Ops) {
+		t.Errorf("WriteTo wrote %d lines for a header and %d operations", lines, len(h.Ops))
+	}
+}
+
+func TestRedisHasNoAnomaliesWhenConnectionsBreak(t *testing.T) {
+	t.Parallel()
+	h := runOnRedis(t, redistest.Start(t), 4000, func(conn net.Conn, _ []byte) { _ = conn.Close() })
+	for _, a := range h.Check(CheckOptions{}) {
+		t.Error(a)
+	}
+	if h.Count(Unknown) == 0 {
+		t.Error("no operation has an unknown outcome")
+	}
+}
+
+// TestResentRequestsAreDetected sends some requests a second time on another connection, as a proxy that retries would.
+func TestResentRequestsAreDetected(t *testing.T) {
+	t.Parallel()
+	addr := redistest.Start(t)
+	h := runOnRedis(t, addr, 4000, func(_ net.Conn, request []byte) {
+		if conn, err := net.Dial("tcp", addr); err == nil {
+			defer conn.Close()
+			_, _ = conn.Write(request)
+			_, _ = conn.Read(make([]byte, 1))
+		}
+	})
+	for _, a := range h.Check(CheckOptions{}) {
+		if a.Kind == Duplicate {
+			return
+		}
+	}
+	t.Error("no duplicate was reported")
+}

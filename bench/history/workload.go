@@ -1,0 +1,57 @@
+package history
+
+import (
+	"context"
+	"maps"
+	"slices"
+)
+
+// A Workload is a family of operations on keys of its own.
+type Workload string
+
+// The workloads.
+const (
+	// ListAppend appends to lists and reads them, in single commands, transactions, scripts and pipelines.
+	ListAppend Workload = "list-append"
+	// Registers overwrites groups of strings with MSET and reads them with MGET.
+	Registers Workload = "registers"
+	// Transfers moves money between accounts under WATCH, and audits the total.
+	Transfers Workload = "transfers"
+	// WriteSkew reads one key of a pair and writes the other, in transactions, in scripts and under WATCH.
+	WriteSkew Workload = "write-skew"
+	// Counters increments counters in scripts and functions.
+	Counters Workload = "counters"
+	// FailingScripts runs scripts that fail halfway, which must keep exactly the writes before the failure.
+	FailingScripts Workload = "failing-scripts"
+	// Queues pushes unique elements and takes them with BLMOVE, each time to a new list.
+	Queues Workload = "queues"
+	// Ring circulates a fixed set of tokens among lists with BLMOVE, so that one move wakes the next.
+	Ring Workload = "ring"
+	// ConsumerGroups adds entries to streams, reads them in a consumer group and acknowledges most of them.
+	ConsumerGroups Workload = "consumer-groups"
+)
+
+// A generator produces the operations of a workload.
+type generator struct {
+	// setUp returns an idempotent request that creates the initial data. It is nil if there is none.
+	setUp func(*session) request
+	// turn performs a few operations on a connected session.
+	turn func(context.Context, *session)
+	// audit returns commands that read the whole state. If it is nil, the state consists of the keys that were written.
+	audit func(*session) []request
+}
+
+var workloads = map[Workload]generator{
+	ListAppend:     {turn: listAppendTurn},
+	Registers:      {turn: registersTurn},
+	Transfers:      {turn: transfersTurn, audit: auditLedgers},
+	WriteSkew:      {turn: writeSkewTurn},
+	Counters:       {turn: countersTurn, setUp: loadCounterLibrary},
+	FailingScripts: {turn: failingScriptsTurn, setUp: createSeenStreams},
+	Queues:         {turn: queuesTurn},
+	Ring:           {turn: ringTurn, setUp: createRing, audit: auditRing},
+	ConsumerGroups: {turn: consumerGroupsTurn, setUp: createGroups, audit: auditGroups},
+}
+
+// AllWorkloads returns every workload, in alphabetical order.
+func AllWorkloads() []Workload { return slices.Sorted(maps.Keys(workloads)) }

@@ -1,0 +1,162 @@
+package history
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+const (
+	queues     = 2
+	ringLists  = 4
+	ringTokens = 3
+	streams    = 2
+	groupName  = "group"
+
+	// The timeout of blocking commands, in the units that BLMOVE and XREADGROUP take.
+	blockSeconds      = "0.05"
+	blockMilliseconds = "50"
+
+	// maxPending is the count for XPENDING. It exceeds the number of entries that a run can add.
+	maxPending = "100000000"
+)
+
+// queuesTurn pushes or takes an element. Takers outnumber pushers, so that they block. Each move has a destination of
+// its own, so the final state shows what every move did, whatever its client was told.
+func queuesTurn(_ context.Context, s *session) {
+	queue, id := s.key("queue", s.rand.IntN(queues)), s.unique()
+	if s.rand.IntN(9) < 4 {
+		s.do(command(step{kind: stepPush, key: queue, value: id}, decodeVersion, "RPUSH", queue, id))
+		return
+	}
+	s.do(blockingMove(queue, s.key("taken", id)))
+}
+
+func blockingMove(from, to string) request {
+	return command(step{kind: stepMove, key: to}, decodeValue, "BLMOVE", from, to, "LEFT", "RIGHT", blockSeconds)
+}
+
+func readContents(key string) request {
+	return command(step{kind: stepContents, key: key}, decodeValues, "LRANGE", key, "0", "-1")
+}
+
+func tokenName(i int) string { return "token" + strconv.Itoa(i) }
+
+func createRing(s *session) request {
+	var parts []request
+	for i := range ringLists {
+		parts = append(parts, plain(client.Int, "DEL", s.key("ring", i)))
+	}
+	for i := range ringTokens {
+		parts = append(parts, plain(client.Int, "RPUSH", s.key("ring", i), tokenName(i)))
+	}
+	return multi(parts...)
+}
+
+func ringTurn(_ context.Context, s *session) {
+	if s.oneIn(4) {
+		s.do(s.atomically(auditRing(s)...))
+		return
+	}
+	order := s.rand.Perm(ringLists)
+	s.do(blockingMove(s.key("ring", order[0]), s.key("ring", order[1])))
+}
+
+func auditRing(s *session) []request {
+	reads := make([]request, ringLists)
+	for i := range reads {
+		reads[i] = readContents(s.key("ring", i))
+	}
+	return reads
+}
+
+func createGroups(s *session) request {
+	var parts []request
+	for i := range streams {
+		key := s.key("stream", i)
+		parts = append(parts, plain(client.Int, "DEL", key),
+			plain(client.Simple, "XGROUP", "CREATE", key, groupName, "0", "MKSTREAM"))
+	}
+	return multi(parts...)
+}
+
+// consumerGroupsTurn adds or consumes an entry. Each read uses a new consumer name, so the pending entries show what
+// every read did, whatever its client was told.
+func consumerGroupsTurn(_ context.Context, s *session) {
+	key, id := s.key("stream", s.rand.IntN(streams)), s.unique()
+	if s.rand.IntN(9) < 4 {
+		add := plain(client.Bulk, "XADD", key, "*", "f", id)
+		add.steps = []step{{kind: stepAddEntry, key: key, value: id}}
+		s.do(add)
+		return
+	}
+	read := command(step{kind: stepDeliver, key: key, value: id}, decodeDelivery,
+		"XREADGROUP", "GROUP", groupName, id, "COUNT", "1", "BLOCK", blockMilliseconds, "STREAMS", key, ">")
+	read.dependsOn = key
+	if entries := s.do(read).steps[0].values; len(entries) > 0 && !s.oneIn(4) {
+		entryID, _, _ := strings.Cut(entries[0], "=")
+		s.do(command(step{kind: stepAck, key: key, value: entryID}, decodeVersion, "XACK", key, groupName, entryID))
+	}
+}
+
+func decodeDelivery(v client.Value, s *step) bool {
+	return v.Nil ||
+		len(v.Elems) == 1 && len(v.Elems[0].Elems) == 2 && decodeEntries(v.Elems[0].Elems[1], s) && len(s.values) == 1
+}
+
+func decodeEntries(v client.Value, s *step) bool {
+	for _, e := range v.Elems {
+		if len(e.Elems) != 2 || len(e.Elems[1].Elems) != 2 {
+			return false
+		}
+		s.values = append(s.values, string(e.Elems[0].Text)+"="+string(e.Elems[1].Elems[1].Text))
+	}
+	return v.Kind == client.Array
+}
+
+func auditGroups(s *session) []request {
+	var reads []request
+	for i := range streams {
+		key := s.key("stream", i)
+		reads = append(reads,
+			command(step{kind: stepRead, key: key}, decodeEntryValues, "XRANGE", key, "-", "+"),
+			command(step{kind: stepEntries, key: key}, decodeEntries, "XRANGE", key, "-", "+"),
+			command(step{kind: stepPending, key: key}, decodePending, "XPENDING", key, groupName, "-", "+", maxPending),
+			command(step{kind: stepLastDelivered, key: key}, decodeLastDelivered, "XINFO", "GROUPS", key))
+	}
+	return reads
+}
+
+func decodeEntryValues(v client.Value, s *step) bool {
+	ok := decodeEntries(v, s)
+	for i, entry := range s.values {
+		_, s.values[i], _ = strings.Cut(entry, "=")
+	}
+	return ok
+}
+
+// decodePending accepts a missing group, as decodeLastDelivered does, because only the checker knows whether the stream
+// may have been lost.
+func decodePending(v client.Value, s *step) bool {
+	for _, e := range v.Elems {
+		if len(e.Elems) != 4 {
+			return false
+		}
+		s.values = append(s.values, string(e.Elems[0].Text)+"="+string(e.Elems[1].Text))
+	}
+	return v.Kind == client.Array || errorCode(string(v.Text)) == "NOGROUP"
+}
+
+// decodeLastDelivered leaves the value empty if the group does not exist.
+func decodeLastDelivered(v client.Value, s *step) bool {
+	for _, group := range v.Elems {
+		for i := 0; i+1 < len(group.Elems); i += 2 {
+			if string(group.Elems[i].Text) == "last-delivered-id" {
+				s.value = string(group.Elems[i+1].Text)
+			}
+		}
+	}
+	return v.Kind == client.Array || string(v.Text) == "ERR no such key"
+}

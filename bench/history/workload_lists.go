@@ -1,0 +1,180 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+const (
+	activeLists      = 8  // the number of lists that ListAppend uses at a time
+	maxListLength    = 24 // a list is replaced after this many appends, which bounds reads and visits all shards
+	maxListSteps     = 4  // per transaction
+	maxPipelineDepth = 6
+)
+
+func listAppendTurn(_ context.Context, s *session) {
+	requests := []request{s.listTransaction()}
+	if s.oneIn(3) {
+		for range 1 + s.rand.IntN(maxPipelineDepth-1) {
+			requests = append(requests, s.listTransaction())
+		}
+	}
+	s.pipeline(requests...)
+}
+
+func (s *session) listTransaction() request {
+	readOnly := s.oneIn(5)
+	parts := make([]request, 1+s.rand.IntN(maxListSteps))
+	for i := range parts {
+		if readOnly || s.oneIn(3) {
+			parts[i] = readList(s.activeList(0))
+		} else {
+			parts[i] = appendTo(s.activeList(1), s.unique())
+		}
+	}
+	if len(parts) == 1 && s.oneIn(2) {
+		return parts[0]
+	}
+	return s.atomically(parts...)
+}
+
+// activeList returns the key of a random active list, and counts the given number of appends against it.
+func (s *session) activeList(appends int64) string {
+	i := s.rand.IntN(activeLists)
+	generation := s.run.appends[i].Add(appends) / maxListLength
+	return s.key("list", generation*activeLists+int64(i))
+}
+
+const (
+	seenStreams  = 4
+	failingLists = 8
+
+	// duplicateIDError is part of the error that XADD returns for an ID that the stream has already.
+	duplicateIDError = "equal or smaller than the target stream top item"
+
+	// guardedIncrement uses XADD to apply a payment only once. The ID exists, so the balance must never change.
+	guardedIncrement = "redis.call('XADD',KEYS[1],'1-1','f','v') redis.call('INCRBY',KEYS[2],100)"
+)
+
+func createSeenStreams(s *session) request {
+	var parts []request
+	for i := range seenStreams {
+		key := s.key("seen", i)
+		parts = append(parts, plain(client.Int, "DEL", key), plain(client.Bulk, "XADD", key, "1-1", "f", "v"))
+	}
+	return multi(parts...)
+}
+
+func failingScriptsTurn(_ context.Context, s *session) {
+	seen := s.key("seen", s.rand.IntN(seenStreams))
+	failure := plain(client.Error, "XADD", seen, "1-1", "f", "v")
+	failure.decode, failure.dependsOn = decodeDuplicateID, seen
+	before, after := s.failingAppends(s.rand.IntN(3)), s.failingAppends(1+s.rand.IntN(2))
+	parts := slices.Concat(before, []request{failure}, after)
+
+	var r request
+	switch s.rand.IntN(4) {
+	case 0:
+		s.do(multi(parts...)) // Unlike a script, a transaction continues after a failed command.
+		return
+	case 1:
+		balance := s.key("balance", s.rand.IntN(failingLists))
+		r.commands = [][]string{{"EVAL", guardedIncrement, "2", seen, balance}}
+		r.steps = []step{{kind: stepIncrement, key: balance, skipped: true}}
+	default:
+		r = script(s.scriptStyle(), parts...)
+		for i := len(before); i < len(r.steps); i++ {
+			r.steps[i].skipped = true
+		}
+	}
+	r.decode, r.dependsOn = decodeDuplicateID, seen
+	s.do(r)
+}
+
+func (s *session) failingAppends(n int) []request {
+	parts := make([]request, n)
+	for i := range parts {
+		parts[i] = appendTo(s.key("partial", s.rand.IntN(failingLists)), s.unique())
+	}
+	return parts
+}
+
+func decodeDuplicateID(v client.Value, _ []step) bool {
+	return v.Kind == client.Error && strings.Contains(string(v.Text), duplicateIDError)
+}
+
+const (
+	registerGroups = 3
+	groupSize      = 3
+	receipts       = 2 // per MSET
+)
+
+// registersTurn writes or reads one group of strings, which therefore always have equal values. The next MSET would
+// hide one that was torn or lost, so each MSET also creates receipts: keys that nothing else writes.
+func registersTurn(_ context.Context, s *session) {
+	group := s.rand.IntN(registerGroups)
+	var keys []string
+	for _, i := range s.rand.Perm(groupSize) {
+		keys = append(keys, s.key("register", fmt.Sprintf("%d.%d", group, i)))
+	}
+	switch s.rand.IntN(5) {
+	case 0:
+		s.do(readRegister(keys[0]))
+	case 1, 2:
+		s.do(mget(keys))
+	default:
+		s.do(s.mset(keys))
+	}
+}
+
+// registerGroup returns the part of a register's key that identifies its group.
+func registerGroup(key string) string {
+	group, _, _ := strings.Cut(key, ".")
+	return group
+}
+
+func (s *session) mset(keys []string) request {
+	value := s.unique()
+	var steps []step
+	for _, key := range keys {
+		steps = append(steps, step{kind: stepSet, key: key, value: value})
+	}
+	for i := range receipts {
+		key := s.key("receipt", fmt.Sprintf("%s.%d", value, i))
+		steps = append(steps, step{kind: stepCreate, key: key, value: value})
+	}
+	args := []string{"MSET"}
+	for _, st := range steps {
+		args = append(args, st.key, value)
+	}
+	r := plain(client.Simple, args...)
+	r.steps = steps
+	return r
+}
+
+func mget(keys []string) request {
+	parts := make([]request, len(keys))
+	for i, key := range keys {
+		parts[i] = readRegister(key)
+	}
+	r := combine(parts)
+	r.commands = [][]string{append([]string{"MGET"}, keys...)}
+	return r
+}
+
+func readRegister(key string) request {
+	return command(step{kind: stepGet, key: key}, decodeValue, "GET", key)
+}
+
+func readCreated(key string) request {
+	return command(step{kind: stepRead, key: key}, func(v client.Value, s *step) bool {
+		if !v.Nil {
+			s.values = []string{string(v.Text)}
+		}
+		return v.Kind == client.Bulk
+	}, "GET", key)
+}
