@@ -6,7 +6,6 @@ import (
 	"runtime/debug"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
@@ -16,7 +15,7 @@ import (
 func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error) {
 	rt := &actorRuntime{env: env}
 	cs := New(env, rt)
-	env.Liveness.Clock = func() int64 { return clock.Now().Milliseconds() }
+	env.Liveness.Clock = func() int64 { return env.Clock.Elapsed().Milliseconds() }
 	cs.AttachShards()
 	props := actor.PropsFromProducer(func() actor.Actor { return supervisor{} }, system.AlwaysRestart())
 	pid, err := s.Root.SpawnNamed(props, "coordinators")

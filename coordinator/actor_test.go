@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -53,7 +54,8 @@ func newFixture(t testing.TB, shards int, programs ...saga.Command) *fixture {
 func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *fixture {
 	t.Helper()
 	node, err := Start(Options{
-		Log: log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectSpec}, Programs: programs,
+		Clock: clock.System(),
+		Log:   log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectSpec}, Programs: programs,
 		Observers: Observers{Effects: noEffects{}},
 		Config:    engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})

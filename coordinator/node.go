@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/programs"
@@ -47,6 +48,7 @@ type Options struct {
 	// Observers is passed to Open if Shards is not 0.
 	Observers Observers
 	Config    *engine.Config
+	Clock     *clock.Clock
 	Logger    *slog.Logger
 	// ColdKeys is the number of keys on the node above which lookups are prefetched (see shard.Prefetcher). Zero means
 	// shard.PrefetchMinKeys, and -1 means always.
@@ -72,7 +74,7 @@ func Start(opts Options) (*Node, error) {
 		n.System = system.New(opts.Logger)
 	}
 	n.Env = saga.NewEnv(table, topology.EvenSlots(0), nil, multiShard)
-	n.Env.Log, n.Env.KeyCounters.ID = opts.Log, opts.Seed
+	n.Env.Clock, n.Env.Log, n.Env.KeyCounters.ID = opts.Clock, opts.Log, opts.Seed
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
 	n.Env.Config.Store(opts.Config)
 	n.Env.NewWorkspace = func() *engine.Engine {

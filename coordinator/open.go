@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"time"
-
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
@@ -43,7 +41,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 			if !e.Closed() {
 				e.Close()
 			}
-			e.Adopt(ks, changelog.Retained, time.Now().UnixMilli())
+			e.Adopt(ks, changelog.Retained, n.Env.Clock.UnixMilli())
 			e.PublishKeyCount()
 			e.Open(e.Epoch())
 			e.FlushEffects()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
@@ -182,7 +181,7 @@ func (a *actorRuntime) Log() *changelog.Log {
 }
 
 // Now implements Runtime.
-func (a *actorRuntime) Now() int64 { return time.Now().UnixMilli() }
+func (a *actorRuntime) Now() int64 { return a.env.Clock.UnixMilli() }
 
 // OnBegin implements Runtime.
 func (a *actorRuntime) OnBegin(engine.SagaID, *saga.Call, []uint64) {}

@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"time"
-
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
@@ -137,13 +135,13 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 	case arrival.preloaded:
 	case recovered.Data != nil:
 		prepared := recovered.Txns.PreparedOn(h.Index)
-		if err := t.Adopt(recovered.Data, origin, prepared, time.Now().UnixMilli()); err != nil {
+		if err := t.Adopt(recovered.Data, origin, prepared, n.Env.Clock.UnixMilli()); err != nil {
 			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
 				"error", err)
 			return
 		}
 	case t.HasImported(arrival.SourceMoveID):
-		t.FinishImport(time.Now().UnixMilli())
+		t.FinishImport(n.Env.Clock.UnixMilli())
 	case arrival.FromStaleReplica():
 		n.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough

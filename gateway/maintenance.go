@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/system"
 )
 
@@ -20,16 +21,16 @@ type Maintenance struct {
 	stopTicker func()
 }
 
-// StartMaintenance calls work every TickInterval, with the time and the sequence number of the tick. Calls do not
-// overlap.
-func StartMaintenance(sys *system.System, work func(now time.Time, n int)) (*Maintenance, error) {
+// StartMaintenance calls work every TickInterval, with the wall-clock time and the sequence number of the tick. Calls
+// do not overlap.
+func StartMaintenance(sys *system.System, c *clock.Clock, work func(now time.Time, n int)) (*Maintenance, error) {
 	produce := func() actor.Actor { return &maintenanceActor{work: work} }
 	props := actor.PropsFromProducer(produce, system.AlwaysRestart())
 	pid, err := sys.Root.SpawnNamed(props, "maintenance")
 	if err != nil {
 		return nil, fmt.Errorf("start maintenance actor: %w", err)
 	}
-	return &Maintenance{root: sys.Root, pid: pid, stopTicker: startTicker(sys.Root, pid)}, nil
+	return &Maintenance{root: sys.Root, pid: pid, stopTicker: startTicker(c, sys.Root, pid)}, nil
 }
 
 // Stop waits for a running tick to finish and stops the actor. Call it before closing anything that the work function
@@ -56,15 +57,15 @@ func (a *maintenanceActor) Receive(ctx actor.Context) {
 type tick struct{ now time.Time }
 
 // startTicker sends a tick to pid every TickInterval. No tick is sent after stop has returned.
-func startTicker(root *actor.RootContext, pid *actor.PID) (stop func()) {
+func startTicker(c *clock.Clock, root *actor.RootContext, pid *actor.PID) (stop func()) {
 	done := make(chan struct{})
 	go func() {
-		t := time.NewTicker(TickInterval)
+		t := c.NewTicker(TickInterval)
 		defer t.Stop()
 		for {
 			select {
 			case now := <-t.C:
-				root.Send(pid, tick{now})
+				root.Send(pid, tick{c.WallAt(now)})
 			case <-done:
 				return
 			}

@@ -2,8 +2,8 @@ package clock
 
 import "syscall"
 
-// BootID returns an identifier for the current boot of the machine, or "" if the system does not provide one.
-func BootID() string {
+// systemBootID returns an identifier for the current boot of the machine, or "" if the system does not provide one.
+func systemBootID() string {
 	name, _ := syscall.Sysctl("kern.bootsessionuuid")
 	return name
 }

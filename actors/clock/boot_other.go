@@ -2,5 +2,5 @@
 
 package clock
 
-// BootID returns "", because this system does not provide a boot identifier.
-func BootID() string { return "" }
+// systemBootID returns "", because this system does not provide a boot identifier.
+func systemBootID() string { return "" }

@@ -11,8 +11,10 @@ import (
 // second.
 const jumpThreshold = 10 * time.Millisecond
 
-// Clock measures the time since its creation, including time during which the machine was suspended.
+// Clock is a node's source of time. It is safe for concurrent use, and its readings do not allocate.
 type Clock struct {
+	sim *Simulated // nil for the operating system's clock, which uses the fields below
+
 	start        time.Time
 	suspendedFor atomic.Int64 // total time suspended since start, in ns
 	wallOffset   atomic.Int64 // wall clock minus monotonic clock at the last check, in ns
@@ -23,20 +25,48 @@ type Clock struct {
 	suspendedAtStart time.Duration // the result of suspended at start
 }
 
+// System returns a clock that reads the operating system's time. Its lease time starts at zero.
+func System() *Clock { return newClock(time.Now(), suspended) }
+
 func newClock(start time.Time, suspended func() (time.Duration, bool)) *Clock {
 	c := &Clock{start: start, suspended: suspended}
 	c.suspendedAtStart, _ = suspended()
 	return c
 }
 
-var processClock = newClock(time.Now(), suspended)
+// Now returns the node's wall-clock time. The result must not be compared with a result of time.Now, or be passed to
+// time.Since, time.Until or a connection's deadline.
+func (c *Clock) Now() time.Time { return c.WallAt(time.Now()) }
 
-// Now returns the time elapsed since the process started.
-func Now() time.Duration { return At(time.Now()) }
+// UnixMilli returns the node's wall-clock time in Unix milliseconds.
+func (c *Clock) UnixMilli() int64 { return c.WallAt(time.Now()).UnixMilli() }
 
-// At returns the time elapsed between the start of the process and now, which must come from time.Now.
-func At(now time.Time) time.Duration {
-	return processClock.at(now, now.Round(0).Sub(processClock.start.Round(0)))
+// WallAt converts t, which must come from time.Now or a Ticker, to the node's wall-clock time.
+func (c *Clock) WallAt(t time.Time) time.Time {
+	if c.sim != nil {
+		return c.sim.wallAt(t)
+	}
+	return t
+}
+
+// Elapsed returns the lease time, which is the time since the clock was created. It is unaffected by changes to the
+// wall clock, and it includes time during which the machine was suspended.
+func (c *Clock) Elapsed() time.Duration { return c.ElapsedAt(time.Now()) }
+
+// ElapsedAt is like Elapsed, for a caller that has just read now from time.Now.
+func (c *Clock) ElapsedAt(now time.Time) time.Duration {
+	if c.sim != nil {
+		return c.sim.elapsedAt(now)
+	}
+	return c.at(now, now.Round(0).Sub(c.start.Round(0)))
+}
+
+// BootID returns an identifier for the current boot of the machine, or "" if the system does not provide one.
+func (c *Clock) BootID() string {
+	if c.sim != nil {
+		return c.sim.state.Load().bootID
+	}
+	return systemBootID()
 }
 
 // at converts now to the time elapsed on c. wall is the same interval as measured by the wall clock. Querying the

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -44,17 +45,34 @@ func TestSuspendedTimeCounts(t *testing.T) {
 	}
 }
 
-func TestNow(t *testing.T) {
-	before := Now()
-	time.Sleep(20 * time.Millisecond)
-	if elapsed := Now() - before; elapsed < 20*time.Millisecond {
-		t.Errorf("Now advanced by %v during a 20 ms sleep", elapsed)
+func TestSystemClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := System()
+		ticker := c.NewTicker(time.Second)
+		defer ticker.Stop()
+		<-ticker.C
+		ticker.Reset(time.Minute)
+		<-ticker.C
+		if got, want := c.Elapsed(), time.Minute+time.Second; got != want {
+			t.Errorf("Elapsed: got %v, want %v", got, want)
+		}
+		if got, want := c.UnixMilli(), time.Now().UnixMilli(); got != want {
+			t.Errorf("UnixMilli: got %d, want %d", got, want)
+		}
+	})
+}
+
+func TestReadingsDoNotAllocate(t *testing.T) {
+	for name, c := range map[string]*Clock{"system": System(), "simulated": NewSimulated("boot").Clock()} {
+		if n := testing.AllocsPerRun(100, func() { c.Now(); c.UnixMilli(); c.Elapsed() }); n != 0 {
+			t.Errorf("%s clock: %v allocations", name, n)
+		}
 	}
 }
 
-func BenchmarkAt(b *testing.B) {
-	now := time.Now()
+func BenchmarkElapsedAt(b *testing.B) {
+	c, now := System(), time.Now()
 	for b.Loop() {
-		At(now)
+		c.ElapsedAt(now)
 	}
 }

@@ -2,5 +2,5 @@
 
 package clock
 
-// simulatedBootID returns "", because only builds with the tag testhooks can simulate a power failure.
-func simulatedBootID() string { return "" }
+// testBootID returns "", because only builds with the tag testhooks can simulate a power failure.
+func testBootID() string { return "" }

@@ -6,5 +6,5 @@ import (
 	"os"
 )
 
-// simulatedBootID returns the boot ID that a test has set to simulate a power failure, or "" if there is none.
-func simulatedBootID() string { return os.Getenv("TROUPE_TEST_BOOT") }
+// testBootID returns the boot ID that a test has set to simulate a power failure, or "" if there is none.
+func testBootID() string { return os.Getenv("TROUPE_TEST_BOOT") }

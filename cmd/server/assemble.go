@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
@@ -42,7 +41,7 @@ func (n *Node) assemble(cfg *Config) (err error) {
 	if err := n.loadSettings(cfg); err != nil {
 		return err
 	}
-	lease := admission.NewLease()
+	lease := admission.NewLease(cfg.Clock)
 	if err := n.startCoordinators(cfg, lease); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
@@ -62,7 +61,7 @@ func (n *Node) assemble(cfg *Config) (err error) {
 func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
 	opts := lifecycle.StorageOptions{
 		NoLog: cfg.Dump.NoLog, AwaitRecoveryPoint: n.awaitRecoveryPoint, CommitDelay: cfg.Test.CommitDelay,
-		Disk: cfg.Disk, Logger: n.log,
+		Disk: cfg.Disk, Clock: cfg.Clock, Logger: n.log,
 	}
 	if c := cfg.Cluster; c != nil {
 		opts.Clustered, opts.Dir, opts.Witness = true, c.Dir, c.Witness
@@ -77,6 +76,7 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 		Seed: rand.Uint64(), Programs: slices.Concat(snapshot.Programs, upstream.Programs, cfg.Test.Programs),
 		Locals: slices.Concat(session.Specs(session.Commands), commands.Specs(), session.Specs(cfg.Test.Commands)),
 		Config: engine.DefaultConfig(), Logger: n.log, ColdKeys: cfg.ColdKeys, Log: n.storage.Log(),
+		Clock: cfg.Clock,
 	}
 	if n.storage.Durable() {
 		opts.RecoverShard = n.storage.TakeShard
@@ -85,7 +85,7 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 		return err
 	}
 	env := n.Coordinator.Env
-	env.Liveness.Wall = func() int64 { return time.Now().UnixMilli() }
+	env.Liveness.Wall = cfg.Clock.UnixMilli
 	env.Liveness.Fenced = lease.Fenced
 	env.Dial = coordinator.Dial(cfg.Network)
 	if size := cfg.Test.SliceSize; size != 0 {

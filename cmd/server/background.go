@@ -11,7 +11,8 @@ import (
 // ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.
 const ticksPerSecond = 10
 
-// tick gives each component its share of periodic work. seq is the sequence number of the tick.
+// tick gives each component its share of periodic work. at is the node's wall-clock time, and seq is the sequence
+// number of the tick.
 func (n *Node) tick(at time.Time, seq int) {
 	now := at.UnixMilli()
 	n.Coordinator.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/transport"
@@ -57,7 +58,9 @@ type Config struct {
 	PeerTLS *PeerTLS
 	// Cluster configures cluster membership. If it is nil, the node does not join a cluster.
 	Cluster *ClusterConfig
-	Test    TestHooks
+	// Clock is the node's source of time. If it is nil, the node uses the operating system's.
+	Clock *clock.Clock
+	Test  TestHooks
 }
 
 // TestHooks changes the behavior of a node for tests. The zero value changes nothing.

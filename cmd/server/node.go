@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -87,10 +88,13 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Network == nil {
 		cfg.Network = network.OS{}
 	}
-	cfg.Loops = cmp.Or(cfg.Loops, DefaultLoops())
 	if cfg.Disk == nil {
 		cfg.Disk = vfs.OS{}
 	}
+	if cfg.Clock == nil {
+		cfg.Clock = clock.System()
+	}
+	cfg.Loops = cmp.Or(cfg.Loops, DefaultLoops())
 	if cfg.Cluster != nil && cfg.Cluster.Witness {
 		cfg.Dump = DumpConfig{NoLog: true}
 	}
@@ -100,7 +104,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n := &Node{listeners: listeners}
 	if cfg.Logger != nil {
-		n.logLines = stats.NewLogBuffer(cfg.Logger.Handler())
+		n.logLines = stats.NewLogBuffer(cfg.Logger.Handler(), cfg.Clock)
 		n.log = slog.New(suggest.LogHandler(n.logLines, n.Target))
 	}
 	cfg.Notify, cfg.Progress = n.withTarget(cfg.Notify), n.withTarget(cfg.Progress)
@@ -159,7 +163,7 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 	}
 
 	// 7. Start the background work.
-	if n.maintenance, err = gateway.StartMaintenance(n.Coordinator.System, n.tick); err != nil {
+	if n.maintenance, err = gateway.StartMaintenance(n.Coordinator.System, cfg.Clock, n.tick); err != nil {
 		return err
 	}
 	n.startWatchdog()

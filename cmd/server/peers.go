@@ -63,7 +63,7 @@ func (p movePeers) SendFrame(to topology.MemberNumber, header, body []byte) {
 func (n *Node) newMovers(committer mover.Committer, switcher mover.Switcher) *mover.Manager {
 	m := mover.New(mover.Options{
 		Shards: n.Coordinator.Env.Shards, Peers: movePeers{n.peers}, Disk: n.storage,
-		Committer: committer, Switcher: switcher,
+		Committer: committer, Switcher: switcher, Clock: n.Coordinator.Env.Clock,
 		CommandCount: n.CommandCount, OnPanic: n.Server.Stats.RecordPanic, Logger: n.log,
 	})
 	n.peers.Listen(topicMove, func(from topology.MemberNumber, frame []byte, _ func([]byte)) error {

@@ -101,7 +101,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
 		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology, Shards: env.Shards,
 		Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
-		CommandCount: n.CommandCount, Outcomes: n.sagas.Outcomes, Logger: n.log,
+		CommandCount: n.CommandCount, Outcomes: n.sagas.Outcomes, Clock: cfg.Clock, Logger: n.log,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, n.peers, to)
 		},

@@ -64,7 +64,7 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := newCluster(&opts, &localNode{id: id, incarnation: uint64(time.Now().UnixNano()), dir: dir})
+	c := newCluster(&opts, &localNode{id: id, incarnation: uint64(opts.Clock.Now().UnixNano()), dir: dir})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if err := c.start(ctx, cancel); err != nil {
@@ -91,7 +91,8 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 	c.raft = &raftGroup{opts: c.opts, self: c.self, store: c.store, net: c.net}
 	c.lease = &leaseHolder{
 		opts: c.opts, self: c.self,
-		renew: time.NewTicker(heartbeatInterval), granted: make(chan struct{}), rejoinNeeded: make(chan struct{}, 1),
+		renew:   opts.Clock.NewTicker(heartbeatInterval),
+		granted: make(chan struct{}), rejoinNeeded: make(chan struct{}, 1),
 	}
 	c.reports = &reports{
 		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft,
@@ -126,7 +127,8 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 
 // start implements Start. cancel is the cancel function of ctx, and aborts the startup with a cause.
 func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (err error) {
-	if c.joiner.previous.ended, err = c.self.dir.recordIncarnation(c.self.incarnation); err != nil {
+	c.joiner.previous.ended, err = c.self.dir.recordIncarnation(c.self.incarnation, c.opts.Clock.BootID())
+	if err != nil {
 		return err
 	}
 	if c.opts.Dir != "" {
@@ -227,6 +229,7 @@ func (c *Cluster) Stop() {
 	if c.net.transport != nil {
 		c.net.transport.Stop()
 	}
+	c.lease.renew.Stop() // Until now, an acknowledgement could have restarted it.
 	errs = append(errs, c.self.dir.close())
 	if err := errors.Join(errs...); err != nil {
 		c.opts.Logger.Warn("cluster shutdown failed", "error", err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/slowtest"
@@ -62,7 +63,7 @@ func TestHeartbeatsAreBatched(t *testing.T) {
 // TestReportBeforeRaftStarts verifies that a node refuses report requests while it is still looking for a cluster.
 func TestReportBeforeRaftStarts(t *testing.T) {
 	t.Parallel()
-	c := newCluster(&Options{}, &localNode{})
+	c := newCluster(&Options{Clock: clock.System()}, &localNode{})
 	if _, err := c.reports.handleRequest(t.Context(), transport.From{}, nil); !errors.Is(err, errNoLeader) {
 		t.Errorf("got error %v, want %v", err, errNoLeader)
 	}

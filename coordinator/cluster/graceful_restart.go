@@ -29,7 +29,7 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	if !ok || m.Incarnation != c.self.incarnation {
 		return errIncarnationEnded
 	}
-	r, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, false, time.Now().UnixMilli()))
+	r, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, false, c.opts.Clock.UnixMilli()))
 	if err != nil {
 		return err
 	}

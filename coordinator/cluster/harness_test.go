@@ -122,8 +122,8 @@ func newGroup(t testing.TB) *group {
 // options returns the options for the next node, without starting it.
 func (g *group) options() Options {
 	return Options{
-		Network: network.OS{},
-		Name:    fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
+		Network: network.OS{}, Clock: clock.System(),
+		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
 		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t),
 		Storage: Storage{Files: vfs.OS{}}, BootstrapOptions: BootstrapOptions{Shards: 12},
 	}
@@ -205,7 +205,7 @@ func (n *node) isSuperseded() bool {
 }
 
 // serves reports whether the node may serve its shards now.
-func (n *node) serves() bool { return clock.Now() < n.lease() }
+func (n *node) serves() bool { return n.opts.Clock.Elapsed() < n.lease() }
 
 func (n *node) lease() time.Duration {
 	n.mu.Lock()

@@ -29,7 +29,6 @@ type heartbeatSender struct {
 
 // run sends heartbeats until the node stops.
 func (hs *heartbeatSender) run() {
-	defer hs.lease.renew.Stop()
 	var lastRejoin time.Time
 	quorumLost := false
 	// Sequence numbers start at the incarnation number, so that an acknowledgement meant for a previous incarnation

@@ -157,7 +157,7 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 	if !bootstrap {
 		searched = j.data.claimSwitchoverShards(ctx)
 	}
-	at := time.Now().UnixMilli()
+	at := j.opts.Clock.UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if bootstrap {

@@ -65,7 +65,7 @@ type confirmation struct {
 
 // run performs the leader's duties until the node stops.
 func (l *leader) run() {
-	ticker := time.NewTicker(leaderTickInterval)
+	ticker := l.opts.Clock.NewTicker(leaderTickInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -144,7 +144,7 @@ func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 		epoch = s.Epoch()
 		for i, hb := range heartbeats {
 			if !l.reports.withholdsLease(s, hb) {
-				responses[i] = l.leases.Heartbeat(s, hb.id, hb.incarnation, leaseNow())
+				responses[i] = l.leases.Heartbeat(s, hb.id, hb.incarnation, l.opts.leaseNow())
 			}
 		}
 	})
@@ -192,9 +192,9 @@ func (l *leader) tick() {
 // beginTerm resets the leader's state for a new term.
 func (l *leader) beginTerm(term uint64) {
 	l.opts.Logger.Info("became catalog leader", "term", term)
-	l.term, l.controller, l.pending = term, catalog.NewController(leaseNow()), nil
+	l.term, l.controller, l.pending = term, catalog.NewController(l.opts.leaseNow()), nil
 	l.store.read(func(s *catalog.State) {
-		l.leases.BecomeLeader(s, term, leaseNow())
+		l.leases.BecomeLeader(s, term, l.opts.leaseNow())
 		l.reports.beginTerm()
 	})
 }

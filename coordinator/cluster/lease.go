@@ -16,8 +16,8 @@ type leaseHolder struct {
 
 	mu      sync.Mutex
 	state   catalog.Lease
-	lastSeq uint64       // sequence number of the last heartbeat sent
-	renew   *time.Ticker // fires when the next heartbeat is due
+	lastSeq uint64        // sequence number of the last heartbeat sent
+	renew   *clock.Ticker // fires when the next heartbeat is due
 
 	grantOnce sync.Once
 	granted   chan struct{} // closed when the first heartbeat is acknowledged
@@ -26,13 +26,13 @@ type leaseHolder struct {
 }
 
 // leaseNow returns the time on the lease clock, in milliseconds.
-func leaseNow() int64 { return clock.Now().Milliseconds() }
+func (o *Options) leaseNow() int64 { return o.Clock.Elapsed().Milliseconds() }
 
 // valid reports whether this node may serve.
 func (h *leaseHolder) valid() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.state.Valid(leaseNow())
+	return h.state.Valid(h.opts.leaseNow())
 }
 
 // expired reports whether this node's lease has run out. It is false before the first lease is granted.
@@ -40,7 +40,7 @@ func (h *leaseHolder) expired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	until, ok := h.state.Until()
-	return ok && leaseNow() > until
+	return ok && h.opts.leaseNow() > until
 }
 
 // longExpired reports whether the lease expired so long ago that this node may have been removed from the Raft group. A
@@ -49,14 +49,14 @@ func (h *leaseHolder) longExpired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	until, ok := h.state.Until()
-	return ok && leaseNow() > until+joinRetryInterval.Milliseconds()
+	return ok && h.opts.leaseNow() > until+joinRetryInterval.Milliseconds()
 }
 
 // sent records that the heartbeat with the given sequence number is about to be sent.
 func (h *leaseHolder) sent(seq uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.state.Sent(seq, leaseNow())
+	h.state.Sent(seq, h.opts.leaseNow())
 	h.lastSeq = seq
 }
 

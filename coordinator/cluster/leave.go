@@ -85,7 +85,7 @@ func (l leaver) drain(ctx context.Context) error {
 	}
 	for l.c.ShardCount() > 0 || l.c.raft.status().Conf.IsVoter(l.c.self.id.RaftID) {
 		if l.savesData && l.mustStay() { // Cancel the drain, so that the others can move their shards here.
-			if _, err := l.c.Propose(ctx, catalog.NewStay(l.c.self.id.ID, time.Now().UnixMilli())); err != nil {
+			if _, err := l.c.Propose(ctx, catalog.NewStay(l.c.self.id.ID, l.c.opts.Clock.UnixMilli())); err != nil {
 				return err
 			}
 			return l.drain(ctx)
@@ -110,7 +110,7 @@ func (l leaver) drain(ctx context.Context) error {
 // markLeaving marks this node as leaving, waiting until another member can accept its shards.
 func (l leaver) markLeaving(ctx context.Context) error {
 	for {
-		_, err := l.c.Propose(ctx, catalog.NewLeaving(l.c.self.id.ID, time.Now().UnixMilli()))
+		_, err := l.c.Propose(ctx, catalog.NewLeaving(l.c.self.id.ID, l.c.opts.Clock.UnixMilli()))
 		if !errors.Is(err, catalog.NoEligibleMember) {
 			return err
 		}
@@ -186,11 +186,11 @@ func (l leaver) noMemberRemains(includeDown bool) bool {
 func (c *Cluster) CancelLeave(ctx context.Context) error {
 	c.joiner.leaving.Store(false)
 	if m, ok := c.store.selfMember(); ok && m.Restarting {
-		if _, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, true, time.Now().UnixMilli())); err != nil {
+		if _, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, true, c.opts.Clock.UnixMilli())); err != nil {
 			return err
 		}
 	}
-	_, err := c.Propose(ctx, catalog.NewStay(c.self.id.ID, time.Now().UnixMilli()))
+	_, err := c.Propose(ctx, catalog.NewStay(c.self.id.ID, c.opts.Clock.UnixMilli()))
 	if errors.Is(err, catalog.UnknownMember) {
 		return nil // This node has already been removed. The responses to its heartbeats will make it rejoin.
 	}

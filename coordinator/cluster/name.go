@@ -40,7 +40,7 @@ func (e *nameTakenError) Error() string {
 // watchName aborts startup if gossip finds a responsive node with the same name. If two such nodes start at about the
 // same time, the later one gives up.
 func (j *joiner) watchName(ctx context.Context, cancel context.CancelCauseFunc) {
-	ticker := time.NewTicker(pollInterval)
+	ticker := j.opts.Clock.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
 		select {

@@ -26,7 +26,7 @@ func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.Propose(ctx, catalog.NewLeaving(id, time.Now().UnixMilli()))
+	_, err = c.Propose(ctx, catalog.NewLeaving(id, c.opts.Clock.UnixMilli()))
 	return err
 }
 
@@ -41,7 +41,7 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 		var e *catalog.Entry
 		c.store.read(func(s *catalog.State) {
 			c.reports.withLoads(func(loads *catalog.Loads) {
-				e, err = s.NewRemove(id, loads.Keys(s, n), time.Now().UnixMilli())
+				e, err = s.NewRemove(id, loads.Keys(s, n), c.opts.Clock.UnixMilli())
 			})
 		})
 		if err == nil {

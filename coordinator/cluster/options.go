@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
@@ -47,6 +48,7 @@ type Options struct {
 	TLS    *transport.TLS
 	BootstrapOptions
 	System *system.System
+	Clock  *clock.Clock
 	Logger *slog.Logger
 	// Progress receives a description of what the node is waiting for during Start.
 	Progress func(node PendingNode, status string)
@@ -120,7 +122,7 @@ type Hooks struct {
 	TopologyChanged func(*topology.Topology)
 	// Suspect is called when this node starts or stops suspecting that member n is down.
 	Suspect func(n topology.MemberNumber, suspected bool)
-	// LeaseChanged receives the time until which the node may serve its shards, as measured by clock.Now.
+	// LeaseChanged receives the time until which the node may serve its shards, as measured by Clock.Elapsed.
 	LeaseChanged func(until time.Duration)
 	// Loads returns the loads of this node's shards, and Moves returns the progress of its outgoing shard moves.
 	Loads func() []catalog.ShardLoad

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -25,11 +24,11 @@ type incarnationRecord struct {
 
 // recordIncarnation records that this incarnation holds the directory lock. It returns the previous holder if that
 // incarnation is known to have ended, and 0 otherwise.
-func (nd *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error) {
+func (nd *nodeDir) recordIncarnation(incarnation uint64, bootID string) (ended uint64, err error) {
 	if nd.dir == "" {
 		return 0, nil
 	}
-	current, previous := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
+	current, previous := incarnationRecord{incarnation, bootID}, incarnationRecord{}
 	if b, err := nd.files.ReadFile(incarnationFile); err == nil && json.Unmarshal(b, &previous) == nil &&
 		previous.Boot == current.Boot && current.Boot != "" {
 		ended = previous.Incarnation
@@ -59,7 +58,7 @@ func (j *joiner) endedIncarnation() uint64 {
 		return prev.ended
 	case isSoleVoter(&st):
 		return m.Incarnation
-	case !prev.tenure.OutlastsLeases(st.Term, leaseNow()):
+	case !prev.tenure.OutlastsLeases(st.Term, j.opts.leaseNow()):
 		return 0
 	}
 	return m.Incarnation

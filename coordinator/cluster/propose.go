@@ -174,7 +174,7 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 		}
 		// The leader usually has more recent key counts for the previous incarnation than the joining node does. They
 		// are appended to the node's own, and later counts take precedence.
-		join.At = time.Now().UnixMilli()
+		join.At = p.opts.Clock.UnixMilli()
 		p.reports.addKeyCounts(join)
 	}
 	r, err := p.proposeLocally(ctx, e)

@@ -31,7 +31,7 @@ type raftGroup struct {
 func (g *raftGroup) start(bootstrap bool) error {
 	id := g.self.id.RaftID
 	r, err := runner.Start(runner.Config{
-		Log: g.self.dir.log, Bootstrap: bootstrap,
+		Log: g.self.dir.log, Bootstrap: bootstrap, Clock: g.opts.Clock,
 		Node: consensus.Config{
 			ID: id, Machine: g.store, Seed: g.self.incarnation,
 			Warn: func(format string, args ...any) { g.opts.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },

@@ -176,7 +176,7 @@ func (rc *recoverer) forceNewCluster() error {
 		rc.store.mutate(func(s *catalog.State) {
 			next := s.AfterRestart(rc.self.id.ID, restart)
 			rc.reports.withLoads(func(loads *catalog.Loads) {
-				err = next.Recover(newID(), rc.net.isPresent, loads, time.Now().UnixMilli())
+				err = next.Recover(newID(), rc.net.isPresent, loads, rc.opts.Clock.UnixMilli())
 			})
 			if err == nil {
 				*s = *next
@@ -251,7 +251,7 @@ func (rc *recoverer) rebuildCatalog() error {
 	if rc.raft.runner() == nil {
 		return errNoCatalog
 	}
-	stored, at := rc.data.storedShards(), time.Now().UnixMilli()
+	stored, at := rc.data.storedShards(), rc.opts.Clock.UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at,
 		slices.Concat(rc.opts.Settings, rc.opts.extraSettings())...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {

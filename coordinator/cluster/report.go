@@ -87,7 +87,7 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
-	rs.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, leaseNow(), h.moves, h.maxClusterVersion, h.stall}
+	rs.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, rs.opts.leaseNow(), h.moves, h.maxClusterVersion, h.stall}
 }
 
 // fetch implements Cluster.Report.
@@ -130,10 +130,11 @@ func (rs *reports) leaderReport() (r Report) {
 			if !ok || last.incarnation != m.Incarnation {
 				continue
 			}
-			r.Heartbeats = append(r.Heartbeats, HeartbeatAge{m.Number, leaseNow() - last.at, last.stall.Description})
+			age := rs.opts.leaseNow() - last.at
+			r.Heartbeats = append(r.Heartbeats, HeartbeatAge{m.Number, age, last.stall.Description})
 			for _, move := range last.moves {
 				if move.Shard < s.Shards() && s.Assignment(move.Shard).MoveID == move.ID {
-					move.Age += leaseNow() - last.at
+					move.Age += age
 					r.Moves = append(r.Moves, move)
 				}
 			}
@@ -184,13 +185,14 @@ func (rs *reports) withView(st *consensus.Status, f func(catalog.View)) {
 // view returns the controller's inputs. The caller must hold rs.mu.
 func (rs *reports) view(st *consensus.Status) catalog.View {
 	return catalog.View{
-		Now: leaseNow(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &rs.loads,
+		Now: rs.opts.leaseNow(), At: rs.opts.Clock.UnixMilli(), Raft: raftView(st), Loads: &rs.loads,
 		Alive: func(id string) bool { return id == rs.self.id.ID || rs.net.nodes.alive(id) },
 		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
 			last, ok := rs.heartbeats[m.ID]
 			// A stalled node is about to be failed over and must not be promoted, so its heartbeats do not count here.
 			ok = ok && last.incarnation == m.Incarnation && !last.stall.TimedOut
-			return catalog.HeartbeatInfo{Age: leaseNow() - last.at, MaxClusterVersion: last.maxClusterVersion}, ok
+			age := rs.opts.leaseNow() - last.at
+			return catalog.HeartbeatInfo{Age: age, MaxClusterVersion: last.maxClusterVersion}, ok
 		},
 	}
 }

@@ -29,7 +29,7 @@ func (g *raftGroup) givesUpLease() bool {
 // resignIfStalled transfers leadership from a stalled node to the voter with the longest log, so that a healthy node
 // performs the failover and raises the alerts. It tries at most once per proposeTimeout.
 func (l *leader) resignIfStalled(st *consensus.Status) {
-	now := leaseNow()
+	now := l.opts.leaseNow()
 	if now < l.nextResignation || !l.raft.givesUpLease() {
 		return
 	}

@@ -35,7 +35,7 @@ type catalogWatcher struct {
 }
 
 func (w *catalogWatcher) run() {
-	reminder := time.NewTicker(lossReminderInterval)
+	reminder := w.opts.Clock.NewTicker(lossReminderInterval)
 	defer reminder.Stop()
 	for {
 		select {

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
@@ -41,7 +40,7 @@ func (s *Storage) StoredShards() (shards []topology.StoredShard) {
 func (s *Storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(time.Now().UnixMilli(), 10))
+	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(s.clock.UnixMilli(), 10))
 	if err := s.disk.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
 		return "", err
 	}
@@ -73,7 +72,7 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	defer s.mu.Unlock()
 	return catalog.RestartInfo{
 		ReplicaLogs: replication.StoredReplicas(s.disk, filepath.Join(s.dir, replicasDir)),
-		BootID:      recovery.BootID(), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
+		BootID:      recovery.BootID(s.clock), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
 	}
 }
 

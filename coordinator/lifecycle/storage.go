@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/replication"
@@ -28,6 +29,7 @@ type Storage struct {
 	disk          vfs.Disk
 	dir           string // "" if there is no on-disk log
 	repairCommand string
+	clock         *clock.Clock
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
 	awaitPoint    func(context.Context) error // see StorageOptions.AwaitRecoveryPoint
@@ -65,6 +67,7 @@ type StorageOptions struct {
 	AwaitRecoveryPoint func(context.Context) error
 	// CommitDelay, if not nil, delays the commit of every change. Tests use it to simulate a disk or a replica.
 	CommitDelay *time.Duration
+	Clock       *clock.Clock
 	Logger      *slog.Logger
 }
 
@@ -86,7 +89,10 @@ const (
 
 // NewStorage creates a node's change log. It does not open the data directory; see Restore.
 func NewStorage(o StorageOptions) (*Storage, error) {
-	s := &Storage{disk: o.Disk, logger: o.Logger, repairCommand: o.RepairCommand, awaitPoint: o.AwaitRecoveryPoint}
+	s := &Storage{
+		disk: o.Disk, clock: o.Clock, logger: o.Logger, repairCommand: o.RepairCommand,
+		awaitPoint: o.AwaitRecoveryPoint,
+	}
 	if !o.NoLog {
 		s.dir = o.Dir
 	} else if o.Dir != "" {

@@ -61,8 +61,8 @@ type Driver struct {
 }
 
 // BootID returns a number that identifies the current boot of the machine, or 0 if the system does not provide one.
-func BootID() uint64 {
-	name := clock.BootID()
+func BootID(c *clock.Clock) uint64 {
+	name := c.BootID()
 	if name == "" {
 		return 0
 	}
@@ -77,7 +77,7 @@ func NewDriver(o DriverOptions) *Driver {
 	dr.ctx, dr.cancel = context.WithCancel(context.Background())
 	dr.node = &Node{Disk: dr, Catalog: o.Cluster}
 	if o.Storage.Durable() {
-		dr.node.Log, dr.node.Boot = o.Storage.Log(), BootID()
+		dr.node.Log, dr.node.Boot = o.Storage.Log(), BootID(o.Env.Clock)
 	}
 	return dr
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/coordinator/replication/failover"
@@ -51,6 +52,7 @@ type Options struct {
 	// Partitioned reports whether this node has no peer connection to any other node.
 	Partitioned func() bool
 	Disk        DiskOptions
+	Clock       *clock.Clock
 	Logger      *slog.Logger
 	RetryDelay  time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
 }

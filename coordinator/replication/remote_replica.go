@@ -278,9 +278,9 @@ func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topolog
 // requests, compares digests, and expires old transaction outcomes.
 func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 	reloggedUpTo := uint64(0)
-	expiryTicker := time.NewTicker(outcomeExpiryInterval)
+	expiryTicker := r.mgr.opts.Clock.NewTicker(outcomeExpiryInterval)
 	defer expiryTicker.Stop()
-	digestTicker := time.NewTicker(digestInterval)
+	digestTicker := r.mgr.opts.Clock.NewTicker(digestInterval)
 	defer digestTicker.Stop()
 	slot, baseline := rand.IntN(topology.SlotCount), growthBaseline(0)
 	if err := r.switchBack(ctx, l); err != nil {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
@@ -110,6 +111,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		t.Fatal(err)
 	}
 	o := Options{
+		Clock:   clock.System(),
 		Catalog: p, Log: log, Topology: p.topo, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
 		Suspected: func(topology.MemberNumber) bool { return true },
 		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {

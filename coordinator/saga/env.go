@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/script"
@@ -23,6 +24,9 @@ type Env struct {
 	Table    *command.Table
 	DBSize   *command.Info // the DBSIZE command; nil if it is not in the table
 	registry registry
+
+	// Clock is the node's clock. Sagas do not read it, because their time comes from their calls and from Liveness.
+	Clock *clock.Clock
 
 	// Data placement.
 	Slots    *topology.Slots

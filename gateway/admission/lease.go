@@ -15,22 +15,23 @@ const ErrFenced reply.Error = "CLUSTERDOWN This node has lost quorum"
 // Lease is a node's right to serve its shards. Once it has expired, the node is fenced: it must not serve them, because
 // the catalog may have reassigned them.
 type Lease struct {
-	until atomic.Int64 // as measured by clock.Now
+	clock *clock.Clock
+	until atomic.Int64 // as measured by Clock.Elapsed
 }
 
 // NewLease returns a lease that does not expire unless Renew is called, because a node that is not in a cluster needs
 // nobody's permission to serve.
-func NewLease() *Lease {
-	l := &Lease{}
+func NewLease(c *clock.Clock) *Lease {
+	l := &Lease{clock: c}
 	l.until.Store(math.MaxInt64)
 	return l
 }
 
-// Renew sets the time at which the lease expires, as measured by clock.Now.
+// Renew sets the time at which the lease expires, as measured by Clock.Elapsed.
 func (l *Lease) Renew(until time.Duration) { l.until.Store(int64(until)) }
 
 // Fenced reports whether the lease has expired.
 func (l *Lease) Fenced() bool { return l.FencedAt(time.Now()) }
 
-// FencedAt is like Fenced, for a caller that has already read the clock.
-func (l *Lease) FencedAt(now time.Time) bool { return int64(clock.At(now)) > l.until.Load() }
+// FencedAt is like Fenced, for a caller that has just read now from time.Now.
+func (l *Lease) FencedAt(now time.Time) bool { return int64(l.clock.ElapsedAt(now)) >= l.until.Load() }

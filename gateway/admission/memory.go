@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
@@ -31,7 +30,7 @@ const fullReportTTLMillis = 5000
 func (c *Controller) ReportFull(node topology.MemberNumber, full bool) {
 	f, until := &c.full, int64(0)
 	if full {
-		until = time.Now().UnixMilli() + fullReportTTLMillis
+		until = c.env.Clock.UnixMilli() + fullReportTTLMillis
 		f.latestExpiry.Store(until)
 	}
 	f.expiries[node].Store(until)
@@ -39,7 +38,7 @@ func (c *Controller) ReportFull(node topology.MemberNumber, full bool) {
 
 // PeerFull reports whether a peer has recently run out of memory, according to its own reports.
 func (c *Controller) PeerFull(node topology.MemberNumber) bool {
-	return c.PeerFullAt(node, time.Now().UnixMilli())
+	return c.PeerFullAt(node, c.env.Clock.UnixMilli())
 }
 
 // PeerFullAt is like PeerFull, for a caller that has already read the clock. The time is in Unix milliseconds.
@@ -69,7 +68,7 @@ type fullShardsReport struct {
 // ReportFullShards records which of a node's shards are full, and updates Limits.FullShards. It may be called from any
 // goroutine. A report expires unless it is repeated, because its node may have failed.
 func (c *Controller) ReportFullShards(node topology.MemberNumber, shards []int) {
-	f, now := &c.fullShards, time.Now().UnixMilli()
+	f, now := &c.fullShards, c.env.Clock.UnixMilli()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reports == nil {

@@ -4,7 +4,6 @@ package member
 
 import (
 	"context"
-	"time"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -77,7 +76,7 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 
 // MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
 func (m *Member) MoveProgress() (moves []cluster.Move) {
-	now := time.Now().UnixMilli()
+	now := m.srv.Env.Clock.UnixMilli()
 	for _, move := range m.opts.Moves.Moves() {
 		moves = append(moves, cluster.Move{
 			Shard: move.Shard, ID: move.ID, Phase: move.Phase, Age: now - move.Started,

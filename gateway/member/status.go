@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
@@ -18,7 +17,7 @@ import (
 func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
 	st := control.StatusOf(m.Topology())
-	addReport(st, &r, time.Now().UnixMilli())
+	addReport(st, &r, m.srv.Env.Clock.UnixMilli())
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.opts.Watchdog.Stall().Description
 	}

@@ -68,7 +68,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 		c.conn.Close()
 		return len(in)
 	}
-	c.now, c.fenced = time.Now().UnixMilli(), c.net.Fenced()
+	c.now, c.fenced = c.net.Env.Clock.UnixMilli(), c.net.Fenced()
 	c.piggyback.begin(c.net.hooks.Piggybacker, c.from)
 	defer c.finishInput()
 	defer func() {

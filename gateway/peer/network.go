@@ -319,7 +319,9 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 	}
 	done = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *eventloop.Conn, worker any) eventloop.Session {
-		outbound := &outboundConn{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
+		outbound := &outboundConn{
+			net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: n.Env.Clock.UnixMilli(),
+		}
 		if c.Framed = true; !n.addConn(ctx, outbound) {
 			return nil
 		}

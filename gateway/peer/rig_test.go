@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
@@ -149,6 +150,7 @@ func startNode(t testing.TB, o options) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	var err error
 	n.node, err = coordinator.Start(coordinator.Options{
+		Clock:  clock.System(),
 		Shards: shards, Seed: 1, Observers: coordinator.Observers{Effects: noEffects{}}, Config: engine.DefaultConfig(),
 		Logger:   slog.New(slog.DiscardHandler),
 		ColdKeys: -1, // enables prefetching even with few keys

@@ -54,7 +54,7 @@ func (h *Hub) monitor(s *session.Session, r *session.LocalCall) {
 
 // FeedMonitors implements session.Hub.
 func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
-	now, source, peers := time.Now(), "lua", sender(h.net)
+	now, source, peers := h.env.Clock.Now(), "lua", sender(h.net)
 	if client != nil {
 		source, peers = client.Conn.Remote, h.senderOf(client)
 	}

@@ -89,7 +89,7 @@ func (l *Loop) startBatches() {
 func (l *Loop) Now() int64 {
 	if !l.clockRead {
 		now := time.Now()
-		l.now, l.clockRead = now.UnixMilli(), true
+		l.now, l.clockRead = l.env.Clock.WallAt(now).UnixMilli(), true
 		l.fenced = l.node.Lease.FencedAt(now)
 	}
 	return l.now

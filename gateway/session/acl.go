@@ -186,6 +186,6 @@ func (s *Session) logDenial(d acl.Denial, context, user string) {
 	}
 	s.Server.Denials.Add(auth.LogEntry{
 		Denial: auth.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
-		Count:  1, At: time.Now().UnixMilli(), Client: s.Server.describeClient(s),
+		Count:  1, At: s.Server.Env.Clock.UnixMilli(), Client: s.Server.describeClient(s),
 	}, s.Server.Admission.Limits().LogEntries)
 }

@@ -63,7 +63,7 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 		})
 		w.Handoff = func(db int, key []byte, position uint64) {
 			handoff = s.Server.routing.Handoffs.Begin()
-			b.call.Now = time.Now().UnixMilli()
+			b.call.Now = env.Clock.UnixMilli()
 			begin(db, key, position)
 		}
 		s.Server.Sagas.RegisterWaiter(w)
@@ -116,7 +116,7 @@ func (b *blockedCommand) start() {
 	s.Conn.CloseOnHangup = true
 	s.Conn.Pause()
 	if b.block.Timeout > 0 {
-		remaining := time.Duration(b.waitStart+b.block.Timeout-time.Now().UnixMilli()) * time.Millisecond
+		remaining := time.Duration(b.waitStart+b.block.Timeout-s.Server.Env.Clock.UnixMilli()) * time.Millisecond
 		b.timer = time.AfterFunc(remaining, func() {
 			if b.block.Waiter.Claim() {
 				b.reply(b.block.TimedOut)

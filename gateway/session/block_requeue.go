@@ -3,7 +3,6 @@ package session
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -55,7 +54,7 @@ func rerunBlocked(waits []*blockedCommand) {
 			return
 		}
 		b.removeWaiter()
-		b.call.Now = time.Now().UnixMilli()
+		b.call.Now = b.s.Server.Env.Clock.UnixMilli()
 		b.s.Server.Sagas.Submit(nil, b.call, b.rerunDone)
 	})
 }

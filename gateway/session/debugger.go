@@ -1,8 +1,6 @@
 package session
 
 import (
-	"time"
-
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard/command"
@@ -59,7 +57,7 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 			return
 		}
 		call.Now, call.Client, call.NodeScope, call.Policy =
-			time.Now().UnixMilli(), template.Client, template.NodeScope, template.Policy
+			s.Server.Env.Clock.UnixMilli(), template.Client, template.NodeScope, template.Policy
 		call.Local, call.Post = s, s.poster.PostAlways
 		s.Server.Sagas.Submit(nil, call, done)
 	}

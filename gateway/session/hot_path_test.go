@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/control"
@@ -38,6 +39,7 @@ func newClient(t testing.TB) *client { return newClientWithColdKeys(t, 0) }
 func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	t.Helper()
 	node, err := coordinator.Start(coordinator.Options{
+		Clock:  clock.System(),
 		Shards: 16, Seed: 1, Locals: session.Specs(session.Commands),
 		Observers: coordinator.Observers{Effects: noEffects{}},
 		Config:    engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
@@ -54,7 +56,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		shard.Unlock()
 	}
 	server := session.NewServer(session.Options{
-		Env: node.Env, Admission: admission.NewController(node.Env), Lease: admission.NewLease(),
+		Env: node.Env, Admission: admission.NewController(node.Env), Lease: admission.NewLease(node.Env.Clock),
 		Loading: &admission.Loading{}, Membership: &control.Membership{}, Clients: &session.Clients{},
 		Stats: &stats.Counters{},
 	})

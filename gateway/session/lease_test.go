@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/troupedb/troupe/actors/clock"
 )
 
 // An event loop can stall in the middle of an iteration, for example if the process is paused. The lease may expire
@@ -17,7 +15,7 @@ func TestLeaseIsCheckedAfterEachRead(t *testing.T) {
 	if got := string(c.conn.W.Buf); got != "$-1\r\n" {
 		t.Fatalf("with a valid lease: got %q", got)
 	}
-	c.server.RenewLease(clock.Now() - time.Millisecond)
+	c.server.RenewLease(c.server.Env.Clock.Elapsed() - time.Millisecond)
 	c.conn.W.Buf = c.conn.W.Buf[:0]
 	c.session.Data(get)
 	if got := string(c.conn.W.Buf); !strings.HasPrefix(got, "-CLUSTERDOWN") {

@@ -68,7 +68,7 @@ type Server struct {
 	Samples *stats.Sampler
 	Denials *auth.DenialLog // the entries of ACL LOG
 	Ports   Ports
-	Started time.Time
+	Started time.Time // by the node's clock
 	// RunID identifies this run of the node. It consists of 40 random hexadecimal digits.
 	RunID string
 
@@ -96,12 +96,12 @@ type Hub interface {
 // NewServer returns a server that knows only this package's Commands; see Register. It must be called before peer
 // connections are opened.
 func NewServer(o Options) *Server {
-	env, metrics := o.Env, stats.NewCommandMetrics(o.Env.Table)
+	env, metrics := o.Env, stats.NewCommandMetrics(o.Env.Table, o.Env.Clock)
 	srv := &Server{
 		Env: env, Sagas: o.Sagas, PeerNet: o.PeerNet, Admission: o.Admission, Lease: o.Lease, Loading: o.Loading,
 		Membership: o.Membership, Clients: o.Clients, Stats: o.Stats,
 		Table: env.Table, Metrics: metrics, Samples: stats.NewSampler(o.Stats, metrics, env),
-		Denials: &auth.DenialLog{}, Started: time.Now(), RunID: newRunID(),
+		Denials: &auth.DenialLog{}, Started: env.Clock.Now(), RunID: newRunID(),
 		hub: o.Hub, tracker: o.Tracker, describeClient: o.DescribeClient,
 		commands: make([]Command, env.Table.Len()),
 	}
@@ -130,8 +130,8 @@ func newRunID() string {
 	return hex.EncodeToString(id[:])
 }
 
-// RenewLease renews the node's lease until the given time, as measured by clock.Now. If the lease had expired, blocked
-// clients are queued again, because other nodes may have dropped their waiters.
+// RenewLease renews the node's lease until the given time, as measured by Clock.Elapsed. If the lease had expired,
+// blocked clients are queued again, because other nodes may have dropped their waiters.
 func (srv *Server) RenewLease(until time.Duration) {
 	lapsed := srv.Lease.Fenced()
 	if lapsed {

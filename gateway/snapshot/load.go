@@ -52,8 +52,8 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 				sv.opts.Dir, aofName, sv.opts.Name, suggest.Quote(filepath.Join(sv.opts.Dir, aofName)))
 		}
 	}
-	began := time.Now()
-	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Env.Config.Load(), func(read, total int64) {
+	began, now := time.Now(), sv.env.Clock.Now()
+	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.env.Config.Load(), now, func(read, total int64) {
 		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
 		progress(fmt.Sprintf("loading %s, %d%%", sv.opts.Name, 100*read/max(total, 1)))
 	})

@@ -67,7 +67,7 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	if err != nil && ctx.Err() == nil && reason != sv.lastError {
 		sv.opts.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
 	}
-	if sv.running, sv.lastAttempt, sv.lastError = nil, time.Now(), reason; err == nil {
+	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.env.Clock.Now(), reason; err == nil {
 		sv.lastDuration = time.Since(job.began)
 		sv.saveCount++
 	}

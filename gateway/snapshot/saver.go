@@ -31,7 +31,7 @@ import (
 type Saver struct {
 	saveMu       sync.Mutex
 	running      *saveJob      // nil if no save is in progress
-	lastAttempt  time.Time     // when the last save ended
+	lastAttempt  time.Time     // when the last save ended, by the node's clock
 	lastError    string        // "" if the last save succeeded
 	lastDuration time.Duration // duration of the last successful save
 	saveCount    int

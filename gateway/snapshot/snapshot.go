@@ -185,7 +185,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	if err := session.RunProgram(ctx, s.svc.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
 		return err
 	}
-	snap.Time = time.Now()
+	snap.Time = s.svc.srv.Env.Clock.Now()
 	_, err := s.copyNext(ctx, spool)
 	return err
 }

@@ -31,7 +31,8 @@ type Snapshot struct {
 func (svc *Service) Sealed(shards []*shard.Handle) *Snapshot {
 	functions := svc.srv.Env.Scripts.Functions()
 	s := &Snapshot{
-		Time: time.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version, svc: svc, sealed: shards,
+		Time: svc.srv.Env.Clock.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version,
+		svc: svc, sealed: shards,
 	}
 	for _, h := range shards {
 		s.Changes += h.State().Changes
@@ -59,7 +60,8 @@ type WriteOptions struct {
 
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
-	w := dump.NewWriter(out, s.svc.redisVersion, s.svc.settings.Value("rdbcompression") == "yes")
+	compress := s.svc.settings.Value("rdbcompression") == "yes"
+	w := dump.NewWriter(out, s.svc.redisVersion, compress, s.svc.srv.Env.Clock.Now())
 	if o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -49,6 +50,7 @@ const (
 
 // CommandMetrics holds the node's command statistics, slow log, hot keys and latency history.
 type CommandMetrics struct {
+	clock   *clock.Clock
 	table   *command.Table
 	byID    []commandCounter
 	fast    []bool // result of isFast, indexed by command ID
@@ -61,10 +63,10 @@ type CommandMetrics struct {
 }
 
 // NewCommandMetrics returns empty statistics for the commands in table.
-func NewCommandMetrics(table *command.Table) *CommandMetrics {
+func NewCommandMetrics(table *command.Table, c *clock.Clock) *CommandMetrics {
 	m := &CommandMetrics{
 		table: table, byID: make([]commandCounter, table.Len()), fast: make([]bool, table.Len()),
-		errors: map[string]uint64{},
+		errors: map[string]uint64{}, clock: c, Latency: LatencyMonitor{clock: c},
 	}
 	for _, info := range table.All() {
 		m.fast[info.ID] = isFast(info)

@@ -3,6 +3,8 @@ package stats
 import (
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
 )
 
 // LatencyEvent is a kind of operation that the LATENCY command monitors for spikes.
@@ -21,6 +23,7 @@ var EventNames = [eventCount]string{"command", "eviction-cycle", "eviction-del"}
 
 // LatencyMonitor records this node's latency spikes for LATENCY. It is safe for concurrent use.
 type LatencyMonitor struct {
+	clock  *clock.Clock
 	mu     sync.Mutex
 	events [eventCount]LatencyHistory
 }
@@ -44,7 +47,7 @@ func (l *LatencyMonitor) Record(e LatencyEvent, took time.Duration, threshold in
 	if threshold == 0 || millis < threshold {
 		return
 	}
-	now := time.Now().Unix()
+	now := l.clock.Now().Unix()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := &l.events[e]

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/troupedb/troupe/actors/clock"
 )
 
 // maxLines is the number of log lines that a node retains.
@@ -39,18 +41,20 @@ type LogBuffer struct {
 }
 
 type lineStore struct {
+	clock *clock.Clock
 	mu    sync.Mutex
 	lines []LogLine
 }
 
-// NewLogBuffer returns a LogBuffer that passes records to next.
-func NewLogBuffer(next slog.Handler) *LogBuffer {
-	return &LogBuffer{Handler: next, store: &lineStore{}}
+// NewLogBuffer returns a LogBuffer that passes records to next, and dates the retained lines by c.
+func NewLogBuffer(next slog.Handler, c *clock.Clock) *LogBuffer {
+	return &LogBuffer{Handler: next, store: &lineStore{clock: c}}
 }
 
 // Handle implements slog.Handler.
 func (l *LogBuffer) Handle(ctx context.Context, r slog.Record) error {
-	line := LogLine{At: r.Time.UnixMilli(), Level: r.Level.String(), Message: truncate(r.Message)}
+	at := l.store.clock.WallAt(r.Time)
+	line := LogLine{At: at.UnixMilli(), Level: r.Level.String(), Message: truncate(r.Message)}
 	var pairs []string
 	add := func(a slog.Attr) bool {
 		pairs = append(pairs, a.String())

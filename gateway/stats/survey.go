@@ -30,7 +30,7 @@ type Surveyor struct {
 func (s *Surveyor) Survey(env *saga.Env) Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.running && time.Now().UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
+	if !s.running && env.Clock.UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
 		s.running, s.last.Seen = true, 0
 		go s.scan(env)
 	}
@@ -38,11 +38,11 @@ func (s *Surveyor) Survey(env *saga.Env) Survey {
 }
 
 // Largest returns the largest key found by a recent survey, or the zero value if there is none. It never starts a
-// survey.
-func (s *Surveyor) Largest() (k KeySize) {
+// survey. now is the node's wall-clock time.
+func (s *Surveyor) Largest(now time.Time) (k KeySize) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.last.Largest) > 0 && time.Since(time.UnixMilli(s.last.At)) < largestKeyTTL {
+	if len(s.last.Largest) > 0 && now.Sub(time.UnixMilli(s.last.At)) < largestKeyTTL {
 		k = s.last.Largest[0]
 	}
 	return k
@@ -80,7 +80,7 @@ func (s *Surveyor) scan(env *saga.Env) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last.At, s.last.Patterns, s.last.Largest, s.running =
-		time.Now().UnixMilli(), found.patterns.List(), found.largest, false
+		env.Clock.UnixMilli(), found.patterns.List(), found.largest, false
 }
 
 // surveyBatch visits a batch of keys starting at pos and returns the next position. It returns pos unchanged if the

@@ -112,7 +112,7 @@ func (m *CommandMetrics) ObserveLatency(limits *SlowLimits, took time.Duration) 
 func (m *CommandMetrics) LogSlow(
 	limits *SlowLimits, client SlowClient, start time.Time, took time.Duration, args argbuf.Packed,
 ) {
-	c := SlowCommand{Began: start.UnixMicro(), Took: took.Microseconds(), Args: args}
+	c := SlowCommand{Began: m.clock.WallAt(start).UnixMicro(), Took: took.Microseconds(), Args: args}
 	c.ID, c.Client, c.Name = client.SlowLogOrigin()
 	m.SlowLog.add(c, limits.Entries)
 }

@@ -68,7 +68,7 @@ func (w *Watchdog) Stall() cluster.Stall {
 func (w *Watchdog) Stop() { close(w.stop) }
 
 func (w *Watchdog) run(clients, replication Loops) {
-	ticker := time.NewTicker(probeInterval)
+	ticker := w.env.Clock.NewTicker(probeInterval)
 	defer ticker.Stop()
 	for {
 		select {

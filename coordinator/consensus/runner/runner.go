@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
@@ -36,6 +37,7 @@ type Config struct {
 	Node consensus.Config
 	// Bootstrap makes this the first node of a new group, unless the log already has state for the group.
 	Bootstrap bool
+	Clock     *clock.Clock  // drives the ticks
 	Tick      time.Duration // 0 selects DefaultTick
 	// Send transmits a message, and may drop it. It takes ownership of msg and must not block.
 	Send func(to uint64, msg []byte)
@@ -248,7 +250,7 @@ func (r *Runner) run() {
 			r.err = fmt.Errorf("runner: panic: %v\n%s", p, debug.Stack())
 		}
 	}()
-	ticker := time.NewTicker(r.cfg.Tick)
+	ticker := r.cfg.Clock.NewTicker(r.cfg.Tick)
 	defer ticker.Stop()
 	for r.err == nil {
 		select {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
@@ -98,7 +99,8 @@ func (c *cluster) start(id uint64, fs *vfs.Memory, bootstrap bool) *member {
 	c.starts++
 	m := &member{fs: fs, log: log, machine: &list{}, leaders: make(chan uint64, 1000)}
 	m.Runner, err = Start(Config{
-		Log: log, Bootstrap: bootstrap, Tick: 15 * time.Millisecond,
+		Clock: clock.System(),
+		Log:   log, Bootstrap: bootstrap, Tick: 15 * time.Millisecond,
 		Node: consensus.Config{ID: id, Machine: m.machine, Seed: id<<32 + c.starts, SnapshotEvery: 40, KeepEntries: 10},
 		Send: func(to uint64, msg []byte) { c.send(id, to, msg) },
 		Observe: func(s consensus.Status) {

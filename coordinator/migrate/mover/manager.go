@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
@@ -49,6 +50,7 @@ type Options struct {
 	Shards    []*shard.Handle
 	Peers     Peers
 	Disk      Disk
+	Clock     *clock.Clock
 	Committer Committer // nil if the node is not in a cluster
 	Switcher  Switcher  // nil if the node does not replicate
 	// CommandCount returns the number of commands served. Moves slow down while the count is rising.

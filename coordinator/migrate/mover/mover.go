@@ -41,7 +41,7 @@ func newMover(m *Manager, shard int) *mover {
 
 // run processes events until the shard is no longer moving.
 func (m *mover) run() {
-	ticker := time.NewTicker(moveTick)
+	ticker := m.opts.Clock.NewTicker(moveTick)
 	defer ticker.Stop()
 	for !m.removeIfIdle(m) {
 		select {
@@ -211,7 +211,7 @@ func (m *mover) updateStatus() {
 	st := s.Status()
 	m.status.Store(&Progress{
 		ID: st.Move, Shard: st.Shard, From: m.initial.Primary, To: st.To, Phase: st.Phase,
-		Started: m.startedAt.UnixMilli(), Bytes: st.Bytes,
+		Started: m.opts.Clock.WallAt(m.startedAt).UnixMilli(), Bytes: st.Bytes,
 		KeysSent: int64(st.Keys), KeysLeft: int64(st.Remaining),
 	})
 }

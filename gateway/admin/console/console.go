@@ -175,6 +175,9 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
+// now returns the node's wall-clock time.
+func (c *Console) now() time.Time { return c.cfg.Server.Env.Clock.Now() }
+
 // handleLive streams a view every second as server-sent events.
 func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 	views, unsubscribe := c.watcher.subscribe()
@@ -245,7 +248,7 @@ func writeJSON(w http.ResponseWriter, v any) {
 // handleCommands sends the cluster-wide call count and latency of each command.
 func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
 	byName := map[string]*stats.Command{}
-	nodes := c.watcher.gather(r.Context(), 1, time.Now().Unix(), "COMMANDS")
+	nodes := c.watcher.gather(r.Context(), 1, c.now().Unix(), "COMMANDS")
 	for i := range nodes {
 		for _, command := range nodes[i].Commands {
 			if sum := byName[command.Name]; sum != nil {
@@ -258,7 +261,7 @@ func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, struct {
 		At       int64                     `json:"at"`
 		Commands map[string]*stats.Command `json:"commands"`
-	}{time.Now().UnixMilli(), byName})
+	}{c.now().UnixMilli(), byName})
 }
 
 // handleHotKeys sends the most time-consuming keys between the Unix times ?from= and ?to=.
@@ -278,7 +281,7 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var patterns stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true
-	for _, n := range c.watcher.gather(r.Context(), 1, time.Now().Unix(), "PATTERNS") {
+	for _, n := range c.watcher.gather(r.Context(), 1, c.now().Unix(), "PATTERNS") {
 		if n.KeySurvey == nil {
 			continue
 		}
@@ -311,7 +314,7 @@ type logEntry struct {
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
 	topo := c.cfg.Server.Env.Topology.Load()
-	for _, n := range c.watcher.gather(r.Context(), 60, time.Now().AddDate(0, 0, -logDays).Unix(), "LOG") {
+	for _, n := range c.watcher.gather(r.Context(), 60, c.now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
 		if m := topo.Member(topology.MemberNumber(n.Number)); m != nil {
 			name = m.Name

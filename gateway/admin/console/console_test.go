@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/session"
@@ -75,7 +77,8 @@ func TestTokens(t *testing.T) {
 		"no token":                          {"", "secret"},
 		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
-		g := guard{srv: &session.Server{Admission: admission.NewController(nil)}, secret: secret}
+		env := &saga.Env{Clock: clock.System()}
+		g := guard{srv: &session.Server{Env: env, Admission: admission.NewController(env)}, secret: secret}
 		r := httptest.NewRequest("GET", "/view", nil)
 		var limits admission.Limits
 		limits.Users = usersWithPassword(c.password)

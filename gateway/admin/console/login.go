@@ -35,13 +35,13 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	switch user, err := srv.Authenticate(r.RemoteAddr, name, credentials.Password); err {
 	case "":
 		writeJSON(w,
-			map[string]string{"token": c.guard.newToken(c.guard.users(), user, time.Now().Add(tokenLifetime).Unix())})
+			map[string]string{"token": c.guard.newToken(c.guard.users(), user, c.now().Add(tokenLifetime).Unix())})
 	case session.ErrTooManyFailures:
 		http.Error(w, "Too many failed logins. Try again in a minute.", http.StatusTooManyRequests)
 	case session.ErrWrongPass:
 		srv.Denials.Add(auth.LogEntry{
 			Denial: auth.Denial{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
-			Count:  1, At: time.Now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
+			Count:  1, At: c.now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
 		}, srv.Admission.Limits().LogEntries)
 		http.Error(w, "Wrong user name or password.", http.StatusForbidden)
 	default:
@@ -69,7 +69,7 @@ func validExpiry(expiry int64, now time.Time) bool {
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	expiry, name := int64(0), ""
-	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, time.Now()) {
+	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, g.srv.Env.Clock.Now()) {
 		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(g.newToken(users, u, expiry))) {
 			return u
 		}

@@ -68,7 +68,7 @@ func newWatcher(cfg *Config) *watcher {
 // disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
-	t := time.NewTicker(time.Second / ticksPerSecond)
+	t := w.srv.Env.Clock.NewTicker(time.Second / ticksPerSecond)
 	defer t.Stop()
 	before, disconnected := w.srv.Env.Topology.Load(), 0
 	for tick := 1; ; tick++ {
@@ -82,7 +82,7 @@ func (w *watcher) run(ctx context.Context) {
 		changed := before.Epoch != topo.Epoch
 		before = topo
 		if tick%ticksPerSecond == 0 && hasViewers {
-			w.pollNodes(time.Now())
+			w.pollNodes(w.srv.Env.Clock.Now())
 		}
 		if hasViewers {
 			if disconnected = len(w.disconnectedNodes()); tick%ticksPerSecond == 1 || changed ||
@@ -99,13 +99,13 @@ func (w *watcher) run(ctx context.Context) {
 // publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers. It also
 // moves the importer's events into the journal.
 func (w *watcher) publishEvents(before, after *topology.Topology) {
-	for _, e := range w.journal.Observe(after, time.Now().UnixMilli()) {
+	for _, e := range w.journal.Observe(after, w.srv.Env.Clock.UnixMilli()) {
 		if e.IsLoadBalancing() && after.Leader == after.Self {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
 	for _, text := range w.cfg.Importer.TakeEvents() {
-		w.journal.Record(health.Event{At: time.Now().UnixMilli(), Message: text, Label: "import"})
+		w.journal.Record(health.Event{At: w.srv.Env.Clock.UnixMilli(), Message: text, Label: "import"})
 	}
 	for _, m := range health.SentinelEvents(before, after) {
 		w.cfg.Publish(m.Channel, m.Text)
@@ -122,9 +122,9 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():
 	case tick == 0:
-		w.pollNodes(time.Now())
+		w.pollNodes(w.srv.Env.Clock.Now())
 	case tick == ticksPerSecond:
-		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), topo.ClusterName,
+		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.srv.Env.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
 	}
 }
@@ -188,7 +188,7 @@ func (w *watcher) pollNodes(now time.Time) {
 func (w *watcher) refreshReports(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	w.pollNodes(time.Now())
+	w.pollNodes(w.srv.Env.Clock.Now())
 	w.mu.Lock()
 	requests := slices.Collect(maps.Values(w.pending))
 	w.mu.Unlock()
@@ -214,7 +214,7 @@ func eachNode(replies session.PeerReplies, f func(*stats.Node)) {
 func (w *watcher) storeReport(node *stats.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := &statsReport{at: time.Now(), node: node}
+	next := &statsReport{at: w.srv.Env.Clock.Now(), node: node}
 	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.srv.Loading.Active() {
 		next.incarnation = m.IncarnationID
 	}
@@ -223,7 +223,7 @@ func (w *watcher) storeReport(node *stats.Node) {
 
 // currentView builds a view from the latest reports.
 func (w *watcher) currentView(ctx context.Context) *view {
-	now := time.Now()
+	now := w.srv.Env.Clock.Now()
 	st := w.status(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()

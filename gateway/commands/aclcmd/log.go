@@ -3,7 +3,6 @@ package aclcmd
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
@@ -33,7 +32,7 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 			aclLogForPeer(s.Server, r.Args, r.Out)
 		default:
 			list := mergeDenials(s.Server, replies)
-			writeDenials(r.Out, list[:min(int64(len(list)), max(n, 0))])
+			writeDenials(r.Out, list[:min(int64(len(list)), max(n, 0))], s.Server.Env.Clock.UnixMilli())
 		}
 	})
 }
@@ -73,8 +72,7 @@ func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEn
 	return list
 }
 
-func writeDenials(w *reply.Writer, list []auth.LogEntry) {
-	now := time.Now().UnixMilli()
+func writeDenials(w *reply.Writer, list []auth.LogEntry, now int64) {
 	w.Array(len(list))
 	for _, e := range list {
 		w.Map(7)

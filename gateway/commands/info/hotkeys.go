@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
@@ -290,11 +291,11 @@ func hotkeysGet(s *session.Session, r *session.LocalCall) {
 			}
 		})
 		keys = stats.SumKeys(keys, totalSeconds)
-		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], totalSeconds)
+		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], totalSeconds, s.Server.Env.Clock)
 	})
 }
 
-func writeHotKeys(w *reply.Writer, t *stats.HotTracking, keys []stats.HotKey, seconds float64) {
+func writeHotKeys(w *reply.Writer, t *stats.HotTracking, keys []stats.HotKey, seconds float64, c *clock.Clock) {
 	now := time.Now()
 	fields := []struct {
 		name  string
@@ -302,7 +303,7 @@ func writeHotKeys(w *reply.Writer, t *stats.HotTracking, keys []stats.HotKey, se
 	}{
 		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", stats.FastSampleRatio},
 		{"all-commands-all-slots-us", int64(seconds * 1e6)},
-		{"collection-start-time-unix-ms", t.Began.UnixMilli()},
+		{"collection-start-time-unix-ms", c.WallAt(t.Began).UnixMilli()},
 		{"collection-duration-ms", min(now.Sub(t.Began), t.Until.Sub(t.Began)).Milliseconds()},
 	}
 	w.Array(1)

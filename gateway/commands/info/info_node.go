@@ -19,7 +19,7 @@ import (
 const ticksPerSecond = 10
 
 func serverSection(w *infoReport) {
-	now := time.Now()
+	now := w.srv.Env.Clock.Now()
 	uptime := int64(now.Sub(w.srv.Started) / time.Second)
 	w.fields(
 		"redis_version", version.Redis, "redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0,

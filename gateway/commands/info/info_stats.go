@@ -52,7 +52,8 @@ func persistenceSection(w *infoReport) {
 	if r := st.Loading; w.srv.Loading.Active() && r.Read > 0 {
 		remaining := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
 		w.fields(
-			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
+			"loading_start_time", w.srv.Env.Clock.WallAt(r.Began).Unix(),
+			"loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
 			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))),
 			"loading_eta_seconds", int64(remaining/time.Second),
 		)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
@@ -152,7 +151,7 @@ func latencyGraph(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		h.Spikes = h.Spikes[max(0, len(h.Spikes)-graphWidth):]
-		r.Out.Verbatim("txt", drawSpikes(string(r.Args[2]), &h, time.Now().Unix()))
+		r.Out.Verbatim("txt", drawSpikes(string(r.Args[2]), &h, s.Server.Env.Clock.Now().Unix()))
 	})
 }
 

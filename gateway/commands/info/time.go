@@ -1,8 +1,6 @@
 package info
 
 import (
-	"time"
-
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -20,8 +18,8 @@ var timeSpec = command.Spec{
 	Route:      command.RouteLocal,
 }
 
-func timeNow(_ *session.Session, r *session.LocalCall) {
-	micros := time.Now().UnixMicro()
+func timeNow(s *session.Session, r *session.LocalCall) {
+	micros := s.Server.Env.Clock.Now().UnixMicro()
 	r.Out.Array(2)
 	r.Out.BulkInt(micros / 1e6)
 	r.Out.BulkInt(micros % 1e6)

@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
@@ -116,9 +115,9 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	req, _ := parseStatsRequest(args)
 	topo := srv.Env.Topology.Load()
 	n := &stats.Node{
-		Number: int(topo.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number,
-		ConsolePort: int(srv.Ports.Console.Load()),
-		Processors:  runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),
+		Number: int(topo.Self), At: srv.Env.Clock.UnixMilli(), Started: srv.Started.UnixMilli(),
+		Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
+		Processors: runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),
 		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
 		History: srv.Samples.History.Since(req.resolution, req.since),
 	}
@@ -151,14 +150,16 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 	srv := rp.Server
 	limits, s := srv.Admission.Limits(), srv.Samples
 	_, unsent := s.Buffers()
+	now := srv.Env.Clock.Now()
 	replaceAfter, _ := strconv.Atoi(rp.Settings.Value("replace-after")) // The setting accepts only integers.
 	return stats.Vitals{
 		Import: rp.Importer.Stats(), TooFewReplicas: srv.Admission.TooFewReplicas(limits),
-		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
+		Trend: s.History.Trend(now.Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
 		Evicts:    limits.MaxMemory > 0 && strings.HasPrefix(rp.Settings.Value("maxmemory-policy"), "allkeys"),
 		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full,
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
-		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(), AlertSilence: rp.Settings.Value("alert-silence"),
+		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
+		AlertSilence: rp.Settings.Value("alert-silence"),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave,
 		MemoryOnlyReplicas: replicationStats(rp.Server).MemoryOnly,
 		Memory:             rp.memoryVitals(),

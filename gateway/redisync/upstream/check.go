@@ -193,6 +193,7 @@ func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
 // compare runs probes against one source and the cluster. If deep is set, each matching probe also queues its follow-up
 // probes, which read the key's value.
 func (c *checker) compare(source int, queue []probe, deep bool) error {
+	now := c.job.Server.Env.Clock.UnixMilli
 	for len(queue) > 0 {
 		batch := queue[:min(len(queue), probesPerBatch)]
 		queue = queue[len(batch):]
@@ -201,12 +202,12 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 			return err
 		}
 		for i, p := range batch {
-			difference := p.difference(sourceReply[i], localReply[i], c.relativeTTL)
+			difference := p.difference(sourceReply[i], localReply[i], c.relativeTTL, now())
 			for try := 0; difference != "" && try < exactAttempts && !c.differing[p.key]; try++ {
 				if sourceReply[i], localReply[i], err = c.readExactly(source, p); err != nil {
 					return err
 				}
-				difference = p.difference(sourceReply[i], localReply[i], c.relativeTTL)
+				difference = p.difference(sourceReply[i], localReply[i], c.relativeTTL, now())
 			}
 			if difference != "" {
 				err = c.report(p, difference)

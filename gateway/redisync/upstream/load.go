@@ -7,7 +7,6 @@ import (
 	"io"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
@@ -41,7 +40,7 @@ func runLoadShard(t *saga.Tx) {
 // rdbOptions returns the options for decoding a snapshot for this cluster.
 func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
-	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards),
+	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: len(env.Shards),
 		Shard: env.Slots.Shard, Emit: emit}
 }
 

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/troupedb/troupe/gateway/client"
 )
@@ -121,11 +120,12 @@ func (p probe) localRequests(sourceReply []client.Value, relativeTTL bool) []req
 	return []request{requests[0], lookup}
 }
 
-// difference describes how the replies of the source and the cluster differ, or returns "" if they agree.
-func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bool) string {
+// difference describes how the replies of the source and the cluster differ, or returns "" if they agree. now is
+// the node's time in Unix milliseconds.
+func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bool, now int64) string {
 	switch {
 	case p.kind == probeKey:
-		return keyDifference(sourceReply, localReply, relativeTTL)
+		return keyDifference(sourceReply, localReply, relativeTTL, now)
 	case p.kind == probeLibraries:
 		if !slices.Equal(libraryCodes(sourceReply[0]), libraryCodes(localReply[0])) {
 			return diffLibraries
@@ -141,10 +141,10 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 	return ""
 }
 
-func keyDifference(sourceReply, localReply []client.Value, relativeTTL bool) string {
+func keyDifference(sourceReply, localReply []client.Value, relativeTTL bool, now int64) string {
 	sourceType, localType := string(sourceReply[0].Text), string(localReply[0].Text)
 	sourceExpiry, localExpiry := replyInt(sourceReply[1]), replyInt(localReply[1])
-	now, tolerance := time.Now().UnixMilli(), int64(0)
+	tolerance := int64(0)
 	if relativeTTL {
 		now, tolerance = 0, expiryTolerance
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/engine"
@@ -30,7 +31,7 @@ func keyspaceWith(names ...string) *keyspace.Keyspace {
 func encodeRDB(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	w := dump.NewWriter(&file, "7.0.15", true)
+	w := dump.NewWriter(&file, "7.0.15", true, time.Now())
 	for _, ks := range parts {
 		if err := w.Add(t.Context(), ks); err != nil {
 			t.Fatal(err)
@@ -46,18 +47,18 @@ func encodeRDB(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 // silently lose a value.
 func TestReadAllOrNothing(t *testing.T) {
 	complete := encodeRDB(t, keyspaceWith("a", "b"), keyspaceWith("c"))
-	c, err := dump.Read(bytes.NewReader(complete), 16, engine.DefaultConfig())
+	c, err := dump.Read(bytes.NewReader(complete), 16, engine.DefaultConfig(), time.Now())
 	if err != nil || c.Keys != 3 {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	c.Close()
 	for n := range complete {
-		if _, err := dump.Read(bytes.NewReader(complete[:n]), 16, engine.DefaultConfig()); err == nil {
+		if _, err := dump.Read(bytes.NewReader(complete[:n]), 16, engine.DefaultConfig(), time.Now()); err == nil {
 			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(complete))
 		}
 	}
 	if _, err := dump.Read(bytes.NewReader(encodeRDB(t, keyspaceWith("a"), keyspaceWith("a"))), 16,
-		engine.DefaultConfig()); err == nil || !strings.Contains(err.Error(), "twice") {
+		engine.DefaultConfig(), time.Now()); err == nil || !strings.Contains(err.Error(), "twice") {
 		t.Errorf("duplicate key: %v", err)
 	}
 }

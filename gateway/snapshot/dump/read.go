@@ -39,10 +39,10 @@ func (c *Content) Close() {
 	}
 }
 
-// ReadFile loads the whole file for a cluster with the given number of shards. If progress is not nil, it is called
-// periodically with the bytes read so far and the file size.
+// ReadFile loads the whole file for a cluster with the given number of shards; now is passed to Read. If progress is
+// not nil, it is called periodically with the bytes read so far and the file size.
 func (f *File) ReadFile(
-	ctx context.Context, shards int, cfg *engine.Config, progress func(read, total int64),
+	ctx context.Context, shards int, cfg *engine.Config, now time.Time, progress func(read, total int64),
 ) (*Content, error) {
 	in, err := vfs.Open(f.disk, f.path(0))
 	if err != nil {
@@ -53,7 +53,7 @@ func (f *File) ReadFile(
 	if err != nil {
 		return nil, err
 	}
-	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: before.Size(), report: progress}, shards, cfg)
+	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: before.Size(), report: progress}, shards, cfg, now)
 	if err != nil {
 		return nil, err
 	}
@@ -85,9 +85,10 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Read loads an RDB file for a cluster with the given number of shards. The caller must close the result.
-func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
-	now := time.Now().UnixMilli()
+// Read loads an RDB file for a cluster with the given number of shards. Expiry times are compared with the
+// wall-clock time at. The caller must close the result.
+func Read(in io.Reader, shards int, cfg *engine.Config, at time.Time) (*Content, error) {
+	now := at.UnixMilli()
 	l, slots := newLoader(shards, cfg, now), topology.EvenSlots(shards)
 	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: l.enqueue})
 	keys, loadErr := l.finish()

@@ -3,23 +3,26 @@ package dump
 import (
 	"bytes"
 	"context"
+	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // RoundTrip encodes one shard's keys as RDB and loads them into a new keyspace, which the caller must close. index is
-// the shard's number, and shards is the number of shards in the cluster.
-func RoundTrip(ks *keyspace.Keyspace, index, shards int, cfg *engine.Config) (*keyspace.Keyspace, error) {
+// the shard's number, and shards is the number of shards in the cluster. now is the node's wall-clock time.
+func RoundTrip(
+	ks *keyspace.Keyspace, index, shards int, cfg *engine.Config, now time.Time,
+) (*keyspace.Keyspace, error) {
 	var file bytes.Buffer
-	w := NewWriter(&file, "", false)
+	w := NewWriter(&file, "", false, now)
 	if err := w.Add(context.Background(), ks); err != nil {
 		return nil, err
 	}
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
-	c, err := Read(&file, shards, cfg)
+	c, err := Read(&file, shards, cfg, now)
 	if err != nil {
 		return nil, err
 	}

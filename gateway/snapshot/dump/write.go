@@ -29,11 +29,11 @@ type Writer struct {
 }
 
 // NewWriter starts an RDB file with the auxiliary fields that Redis writes, including the given Redis version.
-func NewWriter(out io.Writer, version string, compress bool) *Writer {
+func NewWriter(out io.Writer, version string, compress bool, created time.Time) *Writer {
 	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{NoCompression: !compress}}
 	w.file.Aux("redis-ver", version)
 	w.file.Aux("redis-bits", strconv.Itoa(strconv.IntSize))
-	w.file.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
+	w.file.Aux("ctime", strconv.FormatInt(created.Unix(), 10))
 	w.file.Aux("aof-base", "0")
 	return w
 }
