@@ -90,7 +90,7 @@ func (c *checker) report(kind Kind, txns []*txn, format string, args ...any) {
 	a := Anomaly{Kind: kind, Message: fmt.Sprintf(format, args...)}
 	for _, t := range txns {
 		if t != nil && !slices.Contains(a.Ops, t.Op) {
-			a.Ops = append(a.Ops, t.Op)
+			a.Ops = append(append(a.Ops, t.guards...), t.Op)
 		}
 	}
 	c.anomalies = append(c.anomalies, a)
@@ -133,32 +133,34 @@ func (c *checker) indexFinalState() {
 func (c *checker) checkProgress(workloads []Workload) {
 	progressed := map[Workload]bool{}
 	for _, t := range c.txns {
-		if t.Outcome == Done && slices.ContainsFunc(t.Op.steps, showsProgress) {
+		if t.showsProgress() {
 			progressed[t.Workload] = true
 		}
 	}
 	for _, w := range workloads {
-		if !progressed[w] {
+		if !progressed[w] && !c.damaged[w] {
 			c.report(NoProgress, nil, "the workload %s completed no write", w)
-		} else if c.final[w] == nil {
+		} else if progressed[w] && c.final[w] == nil {
 			c.report(NoFinalState, nil, "the keys of the workload %s were not read at the end", w)
 		}
 	}
 }
 
-// showsProgress reports whether a completed step exercised its workload. Producing elements does not suffice, and
-// neither does a blocking command that timed out.
-func showsProgress(s step) bool {
-	switch s.kind {
-	case stepPush, stepAddEntry:
-		return false
-	case stepMove:
-		return s.value != ""
-	case stepDeliver:
-		return len(s.values) > 0
-	default:
-		return s.writes()
-	}
+// showsProgress reports whether the operation completed a write that exercises its workload. Producing elements does
+// not suffice, and neither does a blocking command that timed out.
+func (op *Op) showsProgress() bool {
+	return op.Outcome == Done && slices.ContainsFunc(op.steps, func(s step) bool {
+		switch s.kind {
+		case stepPush, stepAddEntry:
+			return false
+		case stepMove:
+			return s.value != ""
+		case stepDeliver:
+			return len(s.values) > 0
+		default:
+			return s.writes()
+		}
+	})
 }
 
 // An access is a step together with its operation.

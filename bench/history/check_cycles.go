@@ -77,7 +77,8 @@ func (c *checker) addPipelineOrder(t *txn) {
 	for op := t.follows; op != nil && t.committed; op = op.follows {
 		earlier := c.txns[op.ID]
 		for _, s := range t.steps {
-			if earlier.outcome == Done && slices.ContainsFunc(earlier.steps, func(e step) bool { return e.key == s.key }) {
+			shared := slices.ContainsFunc(earlier.steps, func(e step) bool { return e.key == s.key })
+			if shared && earlier.outcome == Done {
 				c.graph.add(earlier.ID, t.ID, pipelined, s.key)
 			}
 		}

@@ -19,7 +19,8 @@ func (l *lifetime) from() int64 {
 // checkRegisters checks the strings that are overwritten. Their values do not reveal the order of the writes, so each
 // key is checked for linearizability by itself, and the keys of a group must have equal values.
 func (c *checker) checkRegisters() {
-	for _, accesses := range c.byKey(func(s *step) bool { return s.kind == stepSet || s.kind == stepGet && s.observed }) {
+	registers := c.byKey(func(s *step) bool { return s.kind == stepSet || s.kind == stepGet && s.observed })
+	for _, accesses := range registers {
 		c.checkLifetimes(accesses[0].key, c.lifetimes(accesses))
 	}
 	for _, t := range c.txns {

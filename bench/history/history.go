@@ -41,6 +41,7 @@ type Op struct {
 
 	steps     []step
 	follows   *Op    // the previous operation of the same pipeline
+	guards    []*Op  // the reads under WATCH on which a transaction is based
 	dependsOn string // a key whose initial data the operation needs in order to get a valid reply
 	final     bool   // the operation reads the whole state of its workload after the clients have stopped
 }

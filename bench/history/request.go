@@ -14,6 +14,7 @@ type request struct {
 	commands  [][]string
 	steps     []step
 	decode    decoder // applies to the reply to the last command
+	guards    []*Op   // see Op.guards
 	dependsOn string  // see Op.dependsOn
 }
 
@@ -107,9 +108,13 @@ func multi(parts ...request) request {
 
 // guardedBy adds reads that were made under WATCH to a transaction. If the transaction commits, the keys have not
 // changed since, so the reads count as its first steps.
-func (r request) guardedBy(reads []step) request {
+func (r request) guardedBy(ops []*Op) request {
+	var reads []step
+	for _, op := range ops {
+		reads = append(reads, op.steps...)
+	}
 	decode := r.decode
-	r.steps = slices.Concat(reads, r.steps)
+	r.guards, r.steps = ops, slices.Concat(reads, r.steps)
 	r.decode = func(v client.Value, steps []step) bool { return decode(v, steps[len(reads):]) }
 	return r
 }

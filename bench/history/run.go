@@ -54,9 +54,16 @@ type Run struct {
 	began    time.Time
 	sequence atomic.Int64              // orders calls and returns
 	appends  [activeLists]atomic.Int64 // see session.activeList
+	progress map[Workload]*progress
 	sessions []*session
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
+}
+
+// progress counts what the clients have achieved in one workload.
+type progress struct {
+	turns atomic.Int64
+	wrote atomic.Bool
 }
 
 // Start creates the initial data and starts the clients, which run until Finish or Stop is called. ctx limits only the
@@ -65,7 +72,10 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	if len(o.Addrs) == 0 {
 		return nil, errors.New("history: no addresses")
 	}
-	r := &Run{options: o.withDefaults(), began: time.Now()}
+	r := &Run{options: o.withDefaults(), began: time.Now(), progress: map[Workload]*progress{}}
+	for _, name := range r.options.Workloads {
+		r.progress[name] = &progress{}
+	}
 	if err := r.setUp(ctx); err != nil {
 		return nil, err
 	}
@@ -114,7 +124,8 @@ func (s *session) retry(ctx context.Context, addrs []string, r request) (*Op, er
 	}
 }
 
-// Stop stops the clients and waits for their current operations. It may be called more than once, and after Finish.
+// Stop stops the clients and waits for their current operations. It is for runs that end without Finish, and does
+// nothing if the clients have stopped already.
 func (r *Run) Stop() {
 	r.cancel()
 	r.running.Wait()
@@ -124,6 +135,7 @@ func (r *Run) Stop() {
 // error unless every node serves reads and writes of every key before ctx ends. An attempt that is in progress at that
 // time runs until Options.Timeout. The history is returned even with an error, so that it can be saved and checked.
 func (r *Run) Finish(ctx context.Context) (*History, error) {
+	r.awaitProgress(ctx)
 	r.Stop()
 	h := &History{Began: r.began, Workloads: r.options.Workloads}
 	for _, s := range r.sessions {
@@ -138,6 +150,22 @@ func (r *Run) Finish(ctx context.Context) (*History, error) {
 		op.ID = i
 	}
 	return h, err
+}
+
+// maxExtraTurns limits how long Finish keeps the clients running for a workload that has not completed a write.
+const maxExtraTurns = 100
+
+// awaitProgress gives every workload a chance to complete a write, so that a run does not fail merely for being short.
+func (r *Run) awaitProgress(ctx context.Context) {
+	for _, name := range r.options.Workloads {
+		p := r.progress[name]
+		limit := p.turns.Load() + maxExtraTurns
+		for !p.wrote.Load() && p.turns.Load() < limit {
+			if !sleep(ctx, retryDelay) {
+				return
+			}
+		}
+	}
 }
 
 func sortByCall(ops []*Op) {

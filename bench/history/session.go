@@ -52,6 +52,7 @@ func (s *session) loop(ctx context.Context) {
 		} else {
 			s.workload, s.refused = pick(s, o.Workloads), false
 			workloads[s.workload].turn(ctx, s)
+			s.run.progress[s.workload].turns.Add(1)
 		}
 		if s.socket == nil || s.oneIn(moveOneIn) || s.refused && s.oneIn(moveAfterRefusalOneIn) {
 			s.disconnect()
@@ -108,7 +109,7 @@ func (s *session) pipeline(requests ...request) []*Op {
 	var out []byte
 	for i, r := range requests {
 		ops[i] = &Op{Client: s.id, Addr: s.addr, Workload: s.workload, Commands: r.commands, steps: r.steps,
-			dependsOn: r.dependsOn, Start: time.Now(), Call: s.run.sequence.Add(1)}
+			guards: r.guards, dependsOn: r.dependsOn, Start: time.Now(), Call: s.run.sequence.Add(1)}
 		if i > 0 {
 			ops[i].follows = ops[i-1]
 		}
@@ -129,6 +130,9 @@ func (s *session) pipeline(requests ...request) []*Op {
 			op.Outcome, op.Error = Unknown, err.Error()
 		}
 		s.refused = s.refused || op.Outcome == NotExecuted && op.Error != ""
+		if op.showsProgress() {
+			s.run.progress[s.workload].wrote.Store(true)
+		}
 	}
 	if err != nil {
 		s.disconnect()

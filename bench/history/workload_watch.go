@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,11 +29,12 @@ func transfersTurn(ctx context.Context, s *session) {
 	}
 	order := s.rand.Perm(accounts)
 	from, to := s.key("account", order[0]), s.key("account", order[1])
-	s.optimistically(ctx, []request{readLast(from), readLast(to)}, func(reads []step) []request {
-		amount := s.rand.IntN(max(balanceOf(reads[0].value), 0) + 1)
+	s.optimistically(ctx, []request{readLast(from), readLast(to)}, func(reads []*Op) []request {
+		payer, payee := balanceOf(reads[0].steps[0].value), balanceOf(reads[1].steps[0].value)
+		amount := s.rand.IntN(max(payer, 0) + 1)
 		return []request{
-			appendTo(from, fmt.Sprintf("%s=%d", s.unique(), balanceOf(reads[0].value)-amount)),
-			appendTo(to, fmt.Sprintf("%s=%d", s.unique(), balanceOf(reads[1].value)+amount)),
+			appendTo(from, fmt.Sprintf("%s=%d", s.unique(), payer-amount)),
+			appendTo(to, fmt.Sprintf("%s=%d", s.unique(), payee+amount)),
 		}
 	})
 }
@@ -73,27 +75,27 @@ func writeSkewTurn(ctx context.Context, s *session) {
 		s.do(s.atomically(read, write))
 		return
 	}
-	s.optimistically(ctx, []request{read}, func([]step) []request { return []request{write} })
+	s.optimistically(ctx, []request{read}, func([]*Op) []request { return []request{write} })
 }
 
 // optimistically watches and reads keys, thinks, and then sends the commands that update returns in a transaction.
 // Half of the time it pipelines WATCH with the reads and ignores its reply, as many client libraries do.
-func (s *session) optimistically(ctx context.Context, reads []request, update func(reads []step) []request) {
+func (s *session) optimistically(ctx context.Context, reads []request, update func(reads []*Op) []request) {
 	args := []string{"WATCH"}
 	for _, r := range reads {
 		args = append(args, r.steps[0].key)
 	}
 	watch := plain(client.Simple, args...)
 
-	var seen []step
+	var seen []*Op
 	if s.oneIn(2) {
-		seen = stepsIfDone(s.pipeline(append([]request{watch}, reads...)...)[1:])
+		seen = ifAllDone(s.pipeline(append([]request{watch}, reads...)...)[1:])
 	} else if s.do(watch).Outcome != Done {
 		s.unwatch()
 		return
 	}
 	for attempt := 0; seen == nil && attempt < maxWatchedReads && s.socket != nil && s.think(ctx); attempt++ {
-		seen = stepsIfDone(s.pipeline(reads...))
+		seen = ifAllDone(s.pipeline(reads...))
 	}
 	if seen == nil || !s.think(ctx) {
 		s.unwatch()
@@ -102,16 +104,12 @@ func (s *session) optimistically(ctx context.Context, reads []request, update fu
 	s.do(multi(update(seen)...).guardedBy(seen))
 }
 
-// stepsIfDone returns the steps of ops, or nil unless all of them are done.
-func stepsIfDone(ops []*Op) []step {
-	var steps []step
-	for _, op := range ops {
-		if op.Outcome != Done {
-			return nil
-		}
-		steps = append(steps, op.steps...)
+// ifAllDone returns ops if all of them are done, and nil otherwise.
+func ifAllDone(ops []*Op) []*Op {
+	if slices.ContainsFunc(ops, func(op *Op) bool { return op.Outcome != Done }) {
+		return nil
 	}
-	return steps
+	return ops
 }
 
 // unwatch ensures that the session's next transaction is not subject to an earlier WATCH.

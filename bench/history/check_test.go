@@ -1,0 +1,338 @@
+package history
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+// A builder makes a history by hand. Each operation returns before the next one is called, unless overlap is used.
+// Operation i takes place in second i.
+type builder struct{ History }
+
+func (b *builder) add(outcome Outcome, steps ...step) *Op {
+	n := len(b.Ops)
+	op := &Op{ID: n, Workload: b.Workloads[0], Call: int64(2 * n), Return: int64(2*n + 1), Start: second(n),
+		End: second(n), Outcome: outcome, steps: steps}
+	for i := range steps {
+		steps[i].observed = steps[i].observed && outcome == Done
+	}
+	b.Ops = append(b.Ops, op)
+	return op
+}
+
+func (b *builder) done(steps ...step) *Op { return b.add(Done, steps...) }
+func (b *builder) end(steps ...step)      { b.done(steps...).final = true }
+
+func overlap(first, last *Op) { first.Return = last.Return }
+func second(n int) time.Time  { return time.Unix(int64(n), 0) }
+
+func app(key, value string) step      { return step{kind: stepAppend, key: key, value: value} }
+func put(key, value string) step      { return step{kind: stepSet, key: key, value: value} }
+func push(key, value string) step     { return step{kind: stepPush, key: key, value: value} }
+func skip(s step) step                { s.skipped = true; return s }
+func read(key, values string) step    { return saw(stepRead, key, "", values) }
+func holds(key, values string) step   { return saw(stepContents, key, "", values) }
+func get(key, value string) step      { return saw(stepGet, key, value, "") }
+func last(key, value string) step     { return saw(stepLast, key, value, "") }
+func move(key, value string) step     { return saw(stepMove, key, value, "") }
+func deliver(name, entry string) step { return saw(stepDeliver, "s", name, entry) }
+func incr(n int) step                 { return step{kind: stepIncrement, key: "n", version: n, observed: true} }
+func count(n int) step                { return step{kind: stepCount, key: "n", version: n, observed: true} }
+func ack(id string) step              { return step{kind: stepAck, key: "s", value: id, version: 1, observed: true} }
+
+func saw(kind stepKind, key, value, values string) step {
+	return step{kind: kind, key: key, value: value, values: strings.Fields(values), observed: true}
+}
+
+// groupState returns the final state of a stream whose entries 1 and 2 have both been delivered.
+func groupState(pending string) []step {
+	return []step{saw(stepEntries, "s", "", "1=a 2=b"), saw(stepPending, "s", "", pending),
+		saw(stepLastDelivered, "s", "2", "")}
+}
+
+func ring(first, rest string) []step {
+	return []step{holds("a", first), holds("b", rest), holds("c", ""), holds("d", "")}
+}
+
+var (
+	rollback = CheckOptions{Rollbacks: []Rollback{{From: second(1), To: second(2)}}}
+	yIsLost  = CheckOptions{Lost: func(key string) bool { return key == "y" }}
+)
+
+// checkCases lists histories and the first anomaly that each must yield, which is "" if it is valid.
+var checkCases = []struct {
+	name     string
+	workload Workload
+	options  CheckOptions
+	want     Kind
+	build    func(b *builder)
+}{
+	{name: "unknown writes happen late or never", build: func(b *builder) {
+		b.add(Unknown, app("x", "late"), app("y", "late"))
+		b.add(Unknown, app("x", "never"))
+		b.done(app("x", "a"), read("y", ""))
+		b.end(read("x", "a late"), read("y", "late"))
+	}},
+	{name: "only timeouts", want: NoProgress, build: func(b *builder) { b.done(move("t", "")) }},
+	{name: "no final read", want: NoFinalState, build: func(b *builder) { b.done(app("x", "a")) }},
+	{name: "undocumented error", want: InvalidReply, build: func(b *builder) { b.add(Invalid).Error = "BUSY script" }},
+	{name: "expected refusal took effect", options: CheckOptions{Refusals: []string{"OOM"}}, want: AbortedRead,
+		build: func(b *builder) {
+			b.done(app("x", "a"))
+			b.add(Invalid, app("x", "b")).Error = "OOM no memory"
+			b.end(read("x", "a b"))
+		}},
+	{name: "refused append took effect", want: AbortedRead, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.add(NotExecuted, app("x", "b"))
+		b.end(read("x", "a b"))
+	}},
+	{name: "append ran twice", want: Duplicate, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.end(read("x", "a a"))
+	}},
+	{name: "element from nowhere", want: Garbage, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.end(read("x", "a z"))
+	}},
+	{name: "acknowledged append is missing", want: LostWrite, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.end(read("x", ""))
+	}},
+	{name: "half of an unknown transaction", want: Torn, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.add(Unknown, app("x", "b"), app("y", "b"))
+		b.end(read("x", "a b"), read("y", ""))
+	}},
+	{name: "write after a script's failure", want: SkippedWrite, build: func(b *builder) {
+		b.done(app("x", "a"), skip(app("y", "a")))
+		b.end(read("x", "a"), read("y", "a"))
+	}},
+	{name: "increment after a script's failure", want: SkippedWrite, build: func(b *builder) {
+		b.done(skip(incr(0)))
+		b.end(count(100))
+	}},
+	{name: "reads disagree", want: IncompatibleOrder, build: func(b *builder) {
+		overlap(b.done(app("x", "a")), b.done(app("x", "b")))
+		b.done(read("x", "b a"))
+		b.end(read("x", "a b"))
+	}},
+	{name: "stale read", want: Cycle, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.done(read("x", ""))
+		b.end(read("x", "a"))
+	}},
+	{name: "concurrent read misses a write", build: func(b *builder) {
+		overlap(b.done(app("x", "a")), b.done(read("x", "")))
+		b.end(read("x", "a"))
+	}},
+	{name: "pipelined read misses a write", want: Cycle, build: func(b *builder) {
+		overlap(b.done(app("x", "a")), b.done(read("x", "")))
+		b.Ops[1].follows = b.Ops[0]
+		b.end(read("x", "a"))
+	}},
+	{name: "write cycle", want: Cycle, build: func(b *builder) {
+		overlap(b.done(app("x", "a"), app("y", "a")), b.done(app("x", "b"), app("y", "b")))
+		b.end(read("x", "a b"), read("y", "b a"))
+	}},
+	{name: "fractured read", want: Cycle, build: func(b *builder) {
+		overlap(b.done(app("x", "a"), app("y", "a")), b.done(read("x", "a"), read("y", "")))
+		b.end(read("x", "a"), read("y", "a"))
+	}},
+	{name: "write skew", want: Cycle, build: func(b *builder) {
+		overlap(b.done(last("x", ""), app("y", "a")), b.done(last("y", ""), app("x", "b")))
+		b.end(read("x", "b"), read("y", "a"))
+	}},
+	{name: "lost update", want: NotIsolated, build: func(b *builder) {
+		overlap(b.done(last("x", ""), app("x", "a")), b.done(last("x", ""), app("x", "b")))
+		b.end(read("x", "a b"))
+	}},
+	{name: "money disappears", workload: Transfers, want: WrongTotal, build: func(b *builder) {
+		b.done(app("0", "a=99"))
+		b.end(read("0", "a=99"), last("0", "a=99"), last("1", ""), last("2", ""), last("3", ""), last("4", ""),
+			last("5", ""))
+	}},
+
+	{name: "overwritten value is read", want: StaleRead, build: func(b *builder) {
+		b.done(put("g.0", "a"))
+		b.done(put("g.0", "b"))
+		b.end(get("g.0", "a"))
+	}},
+	{name: "unknown MSET happens late", build: func(b *builder) {
+		b.add(Unknown, put("g.0", "a"))
+		b.done(put("g.0", "b"))
+		b.done(get("g.0", "b"))
+		b.end(get("g.0", "a"))
+	}},
+	{name: "MGET sees half of an MSET", want: Torn, build: func(b *builder) {
+		overlap(b.done(put("g.0", "a"), put("g.1", "a")), b.done(get("g.0", "a"), get("g.1", "")))
+		b.end(get("g.0", "a"), get("g.1", "a"))
+	}},
+
+	{name: "unknown increment fills a gap", build: func(b *builder) {
+		b.add(Unknown, incr(0))
+		b.done(incr(2))
+		b.end(count(2))
+	}},
+	{name: "increment ran twice", want: Duplicate, build: func(b *builder) {
+		b.done(incr(2))
+		b.add(Unknown, incr(0))
+		b.end(count(2))
+	}},
+	{name: "increments return the same value", want: LostWrite, build: func(b *builder) {
+		b.done(incr(1))
+		b.done(incr(1))
+		b.end(count(1))
+	}},
+	{name: "counter goes back", want: Cycle, build: func(b *builder) {
+		b.done(incr(1))
+		b.done(count(0))
+		b.end(count(1))
+	}},
+
+	{name: "element is doubled", workload: Queues, want: Duplicate, build: func(b *builder) {
+		b.done(push("q", "a"))
+		b.done(move("t", "a"))
+		b.end(holds("q", "a"), holds("t", "a"))
+	}},
+	{name: "unknown move drops an element", workload: Queues, want: LostWrite, build: func(b *builder) {
+		b.done(push("q", "a"), push("q", "b"))
+		b.done(move("t", "a"))
+		b.add(Unknown, move("u", ""))
+		b.end(holds("q", ""), holds("t", "a"), holds("u", ""))
+	}},
+	{name: "move happens after its timeout", workload: Queues, want: AbortedRead, build: func(b *builder) {
+		b.done(push("q", "a"), push("q", "b"))
+		b.done(move("t", "a"))
+		b.done(move("u", ""))
+		b.end(holds("q", ""), holds("t", "a"), holds("u", "b"))
+	}},
+	{name: "token is lost", workload: Ring, want: LostWrite, build: func(b *builder) {
+		b.done(move("b", "token1"))
+		b.end(ring("token0", "token1")...)
+	}},
+	{name: "token is doubled", workload: Ring, want: Duplicate, build: func(b *builder) {
+		b.done(move("b", "token1"))
+		b.end(ring("token0 token1", "token1 token2")...)
+	}},
+
+	{name: "entry is delivered twice", workload: ConsumerGroups, want: Duplicate, build: func(b *builder) {
+		b.done(deliver("c", "1=a"))
+		b.done(deliver("d", "1=a"))
+		b.end(groupState("1=d")...)
+	}},
+	{name: "entry is skipped", workload: ConsumerGroups, want: LostWrite, build: func(b *builder) {
+		b.done(deliver("c", "2=b"))
+		b.end(groupState("2=c")...)
+	}},
+	{name: "refused read takes an entry", workload: ConsumerGroups, want: AbortedRead, build: func(b *builder) {
+		b.add(NotExecuted, deliver("c", ""))
+		b.done(deliver("d", "2=b"))
+		b.end(groupState("1=c 2=d")...)
+	}},
+	{name: "acknowledged entry stays pending", workload: ConsumerGroups, want: LostWrite, build: func(b *builder) {
+		b.add(Unknown, deliver("c", ""))
+		b.done(deliver("d", "2=b"))
+		b.done(ack("2"))
+		b.end(groupState("1=c 2=d")...)
+	}},
+
+	{name: "rollback drops a suffix", options: rollback, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.done(app("x", "b"), incr(1))
+		b.done(read("x", "a b"))
+		b.done(app("x", "c"), incr(1))
+		b.end(read("x", "a c"), count(1))
+	}},
+	{name: "rollback goes too far", options: rollback, want: LostWrite, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.end(read("x", ""))
+	}},
+	{name: "rollback leaves a hole", options: rollback, want: NotAPrefix, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.done(app("x", "b"))
+		b.done(app("y", "c"))
+		b.end(read("x", "a"), read("y", "c"))
+	}},
+	{name: "rollback tears a transaction", options: rollback, want: Torn, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.done(app("x", "b"), app("y", "b"))
+		b.end(read("x", "a b"), read("y", ""))
+	}},
+	{name: "declared loss", options: yIsLost, build: func(b *builder) {
+		b.done(app("x", "a"), app("y", "a"))
+		b.add(NotExecuted, app("x", "b"), app("y", "b"))
+		b.end(read("x", "a b"), read("y", ""))
+	}},
+	{name: "survivors of a loss disagree", options: yIsLost, want: Torn, build: func(b *builder) {
+		b.add(Unknown, app("x", "a"), app("y", "a"), app("z", "a"))
+		b.end(read("x", "a"), read("y", ""), read("z", ""))
+	}},
+}
+
+func TestCheck(t *testing.T) {
+	for _, c := range checkCases {
+		t.Run(c.name, func(t *testing.T) {
+			b := &builder{History{Workloads: []Workload{c.workload}}}
+			c.build(b)
+			anomalies := b.Check(c.options)
+			var got Kind
+			if len(anomalies) > 0 {
+				got = anomalies[0].Kind
+			}
+			if got != c.want {
+				t.Errorf("got %v, want %q first", anomalies, c.want)
+			}
+		})
+	}
+}
+
+func TestCycleNamesOnlyItsOperations(t *testing.T) {
+	b := &builder{History{Workloads: []Workload{ListAppend}}}
+	b.done(app("x", "a"))
+	for range 10 {
+		b.done(read("x", "a"))
+	}
+	b.done(read("x", ""))
+	b.end(read("x", "a"))
+	const want = "each operation must precede the next: #0 returned before #11 was called; " +
+		"#11 read x and missed the write of #0"
+	if got := b.Check(CheckOptions{}); len(got) != 1 || got[0].Message != want || len(got[0].Ops) != 2 {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestClassify(t *testing.T) {
+	text := func(kind byte, s string) client.Value { return client.Value{Kind: kind, Text: []byte(s)} }
+	queued := []client.Value{text(client.Simple, "OK"), text(client.Simple, "QUEUED")}
+	array := func(v client.Value) client.Value { return client.Value{Kind: client.Array, Elems: []client.Value{v}} }
+	for i, c := range []struct {
+		queued []client.Value
+		exec   client.Value
+		want   Outcome
+	}{
+		{queued, array(text(client.Int, "1")), Done},
+		{queued, client.Value{Kind: client.Array, Nil: true}, NotExecuted},
+		{queued, text(client.Error, "CLUSTERDOWN no quorum"), NotExecuted},
+		{queued, text(client.Error, "UNKNOWN lost the connection"), Unknown},
+		{queued, text(client.Error, "ERR internal error"), Invalid},
+		{queued, array(text(client.Error, "CLUSTERDOWN no quorum")), Invalid},
+		{[]client.Value{queued[0], text(client.Error, "LOADING data")}, text(client.Error, "EXECABORT"), NotExecuted},
+		{[]client.Value{queued[0], text(client.Error, "ERR other")}, text(client.Error, "EXECABORT"), Invalid},
+		{[]client.Value{text(client.Error, "LOADING data"), text(client.Int, "1")}, text(client.Error, "EXECABORT"),
+			Invalid},
+	} {
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			r := multi(appendTo("x", "a"))
+			op := &Op{Commands: r.commands, steps: r.steps, Replies: append(slices.Clone(c.queued), c.exec)}
+			if classify(op, r.decode); op.Outcome != c.want {
+				t.Errorf("got %v, want %s", op, c.want)
+			}
+		})
+	}
+}
