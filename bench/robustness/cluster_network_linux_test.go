@@ -1,9 +1,12 @@
 package robustness
 
 import (
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -189,10 +192,35 @@ func TestClusterPartition(t *testing.T) {
 	}
 }
 
-// TestClusterPartitionViaProxy exercises the proxy fallback, even on machines that support network namespaces.
-func TestClusterPartitionViaProxy(t *testing.T) {
+var partitions = flag.Int("partitions", 1, "number of partitions in TestPartitionsKeepAcknowledgedWrites")
+
+// TestPartitionsKeepAcknowledgedWrites isolates a random node under load, in one or both directions, until the others
+// have declared it down. It always uses the proxy, so that the fallback of TestClusterPartition is exercised too.
+func TestPartitionsKeepAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
-	runPartitions(t, newProxyNetwork, partitionMode{name: "both directions", dropOutgoing: true, dropIncoming: true})
+	seed := testSeed(t)
+	c := newCluster(t, 3, "--insecure", "--replication-factor", "2")
+	links := newProxyNetwork(t, c)
+	c.start(c.nodes...)
+	c.awaitBalanced(c.nodes...)
+	c.awaitInSync(c.nodes...)
+	for round := range *partitions {
+		mode := partitionMode{dropOutgoing: round%3 != 2, dropIncoming: round%3 != 1}
+		at := rand.IntN(len(c.nodes))
+		isolated, others := c.nodes[at], slices.Concat(c.nodes[:at], c.nodes[at+1:])
+		wl := c.startWorkloads(seed + uint64(round))
+		time.Sleep(warmUp)
+		mode.apply(links.cut, isolated, others)
+		c.awaitState(others[0], isolated, "down")
+		time.Sleep(warmUp)
+		mode.apply(links.heal, isolated, others)
+		c.awaitBalanced(c.nodes...)
+		c.awaitInSync(c.nodes...)
+		wl.check()
+	}
+	for _, n := range c.nodes {
+		n.signal(syscall.SIGKILL)
+	}
 }
 
 // runPartitions isolates the catalog leader once for each mode.

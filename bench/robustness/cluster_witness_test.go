@@ -27,10 +27,10 @@ func TestWitnessEnablesFailover(t *testing.T) {
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	c.awaitInSync(c.nodes...)
-	wl := newDurabilityWorkload(t, c)
+	seed := testSeed(t)
 	for i, victim := range c.nodes[:2] {
 		survivor := c.nodes[1-i]
-		wl.start()
+		wl := c.startWorkloads(seed + uint64(i))
 		time.Sleep(300 * time.Millisecond)
 		victim.kill()
 		var all []string
@@ -47,7 +47,6 @@ func TestWitnessEnablesFailover(t *testing.T) {
 			t.Errorf("GET through the witness returned %q, want %d", got, i)
 		}
 		time.Sleep(warmUp)
-		wl.stop()
 		victim.start()
 		victim.awaitStart()
 		c.awaitBalanced(c.nodes...)

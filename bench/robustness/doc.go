@@ -20,6 +20,9 @@
 //     node pauses, when nodes restart in turn or in random order, or when a primary cannot reach its replica. Durable
 //     writes survive the loss of power on all nodes, even together with the loss of one disk.
 //
+// The tests that kill, pause or isolate nodes under load use the workloads and the checker of package history. They
+// save a history that has an anomaly in a temporary file.
+//
 // A plain go test runs a short version of each test. Randomized tests print their seed and accept it through -seed. For
 // longer runs, use:
 //
@@ -29,6 +32,7 @@
 //	go test ./bench/robustness -run 'TestFailover|PowerLoss' -kills 200 -doubles 20 -blackouts 20 -timeout 2h -v
 //	go test ./bench/robustness -run RandomRestarts -ends 10 -count 10 -timeout 1h
 //	go test ./bench/robustness -run PausesNearLeaseExpiry -pauses 100 -timeout 1h
+//	go test ./bench/robustness -run PartitionsKeep -partitions 100 -timeout 1h
 //
 // Cluster tests give each node its own ports and each cluster a unique name, so that concurrent runs do not interfere.
 //

@@ -51,15 +51,14 @@ func startReplicated(t *testing.T, nodes int) *cluster {
 	return c
 }
 
-// TestFailoverKeepsAcknowledgedWrites kills and restarts nodes one at a time under load. No acknowledged write may be
-// lost, and no transaction may be partially applied.
+// TestFailoverKeepsAcknowledgedWrites kills and restarts nodes one at a time under load. The clients' history must
+// have no anomaly.
 func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	c := startPersistentReplicated(t, 3, 0)
-	wl := newDurabilityWorkload(t, c)
-	defer wl.report()
-	for range *kills {
-		wl.start()
+	seed := testSeed(t)
+	for round := range *kills {
+		wl := c.startWorkloads(seed + uint64(round))
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
 		if rand.IntN(2) == 0 {
@@ -70,7 +69,6 @@ func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 		}
 		victim.start()
 		victim.awaitStart()
-		wl.stop()
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
 		wl.check()
@@ -125,8 +123,7 @@ var doubleFailures = flag.Int("doubles", 1, "number of double failures in TestFa
 func TestFailoverSurvivesSecondFailure(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5, "--replication-factor", "3")
-	wl := newDurabilityWorkload(t, c)
-	defer wl.report()
+	seed := testSeed(t)
 	for round := range *doubleFailures {
 		c.awaitInSync(c.nodes...)
 		st, ring := c.nodes[0].mustStatus(), slices.Clone(c.nodes)
@@ -137,7 +134,7 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 		ring = slices.Concat(ring[at:], ring[:at])
 		key := c.keyOf(ring[0], "taken")
 		ring[2].mustDo("SET", key, "before")
-		wl.start()
+		wl := c.startWorkloads(seed + uint64(round))
 		time.Sleep(warmUp)
 		ring[0].kill()
 		if round%2 == 0 {
@@ -151,7 +148,6 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 			t.Fatal("a key of the first killed node was lost")
 		}
 		c.start(ring[:2]...)
-		wl.stop()
 		c.awaitBalanced(c.nodes...)
 		c.awaitAllShardsUp()
 		wl.check()

@@ -20,8 +20,7 @@ func TestRandomRestarts(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
 	c := startPersistentReplicated(t, 2+rand.IntN(3), keys)
-	wl := newDurabilityWorkload(t, c)
-	defer wl.report()
+	seed := testSeed(t)
 	var events strings.Builder // events of the latest round
 	defer func() {
 		if t.Failed() {
@@ -30,11 +29,8 @@ func TestRandomRestarts(t *testing.T) {
 	}()
 	for round := 0; round < *restartRounds && !t.Failed(); round++ {
 		events.Reset()
-		func() {
-			wl.start()
-			defer wl.stop()
-			c.restartRandomly(&events)
-		}()
+		wl := c.startWorkloads(seed + uint64(round))
+		c.restartRandomly(&events)
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
 		wl.check()
