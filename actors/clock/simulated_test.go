@@ -12,7 +12,7 @@ func TestSimulatedTime(t *testing.T) {
 		c := s.Clock()
 		check := func(step string, offset, elapsed time.Duration) {
 			t.Helper()
-			if got := c.Now().Sub(time.Now()); got != offset || c.Elapsed() != elapsed {
+			if got := time.Until(c.Now()); got != offset || c.Elapsed() != elapsed {
 				t.Errorf("%s: offset %v and lease time %v, want %v and %v", step, got, c.Elapsed(), offset, elapsed)
 			}
 		}

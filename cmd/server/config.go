@@ -38,8 +38,8 @@ type Config struct {
 	Portable       bool // see eventloop.Options
 	ColdKeys       int  // see coordinator.Options
 	DedicatedProcs bool // see eventloop.Options
-	// Network is where the node listens and dials. If it is nil, the node uses the operating system's network. Any other
-	// network requires Portable.
+	// Network is where the node listens and dials. If it is nil, the node uses the operating system's network. Any
+	// other network requires Portable.
 	Network network.Network
 	ClientConfig
 	Logger *slog.Logger
