@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -55,4 +56,23 @@ func TestCloseHeldConns(t *testing.T) {
 			t.Errorf("portable %v: read %d bytes (error %v), want EOF", portable, n, err)
 		}
 	}
+}
+
+// TestPortableClosesWithHeldOutput verifies that Close does not wait for a commit that never comes.
+func TestPortableClosesWithHeldOutput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := NewPortable(Options{Log: changelog.New()}, &harness{t: t}, keepAlive)
+		client, server := net.Pipe()
+		if err := d.Adopt(server, nil, func(c *Conn, _ any) Session { return neverCommitted{c} }); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Write([]byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		d.Close()
+		if n, err := client.Read(make([]byte, 1)); n != 0 || err != io.EOF {
+			t.Errorf("read %d bytes (error %v), want EOF", n, err)
+		}
+	})
 }

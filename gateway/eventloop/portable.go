@@ -422,12 +422,19 @@ func (c *portableConn) write(out []byte) {
 	}
 }
 
-// finalFlush runs the posted functions and gives the socket up to closeGrace to accept the remaining output.
+// finalFlush runs the posted functions and gives the socket up to closeGrace to accept the remaining output. That also
+// limits the wait for a commit, which never comes if the node has been failed over.
 func (c *portableConn) finalFlush() {
 	_ = c.sock.SetWriteDeadline(time.Now().Add(closeGrace)) // only fails if the socket is already closed
 	c.closing = true
+	grace := time.NewTimer(closeGrace)
+	defer grace.Stop()
 	for c.iterate(); !c.closed; c.iterate() {
-		<-c.wake
+		select {
+		case <-c.wake:
+		case <-grace.C:
+			return
+		}
 	}
 }
 
