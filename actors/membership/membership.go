@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/serf/serf"
+	"github.com/troupedb/troupe/actors/syncutil"
 )
 
 const (
@@ -39,7 +39,7 @@ type Membership struct {
 	recovery     atomic.Pointer[Recovery] // nil if the cluster was never recovered
 
 	// mu guards the fields below, and serializes this node's announcements with Leave and Shutdown.
-	mu            sync.Mutex
+	mu            syncutil.LongMutex
 	shutDown      bool
 	reservedPorts []net.Listener // lower discovery ports, held while this node bootstraps
 }

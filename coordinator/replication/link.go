@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/standby"
@@ -79,7 +80,7 @@ var (
 type replicaLink struct {
 	sock      LinkWriter
 	log       *changelog.Reader
-	requestMu sync.Mutex // held from sending a request until its response arrives
+	requestMu syncutil.LongMutex // held from sending a request until its response arrives
 
 	mu        sync.Mutex
 	cond      sync.Cond // signaled when the queue changes or the link fails

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/coordinator/replication/failover"
@@ -68,7 +69,7 @@ type Manager struct {
 	counters counters
 	backlog  backlog
 	// swapMu is held while a local replica is promoted or moved to a new link.
-	swapMu sync.Mutex
+	swapMu syncutil.LongMutex
 
 	mu       sync.Mutex
 	remote   map[topology.Replica]*remoteReplica      // the replicas of this node
