@@ -1,9 +1,12 @@
 package server_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -32,5 +35,27 @@ func TestNodeOnMemoryDisk(t *testing.T) {
 	}
 	if entries, err := os.ReadDir(realDir); err != nil || len(entries) > 0 {
 		t.Errorf("the real directory contains %v (error %v), want nothing", entries, err)
+	}
+}
+
+// TestNodeStopsIfCatalogFails verifies that a node whose catalog cannot sync its log does not keep running without one.
+func TestNodeStopsIfCatalogFails(t *testing.T) {
+	machine, cfg := vfs.NewMemory(), bootstrapConfigs(t, 1)[0]
+	cfg.Disk, cfg.Cluster.Dir = machine.Disk(), "/data"
+	nodes, clients := joinAll(t, []server.Config{cfg})
+	machine.SetFail(func(op, _ string) error {
+		if op == "sync" {
+			return syscall.EIO
+		}
+		return nil
+	})
+	go clients[0].ConfigSet(t.Context(), "maxmemory-samples", "7") // writes to the catalog, and never succeeds
+	select {
+	case <-nodes[0].Done():
+	case <-time.After(time.Minute):
+		t.Fatal("the node is still running")
+	}
+	if err := nodes[0].Err(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("the node stopped with %v, want an I/O error", err)
 	}
 }

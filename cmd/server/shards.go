@@ -169,6 +169,7 @@ func (n *Node) followCatalog(m *memberParts, libraries *functions.Store) {
 		ScriptsFlushed:  n.Coordinator.Env.Scripts.Flush,
 		BeforeLeave:     n.Server.DrainClients,
 		Superseded:      n.shutdown.StopSuperseded,
+		Failed:          n.stopAfterFailure,
 	})
 }
 

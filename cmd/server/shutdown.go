@@ -41,6 +41,12 @@ func (n *Node) shutDownAfterFailure(cause error) {
 	n.Shutdown(false)
 }
 
+// stopAfterFailure is like shutDownAfterFailure, for a node that can no longer hand off its shards.
+func (n *Node) stopAfterFailure(cause error) {
+	n.failure.CompareAndSwap(nil, &cause)
+	n.Shutdown(true)
+}
+
 // Err returns the failure that made the node shut itself down, or nil if there was none.
 func (n *Node) Err() error {
 	if cause := n.failure.Load(); cause != nil {

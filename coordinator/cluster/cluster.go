@@ -208,6 +208,7 @@ func (c *Cluster) Run(h Hooks) {
 	c.self.hooks.Store(&h)
 	c.lease.publish()
 	c.tasks.start(watcher.run)
+	c.tasks.start(func() { c.raft.watchFailure(c.tasks.ctx, h.Failed) })
 	c.tasks.start(func() { recovery.RunLeader(c.tasks.ctx, RecoveryPoints{c}, c.opts.Logger) })
 	if c.opts.Witness {
 		w := &witness{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net}

@@ -78,7 +78,7 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 	switch {
 	case existing.ID == "" || existing.Incarnation == joiner.GetIncarnation():
 		return nil
-	case existing.Incarnation == p.self.incarnation,
+	case existing.ID == p.self.id.ID && existing.Incarnation == p.self.incarnation,
 		!restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):

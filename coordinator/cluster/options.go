@@ -140,6 +140,9 @@ type Hooks struct {
 	// not serve again, but the member may rejoin as a new incarnation. On a witness, it is also called when all data
 	// nodes have stopped and none has a disk.
 	Superseded func()
+	// Failed is called once if this node's catalog stops, for example because its log cannot be synced. The node can
+	// then neither renew its lease nor hand off its shards, so it must restart.
+	Failed func(error)
 	// BeforeLeave is called when a leaving node has no shards left, just before it is removed. It should wait for the
 	// node's sagas to finish.
 	BeforeLeave func()
@@ -175,6 +178,9 @@ func (h *Hooks) setDefaults() {
 	}
 	if h.Superseded == nil {
 		h.Superseded = func() {}
+	}
+	if h.Failed == nil {
+		h.Failed = func(error) {}
 	}
 	if h.BeforeLeave == nil {
 		h.BeforeLeave = func() {}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/consensus"
@@ -25,7 +25,7 @@ type raftGroup struct {
 
 	current atomic.Pointer[runner.Runner] // nil while Raft is not running
 	// replacing is held while this node recovers the cluster or joins a recovered one.
-	replacing sync.Mutex
+	replacing syncutil.LongMutex
 }
 
 func (g *raftGroup) start(bootstrap bool) error {
@@ -76,6 +76,27 @@ func (g *raftGroup) successor(r *runner.Runner) *runner.Runner {
 	}
 	return r
 }
+
+// watchFailure calls failed if Raft stops with an error before ctx is done.
+func (g *raftGroup) watchFailure(ctx context.Context, failed func(error)) {
+	ticker := g.opts.Clock.NewTicker(failureCheckInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if r := g.runner(); r != nil && r.Err() != nil {
+			g.opts.Logger.Error("catalog stopped: shutting down", "error", r.Err())
+			failed(fmt.Errorf("catalog stopped: %w", r.Err()))
+			return
+		}
+	}
+}
+
+// failureCheckInterval is how often watchFailure polls. It polls because a recovery can replace the runner.
+const failureCheckInterval = 500 * time.Millisecond
 
 // resume starts Raft on an existing log, and returns once the entries known to be committed have been applied. If the
 // log contains no cluster, the node stopped before it became a member, and resume discards the log.
