@@ -26,14 +26,6 @@ func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, err
 	return h, nil
 }
 
-// NewSimulatedHandle returns a handle whose messages go to invoker instead of an actor, so that the simulator decides
-// when they run. The handle has no queue, so only one goroutine may use it, and only for methods that block.
-func NewSimulatedHandle(index int, e *engine.Engine, invoker actor.MessageInvoker) *Handle {
-	h := &Handle{Index: index, mailbox: mailbox.New(), engine: e}
-	h.mailbox.RegisterHandlers(invoker, nil)
-	return h
-}
-
 // shardActor feeds the messages in a shard's mailbox to its engine.
 type shardActor struct{ handle *Handle }
 
@@ -50,7 +42,7 @@ func (s *shardActor) Receive(ctx actor.Context) {
 	case *engine.Task:
 		e.HandleTask(m)
 	case Message:
-		Apply(e, m)
+		e.Run(m.apply)
 	}
 	e.FlushEffects()
 }

@@ -8,9 +8,6 @@ import (
 // Message is a message for a shard, other than a command or a saga task. Only this package can define messages.
 type Message interface{ apply(*engine.Engine) }
 
-// Apply processes m on e, as a shard actor does. The simulator, which has engines but no actors, calls it directly.
-func Apply(e *engine.Engine, m Message) { e.Run(m.apply) }
-
 // operation is the message with which the methods of Handle run code on the shard. The function may use the engine only
 // until it returns.
 type operation func(*engine.Engine)

@@ -26,10 +26,6 @@ type SnapshotOptions struct {
 	CommandCount func() uint64
 	// PauseFactor, if not 0, overrides defaultPauseFactor.
 	PauseFactor int
-	// ChunkSize, if not 0, overrides idleChunkSize and busyChunkSize. Sleep, if not nil, replaces time.Sleep. The
-	// simulator sets both.
-	ChunkSize int
-	Sleep     func(time.Duration)
 }
 
 // SnapshotPoint is the position in the node's log at which a snapshot is consistent. The log's readers have received
@@ -62,9 +58,6 @@ const (
 // error is ErrShardMoved or comes from ctx or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	run := snapshotRun{SnapshotOptions: opts, h: h}
-	if run.Sleep == nil {
-		run.Sleep = time.Sleep
-	}
 	err := ErrShardMoved
 	h.call(func(e *engine.Engine) {
 		if !e.Closed() {
@@ -110,7 +103,7 @@ func (r *snapshotRun) next() error {
 			r.done = r.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && r.tryFinish(e, ops)
 			return
 		}
-		ops, hasMore = r.scan.Next(cmp.Or(r.ChunkSize, chunk), false)
+		ops, hasMore = r.scan.Next(chunk, false)
 	})
 	switch {
 	case invalidated:
@@ -122,12 +115,12 @@ func (r *snapshotRun) next() error {
 			return err
 		}
 	case !hasMore:
-		r.Sleep(lockedRetryDelay)
+		time.Sleep(lockedRetryDelay)
 	}
 	if r.CommandCount != nil {
 		count := r.CommandCount()
 		if r.busy, r.lastCount = count != r.lastCount, count; r.busy {
-			r.Sleep(time.Duration(cmp.Or(r.PauseFactor, defaultPauseFactor)) * time.Since(start))
+			time.Sleep(time.Duration(cmp.Or(r.PauseFactor, defaultPauseFactor)) * time.Since(start))
 		}
 	}
 	return nil
@@ -137,14 +130,14 @@ func (r *snapshotRun) next() error {
 // another shard but has yet to commit on this shard.
 func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	if e.Changelog() == nil {
-		r.OnConsistent(finalOps, SnapshotPoint{State: StateOf(e)})
+		r.OnConsistent(finalOps, SnapshotPoint{State: stateOf(e)})
 		return true
 	}
 	log := e.Changelog().Log()
 	needed := log.DecidedUpTo()
 	log.Barrier(func(position uint64) {
 		if done = r.scan.CanFinish(); done {
-			r.OnConsistent(finalOps, SnapshotPoint{position, needed, StateOf(e)})
+			r.OnConsistent(finalOps, SnapshotPoint{position, needed, stateOf(e)})
 		}
 	})
 	return done

@@ -19,8 +19,8 @@ type State struct {
 	Seed             uint64
 }
 
-// StateOf returns the state of an engine that the caller owns.
-func StateOf(e *engine.Engine) State {
+// stateOf returns the state of an engine that the caller owns.
+func stateOf(e *engine.Engine) State {
 	s := State{Closed: e.Closed(), Importing: e.Importing(0), Epoch: e.Epoch(), Time: e.KS.Now(), Changes: e.Changes}
 	s.FirstSlot, s.Slots, s.Seed = e.KS.Params()
 	for db := range keyspace.Databases {
@@ -31,7 +31,7 @@ func StateOf(e *engine.Engine) State {
 
 // State returns the shard's state. It blocks.
 func (h *Handle) State() (s State) {
-	h.call(func(e *engine.Engine) { s = StateOf(e) })
+	h.call(func(e *engine.Engine) { s = stateOf(e) })
 	return s
 }
 

@@ -61,10 +61,6 @@ type Node struct {
 	Disk    Disk
 	Catalog Catalog
 	Boot    uint64 // see catalog.LogPosition
-	// After, if not nil, replaces time.AfterFunc. The simulator sets it.
-	After func(time.Duration, func())
-	// Poll, if not nil, replaces the function poll. The simulator sets it.
-	Poll func(ctx context.Context, timeout time.Duration, done func() bool) (bool, error)
 
 	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
@@ -105,11 +101,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	// Adding a reader also flushes the pending records to the other readers, so a frame on disk ends exactly at this
 	// position.
 	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
-	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
-		n.After(hold, release)
-	} else {
-		time.AfterFunc(hold, release)
-	}
+	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
 	return Response{Position: n.outputHold.From(), Boot: n.Boot}, nil
 }
 
@@ -137,11 +129,7 @@ func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Unlock()
 	n.waiting.Add(1)
 	defer n.waiting.Add(-1)
-	wait := n.Poll
-	if wait == nil {
-		wait = poll
-	}
-	done, err := wait(ctx, maxAge, func() bool {
+	done, err := poll(ctx, maxAge, func() bool {
 		last := n.Catalog.LastPoint()
 		return old == 0 || last.Number > old || last.Number == old && len(last.Positions) == 0
 	})

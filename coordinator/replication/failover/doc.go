@@ -1,5 +1,5 @@
 // Package failover reconciles the replicas of a failed primary before one of them is promoted. It has no goroutines,
-// clocks or sockets: package replication runs it over real links, and the simulator runs it over simulated links.
+// clocks or sockets, and package replication runs it over its links.
 //
 // With a replication factor of three or more, some of the promotion candidate's own replicas also hold the failed
 // primary's log. These are the surviving replicas, or survivors. Each may have received a different amount of the log's

@@ -80,9 +80,6 @@ func (s *Store) checkpoint(
 	}
 	w := &checkpointFile{File: f}
 	opts := shard.SnapshotOptions{CommandCount: commandCount}
-	if d := s.opts.Driver; d != nil {
-		opts.Sleep, opts.ChunkSize = d.Sleep, d.ChunkSize()
-	}
 	healthyCtx, cancel := s.syncer.untilSyncFails(ctx)
 	defer cancel()
 	if meta, err = w.writeShard(healthyCtx, h, opts); errors.Is(err, context.Canceled) && ctx.Err() == nil {

@@ -6,12 +6,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard"
 )
 
 // checkpointState tracks checkpoint rounds. A round takes a checkpoint of every shard.
 type checkpointState struct {
-	running sync.Mutex // held during a round
+	running syncutil.LongMutex // held during a round
 
 	mu    sync.Mutex
 	stats Stats
@@ -45,7 +46,7 @@ const checkpointRetryDelay = 10 * time.Second
 // trigger. No round is due while one is running, or within checkpointRetryDelay of the start of a failed one.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
-	if st.Running || st.Err != nil && now(s.opts.Driver).Sub(st.Started) < checkpointRetryDelay {
+	if st.Running || st.Err != nil && time.Since(st.Started) < checkpointRetryDelay {
 		return false
 	}
 	return s.syncer.syncFailed() || percent > 0 && s.Bytes() > max(minBytes, st.Bytes/100*percent)
@@ -63,14 +64,14 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandC
 		return ErrRunning
 	}
 	defer state.running.Unlock()
-	start := now(s.opts.Driver)
+	start := time.Now()
 	state.mu.Lock()
 	state.stats.Running, state.stats.Started = true, start
 	state.mu.Unlock()
 	bytes, keys, err := s.checkpointAll(ctx, shards, commandCount)
 	state.mu.Lock()
 	defer state.mu.Unlock()
-	state.stats.Running, state.stats.Duration, state.stats.Err = false, now(s.opts.Driver).Sub(start), err
+	state.stats.Running, state.stats.Duration, state.stats.Err = false, time.Since(start), err
 	if err == nil {
 		state.stats.Bytes, state.stats.Keys = bytes, keys
 	}

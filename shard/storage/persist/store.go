@@ -67,8 +67,6 @@ type Options struct {
 	KeepHandedOff bool
 	// SegmentSize is the size in bytes at which the log starts a new segment. Zero means segmentBytes.
 	SegmentSize int64
-	// Driver is nil except in the simulator.
-	Driver Driver
 }
 
 // Store writes a node's log and the checkpoints of its shards to disk.
@@ -250,7 +248,7 @@ func (s *Store) write(records []byte, end uint64) error {
 // Close writes the remaining records, syncs them and closes the store. The shards must no longer be changing.
 func (s *Store) Close() error {
 	s.log.Flush()
-	s.syncer.stop(s)
+	s.syncer.stop()
 	s.reader.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()

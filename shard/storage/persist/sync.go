@@ -20,14 +20,13 @@ type syncer struct {
 	wakeCh       chan struct{} // signals that there is work to do
 	quit         chan struct{} // closed to stop the syncer
 	done         chan struct{} // closed once the syncer has stopped
-	driver       Driver        // if not nil, replaces the goroutine
 
 	mu               sync.Mutex
 	retired          []vfs.File // earlier segments that are not durable yet
 	state            syncState
-	durableAtFailure uint64      // the durable position when state last left stateHealthy
-	abort            func()      // cancels the checkpoint in progress; may be nil
-	syncMu           sync.Locker // held during a sync
+	durableAtFailure uint64     // the durable position when state last left stateHealthy
+	abort            func()     // cancels the checkpoint in progress; may be nil
+	syncMu           sync.Mutex // held during a sync
 }
 
 // syncState says whether a successful sync can be trusted. After a failed sync, the operating system may have dropped
@@ -64,20 +63,12 @@ func (sy *syncer) setState(state syncState) {
 
 func (sy *syncer) start(s *Store, durable uint64) {
 	sy.durable.Store(durable)
-	if sy.driver, sy.syncMu = s.opts.Driver, s.opts.Driver; sy.driver != nil {
-		return
-	}
-	sy.syncMu = &sync.Mutex{}
 	sy.wakeCh, sy.quit, sy.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	go sy.run(s)
 }
 
 // wake makes the syncer check for work now.
 func (sy *syncer) wake() {
-	if sy.driver != nil {
-		sy.driver.Wake()
-		return
-	}
 	select {
 	case sy.wakeCh <- struct{}{}:
 	default:
@@ -85,11 +76,7 @@ func (sy *syncer) wake() {
 }
 
 // stop stops the syncer after a final sync.
-func (sy *syncer) stop(s *Store) {
-	if sy.driver != nil {
-		s.maintain(true)
-		return
-	}
+func (sy *syncer) stop() {
 	close(sy.quit)
 	<-sy.done
 }
@@ -111,9 +98,9 @@ func (sy *syncer) run(s *Store) {
 			s.maintain(true)
 			return
 		case <-ticker.C:
-			s.Maintain(true)
+			s.maintain(Policy(s.policy.Load()) == EverySecond)
 		case <-sy.wakeCh:
-			s.Maintain(false)
+			s.maintain(false)
 		}
 	}
 }

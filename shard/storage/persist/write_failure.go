@@ -29,9 +29,6 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 	f.err = err
 	s.setFull(true)
 	s.opts.Logger.Error("log write failed; delaying pending writes and rejecting new ones", "error", err)
-	if s.opts.Driver != nil {
-		return
-	}
 	go func() {
 		ticker := time.NewTicker(retryInterval)
 		defer ticker.Stop()

@@ -1,0 +1,222 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/bench/history"
+	"github.com/troupedb/troupe/bench/sim/memnet"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+const (
+	// settleTimeout is how long the cluster may take to recover completely once a fault has been repaired.
+	settleTimeout = time.Minute
+	// statusInterval is how often the nodes' status is polled in the meantime.
+	statusInterval = 250 * time.Millisecond
+	// commandTimeout limits the commands that the simulation sends as an operator.
+	commandTimeout = 15 * time.Second
+)
+
+// cluster is the simulated world. Only the goroutine of Run uses it, apart from the network and the journal.
+type cluster struct {
+	scenario  *Scenario
+	runNode   RunNode
+	journal   *journal
+	random    *rand.Rand
+	shards    int
+	net       *memnet.Net
+	clients   *memnet.Process // the network of the clients and the operator, which no fault affects
+	machines  []*machine
+	rollbacks []history.Rollback // the blackouts so far
+	processes sync.WaitGroup     // includes crashed processes that are still stopping
+}
+
+// newCluster creates the machines without starting their nodes.
+func newCluster(o Options, j *journal) *cluster {
+	r := rand.New(rand.NewPCG(o.Seed, 0))
+	s := o.Scenario
+	c := &cluster{scenario: s, runNode: o.RunNode, journal: j, random: r, shards: pick(r, []int{5, 8, 16})}
+	latency := pick(r, []time.Duration{time.Millisecond, 4 * time.Millisecond, 10 * time.Millisecond})
+	c.net = memnet.New(o.Seed, latency)
+	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.
+	c.clients = c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, 1, 1})).Start()
+	nodes := pick(r, s.Nodes)
+	for range nodes {
+		c.addMachine()
+	}
+	if s.Witness {
+		c.addMachine().witness = true
+	}
+	j.event("scenario %s, seed %d: %d data nodes, %d shards, latency %v", s.Name, o.Seed, nodes, c.shards, latency)
+	return c
+}
+
+func (c *cluster) addMachine() *machine {
+	number := len(c.machines) + 1
+	m := &machine{
+		cluster: c, name: fmt.Sprint("n", number), disk: vfs.NewMemory(),
+		host: c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, 0, byte(number)})),
+	}
+	c.machines = append(c.machines, m)
+	return m
+}
+
+// restart starts a node that is stopped, with the flags that it had at first.
+func (c *cluster) restart(m *machine) {
+	c.journal.event("start %s", m)
+	m.start(len(c.machines))
+}
+
+// stopAll kills all nodes and waits until their goroutines have ended.
+func (c *cluster) stopAll() {
+	for _, m := range c.machines {
+		if m.process != nil {
+			m.crash()
+		}
+	}
+	stopped := make(chan struct{})
+	go func() {
+		c.processes.Wait()
+		close(stopped)
+	}()
+	c.await("the nodes to stop", stopped)
+}
+
+// await waits until done is closed. After settleTimeout it fails the run instead.
+func (c *cluster) await(goal string, done <-chan struct{}) {
+	select {
+	case <-done:
+	case <-time.After(settleTimeout):
+		c.journal.fail(fmt.Errorf("waited %v for %s", settleTimeout, goal))
+		c.journal.dumpGoroutines()
+	}
+}
+
+// command sends one command to a node on a new connection. An error reply is returned as an error.
+func (c *cluster) command(m *machine, args ...string) ([]byte, error) {
+	socket, err := network.DialTimeout(context.Background(), c.clients, m.addr(ClientPort), commandTimeout)
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
+	v, err := client.NewConn(socket).Do(commandTimeout, args...)
+	if err == nil && v.Kind == client.Error {
+		err = errors.New(string(v.Text))
+	}
+	return v.Text, err
+}
+
+func (c *cluster) status(m *machine) (*control.ClusterStatus, error) {
+	text, err := c.command(m, "TROUPE", "STATUS")
+	if err != nil {
+		return nil, err
+	}
+	status := &control.ClusterStatus{}
+	return status, json.Unmarshal(text, status)
+}
+
+// retry calls try until it succeeds. After settleTimeout it fails the run instead, and returns false.
+func (c *cluster) retry(goal string, try func() error) bool {
+	for deadline := time.Now().Add(settleTimeout); ; time.Sleep(statusInterval) {
+		err := try()
+		if err == nil {
+			return true
+		}
+		if time.Now().After(deadline) {
+			c.journal.fail(fmt.Errorf("waited %v for %s: %w", settleTimeout, goal, err))
+			c.journal.dumpGoroutines()
+			return false
+		}
+	}
+}
+
+// settle waits until every running node reports that the cluster has recovered completely. The next fault is then
+// within the promised number of failures.
+func (c *cluster) settle() bool {
+	settled := c.retry("the cluster to recover", func() error {
+		for _, m := range c.running() {
+			status, err := c.status(m)
+			if err == nil {
+				err = c.checkSettled(status)
+			}
+			if err != nil {
+				return fmt.Errorf("%s reports: %w", m, err)
+			}
+		}
+		return nil
+	})
+	if settled {
+		c.journal.event("settled")
+	}
+	return settled
+}
+
+// checkSettled returns an error that describes the first thing in status that has not recovered.
+func (c *cluster) checkSettled(status *control.ClusterStatus) error {
+	running := c.running()
+	switch {
+	case !status.Quorum:
+		return errors.New("no quorum")
+	case len(status.Nodes) != len(running):
+		return fmt.Errorf("%d members instead of %d", len(status.Nodes), len(running))
+	case len(status.Voters) < min((len(running)-1)|1, maxVoters):
+		return fmt.Errorf("only %d voters", len(status.Voters))
+	case len(status.Moves) > 0:
+		return fmt.Errorf("shard %d is moving", status.Moves[0].Shard)
+	}
+	replicas := min(c.scenario.ReplicationFactor, len(c.dataNodes())) - 1
+	for _, n := range status.Nodes {
+		if n.State != "up" || n.Restarting {
+			return fmt.Errorf("%s is %s (restarting: %t)", n.Name, n.State, n.Restarting)
+		}
+		if n.Shards > 0 && (len(n.InSync) < replicas || len(n.Syncing) > 0) {
+			return fmt.Errorf("%s has %d replicas in sync and %d syncing", n.Name, len(n.InSync), len(n.Syncing))
+		}
+	}
+	for _, s := range status.Shards {
+		if !s.Up || s.UnderReplicated && replicas > 0 {
+			return fmt.Errorf("shard %d is down or under-replicated", s.Shard)
+		}
+	}
+	if i := slices.IndexFunc(status.Links, func(l control.PeerLink) bool { return !l.Up }); i >= 0 {
+		return fmt.Errorf("no connection to member %d", status.Links[i].Peer)
+	}
+	return nil
+}
+
+// maxVoters is the number of the catalog's voters in a large cluster. A smaller cluster has an odd number too.
+const maxVoters = 5
+
+func (c *cluster) running() []*machine {
+	return slices.DeleteFunc(slices.Clone(c.machines), func(m *machine) bool { return m.process == nil })
+}
+
+// dataNodes returns the running nodes other than the witness.
+func (c *cluster) dataNodes() []*machine {
+	return slices.DeleteFunc(c.running(), func(m *machine) bool { return m.witness })
+}
+
+// shuffled returns the running nodes in random order.
+func (c *cluster) shuffled() []*machine {
+	nodes := c.running()
+	c.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	return nodes
+}
+
+// between returns a random duration that is at least low and less than high.
+func (c *cluster) between(low, high time.Duration) time.Duration {
+	return low + time.Duration(c.random.Int64N(int64(high-low)))
+}
+
+func pick[T any](r *rand.Rand, choices []T) T { return choices[r.IntN(len(choices))] }

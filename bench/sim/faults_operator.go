@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// request sends an operator's command, which the cluster may refuse.
+func (c *cluster) request(via *machine, args ...string) {
+	c.journal.event("send %v to %s", args, via)
+	if _, err := c.command(via, args...); err != nil {
+		c.journal.event("the command failed: %v", err)
+	}
+}
+
+// insist repeats an operator's command until it succeeds.
+func (c *cluster) insist(via *machine, args ...string) {
+	c.journal.event("send %v to %s", args, via)
+	c.retry(fmt.Sprint(args, " to succeed"), func() error {
+		_, err := c.command(via, args...)
+		return err
+	})
+}
+
+// rebalance spreads the shards evenly, and reports whether the cluster has settled. The cluster would rebalance by
+// itself a few seconds later, but until then few transactions would span nodes.
+func (c *cluster) rebalance() bool {
+	via := c.shuffled()[0]
+	c.request(via, "TROUPE", "REBALANCE")
+	return c.retry("the shards to be balanced", func() error {
+		status, err := c.status(via)
+		if err == nil && len(status.Planned)+len(status.Moves) > 0 {
+			err = fmt.Errorf("%d moves are planned and %d are running", len(status.Planned), len(status.Moves))
+		}
+		return err
+	}) && c.settle()
+}
+
+// addNode starts a node on a new machine, which makes the cluster rebalance. No client connects to the new node.
+func addNode(c *cluster) {
+	m := c.addMachine()
+	c.journal.event("add %s", m)
+	m.start(0)
+}
+
+// drainNode moves all shards off a node, and then restarts it.
+func drainNode(c *cluster) {
+	m := pick(c.random, c.dataNodes())
+	c.request(c.shuffled()[0], "TROUPE", "DRAIN", m.name)
+	c.outage()
+	c.stopAndRestart([]*machine{m}, c.terminate)
+}
+
+// moveShards moves a few shards at the same time.
+func moveShards(c *cluster) {
+	for range 3 {
+		c.requestMove()
+		time.Sleep(c.between(0, 300*time.Millisecond))
+	}
+}
+
+func (c *cluster) requestMove() {
+	shard, to := c.random.IntN(c.shards), pick(c.random, c.dataNodes())
+	c.request(to, "TROUPE", "MOVE", strconv.Itoa(shard), to.name)
+}
+
+// crashDuringMove crashes the source, the target or a bystander of a shard move.
+func crashDuringMove(c *cluster) {
+	c.requestMove()
+	time.Sleep(c.between(0, 100*time.Millisecond))
+	crashOne(c)
+}
+
+// afterCheckpoint returns a fault that injects f during or just after checkpoints on all nodes.
+func afterCheckpoint(f fault) fault {
+	return func(c *cluster) {
+		for _, m := range c.dataNodes() {
+			c.request(m, "BGREWRITEAOF")
+		}
+		time.Sleep(c.between(0, 2*time.Second))
+		f(c)
+	}
+}
+
+// destroy turns a machine off and replaces its disk with an empty one.
+func (c *cluster) destroy(m *machine) {
+	c.journal.event("destroy %s and its disk", m)
+	m.losePower(0)
+	m.disk = vfs.NewMemory()
+}
+
+// replaceMachine destroys a node. The operator removes it from the cluster, and starts a new node with its name.
+func replaceMachine(c *cluster) {
+	nodes := c.shuffled()
+	c.destroy(nodes[0])
+	time.Sleep(c.between(4*time.Second, 6*time.Second))
+	c.insist(nodes[1], "TROUPE", "REMOVE", nodes[0].name)
+	c.restart(nodes[0])
+}
+
+// loseQuorum destroys all nodes but one. The operator recovers the cluster from the survivor, and starts new nodes.
+func loseQuorum(c *cluster) {
+	nodes := c.shuffled()
+	for _, m := range nodes[1:] {
+		c.destroy(m)
+	}
+	time.Sleep(c.between(4*time.Second, 6*time.Second))
+	c.insist(nodes[0], "TROUPE", "RECOVER", "YES")
+	for _, m := range nodes[1:] {
+		c.restart(m)
+	}
+}

@@ -1,0 +1,121 @@
+package sim
+
+import (
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/troupedb/troupe/bench/history"
+)
+
+// outage waits for the duration of a fault. The ranges end before a lease expires, around the time of a failover, and
+// after it.
+func (c *cluster) outage() {
+	limits := pick(c.random, [][2]time.Duration{
+		{10 * time.Millisecond, 1500 * time.Millisecond},
+		{1500 * time.Millisecond, 3500 * time.Millisecond},
+		{3500 * time.Millisecond, 7 * time.Second},
+	})
+	time.Sleep(c.between(limits[0], limits[1]))
+}
+
+// kill ends a node's process. If the node would lose no promised data by it, its machine may lose power instead.
+func (c *cluster) kill(m *machine) {
+	if c.scenario.Sync != "everysec" && c.random.IntN(2) == 0 {
+		c.cutPower(m)
+		return
+	}
+	c.journal.event("crash %s", m)
+	m.crash()
+}
+
+func (c *cluster) cutPower(m *machine) {
+	c.journal.event("power loss on %s", m)
+	m.losePower(c.random.Uint64())
+}
+
+// stopAndRestart stops the nodes at the same instant, and later starts them one after another.
+func (c *cluster) stopAndRestart(nodes []*machine, stop func(*machine)) {
+	for _, m := range nodes {
+		stop(m)
+	}
+	c.outage()
+	for _, m := range nodes {
+		time.Sleep(c.between(0, 500*time.Millisecond))
+		c.restart(m)
+	}
+}
+
+func crashOne(c *cluster) { c.stopAndRestart(c.shuffled()[:1], c.kill) }
+
+func crashTwo(c *cluster) { c.stopAndRestart(c.shuffled()[:2], c.kill) }
+
+func crashAll(c *cluster) { c.stopAndRestart(c.shuffled(), c.kill) }
+
+func powerLossOne(c *cluster) { c.stopAndRestart(c.shuffled()[:1], c.cutPower) }
+
+// blackout cuts the power of all machines. With appendfsync everysec, the cluster may then return to an earlier state.
+func blackout(c *cluster) {
+	time.Sleep(3 * time.Second) // The cluster needs a recovery point after the previous fault.
+	c.rollbacks = append(c.rollbacks, history.Rollback{From: time.Now().Add(-maxRollback), To: time.Now()})
+	c.stopAndRestart(c.shuffled(), c.cutPower)
+}
+
+// maxRollback is how much a blackout may lose according to docs/guarantees.md.
+const maxRollback = 2 * time.Second
+
+// crashWhileStarting crashes a node, and crashes it again while it recovers.
+func crashWhileStarting(c *cluster) {
+	node := c.shuffled()[:1]
+	c.stopAndRestart(node, c.kill)
+	time.Sleep(c.between(0, time.Second))
+	c.stopAndRestart(node, c.kill)
+}
+
+func pause(c *cluster) {
+	m := c.shuffled()[0]
+	c.journal.event("pause %s", m)
+	m.process.network.Pause()
+	m.process.clock.Pause()
+	c.outage()
+	c.journal.event("resume %s", m)
+	m.process.network.Resume()
+	m.process.clock.Resume()
+}
+
+// gracefulRestart stops a node with SIGTERM and starts it again. A node with a disk switches its shards over to a
+// replica and back. A node without one moves them away, leaves the cluster, and joins as a new member.
+func gracefulRestart(c *cluster) { c.stopAndRestart(c.shuffled()[:1], c.terminate) }
+
+func (c *cluster) terminate(m *machine) {
+	c.journal.event("terminate %s", m)
+	m.terminate()
+}
+
+// maxDrift is the largest error of a clock's rate. Two clocks then differ by less than the 25% that leases allow.
+const maxDrift = 0.1
+
+// skewClocks gives every machine's clock a new offset and rate, which it keeps for the rest of the run.
+func skewClocks(c *cluster) {
+	for _, m := range c.machines {
+		offset, drift := c.between(-10*time.Second, 10*time.Second), (2*c.random.Float64()-1)*maxDrift
+		c.journal.event("set the clock of %s off by %v, with a drift of %.3f", m, offset, drift)
+		m.setClock(offset, drift)
+	}
+}
+
+// failSyncs makes some of a node's next calls to fsync fail.
+func failSyncs(c *cluster) {
+	m, count := pick(c.random, c.dataNodes()), 1+c.random.Int32N(3)
+	c.journal.event("fail the next %d syncs of %s", count, m)
+	var failed atomic.Int32
+	m.disk.SetFail(func(op, _ string) error {
+		if op == "sync" && failed.Add(1) <= count {
+			return syscall.EIO
+		}
+		return nil
+	})
+	c.outage()
+	c.journal.event("repair the disk of %s", m)
+	m.disk.SetFail(nil)
+}

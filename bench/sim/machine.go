@@ -1,0 +1,151 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/bench/sim/memnet"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// Every node listens on the same ports, because each has its own host.
+const (
+	ClientPort = 6379
+	GossipPort = 7946
+	ActorPort  = 8609
+	PeerPort   = 8729
+)
+
+// restartDelay is how long a machine waits before it restarts a process that has failed, as a service manager does.
+const restartDelay = time.Second
+
+// Node describes one process of a node. Its fields correspond to those of server.Config and server.ClusterConfig.
+type Node struct {
+	Name, Host        string
+	Join              []string
+	Expect            int
+	Shards            int
+	ReplicationFactor int
+	Witness           bool
+	Dir, Sync         string // both are empty if the node keeps nothing on disk
+	Network           network.Network
+	Disk              vfs.Disk
+	Clock             *clock.Clock
+	Logger            *slog.Logger
+	// Terminate is closed when the node must shut down gracefully, as it does after SIGTERM.
+	Terminate <-chan struct{}
+}
+
+// RunNode runs a node as the binary does, and returns when the binary would exit. Once ctx is done, the node has lost
+// its network and its disk and must stop at once. The caller supplies this function, because this package may not
+// import cmd/server.
+type RunNode func(ctx context.Context, n Node) error
+
+// machine is a host with a disk and a clock. It runs at most one process at a time.
+type machine struct {
+	cluster *cluster
+	name    string
+	witness bool
+	host    *memnet.Host
+	disk    *vfs.Memory
+	boots   int
+	offset  time.Duration // of the wall clock
+	drift   float64
+	process *process // nil while the node is stopped
+}
+
+// process is a node's process, including the restarts that follow its failures.
+type process struct {
+	network   *memnet.Process
+	clock     *clock.Simulated
+	kill      context.CancelFunc
+	terminate chan struct{}
+	exited    chan struct{}
+}
+
+func (m *machine) String() string { return m.name }
+
+func (m *machine) addr(port int) string {
+	return net.JoinHostPort(m.host.IP().String(), strconv.Itoa(port))
+}
+
+// start starts the node. expect is the value of --bootstrap-expect.
+func (m *machine) start(expect int) {
+	c := m.cluster
+	ctx, kill := context.WithCancel(context.Background())
+	p := &process{
+		network: m.host.Start(), clock: clock.NewSimulated(fmt.Sprint(m.name, "-", m.boots)),
+		kill: kill, terminate: make(chan struct{}), exited: make(chan struct{}),
+	}
+	m.process = p
+	m.setClock(m.offset, m.drift)
+	n := Node{
+		Name: m.name, Host: m.host.IP().String(), Expect: expect, Shards: c.shards,
+		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness,
+		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
+		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,
+	}
+	for _, seed := range c.machines {
+		n.Join = append(n.Join, seed.addr(GossipPort))
+	}
+	if c.scenario.Sync != "" {
+		n.Dir, n.Sync = "/data", c.scenario.Sync
+	}
+	c.processes.Go(func() {
+		defer close(p.exited)
+		supervise(ctx, c.runNode, n)
+	})
+}
+
+// supervise runs a node until it is killed or terminated, and restarts it if it exits for any other reason.
+func supervise(ctx context.Context, run RunNode, n Node) {
+	for {
+		n.Logger.Info("process exited", "error", run(ctx, n))
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.Terminate:
+			return
+		case <-time.After(restartDelay):
+		}
+	}
+}
+
+// crash kills the process. Goroutines cannot be killed, so crash first takes away the network and the disk, and the
+// node then stops in the background without any effect on the simulated world.
+func (m *machine) crash() {
+	m.host.Kill()
+	m.disk.Crash()
+	m.process.kill()
+	m.process.clock.Resume()
+	m.process = nil
+}
+
+// losePower turns the machine off. seed determines how much unsynced data survives.
+func (m *machine) losePower(seed uint64) {
+	m.host.PowerOff()
+	m.disk.PowerLoss(seed)
+	m.boots++
+	m.crash()
+}
+
+// terminate shuts the node down gracefully and waits for it to exit.
+func (m *machine) terminate() {
+	close(m.process.terminate)
+	m.cluster.await(fmt.Sprint(m, " to shut down"), m.process.exited)
+	m.crash()
+}
+
+func (m *machine) setClock(offset time.Duration, drift float64) {
+	m.offset, m.drift = offset, drift
+	if m.process != nil {
+		m.process.clock.SetOffset(offset)
+		m.process.clock.SetDrift(drift)
+	}
+}

@@ -1,0 +1,142 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/bench/history"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// The files that Run writes to Options.Dir.
+const (
+	FaultsFile  = "faults.txt"  // the fault schedule as it was carried out
+	LogFile     = "log.txt"     // the logs of all nodes, interleaved with the fault schedule
+	HistoryFile = "history.txt" // the clients' operations; missing if the cluster never started
+)
+
+const (
+	// faultsPerRun is the number of faults in a run. Several short runs find more than one long run, because each has
+	// its own cluster size and latency.
+	faultsPerRun = 3
+	clients      = 8
+	thinkTime    = 60 * time.Millisecond
+	// clientTimeout exceeds the duration of a failover, so that most commands that wait for one get their reply.
+	clientTimeout = 8 * time.Second
+)
+
+// Options configures Run.
+type Options struct {
+	Scenario *Scenario
+	Seed     uint64
+	RunNode  RunNode
+	Dir      string // an existing directory of the operating system, for FaultsFile, LogFile and HistoryFile
+}
+
+// Run starts a cluster, injects faults while clients use it, and checks the clients' history. It returns an error if
+// the history has anomalies, the cluster does not recover, or a node panics. It must be called in a testing/synctest
+// bubble. All nodes have stopped when it returns.
+func Run(o Options) error {
+	log, err := os.Create(filepath.Join(o.Dir, LogFile))
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	faults, err := os.Create(filepath.Join(o.Dir, FaultsFile))
+	if err != nil {
+		return err
+	}
+	defer faults.Close()
+	c := newCluster(o, &journal{began: time.Now(), log: log, faults: faults})
+	for _, m := range c.machines {
+		time.Sleep(c.between(0, 100*time.Millisecond))
+		c.restart(m)
+	}
+	if c.settle() && c.rebalance() {
+		if err := c.runWorkload(o); err != nil {
+			c.journal.fail(err)
+		}
+	}
+	c.stopAll()
+	return c.journal.err()
+}
+
+// runWorkload runs the clients and the faults, and checks the history.
+func (c *cluster) runWorkload(o Options) error {
+	options := history.Options{
+		Seed: o.Seed, Dial: c.clients.Dial, Clients: clients, Pause: thinkTime, Timeout: clientTimeout,
+	}
+	for _, m := range c.machines {
+		options.Addrs = append(options.Addrs, m.addr(ClientPort))
+	}
+	starting, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	defer cancel()
+	run, err := history.Start(starting, options)
+	if err != nil {
+		return fmt.Errorf("start the clients: %w", err)
+	}
+	c.injectFaults()
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	defer cancel()
+	if c.journal.err() != nil {
+		cancel() // Do not wait for a cluster that has already failed to recover.
+	}
+	h, err := run.Finish(ctx)
+	c.journal.event("%d operations were done, %d not executed and %d unknown",
+		h.Count(history.Done), h.Count(history.NotExecuted), h.Count(history.Unknown))
+	c.checkHistory(h)
+	return errors.Join(err, saveHistory(h, filepath.Join(o.Dir, HistoryFile)))
+}
+
+// injectFaults injects one fault at a time, and lets the cluster recover after each.
+func (c *cluster) injectFaults() {
+	for range faultsPerRun {
+		time.Sleep(c.between(200*time.Millisecond, time.Second))
+		pick(c.random, c.scenario.faults)(c)
+		if c.journal.err() != nil || !c.settle() {
+			return
+		}
+		if c.random.IntN(2) == 0 && !c.rebalance() {
+			return
+		}
+	}
+	time.Sleep(2 * time.Second) // Every workload must make progress, even if the faults have stalled the clients.
+}
+
+// checkHistory fails the run if the history has anomalies, or if the cluster reports a loss that the scenario does not
+// allow.
+func (c *cluster) checkHistory(h *history.History) {
+	options := history.CheckOptions{Refusals: c.scenario.refusals, Rollbacks: c.rollbacks}
+	switch status, err := c.status(c.running()[0]); {
+	case err != nil:
+		c.journal.fail(fmt.Errorf("read the final status: %w", err))
+	case len(status.Losses) == 0 || len(c.rollbacks) > 0:
+	case c.scenario.MayLoseData:
+		options.Lost = func(key string) bool {
+			s := int(slot.Of([]byte(key)))
+			return slices.ContainsFunc(status.Shards, func(shard control.ShardStatus) bool {
+				return shard.LostAt != 0 && shard.FirstSlot <= s && s <= shard.LastSlot
+			})
+		}
+	default:
+		c.journal.fail(fmt.Errorf("the cluster reports data loss: %+v", status.Losses))
+	}
+	for _, anomaly := range h.Check(options) {
+		c.journal.fail(fmt.Errorf("anomaly: %v", anomaly))
+	}
+}
+
+func saveHistory(h *history.History, path string) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = h.WriteTo(f)
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,84 @@
+package sim
+
+import "slices"
+
+// Scenario is a kind of cluster and the faults that it must survive. A run's seed makes the remaining choices.
+type Scenario struct {
+	Name              string
+	Nodes             []int // the possible numbers of data nodes
+	Witness           bool
+	ReplicationFactor int
+	Sync              string // the appendfsync policy, or "" if the nodes have no data directory
+	// MayLoseData is set if the faults exceed the promised number of failures.
+	MayLoseData bool
+	// KnownFailure, if not empty, describes a defect that some runs expose. The tests skip the scenario by default.
+	KnownFailure string
+
+	faults   []fault
+	refusals []string // see history.CheckOptions
+}
+
+// fault injects a fault into a healthy cluster, and returns once it has repaired the cause.
+type fault func(*cluster)
+
+var (
+	crashes    = []fault{crashOne, onSlowLinks(crashOne), pause, onSlowLinks(pause), skewClocks}
+	partitions = []fault{
+		isolate, onSlowLinks(isolate), cutOneLink, isolateOneWay, resetConnections, onSlowLinks(resetConnections),
+		delayLinks,
+	}
+	changes   = []fault{gracefulRestart, onSlowLinks(gracefulRestart), moveShards, addNode, drainNode, crashDuringMove}
+	oneAtOnce = slices.Concat(crashes, partitions, changes)
+)
+
+// Scenarios lists all scenarios.
+var Scenarios = []*Scenario{
+	{Name: "crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashes},
+	{Name: "partitions", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: partitions},
+	{Name: "moves", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: changes},
+	{Name: "witness", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
+	{Name: "disks", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
+	{
+		Name: "restarts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{
+			gracefulRestart, crashWhileStarting, crashAll, replaceMachine,
+			afterCheckpoint(crashOne), afterCheckpoint(crashAll),
+		},
+	},
+	{
+		Name: "power-loss", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{powerLossOne, crashTwo, crashAll, onSlowLinks(crashAll), crashWhileStarting},
+	},
+	{
+		Name: "unreplicated", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always",
+		faults: slices.Concat(oneAtOnce, []fault{crashTwo, crashAll}),
+	},
+	{Name: "three-replicas", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: oneAtOnce},
+	{
+		Name: "two-failures", Nodes: []int{5}, ReplicationFactor: 3,
+		faults: []fault{crashTwo, onSlowLinks(crashTwo), splitInTwo},
+	},
+	{
+		Name: "failed-syncs", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{failSyncs, failSyncs, powerLossOne}, refusals: []string{"MISCONF"},
+	},
+	{
+		Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults:       []fault{blackout, moveShards},
+		KnownFailure: "a transaction can be torn when all machines lose power",
+	},
+	{
+		Name: "lost-shards", Nodes: []int{3, 4}, ReplicationFactor: 1, MayLoseData: true,
+		faults:       []fault{crashOne, onSlowLinks(crashOne), moveShards},
+		KnownFailure: "the vote of a participant that has lost its data is guessed",
+	},
+	{
+		Name: "lost-quorum", Nodes: []int{3}, ReplicationFactor: 3, Sync: "always", MayLoseData: true,
+		faults: []fault{loseQuorum, crashOne},
+	},
+	{
+		Name: "partial-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults:       []fault{powerLossOne, onSlowLinks(powerLossOne)},
+		KnownFailure: "a transaction can be torn when some machines lose power",
+	},
+}
