@@ -81,4 +81,10 @@ var Scenarios = []*Scenario{
 		faults:       []fault{powerLossOne, onSlowLinks(powerLossOne)},
 		KnownFailure: "a transaction can be torn when some machines lose power",
 	},
+	// Without replicas, a node that was declared down keeps its shards, and returns with the votes that it gave. Its
+	// transactions were once torn, because the others guessed those votes. WATCH also fails here for long enough to
+	// show whether the next EXEC commits unguarded.
+	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
+	// A coordinator dies while its participants are prepared. They once committed the rest of a script that had failed.
+	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},
 }
