@@ -56,7 +56,19 @@ func powerLossOne(c *cluster) { c.stopAndRestart(c.shuffled()[:1], c.cutPower) }
 
 // blackout cuts the power of all machines. With appendfsync everysec, the cluster may then return to an earlier state.
 func blackout(c *cluster) {
-	time.Sleep(3 * time.Second) // The cluster needs a recovery point after the previous fault.
+	c.rebalance()
+	time.Sleep(3 * time.Second) // A recovery point must cover the initial data and the last move.
+	c.cutAllPower()
+}
+
+// blackoutAfterMoves is like blackout, but cuts the power just after shards have moved.
+func blackoutAfterMoves(c *cluster) {
+	time.Sleep(3 * time.Second)
+	moveShards(c)
+	c.cutAllPower()
+}
+
+func (c *cluster) cutAllPower() {
 	c.rollbacks = append(c.rollbacks, history.Rollback{From: time.Now().Add(-maxRollback), To: time.Now()})
 	c.stopAndRestart(c.shuffled(), c.cutPower)
 }

@@ -60,12 +60,18 @@ var Scenarios = []*Scenario{
 	},
 	{
 		Name: "failed-syncs", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
-		faults: []fault{failSyncs, failSyncs, powerLossOne}, refusals: []string{"MISCONF"},
+		faults: []fault{failSyncs}, refusals: []string{"MISCONF"},
 	},
 	{
-		Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
-		faults:       []fault{blackout, moveShards},
-		KnownFailure: "a transaction can be torn when all machines lose power",
+		Name: "failed-syncs-and-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{failSyncs, failSyncs, crashAll}, refusals: []string{"MISCONF"},
+		KnownFailure: "a node that restarts after a failed sync trusts data that may not be on its disk",
+	},
+	{Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: []fault{blackout}},
+	{
+		Name: "blackouts-after-moves", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults:       []fault{blackoutAfterMoves},
+		KnownFailure: "a transaction can be torn if all machines lose power just after a shard has moved",
 	},
 	{
 		Name: "lost-shards", Nodes: []int{3, 4}, ReplicationFactor: 1, MayLoseData: true,
