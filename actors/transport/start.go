@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"reflect"
+	"sync"
 	"unsafe"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -12,12 +13,16 @@ import (
 	"google.golang.org/grpc/grpclog"
 )
 
-// gRPC's logger is a global variable that may be set only before gRPC is used. This package reports failures itself.
-func init() { grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard)) }
+// silenceGRPC discards gRPC's logs, because this package reports failures itself. The logger is a global variable, so
+// it may be set only once, before gRPC is used.
+var silenceGRPC = sync.OnceFunc(func() {
+	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
+})
 
 // startRemote starts Proto.Actor's remote server on listener. It replaces Remote.Start, which can only open a port of
 // the operating system, and therefore uses unexported parts of the version in go.mod.
 func startRemote(r *remote.Remote, system *actor.ActorSystem, config *remote.Config, listener net.Listener) {
+	silenceGRPC()
 	system.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
 		return remoteHandler(r, pid)
 	})
