@@ -1,0 +1,163 @@
+package txn
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/invariants"
+)
+
+// Home is the state machine that stores the decisions of transactions in one shard, during one epoch of that shard.
+//
+// An ID is pending from Begin until Decide or Abort. Decide is the only way to commit, and it requires the ID to be
+// pending. An ID that is neither pending nor in the committed table has therefore aborted or finished (I6), and an
+// abort needs no log record. Because a new epoch starts with nothing pending, a failover aborts all that is undecided.
+type Home struct {
+	self    ShardEpoch
+	tables  *Tables
+	catalog Catalog
+
+	lastSeq    uint64
+	pending    map[ID]int       // ticks since each ID's coordinator was last heard from
+	deliveries map[ID]*delivery // one for each entry of the committed table
+	acked      []ID             // the decisions that all participants have acknowledged, which can be forgotten
+	sweep      *sweep           // nil unless a sweep is running
+}
+
+// delivery tracks the participants that have yet to acknowledge a decision.
+type delivery struct {
+	unacked []ShardEpoch
+	ticks   int
+}
+
+// NewHome returns the Home of a shard that has just opened. It resumes the delivery of the decisions in tables.
+func NewHome(self ShardEpoch, tables *Tables, catalog Catalog) *Home {
+	h := &Home{self: self, tables: tables, catalog: catalog, pending: map[ID]int{}, deliveries: map[ID]*delivery{}}
+	for id, participants := range tables.committed {
+		h.deliveries[id] = &delivery{unacked: slices.Clone(participants), ticks: resendTicks - 1}
+	}
+	return h
+}
+
+// canPresumeAbort reports whether the committed table holds every decision that a participant may still need. It does
+// not after a loss of data, until a sweep has rebuilt it.
+func (h *Home) canPresumeAbort() bool { return h.tables.swept >= h.catalog.LostBefore(h.self.Shard) }
+
+// Begin issues a pending ID. It returns false if the home has lost data and has not completed its sweep.
+func (h *Home) Begin() (ID, bool) {
+	if !h.canPresumeAbort() {
+		return ID{}, false
+	}
+	h.lastSeq++
+	id := ID{Home: h.self.Shard, Epoch: h.self.Epoch, Seq: h.lastSeq}
+	h.pending[id] = 0
+	return id, true
+}
+
+// KeepAlive records that the coordinator of a pending ID is still working on it.
+func (h *Home) KeepAlive(id ID) {
+	if _, ok := h.pending[id]; ok {
+		h.pending[id] = 0
+	}
+}
+
+// Abort ensures that id never commits, unless it already has.
+func (h *Home) Abort(id ID) { delete(h.pending, id) }
+
+// Decide commits a transaction whose participants have all voted yes, and reports whether it did. It fails if id is not
+// pending. prepared lists the participants that have logged a prepared entry, and must not be empty.
+//
+// Decide sends nothing. The coordinator sends the first Commit, because that lets it share a write with other messages.
+func (h *Home) Decide(id ID, prepared []ShardEpoch, out *Actions) bool {
+	if _, ok := h.pending[id]; !ok || !h.canPresumeAbort() {
+		return false
+	}
+	delete(h.pending, id)
+	h.commit(id, prepared, out)
+	return true
+}
+
+func (h *Home) commit(id ID, prepared []ShardEpoch, out *Actions) {
+	if _, decided := h.tables.committed[id]; invariants.Enabled && decided {
+		panic(fmt.Sprintf("txn: I6: transaction %v is decided twice", id))
+	}
+	both := slices.Concat(prepared, prepared) // one allocation for the two lists
+	h.tables.addDecision(id, both[:len(prepared):len(prepared)])
+	h.deliveries[id] = &delivery{unacked: both[len(prepared):]}
+	out.Log = appendDecision(out.Log, id, prepared)
+}
+
+// Step handles a message from participants.
+func (h *Home) Step(m *Message, out *Actions) {
+	switch m.Kind {
+	case Ack:
+		h.recordAck(m)
+	case Ask:
+		h.forgetAcked(out) // This keeps the list of committed IDs short.
+		h.AnswerAsk(m, out)
+	case Report:
+		h.recordReport(m, out)
+	}
+}
+
+func (h *Home) recordAck(m *Message) {
+	d := h.deliveries[m.Txn]
+	if d == nil || len(d.unacked) == 0 {
+		return
+	}
+	d.unacked = slices.DeleteFunc(d.unacked, func(p ShardEpoch) bool { return slices.Contains(m.Shards, p) })
+	if len(d.unacked) == 0 {
+		h.acked = append(h.acked, m.Txn)
+	}
+}
+
+// forgetAcked deletes the decisions that all participants have acknowledged. It runs on ticks instead of on every Ack,
+// so that one log record covers many decisions.
+func (h *Home) forgetAcked(out *Actions) {
+	for _, id := range h.acked {
+		if unacked := h.deliveries[id].unacked; invariants.Enabled && len(unacked) > 0 {
+			panic(fmt.Sprintf("txn: I7: transaction %v is forgotten before %v have acknowledged it", id, unacked))
+		}
+		delete(h.deliveries, id)
+		h.tables.deleteDecision(id)
+		out.Log = appendID(append(out.Log, opForget), id)
+	}
+	h.acked = h.acked[:0]
+}
+
+// AnswerAsk sends a Status without changing the tables, so a sealed shard can use it instead of Step. Its answer is
+// needed, because the seal of another shard may be waiting for a prepared transaction to end.
+func (h *Home) AnswerAsk(ask *Message, out *Actions) {
+	if !h.canPresumeAbort() {
+		return
+	}
+	out.Send = append(out.Send, Message{
+		Kind: Status, Home: h.self, Shards: slices.Clone(ask.Shards), Relay: ask.Relay,
+		Progress: Progress{
+			Next:    ID{Home: h.self.Shard, Epoch: h.self.Epoch, Seq: h.lastSeq + 1},
+			Pending: sortedIDs(h.pending), Committed: sortedIDs(h.tables.committed),
+		},
+	})
+}
+
+// Tick aborts the transactions whose coordinators have gone silent, repeats unanswered messages, forgets acknowledged
+// decisions, and starts a sweep if one is needed. If the shard is sealed, Tick leaves the tables unchanged.
+func (h *Home) Tick(sealed bool, out *Actions) {
+	for id := range h.pending { // iteration order does not matter
+		if h.pending[id]++; h.pending[id] > pendingTicks {
+			h.Abort(id)
+		}
+	}
+	if !sealed {
+		h.forgetAcked(out)
+		h.tickSweep(out)
+	}
+	for _, id := range sortedIDs(h.deliveries) {
+		d := h.deliveries[id]
+		if d.ticks++; d.ticks%resendTicks == 0 && len(d.unacked) > 0 {
+			out.Send = append(out.Send, Message{
+				Kind: Commit, Home: h.self, Shards: slices.Clone(d.unacked), Txn: id, Relay: d.ticks >= relayTicks,
+			})
+		}
+	}
+}

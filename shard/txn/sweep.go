@@ -1,0 +1,99 @@
+package txn
+
+import "slices"
+
+// sweep rebuilds the committed table of a home that has lost data. Such a home cannot presume abort, because it may
+// have lost a decision that some participants have already applied. It asks every shard which of its transactions are
+// prepared or done there, and decides them again in a way that keeps the surviving shards in agreement (I9).
+//
+// A sweep keeps its state only in memory, and starts over if the home's epoch changes.
+type sweep struct {
+	lostBefore uint64          // the sweep covers the home's epochs before this one
+	reports    map[int]*report // by shard
+	ticks      int
+}
+
+// report is one shard's response to a sweep.
+type report struct {
+	epoch, lostBefore uint64
+	prepared          map[ID][]ShardEpoch // the participants of each transaction
+	done              map[ID]bool
+}
+
+// tickSweep starts a sweep if the home has lost data, and asks the shards that have not reported yet.
+func (h *Home) tickSweep(out *Actions) {
+	if h.canPresumeAbort() || Fenced(h.catalog, h.self.Shard, h.self.Epoch) {
+		return
+	}
+	if h.sweep == nil {
+		h.sweep = &sweep{lostBefore: h.catalog.LostBefore(h.self.Shard), reports: map[int]*report{}}
+	}
+	s := h.sweep
+	if s.ticks%resendTicks == 0 {
+		m := Message{Kind: Sweep, Home: h.self, LostBefore: s.lostBefore, Relay: s.ticks >= relayTicks}
+		for shard := range h.catalog.ShardCount() {
+			if s.reports[shard] == nil {
+				m.Shards = append(m.Shards, ShardEpoch{Shard: shard})
+			}
+		}
+		out.Send = append(out.Send, m)
+	}
+	s.ticks++
+}
+
+// recordReport adds a report to the running sweep, and completes the sweep once all shards have reported.
+func (h *Home) recordReport(m *Message, out *Actions) {
+	s, from := h.sweep, m.Shards[0]
+	if s == nil || m.Home != h.self || s.reports[from.Shard] != nil {
+		return
+	}
+	r := &report{epoch: from.Epoch, lostBefore: m.LostBefore, prepared: map[ID][]ShardEpoch{}, done: map[ID]bool{}}
+	for _, v := range m.Prepared {
+		r.prepared[v.ID] = v.Participants
+	}
+	for _, id := range m.Done {
+		r.done[id] = true
+	}
+	if s.reports[from.Shard] = r; len(s.reports) == h.catalog.ShardCount() {
+		h.completeSweep(out)
+	}
+}
+
+// completeSweep commits the transactions that may have been committed before the loss. All others are aborted as soon
+// as the home answers an Ask again.
+func (h *Home) completeSweep(out *Actions) {
+	s := h.sweep
+	preparedAt := map[ID][]ShardEpoch{}
+	for shard := range len(s.reports) {
+		for id := range s.reports[shard].prepared { // iteration order does not matter
+			preparedAt[id] = append(preparedAt[id], ShardEpoch{Shard: shard, Epoch: s.reports[shard].epoch})
+		}
+	}
+	for _, id := range sortedIDs(preparedAt) {
+		_, known := h.tables.committed[id]
+		if !known && s.mustCommit(id, s.reports[preparedAt[id][0].Shard].prepared[id]) {
+			h.commit(id, preparedAt[id], out)
+		}
+	}
+	h.tables.setSwept(s.lostBefore)
+	out.Log = appendUint(append(out.Log, opSwept), s.lostBefore)
+	h.sweep = nil
+}
+
+// mustCommit reports whether some participant has applied a transaction, or all participants that have lost no data are
+// prepared for it. In the second case the client may have received OK.
+func (s *sweep) mustCommit(id ID, participants []ShardEpoch) bool {
+	participants = slices.DeleteFunc(slices.Clone(participants), func(p ShardEpoch) bool {
+		return s.reports[p.Shard] == nil // Only a corrupt entry can name a shard that does not exist.
+	})
+	if slices.ContainsFunc(participants, func(p ShardEpoch) bool { return s.reports[p.Shard].done[id] }) {
+		return true
+	}
+	survivors := slices.DeleteFunc(participants, func(p ShardEpoch) bool {
+		return p.Epoch < s.reports[p.Shard].lostBefore
+	})
+	return len(survivors) > 0 && !slices.ContainsFunc(survivors, func(p ShardEpoch) bool {
+		_, prepared := s.reports[p.Shard].prepared[id]
+		return !prepared
+	})
+}
