@@ -27,7 +27,7 @@ func newBatchFixture(t *testing.T) (*fixture, *fakePeers, *loop) {
 		}
 	}
 	batcher.StartReady(f.now)
-	if messages := p.drain(); !slices.Equal(messages, []string{"request 0 to node 2"}) {
+	if messages := p.drain(); !slices.Equal(messages, []string{"Run to node 2"}) {
 		t.Fatalf("sent %q", messages)
 	}
 	return f, p, l
@@ -63,7 +63,7 @@ func TestFencedBatchIsNotRetried(t *testing.T) {
 	if !l.done || !saga.HadNoEffect(l.out) {
 		t.Errorf("replied %q", l.out)
 	}
-	if messages := p.drain(); !slices.Equal(messages, []string{"request 2 to node 2"}) {
+	if messages := p.drain(); !slices.Equal(messages, []string{"Abort to node 2"}) {
 		t.Errorf("sent %q", messages)
 	}
 }

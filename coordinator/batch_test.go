@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // batchLoop is a Driver for batched calls.
@@ -24,6 +25,7 @@ func newBatchLoop() *batchLoop {
 }
 
 func (*batchLoop) SendRequest(topology.MemberNumber, *engine.SagaRequest) bool { return false }
+func (*batchLoop) SendMessage(topology.MemberNumber, *txn.Message) bool        { return false }
 func (l *batchLoop) Post(f func())                                             { l.posted <- f }
 func (*batchLoop) IsLoop(any) bool                                             { return false }
 func (l *batchLoop) Done(ticket uint64, out []byte)                            { l.out[ticket] += string(out) }

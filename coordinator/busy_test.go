@@ -7,16 +7,18 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // The time that a script spends waiting for another node does not count toward busy-reply-threshold. Its execution time
 // afterward does count, and SCRIPT KILL then kills the script.
 func TestWaitingScriptIsNotBusy(t *testing.T) {
 	f, peers := newPeerFixture(t)
+	f.sagas.env.Liveness.Clock = nil // The other node is never silent for too long.
 	const threshold = 1000
 	tracker, now := f.node.Env.ScriptTracker, time.Now().UnixMilli()
 	tick := func() bool {
-		now += tickMillis
+		now += txn.TickMillis
 		tracker.Tick(now, threshold)
 		return tracker.Busy()
 	}
@@ -28,11 +30,11 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 	f.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
 	var requests []*engine.SagaRequest
 	f.startTicking()
-	f.waitFor("a repeated request for the key", func() bool {
+	f.waitFor("a probe for the unanswered request", func() bool {
 		requests = append(requests, peers.sent()...)
 		return len(requests) > 1
 	})
-	for range 10 * threshold / tickMillis {
+	for range 10 * threshold / txn.TickMillis {
 		if tick() {
 			t.Error("a waiting script made the node busy")
 			break

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -15,21 +16,16 @@ import (
 type Coordinators struct {
 	env          *saga.Env
 	runtime      Runtime
-	participants participantSets
+	participants *participant.Participants
 	peers        Peers
+	relays       atomic.Uint32 // the number of messages relayed; see pickRelay
 
-	mu       sync.Mutex
-	live     map[engine.SagaID]*instance
-	waiters  map[engine.SagaID]*engine.Waiter // waiters of blocked calls; see RegisterWaiter
-	inDoubt  []engine.SagaID                  // the last maxInDoubt sagas whose outcome was left to their participants
-	lastTick int64                            // Unix milliseconds
+	mu      sync.Mutex
+	live    map[engine.SagaID]*instance
+	waiters map[engine.SagaID]*engine.Waiter // waiters of blocked calls; see RegisterWaiter
 
 	instancePool sync.Pool // of *instance
 }
-
-// maxInDoubt limits the length of Coordinators.inDoubt. A saga's outcome is left to its participants after a bug or
-// when other nodes are down.
-const maxInDoubt = 4096
 
 // Submit starts a saga for a call. The call must own its memory (see Call.Clone) and have Post set. Submit calls done
 // once, on any goroutine, when the reply is in call.Out. If call.Block was called, call.Out stays empty and the reply
@@ -61,32 +57,18 @@ func (cs *Coordinators) Handoff(
 func (cs *Coordinators) Live() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	live := len(cs.live)
-	cs.participants.each(func(p *participant.Participants) { live += p.Live() })
-	return live
+	return len(cs.live) + cs.participants.Live()
 }
 
-// tickMillis is the interval at which coordinators check for lost responses. A single node needs ticks too: local
-// responses are never lost, but a wound-wait notification may arrive before the coordinator can handle it.
-const tickMillis = 100
-
-// Tick drives retransmissions and timeouts. It must be called about every tickMillis, with the time in Unix
-// milliseconds.
+// Tick drives retransmissions and timeouts. It must be called about every 100 ms, with the time in Unix milliseconds. A
+// single node needs ticks too: local responses are never lost, but a wound may arrive before the coordinator can handle
+// it.
 func (cs *Coordinators) Tick(now int64) {
-	cs.mu.Lock()
-	due := now-cs.lastTick >= tickMillis || now < cs.lastTick
-	if due {
-		cs.lastTick = now
-	}
-	cs.mu.Unlock()
-	if due {
-		cs.env.Eras.Tick()
-		cs.participants.each(func(p *participant.Participants) { p.Tick(now) })
-		cs.Resend()
-	}
+	cs.participants.Tick(now)
+	cs.Resend()
 }
 
-// Resend makes sagas repeat their unanswered requests, which reroutes them if their shards have moved. It must be
+// Resend makes sagas ask about their unanswered requests, which restarts them if their shards have moved. It must be
 // called whenever the topology changes.
 func (cs *Coordinators) Resend() {
 	cs.each(func(inst *instance) {
@@ -95,10 +77,6 @@ func (cs *Coordinators) Resend() {
 		}
 	})
 }
-
-// Abandon unwinds the programs of all sagas, which releases their goroutines. It is for the simulator, in which a node
-// can crash while the Go program keeps running. The Coordinators must not be used afterward.
-func (cs *Coordinators) Abandon() { cs.each(func(inst *instance) { inst.coordinator.Abandon() }) }
 
 // each calls f for every live saga, oldest first.
 func (cs *Coordinators) each(f func(*instance)) {
@@ -125,18 +103,9 @@ func (cs *Coordinators) register(inst *instance) {
 // unregister removes a saga that has ended from the node.
 func (inst *instance) unregister() {
 	inst.coords.mu.Lock()
-	offers := inst.unregisterLocked(inst.coordinator.InDoubt())
+	offers := inst.unregisterLocked()
 	inst.coords.mu.Unlock()
 	inst.coords.declineOffers(offers)
-}
-
-// dropFailed removes a coordinator that has panicked maxPanics times. Its participants decide the outcome among
-// themselves.
-func (cs *Coordinators) dropFailed(inst *instance) {
-	cs.mu.Lock()
-	offers := inst.unregisterLocked(true)
-	cs.mu.Unlock()
-	cs.declineOffers(offers)
 }
 
 // declineOffers releases the ready keys that shards offered to a saga while it was running. Otherwise, other clients
@@ -159,25 +128,10 @@ func (inst *instance) declineOffersEarly() {
 	}
 }
 
-// unregisterLocked removes the saga from the node and returns the offers to decline. If inDoubt is set, the saga's
-// participants will be told to decide the outcome among themselves. The caller must hold Coordinators.mu.
-func (inst *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
-	cs := inst.coords
-	delete(cs.live, inst.id)
+// unregisterLocked removes the saga from the node and returns the offers to decline. The caller must hold
+// Coordinators.mu.
+func (inst *instance) unregisterLocked() (offers []*engine.SagaResponse) {
+	delete(inst.coords.live, inst.id)
 	offers, inst.offers = inst.offers, nil
-	if !inDoubt {
-		return offers
-	}
-	if cs.inDoubt = append(cs.inDoubt, inst.id); len(cs.inDoubt) > maxInDoubt {
-		cs.inDoubt[1] = max(cs.inDoubt[0], cs.inDoubt[1]) // See leftInDoubt.
-		cs.inDoubt = cs.inDoubt[1:]
-	}
 	return offers
-}
-
-// leftInDoubt reports whether the outcome of an ended saga may have been left to its participants. Once cs.inDoubt is
-// full and entries are being dropped, every saga at least as old as its first entry is assumed to be in doubt. The
-// caller must hold Coordinators.mu.
-func (cs *Coordinators) leftInDoubt(id engine.SagaID) bool {
-	return slices.Contains(cs.inDoubt, id) || len(cs.inDoubt) == maxInDoubt && id <= cs.inDoubt[0]
 }

@@ -9,9 +9,9 @@
 // instance that feeds the state machine with participants' responses, completions of posted functions, and ticks. A
 // saga with a short program is driven by its client's event loop (see Driver), where a Batcher may combine several
 // clients' calls into one saga. Any other saga runs as an actor under a supervisor. If a state machine panics, its
-// instance recovers and aborts the saga. After maxPanics panics, the participants are left to decide the outcome among
-// themselves.
+// instance recovers and aborts the saga. After maxPanics panics the saga is dropped, and its participants learn the
+// outcome from its home.
 //
-// Responses are routed by saga ID, which contains the coordinator's incarnation. A participant that responds after its
-// saga has ended is told the outcome.
+// Responses are routed by saga ID, which contains the coordinator's incarnation. The messages of the commit protocol
+// are addressed to shards instead, and routed by the topology.
 package coordinator

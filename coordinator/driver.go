@@ -6,14 +6,17 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Driver is an event loop that drives sagas without an actor. The sagas' requests to other nodes go out with the loop's
-// next write, and their responses are handled without waking another goroutine. SendRequest is called only on the loop;
-// Post may be called from any goroutine.
+// next write, and their responses are handled without waking another goroutine. Only Post may be called from outside
+// the loop.
 type Driver interface {
 	// SendRequest sends a request to the participant on another node. It returns false if there is no connection.
 	SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool
+	// SendMessage is like SendRequest, for a message of the commit protocol.
+	SendMessage(to topology.MemberNumber, m *txn.Message) bool
 	// Post runs f on the loop, even if the client has disconnected.
 	Post(f func())
 	// Done receives the reply to a call, on the loop. The slice out is valid only until Done returns.
@@ -91,7 +94,7 @@ const maxPooledBytes = 16 << 10
 // recycle unregisters an instance that has ended and pools it, unless something still refers to it.
 func (cs *Coordinators) recycle(inst *instance) {
 	cs.mu.Lock()
-	offers := inst.unregisterLocked(inst.coordinator.InDoubt())
+	offers := inst.unregisterLocked()
 	referenced := inst.refs > 0
 	cs.mu.Unlock()
 	cs.declineOffers(offers)
@@ -129,7 +132,7 @@ func (cs *Coordinators) HandleResponseOn(loop any, resp *engine.SagaResponse) {
 	inst := cs.live[resp.Saga]
 	onThisLoop := inst != nil && inst.driver != nil && inst.driver.IsLoop(loop)
 	cs.mu.Unlock()
-	if onThisLoop {
+	if onThisLoop && resp.Kind != engine.ResponseIdle {
 		inst.Handle(resp)
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // loop is a Driver that runs on the test's goroutine.
@@ -19,6 +20,7 @@ type loop struct {
 }
 
 func (*loop) SendRequest(topology.MemberNumber, *engine.SagaRequest) bool { return false }
+func (*loop) SendMessage(topology.MemberNumber, *txn.Message) bool        { return false }
 func (l *loop) Post(f func())                                             { l.posted <- f }
 func (l *loop) IsLoop(any) bool                                           { return false }
 func (l *loop) Done(_ uint64, out []byte) {

@@ -2,20 +2,23 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"github.com/troupedb/troupe/shard"
 )
 
 // enableLogPollInterval is how often EnableLog checks for unfinished sagas.
 const enableLogPollInterval = 5 * time.Millisecond
 
 // EnableLog enables the node's change log, so that shards and sagas start appending to it. It returns once all earlier
-// sagas have ended, because the log has no prepare records for them.
-func (n *Node) EnableLog(ctx context.Context, c *Coordinators) error {
+// sagas have ended, because the log lacks their changes.
+func (n *Node) EnableLog(ctx context.Context) error {
 	n.opts.Log.Enable()
 	for _, h := range n.Env.Shards {
 		h.EnableLog()
 	}
-	for c.participants.local.HasUnlogged() {
+	for slices.ContainsFunc(n.Env.Shards, (*shard.Handle).HasUnloggedSagas) {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

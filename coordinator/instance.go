@@ -5,6 +5,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // instance represents one saga on its coordinator's node. It connects the saga's state machine to the actor or event
@@ -127,8 +128,7 @@ func (inst *instance) handlePanic() {
 		inst.Handle(panickedMsg{})
 		return
 	}
-	inst.coords.dropFailed(inst)
-	inst.coordinator.RetainOutcome()
+	inst.unregister() // The participants learn the outcome from the home, or release their locks.
 	inst.coordinator.Abandon()
 	if !inst.coordinator.Replied() {
 		out := reply.Writer{Proto: inst.call.Out.Proto}
@@ -143,6 +143,9 @@ func (inst *instance) SendRequest(
 ) *engine.SagaResponse {
 	return inst.coords.sendRequest(inst.driver, to, p, req)
 }
+
+// SendMessage implements saga.Port.
+func (inst *instance) SendMessage(m *txn.Message) { inst.coords.sendMessage(inst.driver, m) }
 
 // Post implements saga.Port.
 func (inst *instance) Post(f func()) {

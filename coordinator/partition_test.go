@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // setUnreachable makes the other nodes appear to have been unreachable for millis milliseconds. Zero makes them
@@ -26,7 +26,7 @@ func (f *fixture) startTicking() {
 	f.t.Cleanup(func() { close(stop); <-stopped })
 	go func() {
 		defer close(stopped)
-		for now := time.Now().UnixMilli(); ; now += tickMillis {
+		for now := time.Now().UnixMilli(); ; now += txn.TickMillis {
 			select {
 			case <-stop:
 				return
@@ -47,94 +47,109 @@ func (f *fixture) waitFor(description string, cond func() bool) {
 	}
 }
 
-// mset starts an MSET of one local and one remote key, and returns the channel for its reply.
-func (f *fixture) mset(value string) chan string {
-	call, replied :=
-		f.call([]string{"MSET", f.keyOnShard(localShard), value, f.keyOnShard(remoteShard), value}),
-		make(chan string, 1)
-	call.Now = time.Now().UnixMilli()
-	f.sagas.Submit(nil, call, func() { replied <- flattenReply(call.Out.Buf) })
-	return replied
+// remoteSet returns the first round of a saga on node 2, which sets a key on this node.
+func (f *fixture) remoteSet(value string) *engine.SagaRequest {
+	call := f.call([]string{"SET", f.keyOnShard(localShard), value})
+	return &engine.SagaRequest{
+		Kind: engine.RequestRun, Saga: sagaOf(2, 1), Attempt: 1, Round: 1, Proto: 2, Now: f.now,
+		Work: []engine.Work{
+			{Shard: localShard, Epoch: 1, Steps: []engine.SagaStep{{Cmd: call.Cmd, Key: 1, Args: call.Args}}},
+		},
+	}
 }
 
-// makeInDoubt partitions a node after it was asked to prepare. It waits until the local key is in doubt, and returns
-// the prepare request.
-func (f *fixture) makeInDoubt(p *fakePeers) (run *engine.SagaRequest) {
+// exchange passes a request from another node to this one. It returns the kind of the response, which is sent through p
+// if the shard was busy.
+func (f *fixture) exchange(p *fakePeers, req *engine.SagaRequest) engine.ResponseKind {
 	f.t.Helper()
-	replied := f.mset("1")
-	f.waitFor("a prepare request", func() bool {
-		for _, run = range p.sent() {
-			if len(run.Participants) > 0 {
-				return true
-			}
-			// The local shard was busy, so the saga needs another round.
-			f.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt,
-				Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
+	p.mu.Lock()
+	earlier := len(p.responses)
+	p.mu.Unlock()
+	resp := f.sagas.HandleRequest(req)
+	f.waitFor("a response", func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if resp == nil && len(p.responses) > earlier {
+			resp = p.responses[earlier]
 		}
-		return false
+		return resp != nil
 	})
-	p.setUnreachable(connectTimeoutMillis)
-	f.startTicking()
-	f.waitFor("the reply", func() bool { return len(replied) > 0 })
-	if got := <-replied; got != "-"+string(saga.ErrUnknown) {
-		f.t.Errorf("MSET: %s", got)
-	}
-	if got := f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown) {
-		f.t.Fatalf("MGET: %s", got)
-	}
-	return run
+	return resp.Kind
 }
 
-// A partition counts as neither a yes nor a no vote. The saga ends with the same outcome on both sides.
-func TestPartitionIsNotAVote(t *testing.T) {
-	for vote, want := range map[engine.RequestKind]string{
-		engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1",
-	} {
+// commitMessage returns the Commit that the coordinator sends for a request that has been prepared.
+func commitMessage(run *engine.SagaRequest) *txn.Message {
+	return &txn.Message{
+		Kind: txn.Commit, Home: txn.ShardEpoch{Shard: run.Txn.Home, Epoch: run.Txn.Epoch}, Txn: run.Txn,
+		Saga: uint64(run.Saga), Shards: run.Participants,
+	}
+}
+
+// getLocal reads the fixture's local key through a saga.
+func (f *fixture) getLocal() string {
+	return f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)}))
+}
+
+// A prepared shard that cannot reach the home neither commits nor aborts. Its key is unavailable until the home reports
+// the outcome.
+func TestPartitionIsNotAnOutcome(t *testing.T) {
+	for _, committed := range []bool{true, false} {
 		f, p := newPeerFixture(t)
-		run := f.makeInDoubt(p)
-		if !(participantHost{f.sagas, 0}).AnyMemberMissing() {
-			t.Error("AnyMemberMissing() = false during a partition, want true")
+		run := f.remoteSet("1")
+		run.Txn = txn.ID{Home: remoteShard, Epoch: 1, Seq: 1}
+		run.Participants = []txn.ShardEpoch{{Shard: localShard, Epoch: 1}}
+		if got := f.exchange(p, run); got != engine.ResponseRan {
+			t.Fatalf("the vote is response %d", got)
+		}
+		p.setUnreachable(connectTimeoutMillis)
+		f.startTicking()
+		if got := f.getLocal(); got != "-"+string(saga.ErrDown) {
+			t.Fatalf("MGET during the partition: %s", got)
 		}
 		p.setUnreachable(0)
-		f.sagas.HandleRequest(&engine.SagaRequest{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
-		if got := f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)})); got != want {
-			t.Errorf("after vote %d: %s", vote, got)
+		outcome, want := commitMessage(run), "*1 $1 1"
+		if !committed {
+			outcome.Kind, outcome.Saga, want = txn.Status, 0, "*1 $-1"
+			outcome.Progress.Next = txn.ID{Home: remoteShard, Epoch: 1, Seq: 2}
+		}
+		f.sagas.HandleMessage(outcome, f.now)
+		if got := f.getLocal(); got != want {
+			t.Errorf("committed = %v: MGET: %s, want %s", committed, got, want)
 		}
 	}
 }
 
-// Once the local participant has refused, remote participants must not be asked to prepare. If this node went down,
-// they would assume that the local participant had prepared.
-func TestNoRemotePrepareAfterLocalRefusal(t *testing.T) {
-	f, p := newPeerFixture(t)
-	f.makeInDoubt(p)
-	p.setUnreachable(0)
-	for range 20 { // The shard may be busy and refuse later.
-		replied := f.mset("2")
-		f.waitFor("the reply", func() bool {
-			if slices.ContainsFunc(p.sent(), func(req *engine.SagaRequest) bool { return len(req.Participants) > 0 }) {
-				t.Fatal("the other node was asked to prepare")
-			}
-			return len(replied) > 0
-		})
+// If a node is partitioned after it was asked to prepare, a home on this node aborts the transaction and its key stays
+// available. The outcome is unknown to the client, because the home has neither a replica nor a disk.
+func TestPartitionAfterPrepare(t *testing.T) {
+	tr := newTranscript(t)
+	tr.mset()
+	tr.expect("Prepare to node 2")
+	tr.peers.setUnreachable(connectTimeoutMillis)
+	tr.tick(2)
+	tr.expectEnd("-" + string(saga.ErrUnknown))
+	if got := tr.getLocal(); got != "*1 $-1" {
+		t.Errorf("MGET: %s", got)
 	}
 }
 
-// A saga whose requests never left this node certainly had no effect, and its keys are unlocked.
+// A saga whose requests never left this node certainly had no effect. Its keys are unlocked while it waits for a
+// connection.
 func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
-	f, p := newPeerFixture(t)
-	p.setUnreachable(1)
-	replied := f.mset("1")
-	f.waitFor("the key to be locked", func() (locked bool) {
-		f.onShard(localShard, func(e *engine.Engine) { locked = e.AnyLocked() })
-		return locked
+	tr := newTranscript(t)
+	tr.peers.setUnreachable(1)
+	tr.mset()
+	tr.tick(2)
+	tr.await("the key to be unlocked", func() (unlocked bool) {
+		tr.onShard(localShard, func(e *engine.Engine) { unlocked = !e.AnyLocked() })
+		return unlocked
 	})
-	p.setUnreachable(connectTimeoutMillis)
-	f.startTicking()
-	f.waitFor("the reply", func() bool { return len(replied) > 0 })
-	if got := <-replied + f.submit(f.call([]string{"MGET", f.keyOnShard(localShard)})); got != "-"+string(saga.ErrDown)+
-		"*1 $-1" {
-		t.Error(got)
+	tr.expectNoReply()
+	tr.peers.setUnreachable(connectTimeoutMillis)
+	tr.await("the reply", func() bool { tr.tick(1); return tr.loop.done })
+	tr.expectEnd("-" + string(saga.ErrDown))
+	if got := tr.getLocal(); got != "*1 $-1" {
+		t.Errorf("MGET: %s", got)
 	}
 }
 

@@ -1,13 +1,11 @@
 package coordinator
 
 import (
-	"cmp"
-
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Peers sends messages to the other nodes of the cluster. Its methods are safe for concurrent use, never block and
@@ -18,6 +16,8 @@ type Peers interface {
 	SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool
 	// SendResponse sends the response of a local participant to the saga's coordinator.
 	SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool
+	// SendMessage sends a message of the commit protocol through the output gate. It does not retain the message.
+	SendMessage(to topology.MemberNumber, m *txn.Message) bool
 	// RemoveWaiter removes a local saga's waiter from a key's wait queue on another node. Unwatch releases a watch on
 	// another node's key.
 	RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
@@ -32,39 +32,24 @@ type Peers interface {
 // SetPeers sets the transport to other nodes. Call it before the cluster has any other members.
 func (cs *Coordinators) SetPeers(p Peers) { cs.peers = p }
 
-// sendRequest sends a request to a saga's participant on member to, in incarnation p. It returns the response if one is
-// available immediately. If there is no connection yet, the request is resent on the next tick. driver is the calling
-// event loop, or nil.
+// sendRequest sends a request to member to, in incarnation p. It returns the response if one is available immediately,
+// or the reason why the request was not sent. driver is the calling event loop, or nil.
 func (cs *Coordinators) sendRequest(
 	driver Driver, to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest,
 ) *engine.SagaResponse {
 	topo := cs.env.Topology.Load()
-	m := topo.Member(to)
-	successor, successorID := topo.Successor(p)
-	switch failedOver := successor != nil && successorID != successor.IncarnationID; {
-	case failedOver && req.Kind == engine.RequestRun:
-		return movedResponse(req)
-	case failedOver && to == topo.Self && successor.Number != to:
-		// This process was failed over while it was paused, and the new primary may know nothing about the saga. End
-		// the saga locally. The client never sees the reply, because the reply waits for this node's log, which will
-		// never commit again.
-		return cs.participants.handle(req)
-	case failedOver:
-		m, to, req.To = successor, successor.Number, successorID
-	case req.Kind == engine.RequestRun:
-		// An unprepared attempt does not survive its incarnation, even if the node has restarted and recovered its
-		// data.
-		successor = topo.ByIncarnation(p)
-	}
-	switch {
-	case m == nil, successor != m && topo.IncarnationEnded(p):
+	switch m := topo.Member(to); {
+	case to == topo.Self && m != nil:
+		return cs.participants.Handle(req)
+	case m == nil, m.IncarnationID != p:
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
-	case to == topo.Self:
-		return cs.participants.handle(req)
 	case m.State == topology.Down:
 		return unavailableResponse(topo, to, req, engine.ResponseDown)
-	case !cs.env.Eras.MustWithhold(cmp.Or(successorID, p), req.Era) &&
-		(driver != nil && driver.SendRequest(to, req) || cs.peers.SendRequest(to, req)):
+	case driver != nil && driver.SendRequest(to, req):
+		return nil
+	case driver != nil && req.Kind == engine.RequestProbe && cs.peers.Reachable(to):
+		return nil // The loop's connection is full. On another one, the probe would overtake the round it asks about.
+	case cs.peers.SendRequest(to, req):
 		return nil
 	case partitioned(cs.peers, to):
 		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
@@ -81,24 +66,15 @@ func partitioned(p Peers, to topology.MemberNumber) bool {
 	return p.UnreachableMillis(to) >= connectTimeoutMillis
 }
 
-// unavailableResponse returns the response to a request for an unavailable member. If the member cannot be failed over,
-// the response has the given kind. Otherwise a run request gets a response that restarts the saga, and any other
-// request gets nil, so that it is resent until the new primary responds.
+// unavailableResponse returns the response to a request for an unavailable member. If the member is about to be failed
+// over, the response makes the saga start again. Otherwise it has the given kind.
 func unavailableResponse(
 	topo *topology.Topology, to topology.MemberNumber, req *engine.SagaRequest, kind engine.ResponseKind,
 ) *engine.SagaResponse {
-	switch {
-	case !topo.CanFailOver(to):
-		return &engine.SagaResponse{Kind: kind}
-	case req.Kind == engine.RequestRun:
-		return movedResponse(req)
+	if req.Kind != engine.RequestAbort && topo.CanFailOver(to) {
+		kind = engine.ResponseUnsent
 	}
-	return nil
-}
-
-// movedResponse returns the response for a request whose shards have moved to another node.
-func movedResponse(req *engine.SagaRequest) *engine.SagaResponse {
-	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round}
+	return &engine.SagaResponse{Kind: kind}
 }
 
 // connectTimeoutMillis is how long a saga waits for a connection to a node that is not suspected to be down, measured
@@ -108,19 +84,13 @@ const connectTimeoutMillis = 5000
 // HandleRequest executes a request from another node. It returns the response if that is available immediately, and nil
 // otherwise.
 func (cs *Coordinators) HandleRequest(req *engine.SagaRequest) *engine.SagaResponse {
-	resp := cs.participants.handle(req)
-	if resp != nil {
-		stampResponse(resp, cmp.Or(req.To, cs.env.Incarnation()))
+	resp := cs.participants.Handle(req)
+	if resp == nil {
+		return nil
 	}
-	return resp
-}
-
-// stampResponse records the sending incarnation in a response.
-func stampResponse(resp *engine.SagaResponse, from topology.IncarnationID) {
-	// A participant's own response is already stamped. Tick reads it concurrently, so it must not be written here.
-	if resp.From != from {
-		resp.From = from
-	}
+	stamped := *resp // A probe on another connection may be copying the participant's own response.
+	stamped.From = cs.env.Incarnation()
+	return &stamped
 }
 
 // Fence fails the sagas of this node's clients. It is called when the node is no longer allowed to serve them.
@@ -131,43 +101,58 @@ func (cs *Coordinators) Fence() {
 // Respond implements engine.Coordinators by sending the response of a local shard or participant to the saga's
 // coordinator.
 func (cs *Coordinators) Respond(resp *engine.SagaResponse) {
-	cs.sendResponse(resp, cs.env.Incarnation())
-}
-
-// sendResponse sends a response to the saga's coordinator. from is the incarnation on whose behalf it is sent.
-func (cs *Coordinators) sendResponse(resp *engine.SagaResponse, from topology.IncarnationID) {
-	to := saga.IncarnationOf(resp.Saga)
-	if stampResponse(resp, from); to == cs.env.Incarnation() {
+	to, topo := saga.IncarnationOf(resp.Saga), cs.env.Topology.Load()
+	m := topo.ByIncarnation(to)
+	switch resp.From = cs.env.Incarnation(); {
+	case to == resp.From:
 		cs.HandleResponse(resp)
-		return
-	}
-	if status := (participantHost{cs, 0}).Status(to); status >= participant.Partitioned {
-		if resp.Kind == engine.ResponseKeyOffered { // The client is gone or will block again.
-			cs.runtime.Send(resp.Shard, shard.DeclineOffer{
-				Saga: resp.Saga, MayReturn: status == participant.Partitioned, Now: cs.runtime.Now(),
-			})
-		}
-		return
-	}
-	if m := cs.env.Topology.Load().ByIncarnation(to); m != nil {
-		cs.peers.SendResponse(m.Number, resp) // A lost response is sent again later.
+	case m != nil && m.State != topology.Down && !partitioned(cs.peers, m.Number):
+		cs.peers.SendResponse(m.Number, resp) // A lost response is asked for or sent again later.
+	case resp.Kind == engine.ResponseKeyOffered && (m != nil || topo.IncarnationEnded(to)):
+		// The client is gone or will block again.
+		cs.runtime.Send(resp.Shard, shard.DeclineOffer{
+			Saga: resp.Saga, MayReturn: m != nil && m.State != topology.Down, Now: cs.runtime.Now(),
+		})
 	}
 }
 
 // HandleResponse delivers a response to its coordinator on this node.
 func (cs *Coordinators) HandleResponse(resp *engine.SagaResponse) {
-	if cs.deliver(resp.Saga, resp) || resp.Kind == engine.ResponseKeyOffered && cs.wakeWaiter(resp) {
-		return
+	switch {
+	case resp.Kind == engine.ResponseIdle && cs.isLive(resp.Saga):
+		// The node answers on behalf of the saga, which may be busy running a script.
+		cs.answer(resp, engine.RequestHold)
+	case cs.deliver(resp.Saga, resp), resp.Kind == engine.ResponseKeyOffered && cs.wakeWaiter(resp):
+	case resp.Kind == engine.ResponseIdle, resp.Kind == engine.ResponseKeyOffered, resp.Kind == engine.ResponseWound:
+		cs.dismissOrphan(resp)
 	}
-	cs.dismissOrphan(resp)
 }
 
 // dismissOrphan handles a response that its saga no longer needs. It ends the participant that sent the response, or
 // declines the offered key.
 func (cs *Coordinators) dismissOrphan(resp *engine.SagaResponse) {
-	if m, _ := cs.env.Topology.Load().Successor(resp.From); m != nil {
-		cs.sendRequest(nil, m.Number, resp.From, cs.orphanRequest(resp))
+	if resp.Attempt == 0 { // The shard holds only the key that it offered.
+		cs.answer(resp, engine.RequestDecline)
+	} else {
+		cs.answer(resp, engine.RequestRelease)
 	}
+}
+
+// answer sends a request without a response to the participant that sent resp.
+func (cs *Coordinators) answer(resp *engine.SagaResponse, kind engine.RequestKind) {
+	req := &engine.SagaRequest{Kind: kind, Saga: resp.Saga, Attempt: resp.Attempt, Now: cs.runtime.Now()}
+	if kind == engine.RequestDecline {
+		req.Work = []engine.Work{{Shard: resp.Shard, Epoch: 1}}
+	}
+	if m := cs.env.Topology.Load().ByIncarnation(resp.From); m != nil {
+		cs.sendRequest(nil, m.Number, resp.From, req)
+	}
+}
+
+func (cs *Coordinators) isLive(id engine.SagaID) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.live[id] != nil
 }
 
 // deliver passes a message to a local saga. It returns false if the saga is unknown or has ended.
@@ -187,26 +172,6 @@ func (cs *Coordinators) deliver(id engine.SagaID, message any) bool {
 	}
 	inst.enqueue(message)
 	return true
-}
-
-// orphanRequest returns the request that ends a participant of a saga that has already ended.
-func (cs *Coordinators) orphanRequest(resp *engine.SagaResponse) *engine.SagaRequest {
-	req := &engine.SagaRequest{
-		Kind: engine.RequestAbort, Saga: resp.Saga, Attempt: resp.Attempt, Era: cs.env.Eras.Current(),
-		Now:        cs.runtime.Now(),
-		EndOptions: engine.EndOptions{NoResponse: true},
-	}
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	switch {
-	case resp.Attempt == 0: // The shard holds only the key that it offered.
-		req.Kind, req.Work = engine.RequestDecline, []engine.Work{{Shard: resp.Shard, Epoch: 1}}
-	case cs.leftInDoubt(resp.Saga):
-		req.Kind = engine.RequestResolve
-	case resp.Kind == engine.ResponseCommitted:
-		req.Kind = engine.RequestCommit
-	}
-	return req
 }
 
 // RegisterWaiter makes the waiter of a blocked call reachable from the shards of other nodes, until RemoveWaiter is

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // fakePeers stands in for the other nodes. It records the messages sent to them and can simulate a partition.
@@ -23,6 +24,8 @@ type fakePeers struct {
 	unreachableMillis int64
 	messages          []string
 	requests          []*engine.SagaRequest
+	responses         []*engine.SagaResponse
+	latest            map[string]*engine.SagaRequest // the last request with each description
 }
 
 func (p *fakePeers) record(format string, args ...any) bool {
@@ -35,20 +38,47 @@ func (p *fakePeers) record(format string, args ...any) bool {
 	return true
 }
 
+var requestNames = map[engine.RequestKind]string{
+	engine.RequestRun: "Run", engine.RequestProbe: "Probe", engine.RequestCommit: "Commit",
+	engine.RequestAbort: "Abort", engine.RequestRelease: "Release", engine.RequestHold: "Hold",
+	engine.RequestDecline: "Decline", engine.RequestBegin: "Begin", engine.RequestKeepAlive: "KeepAlive",
+	engine.RequestCancel: "Cancel", engine.RequestDecide: "Decide",
+}
+
+// SendRequest describes a RequestRun that asks for votes as "Prepare".
 func (p *fakePeers) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
-	if !p.record("request %d to node %d", req.Kind, to) {
-		return false
+	name := requestNames[req.Kind]
+	if req.Kind == engine.RequestRun && !req.Txn.IsZero() {
+		name = "Prepare"
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.partitioned {
+		return false
+	}
 	reqCopy := *req
-	reqCopy.Work = slices.Clone(req.Work)
+	reqCopy.Work, reqCopy.Participants = slices.Clone(req.Work), slices.Clone(req.Participants)
 	p.requests = append(p.requests, &reqCopy)
+	p.messages = append(p.messages, fmt.Sprintf("%s to node %d", name, to))
+	if p.latest == nil {
+		p.latest = map[string]*engine.SagaRequest{}
+	}
+	p.latest[p.messages[len(p.messages)-1]] = &reqCopy
 	return true
 }
 
 func (p *fakePeers) SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool {
-	return p.record("response %d of incarnation %d to node %d", resp.Kind, resp.From, to)
+	if !p.record("response %d of incarnation %d to node %d", resp.Kind, resp.From, to) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.responses = append(p.responses, resp.Clone())
+	return true
+}
+
+func (p *fakePeers) SendMessage(to topology.MemberNumber, m *txn.Message) bool {
+	return p.record("%v message to node %d", m.Kind, to)
 }
 
 func (p *fakePeers) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
@@ -161,7 +191,7 @@ func TestRequestRouting(t *testing.T) {
 	if resp := request(2, 2); resp != nil {
 		t.Errorf("got response %+v", resp)
 	}
-	if messages := p.drain(); !slices.Equal(messages, []string{"request 2 to node 2"}) {
+	if messages := p.drain(); !slices.Equal(messages, []string{"Abort to node 2"}) {
 		t.Errorf("sent %q", messages)
 	}
 	p.partitioned = true
@@ -208,28 +238,33 @@ func (p *fakePeers) sent() []*engine.SagaRequest {
 	return requests
 }
 
-// A participant of an ended saga is told to commit if it has committed, and to abort otherwise. If its coordinator was
-// abandoned, it is told to decide with the other participants.
+// A participant of an ended saga is told to release its unprepared branches. It is never told to abort, because the
+// saga may have committed. A participant of a live saga is told to hold its locks.
 func TestOrphanedParticipants(t *testing.T) {
 	f, p := newPeerFixture(t)
-	abandoned := &instance{coords: f.sagas, id: sagaOf(1, 2)}
-	f.sagas.dropFailed(abandoned)
+	ended, live := sagaOf(1, 1), sagaOf(1, 2)
+	f.registerSaga(live)
 	for _, c := range []struct {
-		a    engine.SagaResponse
-		want engine.RequestKind
+		resp engine.SagaResponse
+		want []string
 	}{
-		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
-		{engine.SagaResponse{Kind: engine.ResponseAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
-		{engine.SagaResponse{Kind: engine.ResponseCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
-		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: sagaOf(1, 1)},
-			engine.RequestDecline},
-		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: abandoned.id}, engine.RequestResolve},
+		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: ended}, nil},
+		{engine.SagaResponse{Kind: engine.ResponseAborted, Attempt: 2, Saga: ended}, nil},
+		{engine.SagaResponse{Kind: engine.ResponseIdle, Attempt: 2, Saga: ended}, []string{"Release to node 2"}},
+		{engine.SagaResponse{Kind: engine.ResponseWound, Attempt: 2, Saga: ended}, []string{"Release to node 2"}},
+		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: ended},
+			[]string{"Decline to node 2"}},
+		{engine.SagaResponse{Kind: engine.ResponseIdle, Attempt: 2, Saga: live}, []string{"Hold to node 2"}},
 	} {
-		c.a.From = 2
-		f.sagas.HandleResponse(&c.a)
-		sent := p.sent()
-		if len(sent) != 1 || sent[0].Kind != c.want || sent[0].Saga != c.a.Saga || sent[0].Attempt != c.a.Attempt {
-			t.Errorf("after response %d: %+v", c.a.Kind, sent)
+		c.resp.From = 2
+		f.sagas.HandleResponse(&c.resp)
+		if got := p.drain(); !slices.Equal(got, c.want) {
+			t.Errorf("after response %d: sent %q, want %q", c.resp.Kind, got, c.want)
+		}
+		for _, req := range p.sent() {
+			if req.Saga != c.resp.Saga || req.Attempt != c.resp.Attempt {
+				t.Errorf("after response %d: sent %+v", c.resp.Kind, req)
+			}
 		}
 	}
 }

@@ -7,22 +7,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// RecoveredState holds the shards and transactions that a dead process left behind. They come either from the disk of
+// RecoveredState holds the shards that a dead process left behind. They come either from the disk of
 // this node's previous incarnation or from this node's replica of another node's log.
 type RecoveredState struct {
-	txns *RecoveredTxns
-
 	mu     sync.Mutex
 	shards map[int]replay.Shard // shards that have not been claimed yet
 }
 
-// NewRecoveredState wraps the replayed log of a failed incarnation. Pass 0 for this node's previous incarnation.
-func NewRecoveredState(incarnation topology.IncarnationID, replayed *replay.State) (*RecoveredState, error) {
-	txns, err := NewRecoveredTxns(incarnation, replayed)
-	if err != nil {
-		return nil, err
-	}
-	return &RecoveredState{txns: txns, shards: replayed.Shards}, nil
+// NewRecoveredState takes ownership of the shards in the replayed log of a dead process.
+func NewRecoveredState(replayed *replay.State) *RecoveredState {
+	return &RecoveredState{shards: replayed.Shards}
 }
 
 // ClaimShard transfers ownership of a shard's data to the caller. It returns the zero value if r is nil, or if the
@@ -40,12 +34,9 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 	delete(r.shards, shard)
 	return RecoveredShard{
 		StoredShard: topology.StoredShard{Shard: shard, Epoch: replayed.Epoch, MoveID: replayed.Move},
-		Data:        replayed.KS, Txns: r.txns,
+		Data:        replayed.KS,
 	}
 }
-
-// RestoreParticipants restores the participants of the recovered sagas as soon as all shards have been claimed.
-func (r *RecoveredState) RestoreParticipants(cs *Coordinators) { r.txns.RestoreParticipants(cs) }
 
 // promotedState returns the recovered state of a failed primary that this node replaces in topo. It returns nil if
 // incarnation is 0.
@@ -108,6 +99,5 @@ func (n *Node) switchoverStates(
 func (s *RecoveredShard) discard() {
 	if s.Data != nil {
 		s.Data.Close()
-		s.Txns.ShardDone(s.Shard)
 	}
 }

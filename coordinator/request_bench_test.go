@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -35,13 +35,15 @@ const benchKeys = 500_000
 func benchmarkRequest(b *testing.B, f *fixture, name string, attempt *uint32) {
 	const keys, requests = 100, 256
 	rng := rand.New(rand.NewPCG(1, 2))
-	incarnation := f.node.Env.Incarnation()
 	list := make([][]byte, requests)
 	for i := range list {
 		req := f.request(rng, name, keys, benchKeys)
 		req.Saga, req.Attempt = f.node.Env.NewID(f.now), 1
 		if name == "SET" {
-			req.Participants = []topology.IncarnationID{incarnation, incarnation + 1}
+			req.Txn = txn.ID{Epoch: 1, Seq: 1}
+			for _, w := range req.Work {
+				req.Participants = append(req.Participants, txn.ShardEpoch{Shard: w.Shard, Epoch: w.Epoch})
+			}
 		}
 		list[i] = wire.AppendSagaRequest(nil, &req)
 	}
@@ -56,16 +58,27 @@ func benchmarkRequest(b *testing.B, f *fixture, name string, attempt *uint32) {
 			b.Fatal(err)
 		}
 		req.Now = f.now
-		req.Saga, req.Attempt, req.Era = f.node.Env.NewID(f.now), uint64(*attempt), *attempt
+		req.Saga, req.Attempt = f.node.Env.NewID(f.now), uint64(*attempt)
+		if name == "SET" {
+			req.Txn.Seq = req.Attempt
+		}
 		if resp := f.sagas.HandleRequest(req); resp == nil || resp.Kind != engine.ResponseRan {
 			b.Fatalf("%+v", resp)
 		}
-		f.sagas.HandleRequest(&engine.SagaRequest{
-			Kind: engine.RequestCommit, Saga: req.Saga, Attempt: req.Attempt, Era: *attempt, Now: f.now,
-			EndOptions: engine.EndOptions{NoResponse: true},
-		})
+		f.commitRequest(req)
 	}
 	b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+}
+
+// commitRequest ends the branches of a request that has run, as its coordinator would.
+func (f *fixture) commitRequest(req *engine.SagaRequest) {
+	if req.Txn.IsZero() {
+		f.sagas.HandleRequest(&engine.SagaRequest{
+			Kind: engine.RequestCommit, Saga: req.Saga, Attempt: req.Attempt, Now: f.now,
+		})
+		return
+	}
+	f.sagas.HandleMessage(commitMessage(req), f.now)
 }
 
 func processCPU(b *testing.B) time.Duration {

@@ -1,11 +1,8 @@
 package coordinator
 
 import (
-	"cmp"
-	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -50,93 +47,18 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 		env: env, runtime: rt,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
 	}
-	cs.participants.local = participant.New(participantHost{cs, 0}, 0, saga.IncarnationOf)
+	cs.participants = participant.New(participantHost{rt, cs})
 	return cs
 }
 
-// participantHost implements participant.Host, either for this node or on behalf of an adopted incarnation of a failed
-// node.
+// participantHost implements participant.Host.
 type participantHost struct {
-	coords      *Coordinators
-	incarnation topology.IncarnationID // the adopted incarnation, or 0 for this node
+	Runtime
+	coords *Coordinators
 }
 
-// Self implements participant.Host.
-func (h participantHost) Self() topology.IncarnationID {
-	return cmp.Or(h.incarnation, h.coords.env.Incarnation())
-}
-
-// Do implements participant.Host.
-func (h participantHost) Do(t *engine.Task) { h.coords.runtime.Do(t) }
-
-// Prefetch implements participant.Host.
-func (h participantHost) Prefetch(id engine.SagaID, work []engine.Work) int {
-	return h.coords.runtime.Prefetch(id, work)
-}
-
-// SendResponse implements participant.Host.
-func (h participantHost) SendResponse(resp *engine.SagaResponse) {
-	h.coords.sendResponse(resp, h.Self())
-}
-
-// SendQuery implements participant.Host.
-func (h participantHost) SendQuery(to topology.IncarnationID, req *engine.SagaRequest) {
-	if m, _ := h.coords.env.Topology.Load().Successor(to); m != nil {
-		req.Now = h.coords.runtime.Now()
-		h.coords.sendRequest(nil, m.Number, to, req)
-	}
-}
-
-// Status implements participant.Host.
-func (h participantHost) Status(p topology.IncarnationID) participant.Status {
-	topo := h.coords.env.Topology.Load()
-	if m := topo.ByIncarnation(p); m != nil || !topo.IncarnationEnded(p) {
-		return h.memberStatus(topo, m)
-	}
-	return participant.Gone
-}
-
-// Successor implements participant.Host.
-func (h participantHost) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
-	topo := h.coords.env.Topology.Load()
-	m, successorID := topo.Successor(p)
-	switch {
-	case m == nil:
-		return p, h.Status(p)
-	case m.State == topology.Down && topo.CanFailOver(m.Number): // A failover is imminent.
-		return successorID, participant.Unreachable
-	}
-	return successorID, h.memberStatus(topo, m)
-}
-
-// AnyMemberMissing implements participant.Host.
-func (h participantHost) AnyMemberMissing() bool {
-	topo := h.coords.env.Topology.Load()
-	return slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
-		return h.memberStatus(topo, &m) != participant.Up
-	})
-}
-
-// Log implements participant.Host.
-func (h participantHost) Log() *changelog.Log { return h.coords.runtime.Log() }
-
-// memberStatus returns the status of a member's current incarnation. m is nil if the topology does not list the member
-// yet.
-func (h participantHost) memberStatus(topo *topology.Topology, m *topology.Member) participant.Status {
-	switch {
-	case m == nil:
-		return participant.Unreachable
-	case m.Number == topo.Self:
-		return participant.Up
-	case m.State == topology.Down:
-		return participant.Down
-	case partitioned(h.coords.peers, m.Number):
-		return participant.Partitioned
-	case !h.coords.peers.Reachable(m.Number):
-		return participant.Unreachable
-	}
-	return participant.Up
-}
+// Respond implements participant.Host.
+func (h participantHost) Respond(resp *engine.SagaResponse) { h.coords.Respond(resp) }
 
 // actorRuntime is the Runtime of a real node.
 type actorRuntime struct {

@@ -14,13 +14,12 @@ import (
 type RecoveredShard struct {
 	topology.StoredShard
 	Data *keyspace.Keyspace
-	Txns *RecoveredTxns // the transactions prepared on the shard, or nil if the log has none
 }
 
 // Replicas gives access to a node's replicas of other nodes' shards.
 type Replicas interface {
-	// Promote returns the state held in this node's replica of a failed primary, and restores that primary's saga
-	// participants. It is called once per failed incarnation.
+	// Promote returns the state held in this node's replica of a failed primary. It is called once per failed
+	// incarnation.
 	Promote(topology.IncarnationID) *RecoveredState
 	// AcceptSwitchover returns the replicated data of the shards that the given primary has switched over to this node.
 	AcceptSwitchover(primary topology.IncarnationID, shards []int) map[int]replay.Shard
@@ -57,12 +56,6 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 	// Accept switchovers before failovers, because a failover consumes the replica. Accept them only after the shards
 	// have been told to close, because this node's replicas may be waiting for those shards to close.
 	switchedOver := n.switchoverStates(prev, topo, replicas)
-	// Even an incarnation without shards may have prepared transactions.
-	for _, previous := range topo.PreviousIncarnations {
-		if previous.Member == topo.Self {
-			n.promotedState(topo, previous.SourceIncarnation, replicas)
-		}
-	}
 	for i, h := range n.Env.Shards {
 		if assigned := topo.Assignments[i]; assigned.Primary == topo.Self &&
 			(first || prev.Assignments[i] != assigned) {
@@ -124,7 +117,6 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 		recovered.discard() // The data on disk is out of date.
 		recovered, origin = arrival.promoted.ClaimShard(h.Index), changelog.Promoted
 	}
-	defer recovered.Txns.ShardDone(h.Index)
 	if recovered.Data != nil && !arrival.Matches(recovered.StoredShard) {
 		recovered.Data.Close()
 		recovered.Data = nil
@@ -134,8 +126,7 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 	switch {
 	case arrival.preloaded:
 	case recovered.Data != nil:
-		prepared := recovered.Txns.PreparedOn(h.Index)
-		if err := t.Adopt(recovered.Data, origin, prepared, n.Env.Clock.UnixMilli()); err != nil {
+		if err := t.Adopt(recovered.Data, origin, n.Env.Clock.UnixMilli()); err != nil {
 			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
 				"error", err)
 			return
@@ -173,7 +164,6 @@ func (n *Node) closeShard(
 	h.SetRemotePrimary(primary)
 	// If the disk still holds data for the shard, the shard moved away before the previous incarnation exited.
 	if recovered := n.claimRecovered(h.Index); recovered.Data != nil {
-		defer recovered.Txns.ShardDone(h.Index)
 		recovered.Data.Close()
 		t.LogClosed()
 	}

@@ -13,6 +13,12 @@ func (h *Handle) AttachCoordinators(c engine.Coordinators) {
 // EnableLog makes the shard append its changes to the node's log. It blocks.
 func (h *Handle) EnableLog() { h.call((*engine.Engine).EnableLog) }
 
+// HasUnloggedSagas reports whether any active saga began on the shard before EnableLog. It blocks.
+func (h *Handle) HasUnloggedSagas() (found bool) {
+	h.call(func(e *engine.Engine) { found = e.HasUnloggedSagas() })
+	return found
+}
+
 // SetConfig replaces the shard's configuration.
 func (h *Handle) SetConfig(cfg *engine.Config) {
 	h.runOrSend(func(e *engine.Engine) { e.SetConfig(cfg) })

@@ -48,13 +48,13 @@ func newShardFixture(t testing.TB, seed uint64, options ...func(*engine.Options)
 	m.shadow = shadow.New(shard.Makers(), func(diff string) { t.Error(diff) })
 	options = append(options, func(o *engine.Options) { o.Recorder = m.shadow })
 	m.source = enginetest.New(t, shard.Commands(), options...)
-	m.source.Engine.SetCoordinators(0, m)
+	m.source.Engine.SetCoordinators(0, enginetest.Coordinators{})
 	m.target = enginetest.New(t, shard.Commands())
 	m.target.Engine = engine.New(engine.Options{
 		Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(m.target.Table, shard.Commands()),
 		Effects: noEffects{}, Config: m.target.Config,
 	})
-	m.target.Engine.SetCoordinators(0, m)
+	m.target.Engine.SetCoordinators(0, enginetest.Coordinators{})
 	m.target.Engine.Close()
 	for _, h := range []*enginetest.Harness{m.source, m.target} {
 		h.Config.Notify = 0
@@ -74,9 +74,6 @@ func (m *shardFixture) setEncodingLimits(entries, value int) {
 type noEffects struct{}
 
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
-
-// Respond implements engine.Coordinators.
-func (m *shardFixture) Respond(*engine.SagaResponse) {}
 
 func (m *shardFixture) begin() {
 	m.move = 7

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/shadow"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // recoveredShard is a shard that has been restarted with the data of a shard whose process died.
@@ -26,7 +26,7 @@ func (m *shardFixture) newRecoveredShard() *recoveredShard {
 	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) { o.Recorder = h.shadow })
 	*h.Config = *m.source.Config
 	h.Now = m.source.Now
-	h.Engine.SetCoordinators(0, m)
+	h.Engine.SetCoordinators(0, enginetest.Coordinators{})
 	recorder := keyspace.NewRecorder(m.source.Engine.KS)
 	defer recorder.Close()
 	imp := keyspace.NewImport(h.Engine.KS, shard.Makers())
@@ -39,24 +39,19 @@ func (m *shardFixture) newRecoveredShard() *recoveredShard {
 	return h
 }
 
-// prepare runs a random saga on the source and returns the state needed to restore it.
-func (m *shardFixture) prepare(id engine.SagaID, generator func() []string) (p engine.Prepared) {
+// prepare runs a random saga on the source and prepares it. It returns the saga's steps.
+func (m *shardFixture) prepare(id engine.SagaID, generator func() []string) []engine.SagaStep {
 	m.t.Helper()
-	t := &engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {}}
+	t := &engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Txn: enginetest.RemoteTxn(id)}
 	m.source.DB = m.rand.Intn(3)
 	for range 1 + m.rand.Intn(5) {
 		info, args, key := m.resolve(generator())
 		t.Steps = append(t.Steps, engine.SagaStep{Cmd: info, DB: m.source.DB, Key: key, Args: args})
 	}
-	changes := keyspace.NewRecorder(m.source.Engine.KS)
-	defer changes.Close()
-	changes.Drain()
 	if m.source.Engine.HandleTask(t); t.Result != engine.Ran {
 		m.t.Fatalf("saga %d did not run: result %d", id, t.Result)
 	}
-	p = engine.Prepared{Saga: id, Attempt: 1, Operations: append([]byte(nil), changes.Drain()...)}
-	t.EachLock(func(key locks.Key) { p.Locks = append(p.Locks, key) })
-	return p
+	return t.Steps
 }
 
 // TestRestorePreparedSaga restores a prepared saga on a recovered shard, lets time pass, and then commits or aborts the
@@ -65,7 +60,10 @@ func (m *shardFixture) prepare(id engine.SagaID, generator func() []string) (p e
 func TestRestorePreparedSaga(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(10) {
-		m := newShardFixture(t, seed)
+		m := newShardFixture(t, seed, func(o *engine.Options) {
+			o.Changelog, o.Closed = changelog.New().Shard(0), true
+		})
+		m.source.Engine.Open(1)
 		if seed%3 == 0 {
 			m.setEncodingLimits(100_000, 64<<10)
 		}
@@ -100,19 +98,28 @@ func (m *shardFixture) anyCommand() []string {
 // their data.
 func (h *recoveredShard) checkRestore(m *shardFixture, id engine.SagaID) {
 	m.t.Helper()
-	p := m.prepare(id, m.anyCommand)
-	if err := p.Restore(h.Engine, shard.Makers()); err != nil {
+	steps := m.prepare(id, m.anyCommand)
+	if err := h.Engine.KS.Txns.Apply(m.source.Engine.KS.Txns.AppendSnapshot(nil), nil); err != nil {
 		m.t.Fatal(err)
 	}
-	for _, key := range p.Locks {
-		if !h.Engine.Locked(int(key.DB), []byte(key.Name)) {
-			m.t.Errorf("%v is not locked", key)
+	if err := h.Engine.RestorePrepared(shard.Makers()); err != nil {
+		m.t.Fatal(err)
+	}
+	for _, s := range steps {
+		key := []byte("any key")
+		if s.Key > 0 {
+			key = s.Args[s.Key]
+		}
+		if !h.Engine.Locked(s.DB, key) {
+			m.t.Errorf("%q is not locked in database %d", key, s.DB)
 		}
 	}
 	m.source.Now += int64(m.rand.Intn(2000))
-	kind := engine.TaskKind(1 + m.rand.Intn(2))
-	for _, e := range []*engine.Engine{m.source.Engine, h.Engine} {
-		e.HandleTask(&engine.Task{Kind: kind, Saga: id, Attempt: 1, Now: m.source.Now})
+	h.Now = m.source.Now
+	commit := m.rand.Intn(2) == 0
+	for _, c := range []*enginetest.Harness{m.source, h.Harness} {
+		c.Resolve(id, commit)
+		e := c.Engine
 		e.Tick(m.source.Now)
 		if e.SagaCount() > 0 || e.AnyLocked() {
 			m.t.Error("the saga has not ended")
@@ -120,6 +127,6 @@ func (h *recoveredShard) checkRestore(m *shardFixture, id engine.SagaID) {
 	}
 	h.shadow.Compare()
 	if d := m.source.Engine.KS.FirstDifference(h.Engine.KS, math.MaxInt); d != "" {
-		m.t.Errorf("after task kind %d: %s", kind, d)
+		m.t.Errorf("commit = %v: %s", commit, d)
 	}
 }

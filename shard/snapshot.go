@@ -32,9 +32,6 @@ type SnapshotOptions struct {
 // exactly the records up to that position.
 type SnapshotPoint struct {
 	Position uint64
-	// LogNeededFrom is the oldest log position that must be retained with the snapshot. It precedes Position if a saga
-	// was prepared but still undecided.
-	LogNeededFrom uint64
 	// State is the state of the shard at Position.
 	State State
 }
@@ -134,10 +131,9 @@ func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 		return true
 	}
 	log := e.Changelog().Log()
-	needed := log.DecidedUpTo()
 	log.Barrier(func(position uint64) {
 		if done = r.scan.CanFinish(); done {
-			r.OnConsistent(finalOps, SnapshotPoint{position, needed, stateOf(e)})
+			r.OnConsistent(finalOps, SnapshotPoint{position, stateOf(e)})
 		}
 	})
 	return done

@@ -52,7 +52,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 	}
 	err = s.Snapshot(t.Context(),
 		shard.SnapshotOptions{Write: apply, OnConsistent: func(rest []byte, at shard.SnapshotPoint) {
-			if err := imp.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
+			if err := imp.Apply(rest); err != nil || at.Position != log.Last() {
 				t.Error(err, at)
 			}
 			log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {

@@ -21,19 +21,9 @@ func (t Transition) Serves(epoch uint64) bool { return !t.e.Closed() && t.e.Epoc
 
 // Adopt makes ks the shard's data, and restores the transactions that were prepared on it. The shard owns ks even if
 // that fails. now is in Unix milliseconds.
-func (t Transition) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, prepared []engine.Prepared, now int64) error {
+func (t Transition) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64) error {
 	t.e.Adopt(ks, origin, now)
-	return RestorePrepared(t.e, prepared)
-}
-
-// RestorePrepared restores the locks and changes of prepared transactions on an engine that the caller owns.
-func RestorePrepared(e *engine.Engine, prepared []engine.Prepared) error {
-	for i := range prepared {
-		if err := prepared[i].Restore(e, makers); err != nil {
-			return err
-		}
-	}
-	return nil
+	return t.e.RestorePrepared(makers)
 }
 
 // HasImported reports whether the shard has received all data of the given move. Move 0 means no move.

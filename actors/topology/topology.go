@@ -160,6 +160,9 @@ type Assignment struct {
 	// has. LostKeys is the approximate number of keys that it held. Promoting a stale replica also counts as a loss,
 	// with LostKeys set to 0.
 	LostAt, LostKeys int64
+	// LostBefore is the epoch in which the shard last reopened after it may have lost committed records, or 0. The
+	// transaction decisions that it stored in earlier epochs can no longer be trusted; see package txn.
+	LostBefore uint64
 	// StaleEpoch is the epoch in which a stale replica last became the primary, or 0.
 	StaleEpoch uint64
 	// PromotedFrom is the previous primary's incarnation if the shard arrived by failover or switchover, and 0
@@ -227,8 +230,7 @@ type Topology struct {
 	MixedVersions bool
 	// LastIncarnationID is the most recently assigned IncarnationID.
 	LastIncarnationID IncarnationID
-	// PreviousIncarnations lists the incarnations that have ended but whose data and prepare records survive on some
-	// member.
+	// PreviousIncarnations lists the incarnations that have ended but whose data survives on some member.
 	PreviousIncarnations []PreviousIncarnation
 	// ReplicationFactor is the number of nodes that should store each shard, including the primary.
 	ReplicationFactor int
@@ -258,11 +260,8 @@ type Failover struct {
 type PreviousIncarnation struct {
 	IncarnationID IncarnationID
 	Member        MemberNumber
-	// ResolvedAs is 0 if the member restarted from its disk, in which case its current incarnation resolves the ended
-	// incarnation's transactions. After a failover, the member resolves them separately from its own, under this ID.
-	ResolvedAs IncarnationID
-	// SourceIncarnation is the failed incarnation whose replicated log holds the prepare records, or 0 if they are on
-	// the member's own disk.
+	// SourceIncarnation is the failed incarnation whose replicated log holds the data, or 0 if the data is on the
+	// member's own disk.
 	SourceIncarnation IncarnationID
 	// TruncateAt is the position at which this incarnation's log must be truncated after a cluster-wide power failure,
 	// or 0.
@@ -323,25 +322,6 @@ func (t *Topology) ByIncarnation(id IncarnationID) *Member {
 		}
 	}
 	return nil
-}
-
-// Successor returns the member that is responsible for the prepared transactions of incarnation id, and the ID under
-// which it resolves them. While the incarnation runs, it is its own successor. After a restart from disk, the successor
-// is the member's current incarnation. After a failover, it is the promoted member, acting under a separate ID. The
-// member is nil if there is no successor or id is not yet known.
-func (t *Topology) Successor(id IncarnationID) (m *Member, resolvedAs IncarnationID) {
-	if m := t.ByIncarnation(id); m != nil {
-		return m, id
-	}
-	for _, prev := range t.PreviousIncarnations {
-		if prev.IncarnationID == id {
-			if m = t.Member(prev.Member); m != nil && prev.ResolvedAs == 0 {
-				return m, m.IncarnationID
-			}
-			return m, prev.ResolvedAs
-		}
-	}
-	return nil, 0
 }
 
 // CanFailOver reports whether a live replica holds all of member n's data. If it does and n is down, n's shards are

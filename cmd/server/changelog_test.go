@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -237,22 +236,11 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 			defer in.Finish()
 			return in.Apply(p.Operations)
 		}
-		prepared := map[changelog.Saga][]changelog.Part{}
-		err := changelog.Each(logs[i].records, func(r *changelog.Record) (err error) {
-			switch r.Kind {
-			case changelog.Changes:
-				return r.Parts(apply)
-			case changelog.Prepared:
-				return r.Parts(func(p *changelog.Part) error {
-					prepared[r.Saga] = append(prepared[r.Saga], *p)
-					return nil
-				})
-			case changelog.Committed:
-				for _, p := range prepared[r.Saga] {
-					err = errors.Join(err, apply(&p))
-				}
+		err := changelog.Each(logs[i].records, func(r *changelog.Record) error {
+			if r.Kind != changelog.Changes {
+				return nil
 			}
-			return err
+			return r.Parts(apply)
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -267,18 +255,18 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 	}
 }
 
-// activeSagas returns the number of saga branches on a node's shards.
+// activeSagas returns the number of saga branches and transaction table entries on a node's shards.
 func activeSagas(node *server.Node) (n int) {
 	for _, h := range node.Coordinator.Env.Shards {
 		counts := make(chan int)
-		h.TestingSend(func(e *engine.Engine) { counts <- e.SagaCount() })
+		h.TestingSend(func(e *engine.Engine) { counts <- e.SagaCount() + e.KS.Txns.Len() })
 		n += <-counts
 	}
 	return n
 }
 
-// awaitSagas waits until no shard takes part in a saga. This is needed because a saga commits after its client has
-// received the reply.
+// awaitSagas waits until no shard takes part in a saga and the transaction tables have drained. This is needed because
+// participants apply a saga after its client has received the reply.
 func awaitSagas(t *testing.T, nodes []*server.Node) {
 	for _, node := range nodes {
 		for end := time.Now().Add(longTimeout); activeSagas(node) > 0; time.Sleep(time.Millisecond) {

@@ -18,12 +18,6 @@ func (n *Node) PromoteReplica(primary topology.IncarnationID) (*replay.State, er
 // Hub returns the node's pub/sub hub.
 func (n *Node) Hub() *pubsub.Hub { return n.hub }
 
-// RememberedOutcomes returns the number of finished transactions that a node remembers.
-func RememberedOutcomes(n *Node) int { return len(n.sagas.Outcomes()) }
-
-// HasExpiredOutcomes reports whether a node has begun to expire the outcomes in its log.
-func HasExpiredOutcomes(n *Node) bool { return n.storage.HasExpiredOutcomes() }
-
 // Suspect sets whether a peer is suspected to be down.
 func (n *Node) Suspect(to topology.MemberNumber, suspected bool) { n.peers.Suspect(to, suspected) }
 

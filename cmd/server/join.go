@@ -77,7 +77,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	}
 	storage := cluster.Storage{Dir: c.Dir, Files: cfg.Disk}
 	if n.storage.Durable() {
-		if err := n.storage.Restore(cfg.Progress, n.sagas.Outcomes, n.Server.Admission.SetDiskFull); err != nil {
+		if err := n.storage.Restore(cfg.Progress, n.Server.Admission.SetDiskFull); err != nil {
 			l.Close()
 			return err
 		}

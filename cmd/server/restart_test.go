@@ -14,7 +14,6 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Write lets a messageLog collect log output.
@@ -251,24 +250,5 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	}
 	if savedKeys(t, dir)["k"] != "v" {
 		t.Error("the shutdown did not save, although there are save points")
-	}
-}
-
-func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	configs := bootstrapConfigs(t, 1)
-	configs[0].Cluster.Dir = t.TempDir()
-	nodes, _ := joinAll(t, configs)
-	log := nodes[0].Coordinator.Env.Log
-	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These records simulate transactions that ended long ago.
-		log.LogCommitAgain(changelog.Saga{ID: id, Attempt: 1})
-	}
-	eventually(t, "the record that expires the outcomes", func() bool { return server.HasExpiredOutcomes(nodes[0]) })
-	nodes[0].Stop()
-	nodes, _ = joinAll(t, configs)
-	defer nodes[0].Stop()
-	if n := server.RememberedOutcomes(nodes[0]); n > 0 {
-		t.Errorf("the node remembers %d transactions", n)
 	}
 }

@@ -67,7 +67,6 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	n.sagas.AttachShards()
-	n.storage.RestoreParticipants(n.sagas)
 	if n.cluster == nil {
 		n.movers = n.newMovers(cfg.Test.MoveCommitter, nil)
 		return nil
@@ -101,11 +100,11 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
 		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology, Shards: env.Shards,
 		Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
-		CommandCount: n.CommandCount, Outcomes: n.sagas.Outcomes, Clock: cfg.Clock, Logger: n.log,
+		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, n.peers, to)
 		},
-		EnableLog: func(ctx context.Context) error { return n.Coordinator.EnableLog(ctx, n.sagas) },
+		EnableLog: n.Coordinator.EnableLog,
 		Memory: replication.Memory{
 			HasHeadroom: func(member topology.MemberNumber) bool { return !n.Server.Admission.PeerFull(member) },
 			Headroom:    n.memoryReporter.ReplicaHeadroom,
@@ -113,7 +112,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		},
 	})
 	env.Memory.SetReplicaCollector(m.replication.FreeDeleted)
-	m.promoter = lifecycle.NewPromoter(m.replication, n.sagas, env.Topology, n.log)
+	m.promoter = lifecycle.NewPromoter(m.replication, n.log)
 	n.movers = n.newMovers(n.cluster, m.replication)
 	joinCommand := ""
 	if !c.Isolated {

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -11,8 +10,8 @@ import (
 // incarnationHistory tracks incarnation IDs, ended incarnations, failovers and the recovery point.
 type incarnationHistory struct {
 	lastIncarnationID topology.IncarnationID // the most recently assigned ID
-	// previous lists the incarnations that ended in a restart or a failover, but whose data and prepare records survive
-	// on some member. The oldest comes first. Topologies share the slice, so it is replaced rather than modified.
+	// previous lists the incarnations that ended in a restart or a failover, but whose data survives on some member.
+	// The oldest comes first. Topologies share the slice, so it is replaced rather than modified.
 	previous []topology.PreviousIncarnation
 	// failovers lists the most recent failovers. Topologies share this slice too.
 	failovers     []topology.Failover
@@ -40,22 +39,20 @@ func (h *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
-// transferPrevious makes successor responsible for resolving the transactions of m's incarnation, and of every previous
-// incarnation that m was responsible for.
+// transferPrevious records that successor holds the data of m's incarnation, and of every previous incarnation whose
+// data m held.
 func (h *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
 	previous := append(slices.Clone(h.previous),
 		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if prev := &previous[i]; prev.Member == m.Number {
-			prev.Member, prev.ResolvedAs, prev.SourceIncarnation =
-				successor, cmp.Or(prev.ResolvedAs, m.IncarnationID), m.IncarnationID
+			prev.Member, prev.SourceIncarnation = successor, m.IncarnationID
 		}
 	}
 	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
-// dropPrevious forgets the previous incarnations that member n was responsible for, because their prepare records are
-// lost.
+// dropPrevious forgets the previous incarnations whose data member n held, because that data is lost.
 func (h *incarnationHistory) dropPrevious(n topology.MemberNumber) {
 	var remaining []topology.PreviousIncarnation // stays nil if empty, to match a state restored from a snapshot
 	for _, prev := range h.previous {
@@ -87,7 +84,7 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, prev := range h.previous {
 		e.PreviousIncarnations = append(e.PreviousIncarnations, &troupev1.CatalogPreviousIncarnation{
-			IncarnationId: uint32(prev.IncarnationID), Member: uint32(prev.Member), ResolvedAs: uint32(prev.ResolvedAs),
+			IncarnationId: uint32(prev.IncarnationID), Member: uint32(prev.Member),
 			SourceLog: uint32(prev.SourceIncarnation), TruncateAt: prev.TruncateAt,
 		})
 	}
@@ -115,14 +112,13 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 		})
 	}
 	for _, prev := range e.GetPreviousIncarnations() {
-		if prev.GetIncarnationId() == 0 || max(prev.GetIncarnationId(), prev.GetResolvedAs(),
-			prev.GetSourceLog()) > topology.MaxIncarnationID || prev.GetMember() > MaxMembers {
+		if prev.GetIncarnationId() == 0 || max(prev.GetIncarnationId(), prev.GetSourceLog()) > topology.MaxIncarnationID ||
+			prev.GetMember() > MaxMembers {
 			return false
 		}
 		h.previous = append(h.previous, topology.PreviousIncarnation{
 			IncarnationID:     topology.IncarnationID(prev.GetIncarnationId()),
 			Member:            topology.MemberNumber(prev.GetMember()),
-			ResolvedAs:        topology.IncarnationID(prev.GetResolvedAs()),
 			SourceIncarnation: topology.IncarnationID(prev.GetSourceLog()),
 			TruncateAt:        prev.GetTruncateAt(),
 		})

@@ -48,7 +48,7 @@ func TestLargestCatalogFits(t *testing.T) {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
-			PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true,
+			PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true, LostBefore: math.MaxUint64,
 		}})
 	}
 	base := len(s.Snapshot())

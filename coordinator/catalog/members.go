@@ -158,6 +158,11 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		s.recordLoss(topology.Loss{
 			Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number),
 		})
+		for i := range s.shards {
+			if sh := &s.shards[i]; sh.Primary == m.Number {
+				sh.LostBefore = sh.Epoch + 1 // the epoch that discardMemoryState is about to assign
+			}
+		}
 	}
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
@@ -226,7 +231,7 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 func (sh *shard) resetEmpty(loss *topology.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+sh.keys
 	sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, 0, false, 0
-	sh.SurvivingReplicas = incarnationSet{}
+	sh.SurvivingReplicas, sh.LostBefore = incarnationSet{}, sh.Epoch
 	sh.recordLostKeys(loss.At)
 }
 

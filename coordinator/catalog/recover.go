@@ -31,12 +31,23 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 		return nil, r.Refused
 	}
 	next.origin, next.recoveries = origin, uint32(recoveries)+1
+	// The stored shards may hold transactions whose homes are among the missing shards, in epochs that are unknown.
+	// Those homes must start in a later epoch, so that their sweeps settle such transactions.
+	const epochGap = 1 << 16
+	lostBefore := uint64(epochGap)
+	for _, storedShard := range stored {
+		lostBefore = max(lostBefore, storedShard.Epoch+epochGap)
+	}
+	for i := range next.shards {
+		sh := &next.shards[i]
+		sh.Epoch, sh.SinceEpoch, sh.LostBefore = lostBefore, lostBefore, lostBefore
+	}
 	for _, storedShard := range stored {
 		if storedShard.Shard >= len(next.shards) {
 			return nil, Malformed
 		}
 		sh := &next.shards[storedShard.Shard]
-		sh.SinceEpoch = max(storedShard.Epoch, 1)
+		sh.SinceEpoch, sh.LostBefore = max(storedShard.Epoch, 1), 0
 		sh.Epoch, sh.SourceMoveID = sh.SinceEpoch+1, storedShard.MoveID
 		next.applied = max(next.applied, storedShard.MoveID)
 	}

@@ -51,9 +51,9 @@ func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 	}}}
 }
 
-// NewFailover returns an entry that transfers m's shards and prepared transactions to promoted. promoted must be an
-// in-sync replica of m, or a fallback that lastResortCandidate allows. m must be down, unless the caller sets
-// processExited to assert that m's process has exited. Once the entry is applied, that incarnation can never return.
+// NewFailover returns an entry that transfers m's shards to promoted. promoted must be an in-sync replica of m, or a
+// fallback that lastResortCandidate allows. m must be down, unless the caller sets processExited to assert that m's
+// process has exited. Once the entry is applied, that incarnation can never return.
 func NewFailover(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
 		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
@@ -247,6 +247,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 		switch sh.PromotedFrom = failed.IncarnationID; {
 		case stale:
 			sh.SurvivingReplicas, sh.StaleEpoch, sh.LostAt, sh.LostKeys = incarnationSet{}, sh.Epoch, e.GetAt(), 0
+			sh.LostBefore = sh.Epoch
 			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
 		case sh.ReplicatedOn(promoted.IncarnationID):
 			sh.SurvivingReplicas = s.survivingReplicas(sh, failed, promoted)
@@ -258,8 +259,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	}
 	s.recordLoss(loss)
 	if stale {
-		// A stale replica must not resolve the primary's transactions, because it may have missed prepare records and
-		// would then report prepared transactions as unprepared.
+		// A stale replica may have missed records, so it does not count as holding the primary's data.
 		s.dropPrevious(failed.Number)
 	} else {
 		s.transferPrevious(failed, promoted.Number)

@@ -33,6 +33,7 @@ func (s *State) Snapshot() []byte {
 			SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
 			MoveReason:        uint32(sh.MoveReason),
 			StaleEpoch:        sh.StaleEpoch,
+			LostBefore:        sh.LostBefore,
 		})
 	}
 	for _, v := range s.settings {
@@ -160,7 +161,7 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(),
 			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
 			MoveReason: uint8(v.GetMoveReason()),
-			StaleEpoch: v.GetStaleEpoch(),
+			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(),
 		}})
 	}
 	return nil

@@ -276,8 +276,8 @@ func formatState(s *State) string {
 	}
 	for _, prev := range s.previous {
 		fmt.Fprintf(&b, "previous incarnation %d held by member %d", prev.IncarnationID, prev.Member)
-		if prev.ResolvedAs != 0 {
-			fmt.Fprintf(&b, ", resolved as %d, source log %d", prev.ResolvedAs, prev.SourceIncarnation)
+		if prev.SourceIncarnation != 0 {
+			fmt.Fprintf(&b, ", source log %d", prev.SourceIncarnation)
 		}
 		b.WriteByte('\n')
 	}

@@ -78,8 +78,9 @@ func TestFailover(t *testing.T) {
 	}
 	g.wait("the failover", func() bool { return failedOver(candidate) && failedOver(other) })
 	topo := candidate.Topology()
-	if successor, resolvedAs := topo.Successor(before.IncarnationID); successor.Number != topo.Self ||
-		resolvedAs != before.IncarnationID ||
+	if want := (topology.PreviousIncarnation{
+		IncarnationID: before.IncarnationID, Member: topo.Self, SourceIncarnation: before.IncarnationID,
+	}); !slices.Contains(topo.PreviousIncarnations, want) ||
 		topo.Member(before.Number).State != topology.Down {
 		t.Errorf("after the failover: previous incarnations %+v, members %+v", topo.PreviousIncarnations, topo.Members)
 	}

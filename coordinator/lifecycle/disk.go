@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/replication"
@@ -54,8 +53,7 @@ func (s *Storage) MoveAside() (path string, err error) {
 	}
 	s.restored.Close()
 	s.restored = &persist.Restored{ID: id}
-	s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &s.restored.State)
-	err = errors.Join(err, s.fs.Close())
+	err = s.fs.Close()
 	s.fs = fs
 	if err := persist.ReleaseReserved(s.disk, path); err != nil {
 		s.logger.Warn("cannot release reserved disk space", "directory", path, "error", err)

@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -18,17 +17,15 @@ import (
 // coordinator.Replicas.
 type Promoter struct {
 	replicas *replication.Manager
-	sagas    *coordinator.Coordinators
-	topology *topology.Store
 	log      *slog.Logger
 }
 
 // NewPromoter returns a Promoter for the given replicas.
-func NewPromoter(r *replication.Manager, sagas *coordinator.Coordinators, t *topology.Store, l *slog.Logger) *Promoter {
-	return &Promoter{replicas: r, sagas: sagas, topology: t, log: l}
+func NewPromoter(r *replication.Manager, l *slog.Logger) *Promoter {
+	return &Promoter{replicas: r, log: l}
 }
 
-// Promote returns the shards and transactions recovered from this node's replica of a failed primary, or nil
+// Promote returns the shards recovered from this node's replica of a failed primary, or nil
 // if there is no usable replica. It implements coordinator.Replicas.
 func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.RecoveredState {
 	found, err := p.replicas.Promote(primary)
@@ -36,31 +33,9 @@ func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.Recovere
 		p.log.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
 	}
 	if found == nil {
-		// If there is neither a replica nor an error, a previous incarnation of this node was already promoted, and its
-		// log holds the prepare records.
-		if err == nil {
-			p.sagas.AdoptWithoutVotes(primary)
-		}
 		return nil
 	}
-	stale := slices.ContainsFunc(p.topology.Load().Assignments, func(a topology.Assignment) bool {
-		return a.PromotedFrom == primary && a.FromStaleReplica()
-	})
-	if stale {
-		// The other participants have decided these transactions without this replica, and may have forgotten the
-		// outcomes.
-		found.Prepared, found.Outcomes = nil, nil
-	}
-	recovered, err := coordinator.NewRecoveredState(primary, found)
-	if err != nil {
-		p.log.Error("failover failed: cannot recover prepared transactions; shards remain closed", "error", err)
-		found.Close()
-		return nil
-	}
-	if !stale {
-		recovered.RestoreParticipants(p.sagas)
-	}
-	return recovered
+	return coordinator.NewRecoveredState(found)
 }
 
 // AcceptSwitchover returns the given shards from this node's replica of the primary that handed them over. It

@@ -40,17 +40,15 @@ type Storage struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	checkpointing atomic.Bool   // a checkpoint of all shards is running or about to start
-	nextExpiry    atomic.Uint64 // the log position at which expireOutcomes is next due
-	pruning       atomic.Bool   // pruneSetAside is running, or has nothing left to do
+	checkpointing atomic.Bool // a checkpoint of all shards is running or about to start
+	pruning       atomic.Bool // pruneSetAside is running, or has nothing left to do
 
-	mu            sync.Mutex
-	options       persist.Options
-	fs            *vfs.LockedDir
-	store         *persist.Store    // nil if the data is in memory only
-	restored      *persist.Restored // data loaded from disk that no shard has claimed yet
-	recoveredTxns *coordinator.RecoveredTxns
-	truncatedAt   uint64 // see catalog.RestartInfo
+	mu          sync.Mutex
+	options     persist.Options
+	fs          *vfs.LockedDir
+	store       *persist.Store    // nil if the data is in memory only
+	restored    *persist.Restored // data loaded from disk that no shard has claimed yet
+	truncatedAt uint64            // see catalog.RestartInfo
 }
 
 // StorageOptions configures a Storage.
@@ -131,13 +129,6 @@ func (s *Storage) Policy() persist.Policy { return s.settings.Load().Policy }
 // Full reports whether the disk is out of space.
 func (s *Storage) Full() bool { return s.store != nil && s.store.Full() }
 
-// RestoreParticipants resumes the transactions that were found in the on-disk log.
-func (s *Storage) RestoreParticipants(sagas *coordinator.Coordinators) {
-	if s.recoveredTxns != nil {
-		s.recoveredTxns.RestoreParticipants(sagas)
-	}
-}
-
 // CheckNoLog returns an error if dir contains an append-only log.
 func CheckNoLog(disk vfs.Disk, dir string) error {
 	if _, ok := persist.CreatedAt(disk, filepath.Join(dir, dataDir)); ok {
@@ -155,8 +146,8 @@ func errLogIgnored(dir string) error {
 }
 
 // Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
-// human-readable status messages. outcomes and onDiskFull are passed on in persist.Options.
-func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Saga, onDiskFull func(bool)) error {
+// human-readable status messages. onDiskFull is passed on in persist.Options.
+func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(s.disk, data) {
 		return fmt.Errorf(
 			"%s contains files that do not belong to Troupe: give the node its own directory with --dir", data)
@@ -170,7 +161,7 @@ func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Sag
 	}
 	s.fs = fs
 	s.options = persist.Options{
-		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: onDiskFull,
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
 		AwaitRecoveryPoint: s.awaitPoint, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
@@ -201,10 +192,6 @@ func (s *Storage) load() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.store, s.restored = store, found
-	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
-		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
-	}
-	found.Outcomes = nil // s.recoveredTxns holds the outcomes that are still needed.
 	if s.restored.TruncatedBytes > 0 {
 		s.logger.Warn("truncated an incomplete log tail left by a crash", "bytes", s.restored.TruncatedBytes)
 	}
@@ -242,7 +229,7 @@ func (s *Storage) TakeShard(shard int) coordinator.RecoveredShard {
 	}
 	delete(s.restored.Shards, shard)
 	stored := topology.StoredShard{Shard: shard, Epoch: restored.Epoch, MoveID: restored.Move}
-	return coordinator.RecoveredShard{StoredShard: stored, Data: restored.KS, Txns: s.recoveredTxns}
+	return coordinator.RecoveredShard{StoredShard: stored, Data: restored.KS}
 }
 
 // Sync makes everything in the log durable. It does nothing if the node has no on-disk log.

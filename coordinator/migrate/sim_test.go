@@ -70,7 +70,6 @@ func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Hand
 type nopEffects struct{}
 
 func (nopEffects) Notify(int, engine.Class, string, []byte) {}
-func (nopEffects) Respond(*engine.SagaResponse)             {}
 
 // boot starts a new incarnation of a node, with its shard closed and empty.
 func (w *world) boot(n *node) {
@@ -78,7 +77,7 @@ func (w *world) boot(n *node) {
 		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.handlers, Effects: nopEffects{},
 		Config: engine.DefaultConfig(),
 	})
-	n.e.SetCoordinators(0, nopEffects{})
+	n.e.SetCoordinators(0, enginetest.Coordinators{})
 	n.e.Close()
 	n.source, n.target, n.pendingActions = nil, nil, nil
 	n.incarnation++

@@ -54,7 +54,7 @@ func newFlood(t *testing.T, keys, size int) *flood {
 			Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands), Effects: nopEffects{},
 			Config: engine.DefaultConfig(),
 		})
-		(*e).SetCoordinators(0, nopEffects{})
+		(*e).SetCoordinators(0, enginetest.Coordinators{})
 	}
 	f.to.Close()
 	for range keys {

@@ -2,11 +2,11 @@ package participant
 
 import (
 	"slices"
-	"sync/atomic"
+	"sync"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // participant is one saga's state on this node. It is guarded by its stripe's mutex, with one exception. While
@@ -16,13 +16,11 @@ type participant struct {
 	saga        engine.SagaID
 	attempt     uint64
 	state       state
-	lastContact int64               // when the coordinator was last heard from, by this node's clock
+	silentTicks int                 // ticks since the coordinator was last heard from
+	txn         txn.ID              // set once the shards have been asked to vote
 	branches    []engine.Work       // the shards on which the saga has a branch, and their epochs
 	response    engine.SagaResponse // the response to the latest round
 	round
-	vote
-	logState
-	endState
 }
 
 // round is the state of a participant's current round of steps.
@@ -38,65 +36,53 @@ type round struct {
 	budget         reply.Budget // the remaining size budget for the round's replies
 }
 
-// vote is a participant's state in the commit protocol.
-type vote struct {
-	// prepared is set if, as of the latest round, the participant is bound to follow the commit decision.
-	prepared    bool
-	wasPrepared bool                     // It prepared before the latest round, which only confirms its locks.
-	undecided   []topology.IncarnationID // participants whose yes vote is still missing
-	// votedYes is set once the participant has voted yes or started polling the others. It is also set for a restored
-	// participant, whose previous incarnation may have done so.
-	votedYes          bool
-	coordinatorFailed bool // The coordinator has left the decision to the participants.
-	assumedYes        bool // A participant that was lost with its data has been counted as a yes.
-	unansweredPolls   int  // polls during which another participant was down or partitioned
-}
-
-// endState is the state of a participant that has ended.
-type endState struct {
-	era uint32
-	// pinned keeps the participant from being forgotten, because the coordinator does not know the outcome or has asked
-	// for it to be retained.
-	pinned bool
-	listed bool        // It is queued to be forgotten with its era.
-	ending atomic.Bool // Its shards are still being told the outcome.
-}
-
 type state uint8
 
 const (
 	idle state = iota // No round is in progress.
 	running
-	committed
-	aborted
+	deciding // The home is on this node and has been asked to decide.
+	decided  // The decision and the branches' changes are in the log, so the branches must commit.
+	ended
 )
 
 type replyOffset struct{ out, ends int }
 
-// confirming reports whether p is prepared and is waiting for its shards to confirm that they still hold its locks. p
-// must not abort in that state, because if it is on the coordinator's node and that node goes down, the other
-// participants count it as a yes.
-func (p *participant) confirming() bool { return p.wasPrepared && p.state == running }
+var pool = sync.Pool{New: func() any { return &participant{} }}
 
-func (p *participant) ended() bool { return p.state >= committed }
+func newParticipant(req *engine.SagaRequest) *participant {
+	p := pool.Get().(*participant)
+	p.saga, p.attempt = req.Saga, req.Attempt
+	return p
+}
 
-// beginRound starts a round and returns its work. A request without work makes the shards confirm that they still hold
-// the saga's branches.
-func (p *participant) beginRound(req *engine.SagaRequest) []engine.Work {
-	work := req.Work
-	if len(work) == 0 {
-		work = p.branches
+// maxPooledBytes limits the reply buffer of a pooled participant.
+const maxPooledBytes = 16 << 10
+
+// recycle pools a participant that nothing refers to any more.
+func (p *participant) recycle() {
+	if cap(p.response.Out) > maxPooledBytes {
+		return
 	}
-	p.state, p.number, p.lastContact = running, req.Round, req.Now
-	p.dispatching, p.pending, p.delayed, p.offsets, p.result = true, len(work), nil, p.offsets[:0], engine.Ran
+	*p = participant{
+		response: engine.SagaResponse{Out: p.response.Out[:0], Ends: p.response.Ends[:0]}, branches: p.branches[:0],
+		round: round{offsets: p.offsets[:0]},
+	}
+	pool.Put(p)
+}
+
+func (p *participant) hasBranch(shard int) bool {
+	return slices.ContainsFunc(p.branches, func(w engine.Work) bool { return w.Shard == shard })
+}
+
+// beginRound starts a round.
+func (p *participant) beginRound(req *engine.SagaRequest) {
+	p.state, p.number, p.silentTicks, p.txn = running, req.Round, 0, req.Txn
+	p.dispatching, p.pending, p.delayed, p.offsets, p.result = true, len(req.Work), nil, p.offsets[:0], engine.Ran
 	p.budget = reply.Budget{}
-	if p.wasPrepared = p.prepared; len(req.Participants) > 0 {
-		p.prepared, p.undecided = true, append(p.undecided[:0], req.Participants...)
-	}
 	p.response = engine.SagaResponse{
 		Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.response.Out[:0], Ends: p.response.Ends[:0],
 	}
-	return work
 }
 
 // collect records the result of a task that has just been dispatched.
@@ -110,7 +96,7 @@ func (p *participant) collect(t *engine.Task) {
 
 func (p *participant) addResult(t *engine.Task) {
 	p.response.Errs += t.Errs
-	p.response.Wrote, p.wrote = p.response.Wrote || t.Wrote, p.wrote || t.Wrote
+	p.response.Wrote = p.response.Wrote || t.Wrote
 	if t.Result != engine.Ran && p.result != engine.Failed {
 		p.result = t.Result
 	}
@@ -128,7 +114,6 @@ func (p *participant) completeRound() *engine.SagaResponse {
 	switch p.result {
 	case engine.Ran:
 		p.response.Kind = engine.ResponseRan
-		return &p.response
 	case engine.Failed:
 		p.response.Kind = engine.ResponseFailed
 	case engine.TooLarge:
@@ -138,7 +123,6 @@ func (p *participant) completeRound() *engine.SagaResponse {
 	default:
 		p.response.Kind = engine.ResponseWrongNode
 	}
-	p.prepared = p.prepared && p.votedYes
 	return &p.response
 }
 
@@ -164,24 +148,4 @@ func (p *participant) mergeReplies() {
 		last = offset
 	}
 	p.response.Out, p.response.Ends, p.delayed = out, ends, nil
-}
-
-// respondToDuplicate returns the response to a request that was received before, or nil if there is none.
-func (p *participant) respondToDuplicate(req *engine.SagaRequest) *engine.SagaResponse {
-	switch {
-	case p.state == aborted, p.state == committed && req.Round != p.number:
-		return p.outcome()
-	case p.state == running, req.Round != p.number:
-		return nil
-	}
-	return p.response.Clone() // The recipient of the first response may still be reading it.
-}
-
-// outcome returns the response that reports whether the attempt committed or aborted.
-func (p *participant) outcome() *engine.SagaResponse {
-	resp := &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: p.saga, Attempt: p.attempt}
-	if p.state == committed {
-		resp.Kind, resp.OutcomeRetained = engine.ResponseCommitted, p.pinned
-	}
-	return resp
 }

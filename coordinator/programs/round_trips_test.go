@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -21,9 +20,6 @@ func TestRoundTrips(t *testing.T) {
 	} {
 		n.do(line)
 	}
-	topo := *n.env.Topology.Load() // place the coordinator on another node
-	topo.Self, topo.Members = 2, append(topo.Members, topology.Member{Number: 2, IncarnationID: 2})
-	n.env.Topology = topology.NewStore(&topo)
 	for i, line := range []string{
 		"MGET a b", "EXISTS a b", "TOUCH a b", "LCS a b", "LCS a b IDX", "SINTER s1 s2", "SINTER s1 s2 s3",
 		"SINTERCARD 2 s1 s2", "SINTERCARD 2 s1 s2 LIMIT 1",
@@ -45,7 +41,7 @@ func TestRoundTrips(t *testing.T) {
 		for _, w := range strings.Split(line, " ") {
 			args = append(args, []byte(w))
 		}
-		lb := n.runCoordinated(engine.SagaID(i+1), args)
+		lb := n.runRemote(engine.SagaID(i+1), args)
 		rounds, limit := slices.IndexFunc(lb.kinds, func(k string) bool { return k == "reply" || k == "commit 0" }), 2
 		if n.env.Table.Lookup(args[0]).Flags&command.ReadOnly != 0 {
 			limit = 1

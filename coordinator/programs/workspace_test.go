@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // loopback delivers a coordinator's requests to the participants on the same node and queues the responses.
@@ -33,46 +34,42 @@ func (lb *loopback) SendRequest(
 ) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit",
 		engine.RequestAbort: "abort"}[req.Kind], 0
-	if len(req.Participants) > 0 {
+	if req.Kind == engine.RequestRun && !req.Txn.IsZero() {
 		kind = "prepare"
 	}
 	for _, w := range req.Work {
 		steps += len(w.Steps)
 	}
-	lb.kinds = append(lb.kinds, fmt.Sprint(kind, " ", steps))
+	if req.Kind < engine.RequestBegin { // The home is normally on the coordinator's node, and costs no round trip.
+		lb.kinds = append(lb.kinds, fmt.Sprint(kind, " ", steps))
+	}
 	if lb.n.onRequest != nil {
 		lb.n.onRequest()
 	}
 	return lb.participants.Handle(req)
 }
 
-// Self implements participant.Host. In these tests, all shards belong to incarnation 1.
-func (lb *loopback) Self() topology.IncarnationID { return 1 }
+// SendMessage implements saga.Port and engine.Coordinators. The shards never tick, so the only message is the
+// coordinator's Commit.
+func (lb *loopback) SendMessage(m *txn.Message) {
+	lb.kinds = append(lb.kinds, "commit 0")
+	lb.participants.Deliver(m, lb.n.now, nil)
+}
+
+// ShardCount implements txn.Catalog.
+func (lb *loopback) ShardCount() int { return len(lb.n.engines) }
+
+// LostBefore implements txn.Catalog.
+func (lb *loopback) LostBefore(int) uint64 { return 0 }
+
+// CanFailOver implements txn.Catalog.
+func (lb *loopback) CanFailOver(int) bool { return false }
 
 // Do implements participant.Host.
 func (lb *loopback) Do(t *engine.Task) { lb.n.engines[t.Shard].HandleTask(t) }
 
 // Prefetch implements participant.Host.
 func (lb *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
-
-// SendResponse implements participant.Host.
-func (lb *loopback) SendResponse(resp *engine.SagaResponse) { lb.Respond(resp) }
-
-// SendQuery implements participant.Host.
-func (lb *loopback) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
-	panic("unexpected call to SendQuery")
-}
-
-// Status implements participant.Host.
-func (lb *loopback) Status(topology.IncarnationID) participant.Status { return participant.Up }
-
-// Successor implements participant.Host.
-func (lb *loopback) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
-	return p, participant.Up
-}
-
-// AnyMemberMissing implements participant.Host.
-func (lb *loopback) AnyMemberMissing() bool { return false }
 
 // Log implements participant.Host.
 func (lb *loopback) Log() *changelog.Log { return nil }
@@ -92,7 +89,7 @@ func (lb *loopback) Reply(out *reply.Writer, _ []func()) {
 func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
 	lb := &loopback{n: n}
-	lb.participants = participant.New(lb, 0, saga.IncarnationOf)
+	lb.participants = participant.New(lb)
 	for i, e := range n.engines {
 		e.SetCoordinators(i, lb)
 	}
@@ -114,7 +111,7 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	for len(lb.responses) > 0 {
 		resp := lb.responses[0]
 		lb.responses = lb.responses[1:]
-		resp.From = lb.Self()
+		resp.From = 1 // All shards belong to this incarnation.
 		lb.c.HandleResponse(resp)
 	}
 	if !lb.c.Ended() {
@@ -128,8 +125,21 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	return lb
 }
 
-// isPrepare reports whether a recorded request is a prepare request, which carries a workspace's writes.
-func isPrepare(kind string) bool { return strings.HasPrefix(kind, "prepare ") }
+// runRemote is like runCoordinated, but places the coordinator on another node, so that a saga that writes needs votes.
+func (n *localNode) runRemote(id engine.SagaID, args [][]byte) *loopback {
+	n.t.Helper()
+	local := n.env.Topology
+	defer func() { n.env.Topology = local }()
+	topo := *local.Load()
+	topo.Self, topo.Members = 2, append(slices.Clip(topo.Members), topology.Member{Number: 2, IncarnationID: 2})
+	n.env.Topology = topology.NewStore(&topo)
+	return n.runCoordinated(id, args)
+}
+
+// carriesWrites reports whether a recorded request is a prepare request that carries a workspace's writes.
+func carriesWrites(kind string) bool {
+	return strings.HasPrefix(kind, "prepare ") && kind != "prepare 0"
+}
 
 func evalArgs(text string, fields ...string) [][]byte {
 	args := [][]byte{[]byte("EVAL"), []byte(text)}
@@ -164,12 +174,13 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		}},
 		{"uses a later reply", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')",
 			[]string{
-				"run 3", "run 3", "commit 0", "reply",
+				"run 3", "run 3", "prepare 0", "commit 0", "reply",
 			}},
 		{"deferred call fails", "redis.call('LPUSH', 'x', '1') redis.call('DECR', KEYS[1])", []string{
 			"run 3", "prepare 2", "abort 0", "run 1", "reply", "commit 0",
 		}},
-		{"deletes a stream", "return redis.call('DEL', KEYS[3])", []string{"run 3", "run 1", "commit 0", "reply"}},
+		{"deletes a stream", "return redis.call('DEL', KEYS[3])",
+			[]string{"run 3", "run 1", "prepare 0", "commit 0", "reply"}},
 		{"nondeterministic command", "return redis.call('SPOP', KEYS[3])",
 			[]string{"run 3", "run 1", "reply", "commit 0"}},
 		{"no-op writes", "return redis.call('SET', KEYS[1], 5, 'NX') or redis.call('HDEL', KEYS[2], 'f') or 1",
@@ -178,7 +189,7 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		if test.name == "no-op writes" {
 			n.do("DEL to")
 		}
-		if lb := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(lb.kinds,
+		if lb := n.runRemote(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(lb.kinds,
 			test.kinds) {
 			t.Errorf("%s: got requests %q, reply %s", test.name, lb.kinds, lb.reply)
 		}
@@ -194,13 +205,13 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 	n.do("SET soon 1 PX 9999")
 	n.do("SET late 1 PX 10000")
 	for i, name := range []string{"large", "soon", "late"} {
-		lb := n.runCoordinated(engine.SagaID(i+1), evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
+		lb := n.runRemote(engine.SagaID(i+1), evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
 		inWorkspace := slices.Contains(lb.kinds, "prepare 1")
 		if want := name == "late"; inWorkspace != want {
 			t.Errorf("%s: %q", name, lb.kinds)
 		}
 	}
-	lb := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much",
+	lb := n.runRemote(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much",
 		strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
 	if last := lb.kinds[len(lb.kinds)-3]; last != "prepare 1" {
 		t.Errorf("large writes: got requests %q", lb.kinds)
@@ -213,8 +224,8 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 	for _, e := range n.engines {
 		e.KS.Advance(n.now + 2)
 	}
-	if lb := n.runCoordinated(5,
-		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(lb.kinds, isPrepare) {
+	if lb := n.runRemote(5,
+		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(lb.kinds, carriesWrites) {
 		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", lb.kinds)
 	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
@@ -289,11 +300,11 @@ func compareWorkspaces(t *testing.T, shards int) {
 		}
 		args := randomScript(rng, keys)
 		a.events, b.events = nil, nil
-		lb := a.runCoordinated(engine.SagaID(i+1), args)
+		lb := a.runRemote(engine.SagaID(i+1), args)
 		if want := b.run(args); lb.reply != want {
 			t.Fatalf("%d: %s\n got %s\nwant %s", i, args, lb.reply, want)
 		}
-		if slices.ContainsFunc(lb.kinds, isPrepare) {
+		if slices.ContainsFunc(lb.kinds, carriesWrites) {
 			inWorkspace++
 		}
 		if got, want := a.writeEvents(), b.writeEvents(); !slices.Equal(got, want) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -63,7 +64,11 @@ func (fc *fakeCluster) SetPoint(_ context.Context, next catalog.RecoveryPoint) e
 // write appends a record on a node, and returns its position once it may be acknowledged to a client.
 func (fc *fakeCluster) write(nodeIndex int) uint64 {
 	log := fc.nodes[nodeIndex].Log
-	for log.LogCommitAgain(changelog.Saga{}); log.Committed() < log.Last(); {
+	ks, s := keyspace.New(0, 1, 1), log.Shard(0)
+	defer ks.Close()
+	s.AttachAtEpoch(ks, 1)
+	s.LogClosed()
+	for log.Flush(); log.Committed() < log.Last(); {
 		time.Sleep(time.Millisecond)
 	}
 	return log.Last()

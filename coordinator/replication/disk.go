@@ -284,7 +284,7 @@ func (dm diskManager) startRewrite(replica *localReplica) {
 	}
 	dm.handleError(replica, err)
 	replica.standby.MarkUnsaved()
-	dm.appendFrame(replica, replica.standby.SagasFrame())
+	dm.appendFrame(replica, replica.standby.PositionFrame())
 }
 
 // saveChunk writes the next chunk of unsaved shard data to a replica's files, and returns false if nothing is left to

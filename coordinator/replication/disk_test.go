@@ -100,7 +100,7 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
-	p.node.DecideAll(true)
+	p.node.ResolveAll(true)
 	p.node.Shards[0].TestingCall((*engine.Engine).Close)
 	p.awaitCommit()
 	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
@@ -140,7 +140,7 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
-	p.node.DecideAll(true)
+	p.node.ResolveAll(true)
 	p.awaitCommit()
 	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil || extracted[0].KS == nil {
@@ -170,7 +170,7 @@ func TestSwitchoverIsDurable(t *testing.T) {
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
-	p.node.DecideAll(true)
+	p.node.ResolveAll(true)
 	topo := *p.topo.Load()
 	topo.Epoch++
 	p.topo.Advance(&topo)
@@ -277,7 +277,7 @@ func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
-	p.node.DecideAll(true)
+	p.node.ResolveAll(true)
 	topo := *p.topo.Load()
 	topo.Epoch++
 	p.topo.Advance(&topo)

@@ -108,7 +108,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys",
 				st.keysLeft)
 		}
-		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil &&
+		if err := standby.FullSync(ctx, s, l, r.mgr.opts.CommandCount); err != nil &&
 			!errors.Is(err, shard.ErrShardMoved) {
 			return err
 		}

@@ -45,8 +45,6 @@ type Options struct {
 	Network Network
 	// CommandCount returns the number of commands served. A full sync slows down while it rises.
 	CommandCount func() uint64
-	// Outcomes returns the transactions committed on this node whose outcome other nodes may still query.
-	Outcomes func() []changelog.Saga
 	// Suspected reports whether gossip suspects that a member is down.
 	Suspected func(topology.MemberNumber) bool
 	Memory    Memory
@@ -258,10 +256,6 @@ func (mgr *Manager) removeReplica(replica *remoteReplica) {
 // It is not freed immediately because the catalog may be about to list it.
 const disconnectedRetention = 10 * time.Second
 
-// outcomeRetention is how long a replica is kept only for its transaction outcomes; see failover.ShouldKeepForOutcomes.
-// It comfortably covers two consecutive failovers.
-const outcomeRetention = time.Minute
-
 // releaseUnneeded frees the replica data that is no longer needed in topo.
 func (mgr *Manager) releaseUnneeded(topo *topology.Topology) {
 	mgr.mu.Lock()
@@ -310,8 +304,7 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 	for incarnation, replica := range mgr.local {
 		m := topo.Member(replica.primary.Member)
 		switch {
-		case failover.MustKeepReplica(topo, incarnation),
-			failover.ShouldKeepForOutcomes(topo, incarnation) && !replica.disconnectedFor(outcomeRetention):
+		case failover.MustKeepReplica(topo, incarnation):
 		case m != nil && m.IncarnationID == incarnation &&
 			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !replica.disconnectedFor(disconnectedRetention)):
 		case m == nil && !replica.disconnectedFor(disconnectedRetention),

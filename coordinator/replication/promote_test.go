@@ -44,7 +44,7 @@ func newFailoverFixture(t *testing.T, behind int) *failoverFixture {
 	links := []*replicaLink{connect(t, 1, r.node.Log, r.candidate), connect(t, 1, r.node.Log, r.survivor)}
 	for _, l := range links {
 		for _, s := range r.node.Shards {
-			if err := standby.FullSync(t.Context(), s, l.log, l, nil); err != nil {
+			if err := standby.FullSync(t.Context(), s, l, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -94,48 +94,13 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 				if errors.Is(r.link.cause(), errUnresponsive) {
 					t.Skip("the machine is too busy")
 				}
-				if err != nil || r.link.cause() != nil || len(state.Prepared) != len(r.node.Prepared()) {
+				if err != nil || r.link.cause() != nil {
 					t.Fatal(err, r.link.cause())
 				}
-				state.Prepared = nil // they have been aborted by the time of the comparison
 				defer r.compare(state, nil)
 			}
 			r.assign(3, 3, 2)
 			r.compare(r.survivor.Promote(2))
 		})
-	}
-}
-
-// TestOutcomesSurviveTwoFailovers covers the failure of a node without shards, which therefore has no surviving
-// replicas. If its successor also fails immediately, the next successor must still know the first node's committed
-// transactions.
-func TestOutcomesSurviveTwoFailovers(t *testing.T) {
-	r := newPair(t, 0)
-	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
-	l := connect(t, 1, log, r.replica)
-	log.LogCommitAgain(id)
-	log.Flush()
-	if _, err := l.request(t.Context(), frameGetInventory); err != nil {
-		t.Fatal(err)
-	}
-	connect(t, 2, changelog.New(), r.replica)
-	topo := *r.topo.Load()
-	topo.Epoch, topo.Self, topo.LastIncarnationID = topo.Epoch+1, 3, 4
-	topo.Members = []topology.Member{
-		{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3},
-	}
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{
-		{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceIncarnation: 1},
-	}
-	r.replica.mu.Lock()
-	r.replica.prune(&topo)
-	r.replica.mu.Unlock()
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1,
-		SourceIncarnation: 2},
-		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceIncarnation: 2}}
-	r.topo.Advance(&topo)
-	state, err := r.replica.Promote(2)
-	if id.InheritedFrom = 1; err != nil || len(state.Outcomes) != 1 || state.Outcomes[0].Saga != id {
-		t.Fatalf("%+v, %v", state, err)
 	}
 }

@@ -56,8 +56,8 @@ const (
 	pollInterval = 20 * time.Millisecond
 	// digestInterval is how often the digest of one slot is compared with the replica's.
 	digestInterval = 100 * time.Millisecond
-	// outcomeExpiryInterval is how often a replica is told to forget old transaction outcomes.
-	outcomeExpiryInterval = 10 * time.Second
+	// headroomRetryInterval is how often under-replicated shards are offered again to a replica that had no memory.
+	headroomRetryInterval = 10 * time.Second
 )
 
 // startReplica starts the goroutine that replicates to m and reconnects after failures. The caller must hold mgr.mu.
@@ -144,9 +144,6 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 		return false, err
 	}
 	r.link.Store(l)
-	for _, id := range r.mgr.opts.Outcomes() {
-		r.mgr.opts.Log.LogCommitAgain(id)
-	}
 	if r.switchbackOnly {
 		err := r.serveSwitchback(ctx, l)
 		l.fail(err)
@@ -275,11 +272,10 @@ func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topolog
 }
 
 // maintain serves an in-sync replica until it fails or ctx is done. It handles topology changes and switchover
-// requests, compares digests, and expires old transaction outcomes.
+// requests, and compares digests.
 func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
-	reloggedUpTo := uint64(0)
-	expiryTicker := r.mgr.opts.Clock.NewTicker(outcomeExpiryInterval)
-	defer expiryTicker.Stop()
+	retryTicker := r.mgr.opts.Clock.NewTicker(headroomRetryInterval)
+	defer retryTicker.Stop()
 	digestTicker := r.mgr.opts.Clock.NewTicker(digestInterval)
 	defer digestTicker.Stop()
 	slot, baseline := rand.IntN(topology.SlotCount), growthBaseline(0)
@@ -311,17 +307,8 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 				standby.SendDigest(r.mgr.opts.Shards[topo.Shard(uint16(slot))], slot, r.mgr.opts.Log, l)
 			}
 			slot = (slot + 1) % topology.SlotCount
-		case <-expiryTicker.C:
+		case <-retryTicker.C:
 			r.wake() // retry replicatePromoted, in case the replica has memory headroom now
-			log := r.mgr.opts.Log
-			if from := log.Last(); from != reloggedUpTo {
-				for _, id := range r.mgr.opts.Outcomes() {
-					log.LogCommitAgain(id)
-				}
-				log.Flush()
-				standby.SendExpireOutcomes(from, l)
-				reloggedUpTo = log.Last()
-			}
 		}
 	}
 }

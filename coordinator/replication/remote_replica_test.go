@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -31,6 +32,7 @@ const shards = 3
 type pair struct {
 	t       *testing.T
 	node    *nodetest.Node
+	tables  [][]byte // the primary's transaction tables before compare first aborted its prepared transactions
 	topo    *topology.Store
 	primary *Manager
 	replica *Manager
@@ -112,7 +114,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o := Options{
 		Clock:   clock.System(),
-		Catalog: p, Log: log, Topology: p.topo, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
+		Catalog: p, Log: log, Topology: p.topo, Shards: p.node.Shards,
 		Suspected: func(topology.MemberNumber) bool { return true },
 		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {
 			return math.MaxInt64
@@ -181,7 +183,6 @@ func (p *pair) workUntil(desc string, cond func() bool) {
 			p.t.Fatal("timed out waiting for ", desc)
 		}
 		p.work(20)
-		p.node.DecideAll(true) // otherwise a full sync could wait for open sagas forever
 	}
 }
 
@@ -204,10 +205,15 @@ func (p *pair) compare(state *replay.State, err error) {
 		p.t.Fatal("no replica state: ", err)
 	}
 	defer state.Close()
-	if n := len(p.node.Prepared()); n != len(state.Prepared) {
-		p.t.Errorf("got %d prepared sagas, want %d", len(state.Prepared), n)
+	if p.tables == nil {
+		p.tables = p.node.Tables()
 	}
-	p.node.DecideAll(false)
+	for i, want := range p.tables {
+		if got := state.Shards[i].KS.Txns.AppendSnapshot(nil); !bytes.Equal(got, want) {
+			p.t.Errorf("shard %d: transaction tables = %x, want %x", i, got, want)
+		}
+	}
+	p.node.ResolveAll(false)
 	for i, c := range p.node.Clients {
 		if diff := c.Engine.KS.FirstDifference(state.Shards[i].KS, math.MaxInt); diff != "" {
 			p.t.Fatalf("shard %d: %s", i, diff)

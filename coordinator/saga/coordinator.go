@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Port connects a Coordinator to its participants and its client. Its methods must not call back into the Coordinator.
@@ -15,6 +16,9 @@ type Port interface {
 	// the request. It returns the response if one is available immediately, which is the case if the participant is
 	// unreachable, or is local and need not wait.
 	SendRequest(to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest) *engine.SagaResponse
+	// SendMessage sends a message of the commit protocol through the output gate. It does not retain the message, which
+	// may be lost.
+	SendMessage(m *txn.Message)
 	// Post runs f on the client connection's goroutine, and then arranges for PostDone to be called.
 	Post(f func())
 	// Blocked announces that the next posted function blocks the client. From then on, the client's reply is delivered
@@ -45,9 +49,9 @@ type Handoff struct {
 // HandleResponse, PostDone and Tick, and its outputs go to a Port. It is not safe for concurrent use.
 //
 // Each run of the program, called an attempt, proceeds in rounds. A round sends each step to its key's primary, where
-// the participant locks the key and runs the step. When the program has finished, all participants are asked to
-// prepare, unless the prepare request was already sent with the program's only round. The saga is committed once all
-// participants are prepared.
+// the participant locks the key and runs the step. When the program has finished, all shards are asked to vote, unless
+// that request was already sent with the program's only round. If all vote yes, the coordinator asks the home to store
+// the decision, which commits the saga. See package txn.
 //
 // Until then, an older call may wound the saga (wound-wait). If a wounded saga is itself waiting for locks, it aborts
 // and restarts with its original age. Deadlocks therefore never persist, and a saga that holds all of its locks always
@@ -73,6 +77,7 @@ type Coordinator struct {
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
 	largeInput bool
+	timeouts   int // the number of attempts that a silent participant has ended
 
 	attemptState
 	round
@@ -81,23 +86,18 @@ type Coordinator struct {
 
 // attemptState is the coordinator's state for the current attempt.
 type attemptState struct {
-	began         int64 // when the attempt or its prepare phase began, by Liveness.Clock
-	sharedLocks   bool  // see engine.SagaRequest.ReadOnly
-	wounded       bool  // An older call is waiting for this saga's locks.
-	moved         bool  // A shard has moved.
-	mustAbort     bool
-	blockReported bool   // The gateway knows that the client is blocked.
-	confirmed     bool   // The participants have been asked to confirm their locks.
-	refused       bool   // A remote participant will never prepare the attempt.
-	retainOutcome bool   // A participant is unreachable, so all must retain the commit.
-	failed        bool   // The reply is an error from the coordinator, not from the program.
-	inDoubt       bool   // The outcome is left to the participants.
-	inEra         bool   // The saga is counted in its era; see participant.Eras.
-	era           uint32 // the era in which the saga began to commit
+	began          int64  // when the attempt began, by Liveness.Clock
+	txn            txn.ID // the attempt's transaction, once it needs votes
+	home           homeState
+	sharedLocks    bool // see engine.SagaRequest.ReadOnly
+	wounded        bool // An older call is waiting for this saga's locks.
+	moved          bool // A shard has moved or is not ready, so an immediate retry would probably fail too.
+	mustAbort      bool
+	blockReported  bool // The gateway knows that the client is blocked.
+	finalRoundSent bool // The round that follows the program has been sent.
+	failed         bool // The reply is an error from the coordinator, not from the program.
+	stillPrepared  bool // A participant has ignored the abort; see engine.ResponseStillPrepared.
 }
-
-// InDoubt reports whether an ended coordinator has left the outcome to the participants.
-func (s *attemptState) InDoubt() bool { return s.inDoubt }
 
 // Failed reports whether the reply is an error from the coordinator instead of the program's reply.
 func (s *attemptState) Failed() bool { return s.failed }
@@ -142,6 +142,10 @@ func (c *Coordinator) beginAttempt() {
 	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.topology()
 	c.participants, c.attemptState, c.round =
 		c.participants[:0], attemptState{began: c.env.Liveness.now()}, round{locations: c.locations[:0]}
+	if c.shards = c.shards[:0]; len(c.shardSet) != len(c.topo.Assignments) {
+		c.shardSet = make([]bool, len(c.topo.Assignments))
+	}
+	clear(c.shardSet)
 	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
 		c.run = &c.planRun
 		c.run.resetForPlan(c.env, c.call, plan)
@@ -159,23 +163,15 @@ func (c *Coordinator) beginAttempt() {
 // proceed advances the state machine until it has to wait for input.
 func (c *Coordinator) proceed() {
 	for !c.posted {
-		if c.mustAbort && c.phase < committing {
+		if c.mustAbort && c.phase < deciding {
 			c.abort()
 		}
-		// A remote participant has refused, so abort the local participant now. Otherwise it could vote yes to a
-		// participant that missed the no vote.
-		if c.phase == aborting && c.refused {
-			if i := c.participants.indexToAbort(c.topo.Self); i >= 0 {
-				c.sendDecision(i, engine.RequestAbort)
-			}
-		}
-		// The saga may leave its era once each participant has either confirmed that it retains the outcome or is
-		// protected by an era hold.
-		if c.retainOutcome && !c.participants.awaitsReachable() {
-			c.leaveEra()
-		}
-		if c.waiting > 0 {
+		if c.waiting > 0 || c.home.waiting {
 			return
+		}
+		if c.unsent && c.phase < deciding {
+			c.dispatchRound()
+			continue
 		}
 		switch c.phase {
 		case running:
@@ -183,8 +179,7 @@ func (c *Coordinator) proceed() {
 		case concluding:
 			c.conclude()
 		case committing:
-			c.leaveEra()
-			c.phase.to(ended)
+			c.commit()
 		case aborting:
 			c.finishAbort()
 		default:
@@ -209,13 +204,13 @@ func (c *Coordinator) advance() {
 		c.failure, c.mustAbort = ErrRolledBack, true
 	case !more:
 		c.phase.to(concluding)
-		c.errs = 0
+		c.errs, c.finalRoundSent = 0, c.vote
 	case c.run.localCall != nil:
 		c.post(c.run.localCall)
 	default:
 		c.sendRound(c.run.steps, c.run.dest)
 	}
-	if c.posted || c.waiting > 0 {
+	if c.posted || c.waiting > 0 || c.unsent {
 		c.run.tx.setWaiting(true)
 	}
 }
@@ -229,18 +224,17 @@ func (c *Coordinator) conclude() {
 		b := c.run.blocked
 		c.port.Blocked(b)
 		c.post(func() { c.call.Block(b) })
-	case writes && c.prepare(): // conclude runs again once the participants have responded.
+	case !c.finalRoundSent && c.needsFinalRound(writes):
+		c.sendFinalRound(writes) // conclude runs again once the participants have responded.
+	case c.run.finalHasReply:
+		c.run.finalHasReply = false
+		c.deliver() // conclude runs again and checks the reply limit.
 	case c.run.out.Exceeded():
 		c.failTooLarge()
-	case !c.confirmed && len(c.participants) > 1 && c.env.Liveness.mayHaveLostLocks(c.began):
-		// Send a round without steps, which confirms that the participants still hold their locks.
-		c.confirmed = true
-		c.steps, c.dest, c.locations = nil, nil, c.locations[:0]
-		for i := range c.participants {
-			c.sendRun(i, false)
-		}
+	case writes && c.vote:
+		c.decide()
 	case writes:
-		c.commit()
+		c.phase.to(committing)
 	case len(c.participants) > 1 && c.env.Liveness.fenced():
 		// The node has no lease, so the saga's local reads may be older than its remote reads.
 		c.failure, c.mustAbort = ErrDown, true
@@ -255,86 +249,39 @@ func (c *Coordinator) writes() bool {
 		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.wrote })
 }
 
-// prepare sends a prepare request to the participants that have not received one yet, and reports whether there were
-// any. It also returns true if it has failed the attempt because a deferred step is unsupported. The local participant
-// goes first; package participant explains why. A purely local saga needs no prepare phase, except to run the steps
-// that the program deferred.
-func (c *Coordinator) prepare() bool {
-	if !c.participants.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
-		return false
+// needsFinalRound reports whether the finished program must be followed by a round that collects votes, runs deferred
+// steps, or confirms the locks of a slow read-only saga.
+func (c *Coordinator) needsFinalRound(writes bool) bool {
+	if writes {
+		return len(c.run.finalSteps) > 0 || c.participants.anyRemote(c.topo.Self)
 	}
-	c.steps, c.dest = c.run.finalSteps, nil
+	return len(c.participants) > 1 && c.env.Liveness.mayHaveLostLocks(c.began)
+}
+
+// sendFinalRound sends that round to all shards. A saga whose shards are all on this node needs no votes.
+func (c *Coordinator) sendFinalRound(writes bool) {
+	c.finalRoundSent, c.steps, c.dest = true, c.run.finalSteps, nil
 	if c.run.finalHasReply {
 		c.dest = &c.run.out
 	}
-	if !c.assignParticipants() {
-		return true
-	}
-	now := c.env.Liveness.now()
-	if i := c.participants.indexOfMember(c.topo.Self); i >= 0 && !c.participants[i].prepareSent {
-		c.sendRun(i, true)
-		return true
-	}
-	asked := false
-	for i := range c.participants {
-		if !c.participants[i].prepareSent {
-			c.began = now // A response to this request proves that the locks are still held.
-			c.sendRun(i, true)
-			asked = true
-		}
-	}
-	if !asked && c.run.finalHasReply {
-		c.run.finalHasReply = false
-		c.deliver() // conclude checks the reply limit.
-	}
-	return asked
-}
-
-// commit tells all participants to commit and replies to the client without waiting for them. That is safe because
-// their keys stay locked until they have committed. The commit requests go first, because the reply must wait until
-// this node's changes are in its log.
-func (c *Coordinator) commit() {
-	c.phase.to(committing)
-	c.broadcastDecision(engine.RequestCommit)
-	c.reply()
-}
-
-// broadcastDecision sends the outcome to all participants.
-func (c *Coordinator) broadcastDecision(kind engine.RequestKind) {
-	c.enterEra()
-	for i := range c.participants {
-		if c.participants[i].mayHaveArrived {
-			c.sendDecision(i, kind)
-		}
+	if c.assignParticipants() {
+		c.allShards, c.vote = true, writes && c.participants.anyRemote(c.topo.Self)
+		c.dispatchRound()
 	}
 }
 
-// release ends a read-only saga without waiting for responses. A participant that misses the request has nothing to
-// roll back, and contacts the coordinator later.
+// release ends a saga that has written nothing, without waiting for responses. A participant that misses the request
+// finds out later, from the coordinator's node or from the home.
 func (c *Coordinator) release() {
+	c.notifyHome(engine.RequestCancel)
 	for i := range c.participants {
-		p := &c.participants[i]
-		req := c.newRequest(engine.RequestCommit)
-		req.NoResponse = true
-		c.port.SendRequest(p.member, p.incarnation, req)
+		if p := &c.participants[i]; p.mayBePrepared {
+			c.port.SendRequest(p.member, p.incarnation, c.abortRequest(i))
+		} else {
+			c.notify(i, engine.RequestCommit)
+		}
 	}
 	c.phase.to(ended)
-}
-
-// enterEra counts the saga in the current era (see participant.Eras), which keeps participants from forgetting the
-// outcome until the saga has committed everywhere. An aborted saga need not be counted, because a participant that has
-// forgotten it votes no anyway.
-func (c *Coordinator) enterEra() {
-	if !c.inEra && !c.retainOutcome {
-		c.era, c.inEra = c.env.Eras.Enter(), true
-	}
-}
-
-func (c *Coordinator) leaveEra() {
-	if c.inEra {
-		c.env.Eras.Leave(c.era)
-		c.inEra = false
-	}
 }
 
 func (c *Coordinator) reply() {
@@ -363,29 +310,65 @@ func (c *Coordinator) WaitsForLocks() bool {
 		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.waiting && p.waitsForLocks })
 }
 
-// Tick resends the requests that have gone unanswered since the previous tick, and retries an attempt that was waiting
-// for a new topology.
+// silenceMillis is how long a participant or a home may be silent before the attempt is aborted, so that a broken link
+// does not keep the saga's other keys locked. It doubles each time, so that a slow participant eventually succeeds.
+const silenceMillis = 1200
+
+// Tick asks about the requests that have gone unanswered since the previous tick, and retries an attempt that was
+// waiting for a new topology. It must be called about every 100 ms.
 func (c *Coordinator) Tick() {
 	if c.phase == awaitingTopology {
 		c.beginAttempt()
+	} else {
+		c.tickHome()
 	}
 	for i := range c.participants {
-		if p := &c.participants[i]; p.waiting && p.idleSinceTick {
-			c.resend(i)
-		} else {
+		switch p := &c.participants[i]; {
+		case !p.waiting:
+		case !p.idleSinceTick:
 			p.idleSinceTick = true
+		case p.kind == engine.RequestAbort:
+			c.dispatch(i, c.abortRequest(i))
+		default:
+			c.probe(i)
 		}
 	}
 	c.proceed()
 }
 
+// probe asks participant i about its unanswered round. The round itself is never resent.
+func (c *Coordinator) probe(i int) {
+	p := &c.participants[i]
+	if p.member != c.topo.Self && c.silentTooLong(&p.lastHeard) {
+		c.mustAbort = true
+		return
+	}
+	req := c.newRequest(engine.RequestProbe)
+	req.Round, p.idleSinceTick = p.round, false
+	if resp := c.port.SendRequest(p.member, p.incarnation, req); resp != nil {
+		c.recordResponse(i, resp)
+		c.abortIfWounded()
+	}
+}
+
+// silentTooLong reports whether a silence that began at *since should end the attempt. If *since is 0, the silence
+// begins now.
+func (c *Coordinator) silentTooLong(since *int64) bool {
+	now := c.env.Liveness.now()
+	if *since == 0 {
+		*since = now
+	}
+	const maxDoublings = 10
+	if now-*since < silenceMillis<<min(c.timeouts, maxDoublings) {
+		return false
+	}
+	c.timeouts++
+	return true
+}
+
 // Abandon ends the coordinator in any phase and unwinds its program. It ignores any panic during the unwinding, because
 // such a panic adds no information and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
-	c.leaveEra()
-	for i := range c.participants {
-		c.participants[i].releaseEraHold(c.env, c.era)
-	}
 	c.phase = ended
 	if c.run != nil {
 		defer func() { _ = recover() }()

@@ -20,7 +20,7 @@
 //
 // A saga has one participant per node (see package participant). The Coordinator sends the participants these requests:
 //
-//	Run     lock these keys, run these steps under a journal, and prepare if asked to
+//	Run     lock these keys, run these steps under a journal, and vote if asked to
 //	Commit  make the changes final and unlock
 //	Abort   roll the changes back and unlock
 //
@@ -34,9 +34,9 @@
 // The calls of several clients may run as one saga, called a Batch. A script that declares its keys runs in a
 // workspace, which is a private copy of those keys on the coordinator's node.
 //
-// Any message may be lost, duplicated or delayed. A coordinator resends a request until it gets a response, and
-// participants never execute a request twice. Each run of a program is an attempt. Messages carry the attempt number,
-// so that messages from earlier attempts can be recognized.
+// Any message may be lost or delayed. A Run request is never resent: if it or its response is lost, the saga aborts and
+// runs again. Each run of a program is an attempt. Messages carry the attempt number, so that messages from earlier
+// attempts can be recognized.
 //
-// Package participant describes how a saga commits and what happens if its coordinator is lost.
+// A saga that writes on several nodes commits by storing its decision in a shard; see package txn.
 package saga

@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -74,10 +73,9 @@ type Env struct {
 	OnFlushAll func(*Call) (beforeReply func(done func()))
 
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
-	Eras        participant.Eras // tells participants which outcomes they may forget
-	lastID      atomic.Uint64    // the latest saga ID, without the incarnation
-	lastAttempt atomic.Uint64    // the latest attempt number of any saga
-	lastSeed    atomic.Uint32    // the number of script seeds issued
+	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
+	lastAttempt atomic.Uint64 // the latest attempt number of any saga
+	lastSeed    atomic.Uint32 // the number of script seeds issued
 }
 
 // NewEnv returns an Env that binds the commands in the table to their programs.

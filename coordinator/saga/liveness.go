@@ -1,23 +1,13 @@
 package saga
 
 import (
-	"sync/atomic"
-
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// A saga is atomic only if it held all of its locks at one point in time. Locks can be lost without the coordinator
-// being notified in two ways: a participant's process exits, or other nodes end the saga because they consider the
-// coordinator's node down. Both take time. A coordinator therefore asks its participants to confirm their locks only if
-// it was slow or its node recently had no lease.
-const (
-	// confirmAfter is the number of milliseconds after which a coordinator counts as slow. Replacing an exited process
-	// or declaring a node down takes longer.
-	confirmAfter = catalog.MinRestartTime
-	// For confirmAfterLapse milliseconds after a node regains its lease, its coordinators always confirm their locks.
-	// Other nodes may be slow to learn that the node was down, and slower still to learn that it is up again.
-	confirmAfterLapse = 30_000
-)
+// A read-only saga is atomic only if it held all of its locks at one point in time. Because it does not prepare, it can
+// lose a lock without being notified: the participant's process exits, or the participant gives up on a silent
+// coordinator. Both take more than confirmAfter milliseconds, so only a slower saga has to confirm its locks.
+const confirmAfter = catalog.MinRestartTime
 
 // Liveness tells a node's coordinators whether their locks may have been lost.
 type Liveness struct {
@@ -28,15 +18,6 @@ type Liveness struct {
 	// Fenced reports whether the node has no lease, in which case its shards may have been failed over. If it is nil,
 	// the node is never fenced.
 	Fenced func() bool
-	// confirmUntil is when confirmAfterLapse ends, according to Clock.
-	confirmUntil atomic.Int64
-}
-
-// LeaseRegained must be called when the node gets a lease after its previous one expired.
-func (l *Liveness) LeaseRegained() {
-	if l.Clock != nil {
-		l.confirmUntil.Store(l.Clock() + confirmAfterLapse)
-	}
 }
 
 func (l *Liveness) now() int64 {
@@ -53,6 +34,5 @@ func (l *Liveness) mayHaveLostLocks(since int64) bool {
 	if l.Clock == nil {
 		return false
 	}
-	now := l.Clock()
-	return now-since >= confirmAfter || now < l.confirmUntil.Load()
+	return l.Clock()-since >= confirmAfter
 }

@@ -5,20 +5,20 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // participantState is a coordinator's state for one participant.
 type participantState struct {
-	member      topology.MemberNumber
-	incarnation topology.IncarnationID
-	// heldFor is the incarnation that has yet to acknowledge retaining the outcome, or 0. See participant.Eras.Hold.
-	heldFor        topology.IncarnationID
+	member         topology.MemberNumber
+	incarnation    topology.IncarnationID
 	round          uint32
-	kind           engine.RequestKind // the kind of the latest request
+	kind           engine.RequestKind // the kind of the request that is awaited, or was awaited last
+	lastHeard      int64              // when its silence was first noticed, by Liveness.Clock, or 0
 	mayHaveArrived bool               // A request may have reached the participant.
-	prepareSent    bool
-	waiting        bool // The latest request is unanswered.
-	idleSinceTick  bool // Nothing has been sent since the last tick.
+	mayBePrepared  bool               // It has been asked to vote, and has not confirmed an abort.
+	waiting        bool               // The latest request is unanswered.
+	idleSinceTick  bool               // Nothing has been sent since the last tick.
 	waitsForLocks  bool
 	wrote          bool
 	stepsSent      bool // A run request was sent to it and did not get an immediate response.
@@ -42,26 +42,9 @@ func (list participantList) indexOfMember(n topology.MemberNumber) int {
 	return -1
 }
 
-// indexOfIncarnation returns the index of the participant that runs in the given incarnation, or else of one that has
-// that incarnation as its successor (see topology.Topology.Successor). It returns -1 if there is none.
-func (list participantList) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
-	if i := slices.IndexFunc(list, func(part participantState) bool { return part.incarnation == p }); i >= 0 {
-		return i
-	}
-	topo := e.topology()
-	return slices.IndexFunc(list, func(part participantState) bool {
-		m, successor := topo.Successor(part.incarnation)
-		return m != nil && successor == p
-	})
-}
-
-// mayHaveVoted reports whether a participant on another node may have voted to commit and may still act on that vote.
-// Even a participant that is down and has no disk counts, because its process may be alive behind a partition.
-func (list participantList) mayHaveVoted(topo *topology.Topology) bool {
-	return slices.ContainsFunc(list, func(p participantState) bool {
-		m, _ := topo.Successor(p.incarnation)
-		return p.prepareSent && p.mayHaveArrived && m != nil && m.Number != topo.Self
-	})
+// indexOfIncarnation returns the index of the participant that runs in the given incarnation, or -1 if there is none.
+func (list participantList) indexOfIncarnation(p topology.IncarnationID) int {
+	return slices.IndexFunc(list, func(part participantState) bool { return part.incarnation == p })
 }
 
 // anyRemote reports whether any participant is on a member other than self.
@@ -69,27 +52,17 @@ func (list participantList) anyRemote(self topology.MemberNumber) bool {
 	return slices.ContainsFunc(list, func(p participantState) bool { return p.member != self })
 }
 
-// awaitsReachable reports whether a reachable participant has yet to respond.
-func (list participantList) awaitsReachable() bool {
-	return slices.ContainsFunc(list, func(p participantState) bool { return p.waiting && p.heldFor == 0 })
-}
-
-// releaseEraHold releases the participant's hold on the given era, if it has one. See participant.Eras.Hold.
-func (p *participantState) releaseEraHold(e *Env, era uint32) {
-	if p.heldFor != 0 {
-		e.Eras.Release(p.heldFor, era)
-		p.heldFor = 0
-	}
-}
-
 // coordinatorBuffers holds the memory that a coordinator reuses for its next call.
 type coordinatorBuffers struct {
-	planRun run
-	request engine.SagaRequest
-	work    []int32 // for each shard, its 1-based index in the request's Work, or 0
-	starts  []int32 // for each element of Work, the number of replies that precede it
-	replies []byte  // the replies of the current round
-	ends    []int   // their end offsets
+	planRun  run
+	request  engine.SagaRequest
+	message  txn.Message
+	shards   []txn.ShardEpoch // the shards on which the attempt has or is about to have a branch
+	shardSet []bool           // for each shard, whether it is in shards
+	work     []int32          // for each shard, its 1-based index in the request's Work, or 0
+	starts   []int32          // for each element of Work, the number of replies that precede it
+	replies  []byte           // the replies of the current round
+	ends     []int            // their end offsets
 }
 
 // Memory returns the approximate capacity of the reply buffers in bytes.
@@ -102,13 +75,4 @@ func (b *coordinatorBuffers) saveReplies(resp *engine.SagaResponse) (out []byte,
 	n, k := len(b.replies), len(b.ends)
 	b.replies, b.ends = append(b.replies, resp.Out...), append(b.ends, resp.Ends...)
 	return b.replies[n:len(b.replies):len(b.replies)], b.ends[k:len(b.ends):len(b.ends)]
-}
-
-// indexToAbort returns the index of the member's participant if it still needs an abort request: an earlier request may
-// have reached it, and it has not been told to abort. Otherwise indexToAbort returns -1.
-func (list participantList) indexToAbort(to topology.MemberNumber) int {
-	if i := list.indexOfMember(to); i >= 0 && list[i].mayHaveArrived && list[i].kind != engine.RequestAbort {
-		return i
-	}
-	return -1
 }

@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// phase is the state of a coordinator. The order of the values matters: a phase below committing means that the attempt
-// has not begun to commit or abort.
+// phase is the state of a coordinator. The order of the values matters: in a phase below deciding, the attempt can
+// still be aborted.
 type phase uint8
 
 const (
 	idle             phase = iota
 	running                // The program is running.
-	concluding             // The program has finished, and the participants are preparing.
-	committing             // All participants prepared and are being told to commit.
+	concluding             // The program has finished, and the participants are voting.
+	deciding               // All have voted yes, and the home has been asked to store the decision.
+	committing             // The attempt has committed, and the participants are being told.
 	aborting               // The participants are being told to abort, before a retry or a failure.
-	awaitingTopology       // The retry waits for a newer topology.
+	awaitingTopology       // The retry waits for a newer topology or a connection.
 	ended
 )
 
@@ -30,27 +31,30 @@ var transitions = [ended + 1][]phase{
 		// The saga is wounded while waiting, a shard has moved, a participant has failed, or the program must run in
 		// another mode.
 		aborting,
-		committing, // The participants lost contact with this node and committed on their own.
 	},
 	concluding: {
-		committing, // All participants have prepared, or have committed on their own.
+		deciding,   // All participants have voted yes.
+		committing, // All shards are on this node, so one log record commits the saga.
 		ended,      // Nothing was written, so there is nothing to decide.
 		aborting,   // The causes are the same as in the running phase.
 	},
+	deciding: {
+		committing, // The home has stored the decision.
+		aborting,   // The home has refused, or the request was never sent.
+		ended,      // The home has not responded, so the outcome is unknown.
+	},
 	committing: {
-		ended, // All participants know the outcome.
+		ended, // From here on, the home is responsible for the participants.
 	},
 	aborting: {
 		running,          // All participants have rolled back, and the next attempt starts.
 		awaitingTopology, // All have rolled back, but the topology that misrouted this attempt is still the latest.
 		ended,            // The call has failed or continues elsewhere.
-		committing,       // The participants had already committed on their own.
 		aborting,         // The coordinator panicked and resends the abort.
 	},
 	awaitingTopology: {
-		running,    // A tick starts the next attempt.
-		ended,      // The node has lost its lease.
-		committing, // A late response shows that the participants committed on their own.
+		running, // A tick starts the next attempt.
+		ended,   // The node has lost its lease.
 	},
 }
 

@@ -1,7 +1,6 @@
 package saga
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/engine"
@@ -13,10 +12,15 @@ func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
 	if resp.Attempt != c.attempt && resp.Attempt != 0 || c.phase == ended {
 		return
 	}
-	if resp.Kind == engine.ResponseWound {
+	switch resp.Kind {
+	case engine.ResponseWound:
 		c.wounded = true
-	} else if i := c.participants.indexOfIncarnation(resp.From, c.env); i >= 0 {
-		c.recordResponse(i, resp)
+	case engine.ResponseBegun, engine.ResponseDecided, engine.ResponseRefused:
+		c.recordHomeResponse(resp)
+	default:
+		if i := c.participants.indexOfIncarnation(resp.From); i >= 0 {
+			c.recordResponse(i, resp)
+		}
 	}
 	c.abortIfWounded()
 	c.proceed()
@@ -35,7 +39,7 @@ func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
 	p := &c.participants[i]
 	switch resp.Kind {
 	case engine.ResponseWaiting:
-		p.waitsForLocks = p.waiting && p.kind == engine.RequestRun
+		p.waitsForLocks, p.lastHeard = p.waiting && p.kind == engine.RequestRun, 0
 	case engine.ResponseRan:
 		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
 			p.wrote, c.errs = p.wrote || resp.Wrote, c.errs+resp.Errs
@@ -57,11 +61,13 @@ func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
 		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
 			c.onRoundTooLarge()
 		}
-	case engine.ResponseAborted:
-		c.onAborted(p)
-	case engine.ResponseCommitted:
-		c.onCommitted(p, resp.OutcomeRetained)
-	case engine.ResponseLost, engine.ResponseDown, engine.ResponseUnreachable, engine.ResponsePartitioned:
+	case engine.ResponseAborted, engine.ResponseStillPrepared:
+		if c.markResponded(p, engine.RequestAbort) {
+			p.mayBePrepared = false
+			c.stillPrepared = c.stillPrepared || resp.Kind == engine.ResponseStillPrepared
+		}
+	case engine.ResponseLost, engine.ResponseDown, engine.ResponseUnreachable, engine.ResponsePartitioned,
+		engine.ResponseUnsent:
 		c.onUndelivered(p, resp.Kind)
 	}
 }
@@ -84,7 +90,6 @@ func (c *Coordinator) markResponded(p *participantState, kind engine.RequestKind
 		return false
 	}
 	p.waiting, p.waitsForLocks = false, false
-	p.releaseEraHold(c.env, c.era)
 	c.waiting--
 	return true
 }
@@ -92,86 +97,28 @@ func (c *Coordinator) markResponded(p *participantState, kind engine.RequestKind
 // onUndelivered handles a request that could not reach its participant.
 func (c *Coordinator) onUndelivered(p *participantState, reason engine.ResponseKind) {
 	switch {
-	case c.phase < committing:
+	case c.phase < deciding:
 		c.markResponded(p, p.kind)
-		p.lost = true
-		if c.failure == "" {
-			c.failure = ErrDown
-		}
-		c.mustAbort = true
-	case reason != engine.ResponseLost && c.phase == committing:
-		c.retainOutcomeFor(p)
-	case reason == engine.ResponseUnreachable:
+		p.lost = reason != engine.ResponseUnsent
+		c.abortUndelivered(reason)
+	case reason == engine.ResponseUnreachable, reason == engine.ResponseUnsent:
 		// Wait until the participant responds or is declared down or partitioned.
-	default: // Stop waiting. The participant is gone, or will be told to abort when it returns and contacts this node.
+	default: // Stop waiting. If the participant is prepared, it learns of the abort from the home.
 		c.markResponded(p, p.kind)
 	}
 }
 
-// retainOutcomeFor handles a participant that cannot be told to commit. That participant may ask the others for the
-// outcome long after they would normally have forgotten it, so they are told to retain it. Once they have acknowledged,
-// the saga leaves its era (see participant.Eras), so that the outcomes of other sagas can be forgotten.
-func (c *Coordinator) retainOutcomeFor(unreachable *participantState) {
-	if unreachable.heldFor == 0 && unreachable.waiting {
-		_, successor := c.env.topology().Successor(unreachable.incarnation)
-		unreachable.heldFor = cmp.Or(successor, unreachable.incarnation)
-		c.env.Eras.Hold(unreachable.heldFor, c.era)
+// abortUndelivered aborts an attempt because one of its requests could not be delivered. The call is retried if it may
+// succeed soon, and fails otherwise.
+func (c *Coordinator) abortUndelivered(reason engine.ResponseKind) {
+	c.mustAbort = true
+	switch {
+	case reason == engine.ResponseUnsent, reason == engine.ResponseWrongNode,
+		reason == engine.ResponseLost && c.env.topology().Epoch != c.topo.Epoch:
+		c.moved = true
+	case c.failure == "":
+		c.failure = ErrDown
 	}
-	if !c.retainOutcome {
-		c.retainOutcome = true
-		for i := range c.participants {
-			if p := &c.participants[i]; p != unreachable && p.mayHaveArrived {
-				c.sendDecision(i, engine.RequestCommit)
-			}
-		}
-	}
-}
-
-// RetainOutcome tells the participants of a committed saga to retain the outcome. It is called before a coordinator is
-// abandoned, because a participant that missed the commit will ask the others. One request is sent to each participant,
-// even if an earlier send panics.
-func (c *Coordinator) RetainOutcome() {
-	if c.phase != committing {
-		return
-	}
-	for i := range c.participants {
-		func() {
-			defer func() { _ = recover() }()
-			req := c.newRequest(engine.RequestCommit)
-			req.RetainOutcome = true
-			c.port.SendRequest(c.participants[i].member, c.participants[i].incarnation, req)
-		}()
-	}
-}
-
-// onAborted handles a participant that will never prepare the attempt.
-func (c *Coordinator) onAborted(p *participantState) {
-	c.refused = c.refused || p.member != c.topo.Self
-	if c.phase < committing {
-		c.markResponded(p, p.kind)
-		c.mustAbort = true
-		return
-	}
-	if c.phase == aborting && c.markResponded(p, engine.RequestAbort) && c.refused && c.failure != "" {
-		c.replyWithError(c.failure)
-	}
-}
-
-// onCommitted handles a participant that has committed, either on request or because the participants decided the
-// outcome while they could not reach this node. Once the participants have been asked to retain the outcome, a response
-// with retained set to false is ignored. Such a response answers an earlier request, and the request to retain may have
-// been lost.
-func (c *Coordinator) onCommitted(p *participantState, retained bool) {
-	if c.phase == committing {
-		if retained || !c.retainOutcome {
-			c.markResponded(p, engine.RequestCommit)
-		}
-		return
-	}
-	c.run.stop()
-	c.replyWithError(ErrUnknown) // The results of its steps are unknown.
-	c.phase.to(committing)
-	c.broadcastDecision(engine.RequestCommit)
 }
 
 // replyWithError replies to the client with an error, unless it already has a reply.
@@ -186,56 +133,49 @@ func (c *Coordinator) replyWithError(reason reply.Error) {
 	c.port.Reply(&out, nil)
 }
 
-// abort aborts the current attempt. If remote participants may be prepared, the abort is not certain until one of them
-// has confirmed that it will never commit. The local participant is aborted only after that confirmation, because the
-// others count it as a yes vote if this node goes down.
+// abort aborts the current attempt. The home logs nothing, because it presumes that an undecided transaction aborts.
 func (c *Coordinator) abort() {
 	c.run.stop()
 	c.phase.to(aborting)
-	c.mustAbort = false
-	voting := c.mayBePreparedRemotely()
-	if c.failure != "" && !voting {
+	c.mustAbort, c.home.waiting = false, false
+	c.notifyHome(engine.RequestCancel)
+	for i := range c.participants {
+		p := &c.participants[i]
+		if c.markResponded(p, p.kind); p.mayHaveArrived {
+			c.dispatch(i, c.abortRequest(i))
+		}
+	}
+	if c.failure != "" && !c.mayStillCommit() {
 		c.replyWithError(c.failure)
 	}
-	for i := range c.participants {
-		// A participant that failed over to this node may have reported a commit during the previous sendDecision.
-		if c.phase != aborting {
-			return
-		}
-		p := &c.participants[i]
-		if p.waiting {
-			p.waiting = false
-			c.waiting--
-		}
-		if p.mayHaveArrived && (!voting || p.member != c.topo.Self) {
-			c.sendDecision(i, engine.RequestAbort)
-		}
+}
+
+// abortRequest returns the request that rolls back all branches of participant i.
+func (c *Coordinator) abortRequest(i int) *engine.SagaRequest {
+	req := c.newRequest(engine.RequestAbort)
+	req.Txn, req.WillRetry = c.txn, c.failure == "" && c.phase == aborting
+	req.Participants = c.appendShardsOf(req.Participants, c.participants[i].member)
+	return req
+}
+
+// mayStillCommit reports whether an aborted attempt could be committed by the sweep of a home that has lost its data. A
+// home with a replica or a disk is trusted not to lose it. Otherwise every participant must have confirmed the abort.
+func (c *Coordinator) mayStillCommit() bool {
+	if !slices.ContainsFunc(c.participants, func(p participantState) bool { return p.mayBePrepared }) {
+		return c.stillPrepared
 	}
+	topo := c.env.topology()
+	home := &topo.Assignments[c.txn.Home]
+	primary := topo.Member(home.Primary)
+	durable := primary != nil && (primary.DiskID != 0 || topo.CanFailOver(home.Primary))
+	return c.stillPrepared || !durable || c.txn.Epoch < home.LostBefore
 }
 
-// mayBePreparedRemotely reports whether a participant on another node may be prepared while none has refused.
-func (c *Coordinator) mayBePreparedRemotely() bool {
-	return !c.refused && slices.ContainsFunc(c.participants, func(p participantState) bool {
-		return p.prepareSent && p.mayHaveArrived && p.member != c.topo.Self
-	})
-}
-
-// finishAbort runs once every participant that was told to abort has responded. It fails, escalates or retries the
-// call.
+// finishAbort runs once every participant has confirmed the abort or has become unavailable. It fails, escalates or
+// retries the call.
 func (c *Coordinator) finishAbort() {
-	if i := c.participants.indexToAbort(c.topo.Self); i >= 0 {
-		if !c.mayBePreparedRemotely() || !c.participants.mayHaveVoted(c.env.topology()) {
-			c.sendDecision(i, engine.RequestAbort)
-			return
-		}
-		// Every remote participant that was asked to prepare is down or partitioned, and some may come back with a yes
-		// vote. The local participant keeps its locks until then.
-		c.port.SendRequest(c.participants[i].member, c.participants[i].incarnation, c.newRequest(engine.RequestResolve))
-	}
 	switch {
-	case c.mayBePreparedRemotely():
-		// Every remote participant that was asked to prepare is down or partitioned, and may have committed.
-		c.inDoubt = true
+	case c.mayStillCommit():
 		c.replyWithError(ErrUnknown)
 		c.phase.to(ended)
 	case c.failure != "":
@@ -259,36 +199,37 @@ func (c *Coordinator) finishAbort() {
 }
 
 // HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the participants again.
-// It does nothing if the saga is already committing or has ended.
+// It does nothing if the outcome is settled or is about to be settled on this node.
 func (c *Coordinator) HandleLeaseLoss() {
-	if c.phase >= committing && c.phase != aborting && c.phase != awaitingTopology {
+	switch {
+	case c.phase == deciding && c.home.member != c.topo.Self:
+		c.giveUpDeciding()
 		return
-	}
-	if c.failure == "" {
+	case c.phase == deciding, c.phase == committing, c.phase == ended:
+		return
+	case c.failure == "":
 		c.failure, c.mustAbort = ErrDown, true
 	}
-	if c.mayBePreparedRemotely() {
+	if c.proceed(); c.mayStillCommit() {
 		c.replyWithError(ErrUnknown)
-	} else if c.phase >= committing {
-		c.replyWithError(ErrDown)
+	} else if c.phase > committing {
+		c.replyWithError(c.failure)
 	}
 	if c.phase == awaitingTopology {
 		c.phase.to(ended)
 	}
-	c.proceed()
 }
 
-// HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it has already committed.
+// HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it may have committed.
 func (c *Coordinator) HandlePanic() {
 	c.posted = false
 	switch {
 	case c.phase == concluding && c.replied && !c.writes(): // Some participants have already been released.
 		c.release()
-	case c.phase < committing:
+	case c.phase < deciding:
 		c.failure, c.mustAbort = ErrRolledBack, true
-	case c.phase == committing:
-		c.reply()
-		c.broadcastDecision(engine.RequestCommit)
+	case c.phase == deciding:
+		c.giveUpDeciding()
 	case c.phase == aborting:
 		c.abort()
 	}

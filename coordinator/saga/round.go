@@ -3,15 +3,21 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
-// round holds the steps that the participants have been asked to run. A round without steps only confirms that the
-// participants still hold their locks.
+// round holds the steps that the participants have been asked to run.
 type round struct {
+	// allShards sends the round to every shard of the attempt, even without steps, which confirms that the shards still
+	// hold their locks. vote also asks them to vote.
+	allShards, vote bool
+	unsent          bool // The round waits for a transaction ID.
+
 	steps     []Step
 	dest      *reply.Writer  // receives the replies; nil discards them
 	locations []stepLocation // one for each step
@@ -26,8 +32,12 @@ type round struct {
 // participant's response.
 type stepLocation struct{ participant, shard, reply int32 }
 
-// participantFor returns the index of the participant on a shard's primary, and adds one if necessary.
+// participantFor adds a shard to the attempt if necessary, and returns the index of the participant on its primary.
 func (c *Coordinator) participantFor(shard int) int {
+	if !c.shardSet[shard] {
+		c.shardSet[shard] = true
+		c.shards = append(c.shards, txn.ShardEpoch{Shard: shard, Epoch: c.topo.Assignments[shard].Epoch})
+	}
 	primary := c.topo.Assignments[shard].Primary
 	if i := c.participants.indexOfMember(primary); i >= 0 {
 		return i
@@ -61,32 +71,35 @@ func (c *Coordinator) assignParticipants() bool {
 }
 
 // sendRound sends a round of the program's steps. A plan has a single round, so if the plan writes and has remote
-// participants, that round also carries the prepare request. The local participant goes first, and the others are asked
-// to prepare only if it has prepared; package participant explains why.
+// participants, that round also asks for the votes.
 func (c *Coordinator) sendRound(steps []Step, dest *reply.Writer) {
 	if c.steps, c.dest = steps, dest; !c.assignParticipants() {
 		return
 	}
-	firstRound := c.wholeShards != nil // Only a program's first round has this set, and a plan never does.
-	if firstRound {
+	if c.wholeShards != nil { // Only a program's first round has this set, and a plan never does.
 		c.addKnownParticipants()
 	}
-	prepare := false
 	if c.run.plan != nil {
 		c.sharedLocks = readOnlySteps(steps)
-		prepare = !c.sharedLocks && c.participants.anyRemote(c.topo.Self)
+		c.vote = !c.sharedLocks && c.participants.anyRemote(c.topo.Self)
+	}
+	c.dispatchRound()
+}
+
+// dispatchRound sends each participant its share of the current round. A round that asks for votes first needs a
+// transaction ID; proceed calls dispatchRound again if that does not arrive immediately.
+func (c *Coordinator) dispatchRound() {
+	if c.vote && c.txn.IsZero() {
+		c.beginTxn()
+	}
+	if c.unsent = c.vote && c.txn.IsZero(); c.unsent {
+		return
 	}
 	c.replies, c.ends, c.errs = c.replies[:0], c.ends[:0], 0
-	self := c.participants.indexOfMember(c.topo.Self)
-	if self >= 0 && (firstRound || c.hasStepsFor(self)) {
-		c.sendRun(self, prepare)
-		prepare = prepare && !c.participants[self].waiting
-	}
+	toAll := c.allShards || c.wholeShards != nil
 	for i := range c.participants {
-		if i != self && (firstRound || c.hasStepsFor(i)) {
-			// Do not ask for votes once a participant has refused. If the local participant refused and this node then
-			// failed, the others would count it as a yes and commit.
-			c.sendRun(i, prepare && !c.mustAbort)
+		if !c.mustAbort && (toAll || c.hasStepsFor(i)) {
+			c.sendRun(i)
 		}
 	}
 	c.knownKeys, c.wholeShards = nil, nil
@@ -108,30 +121,26 @@ func (r *round) hasStepsFor(i int) bool {
 	return slices.ContainsFunc(r.locations, func(loc stepLocation) bool { return int(loc.participant) == i })
 }
 
-// sendRun sends participant i its share of the round's steps, unless an earlier participant has just reported that the
-// saga committed.
-func (c *Coordinator) sendRun(i int, prepare bool) {
-	if c.phase == committing {
-		return
-	}
+// sendRun sends participant i its share of the round's steps.
+func (c *Coordinator) sendRun(i int) {
 	p := &c.participants[i]
 	p.round++
-	p.prepareSent = p.prepareSent || prepare
 	p.out, p.ends = nil, nil
-	c.dispatch(i, c.buildRunRequest(i, prepare))
+	req := c.buildRunRequest(i)
+	p.mayBePrepared = c.vote && !req.SharesLog
+	c.dispatch(i, req)
 }
 
 // buildRunRequest returns the request that carries participant i's share of the round's steps.
-func (c *Coordinator) buildRunRequest(i int, prepare bool) *engine.SagaRequest {
+func (c *Coordinator) buildRunRequest(i int) *engine.SagaRequest {
 	req, part := c.newRequest(engine.RequestRun), &c.participants[i]
 	req.Round, req.Proto, req.ReadOnly, req.DiscardReplies = part.round, reply.RESP2, c.sharedLocks, c.dest == nil
 	if req.Limits = c.allowance(); c.dest != nil {
 		req.Proto = c.dest.Proto
 	}
-	if prepare {
-		for j := range c.participants {
-			req.Participants = append(req.Participants, c.participants[j].incarnation)
-		}
+	if c.vote {
+		req.Txn, req.Participants = c.txn, append(req.Participants, c.shards...)
+		req.SharesLog = c.sharesHomeLog(part.member)
 	}
 	if len(c.work) != c.env.Slots.Shards() {
 		c.work = make([]int32, c.env.Slots.Shards())
@@ -145,6 +154,13 @@ func (c *Coordinator) buildRunRequest(i int, prepare bool) *engine.SagaRequest {
 	}
 	if part.round == 1 {
 		c.lockKnown(req, i)
+	}
+	if c.allShards {
+		for _, s := range c.shards {
+			if c.topo.Assignments[s.Shard].Primary == part.member {
+				c.workFor(req, s.Shard)
+			}
+		}
 	}
 	c.indexReplies(req, i)
 	for n := range req.Work {
@@ -259,49 +275,48 @@ func (c *Coordinator) deliver() (complete bool) {
 // newRequest returns an empty request of the given kind. The request is valid only until the next call to newRequest,
 // which reuses its memory.
 func (c *Coordinator) newRequest(kind engine.RequestKind) *engine.SagaRequest {
-	era := c.era
-	if !c.inEra && !c.retainOutcome {
-		era = c.env.Eras.Current()
-	}
 	req := &c.request
 	*req = engine.SagaRequest{
-		Kind: kind, Saga: c.id, Attempt: c.attempt, Era: era, Now: c.call.Now,
+		Kind: kind, Saga: c.id, Attempt: c.attempt, Now: c.call.Now,
 		Work: req.Work[:0], Participants: req.Participants[:0],
 	}
 	return req
 }
 
-// sendDecision tells participant i to commit or abort.
-func (c *Coordinator) sendDecision(i int, kind engine.RequestKind) {
-	req := c.newRequest(kind)
-	req.WillRetry = kind == engine.RequestAbort && c.failure == ""
-	req.RetainOutcome = kind == engine.RequestCommit && c.retainOutcome
-	c.dispatch(i, req)
-}
-
+// dispatch sends a request to participant i and starts waiting for the response.
 func (c *Coordinator) dispatch(i int, req *engine.SagaRequest) {
 	p := &c.participants[i]
 	if !p.waiting {
 		p.waiting = true
 		c.waiting++
 	}
-	p.kind, p.idleSinceTick, p.waitsForLocks = req.Kind, false, false
+	p.kind, p.idleSinceTick, p.waitsForLocks, p.lastHeard = req.Kind, false, false, 0
 	arrivedEarlier := p.mayHaveArrived
 	p.mayHaveArrived = true // Set this first, in case sending panics.
-	if resp := c.port.SendRequest(p.member, p.incarnation, req); resp != nil {
-		p.mayHaveArrived = arrivedEarlier || resp.Kind < engine.ResponseLost
-		c.recordResponse(i, resp)
-	} else if req.Kind == engine.RequestRun {
-		p.stepsSent = true
-	}
-}
-
-// resend sends participant i its latest request again.
-func (c *Coordinator) resend(i int) {
-	p := &c.participants[i]
-	if p.kind == engine.RequestRun {
-		c.dispatch(i, c.buildRunRequest(i, p.prepareSent))
+	resp := c.port.SendRequest(p.member, p.incarnation, req)
+	if resp == nil {
+		p.stepsSent = p.stepsSent || req.Kind == engine.RequestRun
 		return
 	}
-	c.sendDecision(i, p.kind)
+	if resp.Kind >= engine.ResponseLost {
+		p.mayHaveArrived = arrivedEarlier
+		p.mayBePrepared = p.mayBePrepared && req.Kind != engine.RequestRun
+	}
+	c.recordResponse(i, resp)
+}
+
+// notify sends participant i a request that has no response.
+func (c *Coordinator) notify(i int, kind engine.RequestKind) {
+	p := &c.participants[i]
+	c.port.SendRequest(p.member, p.incarnation, c.newRequest(kind))
+}
+
+// appendShardsOf appends the attempt's shards whose primary is the given member.
+func (c *Coordinator) appendShardsOf(dst []txn.ShardEpoch, member topology.MemberNumber) []txn.ShardEpoch {
+	for _, s := range c.shards {
+		if c.topo.Assignments[s.Shard].Primary == member {
+			dst = append(dst, s)
+		}
+	}
+	return dst
 }

@@ -28,7 +28,7 @@ type flooder struct {
 func (f flooder) Data(in []byte) int {
 	out := in
 	if f.writes {
-		f.log.Prepare(changelog.Saga{}, in)
+		f.log.Shard(0).LogMoveData(1, 0, in)
 		out = in[:1]
 	}
 	f.c.W.Buf, f.c.W.WaitForPosition = append(f.c.W.Buf, out...), f.log.Last()
@@ -56,7 +56,7 @@ func TestGateLimits(t *testing.T) {
 			for _, portable := range []bool{false, true} {
 				f := &floodedNode{log: changelog.New(), writes: c.writes}
 				slow := f.log.AddReader(func(*changelog.Reader, []byte, uint64) {})
-				f.log.LogCommitAgain(changelog.Saga{})
+				f.log.Shard(0).LogMoveFinished(1)
 				done := f.flood(t, portable, c.clients, c.size)
 				f.await(t, c.limit*9/10)
 				for before := int64(0); before != f.consumed.Load(); time.Sleep(100 * time.Millisecond) {

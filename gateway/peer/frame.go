@@ -38,6 +38,8 @@ const (
 
 	kindPart // in both directions: part of a frame that is larger than MaxFrame; see splitFrame
 
+	kindTxnMessage // in both directions: a txn.Message
+
 	kindEnd
 )
 

@@ -28,7 +28,7 @@ type hello struct {
 	to          topology.MemberNumber
 	minVersion  uint64 // oldest protocol version that the sender supports
 	// toIncarnation is the intended incarnation of the recipient. A later incarnation must refuse the connection,
-	// because it does not know how its predecessor voted in transactions.
+	// because it has neither the locks nor the requests of its predecessor.
 	toIncarnation uint64
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -34,13 +35,19 @@ func TestHostileFrames(t *testing.T) {
 			{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(keyInShard(0, 1))}}}},
 		},
 	}
-	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaReq.Saga, Attempt: 1}
+	shards := []txn.ShardEpoch{{Shard: 0, Epoch: 5}}
+	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaReq.Saga, Attempt: 1, Participants: shards}
+	commit := &txn.Message{
+		Kind: txn.Commit, Home: txn.ShardEpoch{Shard: 2, Epoch: 5}, Txn: txn.ID{Home: 2, Epoch: 5, Seq: 1},
+		Shards: shards,
+	}
 	removal := keyRemoval{shard: 0, saga: 5, key: []byte(keyInShard(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, sagaReq)),
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
+		encode(kindTxnMessage, 0, commit.Append(nil)),
 		encode(kindRemoveWaiter, 0, removal.append(nil)), encode(kindUnwatch, 0, removal.append(nil)),
 		encode(kindMessage, 1<<laneBits, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
 		encode(kindSagaResponse, 0,

@@ -138,6 +138,8 @@ func (c *inboundConn) handleFrame(f *frame) error {
 		return nil
 	case kindSagaResponse:
 		return c.net.handleSagaResponse(f.content, c.loop)
+	case kindTxnMessage:
+		return c.handleTxnMessage(f.content)
 	case kindRemoveWaiter, kindUnwatch:
 		return c.handleKeyRemoval(f)
 	case kindMessage:

@@ -5,6 +5,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -37,8 +38,9 @@ type Loop struct {
 	lane   uint64 // the lane of this loop's messages (see laneBits); 0 if it uses the shared lane
 	routes map[topology.MemberNumber]*messageRoute
 
-	response engine.SagaResponse // reused to decode incoming saga responses
-	runner   *saga.Runner        // runs calls from other nodes; created on first use
+	txnMessage txn.Message         // reused to decode incoming messages of the commit protocol
+	response   engine.SagaResponse // reused to decode incoming saga responses
+	runner     *saga.Runner        // runs calls from other nodes; created on first use
 }
 
 // Emitter is an object with output to send at the end of an iteration.

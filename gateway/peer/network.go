@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Sagas is the interface to this node's saga coordinators and participants.
@@ -30,6 +31,9 @@ type Sagas interface {
 	// HandleResponseOn delivers a saga response. It is called on the event loop that received it, and the response is
 	// only valid during the call.
 	HandleResponseOn(loop any, resp *engine.SagaResponse)
+	// HandleMessage processes a message of the commit protocol without retaining it. If it returns true, it has
+	// replaced the message with a response. now is in Unix milliseconds.
+	HandleMessage(m *txn.Message, now int64) (sendBack bool)
 }
 
 // Options configures a Network.

@@ -294,6 +294,9 @@ func (c *outboundConn) handleFrame(f *frame) error {
 		q.handler.Refused(q.ticket, request)
 	case kindSagaResponse:
 		return c.net.handleSagaResponse(f.content, c.loop)
+	case kindTxnMessage:
+		_, err := c.net.handleTxnMessage(f.content, c.loop, c.net.env.Clock.Now().UnixMilli())
+		return err
 	case kindPart:
 		return c.parts.add(f, c.handleFrame)
 	case kindPiggyback:

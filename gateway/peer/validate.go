@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // stepCommands returns a table, indexed by command ID, of the commands that run on shards. Only those commands may be
@@ -29,7 +30,9 @@ func stepCommands(table *command.Table) []bool {
 //   - A step that only adds a waiter (Wait) runs no command.
 //   - A step that lists its keys in Each is checked against that list instead of Args.
 func (n *Network) validSagaRequest(req *engine.SagaRequest) bool {
-	return !slices.ContainsFunc(req.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
+	unknown := func(s txn.ShardEpoch) bool { return s.Shard >= len(n.env.Shards) }
+	return req.Txn.Home < len(n.env.Shards) && !slices.ContainsFunc(req.Participants, unknown) &&
+		!slices.ContainsFunc(req.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }
 
 func (n *Network) validShardWork(w *engine.Work) bool {

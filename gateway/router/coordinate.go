@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 const (
@@ -118,6 +119,11 @@ type driver Router
 // SendRequest implements coordinator.Driver.
 func (d *driver) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
 	return d.loop.peers.SendSagaRequest(to, req)
+}
+
+// SendMessage implements coordinator.Driver.
+func (d *driver) SendMessage(to topology.MemberNumber, m *txn.Message) bool {
+	return d.loop.peers.SendTxnMessage(to, m)
 }
 
 // Post implements coordinator.Driver.

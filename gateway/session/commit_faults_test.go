@@ -43,7 +43,20 @@ func TestFailedPostponedCommandPreventsCommit(t *testing.T) {
 	})
 	tc.stop(0)
 	tc.setState(0, topology.Down, 1, 2)
-	if got := tc.awaitValue(tc.dial(2), balance); got != "nil" {
+	c := tc.dial(2)
+	if got := c.do("GET", balance); got[0] != '-' && got != "nil" {
+		t.Errorf("the balance is %q while the home is down", got)
+	}
+	tc.changeTopology(func(topo *topology.Topology) { // The home restarts empty on another node, and sweeps.
+		for i := range topo.Assignments {
+			if a := &topo.Assignments[i]; a.Primary == 1 {
+				a.Primary, a.Epoch, a.LostBefore = 2, a.Epoch+1, a.Epoch+1
+			}
+		}
+	})
+	tc.applyTopology(1)
+	tc.applyTopology(2)
+	if got := tc.awaitValue(c, balance); got != "nil" {
 		t.Errorf("the balance is %q although the command before INCRBY failed", got)
 	}
 }
@@ -66,8 +79,12 @@ func TestTransactionIsAtomicAfterEachNodeWasDown(t *testing.T) {
 	outcome := first.read()
 	tc.setState(1, topology.Up)
 	tc.setState(0, topology.Down, 1)
-	remoteValue := tc.awaitValue(second, remote)
+	whileDown := second.do("GET", remote) // This fails if the key is waiting for the home.
 	tc.setState(0, topology.Up, 0, 1)
+	remoteValue := tc.awaitValue(second, remote)
+	if whileDown[0] != '-' && whileDown != remoteValue {
+		t.Errorf("the remote value was %q while the home was down, and is now %q", whileDown, remoteValue)
+	}
 	if localValue := tc.awaitValue(first, local); localValue != remoteValue {
 		t.Errorf("MSET replied %q and left the values %q and %q", outcome, localValue, remoteValue)
 	}

@@ -134,9 +134,6 @@ func newRunID() string {
 // blocked clients are queued again, because other nodes may have dropped their waiters.
 func (srv *Server) RenewLease(until time.Duration) {
 	lapsed := srv.Lease.Fenced()
-	if lapsed {
-		srv.Env.Liveness.LeaseRegained()
-	}
 	srv.Lease.Renew(until)
 	if lapsed && srv.Stats.Blocked.Load() > 0 {
 		requeueBlocked(srv.Clients.blocked(), func(b *blockedCommand) *waitQueue { return &b.queues[0] })

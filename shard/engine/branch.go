@@ -3,29 +3,35 @@ package engine
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // branch is the state of one saga on this shard: the keys that it has locked and the changes that it has made. It
 // exists until the saga commits or aborts.
 type branch struct {
-	saga          SagaID
-	attempt       uint64                 // 0 if grantKey created the branch and it has had no task yet
-	inheritedFrom topology.IncarnationID // see changelog.Saga
-	waitingTask   *Task                  // the task that is waiting for locks, or nil
-	startTime     int64                  // time of the first task; key expiry is frozen at this time for the saga
-	offer         *SagaResponse          // lock offer to a remote waiter; resent until a task arrives
-	inDoubt       bool                   // see markInDoubt
-	readOnly      bool                   // all tasks so far were read-only, or the offer was withdrawn
-	lastNotified  int64                  // when the coordinator was last notified of the wait or the offer
-	next          *branch                // link in the free list
-	logged        changelog.Branch
-	journal       keyspace.Journal
+	saga    SagaID
+	attempt uint64 // 0 if grantKey created the branch and it has had no task yet
+	txn     txn.ID // set once the branch has voted yes
+	// prepared is set if the vote is in the shard's prepared table. From then on only the home, or an abort from the
+	// coordinator, can end the branch. A branch that shares the home's log votes without preparing.
+	prepared     bool
+	appliedAt    uint64        // the log position at which a prepared branch committed
+	unlogged     bool          // the branch began while the shard had no log
+	nextAttempt  *Task         // a task of the saga's next attempt, which waits for this prepared branch to end
+	waitingTask  *Task         // the task that is waiting for locks, or nil
+	startTime    int64         // time of the first task; key expiry is frozen at this time for the saga
+	offer        *SagaResponse // lock offer to a remote waiter; resent until a task arrives
+	inDoubt      bool          // see setInDoubt
+	readOnly     bool          // all tasks so far were read-only, or the offer was withdrawn
+	lastNotified int64         // when the coordinator was last notified of the wait or the offer
+	next         *branch       // link in the free list
+	logged       changelog.Branch
+	journal      keyspace.Journal
 
 	ready         []keyspace.Key // keys that the saga's steps made ready
 	recheck       []keyspace.Key // keys whose waiters must be checked on commit and on abort
@@ -51,34 +57,64 @@ func (e *Engine) SetCoordinators(shard int, c Coordinators) {
 // SagaCount returns the number of sagas that are active on the shard.
 func (e *Engine) SagaCount() int { return e.branches.live.Len() }
 
+// HasUnloggedSagas reports whether any active saga began on the shard before EnableLog.
+func (e *Engine) HasUnloggedSagas() bool {
+	for _, b := range e.branches.live.All() {
+		if b.unlogged {
+			return true
+		}
+	}
+	return false
+}
+
 // HandleTask executes a saga task.
 func (e *Engine) HandleTask(t *Task) {
-	b := e.branches.live.Get(t.Saga)
-	if reads := t.Kind == TaskRun && t.ReadOnly; !reads && (b == nil || !b.readOnly) {
-		e.keyCounts.markDirty() // must happen before any effect of the task becomes visible
-	}
 	e.clock.advance(e.KS, t.Now)
 	switch {
-	case t.Kind == TaskRun:
-		e.startTask(b, t)
-	case b == nil || b.attempt != t.Attempt:
-	case t.Kind == TaskWithdraw:
-		e.withdrawOffer(b)
-	case t.Kind == TaskInDoubt:
-		e.markInDoubt(b)
+	case t.Kind == TaskMessage:
+		e.handleMessageTask(t)
+	case t.Kind >= TaskBegin:
+		e.handleHomeTask(t)
 	default:
-		e.endBranch(b, t.Kind)
+		e.handleBranchTask(t)
 	}
 	e.runUnblocked()
 }
 
-// startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first. The task
-// finishes with WrongNode if the shard does not serve its epoch, if a later attempt has started, or if the shard has
-// lost the attempt's earlier tasks.
+func (e *Engine) handleBranchTask(t *Task) {
+	b := e.branches.live.Get(t.Saga)
+	if reads := t.Kind == TaskRun && t.ReadOnly; !reads && (b == nil || !b.readOnly) {
+		e.keyCounts.markDirty() // must happen before any effect of the task becomes visible
+	}
+	result := Ran
+	switch {
+	case t.Kind == TaskRun:
+		e.startTask(b, t)
+		return
+	case b == nil:
+	case b.nextAttempt != nil && b.nextAttempt.Attempt == t.Attempt:
+		b.nextAttempt = nil
+	case b.attempt != t.Attempt:
+	case t.Kind == TaskWithdraw:
+		e.withdrawOffer(b)
+	case !b.prepared:
+		e.endBranch(b, t.Kind)
+	case t.Txn == b.txn && !e.abortPrepared(b): // Only an abort names the transaction.
+		result = InDoubt
+	}
+	t.finish(result)
+}
+
+// startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first, or is
+// waited for if it is prepared. The task finishes with WrongNode if the shard does not serve its epoch, if a later
+// attempt has started, or if the shard has lost the attempt's earlier tasks.
 func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
 	case !e.assignment.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
 		t.finish(WrongNode)
+		return
+	case b != nil && b.prepared:
+		e.waitForPrepared(b, t)
 		return
 	case b != nil && b.attempt == 0:
 		b.attempt, b.offer = t.Attempt, nil
@@ -93,11 +129,25 @@ func (e *Engine) startTask(b *branch, t *Task) {
 		}
 		b = e.branches.add(t.Saga, t.Attempt, t.ReadOnly)
 	}
+	b.unlogged = b.unlogged || e.outbox.log == nil
 	if b.readOnly && !t.ReadOnly {
 		b.readOnly = false
 		e.branches.writers++
 	}
 	e.lockAndRun(b, t)
+}
+
+// waitForPrepared makes a task wait until the saga's prepared branch has ended. The task must not take over that
+// branch's locks, because the earlier attempt may have committed: a blocked call keeps its saga ID when it is resumed.
+func (e *Engine) waitForPrepared(b *branch, t *Task) {
+	switch {
+	case b.attempt == t.Attempt, b.nextAttempt != nil && b.nextAttempt.Attempt > t.Attempt:
+		t.finish(WrongNode)
+	case b.inDoubt:
+		t.finish(InDoubt)
+	default:
+		b.nextAttempt = t.retain()
+	}
 }
 
 // lockAndRun requests a task's locks and runs the task once it holds them. The task does not wait for a saga that is in
@@ -132,14 +182,9 @@ func (e *Engine) lockAndRun(b *branch, t *Task) {
 	}
 }
 
-// parkTask stores a task that is waiting for locks. If the task's sender still owns its memory, parkTask stores a copy
-// and gives the original the result Waiting.
+// parkTask stores a task that is waiting for locks.
 func (e *Engine) parkTask(b *branch, t *Task) {
-	if !t.async {
-		t.Result = Waiting
-		t = t.CloneForSend()
-	}
-	b.waitingTask = t
+	b.waitingTask = t.retain()
 	e.reportBlocked(b)
 }
 
@@ -194,9 +239,9 @@ func (e *Engine) expireSharedKeys(t *Task) {
 	}
 }
 
-// runTask runs the steps of a task that holds all its locks. The task fails if a step panics or its reply does not
-// satisfy SagaStep.Expect, and it finishes with TooLarge if it exceeds its limits. A panic propagates to the shard's
-// supervisor.
+// runTask runs the steps of a task that holds all its locks, and then votes if the task asks for that. The task fails
+// if a step panics or its reply does not satisfy SagaStep.Expect, and it finishes with TooLarge if it exceeds its
+// limits. A panic propagates to the shard's supervisor.
 func (e *Engine) runTask(b *branch, t *Task) {
 	if b.startTime == 0 {
 		b.startTime = e.KS.Now()
@@ -217,10 +262,13 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		e.branches.running = nil
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
+		if result == Ran && !t.Txn.IsZero() && !e.vote(b, t) {
+			result = WrongNode
+		}
 		t.finish(result)
 	}()
 	e.outbox.beginSaga()
-	defer e.outbox.endSaga(b) // runs before t.finish, which may prepare the saga and log its changes
+	defer e.outbox.endSaga(b) // runs before the vote, which needs the changes
 	if e.outbox.feed != nil {
 		e.outbox.feed.BeginSagaTask()
 		defer e.outbox.feed.EndSagaTask(b.feedID(), b.readOnly)
@@ -323,6 +371,9 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	e.branches.remove(b)
 	if kind == TaskCommit {
 		e.KS.Commit(&b.journal)
+		if !b.txn.IsZero() && !b.prepared {
+			e.commitRoles().participant.AddDone(b.txn)
+		}
 		e.outbox.commitBranch(b)
 		e.blocked.ready = append(e.blocked.ready, b.ready...)
 	} else {
@@ -337,9 +388,13 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 		e.blocked.ready = append(e.blocked.ready, b.recheck...)
 	}
 	e.blocked.ready = append(e.blocked.ready, b.deferredReady...)
+	next := b.nextAttempt
 	e.branches.recycle(b)
 	if len(e.blocked.ready) > 0 {
 		e.ServeReady()
+	}
+	if next != nil {
+		e.handleBranchTask(next)
 	}
 }
 
@@ -353,6 +408,9 @@ func (e *Engine) dropBranches() {
 		e.KS.Commit(&b.journal)
 		if b.waitingTask != nil {
 			b.waitingTask.finish(WrongNode)
+		}
+		if b.nextAttempt != nil {
+			b.nextAttempt.finish(WrongNode)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 type branchTable struct {
 	shard        int // the shard's number
 	coordinators Coordinators
+	roles        *commitRoles // nil until it is needed in the current epoch
 
 	live    locks.SagaMap[SagaID, branch]
 	writers int     // number of live branches that are not read-only

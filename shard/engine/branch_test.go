@@ -22,6 +22,7 @@ import (
 // testShard is a shard that records the results of its tasks and its responses to coordinators.
 type testShard struct {
 	*enginetest.Harness
+	enginetest.Coordinators
 	t        testing.TB
 	got      []string
 	attempts map[engine.SagaID]uint64 // the last attempt of each saga that had a task

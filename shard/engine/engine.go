@@ -358,6 +358,7 @@ func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
 func (e *Engine) FlushEffects() {
 	if invariants.Enabled {
 		e.checkInvariants()
+		e.assertPreparedLocks()
 	}
 	e.outbox.appendLog()
 	if e.memory.limited {
@@ -389,6 +390,7 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	if len(e.blocked.ready) > 0 {
 		e.ServeReady()
 	}
+	e.tickCommitRoles(now)
 	e.resendNotifications(now)
 	e.tracking.updateObserver(e.KS)
 	hasMore = e.transfers.collectRetired() || hasMore

@@ -80,7 +80,7 @@ func (o *outbox) publish(events Events) {
 
 // logID returns the ID of the branch's saga in the log.
 func (b *branch) logID() changelog.Saga {
-	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, InheritedFrom: uint64(b.inheritedFrom)}
+	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt}
 }
 
 // beginSaga attributes subsequent changes to the branch that will be passed to endSaga.
@@ -98,7 +98,11 @@ func (o *outbox) endSaga(b *branch) {
 
 // commitBranch logs the changes of a committed saga and publishes its events.
 func (o *outbox) commitBranch(b *branch) {
-	if o.log != nil {
+	switch {
+	case o.log == nil:
+	case b.prepared:
+		o.log.EndPrepared(&b.logged, b.appliedAt)
+	default:
 		o.log.Commit(&b.logged)
 	}
 	if o.feed != nil {

@@ -12,6 +12,7 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 		return false
 	}
 	ks.Advance(e.KS.Now())
+	ks.Txns = e.KS.Txns
 	origin := e.transfers.origin
 	old := e.replaceKeyspace(ks)
 	keyspace.ReportRepacked(old, ks)

@@ -7,23 +7,22 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // SagaID identifies a saga and encodes its age: a smaller ID is older. It is never 0, and a saga keeps its ID when it
 // is retried.
 type SagaID uint64
 
-// SagaRequest is a message to a saga's participant on a node. It comes from the coordinator or, if the coordinator is
-// unreachable, from another participant. Requests may be lost, duplicated or reordered, and the coordinator resends
-// each request until it gets a response. A request and its contents are valid only during the call that receives it.
+// SagaRequest is a message from a saga's coordinator to its participant on a node, or to the home of its transaction.
+// Requests may be lost or reordered, but are never duplicated unless their kind says that they are resent. A request
+// and its contents are valid only during the call that receives it.
 type SagaRequest struct {
 	Kind RequestKind
 	Saga SagaID
 	// Attempt identifies this run of the saga. It comes from a counter that the coordinator's process shares between
 	// all its sagas, so a later run always has a higher number.
 	Attempt uint64
-	// Era is the coordinator's current era; see package participant.
-	Era uint32
 	// Now is this node's clock in Unix milliseconds. It is not sent to other nodes.
 	Now int64
 
@@ -36,25 +35,15 @@ type SagaRequest struct {
 	Work           []Work // one entry per shard
 	// Limits selects the limit on the replies.
 	Limits LimitClass
-	// Participants, if not empty, lists the incarnations of all participants and asks the receiver to prepare. After
-	// this round, the receiver must neither commit nor abort until it learns the decision.
-	Participants []topology.IncarnationID
 
-	EndOptions
-	// From is the sender of a RequestQueryVote, RequestVoteYes or RequestVoteNo.
-	From topology.IncarnationID
-	// To is the incarnation that originally prepared the saga, if the receiving node has since replaced it in a
-	// failover. Zero addresses the node's own participant.
-	To topology.IncarnationID
-}
-
-// EndOptions holds the options of RequestCommit and RequestAbort.
-type EndOptions struct {
-	// NoResponse asks the participant not to respond, because the saga only read or its coordinator has finished.
-	NoResponse bool
-	// RetainOutcome, in a RequestCommit, means that some participant is unreachable and will later query the others for
-	// the outcome. The receiver must remember the outcome until the request is repeated without RetainOutcome.
-	RetainOutcome bool
+	// Txn identifies the attempt at its home; see package txn. In a RequestRun, it asks the shards to vote after their
+	// steps. In a RequestBegin, only Txn.Home is set.
+	Txn txn.ID
+	// Participants lists shards. A RequestRun that asks for votes lists all shards of the saga, a RequestDecide those
+	// that have prepared, and a RequestAbort those on the receiving node.
+	Participants []txn.ShardEpoch
+	// SharesLog is as in Task. It is not sent to other nodes.
+	SharesLog bool
 	// WillRetry, in a RequestAbort, means that the saga will run again.
 	WillRetry bool
 }
@@ -66,22 +55,32 @@ const (
 	// RequestRun acquires locks and then runs steps. The response is ResponseRan, ResponseFailed, ResponseWrongNode,
 	// ResponseInDoubt or ResponseTooLarge.
 	RequestRun RequestKind = iota
-	// RequestCommit makes the changes final. The response is ResponseCommitted.
+	// RequestProbe asks what has become of the RequestRun of the given round. The response is ResponseWaiting, the
+	// response to that request, or ResponseWrongNode if the participant does not know the round.
+	RequestProbe
+	// RequestCommit makes the changes of the unprepared branches final. There is no response. Prepared branches are
+	// committed by a txn.Message instead.
 	RequestCommit
-	// RequestAbort rolls back the changes. The response is ResponseAborted, or ResponseCommitted if the participants
-	// have already committed on their own.
+	// RequestAbort rolls back all branches. It is resent until the response arrives, which is ResponseAborted or
+	// ResponseStillPrepared.
 	RequestAbort
-	// RequestResolve reports that the coordinator has failed, so the participants must decide the outcome among
-	// themselves.
-	RequestResolve
-	// RequestQueryVote is sent by a prepared participant to ask whether the receiver is prepared too.
-	RequestQueryVote
-	// RequestVoteYes and RequestVoteNo answer RequestQueryVote. If the saga has already committed, the answer is
-	// RequestCommit instead. After RequestVoteNo, the attempt can never commit.
-	RequestVoteYes
-	RequestVoteNo
+	// RequestRelease reports that the coordinator has ended without knowing of this participant any more. It rolls back
+	// only the unprepared branches, because the saga may have committed. There is no response.
+	RequestRelease
+	// RequestHold answers ResponseIdle: the saga is still running and needs its locks. There is no response.
+	RequestHold
 	// RequestDecline releases a key that was offered to a blocked client. The key is the only lock in Work.
 	RequestDecline
+
+	// The remaining kinds go to the home, and call the methods of txn.Home.
+
+	// RequestBegin asks for a transaction ID. The response is ResponseBegun or ResponseRefused.
+	RequestBegin
+	// RequestKeepAlive keeps the ID pending, and RequestCancel aborts it. There is no response.
+	RequestKeepAlive
+	RequestCancel
+	// RequestDecide commits the transaction. The response is ResponseDecided or ResponseRefused.
+	RequestDecide
 )
 
 // Work is the part of a SagaRequest that is addressed to one shard.
@@ -117,8 +116,8 @@ type SagaStep struct {
 }
 
 // Expectation is the outcome that a coordinator assumed for a step without waiting for its reply. The shard must check
-// the assumption, because prepared participants may commit without their coordinator. If the assumption is wrong, the
-// task fails and the participant does not prepare.
+// the assumption before it votes, because a sweep may commit a transaction on the strength of its votes alone. If the
+// assumption is wrong, the task fails.
 type Expectation uint8
 
 // The expectations.
@@ -158,9 +157,7 @@ type SagaResponse struct {
 	Attempt uint64
 	From    topology.IncarnationID // the responding participant
 
-	// OutcomeRetained, in a ResponseCommitted, means that the participant remembers the outcome until it is notified
-	// that the saga has ended everywhere.
-	OutcomeRetained bool
+	Txn txn.ID // in a ResponseBegun
 
 	// Fields of ResponseRan.
 	Round uint32
@@ -188,17 +185,27 @@ func (r *SagaResponse) Clone() *SagaResponse {
 type ResponseKind uint8
 
 const (
-	// ResponseRan means that the locks were acquired and the steps have run.
+	// ResponseRan means that the locks were acquired and the steps have run. If the request asked for
+	// votes, they are all yes.
 	ResponseRan ResponseKind = iota
 	// ResponseFailed means that a step panicked or did not meet its Expectation. The saga must abort.
 	ResponseFailed
 	// ResponseWrongNode means that a shard is not on the participant's node, has a different epoch than the request, or
 	// has lost the saga's locks. The saga must abort.
 	ResponseWrongNode
-	// ResponseCommitted means that the changes are final.
-	ResponseCommitted
-	// ResponseAborted means that the attempt has been rolled back and that none of its requests will be executed.
+	// ResponseAborted means that the attempt has been rolled back.
 	ResponseAborted
+	// ResponseStillPrepared means that the abort was ignored, because the home has lost data and its sweep will settle
+	// the outcome.
+	ResponseStillPrepared
+	// ResponseBegun, ResponseDecided and ResponseRefused come from the home. A refusal means that the request had no
+	// effect.
+	ResponseBegun
+	ResponseDecided
+	ResponseRefused
+	// ResponseIdle means that the participant has not heard from the coordinator for a while. It rolls back its
+	// unprepared branches unless it gets an answer.
+	ResponseIdle
 	// ResponseWound means that an older saga is waiting for one of this saga's locks. This saga must abort and retry if
 	// it is itself waiting for a lock.
 	ResponseWound
@@ -229,8 +236,12 @@ const (
 	ResponseUnsent
 )
 
-// Coordinators receives a shard's unsolicited responses, such as wounds and key offers. Respond is called under the
-// shard's mailbox lock, so it must not block or call back into the shard.
+// Coordinators connects a shard to the rest of the cluster's transactions. Its methods are called under the shard's
+// mailbox lock, so they must not block or call back into the shard.
 type Coordinators interface {
+	txn.Catalog
+	// Respond sends an unsolicited response, such as a wound or a key offer, to a saga's coordinator.
 	Respond(resp *SagaResponse)
+	// SendMessage sends a message of the commit protocol. It does not retain m.
+	SendMessage(m *txn.Message)
 }

@@ -1,16 +1,30 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
-// Task is an instruction from a saga's participant to one shard on its node, either to run steps or to end the saga.
+// Task is an instruction from a saga's participant to one shard on its node, for example to run steps or to end the
+// saga.
 type Task struct {
 	Saga    SagaID
 	Attempt uint64
 	Now     int64 // this node's clock, in Unix milliseconds
 	Kind    TaskKind
+
+	// Txn identifies the transaction. In a TaskRun it asks for a vote after the steps, and in a TaskAbort or TaskRetry
+	// it allows a prepared branch to be rolled back. TaskBegin sets it.
+	Txn txn.ID
+	// Participants is as in SagaRequest.
+	Participants []txn.ShardEpoch
+	// SharesLog means that the transaction's home is on this node, so that the branch commits in the same record as the
+	// decision and need not prepare.
+	SharesLog bool
+	Message   *txn.Message // for TaskMessage
 
 	// Fields of TaskRun.
 	Work
@@ -22,7 +36,8 @@ type Task struct {
 	DiscardReplies bool
 	// Limits selects the limit on the replies. The task shares that limit with earlier tasks through Outcome.Budget.
 	Limits LimitClass
-	// Done is called under the shard's mailbox lock when a task finishes asynchronously, for example after Waiting.
+	// Done, if not nil, is called under the shard's mailbox lock when a task finishes asynchronously, for example after
+	// Waiting.
 	Done func(*Task)
 
 	Outcome
@@ -47,11 +62,16 @@ type TaskKind uint8
 
 const (
 	TaskRun      TaskKind = iota // locks keys and runs steps
-	TaskCommit                   // makes the saga's changes final and unlocks its keys
+	TaskCommit                   // makes the changes of an unprepared branch final and unlocks its keys
 	TaskAbort                    // rolls back the saga's changes and unlocks its keys
 	TaskRetry                    // like TaskAbort, for a saga that is retried immediately
-	TaskInDoubt                  // marks the saga as in doubt, so that nothing waits for its keys
 	TaskWithdraw                 // unlocks a key that was offered to a waiter on an unreachable node
+	TaskMessage                  // delivers a message of the commit protocol
+	// The remaining kinds call the methods of txn.Home.
+	TaskBegin
+	TaskKeepAlive
+	TaskCancel
+	TaskDecide
 )
 
 // TaskResult is the result of a task.
@@ -66,7 +86,8 @@ const (
 	Waiting
 	// WrongNode means that the shard is not on this node, has a different epoch, or has lost the attempt's changes.
 	WrongNode
-	// InDoubt means that a key is locked by a saga whose outcome will not be known until another node returns.
+	// InDoubt means that a key is locked by a saga whose outcome will not be known until another node returns. For an
+	// abort, it means that the branch stays prepared.
 	InDoubt
 	// TooLarge means that the steps exceeded the task's limits. The saga must abort.
 	TooLarge
@@ -76,12 +97,25 @@ const (
 func (t *Task) CloneForSend() *Task {
 	clone := *t
 	clone.Work, clone.Out, clone.Ends, clone.async = t.clone(), nil, nil, true
-	clone.Budget = reply.Budget{}
+	clone.Budget, clone.Participants = reply.Budget{}, slices.Clone(t.Participants)
+	if t.Message != nil {
+		clone.Message = t.Message.Clone()
+	}
 	return &clone
 }
 
+// retain returns a task that the shard can finish later. If the sender still owns the memory of t, that is a copy, and
+// t gets the result Waiting.
+func (t *Task) retain() *Task {
+	if t.async {
+		return t
+	}
+	t.Result = Waiting
+	return t.CloneForSend()
+}
+
 func (t *Task) finish(r TaskResult) {
-	if t.Result = r; t.async && t.Kind == TaskRun {
+	if t.Result = r; t.async && t.Done != nil {
 		t.Done(t)
 	}
 }
@@ -107,16 +141,4 @@ func (w *Work) eachKey(f func(*SagaStep, locks.Key)) {
 		s := &w.Steps[i]
 		s.eachLock(func(key locks.Key) { f(s, key) })
 	}
-}
-
-// EachLock calls f with each lock that the work needs. The key names point into the work's memory.
-func (w *Work) EachLock(f func(locks.Key)) {
-	if w.locksAllKeys() {
-		f(locks.Key{All: true})
-		return
-	}
-	for i := range w.Locks {
-		f(w.Locks[i].Key)
-	}
-	w.eachKey(func(_ *SagaStep, key locks.Key) { f(key) })
 }

@@ -24,6 +24,8 @@ type Import struct {
 	current openValue
 	puts    []pendingPut // see put
 	keys    int
+	// committing is set while the changes of a prepared transaction are being applied.
+	committing bool
 }
 
 // openValue is the value selected by the last opOpen. Operations on elements and byte ranges apply to it.
@@ -97,6 +99,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.expire()
 	case opOpen:
 		return imp.open()
+	case opTxns:
+		return imp.applyTxnOps()
 	}
 	switch {
 	case !imp.current.valid:
@@ -107,6 +111,21 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.item(op)
 	}
 	return imp.stringPart(op)
+}
+
+// applyTxnOps applies an opTxns, along with the changes of the prepared transactions that it commits.
+func (imp *Import) applyTxnOps() bool {
+	imp.closeCurrent()
+	ops := imp.in.byteString()
+	if imp.committing {
+		return false // The changes of a transaction cannot contain other transactions.
+	}
+	outer := imp.in
+	imp.committing = true
+	err := imp.ks.Txns.Apply(ops, imp.Apply)
+	imp.closeCurrent()
+	imp.in, imp.committing = outer, false
+	return err == nil
 }
 
 // remapDatabases applies an opDatabases, which swaps and flushes databases.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/zeebo/xxh3"
 )
 
@@ -138,6 +139,10 @@ type Keyspace struct {
 
 	expiredScratch []data.Ref // scratch for ExpireSome
 	packedScratch  []byte     // scratch for GrowPacked
+
+	// Txns holds the shard's transaction tables. They are kept here so that they go wherever the keys go. Journals and
+	// observers do not see their changes; see AppendTxnOps.
+	Txns *txn.Tables
 }
 
 type db struct {
@@ -153,7 +158,7 @@ type db struct {
 // New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
 func New(first, count int, seed uint64) *Keyspace {
 	return &Keyspace{
-		Arena: data.NewArena(),
+		Arena: data.NewArena(), Txns: &txn.Tables{},
 		first: first, count: count, seed: seed,
 		hash: func(key []byte) uint64 { return xxh3.HashSeed(key, seed) },
 	}

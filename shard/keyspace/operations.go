@@ -36,7 +36,11 @@ const (
 	// opPatch modifies an existing small collection. It is followed by a key, kind and form, expiry, access clock, and
 	// the output of appendPatch. See Recorder.MinPatchBytes.
 	opPatch = 17
+	opTxns  = 18 // operations for txn.Tables.Apply
 )
+
+// AppendTxnOps appends an operation that makes an Import pass ops to txn.Tables.Apply.
+func AppendTxnOps(dst, ops []byte) []byte { return appendText(append(dst, opTxns), ops) }
 
 // Forms of values other than strings. For a string, the form is its encoding.
 const (

@@ -25,6 +25,7 @@ type SnapshotScan struct {
 	blocked       bool   // the cursor is waiting inside a large value that is locked
 	sent          int    // number of keys copied
 	flushes       uint64 // number of times that a flush restarted the scan of a database
+	txnsVersion   uint64 // the version of the transaction tables that was last copied
 	avgKeyBytes   int    // average encoded size of the most recent keys
 	spare         []byte // reusable buffer for operations
 	refs          []data.Ref
@@ -140,9 +141,9 @@ func (s *SnapshotScan) Generation() uint64 {
 // returns nothing while a saga that may have made changes holds the lock on all keys. The returned slice remains valid
 // during the following call to Next, but no longer.
 //
-// frozen means that the keyspace will not change before the scan ends. In that case Next also copies the large values
-// that were deferred because they changed too often. hasMore reports whether another call would make progress now, that
-// is, whether the scan is unfinished and not blocked by sagas.
+// frozen means that the keyspace will not change before the scan ends. In that case Next also copies the transaction
+// tables, and the large values that were deferred because they changed too often. hasMore reports whether another call
+// would make progress now, that is, whether the scan is unfinished and not blocked by sagas.
 func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore bool) {
 	if s.locked(nil) {
 		return nil, false
@@ -154,6 +155,9 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 	}
 	r := s.changes
 	r.writePending()
+	if frozen && s.txnsVersion != s.ks.Txns.Version() {
+		r.ops, s.txnsVersion = AppendTxnOps(r.ops, s.ks.Txns.AppendSnapshot(nil)), s.ks.Txns.Version()
+	}
 	end := len(r.ops) + min(max(targetBytes, len(r.ops)), maxInlineCopyBytes)
 	hasMore = true
 	for i := 0; hasMore && i < maxBatches && len(r.ops) < end; i++ {

@@ -220,6 +220,19 @@ func (t *Table) Keys(owner uint64, f func(Key)) {
 	}
 }
 
+// Held calls f for each individual key that owner has locked, and reports whether owner holds the lock on all keys. The
+// names belong to the table, and are valid until the locks are released.
+func (t *Table) Held(owner uint64, f func(db uint8, name []byte)) (allKeys bool) {
+	if c := t.owners.Get(owner); c != nil {
+		for _, e := range c.keys {
+			if e != &t.allKeys {
+				f(e.db, e.name)
+			}
+		}
+	}
+	return t.allKeys.owner == owner
+}
+
 // Release releases all locks of owner and removes it from all queues.
 func (t *Table) Release(owner uint64) {
 	c := t.owners.Get(owner)

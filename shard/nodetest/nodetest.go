@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/system"
@@ -16,39 +15,37 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Node is a set of shards that share a log. Each shard covers all slots.
 type Node struct {
-	Log       *changelog.Log
-	Shards    []*shard.Handle
-	Clients   []*enginetest.Harness // one per shard
-	Rand      *rand.Rand
-	t         testing.TB
-	sagaCount uint64
-	prepared  []saga // sagas that are awaiting a decision
-}
-
-type saga struct {
-	changelog.Saga
-	shards []int
+	Log      *changelog.Log
+	Shards   []*shard.Handle
+	Clients  []*enginetest.Harness // one per shard
+	Rand     *rand.Rand
+	t        testing.TB
+	prepared map[engine.SagaID][]int // the shards of each transaction that is awaiting its outcome
+	decided  []txn.ID                // the decisions that have not been acknowledged, oldest first
 }
 
 // New returns a Node with the given number of shards. The shards start out closed, and open is called to open each one.
 func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i int, c *enginetest.Harness)) *Node {
 	t.Helper()
-	n := &Node{t: t, Rand: r, Log: log, sagaCount: log.Last()} // avoids reusing the saga IDs of a previous incarnation
+	n := &Node{t: t, Rand: r, Log: log, prepared: map[engine.SagaID][]int{}}
 	actors := system.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(actors.Shutdown)
 	for i := range shards {
 		c := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changelog, o.Closed = log.Shard(i), true })
 		c.Config.HashMaxEntries, c.Config.Notify = 8, 0
+		c.Engine.SetCoordinators(i, enginetest.Coordinators{})
 		open(i, c)
 		h, err := shard.Spawn(actors, i, c.Engine)
 		if err != nil {
 			t.Fatal(err)
 		}
 		n.Shards, n.Clients = append(n.Shards, h), append(n.Clients, c)
+		n.findPrepared(i)
 	}
 	return n
 }
@@ -71,7 +68,7 @@ func (n *Node) lockShards() (release func()) {
 func (n *Node) RandomOp() {
 	defer n.lockShards()()
 	i := n.Rand.IntN(len(n.Shards))
-	switch n.Rand.IntN(12) {
+	switch n.Rand.IntN(15) {
 	case 0:
 		var logs []*changelog.Shard
 		for i := range n.Shards {
@@ -84,9 +81,17 @@ func (n *Node) RandomOp() {
 	case 1:
 		n.prepare()
 	case 2:
-		if len(n.prepared) > 0 {
-			n.decide(n.Rand.IntN(len(n.prepared)), n.Rand.IntN(2) == 0)
+		if sagas := n.preparedSagas(); len(sagas) > 0 {
+			n.resolve(sagas[n.Rand.IntN(len(sagas))], n.Rand.IntN(2) == 0)
 		}
+	case 3:
+		n.decide(i)
+	case 4:
+		if len(n.decided) > 0 {
+			n.forget()
+		}
+	case 5:
+		n.trim(i)
 	default:
 		n.change(i)
 	}
@@ -117,59 +122,4 @@ func (n *Node) request(i int) engine.Request {
 	return engine.Request{
 		Cmd: c.Table.Lookup(args[0]), Key: 1, Slot: slot.Of(args[1]), Args: args, Out: &reply.Writer{}, Now: c.Now,
 	}
-}
-
-// prepare runs a saga that changes a random subset of the shards, and prepares it.
-func (n *Node) prepare() {
-	n.sagaCount++
-	s := saga{Saga: changelog.Saga{ID: n.sagaCount + 10, Attempt: n.sagaCount}}
-	for i := range n.Shards {
-		if n.Rand.IntN(2) == 0 {
-			continue
-		}
-		r := n.request(i)
-		if n.Clients[i].Engine.Locked(0, r.Args[1]) {
-			continue
-		}
-		t := engine.Task{Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Now: r.Now, First: true}
-		t.Work = engine.Work{Shard: i, Steps: []engine.SagaStep{{Cmd: r.Cmd, Key: 1, Args: r.Args}}}
-		if n.Clients[i].Engine.HandleTask(&t); t.Result != engine.Ran {
-			n.t.Fatalf("task result = %d, want Ran", t.Result)
-		}
-		s.shards = append(s.shards, i)
-	}
-	n.Log.Prepare(s.Saga, fmt.Append(nil, s.ID))
-	n.prepared = append(n.prepared, s)
-}
-
-// decide commits or aborts a prepared saga.
-func (n *Node) decide(i int, commit bool) {
-	s := n.prepared[i]
-	n.prepared = slices.Delete(n.prepared, i, i+1)
-	n.Log.Decide(s.Saga, commit)
-	for _, i := range s.shards {
-		kind := engine.TaskAbort
-		if commit {
-			kind = engine.TaskCommit
-		}
-		n.Clients[i].Engine.HandleTask(&engine.Task{
-			Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Kind: kind, Now: n.Clients[i].Now,
-		})
-	}
-}
-
-// DecideAll commits or aborts all prepared sagas.
-func (n *Node) DecideAll(commit bool) {
-	defer n.lockShards()()
-	for len(n.prepared) > 0 {
-		n.decide(0, commit)
-	}
-}
-
-// Prepared returns the prepared sagas, in the order in which they were prepared.
-func (n *Node) Prepared() (sagas []changelog.Saga) {
-	for _, s := range n.prepared {
-		sagas = append(sagas, s.Saga)
-	}
-	return sagas
 }

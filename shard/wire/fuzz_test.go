@@ -3,9 +3,9 @@ package wire_test
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -33,10 +33,10 @@ func FuzzParseRequest(f *testing.F) {
 func FuzzParseSagaRequest(f *testing.F) {
 	table := newTable(f)
 	f.Add([]byte{})
-	for kind := engine.RequestRun; kind <= engine.RequestDecline; kind++ {
+	for kind := engine.RequestRun; kind <= engine.RequestDecide; kind++ {
 		req := &engine.SagaRequest{
-			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2,
-			Participants: []topology.IncarnationID{1, 2}, From: 4, EndOptions: engine.EndOptions{WillRetry: true},
+			Kind: kind, Saga: 1 << 40, Attempt: 2, Txn: txn.ID{Home: 1, Epoch: 2, Seq: 3}, Round: 1, Proto: 2,
+			Participants: []txn.ShardEpoch{{Shard: 1, Epoch: 2}, {Shard: 3, Epoch: 4}}, WillRetry: true,
 			Work: []engine.Work{{
 				Shard: 3, Epoch: 4,
 				Locks: []engine.Lock{{Key: locks.Key{Name: "k", DB: 1}, Serve: true}, {Key: locks.Key{All: true}}},
@@ -61,6 +61,7 @@ func FuzzParseSagaResponse(f *testing.F) {
 		f.Add(wire.AppendSagaResponse(nil, &engine.SagaResponse{
 			Kind: kind, Saga: 1 << 40, Shard: 3, Attempt: 2, From: 3, Round: 1, Wrote: true, Errs: 1,
 			Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}, DB: 1, Key: []byte("k"), Position: 8,
+			Txn: txn.ID{Home: 1, Epoch: 2, Seq: 3},
 		}))
 	}
 	fuzzParser(f, "saga response")

@@ -8,11 +8,11 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -73,7 +73,10 @@ func TestMalformedSagaRequests(t *testing.T) {
 		"no attempt":              func(req *engine.SagaRequest, _ *engine.Work) { req.Attempt = 0 },
 		"decline with an attempt": func(req *engine.SagaRequest, _ *engine.Work) { req.Kind = engine.RequestDecline },
 		"invalid kind": func(req *engine.SagaRequest, _ *engine.Work) {
-			req.Kind = engine.RequestDecline + 1
+			req.Kind = engine.RequestDecide + 1
+		},
+		"decision without participants": func(req *engine.SagaRequest, _ *engine.Work) {
+			req.Kind = engine.RequestDecide
 		},
 		"no epoch":   func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
 		"round 0":    func(req *engine.SagaRequest, _ *engine.Work) { req.Round = 0 },
@@ -250,7 +253,7 @@ func TestSagaMessagesAllocateNothing(t *testing.T) {
 	table := newTable(t)
 	req := &engine.SagaRequest{
 		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2,
-		Participants: []topology.IncarnationID{1, 2},
+		Participants: []txn.ShardEpoch{{Shard: 1, Epoch: 2}, {Shard: 3, Epoch: 4}},
 		Work: []engine.Work{{Epoch: 4, Steps: []engine.SagaStep{
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("k")}},
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},

@@ -10,45 +10,37 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/txn"
 )
-
-// hasTargetFlag is set in a request's kind byte if the request's To field is not 0. To is then encoded after the kind.
-const hasTargetFlag = 1 << 6
 
 // AppendSagaRequest appends the encoding of req to dst. For a step's waiter, it encodes only the fields that a shard on
 // another node needs; see engine.Waiter.Remote.
 func AppendSagaRequest(dst []byte, req *engine.SagaRequest) []byte {
-	if req.To == 0 {
-		dst = append(dst, byte(req.Kind))
-	} else {
-		dst = binary.AppendUvarint(append(dst, byte(req.Kind)|hasTargetFlag), uint64(req.To))
-	}
+	dst = append(dst, byte(req.Kind))
 	dst = binary.AppendUvarint(dst, uint64(req.Saga))
 	dst = binary.AppendUvarint(dst, req.Attempt)
-	dst = binary.AppendUvarint(dst, uint64(req.Era))
+	dst = appendBool(binary.AppendUvarint(dst, uint64(req.Round)), req.WillRetry)
+	dst = appendTxnID(dst, req.Txn)
+	dst = binary.AppendUvarint(dst, uint64(len(req.Participants)))
+	for _, p := range req.Participants {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(p.Shard)), p.Epoch)
+	}
 	switch req.Kind {
 	case engine.RequestRun:
-		dst = appendRun(dst, req)
+		dst = appendBool(appendBool(append(dst, req.Proto, byte(req.Limits)), req.ReadOnly), req.DiscardReplies)
+		dst = appendWork(dst, req)
 	case engine.RequestDecline:
 		dst = appendWork(dst, req)
-	case engine.RequestCommit:
-		dst = appendBool(appendBool(dst, req.NoResponse), req.RetainOutcome)
-	case engine.RequestAbort:
-		dst = appendBool(appendBool(dst, req.NoResponse), req.WillRetry)
-	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		dst = binary.AppendUvarint(dst, uint64(req.From))
 	}
 	return dst
 }
 
-func appendRun(dst []byte, req *engine.SagaRequest) []byte {
-	dst = binary.AppendUvarint(dst, uint64(req.Round))
-	dst = appendBool(appendBool(append(dst, req.Proto, byte(req.Limits)), req.ReadOnly), req.DiscardReplies)
-	dst = binary.AppendUvarint(dst, uint64(len(req.Participants)))
-	for _, p := range req.Participants {
-		dst = binary.AppendUvarint(dst, uint64(p))
-	}
-	return appendWork(dst, req)
+func appendTxnID(dst []byte, id txn.ID) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, uint64(id.Home)), id.Epoch), id.Seq)
+}
+
+func (r *reader) txnID() txn.ID {
+	return txn.ID{Home: r.upTo(slot.Count - 1), Epoch: r.uint(), Seq: r.uint()}
 }
 
 func appendWork(dst []byte, req *engine.SagaRequest) []byte {
@@ -151,26 +143,20 @@ func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	p.Release()
 	in, req := reader{b: b, argBuf: p.args}, &p.request
 	*req = engine.SagaRequest{Work: req.Work[:0], Participants: req.Participants[:0]}
-	kind := in.upTo(hasTargetFlag | uint64(engine.RequestDecline))
-	if kind >= hasTargetFlag {
-		req.To = in.incarnation()
+	req.Kind, req.Saga = engine.RequestKind(in.upTo(uint64(engine.RequestDecide))), engine.SagaID(in.uint())
+	req.Attempt, req.Round, req.WillRetry, req.Txn = in.uint(), uint32(in.upTo(1<<32-1)), in.byte() != 0, in.txnID()
+	req.Participants = resize(req.Participants, in.count(2))
+	for i := range req.Participants {
+		req.Participants[i] = txn.ShardEpoch{Shard: in.upTo(slot.Count - 1), Epoch: in.uint()}
 	}
-	req.Kind, req.Saga = engine.RequestKind(kind&^hasTargetFlag), engine.SagaID(in.uint())
-	req.Attempt, req.Era = in.uint(), uint32(in.upTo(1<<32-1))
 	switch req.Kind {
 	case engine.RequestRun:
 		p.parseRun(&in, table)
 	case engine.RequestDecline:
 		p.parseWork(&in, table)
-	case engine.RequestCommit:
-		req.NoResponse, req.RetainOutcome = in.byte() != 0, in.byte() != 0
-	case engine.RequestAbort:
-		req.NoResponse, req.WillRetry = in.byte() != 0, in.byte() != 0
-	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		req.From = in.incarnation()
 	}
-	if req.Saga == 0 || (req.Attempt == 0) != (req.Kind == engine.RequestDecline) || req.Kind > engine.RequestDecline ||
-		(req.To != 0) != (kind >= hasTargetFlag) {
+	if req.Saga == 0 || (req.Attempt == 0) != (req.Kind == engine.RequestDecline) ||
+		req.Kind == engine.RequestDecide && len(req.Participants) == 0 {
 		in.fail()
 	}
 	p.args = in.argBuf
@@ -198,13 +184,9 @@ func (p *SagaRequestParser) Release() {
 
 func (p *SagaRequestParser) parseRun(in *reader, table *command.Table) {
 	req := &p.request
-	req.Round, req.Proto = uint32(in.upTo(1<<32-1)), in.byte()
+	req.Proto = in.byte()
 	req.Limits = engine.LimitClass(in.upTo(uint64(engine.Unlimited)))
 	req.ReadOnly, req.DiscardReplies = in.byte() != 0, in.byte() != 0
-	req.Participants = resize(req.Participants, in.count(1))
-	for i := range req.Participants {
-		req.Participants[i] = in.incarnation()
-	}
 	p.parseWork(in, table)
 	if req.Proto < 2 || req.Proto > 3 || req.Round == 0 || req.ReadOnly && !isReadOnly(req) {
 		in.fail()

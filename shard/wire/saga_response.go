@@ -6,16 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// committedAndRetained is the encoded kind of an engine.ResponseCommitted that has OutcomeRetained set.
-const committedAndRetained = 0x40 | byte(engine.ResponseCommitted)
-
 // AppendSagaResponse appends the encoding of resp to dst.
 func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
-	kind := byte(resp.Kind)
-	if resp.OutcomeRetained {
-		kind = committedAndRetained
-	}
-	dst = append(dst, kind)
+	dst = append(dst, byte(resp.Kind))
 	dst = binary.AppendUvarint(dst, uint64(resp.Saga))
 	dst = binary.AppendUvarint(dst, resp.Attempt)
 	dst = binary.AppendUvarint(dst, uint64(resp.From))
@@ -31,6 +24,8 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 		}
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		dst = binary.AppendUvarint(dst, uint64(resp.Round))
+	case engine.ResponseBegun:
+		dst = appendTxnID(dst, resp.Txn)
 	case engine.ResponseKeyOffered:
 		dst = binary.AppendUvarint(dst, uint64(resp.Shard))
 		dst = appendBytes(append(dst, byte(resp.DB)), resp.Key)
@@ -55,9 +50,7 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 		Ends: resp.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(),
 		From: in.incarnation(),
 	}
-	if kind == committedAndRetained {
-		resp.Kind, resp.OutcomeRetained = engine.ResponseCommitted, true
-	} else if resp.Kind > engine.ResponseTooLarge {
+	if resp.Kind > engine.ResponseTooLarge {
 		in.fail()
 	}
 	switch resp.Kind {
@@ -65,6 +58,10 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 		in.ranResponse(resp)
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		resp.Round = uint32(in.upTo(1<<32 - 1))
+	case engine.ResponseBegun:
+		if resp.Txn = in.txnID(); resp.Txn.IsZero() || resp.Txn.Home >= shards {
+			in.fail()
+		}
 	case engine.ResponseKeyOffered:
 		resp.Shard, resp.DB = in.upTo(uint64(shards-1)), int(in.db())
 		resp.Key = in.bytes()

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 	"pgregory.net/rapid"
 )
@@ -97,31 +98,39 @@ func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
 
 func drawSagaRequest(t *rapid.T, table *command.Table) *engine.SagaRequest {
 	req := &engine.SagaRequest{
-		Kind: engine.RequestKind(rapid.IntRange(0, int(engine.RequestDecline)).Draw(t, "kind")),
-		Saga: engine.SagaID(rapid.Uint64Min(1).Draw(t, "saga")), Era: rapid.Uint32().Draw(t, "era"),
+		Kind: engine.RequestKind(rapid.IntRange(0, int(engine.RequestDecide)).Draw(t, "kind")),
+		Saga: engine.SagaID(rapid.Uint64Min(1).Draw(t, "saga")), Txn: drawTxnID(t),
+		WillRetry: rapid.Bool().Draw(t, "willRetry"), Round: rapid.Uint32Min(1).Draw(t, "round"),
+	}
+	minParticipants := 0
+	if req.Kind == engine.RequestDecide {
+		minParticipants = 1
+	}
+	for range rapid.IntRange(minParticipants, 3).Draw(t, "participants") {
+		req.Participants = append(req.Participants, txn.ShardEpoch{
+			Shard: rapid.IntRange(0, shards-1).Draw(t, "shard"), Epoch: rapid.Uint64().Draw(t, "epoch"),
+		})
 	}
 	if req.Kind != engine.RequestDecline {
 		req.Attempt = rapid.Uint64Min(1).Draw(t, "attempt")
 	}
 	switch req.Kind {
 	case engine.RequestRun:
-		req.Round, req.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
+		req.Proto = rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
 		req.DiscardReplies = rapid.Bool().Draw(t, "discardReplies")
-		for range rapid.IntRange(0, 3).Draw(t, "participants") {
-			req.Participants = append(req.Participants, drawIncarnation(t))
-		}
 		req.ReadOnly = rapid.Bool().Draw(t, "readOnly")
 		drawWork(t, table, req)
 	case engine.RequestDecline:
 		drawWork(t, table, req)
-	case engine.RequestCommit:
-		req.NoResponse, req.RetainOutcome = rapid.Bool().Draw(t, "noResponse"), rapid.Bool().Draw(t, "retainOutcome")
-	case engine.RequestAbort:
-		req.NoResponse, req.WillRetry = rapid.Bool().Draw(t, "noResponse"), rapid.Bool().Draw(t, "willRetry")
-	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		req.From = drawIncarnation(t)
 	}
 	return req
+}
+
+func drawTxnID(t *rapid.T) txn.ID {
+	return txn.ID{
+		Home: rapid.IntRange(0, shards-1).Draw(t, "home"), Epoch: rapid.Uint64().Draw(t, "homeEpoch"),
+		Seq: rapid.Uint64Min(1).Draw(t, "seq"),
+	}
 }
 
 func drawIncarnation(t *rapid.T) topology.IncarnationID {
@@ -177,8 +186,8 @@ func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 			end = rapid.IntRange(end, len(resp.Out)).Draw(t, "end")
 			resp.Ends = append(resp.Ends, end)
 		}
-	case engine.ResponseCommitted:
-		resp.OutcomeRetained = rapid.Bool().Draw(t, "outcomeRetained")
+	case engine.ResponseBegun:
+		resp.Txn = drawTxnID(t)
 	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt:
 		resp.Round = rapid.Uint32().Draw(t, "round")
 	case engine.ResponseKeyOffered:

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -11,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// Replica is the data that this node has received from one primary: its shards, its transactions and the recent part of
-// its log. It belongs to one incarnation of that primary, which is one run of the primary's process.
+// Replica is the data that this node has received from one primary: its shards and the recent part of its
+// log. It belongs to one incarnation of that primary, which is one run of the primary's process.
 type Replica interface {
 	// Freeze stops the replica from accepting data from its primary. It returns false if the replica has already been
 	// stopped.
@@ -100,17 +99,6 @@ func (links Links) CloseSurvivors(topo *topology.Topology, failed topology.Incar
 // incarnation, and returns the recovered state.
 func Promote(
 	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
-) (*replay.State, error) {
-	state, err := collectShards(topo, failed, replica, lookup, links)
-	if state != nil {
-		state.Outcomes = append(inheritedOutcomes(topo, failed, lookup), state.Outcomes...)
-	}
-	return state, err
-}
-
-// collectShards recovers the promoted shards, along with the transactions in the logs that contained them.
-func collectShards(
-	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
 ) (state *replay.State, err error) {
 	missing := missingShards(topo, replica, PromotedShards(topo, failed, 0))
 	if len(missing) == 0 {
@@ -130,38 +118,12 @@ func collectShards(
 		maps.DeleteFunc(found, func(n int, _ uint64) bool { return missing[n] != 0 })
 		if len(found) > 0 {
 			replica.WithLog(func(l Log) {
-				err = errors.Join(err, mergeInto(l.Standby(), earlier, prev.IncarnationID, found))
+				err = errors.Join(err, mergeInto(l.Standby(), earlier, found))
 			})
 		}
 	}
 	state, finishErr := replica.Finish()
 	return state, errors.Join(err, finishErr)
-}
-
-// inheritedOutcomes returns the transactions committed by the failed incarnation's predecessors, if this node still
-// holds their logs. The failed incarnation's own log may lack these outcomes.
-//
-// For example, A commits a transaction, moves its last shard away and fails. B is promoted to resolve A's transactions.
-// Because A had no shards, no survivor merges A's log into its replica of B. If B now fails before it has logged A's
-// outcomes, this node finds them only in its replica of A.
-func inheritedOutcomes(
-	topo *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
-) (committed []replay.Outcome) {
-	for _, prev := range topo.PreviousIncarnations {
-		earlier := lookup(prev.IncarnationID)
-		if prev.SourceIncarnation != failed || prev.IncarnationID == failed || prev.ResolvedAs != prev.IncarnationID ||
-			earlier == nil {
-			continue
-		}
-		earlier.WithLog(func(l Log) {
-			for _, o := range l.Standby().Outcomes() {
-				if o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(prev.IncarnationID)); o.Committed {
-					committed = append(committed, o)
-				}
-			}
-		})
-	}
-	return committed
 }
 
 // missingShards returns the shards in epochs whose data the replica does not hold. Data from an earlier assignment or
@@ -217,16 +179,16 @@ func Respond(dst *standby.Standby, src Replica, msg *Message, merge bool) (respo
 		}
 	})
 	if ok && merge {
-		ok = response.Position == msg.Position && mergeInto(dst, src, msg.Failed, msg.Epochs) == nil
+		ok = response.Position == msg.Position && mergeInto(dst, src, msg.Epochs) == nil
 	}
 	return response, ok
 }
 
-// mergeInto stops src, and moves the given shards and all transactions from src into dst.
-func mergeInto(dst *standby.Standby, src Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
+// mergeInto stops src, and moves the given shards from src into dst.
+func mergeInto(dst *standby.Standby, src Replica, epochs map[int]uint64) error {
 	state, err := src.Finish()
 	if err == nil {
-		dst.ApplyPromotion(state, uint64(failed), epochs)
+		dst.ApplyPromotion(state, epochs)
 	}
 	return err
 }
@@ -259,16 +221,4 @@ func MustKeepReplica(topo *topology.Topology, failed topology.IncarnationID) boo
 		return prev.SourceIncarnation == failed && prev.Member == topo.Self
 	}) ||
 		slices.ContainsFunc(topo.Assignments, survives) && topo.IncarnationEnded(failed)
-}
-
-// ShouldKeepForOutcomes reports whether this node should keep its replica of a failed incarnation for its transaction
-// outcomes even if MustKeepReplica is false. That is the case if the incarnation had no shards when it failed. No
-// survivor then received its outcomes, so they would be lost if its successor failed before logging them.
-func ShouldKeepForOutcomes(topo *topology.Topology, failed topology.IncarnationID) bool {
-	return slices.ContainsFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
-		return prev.IncarnationID == failed && prev.ResolvedAs == failed
-	}) &&
-		!slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
-			return a.PromotedFrom == failed && !a.FromSwitchover()
-		})
 }

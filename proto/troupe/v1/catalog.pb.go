@@ -3234,6 +3234,8 @@ type CatalogShard struct {
 	PreferredPrimary uint32 `protobuf:"varint,12,opt,name=preferred_primary,json=preferredPrimary,proto3" json:"preferred_primary,omitempty"`
 	// The epoch in which a stale replica was last promoted.
 	StaleEpoch uint64 `protobuf:"varint,13,opt,name=stale_epoch,json=staleEpoch,proto3" json:"stale_epoch,omitempty"`
+	// The epoch in which the shard last reopened after it may have lost committed records.
+	LostBefore uint64 `protobuf:"varint,14,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
 	// The incarnation IDs of the replicas that do hold an under-replicated shard.
 	SurvivingReplicas []uint32 `protobuf:"varint,40,rep,packed,name=surviving_replicas,json=survivingReplicas,proto3" json:"surviving_replicas,omitempty"`
 	// The reason for the shard's last move.
@@ -3359,6 +3361,13 @@ func (x *CatalogShard) GetPreferredPrimary() uint32 {
 func (x *CatalogShard) GetStaleEpoch() uint64 {
 	if x != nil {
 		return x.StaleEpoch
+	}
+	return 0
+}
+
+func (x *CatalogShard) GetLostBefore() uint64 {
+	if x != nil {
+		return x.LostBefore
 	}
 	return 0
 }
@@ -3834,10 +3843,7 @@ type CatalogPreviousIncarnation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IncarnationId uint32                 `protobuf:"varint,1,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
 	Member        uint32                 `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`
-	// The incarnation that was failed over together with this one, and under whose ID its transactions are resolved. It
-	// is 0 if there is none.
-	ResolvedAs uint32 `protobuf:"varint,3,opt,name=resolved_as,json=resolvedAs,proto3" json:"resolved_as,omitempty"`
-	// The incarnation from whose log the prepared transactions were recovered, or 0 if they came from the member's disk.
+	// The incarnation from whose log the data was recovered, or 0 if it came from the member's disk.
 	SourceLog uint32 `protobuf:"varint,4,opt,name=source_log,json=sourceLog,proto3" json:"source_log,omitempty"`
 	// See CatalogMember.
 	TruncateAt    uint64 `protobuf:"varint,40,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
@@ -3885,13 +3891,6 @@ func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
 func (x *CatalogPreviousIncarnation) GetMember() uint32 {
 	if x != nil {
 		return x.Member
-	}
-	return 0
-}
-
-func (x *CatalogPreviousIncarnation) GetResolvedAs() uint32 {
-	if x != nil {
-		return x.ResolvedAs
 	}
 	return 0
 }
@@ -4149,7 +4148,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xe2\x03\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\x83\x04\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4167,7 +4166,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x10under_replicated\x18\v \x01(\bR\x0funderReplicated\x12+\n" +
 	"\x11preferred_primary\x18\f \x01(\rR\x10preferredPrimary\x12\x1f\n" +
 	"\vstale_epoch\x18\r \x01(\x04R\n" +
-	"staleEpoch\x12-\n" +
+	"staleEpoch\x12\x1f\n" +
+	"\vlost_before\x18\x0e \x01(\x04R\n" +
+	"lostBefore\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
 	"moveReason\"\xc5\a\n" +
@@ -4216,12 +4217,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x13unresponsive_millis\x18\x04 \x01(\x03R\x12unresponsiveMillis\x12\x16\n" +
 	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x1b\n" +
 	"\tfrom_name\x18\x06 \x01(\fR\bfromName\x12\x17\n" +
-	"\ato_name\x18\a \x01(\fR\x06toName\"\xbc\x01\n" +
+	"\ato_name\x18\a \x01(\fR\x06toName\"\x9b\x01\n" +
 	"\x1aCatalogPreviousIncarnation\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x16\n" +
-	"\x06member\x18\x02 \x01(\rR\x06member\x12\x1f\n" +
-	"\vresolved_as\x18\x03 \x01(\rR\n" +
-	"resolvedAs\x12\x1d\n" +
+	"\x06member\x18\x02 \x01(\rR\x06member\x12\x1d\n" +
 	"\n" +
 	"source_log\x18\x04 \x01(\rR\tsourceLog\x12\x1f\n" +
 	"\vtruncate_at\x18( \x01(\x04R\n" +

@@ -48,7 +48,8 @@ func (s *Shard) EndSaga(b *Branch, id Saga) {
 	}
 }
 
-// Commit appends the saga's changes to the log, unless another shard or Log.Decide has already done so.
+// Commit appends the saga's changes to the log, unless another shard, LogDecision or Log.CommitSaga has already done
+// so.
 func (s *Shard) Commit(b *Branch) {
 	if b.saga != nil {
 		s.advance(&b.keys, s.log.endBranch(b.saga, s.number, true))
@@ -63,6 +64,58 @@ func (s *Shard) Abort(b *Branch) {
 		b.keys.clear()
 		b.unlink(s)
 	}
+}
+
+// AddTableChanges adds operations on the shard's transaction tables to the changes of the saga id. See
+// txn.Tables.Apply.
+func (s *Shard) AddTableChanges(b *Branch, id Saga, ops []byte) {
+	isNew := b.saga == nil
+	s.log.addSagaChanges(b, id, s.tablePart(ops))
+	if isNew {
+		b.link(s)
+	}
+}
+
+// TakeChanges removes the saga's changes on this shard from the log's buffer and appends them to dst, as operations for
+// a keyspace.Import. The saga must not make further changes on the shard, and must end with EndPrepared.
+func (s *Shard) TakeChanges(dst []byte, b *Branch) []byte {
+	if b.saga != nil {
+		dst = s.log.takeChanges(dst, b.saga, s.number)
+		b.unlink(s)
+	}
+	return dst
+}
+
+// LogTableChanges appends a record of operations on the shard's transaction tables, and returns its position.
+func (s *Shard) LogTableChanges(ops []byte) (position uint64) {
+	s.AppendRecord()
+	s.parts = append(s.parts[:0], s.tablePart(ops))
+	return s.log.append(s.parts)
+}
+
+// LogDecision appends one record with operations on the shard's transaction tables, which commit the saga id, and with
+// that saga's buffered changes on all shards of the node.
+func (s *Shard) LogDecision(id Saga, ops []byte) {
+	s.AppendRecord()
+	s.log.commitSagaWith(id, s.tablePart(ops))
+}
+
+// EndPrepared ends a saga after TakeChanges. position is that of the record that applied its changes, or 0 if it has
+// aborted.
+func (s *Shard) EndPrepared(b *Branch, position uint64) {
+	if position != 0 {
+		s.advance(&b.keys, position)
+	}
+	b.keys.clear()
+}
+
+// tablePart wraps operations on the transaction tables in a Part, which is valid until the next call.
+func (s *Shard) tablePart(ops []byte) Part {
+	if cap(s.tableOps) > maxReusedSagaBytes {
+		s.tableOps = nil
+	}
+	s.tableOps = keyspace.AppendTxnOps(s.tableOps[:0], ops)
+	return s.part(s.tableOps)
 }
 
 func (b *Branch) link(s *Shard) {

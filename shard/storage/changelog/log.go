@@ -103,12 +103,9 @@ func (l *Log) append(parts []Part) uint64 {
 	return position
 }
 
-// write appends a record of any kind and returns its position. headers are written between the kind and the parts.
-func (l *Log) write(kind Kind, parts []Part, headers ...[]byte) uint64 {
+// write appends a record of any kind and returns its position.
+func (l *Log) write(kind Kind, parts []Part) uint64 {
 	size := recordHeaderSize
-	for _, header := range headers {
-		size += len(header)
-	}
 	for i := range parts {
 		size += maxPartHeaderSize + len(parts[i].Operations)
 	}
@@ -127,11 +124,8 @@ func (l *Log) write(kind Kind, parts []Part, headers ...[]byte) uint64 {
 	}
 	start := len(l.chunk)
 	b := append(l.chunk, 0, 0, 0, 0, byte(kind))
-	for _, header := range headers {
-		b = append(b, header...)
-	}
 	for i := range parts {
-		if kind == Changes || kind&^inheritedFlag == Committed {
+		if kind == Changes {
 			l.assignSeq(&parts[i])
 		}
 		b = parts[i].append(b)
@@ -281,9 +275,6 @@ func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uin
 
 // From returns the position after which the reader receives records.
 func (r *Reader) From() uint64 { return r.from }
-
-// DecidedUpTo calls Log.DecidedUpTo on the reader's log.
-func (r *Reader) DecidedUpTo() uint64 { return r.log.DecidedUpTo() }
 
 // Commit reports that the reader has stored all records up to position. It may be called from any goroutine, including
 // from the reader's consume function.

@@ -1,7 +1,6 @@
 package changelog
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -139,47 +138,52 @@ func TestSagaIsOneRecord(t *testing.T) {
 	}
 }
 
-// TestPreparedSagas verifies that a saga is logged when it is prepared, even if it changed nothing, and that its
-// changes take effect at the record of its outcome. Until then, DecidedUpTo must stay before its Prepared record.
-func TestPreparedSagas(t *testing.T) {
-	l, got := New(), ""
-	l.StartAt(100)
-	l.AddReader(func(r *Reader, records []byte, end uint64) {
-		_ = Each(records, func(r *Record) error {
-			got += fmt.Sprintf("%d:%d:%s", r.Kind, r.Saga.ID, r.Metadata)
-			_ = r.Parts(func(p *Part) error {
-				got += fmt.Sprintf("(%d.%d %s)", p.Shard, p.Seq, p.Operations)
+// TestTakeChanges verifies that the changes of a shard that prepares leave the saga's buffer without being logged, and
+// that the changes of the other shards stay.
+func TestTakeChanges(t *testing.T) {
+	l := New()
+	tr := newTestReader(t, l)
+	b, id := newBranches(l), Saga{ID: 1, Attempt: 1}
+	b.add(id, Part{Shard: 1, Operations: []byte("a")})
+	b.add(id, Part{Shard: 2, Operations: []byte("b")})
+	b.add(id, Part{Shard: 1, Operations: []byte("c")})
+	for i, want := range []string{"ac", "b"} {
+		if got := l.takeChanges(nil, b.all[branchKey{id, i + 1}].saga, i+1); string(got) != want {
+			t.Errorf("shard %d: took %q, want %q", i+1, got, want)
+		}
+	}
+	if l.Flush(); len(tr.text) > 0 || len(l.sagas.live) > 0 {
+		t.Errorf("logged %q, with %d sagas remaining", tr.text, len(l.sagas.live))
+	}
+}
+
+// TestDecisionIsOneRecord verifies that a decision is logged in the same record as the saga's changes on this node, and
+// that it is logged even if there are none.
+func TestDecisionIsOneRecord(t *testing.T) {
+	l := New()
+	var got []string
+	l.AddReader(func(_ *Reader, records []byte, _ uint64) {
+		if err := Each(records, func(r *Record) error {
+			got = append(got, "")
+			return r.Parts(func(p *Part) error {
+				got[len(got)-1] += string(p.Operations)
 				return nil
 			})
-			got += " "
-			return nil
-		})
-		r.Commit(end)
+		}); err != nil {
+			t.Error(err)
+		}
 	})
-	b := newBranches(l)
-	committing, aborting, readOnly := Saga{ID: 1, Attempt: 1}, Saga{ID: 2, Attempt: 1}, Saga{ID: 3, Attempt: 1}
-	b.add(committing, Part{Shard: 1, Operations: []byte("a")})
-	b.add(committing, Part{Shard: 2, Operations: []byte("b")})
-	b.add(aborting, Part{Shard: 1, Operations: []byte("c")})
-	l.Prepare(committing, []byte("x"))
-	from := l.DecidedUpTo()
-	l.Prepare(aborting, nil)
-	l.Prepare(readOnly, nil)
-	if from >= l.Last() || from < 100 || l.DecidedUpTo() != from {
-		t.Errorf("DecidedUpTo returned %d and then %d", from, l.DecidedUpTo())
-	}
-	l.Decide(committing, true)
+	b, id := newBranches(l), Saga{ID: 1, Attempt: 1}
+	b.add(id, Part{Shard: 1, Operations: []byte("a")})
+	b.add(id, Part{Shard: 2, Operations: []byte("b")})
+	l.commitSagaWith(id, Part{Operations: []byte("X")})
 	at := l.Last()
-	if b.end(committing, 2, true) != at || b.end(committing, 1, true) != at {
-		t.Error("endBranch did not return the position of the Committed record")
+	l.commitSagaWith(Saga{ID: 2, Attempt: 1}, Part{Operations: []byte("Y")})
+	if b.end(id, 2, true) != at || b.end(id, 1, true) != at {
+		t.Error("endBranch did not return the position of the decision")
 	}
-	l.Decide(aborting, false)
-	b.end(aborting, 1, false)
-	l.Decide(readOnly, true)
-	l.Flush()
-	want := "1:1:x(1.0 a)(2.0 b) 1:2:(1.0 c) 1:3: 2:1:(1.1 )(2.1 ) 3:2: 2:3: "
-	if got != want || len(l.sagas.live) > 0 || l.DecidedUpTo() != l.Last() || l.Committed() != l.Last() {
-		t.Errorf("logged %q, want %q; %d sagas remain", got, want, len(l.sagas.live))
+	if l.Flush(); !slices.Equal(got, []string{"abX", "Y"}) || len(l.sagas.live) > 0 {
+		t.Errorf("logged %q, with %d sagas remaining", got, len(l.sagas.live))
 	}
 }
 

@@ -3,22 +3,19 @@ package changelog
 import (
 	"encoding/binary"
 	"errors"
-	"slices"
 
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A record consists of its length (4 bytes, little endian, not counting the length itself), its kind (1 byte, see also
-// inheritedFlag) and one Part for each affected shard. In the records of a prepared saga, the parts are preceded by the
-// saga's ID, its attempt and the participant's metadata.
+// A record consists of its length (4 bytes, little endian, not counting the length itself), its kind (1 byte) and one
+// Part for each affected shard.
 //
 // A part consists of five varints (shard number, epoch, sequence number, time and length of the operations), followed
 // by the operations, which keyspace.Import applies. Sequence numbers count a shard's parts within an epoch, starting at
 // 1. The time is the shard's time in Unix milliseconds.
 const (
 	recordHeaderSize  = 5
-	maxSagaHeaderSize = 4 * binary.MaxVarintLen64
 	maxPartHeaderSize = 5 * binary.MaxVarintLen64
 )
 
@@ -26,15 +23,8 @@ const (
 type Kind byte
 
 const (
-	// Changes holds the changes of a command, an inline transaction or a committed saga.
+	// Changes holds the changes of a command or a transaction, or changes to the transaction tables.
 	Changes Kind = iota
-	// Prepared holds the changes of a saga that may still commit or abort.
-	Prepared
-	// Committed records that a prepared saga has committed. The saga's changes take effect at this record's position.
-	// The record's parts carry no operations, because those are in the Prepared record.
-	Committed
-	// Aborted records that a prepared saga has aborted.
-	Aborted
 	// Opened records that the node has become a shard's primary, under the part's epoch. The payload is an OpenInfo.
 	Opened
 	// Closed records that another node has become the shard's primary.
@@ -47,28 +37,15 @@ const (
 	MoveData
 	// MoveFinished records that all data of a move has arrived. The part's epoch field holds the move number.
 	MoveFinished
-	// OutcomesExpired records that the saga outcomes logged up to Record.Until can no longer be queried, unless they
-	// have since been logged again. The record contains only that position (8 bytes, little endian).
-	OutcomesExpired
 	numKinds
 )
 
-// inheritedFlag is set in the kind byte of a saga record if Saga.InheritedFrom is not 0. InheritedFrom is then encoded
-// before the saga's ID.
-const inheritedFlag Kind = 1 << 7
-
-// hasSaga reports whether records of this kind identify a saga.
-func (k Kind) hasSaga() bool { return k == Prepared || k == Committed || k == Aborted }
-
 // Record is a decoded log record.
 type Record struct {
-	Kind     Kind
-	Saga     Saga   // set for Prepared, Committed and Aborted
-	Metadata []byte // set for Prepared; see Log.Prepare
-	Until    uint64 // set for OutcomesExpired
-	End      int    // offset of the record's end in the decoded buffer
-	parts    []byte
-	part     Part // reused by Parts
+	Kind  Kind
+	End   int // offset of the record's end in the decoded buffer
+	parts []byte
+	part  Part // reused by Parts
 }
 
 // Part holds the changes that a record makes to one shard.
@@ -108,48 +85,16 @@ func Each(records []byte, f func(r *Record) error) error {
 		if len(records)-at < recordHeaderSize {
 			return errRecord
 		}
-		kind := Kind(records[at+4])
-		r = Record{Kind: kind &^ inheritedFlag, End: at + 4 + int(binary.LittleEndian.Uint32(records[at:]))}
-		if r.End < at+recordHeaderSize || r.End > len(records) || r.Kind >= numKinds ||
-			kind != r.Kind && !r.Kind.hasSaga() {
+		r = Record{Kind: Kind(records[at+4]), End: at + 4 + int(binary.LittleEndian.Uint32(records[at:]))}
+		if r.End < at+recordHeaderSize || r.End > len(records) || r.Kind >= numKinds {
 			return errRecord
 		}
 		r.parts = records[at+recordHeaderSize : r.End]
-		if r.Kind.hasSaga() && !r.parseSaga(kind != r.Kind) {
-			return errRecord
-		}
-		if r.Kind == OutcomesExpired {
-			if len(r.parts) != 8 {
-				return errRecord
-			}
-			r.Until, r.parts = binary.LittleEndian.Uint64(r.parts), nil
-		}
 		if err := f(&r); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (r *Record) parseSaga(inherited bool) bool {
-	var n [4]uint64
-	first := 1
-	if inherited {
-		first = 0
-	}
-	b := r.parts
-	for i := first; i < len(n); i++ {
-		v, used := binary.Uvarint(b)
-		if used <= 0 {
-			return false
-		}
-		n[i], b = v, b[used:]
-	}
-	if n[3] > uint64(len(b)) || (n[0] != 0) != inherited {
-		return false
-	}
-	r.Saga, r.Metadata, r.parts = Saga{n[1], n[2], n[0]}, b[:n[3]], b[n[3]:]
-	return true
 }
 
 // Parts calls f for each part of the record. The Part is valid only during the call.
@@ -163,32 +108,6 @@ func (r *Record) Parts(f func(p *Part) error) error {
 		if err := f(p); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// RecordCopy is a copy of a Prepared record that owns its memory.
-type RecordCopy struct {
-	Metadata []byte // see Log.Prepare
-	Parts    []Part
-	buf      []byte
-}
-
-// Size returns the number of bytes that the copy occupies, not counting the Parts slice.
-func (c *RecordCopy) Size() int { return cap(c.buf) }
-
-// Set makes c a copy of r, reusing c's memory.
-func (c *RecordCopy) Set(r *Record) error {
-	n := len(r.Metadata)
-	c.buf = append(append(slices.Grow(c.buf[:0], n+len(r.parts)), r.Metadata...), r.parts...)
-	c.Metadata, c.Parts = c.buf[:n:n], c.Parts[:0]
-	for rest := c.buf[n:]; len(rest) > 0; {
-		var p Part
-		var ok bool
-		if rest, ok = p.parse(rest); !ok {
-			return errRecord
-		}
-		c.Parts = append(c.Parts, p)
 	}
 	return nil
 }

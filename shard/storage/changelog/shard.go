@@ -26,6 +26,7 @@ type Shard struct {
 	savedAllKeys      bool               // touched.allKeys at the time of BeginSaga
 	touched           touchedKeys        // scratch
 	parts             []Part             // scratch
+	tableOps          []byte             // scratch
 	positions
 }
 

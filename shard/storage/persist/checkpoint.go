@@ -26,14 +26,12 @@ type checkpointMeta struct {
 	Epoch               uint64
 	Time                int64  // the shard's time in Unix milliseconds
 	Position            uint64 // log position at which the checkpoint is consistent
-	LogNeededFrom       uint64 // see shard.SnapshotPoint
 	Keys                int
 }
 
 func (m *checkpointMeta) encode() (b []byte) {
 	for _, n := range []uint64{
-		uint64(m.Shard), uint64(m.First), uint64(m.Slots), m.Seed, m.Epoch, uint64(m.Time), m.Position, m.LogNeededFrom,
-		uint64(m.Keys),
+		uint64(m.Shard), uint64(m.First), uint64(m.Slots), m.Seed, m.Epoch, uint64(m.Time), m.Position, uint64(m.Keys),
 	} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
@@ -41,7 +39,7 @@ func (m *checkpointMeta) encode() (b []byte) {
 }
 
 func (m *checkpointMeta) decode(b []byte) bool {
-	var n [9]uint64
+	var n [8]uint64
 	if len(b) != 8*len(n) {
 		return false
 	}
@@ -51,7 +49,7 @@ func (m *checkpointMeta) decode(b []byte) bool {
 	if n[0] >= slot.Count || n[1] > slot.Count || n[2] == 0 || n[2] > slot.Count-n[1] {
 		return false
 	}
-	*m = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], n[7], int(n[8])}
+	*m = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], int(n[7])}
 	return true
 }
 
@@ -161,7 +159,7 @@ func (w *checkpointFile) writeShard(
 	opts.Write = w.write
 	opts.OnConsistent = func(finalOps []byte, at shard.SnapshotPoint) {
 		last, meta.Epoch, meta.Time, meta.Keys = finalOps, at.State.Epoch, at.State.Time, at.State.Keys
-		meta.Position, meta.LogNeededFrom = at.Position, at.LogNeededFrom
+		meta.Position = at.Position
 	}
 	err = h.Snapshot(ctx, opts)
 	if err == nil && len(last) > 0 {

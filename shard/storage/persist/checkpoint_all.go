@@ -105,21 +105,15 @@ func (s *Store) checkpointAll(
 		return 0, 0, err
 	}
 	if failed {
-		switch rotatedAt, rewriteErr := neededFrom, s.rewriteSegments(); {
+		switch rewriteErr := s.rewriteSegments(); {
 		case rewriteErr == nil:
 			s.finishRecovery(true)
 		case !errors.Is(rewriteErr, ErrCorrupt):
 			return 0, 0, rewriteErr
 		default:
 			s.syncer.setState(stateRecovering)
-			// Recovery succeeds only if every shard gets a checkpoint that needs no records from before the rotation.
-			// Otherwise the damaged part of the log is still needed.
-			defer func() { s.finishRecovery(complete && err == nil && neededFrom == rotatedAt) }()
-		}
-	}
-	if s.opts.Outcomes != nil {
-		for _, id := range s.opts.Outcomes() {
-			s.opts.Log.LogCommitAgain(id)
+			// Unless every shard gets a checkpoint, the damaged part of the log is still needed.
+			defer func() { s.finishRecovery(complete && err == nil) }()
 		}
 	}
 	var written []checkpointMeta
@@ -134,7 +128,7 @@ func (s *Store) checkpointAll(
 		}
 		done[h.Index] = true
 		written = append(written, meta)
-		neededFrom, bytes, keys = min(neededFrom, meta.LogNeededFrom), bytes+size, keys+meta.Keys
+		bytes, keys = bytes+size, keys+meta.Keys
 	}
 	if s.opts.AwaitRecoveryPoint != nil {
 		if err := s.opts.AwaitRecoveryPoint(ctx); err != nil {

@@ -188,17 +188,14 @@ func failSync(t *testing.T, dropped bool) {
 	if dropped {
 		zeroLogTail(n.fs)
 	}
-	// Repeat the checkpoint round, because a prepared saga may still need the damaged part of the log.
-	for retry := true; retry; retry = errors.Is(n.store.Sync(), persist.ErrSyncFailed) {
-		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
-			if dropped && n.Log.Committed() != committed {
-				t.Error("the log was committed before all shards were on disk")
-			}
-			n.RandomOp() // lets sagas finish
-			return 0
-		}); err != nil {
-			t.Fatal(err)
+	if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
+		if dropped && n.Log.Committed() != committed {
+			t.Error("the log was committed before all shards were on disk")
 		}
+		n.RandomOp() // lets sagas finish
+		return 0
+	}); err != nil {
+		t.Fatal(err)
 	}
 	n.Log.Flush()
 	await(t, "the log to be committed again", func() bool {

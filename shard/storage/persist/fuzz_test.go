@@ -20,6 +20,7 @@ func FuzzOpen(f *testing.F) {
 		records = append(records, append([]byte(nil), b...))
 	})
 	h := enginetest.New(f, shard.Commands(), func(o *engine.Options) { o.Changelog, o.Closed = log.Shard(0), true })
+	h.Engine.SetCoordinators(0, enginetest.Coordinators{})
 	h.Engine.Open(1)
 	for i := range 20 {
 		h.Do(fmt.Sprintf("SET s%d x", i))
@@ -27,8 +28,12 @@ func FuzzOpen(f *testing.F) {
 		h.Do(fmt.Sprintf("ZADD z %d m%d", i, i))
 		log.Flush()
 	}
-	log.Prepare(changelog.Saga{ID: 1, Attempt: 1}, []byte("x"))
-	log.Decide(changelog.Saga{ID: 1, Attempt: 1}, true)
+	args := [][]byte{[]byte("incr"), []byte("n")}
+	h.Engine.HandleTask(&engine.Task{
+		Saga: 1, Attempt: 1, First: true, Txn: enginetest.RemoteTxn(1), Now: h.Now,
+		Work: engine.Work{Steps: []engine.SagaStep{{Cmd: h.Table.Lookup(args[0]), Key: 1, Args: args}}},
+	})
+	h.Resolve(1, true)
 	log.Flush()
 	meta := checkpointMeta{Slots: 16384, Epoch: 1, Keys: 1}
 	for _, r := range records {

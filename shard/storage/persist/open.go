@@ -90,9 +90,8 @@ type loader struct {
 // loadedShard is a shard whose checkpoint has been loaded.
 type loadedShard struct {
 	*replay.Data
-	epoch         uint64
-	position      uint64 // the checkpoint includes all records up to this position
-	logNeededFrom uint64 // the checkpoint needs the log from this position onward
+	epoch    uint64
+	position uint64 // the checkpoint includes all records up to this position
 }
 
 // find locates the newest checkpoint of each shard and the segments of the log, and removes temporary files.
@@ -176,7 +175,7 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 	if err != nil || !meta.decode(last.body) || meta.Position != position || meta.Shard != n {
 		return nil, incompleteCheckpoint(f, err)
 	}
-	s.epoch, s.position, s.logNeededFrom = meta.Epoch, meta.Position, meta.LogNeededFrom
+	s.epoch, s.position = meta.Epoch, meta.Position
 	s.KS.Advance(meta.Time)
 	return s, nil
 }
@@ -208,9 +207,9 @@ func (l *loader) readLog(restored *Restored) error {
 		l.end = l.segments[0].start
 	}
 	for n, s := range l.shards {
-		if s.logNeededFrom < l.end || len(l.segments) == 0 {
+		if s.position < l.end || len(l.segments) == 0 {
 			return fmt.Errorf("the log is %w: records from position %d, which %s needs, are missing",
-				ErrCorrupt, s.logNeededFrom, checkpointName(n, s.position))
+				ErrCorrupt, s.position, checkpointName(n, s.position))
 		}
 		r.Install(n, s.Data, s.epoch, s.position)
 	}

@@ -1,8 +1,8 @@
 package persist_test
 
 import (
+	"bytes"
 	"flag"
-	"fmt"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -37,6 +37,8 @@ type node struct {
 	// node reported.
 	records   []recordBatch
 	committed uint64
+	// restoredPrepared counts the prepared transactions that the shards have restored.
+	restoredPrepared int
 }
 
 type recordBatch struct {
@@ -69,10 +71,6 @@ func (n *node) start() {
 	if n.epoch > 0 {
 		n.check(restored, o.Log.Last())
 	}
-	for _, p := range restored.Prepared { // abort them, as if the other participants had not prepared
-		o.Log.RestorePrepared(p.Saga, p.Position)
-		o.Log.Decide(p.Saga, false)
-	}
 	n.epoch++
 	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
 		if data, ok := restored.Shards[i]; ok {
@@ -81,6 +79,10 @@ func (n *node) start() {
 				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
 			}
 			c.Engine.Adopt(data.KS, changelog.Retained, c.Now)
+			if err := c.Engine.RestorePrepared(shard.Makers()); err != nil {
+				n.t.Fatal(err)
+			}
+			n.restoredPrepared += c.Engine.SagaCount()
 		} else if n.committed > 0 {
 			n.t.Fatalf("shard %d is missing", i)
 		}
@@ -88,16 +90,14 @@ func (n *node) start() {
 	})
 }
 
-// expected returns the shard contents and prepared sagas that result from the records up to position end.
-func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace, prepared []string) {
+// expected returns the keys and transaction tables that result from the records up to position end.
+func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace) {
 	for range shards {
 		ks := keyspace.New(0, slot.Count, 1)
 		ks.Advance(enginetest.StartTime)
 		n.t.Cleanup(ks.Close)
 		keyspaces = append(keyspaces, ks)
 	}
-	undecided := map[changelog.Saga][]changelog.Part{}
-	var order []changelog.Saga
 	apply := func(p *changelog.Part) error {
 		in := keyspace.NewImport(keyspaces[p.Shard], shard.Makers())
 		defer in.Finish()
@@ -108,37 +108,15 @@ func (n *node) expected(end uint64) (keyspaces []*keyspace.Keyspace, prepared []
 			break
 		}
 		if err := changelog.Each(r.data, func(r *changelog.Record) error {
-			switch r.Kind {
-			case changelog.Changes:
+			if r.Kind == changelog.Changes {
 				return r.Parts(apply)
-			case changelog.Prepared:
-				order = append(order, r.Saga)
-				undecided[r.Saga] = []changelog.Part{}
-				return r.Parts(func(p *changelog.Part) error {
-					undecided[r.Saga] = append(undecided[r.Saga], *p)
-					return nil
-				})
-			case changelog.Committed:
-				for _, p := range undecided[r.Saga] {
-					if err := apply(&p); err != nil {
-						return err
-					}
-				}
-				delete(undecided, r.Saga)
-			case changelog.Aborted:
-				delete(undecided, r.Saga)
 			}
 			return nil
 		}); err != nil {
 			n.t.Fatal(err)
 		}
 	}
-	for _, s := range order {
-		if parts, isUndecided := undecided[s]; isUndecided {
-			prepared = append(prepared, fmt.Sprintf("%d/%d", s.ID, len(parts)))
-		}
-	}
-	return keyspaces, prepared
+	return keyspaces
 }
 
 // check compares the state that the node recovered from disk with what was in its log.
@@ -150,7 +128,7 @@ func (n *node) check(restored *persist.Restored, last uint64) {
 			end = r.end
 		}
 	}
-	keyspaces, prepared := n.expected(end)
+	keyspaces := n.expected(end)
 	if n.committed == 0 && len(restored.Shards) < shards { // the shards' Opened records had not been committed yet
 		return
 	}
@@ -158,13 +136,10 @@ func (n *node) check(restored *persist.Restored, last uint64) {
 		if diff := restored.Shards[i].KS.FirstDifference(ks, math.MaxInt); diff != "" {
 			n.t.Fatalf("shard %d: %s", i, diff)
 		}
-	}
-	var got []string
-	for _, p := range restored.Prepared {
-		got = append(got, fmt.Sprintf("%s/%d", p.Metadata, len(p.Parts)))
-	}
-	if !slices.Equal(got, prepared) {
-		n.t.Fatalf("prepared sagas = %v, want %v", got, prepared)
+		got, want := restored.Shards[i].KS.Txns.AppendSnapshot(nil), ks.Txns.AppendSnapshot(nil)
+		if !bytes.Equal(got, want) {
+			n.t.Fatalf("shard %d: transaction tables = %x, want %x", i, got, want)
+		}
 	}
 }
 
@@ -182,9 +157,10 @@ func (n *node) checkpoint() {
 }
 
 // TestRestarts restarts a node after clean shutdowns, crashes and power losses. The node must recover everything that
-// was committed and nothing that was not logged. Each saga must be either complete or still prepared.
+// was committed and nothing that was not logged. That includes prepared transactions and decisions.
 func TestRestarts(t *testing.T) {
 	slowtest.Skip(t)
+	restoredPrepared := 0
 	for seed := range *seeds {
 		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 1)), fs: vfs.NewMemory()}
 		n.start()
@@ -216,5 +192,9 @@ func TestRestarts(t *testing.T) {
 			n.committed = committed
 			n.start()
 		}
+		restoredPrepared += n.restoredPrepared
+	}
+	if restoredPrepared == 0 {
+		t.Error("too little coverage: no prepared transaction was restored")
 	}
 }

@@ -140,9 +140,6 @@ func (r *repair) repairCheckpoint(n int, position uint64) error {
 		return r.fs.Rename(name, name+damagedSuffix)
 	}
 	meta.Position = position
-	if meta.LogNeededFrom == 0 { // only the last frame has this field
-		meta.LogNeededFrom = position
-	}
 	return r.replace(name, func(w *checkpointFile) error {
 		if _, err := w.Write([]byte(checkpointMagic)); err != nil {
 			return err

@@ -50,9 +50,6 @@ type Options struct {
 	// Progress, if not nil, is called several times per second with the number of bytes that Open has read. It must not
 	// block.
 	Progress func(done int64)
-	// Outcomes, if not nil, returns the sagas that have committed on this node and may still be queried for their
-	// outcome.
-	Outcomes func() []changelog.Saga
 	// Full, if not nil, is called when the disk stops accepting the log, and again when it recovers; see Store.Full. In
 	// between, writes must be rejected before they are executed. Full must not block.
 	Full func(full bool)

@@ -24,11 +24,8 @@ type Replay struct {
 	workers       workers
 	closed        bool
 	shards        map[int]*shard
-	prepared      []Prepared
-	sagas         map[changelog.Saga]int // indexes into prepared
-	outcomes      []Outcome
-	tombstones    int // number of zeroed entries in prepared
-	spares        copyPool
+	// mayHavePrepared is set if the shards may hold large prepared transactions; see TryApplyInline.
+	mayHavePrepared bool
 }
 
 // shard is the replay state of one shard.
@@ -48,7 +45,7 @@ type shard struct {
 // New starts a replay. The caller must call Close or Finish. partial means that the replay starts in the middle of the
 // log, so shards count as missing until Install provides them.
 func New(makers *keyspace.Makers, partial bool) *Replay {
-	r := &Replay{makers: makers, partial: partial, shards: map[int]*shard{}, sagas: map[changelog.Saga]int{}}
+	r := &Replay{makers: makers, partial: partial, shards: map[int]*shard{}}
 	r.workers.start()
 	return r
 }
@@ -60,6 +57,7 @@ func (r *Replay) Install(n int, d *Data, epoch, position uint64) {
 	r.drop(n, &s.data)
 	r.drop(n, &s.handedOff)
 	s.data, s.epoch, s.position, s.missing = d, epoch, position, false
+	r.mayHavePrepared = true
 }
 
 // ApplySnapshot applies snapshot operations to d, which will later be passed to Install for shard n.
@@ -176,8 +174,7 @@ func (r *Replay) Finish() (*State, error) {
 		return nil, err
 	}
 	r.closed = true
-	r.compact()
-	state := &State{Shards: map[int]Shard{}, HandedOff: map[int]Shard{}, Prepared: r.prepared, Outcomes: r.outcomes}
+	state := &State{Shards: map[int]Shard{}, HandedOff: map[int]Shard{}}
 	for n, s := range r.shards {
 		if s.handedOff != nil && r.KeepHandedOff {
 			s.handedOff.Finish()
@@ -203,36 +200,62 @@ func (r *Replay) Finish() (*State, error) {
 
 // Apply applies records, the last of which ends at position end. The caller must not modify their memory afterwards.
 func (r *Replay) Apply(records []byte, end uint64) error {
+	r.mayHavePrepared = r.mayHavePrepared || !r.workers.inline
 	start := end - uint64(len(records))
 	return changelog.Each(records, func(rec *changelog.Record) error {
 		position := start + uint64(rec.End)
-		switch rec.Kind {
-		case changelog.Prepared:
-			return r.prepare(rec, position)
-		case changelog.Committed, changelog.Aborted:
-			return r.applyOutcome(rec, position)
-		case changelog.OutcomesExpired:
-			r.ExpireOutcomes(rec.Until)
-			return nil
-		}
 		return rec.Parts(func(p *changelog.Part) error { return r.applyPart(rec.Kind, p, position) })
 	})
 }
 
 // TryApplyInline applies a few records on the calling goroutine. Unlike Apply, it does not retain their memory. It does
-// nothing and returns false if earlier records are still being applied, or if these records commit a large saga.
+// nothing and returns false if earlier records are still being applied, or while a large transaction is prepared,
+// because the record that commits it is short but causes a lot of work.
 func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err error) {
-	if !r.workers.idle() || r.commitsLargeSaga(records) {
+	if !r.workers.idle() || r.hasLargePrepared() {
 		return false, nil
 	}
 	r.workers.inline = true
 	err = r.Apply(records, end)
 	r.workers.applyInline()
-	r.workers.inline, r.spares.free = false, len(r.spares.list)
+	r.workers.inline = false
 	if err == nil {
 		err = r.workers.err()
 	}
 	return true, err
+}
+
+// maxInlineCommitBytes limits the total size of the prepared changes that TryApplyInline may have to apply. Applying
+// that many bytes takes a few milliseconds.
+const maxInlineCommitBytes = 256 << 10
+
+// hasLargePrepared reports whether the prepared changes exceed maxInlineCommitBytes. It checks only after data has
+// arrived that was not applied inline, because inline records are small. The workers must be idle.
+func (r *Replay) hasLargePrepared() bool {
+	if !r.mayHavePrepared {
+		return false
+	}
+	size := 0
+	for _, s := range r.shards {
+		if s.data != nil {
+			size += s.data.KS.Txns.PreparedBytes()
+		}
+	}
+	r.mayHavePrepared = size > maxInlineCommitBytes
+	return r.mayHavePrepared
+}
+
+// ReadableKeyspace returns the keyspace of a shard, which may be read until r is used again. It returns nil if the
+// shard is not present under this epoch or if operations are still being applied. It also returns nil if a prepared
+// transaction has changed the shard, because its client may already have its reply and a read must not miss those
+// changes.
+func (r *Replay) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
+	d := r.Data(n, epoch)
+	if d == nil || !r.workers.idle() || r.workers.err() != nil || d.KS.Txns.PreparedBytes() > 0 {
+		return nil
+	}
+	d.Finish()
+	return d.KS
 }
 
 // collectBatch is the number of elements per shard that Collect frees, which takes about 100 µs.
@@ -262,12 +285,9 @@ func (r *Replay) Flush() error {
 	return r.workers.err()
 }
 
-// applyPart applies one shard's Part of a record. Saga records are handled by prepare and applyOutcome.
+// applyPart applies one shard's Part of a record.
 func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint64) error {
 	s := r.shard(p.Shard)
-	if kind == changelog.Closed {
-		r.dropPreparedParts(p.Shard)
-	}
 	if position <= s.position {
 		return nil
 	}

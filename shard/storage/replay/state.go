@@ -2,7 +2,6 @@ package replay
 
 import (
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Shard is the replayed data of one shard.
@@ -12,27 +11,10 @@ type Shard struct {
 	KS    *keyspace.Keyspace
 }
 
-// Prepared is a prepared saga whose outcome is not in the log. Its changes have not been applied to the shards.
-// Position is never 0, because the Replay uses 0 to mark an unused entry.
-type Prepared struct {
-	changelog.Saga
-	changelog.RecordCopy
-	Position uint64
-}
-
-// Outcome is the outcome of a saga that was prepared.
-type Outcome struct {
-	changelog.Saga
-	Committed bool
-	Position  uint64 // position of the record
-}
-
 // State is the result of replaying a log.
 type State struct {
 	Shards    map[int]Shard
 	HandedOff map[int]Shard // the data of handed-off shards, as of the handoff
-	Prepared  []Prepared    // in log order
-	Outcomes  []Outcome     // in log order
 }
 
 // Close frees the shards' data.

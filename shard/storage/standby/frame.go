@@ -17,16 +17,15 @@ const (
 	frameSnapshotData             // shard; operations
 	// shard, epoch, time, position; the last operations, which make the snapshot consistent at position
 	frameSnapshotEnd
-	frameExpireOutcomes // position up to which saga outcomes are no longer needed
-	frameDigest         // shard, epoch, slot, and the slot's digest on the primary
+	frameDigest // shard, epoch, slot, and the slot's digest on the primary
 	// These kinds appear only on disk; see Standby.Save.
-	frameSagas // position; records that hold the complete saga state
-	frameLocal // 0; a nested frame from the standby's snapshot of its own data
+	framePosition // position
+	frameLocal    // 0; a nested frame from the standby's snapshot of its own data
 )
 
 // headerFields is the number of header fields for each kind of frame.
 var headerFields = [...]int{frameRecords: 1, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4,
-	frameExpireOutcomes: 1, frameDigest: 4, frameSagas: 1, frameLocal: 1}
+	frameDigest: 4, framePosition: 1, frameLocal: 1}
 
 const (
 	fieldBytes = 8
@@ -64,7 +63,7 @@ func parse(b []byte) (f frame, err error) {
 	for i := range headerFields[f.kind] {
 		f.fields[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[fieldBytes:]
 	}
-	if f.kind != frameRecords && f.kind != frameExpireOutcomes && f.kind != frameSagas && f.fields[0] >= slot.Count {
+	if f.kind != frameRecords && f.kind != framePosition && f.fields[0] >= slot.Count {
 		return f, errFrame
 	}
 	return f, nil

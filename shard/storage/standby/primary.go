@@ -2,7 +2,6 @@ package standby
 
 import (
 	"context"
-	"time"
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -16,49 +15,29 @@ type Link interface {
 	Enqueue(frame []byte)
 }
 
-// undecidedPollInterval is how often FullSync checks whether the prepared sagas have been decided.
-const undecidedPollInterval = 5 * time.Millisecond
-
 // fullSyncPauseFactor is the shard.SnapshotOptions.PauseFactor of a full sync. It is higher than the default because
 // applying a chunk costs the standby about 50% more than producing it costs the primary, and the standby's node serves
 // clients too.
 const fullSyncPauseFactor = 20
 
-// FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. log is the reader
-// that is already sending the node's records to the standby over the same link. commandCount is used as
+// FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The node's
+// records must already be going to the standby over the same link. commandCount is used as
 // shard.SnapshotOptions.CommandCount. The error is shard.ErrShardMoved or comes from ctx or the link.
-func FullSync(
-	ctx context.Context, h *shard.Handle, log *changelog.Reader, link Link, commandCount func() uint64,
-) error {
-	from := log.From()
-	for done := false; !done; {
-		begin := SnapshotBeginFrame(h.Index, h.State())
-		// The standby does not know about sagas that were prepared before it started receiving records, so wait until
-		// they are decided.
-		for log.DecidedUpTo() < from {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			time.Sleep(undecidedPollInterval)
-		}
-		if err := link.Send(begin); err != nil {
-			return err
-		}
-		var buf []byte
-		err := h.Snapshot(ctx, shard.SnapshotOptions{CommandCount: commandCount, PauseFactor: fullSyncPauseFactor,
-			Write: func(ops []byte) error {
-				buf = AppendSnapshotData(buf[:0], h.Index, ops)
-				return link.Send(buf)
-			}, OnConsistent: func(finalOps []byte, point shard.SnapshotPoint) {
-				if done = point.LogNeededFrom >= from; done {
-					link.Enqueue(SnapshotEndFrame(h.Index, point.State, finalOps, point.Position))
-				}
-			}})
-		if err != nil {
-			return err
-		}
+func FullSync(ctx context.Context, h *shard.Handle, link Link, commandCount func() uint64) error {
+	if err := link.Send(SnapshotBeginFrame(h.Index, h.State())); err != nil {
+		return err
 	}
-	return nil
+	var buf []byte
+	return h.Snapshot(ctx, shard.SnapshotOptions{
+		CommandCount: commandCount, PauseFactor: fullSyncPauseFactor,
+		Write: func(ops []byte) error {
+			buf = AppendSnapshotData(buf[:0], h.Index, ops)
+			return link.Send(buf)
+		},
+		OnConsistent: func(finalOps []byte, point shard.SnapshotPoint) {
+			link.Enqueue(SnapshotEndFrame(h.Index, point.State, finalOps, point.Position))
+		},
+	})
 }
 
 // SnapshotBeginFrame returns the frame that starts a snapshot of shard n.
@@ -82,11 +61,6 @@ func SnapshotEndFrame(n int, state shard.State, ops []byte, position uint64) []b
 // DigestFrame returns a frame with the current digest of one slot of shard n, which the standby compares with its own.
 func DigestFrame(n int, epoch uint64, slot int, digest uint64) []byte {
 	return appendHeader(nil, frameDigest, uint64(n), epoch, uint64(slot), digest)
-}
-
-// SendExpireOutcomes makes the standby drop the saga outcomes that were logged up to position.
-func SendExpireOutcomes(position uint64, link Link) {
-	link.Enqueue(appendHeader(nil, frameExpireOutcomes, position))
 }
 
 // SendDigest makes the standby compare a slot with the primary's; see Standby.Diverged. It does nothing if the shard is

@@ -23,13 +23,11 @@ type saveState struct {
 	scan  *keyspace.SnapshotScan
 }
 
-// SagasFrame returns a frame that holds the standby's complete saga state.
-func (s *Standby) SagasFrame() []byte {
-	return append(appendHeader(nil, frameSagas, s.position), s.replay.EncodeSagas()...)
-}
+// PositionFrame returns a frame that holds the position up to which the standby has applied the log.
+func (s *Standby) PositionFrame() []byte { return appendHeader(nil, framePosition, s.position) }
 
-// MarkUnsaved marks all shards as unsaved, so that Save snapshots them again. Once Save has finished and SagasFrame has
-// been written, the frames from before the call are no longer needed.
+// MarkUnsaved marks all shards as unsaved, so that Save snapshots them again. Once Save has finished and PositionFrame
+// has been written, the frames from before the call are no longer needed.
 func (s *Standby) MarkUnsaved() {
 	s.endSaving()
 	s.replay.MarkUnsaved()
@@ -142,9 +140,9 @@ func (l *Loader) Apply(b []byte) error {
 	switch {
 	case err != nil || l.pastLimit:
 		return err
-	case f.kind == frameSagas:
+	case f.kind == framePosition:
 		l.s.position = f.fields[0]
-		return l.s.replay.RestoreSagas(f.body, f.fields[0])
+		return nil
 	case f.kind == frameRecords:
 		if l.pastLimit = f.fields[0] > l.limit; l.pastLimit {
 			f.body, f.fields[0] = f.body[:uint64(len(f.body))-min(f.fields[0]-l.limit, uint64(len(f.body)))], l.limit

@@ -43,8 +43,8 @@ func New(makers *keyspace.Makers, promotedData func(n int, epoch uint64) *keyspa
 const smallFrame = 128 << 10
 
 // TryApplyInline applies a small frame of records from the network without retaining its memory. It does nothing and
-// returns false if b is any other frame, if the records open a shard or commit a large saga, or if earlier frames are
-// still being applied.
+// returns false if b is any other frame, if the records open a shard or may commit a large transaction, or if
+// earlier frames are still being applied.
 func (s *Standby) TryApplyInline(b []byte) (done bool, err error) {
 	if s.err != nil || len(b) > smallFrame || len(b) == 0 || b[0] != frameRecords {
 		return false, s.err
@@ -90,8 +90,6 @@ func (s *Standby) applyFrame(f *frame, local bool) error {
 		}
 		s.discard(key)
 		s.snapshots[key] = replay.NewData(s.makers, o.First, o.Slots, o.Seed)
-	case frameExpireOutcomes:
-		s.replay.ExpireOutcomes(f.fields[0])
 	case frameDigest:
 		s.checkDigest(key.shard, f)
 	case frameSnapshotData, frameSnapshotEnd:
@@ -158,14 +156,11 @@ func (s *Standby) discardSnapshots() {
 	}
 }
 
-// ApplyPromotion calls replay.Replay.ApplyPromotion at the standby's current position.
-func (s *Standby) ApplyPromotion(src *replay.State, failedIncarnation uint64, epochs map[int]uint64) {
-	s.replay.ApplyPromotion(src, failedIncarnation, epochs, s.position)
+// ApplyPromotion adds the shards of a failed primary; see replay.Replay.ApplyPromotion.
+func (s *Standby) ApplyPromotion(src *replay.State, epochs map[int]uint64) {
+	s.replay.ApplyPromotion(src, epochs)
 	s.err = cmp.Or(s.err, s.replay.Flush())
 }
-
-// Outcomes returns the saga outcomes that the standby remembers; see replay.Replay.Outcomes.
-func (s *Standby) Outcomes() []replay.Outcome { return s.replay.Outcomes() }
 
 // ReadableKeyspace returns the keyspace of a shard if it can serve reads now, and nil otherwise; see
 // replay.Replay.ReadableKeyspace.

@@ -1,6 +1,7 @@
 package standby_test
 
 import (
+	"bytes"
 	"flag"
 	"math"
 	"math/rand/v2"
@@ -47,7 +48,7 @@ func moveAwayAndBack(t *testing.T, n *nodetest.Node, i int, number, epoch uint64
 	localEngine := n.Clients[i].Engine
 	for k, pair := range [][2]*engine.Engine{{localEngine, remote.Engine}, {remote.Engine, localEngine}} {
 		from, to, number := pair[0], pair[1], number+uint64(k)
-		n.DecideAll(true)
+		n.ResolveAll(true)
 		from.BeginExport(number)
 		to.BeginImport(number, shard.Makers())
 		from.Seal()
@@ -72,7 +73,7 @@ func moveAwayAndBack(t *testing.T, n *nodetest.Node, i int, number, epoch uint64
 }
 
 // TestStandby starts a replica at a random point and compares it with its primary later. The two must hold the same
-// data and the same prepared sagas, even after shards have moved.
+// data and the same transaction tables, even after shards have moved.
 func TestStandby(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range *seeds {
@@ -86,9 +87,6 @@ func TestStandby(t *testing.T) {
 			log.Flush()
 		}
 		work(2000)
-		// Decide all prepared sagas first. FullSync waits for them, and nothing in this test would decide them in the
-		// meantime.
-		n.DecideAll(true)
 		s := standby.New(shard.Makers(), nil)
 		l := &directLink{t, s}
 		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
@@ -101,7 +99,7 @@ func TestStandby(t *testing.T) {
 		}
 		for _, h := range n.Shards {
 			work(100)
-			if err := standby.FullSync(t.Context(), h, reader, l, load); err != nil {
+			if err := standby.FullSync(t.Context(), h, l, load); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -112,9 +110,8 @@ func TestStandby(t *testing.T) {
 				work(300)
 			}
 		}
-		standby.SendExpireOutcomes(log.Last(), l)
 		work(50)
-		n.DecideAll(false)
+		n.ResolveAll(false)
 		for at := range topology.SlotCount / 16 {
 			standby.SendDigest(n.Shards[at%3], 16*at+int(seed%16), log, l)
 		}
@@ -124,14 +121,12 @@ func TestStandby(t *testing.T) {
 		if err != nil || s.Diverged.Load() {
 			t.Fatalf("seed %d: error %v, diverged = %v", seed, err, s.Diverged.Load())
 		}
-		var prepared []changelog.Saga
-		for _, p := range state.Prepared {
-			prepared = append(prepared, p.Saga)
+		for i, want := range n.Tables() {
+			if got := state.Shards[i].KS.Txns.AppendSnapshot(nil); !bytes.Equal(got, want) {
+				t.Errorf("seed %d, shard %d: transaction tables = %x, want %x", seed, i, got, want)
+			}
 		}
-		if want := n.Prepared(); !slices.Equal(prepared, want) {
-			t.Errorf("seed %d: prepared sagas = %v, want %v", seed, prepared, want)
-		}
-		n.DecideAll(false)
+		n.ResolveAll(false)
 		for i, c := range n.Clients {
 			if d := c.Engine.KS.FirstDifference(state.Shards[i].KS, math.MaxInt); d != "" ||
 				state.Shards[i].Epoch != c.Engine.Epoch() {

@@ -1,0 +1,84 @@
+package catalog
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// expectLostBefore checks whether shard 0 is marked as having lost data in its current epoch. The mark must survive a
+// snapshot.
+func expectLostBefore(t *testing.T, s *State, lost bool) {
+	t.Helper()
+	restored := New()
+	if err := restored.Restore(s.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	want := uint64(0)
+	if lost {
+		want = s.Assignment(0).Epoch
+	}
+	if got, saved := s.Assignment(0).LostBefore, restored.Assignment(0).LostBefore; got != want || saved != want {
+		t.Errorf("LostBefore = %d, and %d after a snapshot; want %d", got, saved, want)
+	}
+}
+
+// TestLostBeforeAfterRestart verifies that a restart counts as a loss only if it may have lost committed records.
+func TestLostBeforeAfterRestart(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		RestartInfo
+		stored, lost bool
+	}{
+		{name: "the process was killed", RestartInfo: RestartInfo{BootID: 7}, stored: true},
+		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}, stored: true},
+		{name: "power failure", RestartInfo: RestartInfo{BootID: 8}, stored: true, lost: true},
+		{name: "the shard is not on disk", RestartInfo: RestartInfo{BootID: 7}, lost: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s, apply := bootstrapped(t, 1, "a", "b")
+			point := s.LastRecoveryPoint()
+			point.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}}
+			apply(NewRecoveryPoint(point))
+			apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+			join := restartEntry("a", c.RestartInfo)
+			if c.stored {
+				AddStoredShards(join, []topology.StoredShard{{Epoch: s.Assignment(0).Epoch}})
+			}
+			if err := apply(join).Err(); err != nil {
+				t.Fatal(err)
+			}
+			expectLostBefore(t, s, c.lost)
+		})
+	}
+}
+
+// TestLostBeforeAfterFailover verifies that a failover counts as a loss only if the replica is stale.
+func TestLostBeforeAfterFailover(t *testing.T) {
+	for _, stale := range []bool{false, true} {
+		s, apply := bootstrapped(t, 1, "a", "b", "c")
+		if addReplicas(t, s, apply, "ab"); stale {
+			dropRetained(s, apply)
+		}
+		apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+		apply(s.Prerequisite(NewJoin(testMember("a", 2, 200), nil, 2), View{}))
+		if a := s.Assignment(0); a.Primary != 2 {
+			t.Fatalf("stale %v: no failover: %+v", stale, a)
+		}
+		expectLostBefore(t, s, stale)
+	}
+}
+
+// TestLostBeforeAfterRebuild verifies that only the missing shards count as lost, and that their epochs are later than
+// those of the stored shards.
+func TestLostBeforeAfterRebuild(t *testing.T) {
+	bootstrap := NewBootstrap(id("c"), "the cluster", 2, testMember("a", 1, 'a'), 1)
+	s, err := Rebuild(bootstrap, id("d"), 0, []topology.StoredShard{{Shard: 1, Epoch: 40}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectLostBefore(t, s, true)
+	if missing, stored := s.Assignment(0), s.Assignment(1); stored.LostBefore != 0 || missing.Epoch <= stored.Epoch {
+		t.Errorf("missing shard %+v, stored shard %+v", missing, stored)
+	}
+}

@@ -1,0 +1,150 @@
+package participant
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// end removes a participant, and ends its unprepared branches with a task of the given kind. If the decision is already
+// in this node's log, the branches commit regardless of kind.
+func (ps *Participants) end(s *stripe, saga engine.SagaID, attempt uint64, kind engine.TaskKind, now int64) {
+	s.mu.Lock()
+	p := s.find(saga, attempt)
+	switch {
+	case p == nil, p.state == deciding: // If the coordinator has gone, a later Tick ends the participant.
+		s.mu.Unlock()
+		return
+	case p.dispatching:
+		p.abortRequested = true
+		s.mu.Unlock()
+		return
+	case p.state == decided:
+		kind = engine.TaskCommit
+	}
+	s.remove(p)
+	s.mu.Unlock()
+	if log := ps.host.Log(); log != nil && kind == engine.TaskCommit {
+		log.CommitSaga(changelog.Saga{ID: uint64(saga), Attempt: attempt})
+	}
+	t, prefetched := &p.task, 0
+	for i := range p.branches {
+		if i == prefetched {
+			prefetched += ps.host.Prefetch(saga, p.branches[i:])
+		}
+		*t = engine.Task{Kind: kind, Saga: saga, Attempt: attempt, Now: now, Work: p.branches[i]}
+		ps.host.Do(t)
+	}
+	if kind == engine.TaskCommit { // Otherwise the coordinator may still be reading the last response.
+		p.recycle()
+	}
+}
+
+// abort rolls back the branches on the shards that the request lists, including prepared ones. It needs no participant,
+// because a prepared branch outlives it. It responds once all shards have finished.
+func (ps *Participants) abort(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
+	s.mu.Lock()
+	if p := s.find(req.Saga, req.Attempt); p != nil && p.dispatching {
+		p.abortRequested = true
+		s.mu.Unlock()
+		return nil // The coordinator asks again.
+	} else if p != nil {
+		s.remove(p)
+	}
+	s.mu.Unlock()
+	kind := engine.TaskAbort
+	if req.WillRetry {
+		kind = engine.TaskRetry
+	}
+	a := &abortProgress{response: respond(req, engine.ResponseAborted)}
+	a.remaining.Store(int32(len(req.Participants)) + 1)
+	done := func(t *engine.Task) {
+		if resp := a.finishOne(t.Result); resp != nil {
+			ps.host.Respond(resp)
+		}
+	}
+	var t engine.Task
+	for _, shard := range req.Participants {
+		t = engine.Task{
+			Kind: kind, Saga: req.Saga, Attempt: req.Attempt, Txn: req.Txn, Now: req.Now,
+			Work: engine.Work{Shard: shard.Shard}, Done: done,
+		}
+		if ps.host.Do(&t); t.Result != engine.Waiting {
+			a.finishOne(t.Result)
+		}
+	}
+	return a.finishOne(engine.Ran)
+}
+
+// abortProgress counts the shards that have yet to process an abort, plus one for the goroutine that dispatches it.
+type abortProgress struct {
+	response      *engine.SagaResponse
+	remaining     atomic.Int32
+	stillPrepared atomic.Bool
+}
+
+// finishOne records one result, and returns the response if it was the last.
+func (a *abortProgress) finishOne(result engine.TaskResult) *engine.SagaResponse {
+	if result != engine.Ran {
+		a.stillPrepared.Store(true)
+	}
+	if a.remaining.Add(-1) > 0 {
+		return nil
+	}
+	if a.stillPrepared.Load() {
+		a.response.Kind = engine.ResponseStillPrepared
+	}
+	return a.response
+}
+
+// Timeouts, in ticks of 100 ms.
+const (
+	// idleTicks is the interval at which a participant that hears nothing from its coordinator asks whether the saga is
+	// still running.
+	idleTicks = 4
+	// releaseTicks is how long the coordinator may be silent before the participant rolls back its unprepared branches,
+	// because other calls may be waiting for their keys. It must be well above the time for which a coordinator relies
+	// on its locks without confirming them; see saga.Liveness.
+	releaseTicks = 15
+)
+
+// Tick handles the participants whose coordinators are silent. It must be called about every 100 ms, with this node's
+// time in Unix milliseconds.
+func (ps *Participants) Tick(now int64) {
+	for i := range ps.stripes {
+		s := &ps.stripes[i]
+		for _, p := range s.tick() {
+			if p.silentTicks >= releaseTicks {
+				ps.end(s, p.saga, p.attempt, engine.TaskAbort, now)
+			} else {
+				ps.host.Respond(&engine.SagaResponse{Kind: engine.ResponseIdle, Saga: p.saga, Attempt: p.attempt})
+			}
+		}
+	}
+}
+
+// silentSaga is a participant that needs attention because its coordinator is silent.
+type silentSaga struct {
+	saga        engine.SagaID
+	attempt     uint64
+	silentTicks int
+}
+
+// tick ages the stripe's participants, and returns those that need attention, oldest first.
+func (s *stripe) tick() (silent []silentSaga) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.live {
+		if p.dispatching {
+			continue
+		}
+		if p.silentTicks++; p.silentTicks%idleTicks == 0 || p.silentTicks >= releaseTicks {
+			silent = append(silent, silentSaga{p.saga, p.attempt, p.silentTicks})
+		}
+	}
+	slices.SortFunc(silent, func(a, b silentSaga) int { return cmp.Compare(a.saga, b.saga) })
+	return silent
+}

@@ -1,0 +1,258 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
+)
+
+// This file connects the state machines of package txn to the shard's locks, keys and log.
+
+// commitRoles holds the shard's roles in two-phase commit for its current epoch.
+type commitRoles struct {
+	home        *txn.Home
+	participant *txn.Participant
+	lastTick    int64 // the node's time at the last tick, in units of txn.TickMillis
+
+	// The remaining fields are memory that is reused.
+	actions txn.Actions
+	entry   txn.Prepared
+}
+
+// commitRoles returns the shard's roles, or nil if the shard is closed. The tables of a closed shard prove nothing, so
+// it must not take part in the protocol.
+func (e *Engine) commitRoles() *commitRoles {
+	if e.assignment.closed || e.branches.coordinators == nil {
+		return nil
+	}
+	if e.branches.roles == nil {
+		self := txn.ShardEpoch{Shard: e.branches.shard, Epoch: e.assignment.epoch}
+		e.branches.roles = &commitRoles{
+			home:        txn.NewHome(self, e.KS.Txns, e.branches.coordinators),
+			participant: txn.NewParticipant(self, e.KS.Txns, e.branches.coordinators),
+		}
+	}
+	return e.branches.roles
+}
+
+// handleHomeTask executes a coordinator's request to the home of its transaction. The result is Ran if the request
+// succeeded, and WrongNode otherwise.
+func (e *Engine) handleHomeTask(t *Task) {
+	roles, ok := e.commitRoles(), false
+	switch {
+	case roles == nil:
+	case t.Kind == TaskBegin && !e.assignment.sealing:
+		t.Txn, ok = roles.home.Begin()
+	case t.Kind == TaskKeepAlive:
+		roles.home.KeepAlive(t.Txn)
+	case t.Kind == TaskCancel:
+		roles.home.Abort(t.Txn)
+	case t.Kind == TaskDecide && !e.sealHeld():
+		if ok = roles.home.Decide(t.Txn, t.Participants, &roles.actions); ok && e.outbox.log != nil {
+			e.outbox.log.LogDecision(changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}, roles.actions.Log)
+		}
+		roles.actions.Reset()
+	}
+	if ok {
+		t.finish(Ran)
+	} else {
+		t.finish(WrongNode)
+	}
+}
+
+// handleMessageTask delivers a message of the commit protocol. If the task runs synchronously and the shard
+// acknowledges a Commit, the result is Ran and the caller must send the Ack.
+func (e *Engine) handleMessageTask(t *Task) {
+	roles := e.commitRoles()
+	switch {
+	case roles == nil:
+		return
+	case e.sealHeld(): // The tables of a sealed shard must not change. The sender of any other message tries again.
+		if t.Message.Kind == txn.Ask {
+			roles.home.AnswerAsk(t.Message, &roles.actions)
+		}
+	case t.Message.Kind.ToHome():
+		roles.home.Step(t.Message, &roles.actions)
+	case t.Message.Kind != txn.Commit || t.async:
+		roles.participant.Step(t.Message, t.Epoch, &roles.actions)
+	case roles.participant.HandleCommit(t.Message, t.Epoch, &roles.actions):
+		t.Result = Ran
+	}
+	e.perform(roles)
+}
+
+// tickCommitRoles passes a tick to the state machines if one is due. now is in Unix milliseconds.
+func (e *Engine) tickCommitRoles(now int64) {
+	roles := e.commitRoles()
+	if roles == nil || roles.lastTick == now/txn.TickMillis {
+		return
+	}
+	roles.lastTick = now / txn.TickMillis
+	sealed := e.sealHeld()
+	if roles.home.Tick(sealed, &roles.actions); !sealed {
+		roles.participant.Tick(&roles.actions)
+	}
+	e.perform(roles)
+}
+
+// perform carries out the actions of the state machines.
+func (e *Engine) perform(roles *commitRoles) {
+	// Ending a branch resumes other sagas, which may prepare and so produce actions of their own.
+	actions := roles.actions
+	roles.actions = txn.Actions{}
+	position := uint64(0)
+	if len(actions.Log) > 0 && e.outbox.log != nil {
+		position = e.outbox.log.LogTableChanges(actions.Log)
+	}
+	for _, update := range actions.Updates {
+		b := e.branches.live.Get(SagaID(update.Saga))
+		if b == nil || !b.prepared {
+			panic(fmt.Sprintf("engine: I8: saga %d is in the prepared table but has no prepared branch", update.Saga))
+		}
+		switch update.State {
+		case txn.Committed:
+			e.keyCounts.markDirty()
+			b.appliedAt = position
+			e.endBranch(b, TaskCommit)
+		case txn.Aborted:
+			e.keyCounts.markDirty()
+			e.endBranch(b, TaskAbort)
+		case txn.InDoubt, txn.Pending:
+			e.setInDoubt(b, update.State == txn.InDoubt)
+		}
+	}
+	for i := range actions.Send {
+		e.branches.coordinators.SendMessage(&actions.Send[i])
+	}
+	actions.Reset()
+	roles.actions = actions
+}
+
+// vote makes a branch that has run all of its steps part of the transaction t.Txn, and reports whether the shard votes
+// yes.
+func (e *Engine) vote(b *branch, t *Task) (yes bool) {
+	roles := e.commitRoles()
+	if !roles.participant.Accepts(t.Txn) {
+		return false
+	}
+	if b.txn = t.Txn; t.SharesLog {
+		if e.outbox.log != nil {
+			roles.actions.Log = txn.AppendDone(roles.actions.Log, t.Txn)
+			e.outbox.log.AddTableChanges(&b.logged, b.logID(), roles.actions.Log)
+			roles.actions.Reset()
+		}
+		return true
+	}
+	entry := &roles.entry
+	*entry = txn.Prepared{
+		ID: t.Txn, Saga: uint64(b.saga), Attempt: b.attempt, Participants: t.Participants, Shared: b.readOnly,
+		Changes: entry.Changes[:0], Locks: entry.Locks[:0],
+	}
+	if e.outbox.log != nil {
+		entry.Changes = e.outbox.log.TakeChanges(entry.Changes, &b.logged)
+	}
+	entry.AllKeys = e.locks.Held(uint64(b.saga), func(db uint8, name []byte) {
+		entry.Locks = append(entry.Locks, txn.Lock{DB: db, Name: name})
+	})
+	b.prepared = true
+	roles.participant.Prepare(entry, &roles.actions)
+	if cap(entry.Changes) > maxDiscardBuffer || cap(entry.Locks) > maxSpare {
+		*entry = txn.Prepared{}
+	}
+	e.perform(roles)
+	return true
+}
+
+// abortPrepared rolls back a prepared branch at its coordinator's request. It returns false if the outcome is no longer
+// up to the coordinator; see txn.Participant.Abort.
+func (e *Engine) abortPrepared(b *branch) (aborted bool) {
+	roles := e.commitRoles()
+	aborted = roles.participant.Abort(b.txn, &roles.actions)
+	e.perform(roles)
+	return aborted
+}
+
+// setInDoubt records whether the home of a prepared branch has stopped responding. The keys then stay locked until the
+// home returns, which may take a long time, so nothing is allowed to wait for them: commands are rejected, and the
+// tasks of other sagas finish with InDoubt.
+func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
+	if b.inDoubt = inDoubt; !inDoubt {
+		e.branches.inDoubt--
+		return
+	}
+	e.branches.inDoubt++
+	e.RejectWaiters() // also rejects commands waiting for other sagas; those are retried
+	if t := b.nextAttempt; t != nil {
+		b.nextAttempt = nil
+		t.finish(InDoubt)
+	}
+	lockedInDoubt := e.branches.lockedInDoubt(&e.locks)
+	for _, id := range e.branches.sagaIDs() {
+		other := e.branches.live.Get(id)
+		if other.waitingTask != nil && slices.ContainsFunc(e.locks.WaitingFor(uint64(id)), lockedInDoubt) {
+			t := other.waitingTask
+			other.waitingTask = nil
+			t.finish(InDoubt)
+		}
+	}
+}
+
+// RestorePrepared recreates the locks and changes of the transactions in the prepared table, after Adopt and before
+// Open. After an error the shard must not be opened.
+func (e *Engine) RestorePrepared(makers *keyspace.Makers) error {
+	prepared, err := e.KS.Txns.Prepared()
+	for i := 0; i < len(prepared) && err == nil; i++ {
+		err = e.restoreBranch(&prepared[i], makers)
+	}
+	return err
+}
+
+func (e *Engine) restoreBranch(p *txn.Prepared, makers *keyspace.Makers) error {
+	e.keyCounts.markDirty()
+	b := e.branches.add(SagaID(p.Saga), p.Attempt, p.Shared)
+	b.txn, b.prepared = p.ID, true
+	acquire, granted := e.locks.Acquire, !p.AllKeys || e.locks.Acquire(locks.Key{All: true}, p.Saga)
+	if p.Shared {
+		acquire = e.locks.AcquireShared
+	}
+	for _, l := range p.Locks {
+		granted = granted && acquire(locks.KeyOf(int(l.DB), l.Name), p.Saga)
+	}
+	if !granted {
+		return fmt.Errorf("engine: prepared transaction %v needs a lock that another one holds", p.ID)
+	}
+	e.outbox.beginSaga()
+	e.KS.SetJournal(&b.journal)
+	in := keyspace.NewImport(e.KS, makers)
+	err := in.Apply(p.Changes)
+	in.Finish()
+	e.KS.SetJournal(nil)
+	if e.outbox.endSaga(b); e.outbox.log != nil {
+		e.outbox.log.TakeChanges(nil, &b.logged) // The prepared table already has them.
+	}
+	e.notifyRecorders()
+	return err
+}
+
+// assertPreparedLocks panics unless the shard holds the locks of its prepared transactions (I8).
+func (e *Engine) assertPreparedLocks() {
+	if !invariants.Enabled || e.assignment.closed {
+		return
+	}
+	prepared, err := e.KS.Txns.Prepared()
+	if err != nil {
+		panic(err)
+	}
+	for _, p := range prepared {
+		held := 0
+		allKeys := e.locks.Held(p.Saga, func(uint8, []byte) { held++ })
+		if p.AllKeys != allKeys || !allKeys && held != len(p.Locks) {
+			panic(fmt.Sprintf("engine: I8: prepared transaction %v does not hold its locks", p.ID))
+		}
+	}
+}
