@@ -75,8 +75,7 @@ var Scenarios = []*Scenario{
 	},
 	{
 		Name: "lost-shards", Nodes: []int{3, 4}, ReplicationFactor: 1, MayLoseData: true,
-		faults:       []fault{crashOne, onSlowLinks(crashOne), moveShards},
-		KnownFailure: "the vote of a participant that has lost its data is guessed",
+		faults: []fault{crashOne, onSlowLinks(crashOne), moveShards},
 	},
 	{
 		Name: "lost-quorum", Nodes: []int{3}, ReplicationFactor: 3, Sync: "always", MayLoseData: true,
