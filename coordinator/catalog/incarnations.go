@@ -112,8 +112,8 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 		})
 	}
 	for _, prev := range e.GetPreviousIncarnations() {
-		if prev.GetIncarnationId() == 0 || max(prev.GetIncarnationId(), prev.GetSourceLog()) > topology.MaxIncarnationID ||
-			prev.GetMember() > MaxMembers {
+		if prev.GetIncarnationId() == 0 || prev.GetMember() > MaxMembers ||
+			max(prev.GetIncarnationId(), prev.GetSourceLog()) > topology.MaxIncarnationID {
 			return false
 		}
 		h.previous = append(h.previous, topology.PreviousIncarnation{

@@ -225,7 +225,8 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 		e.KS.Advance(n.now + 2)
 	}
 	if lb := n.runRemote(5,
-		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(lb.kinds, carriesWrites) {
+		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late"),
+	); slices.ContainsFunc(lb.kinds, carriesWrites) {
 		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", lb.kinds)
 	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
