@@ -303,14 +303,26 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 			if baseline.exceeded(r) {
 				return errFull
 			}
-			if topo := r.mgr.opts.Topology.Load(); topo.IsLocal(topo.Shard(uint16(slot))) {
-				standby.SendDigest(r.mgr.opts.Shards[topo.Shard(uint16(slot))], slot, r.mgr.opts.Log, l)
-			}
-			slot = (slot + 1) % topology.SlotCount
+			slot = r.sendDigest(l, slot)
 		case <-retryTicker.C:
 			r.wake() // retry replicatePromoted, in case the replica has memory headroom now
 		}
 	}
+}
+
+// sendDigest sends the digest of this node's first slot at or after the given one, and returns the slot to continue
+// from. Because a digest must be acknowledged, it also reveals a broken link while there are no writes.
+func (r *remoteReplica) sendDigest(l *replicaLink, slot int) int {
+	topo := r.mgr.opts.Topology.Load()
+	for range topology.SlotCount {
+		shard, next := topo.Shard(uint16(slot)), (slot+1)%topology.SlotCount
+		if topo.IsLocal(shard) {
+			standby.SendDigest(r.mgr.opts.Shards[shard], slot, r.mgr.opts.Log, l)
+			return next
+		}
+		slot = next
+	}
+	return slot
 }
 
 // replicatePromoted sends the replica any shards that are under-replicated after their promotion on this node. Once all
