@@ -10,8 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Runtime is the environment in which coordinators and participants run. A real node implements it with actors, and the
-// simulator with a seeded schedule.
+// Runtime is the environment in which coordinators and participants run. A node implements it with actors.
 type Runtime interface {
 	// Do runs a task on a shard of this node. If the shard is busy, it is sent a copy of the task instead (see
 	// engine.Task.CloneForSend).

@@ -11,7 +11,7 @@ type Scenario struct {
 	Sync              string // the appendfsync policy, or "" if the nodes have no data directory
 	// MayLoseData is set if the faults exceed the promised number of failures.
 	MayLoseData bool
-	// KnownFailure, if not empty, describes a defect that some runs expose. The tests skip the scenario by default.
+	// KnownFailure, if not empty, describes a defect that a run may expose. The tests skip the scenario by default.
 	KnownFailure string
 
 	faults   []fault

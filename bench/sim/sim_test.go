@@ -21,7 +21,7 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of each scenario")
 	seeds     = flag.Uint64("seeds", 2, "the number of seeds of each scenario")
-	known     = flag.Bool("known-failures", false, "also run the scenarios that are known to fail")
+	known     = flag.Bool("known-failures", false, "also run the scenarios that can trigger a known defect")
 	keep      = flag.Bool("keep", false, "keep the files of runs that pass")
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
 	hangAfter = flag.Duration("hang-after", 3*time.Minute, "the real time after which a run's goroutines are dumped")

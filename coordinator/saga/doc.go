@@ -10,7 +10,7 @@
 //     effect.
 //   - Coordinated: a Coordinator locks the keys on their shards, sends the steps there, makes one decision, and has all
 //     shards commit or roll back. Older sagas win conflicts (wound-wait), so there are no deadlocks. The Coordinator is
-//     a state machine that runs its program as a coroutine or as a Plan, which lets the simulator run it
+//     a state machine that runs its program as a coroutine or as a Plan, which lets tests run it
 //     deterministically.
 //
 // A program that cannot continue where it is running escalates: it is rolled back and starts again, either under a
@@ -21,14 +21,14 @@
 // A saga has one participant per node (see package participant). The Coordinator sends the participants these requests:
 //
 //	Run     lock these keys, run these steps under a journal, and vote if asked to
-//	Commit  make the changes final and unlock
+//	Commit  make the changes final and unlock; prepared shards get a txn.Commit message instead
 //	Abort   roll the changes back and unlock
 //
 // Each set of steps that a program submits is sent in one round of Run requests. The first round locks all keys that
 // are known before the program runs, and runs the first steps. Other keys are locked when a step uses them. No lock is
-// released before the saga ends. If a participant has to wait for a lock, it tells its coordinator. It also wounds any
-// younger saga that holds the lock, by notifying that saga's coordinator. A wounded saga that is itself waiting may be
-// part of a deadlock, so it aborts and restarts with the same age. Calls that are known to be read-only share their
+// released before the attempt ends. If a participant has to wait for a lock, it tells its coordinator. It also wounds
+// any younger saga that holds the lock, by notifying that saga's coordinator. A wounded saga that is itself waiting may
+// be part of a deadlock, so it aborts and restarts with the same age. Calls that are known to be read-only share their
 // locks.
 //
 // The calls of several clients may run as one saga, called a Batch. A script that declares its keys runs in a
@@ -38,5 +38,5 @@
 // runs again. Each run of a program is an attempt. Messages carry the attempt number, so that messages from earlier
 // attempts can be recognized.
 //
-// A saga that writes on several nodes commits by storing its decision in a shard; see package txn.
+// A saga that writes and spans nodes commits by storing its decision in a shard; see package txn.
 package saga

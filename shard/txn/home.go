@@ -10,8 +10,9 @@ import (
 // Home is the state machine that stores the decisions of transactions in one shard, during one epoch of that shard.
 //
 // An ID is pending from Begin until Decide or Abort. Decide is the only way to commit, and it requires the ID to be
-// pending. An ID that is neither pending nor in the committed table has therefore aborted or finished (I6), and an
-// abort needs no log record. Because a new epoch starts with nothing pending, a failover aborts all that is undecided.
+// pending. Unless the home loses data, an ID that is neither pending nor in the committed table has therefore finished
+// (I6), and an abort needs no log record. Because a new epoch starts with nothing pending, a failover aborts every
+// undecided transaction.
 type Home struct {
 	self    ShardEpoch
 	tables  *Tables
@@ -39,8 +40,8 @@ func NewHome(self ShardEpoch, tables *Tables, catalog Catalog) *Home {
 	return h
 }
 
-// canPresumeAbort reports whether the committed table holds every decision that a participant may still need. It does
-// not after a loss of data, until a sweep has rebuilt it.
+// canPresumeAbort reports whether the committed table holds every decision that a participant may still need. After a
+// loss of data, that is true again only once a sweep has rebuilt the table.
 func (h *Home) canPresumeAbort() bool { return h.tables.swept >= h.catalog.LostBefore(h.self.Shard) }
 
 // Begin issues a pending ID. It returns false if the home has lost data and has not completed its sweep.
@@ -67,7 +68,7 @@ func (h *Home) Abort(id ID) { delete(h.pending, id) }
 // Decide commits a transaction whose participants have all voted yes, and reports whether it did. It fails if id is not
 // pending. prepared lists the participants that have logged a prepared entry, and must not be empty.
 //
-// Decide sends nothing. The coordinator sends the first Commit, because that lets it share a write with other messages.
+// Decide sends nothing. The coordinator sends the first Commit, so that it shares a packet with other messages.
 func (h *Home) Decide(id ID, prepared []ShardEpoch, out *Actions) bool {
 	if _, ok := h.pending[id]; !ok || !h.canPresumeAbort() {
 		return false

@@ -33,8 +33,8 @@ func NewParticipant(self ShardEpoch, tables *Tables, catalog Catalog) *Participa
 	return &Participant{self: self, tables: tables, catalog: catalog, waits: map[ID]*wait{}, silent: map[int]int{}}
 }
 
-// Accepts reports whether the shard may vote yes on a transaction. It may not once the home has lost data, because the
-// home's sweep may already have found that the shard is not prepared.
+// Accepts reports whether the shard may vote yes on a transaction. It must refuse if the home has since lost data,
+// because the home's sweep may already have found that the shard is not prepared.
 func (p *Participant) Accepts(id ID) bool { return !Fenced(p.catalog, id.Home, id.Epoch) }
 
 // Prepare adds a transaction to the prepared table. Accepts must be true. The shard may vote yes once the change is
@@ -139,8 +139,8 @@ func (p *Progress) assertDisjoint() {
 	}
 }
 
-// report answers a sweep. It waits until this node knows of the loss, because from then on the shard ignores the home's
-// earlier epochs, and so the report stays true.
+// report answers a sweep. It ignores the request until this node knows of the loss. From then on the shard ignores the
+// home's earlier epochs, and so the report stays true.
 func (p *Participant) report(m *Message, out *Actions) {
 	if p.catalog.LostBefore(m.Home.Shard) < m.LostBefore {
 		return
