@@ -46,7 +46,8 @@ func (e *Engine) handleHomeTask(t *Task) {
 	roles, ok := e.commitRoles(), false
 	switch {
 	case roles == nil:
-	case t.Kind == TaskBegin && !e.assignment.sealing:
+	case t.Kind == TaskBegin && (!e.assignment.sealing || e.branches.live.Get(t.Saga) != nil && !e.sealHeld()):
+		// A seal waits for the sagas that hold locks on the shard, so it must let them finish.
 		t.Txn, ok = roles.home.Begin()
 	case t.Kind == TaskKeepAlive:
 		roles.home.KeepAlive(t.Txn)
