@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -16,6 +17,8 @@ type Loading struct {
 	// mu is read-locked by sessions that run while the node is loading, and write-locked while the node opens its
 	// shards. It is not used once the node is serving.
 	mu sync.RWMutex
+	// entry is locked before mu. Sessions therefore wait on entry while the shards open, which can involve timers.
+	entry syncutil.LongMutex
 }
 
 // SetReason puts the node into the loading state, or updates the reason. The reason is shown to clients.
@@ -37,7 +40,11 @@ func (l *Loading) Err() reply.Error {
 
 // Hold makes Finish wait until Release is called, so that the caller can read the node's shards and settings without
 // seeing them half installed. It is needed only while Active returns true.
-func (l *Loading) Hold() { l.mu.RLock() }
+func (l *Loading) Hold() {
+	l.entry.Lock()
+	defer l.entry.Unlock()
+	l.mu.RLock()
+}
 
 // Release undoes Hold.
 func (l *Loading) Release() { l.mu.RUnlock() }
@@ -45,6 +52,8 @@ func (l *Loading) Release() { l.mu.RUnlock() }
 // Finish calls open, which installs the node's shards and settings, while nobody holds l. If open succeeds, the node
 // stops loading.
 func (l *Loading) Finish(open func() error) error {
+	l.entry.Lock()
+	defer l.entry.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := open(); err != nil {
