@@ -125,11 +125,6 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 	return appendArgs(dst, s.Args)
 }
 
-// ParseSagaRequest decodes a saga request. The result points into b.
-func ParseSagaRequest(b []byte, table *command.Table) (*engine.SagaRequest, error) {
-	return new(SagaRequestParser).Parse(b, table)
-}
-
 // SagaRequestParser decodes successive saga requests into the same memory.
 type SagaRequestParser struct {
 	request engine.SagaRequest

@@ -34,15 +34,8 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 	return dst
 }
 
-// ParseSagaResponse decodes a participant's response in a cluster with the given number of shards. The result points
-// into b.
-func ParseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
-	resp := &engine.SagaResponse{}
-	return resp, ParseSagaResponseInto(resp, b, shards)
-}
-
-// ParseSagaResponseInto decodes a participant's response into resp, reusing the memory of resp.Ends. The result points
-// into b.
+// ParseSagaResponseInto decodes a participant's response, in a cluster with the given number of shards, into resp. It
+// reuses the memory of resp.Ends. The result points into b.
 func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()

@@ -222,7 +222,7 @@ func TestSagaRequestRoundTrip(t *testing.T) {
 	var reused wire.SagaRequestParser // holds the leftovers of the previous request
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawSagaRequest(t, table)
-		got, err := wire.ParseSagaRequest(wire.AppendSagaRequest(nil, want), table)
+		got, err := new(wire.SagaRequestParser).Parse(wire.AppendSagaRequest(nil, want), table)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +264,7 @@ func normalize(req *engine.SagaRequest) *engine.SagaRequest {
 func TestSagaResponseRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawSagaResponse(t)
-		got, err := wire.ParseSagaResponse(wire.AppendSagaResponse(nil, want), shards)
+		got, err := parseSagaResponse(wire.AppendSagaResponse(nil, want), shards)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -333,7 +333,7 @@ func reencodeRequest(b []byte, table *command.Table) ([]byte, error) {
 }
 
 func reencodeSagaRequest(b []byte, table *command.Table) ([]byte, error) {
-	req, err := wire.ParseSagaRequest(b, table)
+	req, err := new(wire.SagaRequestParser).Parse(b, table)
 	if err != nil {
 		return nil, err
 	}
@@ -341,9 +341,14 @@ func reencodeSagaRequest(b []byte, table *command.Table) ([]byte, error) {
 }
 
 func reencodeSagaResponse(b []byte) ([]byte, error) {
-	resp, err := wire.ParseSagaResponse(b, shards)
+	resp, err := parseSagaResponse(b, shards)
 	if err != nil {
 		return nil, err
 	}
 	return wire.AppendSagaResponse(nil, resp), nil
+}
+
+func parseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
+	resp := &engine.SagaResponse{}
+	return resp, wire.ParseSagaResponseInto(resp, b, shards)
 }
