@@ -323,7 +323,7 @@ func (inst *instance) driveMember(i int) {
 
 // recycleBatch removes a finished batch from its queue and keeps it for reuse if possible.
 func (inst *instance) recycleBatch(referenced bool) {
-	inst.queue.running = slices.DeleteFunc(inst.queue.running, func(other *instance) bool { return other == inst })
+	inst.queue.end(inst, inst.coords.runtime.Now(), inst.coords.runtime.Log())
 	if running := inst.batcher.runningRepeats; inst.queue == &inst.batcher.queues[repeatedCalls] {
 		if running[inst.hash]--; running[inst.hash] == 0 {
 			delete(running, inst.hash)

@@ -90,7 +90,6 @@ func (cs *Coordinators) each(f func(*instance)) {
 func (cs *Coordinators) start(inst *instance, handoff *saga.Handoff) {
 	inst.coordinator = *cs.env.NewCoordinator(inst.id, inst.call, inst, handoff)
 	cs.register(inst)
-	cs.runtime.OnBegin(inst.id, inst.call, inst.tickets())
 	cs.runtime.Spawn(inst)
 }
 

@@ -34,10 +34,9 @@ type loopState struct {
 	batchState
 
 	// Reusable buffers.
-	ticketBuf []uint64
-	ownCall   saga.Call
-	args      argbuf.List
-	out       reply.Writer
+	ownCall saga.Call
+	args    argbuf.List
+	out     reply.Writer
 }
 
 // Drive starts a saga that the caller's event loop drives, and delivers the reply to driver.Done. The call's program
@@ -53,24 +52,7 @@ func (cs *Coordinators) Drive(driver Driver, ticket uint64, call *saga.Call, pos
 func (cs *Coordinators) launch(inst *instance) {
 	cs.env.ResetCoordinator(&inst.coordinator, inst.id, inst.call, inst)
 	cs.register(inst)
-	inst.coords.runtime.OnBegin(inst.id, inst.call, inst.tickets())
 	inst.Handle(startMsg{})
-}
-
-// tickets returns the tickets of the saga's calls, or nil if it was not started by an event loop.
-func (inst *instance) tickets() []uint64 {
-	switch {
-	case inst.queue == nil && inst.ticket == 0:
-		return nil
-	case inst.queue == nil:
-		inst.ticketBuf = append(inst.ticketBuf[:0], inst.ticket)
-		return inst.ticketBuf
-	}
-	inst.ticketBuf = inst.ticketBuf[:0]
-	for i := range inst.members {
-		inst.ticketBuf = append(inst.ticketBuf, inst.members[i].ticket)
-	}
-	return inst.ticketBuf
 }
 
 // newInstance returns an instance with its own copy of the call. Instances that run a saga.Plan are pooled, because
@@ -167,6 +149,5 @@ func (inst *instance) Escalate() {
 		done = func() { driver.Post(func() { driver.Done(ticket, call.Out.Buf) }) }
 	}
 	restarted := &instance{coords: inst.coords, id: inst.coords.env.NewID(call.Now), call: call, done: done}
-	restarted.ticket = ticket
 	inst.coords.start(restarted, nil)
 }

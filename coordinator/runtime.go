@@ -27,9 +27,6 @@ type Runtime interface {
 	Now() int64
 	// OnPanic is called when a coordinator has panicked. The coordinator keeps running afterward.
 	OnPanic(id engine.SagaID, p any)
-	// OnBegin is called when a saga begins. tickets holds the tickets of the saga's calls if the saga was started by an
-	// event loop, even if it has since been escalated to an actor.
-	OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64)
 }
 
 // Saga is a saga that a Runtime runs. The Runtime first calls Start. It then calls Handle for each message passed to
@@ -103,6 +100,3 @@ func (a *actorRuntime) Log() *changelog.Log {
 
 // Now implements Runtime.
 func (a *actorRuntime) Now() int64 { return a.env.Clock.UnixMilli() }
-
-// OnBegin implements Runtime.
-func (a *actorRuntime) OnBegin(engine.SagaID, *saga.Call, []uint64) {}

@@ -310,6 +310,12 @@ func (c *Coordinator) WaitsForLocks() bool {
 		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.waiting && p.waitsForLocks })
 }
 
+// Contended reports whether the saga is waiting for locks, or is aborting because it was wounded.
+func (c *Coordinator) Contended() bool { return c.WaitsForLocks() || c.phase == aborting && c.wounded }
+
+// HasTransaction reports whether the latest attempt has a transaction ID, which means that it uses two-phase commit.
+func (c *Coordinator) HasTransaction() bool { return !c.txn.IsZero() }
+
 // silenceMillis is how long a participant or a home may be silent before the attempt is aborted, so that a broken link
 // does not keep the saga's other keys locked. It doubles each time, so that a slow participant eventually succeeds.
 const silenceMillis = 1200

@@ -55,11 +55,16 @@ func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uin
 	return requests
 }
 
+// endUngatedFrame completes a frame and schedules it for sending, ahead of any frames that are held.
+func (c *outboundConn) endUngatedFrame(start int) {
+	c.out = finishOrSplit(c.out, start)
+	c.markDirty()
+}
+
 // endFrame completes a frame that is not a client command and schedules it for sending. The frame is held until
 // everything logged so far is committed.
 func (c *outboundConn) endFrame(start int) {
-	c.out = finishOrSplit(c.out, start)
-	c.markDirty()
+	c.endUngatedFrame(start)
 	log := c.conn.Log()
 	if log == nil {
 		return

@@ -9,6 +9,9 @@ import (
 // SendSagaRequest sends a request to a saga participant on another node. It uses the loop's own connection, so the
 // request shares a write with the rest of the iteration's output. It returns false if the peer is not connected or is
 // too slow.
+//
+// A round bypasses the output gate, even though its steps may contain data that is not committed yet. That is safe
+// because they take effect only after a decision, which is either logged on this node or requested through the gate.
 func (l *Loop) SendSagaRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
 	c := l.connTo(to)
 	switch {
@@ -21,6 +24,10 @@ func (l *Loop) SendSagaRequest(to topology.MemberNumber, req *engine.SagaRequest
 	}
 	out, start := beginFrame(c.out, kindSagaRequest, 0)
 	c.out = wire.AppendSagaRequest(out, req)
-	c.endFrame(start)
+	if req.Kind == engine.RequestRun {
+		c.endUngatedFrame(start)
+	} else {
+		c.endFrame(start)
+	}
 	return true
 }
