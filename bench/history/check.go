@@ -14,8 +14,12 @@ type CheckOptions struct {
 
 	// Lost reports whether the cluster has declared a loss of data in the key's shard. Leave it nil if no loss was
 	// declared. Lost keys are not checked, and neither are invariants that involve them. The other keys must still
-	// agree with each other, but an operation that was reported as not executed may have been committed.
+	// agree with each other.
 	Lost func(key string) bool
+
+	// LostDurableShards is set if a lost shard had a replica or a disk. Such a shard is trusted to keep the decisions of
+	// transactions, so an operation that was reported as not executed may have been committed after all.
+	LostDurableShards bool
 
 	// Refusals lists further error codes that the scenario provokes and that mean "not executed", such as NOREPLICAS.
 	Refusals []string

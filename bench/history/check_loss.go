@@ -17,7 +17,7 @@ func (c *checker) applyLoss(t *txn, lostDependency bool) {
 		c.damaged[t.Workload] = c.damaged[t.Workload] || lost
 		return lost
 	})
-	if t.outcome == Done {
+	if t.outcome == Done || t.outcome == NotExecuted && !c.options.LostDurableShards {
 		return
 	}
 	t.forgetReply()

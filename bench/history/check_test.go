@@ -60,8 +60,9 @@ func ring(first, rest string) []step {
 }
 
 var (
-	rollback = CheckOptions{Rollbacks: []Rollback{{From: second(1), To: second(2)}}}
-	yIsLost  = CheckOptions{Lost: func(key string) bool { return key == "y" }}
+	rollback       = CheckOptions{Rollbacks: []Rollback{{From: second(1), To: second(2)}}}
+	yIsLost        = CheckOptions{Lost: func(key string) bool { return key == "y" }}
+	durableYIsLost = CheckOptions{Lost: yIsLost.Lost, LostDurableShards: true}
 )
 
 // checkCases lists histories and the first anomaly that each must yield, which is "" if it is valid.
@@ -264,15 +265,19 @@ var checkCases = []struct {
 		b.done(app("x", "b"), app("y", "b"))
 		b.end(read("x", "a b"), read("y", ""))
 	}},
-	{name: "declared loss", options: yIsLost, build: func(b *builder) {
-		b.done(app("x", "a"), app("y", "a"))
-		b.add(NotExecuted, app("x", "b"), app("y", "b"))
-		b.end(read("x", "a b"), read("y", ""))
-	}},
+	{name: "declared loss of a durable shard", options: durableYIsLost, build: commitsAfterRefusal},
+	{name: "declared loss of another shard", options: yIsLost, want: AbortedRead, build: commitsAfterRefusal},
 	{name: "survivors of a loss disagree", options: yIsLost, want: Torn, build: func(b *builder) {
 		b.add(Unknown, app("x", "a"), app("y", "a"), app("z", "a"))
 		b.end(read("x", "a"), read("y", ""), read("z", ""))
 	}},
+}
+
+// commitsAfterRefusal builds a history in which y is lost, and x shows an operation that was reported as not executed.
+func commitsAfterRefusal(b *builder) {
+	b.done(app("x", "a"), app("y", "a"))
+	b.add(NotExecuted, app("x", "b"), app("y", "b"))
+	b.end(read("x", "a b"), read("y", ""))
 }
 
 func TestCheck(t *testing.T) {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,11 +23,11 @@ const (
 )
 
 const (
-	// faultsPerRun is the number of faults in a run. Several short runs find more than one long run, because each has
-	// its own cluster size and latency.
-	faultsPerRun = 3
-	clients      = 8
-	thinkTime    = 60 * time.Millisecond
+	// defaultFaultCount is the number of faults in a run. Several short runs find more than one long run, because each
+	// has its own cluster size and latency.
+	defaultFaultCount = 3
+	defaultClients    = 8
+	thinkTime         = 60 * time.Millisecond
 	// clientTimeout exceeds the duration of a failover, so that most commands that wait for one get their reply.
 	clientTimeout = 8 * time.Second
 )
@@ -70,7 +71,8 @@ func Run(o Options) error {
 // runWorkload runs the clients and the faults, and checks the history.
 func (c *cluster) runWorkload(o Options) error {
 	options := history.Options{
-		Seed: o.Seed, Dial: c.clients.Dial, Clients: clients, Pause: thinkTime, Timeout: clientTimeout,
+		Seed: o.Seed, Dial: c.clients.Dial, Pause: thinkTime, Timeout: clientTimeout,
+		Clients: cmp.Or(c.scenario.clients, defaultClients),
 	}
 	for _, m := range c.machines {
 		options.Addrs = append(options.Addrs, m.addr(ClientPort))
@@ -96,7 +98,7 @@ func (c *cluster) runWorkload(o Options) error {
 
 // injectFaults injects one fault at a time, and lets the cluster recover after each.
 func (c *cluster) injectFaults() {
-	for range faultsPerRun {
+	for range cmp.Or(c.scenario.faultCount, defaultFaultCount) {
 		time.Sleep(c.between(200*time.Millisecond, time.Second))
 		pick(c.random, c.scenario.faults)(c)
 		if c.journal.err() != nil || !c.settle() {
@@ -118,6 +120,7 @@ func (c *cluster) checkHistory(h *history.History) {
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))
 	case len(status.Losses) == 0 || len(c.rollbacks) > 0:
 	case c.scenario.MayLoseData:
+		options.LostDurableShards = c.scenario.ReplicationFactor > 1 || c.scenario.Sync != ""
 		options.Lost = func(key string) bool {
 			s := int(slot.Of([]byte(key)))
 			return slices.ContainsFunc(status.Shards, func(shard control.ShardStatus) bool {

@@ -16,6 +16,8 @@ type Scenario struct {
 
 	faults   []fault
 	refusals []string // see history.CheckOptions
+	// faultCount and clients override the defaults if they are not 0.
+	faultCount, clients int
 }
 
 // fault injects a fault into a healthy cluster, and returns once it has repaired the cause.
@@ -92,4 +94,23 @@ var Scenarios = []*Scenario{
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator dies while its participants are prepared. They once committed the rest of a script that had failed.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},
+	// The remaining scenarios aim at the rules of the commit protocol. They have many clients, because a fault must
+	// strike a transaction within a window of a few milliseconds.
+	//
+	// A node dies with records that its replica lacks, so no message may have revealed them.
+	{
+		Name: "uncommitted-tails", Nodes: []int{3, 4}, ReplicationFactor: 2,
+		faults: []fault{crashBehindFailedLink}, clients: 24, faultCount: 2,
+	},
+	// A home loses its decisions while its participants disagree about them, so it has to run a sweep. There is only
+	// one fault, because each loss leaves fewer keys to check.
+	{
+		Name: "lost-homes", Nodes: []int{4}, ReplicationFactor: 1, MayLoseData: true,
+		faults: []fault{crashBehindFailedLink, crashBehindFailedLink, crashAfterIsolation}, clients: 48, faultCount: 1,
+	},
+	// A remote home is asked to decide a transaction that it has just aborted.
+	{
+		Name: "late-decisions", Nodes: []int{2}, Witness: true, ReplicationFactor: 2,
+		faults: []fault{delayWitness}, clients: 24, faultCount: 1,
+	},
 }
