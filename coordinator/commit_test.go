@@ -199,12 +199,12 @@ func TestUnconfirmedAbort(t *testing.T) {
 	}
 }
 
-// silenceTicks is how long a participant may be silent in a call's first attempt, counted from the first probe.
+// silenceTicks is how long a node may be silent in a call's first attempt, counted from the first probe.
 const silenceTicks = 12
 
-// A silent participant is probed, but its round is never resent. The attempt is aborted if the silence lasts, and the
+// A silent node is probed, but its round is never resent. The attempt is aborted if the silence lasts, and the
 // next attempt waits twice as long.
-func TestSilentParticipant(t *testing.T) {
+func TestSilentNode(t *testing.T) {
 	tr := newRemoteTranscript(t)
 	tr.mset()
 	for _, limit := range []int{silenceTicks, 2 * silenceTicks} {
@@ -223,8 +223,8 @@ func TestSilentParticipant(t *testing.T) {
 	tr.confirmDecision()
 }
 
-// A participant that answers its probes may wait for locks for any length of time.
-func TestWaitingParticipantIsNotSilent(t *testing.T) {
+// A node that answers its probes may wait for locks for any length of time.
+func TestWaitingNodeIsNotSilent(t *testing.T) {
 	tr := newRemoteTranscript(t)
 	tr.mset()
 	tr.grantID()
@@ -238,7 +238,7 @@ func TestWaitingParticipantIsNotSilent(t *testing.T) {
 	tr.confirmDecision()
 }
 
-// A participant releases its unprepared branches if the coordinator is silent. It must then refuse the attempt's later
+// A node releases its unprepared branches if the coordinator is silent. It must then refuse the attempt's later
 // rounds, which would otherwise commit without the earlier changes.
 func TestRoundAfterReleaseIsRefused(t *testing.T) {
 	f, p := newPeerFixture(t)
@@ -266,7 +266,7 @@ func TestRoundAfterReleaseIsRefused(t *testing.T) {
 	}
 }
 
-// If a participant refuses a later round, the coordinator aborts and runs the call again from its first round.
+// If a node refuses a later round, the coordinator aborts and runs the call again from its first round.
 func TestRefusedRoundRestartsTheCall(t *testing.T) {
 	tr := newTranscript(t)
 	tr.node.Env.NewWorkspace = nil // The script sends its command as it is.

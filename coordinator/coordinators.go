@@ -6,19 +6,19 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/coordinator/participant"
+	"github.com/troupedb/troupe/coordinator/dispatch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Coordinators runs the coordinated sagas of a node's clients. It also hosts the node's participants in the sagas of
-// all nodes. It is safe for concurrent use.
+// Coordinators runs the coordinated sagas of a node's clients. It also runs this node's part of every saga, wherever
+// that saga is coordinated. It is safe for concurrent use.
 type Coordinators struct {
-	env          *saga.Env
-	runtime      Runtime
-	participants *participant.Participants
-	peers        Peers
-	relays       atomic.Uint32 // the number of messages relayed; see pickRelay
+	env        *saga.Env
+	runtime    Runtime
+	dispatcher *dispatch.Dispatcher
+	peers      Peers
+	relays     atomic.Uint32 // the number of messages relayed; see pickRelay
 
 	mu      sync.Mutex
 	live    map[engine.SagaID]*instance
@@ -53,18 +53,18 @@ func (cs *Coordinators) Handoff(
 	}
 }
 
-// Live returns the number of sagas and participants on this node that have not ended.
+// Live returns the number of unfinished sagas that this node coordinates, plus the number that its dispatcher tracks.
 func (cs *Coordinators) Live() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return len(cs.live) + cs.participants.Live()
+	return len(cs.live) + cs.dispatcher.Live()
 }
 
 // Tick drives retransmissions and timeouts. It must be called about every 100 ms, with the time in Unix milliseconds. A
 // single node needs ticks too: local responses are never lost, but a wound may arrive before the coordinator can handle
 // it.
 func (cs *Coordinators) Tick(now int64) {
-	cs.participants.Tick(now)
+	cs.dispatcher.Tick(now)
 	cs.Resend()
 }
 

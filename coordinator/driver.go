@@ -13,7 +13,7 @@ import (
 // next write, and their responses are handled without waking another goroutine. Only Post may be called from outside
 // the loop.
 type Driver interface {
-	// SendRequest sends a request to the participant on another node. It returns false if there is no connection.
+	// SendRequest sends a request to the dispatcher of another node. It returns false if there is no connection.
 	SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool
 	// SendMessage is like SendRequest, for a message of the commit protocol.
 	SendMessage(to topology.MemberNumber, m *txn.Message) bool

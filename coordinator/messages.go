@@ -111,7 +111,7 @@ func (cs *Coordinators) HandleMessage(m *txn.Message, now int64) (sendBack bool)
 	splitByPrimary(topo, m, func(to topology.MemberNumber, part *txn.Message) {
 		switch {
 		case to == topo.Self && to != 0:
-			acked = cs.participants.Deliver(part, now, acked)
+			acked = cs.dispatcher.Deliver(part, now, acked)
 		case to != 0 && !part.Forwarded:
 			forwarded := *part
 			forwarded.Forwarded = true

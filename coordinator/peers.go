@@ -12,9 +12,9 @@ import (
 // never call back. The methods that send a message return false if there is currently no connection to the node. A true
 // result does not guarantee delivery.
 type Peers interface {
-	// SendRequest sends a request to a saga's participant on another node.
+	// SendRequest sends a request to the dispatcher of another node.
 	SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool
-	// SendResponse sends the response of a local participant to the saga's coordinator.
+	// SendResponse sends the response of this node to the saga's coordinator.
 	SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool
 	// SendMessage sends a message of the commit protocol through the output gate. It does not retain the message.
 	SendMessage(to topology.MemberNumber, m *txn.Message) bool
@@ -40,7 +40,7 @@ func (cs *Coordinators) sendRequest(
 	topo := cs.env.Topology.Load()
 	switch m := topo.Member(to); {
 	case to == topo.Self && m != nil:
-		return cs.participants.Handle(req)
+		return cs.dispatcher.Handle(req)
 	case m == nil, m.IncarnationID != p:
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
 	case m.State == topology.Down:
@@ -84,11 +84,11 @@ const connectTimeoutMillis = 5000
 // HandleRequest executes a request from another node. It returns the response if that is available immediately, and nil
 // otherwise.
 func (cs *Coordinators) HandleRequest(req *engine.SagaRequest) *engine.SagaResponse {
-	resp := cs.participants.Handle(req)
+	resp := cs.dispatcher.Handle(req)
 	if resp == nil {
 		return nil
 	}
-	stamped := *resp // A probe on another connection may be copying the participant's own response.
+	stamped := *resp // A probe on another connection may be copying the dispatcher's own response.
 	stamped.From = cs.env.Incarnation()
 	return &stamped
 }
@@ -98,7 +98,7 @@ func (cs *Coordinators) Fence() {
 	cs.each(func(inst *instance) { inst.enqueue(fencedMsg{}) })
 }
 
-// Respond implements engine.Coordinators by sending the response of a local shard or participant to the saga's
+// Respond implements engine.Coordinators by sending the response of a local shard or of the dispatcher to the saga's
 // coordinator.
 func (cs *Coordinators) Respond(resp *engine.SagaResponse) {
 	to, topo := saga.IncarnationOf(resp.Saga), cs.env.Topology.Load()
@@ -128,8 +128,8 @@ func (cs *Coordinators) HandleResponse(resp *engine.SagaResponse) {
 	}
 }
 
-// dismissOrphan handles a response that its saga no longer needs. It ends the participant that sent the response, or
-// declines the offered key.
+// dismissOrphan handles a response that its saga no longer needs. It releases the saga's unprepared branches on the
+// responding node, or declines the offered key.
 func (cs *Coordinators) dismissOrphan(resp *engine.SagaResponse) {
 	if resp.Attempt == 0 { // The shard holds only the key that it offered.
 		cs.answer(resp, engine.RequestDecline)
@@ -138,7 +138,7 @@ func (cs *Coordinators) dismissOrphan(resp *engine.SagaResponse) {
 	}
 }
 
-// answer sends a request without a response to the participant that sent resp.
+// answer sends a one-way request to the node that sent resp.
 func (cs *Coordinators) answer(resp *engine.SagaResponse, kind engine.RequestKind) {
 	req := &engine.SagaRequest{Kind: kind, Saga: resp.Saga, Attempt: resp.Attempt, Now: cs.runtime.Now()}
 	if kind == engine.RequestDecline {

@@ -166,7 +166,7 @@ func sagaOf(node topology.MemberNumber, n int) engine.SagaID {
 	return engine.SagaID(n<<14 | int(node))
 }
 
-// Requests are routed to their participant's incarnation. If a request cannot be delivered, the saga gets a response
+// Requests are routed to their node's incarnation. If a request cannot be delivered, the saga gets a response
 // that says why.
 func TestRequestRouting(t *testing.T) {
 	f, p := newPeerFixture(t)
@@ -213,7 +213,7 @@ func TestRequestRouting(t *testing.T) {
 	}
 }
 
-// The responses of local participants are routed to the coordinator's node.
+// The responses of the dispatcher are routed to the coordinator's node.
 func TestResponseRouting(t *testing.T) {
 	f, p := newPeerFixture(t)
 	received := f.registerSaga(sagaOf(1, 1))
@@ -238,9 +238,9 @@ func (p *fakePeers) sent() []*engine.SagaRequest {
 	return requests
 }
 
-// A participant of an ended saga is told to release its unprepared branches. It is never told to abort, because the
-// saga may have committed. A participant of a live saga is told to hold its locks.
-func TestOrphanedParticipants(t *testing.T) {
+// A node is told to release the unprepared branches of an ended saga. It is never told to abort, because the
+// saga may have committed. It is told to hold the locks of a live saga.
+func TestOrphanedBranches(t *testing.T) {
 	f, p := newPeerFixture(t)
 	ended, live := sagaOf(1, 1), sagaOf(1, 2)
 	f.registerSaga(live)

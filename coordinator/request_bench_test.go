@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// BenchmarkRequest measures a participant's work for a batch of MGET or MSET calls that another node coordinates. The
-// participant holds one third of a cluster's 16, 64 or 256 shards. One operation is one key.
+// BenchmarkRequest measures a node's work for a batch of MGET or MSET calls that another node coordinates. The node
+// holds one third of a cluster's 16, 64 or 256 shards. One operation is one key.
 func BenchmarkRequest(b *testing.B) {
 	for _, shards := range []int{16 / 3, 64 / 3, 256 / 3} {
 		b.Run(fmt.Sprint(shards), func(b *testing.B) {

@@ -3,14 +3,14 @@ package coordinator
 import (
 	"sync"
 
-	"github.com/troupedb/troupe/coordinator/participant"
+	"github.com/troupedb/troupe/coordinator/dispatch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Runtime is the environment in which coordinators and participants run. A node implements it with actors.
+// Runtime is the environment in which a node's coordinators and its dispatcher run. A node implements it with actors.
 type Runtime interface {
 	// Do runs a task on a shard of this node. If the shard is busy, it is sent a copy of the task instead (see
 	// engine.Task.CloneForSend).
@@ -43,18 +43,18 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 		env: env, runtime: rt,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
 	}
-	cs.participants = participant.New(participantHost{rt, cs})
+	cs.dispatcher = dispatch.New(dispatchHost{rt, cs})
 	return cs
 }
 
-// participantHost implements participant.Host.
-type participantHost struct {
+// dispatchHost implements dispatch.Host.
+type dispatchHost struct {
 	Runtime
 	coords *Coordinators
 }
 
-// Respond implements participant.Host.
-func (h participantHost) Respond(resp *engine.SagaResponse) { h.coords.Respond(resp) }
+// Respond implements dispatch.Host.
+func (h dispatchHost) Respond(resp *engine.SagaResponse) { h.coords.Respond(resp) }
 
 // actorRuntime is the Runtime of a real node.
 type actorRuntime struct {

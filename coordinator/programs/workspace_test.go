@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/participant"
+	"github.com/troupedb/troupe/coordinator/dispatch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -19,14 +19,14 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// loopback delivers a coordinator's requests to the participants on the same node and queues the responses.
+// loopback delivers a coordinator's requests to the dispatcher of the same node and queues the responses.
 type loopback struct {
-	n            *localNode
-	c            *saga.Coordinator
-	participants *participant.Participants
-	responses    []*engine.SagaResponse
-	kinds        []string // one entry per request, with its step count, such as "run 2"
-	reply        string
+	n          *localNode
+	c          *saga.Coordinator
+	dispatcher *dispatch.Dispatcher
+	responses  []*engine.SagaResponse
+	kinds      []string // one entry per request, with its step count, such as "run 2"
+	reply      string
 }
 
 func (lb *loopback) SendRequest(
@@ -46,14 +46,14 @@ func (lb *loopback) SendRequest(
 	if lb.n.onRequest != nil {
 		lb.n.onRequest()
 	}
-	return lb.participants.Handle(req)
+	return lb.dispatcher.Handle(req)
 }
 
 // SendMessage implements saga.Port and engine.Coordinators. The shards never tick, so the only message is the
 // coordinator's Commit.
 func (lb *loopback) SendMessage(m *txn.Message) {
 	lb.kinds = append(lb.kinds, "commit 0")
-	lb.participants.Deliver(m, lb.n.now, nil)
+	lb.dispatcher.Deliver(m, lb.n.now, nil)
 }
 
 // ShardCount implements txn.Catalog.
@@ -65,13 +65,13 @@ func (lb *loopback) LostBefore(int) uint64 { return 0 }
 // CanFailOver implements txn.Catalog.
 func (lb *loopback) CanFailOver(int) bool { return false }
 
-// Do implements participant.Host.
+// Do implements dispatch.Host.
 func (lb *loopback) Do(t *engine.Task) { lb.n.engines[t.Shard].HandleTask(t) }
 
-// Prefetch implements participant.Host.
+// Prefetch implements dispatch.Host.
 func (lb *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
-// Log implements participant.Host.
+// Log implements dispatch.Host.
 func (lb *loopback) Log() *changelog.Log { return nil }
 
 func (lb *loopback) Respond(resp *engine.SagaResponse) {
@@ -89,7 +89,7 @@ func (lb *loopback) Reply(out *reply.Writer, _ []func()) {
 func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
 	lb := &loopback{n: n}
-	lb.participants = participant.New(lb)
+	lb.dispatcher = dispatch.New(lb)
 	for i, e := range n.engines {
 		e.SetCoordinators(i, lb)
 	}

@@ -123,15 +123,15 @@ func (c *Coordinator) decide() {
 // because their keys stay locked until they have applied it. The reply comes last, because it must wait until this
 // node's changes are in its log. If a Commit is lost, the home sends it again.
 func (c *Coordinator) commit() {
-	for i := range c.participants {
-		p := &c.participants[i]
-		if !p.mayBePrepared {
+	for i := range c.nodes {
+		node := &c.nodes[i]
+		if !node.mayBePrepared {
 			c.notify(i, engine.RequestCommit)
 			continue
 		}
 		c.message = txn.Message{
 			Kind: txn.Commit, Home: txn.ShardEpoch{Shard: c.txn.Home, Epoch: c.txn.Epoch}, Txn: c.txn,
-			Saga: uint64(c.id), Shards: c.appendShardsOf(c.message.Shards[:0], p.member),
+			Saga: uint64(c.id), Shards: c.appendShardsOf(c.message.Shards[:0], node.member),
 		}
 		c.port.SendMessage(&c.message)
 	}

@@ -10,12 +10,13 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// Port connects a Coordinator to its participants and its client. Its methods must not call back into the Coordinator.
+// Port connects a Coordinator to the nodes of its participants and to its client. Its methods must not call back into
+// the Coordinator.
 type Port interface {
-	// SendRequest sends a request to the participant that runs on the given member and incarnation. It does not retain
-	// the request. It returns the response if one is available immediately, which is the case if the participant is
+	// SendRequest sends a request to the given incarnation of a member. It does not retain
+	// the request. It returns the response if one is available immediately, which is the case if the node is
 	// unreachable, or is local and need not wait.
-	SendRequest(to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest) *engine.SagaResponse
+	SendRequest(to topology.MemberNumber, id topology.IncarnationID, req *engine.SagaRequest) *engine.SagaResponse
 	// SendMessage sends a message of the commit protocol through the output gate. It does not retain the message, which
 	// may be lost.
 	SendMessage(m *txn.Message)
@@ -49,7 +50,7 @@ type Handoff struct {
 // HandleResponse, PostDone and Tick, and its outputs go to a Port. It is not safe for concurrent use.
 //
 // Each run of the program, called an attempt, proceeds in rounds. A round sends each step to its key's primary, where
-// the participant locks the key and runs the step. When the program has finished, all shards are asked to vote, unless
+// the shard locks the key and runs the step. When the program has finished, all shards are asked to vote, unless
 // that request was already sent with the program's only round. If all vote yes, the coordinator asks the home to store
 // the decision, which commits the saga. See package txn.
 //
@@ -63,21 +64,21 @@ type Coordinator struct {
 	id      engine.SagaID
 	handoff *Handoff
 
-	phase        phase
-	attempt      uint64
-	run          *run
-	topo         *topology.Topology // the topology used to route the attempt's steps
-	participants participantList    // the participants, in order of first use
-	waiting      int                // the number of participants that have not responded
-	posted       bool               // A posted function has not finished yet.
-	replied      bool               // The client has its reply.
-	noWorkspace  bool               // A workspace diverged from the shards, so later attempts run without one.
-	failure      reply.Error        // if set, the call fails with this error instead of being retried
-	escalator    Escalator          // nil if the program has no time limit
+	phase       phase
+	attempt     uint64
+	run         *run
+	topo        *topology.Topology // the topology used to route the attempt's steps
+	nodes       nodeList           // the participants' nodes, in order of first use
+	waiting     int                // the number of nodes that have not responded
+	posted      bool               // A posted function has not finished yet.
+	replied     bool               // The client has its reply.
+	noWorkspace bool               // A workspace diverged from the shards, so later attempts run without one.
+	failure     reply.Error        // if set, the call fails with this error instead of being retried
+	escalator   Escalator          // nil if the program has no time limit
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
 	largeInput bool
-	timeouts   int // the number of attempts that a silent participant has ended
+	timeouts   int // the number of attempts that timed out on a node or the home
 
 	attemptState
 	round
@@ -117,7 +118,7 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 	if escalator != nil && !escalator.OnEventLoop() {
 		escalator = nil
 	}
-	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, participants: c.participants[:0],
+	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, nodes: c.nodes[:0],
 		round: round{locations: c.locations[:0]}, coordinatorBuffers: c.coordinatorBuffers}
 }
 
@@ -138,10 +139,10 @@ func (c *Coordinator) Start() {
 
 func (c *Coordinator) beginAttempt() {
 	c.phase.to(running)
-	c.noteFailedParticipants()
+	c.noteFailedNodes()
 	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.topology()
-	c.participants, c.attemptState, c.round =
-		c.participants[:0], attemptState{began: c.env.Liveness.now()}, round{locations: c.locations[:0]}
+	c.nodes, c.attemptState, c.round =
+		c.nodes[:0], attemptState{began: c.env.Liveness.now()}, round{locations: c.locations[:0]}
 	if c.shards = c.shards[:0]; len(c.shardSet) != len(c.topo.Assignments) {
 		c.shardSet = make([]bool, len(c.topo.Assignments))
 	}
@@ -225,7 +226,7 @@ func (c *Coordinator) conclude() {
 		c.port.Blocked(b)
 		c.post(func() { c.call.Block(b) })
 	case !c.finalRoundSent && c.needsFinalRound(writes):
-		c.sendFinalRound(writes) // conclude runs again once the participants have responded.
+		c.sendFinalRound(writes) // conclude runs again once the nodes have responded.
 	case c.run.finalHasReply:
 		c.run.finalHasReply = false
 		c.deliver() // conclude runs again and checks the reply limit.
@@ -235,7 +236,7 @@ func (c *Coordinator) conclude() {
 		c.decide()
 	case writes:
 		c.phase.to(committing)
-	case len(c.participants) > 1 && c.env.Liveness.fenced():
+	case len(c.nodes) > 1 && c.env.Liveness.fenced():
 		// The node has no lease, so the saga's local reads may be older than its remote reads.
 		c.failure, c.mustAbort = ErrDown, true
 	default:
@@ -246,16 +247,16 @@ func (c *Coordinator) conclude() {
 
 func (c *Coordinator) writes() bool {
 	return len(c.run.finalSteps) > 0 || c.run.blocked != nil ||
-		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.wrote })
+		slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.wrote })
 }
 
 // needsFinalRound reports whether the finished program must be followed by a round that collects votes, runs deferred
 // steps, or confirms the locks of a slow read-only saga.
 func (c *Coordinator) needsFinalRound(writes bool) bool {
 	if writes {
-		return len(c.run.finalSteps) > 0 || c.participants.anyRemote(c.topo.Self)
+		return len(c.run.finalSteps) > 0 || c.nodes.anyRemote(c.topo.Self)
 	}
-	return len(c.participants) > 1 && c.env.Liveness.mayHaveLostLocks(c.began)
+	return len(c.nodes) > 1 && c.env.Liveness.mayHaveLostLocks(c.began)
 }
 
 // sendFinalRound sends that round to all shards. A saga whose shards are all on this node needs no votes.
@@ -264,19 +265,19 @@ func (c *Coordinator) sendFinalRound(writes bool) {
 	if c.run.finalHasReply {
 		c.dest = &c.run.out
 	}
-	if c.assignParticipants() {
-		c.allShards, c.vote = true, writes && c.participants.anyRemote(c.topo.Self)
+	if c.assignNodes() {
+		c.allShards, c.vote = true, writes && c.nodes.anyRemote(c.topo.Self)
 		c.dispatchRound()
 	}
 }
 
-// release ends a saga that has written nothing, without waiting for responses. A participant that misses the request
-// finds out later, from the coordinator's node or from the home.
+// release ends a saga that has written nothing, without waiting for responses. A node that misses the request finds out
+// later, from the coordinator's node or from the home.
 func (c *Coordinator) release() {
 	c.notifyHome(engine.RequestCancel)
-	for i := range c.participants {
-		if p := &c.participants[i]; p.mayBePrepared {
-			c.port.SendRequest(p.member, p.incarnation, c.abortRequest(i))
+	for i := range c.nodes {
+		if node := &c.nodes[i]; node.mayBePrepared {
+			c.port.SendRequest(node.member, node.incarnation, c.abortRequest(i))
 		} else {
 			c.notify(i, engine.RequestCommit)
 		}
@@ -307,7 +308,7 @@ func (c *Coordinator) PostDone() {
 // deferred to the prepare request.
 func (c *Coordinator) WaitsForLocks() bool {
 	return (c.phase == running || c.phase == concluding) &&
-		slices.ContainsFunc(c.participants, func(p participantState) bool { return p.waiting && p.waitsForLocks })
+		slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.waiting && node.waitsForLocks })
 }
 
 // Contended reports whether the saga is waiting for locks, or is aborting because it was wounded.
@@ -316,8 +317,8 @@ func (c *Coordinator) Contended() bool { return c.WaitsForLocks() || c.phase == 
 // HasTransaction reports whether the latest attempt has a transaction ID, which means that it uses two-phase commit.
 func (c *Coordinator) HasTransaction() bool { return !c.txn.IsZero() }
 
-// silenceMillis is how long a participant or a home may be silent before the attempt is aborted, so that a broken link
-// does not keep the saga's other keys locked. It doubles each time, so that a slow participant eventually succeeds.
+// silenceMillis is how long a node or a home may be silent before the attempt is aborted, so that a broken link
+// does not keep the saga's other keys locked. It doubles each time, so that a slow node eventually succeeds.
 const silenceMillis = 1200
 
 // Tick asks about the requests that have gone unanswered since the previous tick, and retries an attempt that was
@@ -328,12 +329,12 @@ func (c *Coordinator) Tick() {
 	} else {
 		c.tickHome()
 	}
-	for i := range c.participants {
-		switch p := &c.participants[i]; {
-		case !p.waiting:
-		case !p.idleSinceTick:
-			p.idleSinceTick = true
-		case p.kind == engine.RequestAbort:
+	for i := range c.nodes {
+		switch node := &c.nodes[i]; {
+		case !node.waiting:
+		case !node.idleSinceTick:
+			node.idleSinceTick = true
+		case node.kind == engine.RequestAbort:
 			c.dispatch(i, c.abortRequest(i))
 		default:
 			c.probe(i)
@@ -342,16 +343,16 @@ func (c *Coordinator) Tick() {
 	c.proceed()
 }
 
-// probe asks participant i about its unanswered round. The round itself is never resent.
+// probe asks node i about its unanswered round. The round itself is never resent.
 func (c *Coordinator) probe(i int) {
-	p := &c.participants[i]
-	if p.member != c.topo.Self && c.silentTooLong(&p.lastHeard) {
+	node := &c.nodes[i]
+	if node.member != c.topo.Self && c.silentTooLong(&node.silentSince) {
 		c.mustAbort = true
 		return
 	}
 	req := c.newRequest(engine.RequestProbe)
-	req.Round, p.idleSinceTick = p.round, false
-	if resp := c.port.SendRequest(p.member, p.incarnation, req); resp != nil {
+	req.Round, node.idleSinceTick = node.round, false
+	if resp := c.port.SendRequest(node.member, node.incarnation, req); resp != nil {
 		c.recordResponse(i, resp)
 		c.abortIfWounded()
 	}

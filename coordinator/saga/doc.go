@@ -18,7 +18,8 @@
 //
 // # Coordinated mode
 //
-// A saga has one participant per node (see package participant). The Coordinator sends the participants these requests:
+// A participant is a shard on which the saga holds locks. The Coordinator sends these requests to the participants'
+// nodes, where package dispatch passes them on to the shards:
 //
 //	Run     lock these keys, run these steps under a journal, and vote if asked to
 //	Commit  make the changes final and unlock; prepared shards get a txn.Commit message instead

@@ -69,11 +69,11 @@ func (c *Coordinator) allowance() engine.LimitClass {
 	return c.call.Allowance
 }
 
-// onRoundTooLarge aborts an attempt whose round exceeded the reply limit at a participant. The call fails, unless the
+// onRoundTooLarge aborts an attempt whose round exceeded the reply limit on a node. The call fails, unless the
 // round only fetched the program's input, in which case it is retried with that round exempt.
 func (c *Coordinator) onRoundTooLarge() {
 	switch {
-	case c.mustAbort: // Another participant has already ended this attempt.
+	case c.mustAbort: // Another node has already ended this attempt.
 	case !c.largeInput && c.mayExceedLimit():
 		c.largeInput, c.mustAbort = true, true
 	default:
@@ -84,20 +84,20 @@ func (c *Coordinator) onRoundTooLarge() {
 // failTooLarge aborts the saga without retrying it.
 func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance.LimitError(), true }
 
-// noteFailedParticipants switches the call to the limit class engine.Probation if a node failed after receiving steps
+// noteFailedNodes switches the call to the limit class engine.Probation if a node failed after receiving steps
 // from the last attempt, because those steps may have caused the failure. The calls of a batch keep that class when
 // they run separately.
-func (c *Coordinator) noteFailedParticipants() {
-	if len(c.participants) == 0 {
+func (c *Coordinator) noteFailedNodes() {
+	if len(c.nodes) == 0 {
 		return
 	}
 	topo := c.env.topology()
-	failed := func(p participantState) bool {
-		m := topo.Member(p.member)
-		return p.stepsSent && p.member != topo.Self &&
-			(p.lost || m == nil || m.IncarnationID != p.incarnation || m.State == topology.Down)
+	failed := func(node nodeState) bool {
+		m := topo.Member(node.member)
+		return node.stepsSent && node.member != topo.Self &&
+			(node.lost || m == nil || m.IncarnationID != node.incarnation || m.State == topology.Down)
 	}
-	if !slices.ContainsFunc(c.participants, failed) {
+	if !slices.ContainsFunc(c.nodes, failed) {
 		return
 	}
 	c.call.Allowance = engine.Probation

@@ -5,7 +5,7 @@ import (
 )
 
 // A read-only saga is atomic only if it held all of its locks at one point in time. Because it does not prepare, it can
-// lose a lock without being notified: the participant's process exits, or the participant gives up on a silent
+// lose a lock without being notified: the process of a participant's node exits, or that node gives up on a silent
 // coordinator. Both take more than confirmAfter milliseconds, so only a slower saga has to confirm its locks.
 const confirmAfter = catalog.MinRestartTime
 

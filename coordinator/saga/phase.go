@@ -28,7 +28,7 @@ var transitions = [ended + 1][]phase{
 	},
 	running: {
 		concluding, // The program has finished.
-		// The saga is wounded while waiting, a shard has moved, a participant has failed, or the program must run in
+		// The saga is wounded while waiting, a shard has moved, a node has failed, or the program must run in
 		// another mode.
 		aborting,
 	},

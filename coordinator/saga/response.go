@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// HandleResponse processes a participant's response.
+// HandleResponse processes a response from a node or from the home.
 func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
 	if resp.Attempt != c.attempt && resp.Attempt != 0 || c.phase == ended {
 		return
@@ -18,7 +18,7 @@ func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
 	case engine.ResponseBegun, engine.ResponseDecided, engine.ResponseRefused:
 		c.recordHomeResponse(resp)
 	default:
-		if i := c.participants.indexOfIncarnation(resp.From); i >= 0 {
+		if i := c.nodes.indexOfIncarnation(resp.From); i >= 0 {
 			c.recordResponse(i, resp)
 		}
 	}
@@ -33,42 +33,42 @@ func (c *Coordinator) abortIfWounded() {
 	}
 }
 
-// recordResponse records a participant's response, or the reason why there will be none. The caller must then call
+// recordResponse records a node's response, or the reason why there will be none. The caller must then call
 // proceed to act on it.
 func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
-	p := &c.participants[i]
+	node := &c.nodes[i]
 	switch resp.Kind {
 	case engine.ResponseWaiting:
-		p.waitsForLocks, p.lastHeard = p.waiting && p.kind == engine.RequestRun, 0
+		node.waitsForLocks, node.silentSince = node.waiting && node.kind == engine.RequestRun, 0
 	case engine.ResponseRan:
-		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
-			p.wrote, c.errs = p.wrote || resp.Wrote, c.errs+resp.Errs
-			p.out, p.ends = c.saveReplies(resp)
+		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
+			node.wrote, c.errs = node.wrote || resp.Wrote, c.errs+resp.Errs
+			node.out, node.ends = c.saveReplies(resp)
 		}
 	case engine.ResponseFailed:
-		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
+		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
 			c.stepFailed()
 		}
 	case engine.ResponseWrongNode:
-		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
+		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
 			c.moved, c.mustAbort = true, true
 		}
 	case engine.ResponseInDoubt:
-		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
+		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
 			c.failure, c.mustAbort = ErrDown, true
 		}
 	case engine.ResponseTooLarge:
-		if resp.Round == p.round && c.markResponded(p, engine.RequestRun) {
+		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
 			c.onRoundTooLarge()
 		}
 	case engine.ResponseAborted, engine.ResponseStillPrepared:
-		if c.markResponded(p, engine.RequestAbort) {
-			p.mayBePrepared = false
+		if c.markResponded(node, engine.RequestAbort) {
+			node.mayBePrepared = false
 			c.stillPrepared = c.stillPrepared || resp.Kind == engine.ResponseStillPrepared
 		}
 	case engine.ResponseLost, engine.ResponseDown, engine.ResponseUnreachable, engine.ResponsePartitioned,
 		engine.ResponseUnsent:
-		c.onUndelivered(p, resp.Kind)
+		c.onUndelivered(node, resp.Kind)
 	}
 }
 
@@ -85,26 +85,26 @@ func (c *Coordinator) stepFailed() {
 
 // markResponded ends the wait for the response to a request of the given kind. It returns false if no such response was
 // awaited.
-func (c *Coordinator) markResponded(p *participantState, kind engine.RequestKind) bool {
-	if !p.waiting || p.kind != kind {
+func (c *Coordinator) markResponded(node *nodeState, kind engine.RequestKind) bool {
+	if !node.waiting || node.kind != kind {
 		return false
 	}
-	p.waiting, p.waitsForLocks = false, false
+	node.waiting, node.waitsForLocks = false, false
 	c.waiting--
 	return true
 }
 
-// onUndelivered handles a request that could not reach its participant.
-func (c *Coordinator) onUndelivered(p *participantState, reason engine.ResponseKind) {
+// onUndelivered handles a request that could not reach its node.
+func (c *Coordinator) onUndelivered(node *nodeState, reason engine.ResponseKind) {
 	switch {
 	case c.phase < deciding:
-		c.markResponded(p, p.kind)
-		p.lost = reason != engine.ResponseUnsent
+		c.markResponded(node, node.kind)
+		node.lost = reason != engine.ResponseUnsent
 		c.abortUndelivered(reason)
 	case reason == engine.ResponseUnreachable, reason == engine.ResponseUnsent:
-		// Wait until the participant responds or is declared down or partitioned.
-	default: // Stop waiting. If the participant is prepared, it learns of the abort from the home.
-		c.markResponded(p, p.kind)
+		// Wait until the node responds or is declared down or partitioned.
+	default: // Stop waiting. A prepared participant learns of the abort from the home.
+		c.markResponded(node, node.kind)
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *Coordinator) replyWithError(reason reply.Error) {
 		return
 	}
 	c.replied, c.failed = true, true
-	c.noteFailedParticipants()
+	c.noteFailedNodes()
 	out := reply.Writer{Proto: c.run.out.Proto}
 	out.Error(reason)
 	c.port.Reply(&out, nil)
@@ -139,9 +139,9 @@ func (c *Coordinator) abort() {
 	c.phase.to(aborting)
 	c.mustAbort, c.home.waiting = false, false
 	c.notifyHome(engine.RequestCancel)
-	for i := range c.participants {
-		p := &c.participants[i]
-		if c.markResponded(p, p.kind); p.mayHaveArrived {
+	for i := range c.nodes {
+		node := &c.nodes[i]
+		if c.markResponded(node, node.kind); node.mayHaveArrived {
 			c.dispatch(i, c.abortRequest(i))
 		}
 	}
@@ -150,18 +150,18 @@ func (c *Coordinator) abort() {
 	}
 }
 
-// abortRequest returns the request that rolls back all branches of participant i.
+// abortRequest returns the request that rolls back all branches on node i.
 func (c *Coordinator) abortRequest(i int) *engine.SagaRequest {
 	req := c.newRequest(engine.RequestAbort)
 	req.Txn, req.WillRetry = c.txn, c.failure == "" && c.phase == aborting
-	req.Participants = c.appendShardsOf(req.Participants, c.participants[i].member)
+	req.Participants = c.appendShardsOf(req.Participants, c.nodes[i].member)
 	return req
 }
 
 // mayStillCommit reports whether an aborted attempt could be committed by the sweep of a home that has lost its data. A
-// home with a replica or a disk is trusted not to lose it. Otherwise every participant must have confirmed the abort.
+// home with a replica or a disk is trusted not to lose it. Otherwise every node must have confirmed the abort.
 func (c *Coordinator) mayStillCommit() bool {
-	if !slices.ContainsFunc(c.participants, func(p participantState) bool { return p.mayBePrepared }) {
+	if !slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.mayBePrepared }) {
 		return c.stillPrepared
 	}
 	topo := c.env.topology()
@@ -171,7 +171,7 @@ func (c *Coordinator) mayStillCommit() bool {
 	return c.stillPrepared || !durable || c.txn.Epoch < home.LostBefore
 }
 
-// finishAbort runs once every participant has confirmed the abort or has become unavailable. It fails, escalates or
+// finishAbort runs once every node has confirmed the abort or has become unavailable. It fails, escalates or
 // retries the call.
 func (c *Coordinator) finishAbort() {
 	switch {
@@ -198,7 +198,7 @@ func (c *Coordinator) finishAbort() {
 	}
 }
 
-// HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the participants again.
+// HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the other nodes again.
 // It does nothing if the outcome is settled or is about to be settled on this node.
 func (c *Coordinator) HandleLeaseLoss() {
 	switch {
@@ -224,7 +224,7 @@ func (c *Coordinator) HandleLeaseLoss() {
 func (c *Coordinator) HandlePanic() {
 	c.posted = false
 	switch {
-	case c.phase == concluding && c.replied && !c.writes(): // Some participants have already been released.
+	case c.phase == concluding && c.replied && !c.writes(): // Some nodes have already been released.
 		c.release()
 	case c.phase < deciding:
 		c.failure, c.mustAbort = ErrRolledBack, true

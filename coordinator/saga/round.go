@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// round holds the steps that the participants have been asked to run.
+// round holds the steps that the nodes have been asked to run.
 type round struct {
 	// allShards sends the round to every shard of the attempt, even without steps, which confirms that the shards still
 	// hold their locks. vote also asks them to vote.
@@ -28,31 +28,31 @@ type round struct {
 	wholeShards shard.Set // shards in which every key is needed
 }
 
-// stepLocation records where a step was sent: the participant, the shard, and the index of the step's reply in the
-// participant's response.
-type stepLocation struct{ participant, shard, reply int32 }
+// stepLocation records where a step was sent: the node, the shard, and the index of the step's reply in the
+// node's response.
+type stepLocation struct{ node, shard, reply int32 }
 
-// participantFor adds a shard to the attempt if necessary, and returns the index of the participant on its primary.
-func (c *Coordinator) participantFor(shard int) int {
+// nodeFor adds a shard to the attempt if necessary, and returns the index of its primary in c.nodes.
+func (c *Coordinator) nodeFor(shard int) int {
 	if !c.shardSet[shard] {
 		c.shardSet[shard] = true
 		c.shards = append(c.shards, txn.ShardEpoch{Shard: shard, Epoch: c.topo.Assignments[shard].Epoch})
 	}
 	primary := c.topo.Assignments[shard].Primary
-	if i := c.participants.indexOfMember(primary); i >= 0 {
+	if i := c.nodes.indexOfMember(primary); i >= 0 {
 		return i
 	}
-	p := participantState{member: primary}
+	node := nodeState{member: primary}
 	if m := c.topo.Member(primary); m != nil {
-		p.incarnation = m.IncarnationID
+		node.incarnation = m.IncarnationID
 	}
-	c.participants = append(c.participants, p)
-	return len(c.participants) - 1
+	c.nodes = append(c.nodes, node)
+	return len(c.nodes) - 1
 }
 
-// assignParticipants assigns each step to its participant. It fails the attempt and returns false if a participant does
+// assignNodes assigns each step to its node. It fails the attempt and returns false if a node does
 // not support its step's command.
-func (c *Coordinator) assignParticipants() bool {
+func (c *Coordinator) assignNodes() bool {
 	if c.env.hasUnsupportedSteps(c.steps) {
 		c.failure, c.mustAbort = ErrUnsupported, true
 		return false
@@ -65,28 +65,28 @@ func (c *Coordinator) assignParticipants() bool {
 			shard = c.env.ShardOf(s.Args[s.Key])
 		}
 		c.locations = append(c.locations,
-			stepLocation{participant: int32(c.participantFor(shard)), shard: int32(shard)})
+			stepLocation{node: int32(c.nodeFor(shard)), shard: int32(shard)})
 	}
 	return true
 }
 
 // sendRound sends a round of the program's steps. A plan has a single round, so if the plan writes and has remote
-// participants, that round also asks for the votes.
+// nodes, that round also asks for the votes.
 func (c *Coordinator) sendRound(steps []Step, dest *reply.Writer) {
-	if c.steps, c.dest = steps, dest; !c.assignParticipants() {
+	if c.steps, c.dest = steps, dest; !c.assignNodes() {
 		return
 	}
 	if c.wholeShards != nil { // Only a program's first round has this set, and a plan never does.
-		c.addKnownParticipants()
+		c.addKnownNodes()
 	}
 	if c.run.plan != nil {
 		c.sharedLocks = readOnlySteps(steps)
-		c.vote = !c.sharedLocks && c.participants.anyRemote(c.topo.Self)
+		c.vote = !c.sharedLocks && c.nodes.anyRemote(c.topo.Self)
 	}
 	c.dispatchRound()
 }
 
-// dispatchRound sends each participant its share of the current round. A round that asks for votes first needs a
+// dispatchRound sends each node its share of the current round. A round that asks for votes first needs a
 // transaction ID; proceed calls dispatchRound again if that does not arrive immediately.
 func (c *Coordinator) dispatchRound() {
 	if c.vote && c.txn.IsZero() {
@@ -97,7 +97,7 @@ func (c *Coordinator) dispatchRound() {
 	}
 	c.replies, c.ends, c.errs = c.replies[:0], c.ends[:0], 0
 	toAll := c.allShards || c.wholeShards != nil
-	for i := range c.participants {
+	for i := range c.nodes {
 		if !c.mustAbort && (toAll || c.hasStepsFor(i)) {
 			c.sendRun(i)
 		}
@@ -105,59 +105,59 @@ func (c *Coordinator) dispatchRound() {
 	c.knownKeys, c.wholeShards = nil, nil
 }
 
-// addKnownParticipants adds the participants for all keys and shards that are known in advance.
-func (c *Coordinator) addKnownParticipants() {
+// addKnownNodes adds the nodes for all keys and shards that are known in advance.
+func (c *Coordinator) addKnownNodes() {
 	for i := range c.knownKeys {
-		c.participantFor(c.knownKeys[i].shard)
+		c.nodeFor(c.knownKeys[i].shard)
 	}
-	c.wholeShards.Each(func(shard int) { c.participantFor(shard) })
+	c.wholeShards.Each(func(shard int) { c.nodeFor(shard) })
 	if c.handoff != nil {
-		c.participantFor(c.handoff.Shard)
+		c.nodeFor(c.handoff.Shard)
 	}
 }
 
-// hasStepsFor reports whether participant i has steps in this round.
+// hasStepsFor reports whether node i has steps in this round.
 func (r *round) hasStepsFor(i int) bool {
-	return slices.ContainsFunc(r.locations, func(loc stepLocation) bool { return int(loc.participant) == i })
+	return slices.ContainsFunc(r.locations, func(loc stepLocation) bool { return int(loc.node) == i })
 }
 
-// sendRun sends participant i its share of the round's steps.
+// sendRun sends node i its share of the round's steps.
 func (c *Coordinator) sendRun(i int) {
-	p := &c.participants[i]
-	p.round++
-	p.out, p.ends = nil, nil
+	node := &c.nodes[i]
+	node.round++
+	node.out, node.ends = nil, nil
 	req := c.buildRunRequest(i)
-	p.mayBePrepared = c.vote && !req.SharesLog
+	node.mayBePrepared = c.vote && !req.SharesLog
 	c.dispatch(i, req)
 }
 
-// buildRunRequest returns the request that carries participant i's share of the round's steps.
+// buildRunRequest returns the request that carries node i's share of the round's steps.
 func (c *Coordinator) buildRunRequest(i int) *engine.SagaRequest {
-	req, part := c.newRequest(engine.RequestRun), &c.participants[i]
-	req.Round, req.Proto, req.ReadOnly, req.DiscardReplies = part.round, reply.RESP2, c.sharedLocks, c.dest == nil
+	req, node := c.newRequest(engine.RequestRun), &c.nodes[i]
+	req.Round, req.Proto, req.ReadOnly, req.DiscardReplies = node.round, reply.RESP2, c.sharedLocks, c.dest == nil
 	if req.Limits = c.allowance(); c.dest != nil {
 		req.Proto = c.dest.Proto
 	}
 	if c.vote {
 		req.Txn, req.Participants = c.txn, append(req.Participants, c.shards...)
-		req.SharesLog = c.sharesHomeLog(part.member)
+		req.SharesLog = c.sharesHomeLog(node.member)
 	}
 	if len(c.work) != c.env.Slots.Shards() {
 		c.work = make([]int32, c.env.Slots.Shards())
 	}
 	for n := range c.locations {
-		if loc := &c.locations[n]; int(loc.participant) == i {
+		if loc := &c.locations[n]; int(loc.node) == i {
 			w := c.workFor(req, int(loc.shard))
 			loc.reply = int32(len(w.Steps))
 			w.Steps = append(w.Steps, c.stepFor(&c.steps[n]))
 		}
 	}
-	if part.round == 1 {
+	if node.round == 1 {
 		c.lockKnown(req, i)
 	}
 	if c.allShards {
 		for _, s := range c.shards {
-			if c.topo.Assignments[s.Shard].Primary == part.member {
+			if c.topo.Assignments[s.Shard].Primary == node.member {
 				c.workFor(req, s.Shard)
 			}
 		}
@@ -197,38 +197,38 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 	return step
 }
 
-// lockKnown adds explicit locks to participant i's request for keys that are known in advance but not used by any step
+// lockKnown adds explicit locks to node i's request for keys that are known in advance but not used by any step
 // in this round.
 func (c *Coordinator) lockKnown(req *engine.SagaRequest, i int) {
 	c.wholeShards.Each(func(shard int) {
-		if c.participantFor(shard) == i {
+		if c.nodeFor(shard) == i {
 			w := c.workFor(req, shard)
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{All: true}})
 		}
 	})
 	for n := range c.knownKeys {
 		k := &c.knownKeys[n]
-		if c.participantFor(k.shard) != i {
+		if c.nodeFor(k.shard) != i {
 			continue
 		}
 		if w := c.workFor(req, k.shard); len(w.Steps) > maxSearchedSteps || !hasStepOn(w, k) {
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(k.db), Name: string(k.name)}})
 		}
 	}
-	if h := c.handoff; h != nil && c.participantFor(h.Shard) == i {
+	if h := c.handoff; h != nil && c.nodeFor(h.Shard) == i {
 		w := c.workFor(req, h.Shard)
 		w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(h.DB), Name: string(h.Key)}, Serve: true})
 	}
 }
 
-// indexReplies converts the steps' reply indexes from per-shard to per-participant.
+// indexReplies converts the steps' reply indexes from per-shard to per-node.
 func (c *Coordinator) indexReplies(req *engine.SagaRequest, i int) {
 	c.starts = append(c.starts[:0], 0)
 	for n := range req.Work {
 		c.starts = append(c.starts, c.starts[n]+int32(len(req.Work[n].Steps)))
 	}
 	for n := range c.locations {
-		if loc := &c.locations[n]; int(loc.participant) == i {
+		if loc := &c.locations[n]; int(loc.node) == i {
 			loc.reply += c.starts[c.work[loc.shard]-1]
 		}
 	}
@@ -258,13 +258,13 @@ func (c *Coordinator) deliver() (complete bool) {
 	w := c.dest
 	w.Buf = slices.Grow(w.Buf, len(c.replies))
 	for i, loc := range c.locations {
-		part, from := &c.participants[loc.participant], 0
+		node, from := &c.nodes[loc.node], 0
 		if loc.reply > 0 {
-			from = part.ends[loc.reply-1]
+			from = node.ends[loc.reply-1]
 		}
 		s := &c.steps[i]
 		s.from = len(w.Buf)
-		w.Raw(part.out[from:part.ends[loc.reply]])
+		w.Raw(node.out[from:node.ends[loc.reply]])
 		s.to = len(w.Buf)
 	}
 	w.Errs += c.errs
@@ -283,32 +283,32 @@ func (c *Coordinator) newRequest(kind engine.RequestKind) *engine.SagaRequest {
 	return req
 }
 
-// dispatch sends a request to participant i and starts waiting for the response.
+// dispatch sends a request to node i and starts waiting for the response.
 func (c *Coordinator) dispatch(i int, req *engine.SagaRequest) {
-	p := &c.participants[i]
-	if !p.waiting {
-		p.waiting = true
+	node := &c.nodes[i]
+	if !node.waiting {
+		node.waiting = true
 		c.waiting++
 	}
-	p.kind, p.idleSinceTick, p.waitsForLocks, p.lastHeard = req.Kind, false, false, 0
-	arrivedEarlier := p.mayHaveArrived
-	p.mayHaveArrived = true // Set this first, in case sending panics.
-	resp := c.port.SendRequest(p.member, p.incarnation, req)
+	node.kind, node.idleSinceTick, node.waitsForLocks, node.silentSince = req.Kind, false, false, 0
+	arrivedEarlier := node.mayHaveArrived
+	node.mayHaveArrived = true // Set this first, in case sending panics.
+	resp := c.port.SendRequest(node.member, node.incarnation, req)
 	if resp == nil {
-		p.stepsSent = p.stepsSent || req.Kind == engine.RequestRun
+		node.stepsSent = node.stepsSent || req.Kind == engine.RequestRun
 		return
 	}
 	if resp.Kind >= engine.ResponseLost {
-		p.mayHaveArrived = arrivedEarlier
-		p.mayBePrepared = p.mayBePrepared && req.Kind != engine.RequestRun
+		node.mayHaveArrived = arrivedEarlier
+		node.mayBePrepared = node.mayBePrepared && req.Kind != engine.RequestRun
 	}
 	c.recordResponse(i, resp)
 }
 
-// notify sends participant i a request that has no response.
+// notify sends node i a request that has no response.
 func (c *Coordinator) notify(i int, kind engine.RequestKind) {
-	p := &c.participants[i]
-	c.port.SendRequest(p.member, p.incarnation, c.newRequest(kind))
+	node := &c.nodes[i]
+	c.port.SendRequest(node.member, node.incarnation, c.newRequest(kind))
 }
 
 // appendShardsOf appends the attempt's shards whose primary is the given member.

@@ -14,7 +14,7 @@ const (
 
 	// Sent by the dialing node.
 	kindRequest      // a single-key command
-	kindSagaRequest  // a saga request for a participant
+	kindSagaRequest  // a saga request for the node's dispatcher
 	kindSagaResponse // a saga response for a coordinator; sent in both directions, see engine.SagaRequest.Sink
 	kindRemoveWaiter // removes a blocked client from a key
 	kindUnwatch      // removes a WATCH from a key

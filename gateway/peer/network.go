@@ -23,7 +23,7 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// Sagas is the interface to this node's saga coordinators and participants.
+// Sagas is the interface to this node's saga coordinators and its dispatcher.
 type Sagas interface {
 	// HandleRequest executes a saga request without retaining it. It returns nil if there is no response, or if the
 	// response will be sent later.

@@ -309,7 +309,7 @@ func (c *outboundConn) handleFrame(f *frame) error {
 	return nil
 }
 
-// handleSagaResponse decodes and delivers a participant's response. It runs on an event loop.
+// handleSagaResponse decodes and delivers a node's response to a saga request. It runs on an event loop.
 func (n *Network) handleSagaResponse(content []byte, loop *Loop) error {
 	resp := &loop.response
 	err := wire.ParseSagaResponseInto(resp, content, n.env.Slots.Shards())

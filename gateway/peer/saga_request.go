@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// SendSagaRequest sends a request to a saga participant on another node. It uses the loop's own connection, so the
+// SendSagaRequest sends a saga's request to the dispatcher of another node. It uses the loop's own connection, so the
 // request shares a write with the rest of the iteration's output. It returns false if the peer is not connected or is
 // too slow.
 //

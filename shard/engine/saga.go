@@ -14,9 +14,9 @@ import (
 // is retried.
 type SagaID uint64
 
-// SagaRequest is a message from a saga's coordinator to its participant on a node, or to the home of its transaction.
-// Requests may be lost or reordered, but are never duplicated unless their kind says that they are resent. A request
-// and its contents are valid only during the call that receives it.
+// SagaRequest is a message from a saga's coordinator to the dispatcher of a node, which passes it on to the saga's
+// participants there or to the attempt's home. Requests may be lost or reordered, but are never duplicated unless their
+// kind says that they are resent. A request and its contents are valid only during the call that receives it.
 type SagaRequest struct {
 	Kind RequestKind
 	Saga SagaID
@@ -27,7 +27,7 @@ type SagaRequest struct {
 	Now int64
 
 	// Fields of RequestRun.
-	Round uint32 // numbers the attempt's RequestRun messages to this participant, starting at 1
+	Round uint32 // numbers the attempt's RequestRun messages to this node, starting at 1
 	Proto uint8  // RESP version of the replies
 	// ReadOnly means that all requests of the saga only read keys, so that it can use shared locks.
 	ReadOnly       bool
@@ -56,7 +56,7 @@ const (
 	// ResponseInDoubt or ResponseTooLarge.
 	RequestRun RequestKind = iota
 	// RequestProbe asks what has become of the RequestRun of the given round. The response is ResponseWaiting, the
-	// response to that request, or ResponseWrongNode if the participant does not know the round.
+	// response to that request, or ResponseWrongNode if the node does not know the round.
 	RequestProbe
 	// RequestCommit makes the changes of the unprepared branches final. There is no response. Prepared branches are
 	// committed by a txn.Message instead.
@@ -64,7 +64,7 @@ const (
 	// RequestAbort rolls back all branches. It is resent until the response arrives, which is ResponseAborted or
 	// ResponseStillPrepared.
 	RequestAbort
-	// RequestRelease reports that the coordinator has ended without knowing of this participant any more. It rolls back
+	// RequestRelease reports that the saga's coordinator no longer exists. It rolls back
 	// only the unprepared branches, because the saga may have committed. There is no response.
 	RequestRelease
 	// RequestHold answers ResponseIdle: the saga is still running and needs its locks. There is no response.
@@ -155,13 +155,13 @@ type SagaResponse struct {
 	Kind    ResponseKind
 	Saga    SagaID
 	Attempt uint64
-	From    topology.IncarnationID // the responding participant
+	From    topology.IncarnationID // the responding node
 
 	Txn txn.ID // in a ResponseBegun
 
 	// Fields of ResponseRan.
 	Round uint32
-	Wrote bool   // the saga has changed data at this participant
+	Wrote bool   // the saga has changed data on this node
 	Out   []byte // the replies of the steps, in the order of Work
 	Ends  []int  // end offset of each reply in Out
 	Errs  uint64 // number of error replies in Out
@@ -190,7 +190,7 @@ const (
 	ResponseRan ResponseKind = iota
 	// ResponseFailed means that a step panicked or did not meet its Expectation. The saga must abort.
 	ResponseFailed
-	// ResponseWrongNode means that a shard is not on the participant's node, has a different epoch than the request, or
+	// ResponseWrongNode means that a shard is not on the responding node, has a different epoch than the request, or
 	// has lost the saga's locks. The saga must abort.
 	ResponseWrongNode
 	// ResponseAborted means that the attempt has been rolled back.
@@ -203,13 +203,14 @@ const (
 	ResponseBegun
 	ResponseDecided
 	ResponseRefused
-	// ResponseIdle means that the participant has not heard from the coordinator for a while. It rolls back its
+	// ResponseIdle means that the node has not heard from the coordinator for a while. It rolls back the saga's
 	// unprepared branches unless it gets an answer.
 	ResponseIdle
 	// ResponseWound means that an older saga is waiting for one of this saga's locks. This saga must abort and retry if
 	// it is itself waiting for a lock.
 	ResponseWound
-	// ResponseWaiting means that the participant is waiting for locks that other sagas hold.
+	// ResponseWaiting means that a participant is waiting for locks that other sagas hold, or that a probed round is
+	// still running.
 	ResponseWaiting
 	// ResponseKeyOffered means that a key has been locked for the saga's waiter, which is on another node.
 	ResponseKeyOffered
@@ -219,19 +220,19 @@ const (
 	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort.
 	ResponseTooLarge
 
-	// The remaining kinds do not come from a participant. The coordinator's own node generates them when it cannot send
-	// a request.
+	// The remaining kinds do not come from the addressed node. The coordinator's own node generates them when it cannot
+	// send a request.
 
-	// ResponseLost means that the participant's incarnation no longer exists.
+	// ResponseLost means that the node's incarnation no longer exists.
 	ResponseLost
-	// ResponseDown means that the participant's node is down. It may return with its data.
+	// ResponseDown means that the node is down. It may return with its data.
 	ResponseDown
-	// ResponseUnreachable means that the participant's node is not responding at the moment.
+	// ResponseUnreachable means that the node is not responding at the moment.
 	ResponseUnreachable
-	// ResponsePartitioned means that there has been no connection to the participant's node for several seconds. Unlike
+	// ResponsePartitioned means that there has been no connection to the node for several seconds. Unlike
 	// with ResponseDown, the node is still running, and other nodes may be able to reach it.
 	ResponsePartitioned
-	// ResponseUnsent means that there is no connection to the participant's node yet. A retry at the next tick may
+	// ResponseUnsent means that there is no connection to the node yet. A retry at the next tick may
 	// succeed.
 	ResponseUnsent
 )

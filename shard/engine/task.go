@@ -8,8 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// Task is an instruction from a saga's participant to one shard on its node, for example to run steps or to end the
-// saga.
+// Task is an instruction from a node's dispatcher to one of its shards, for example to run steps or to end a saga.
 type Task struct {
 	Saga    SagaID
 	Attempt uint64
@@ -28,8 +27,8 @@ type Task struct {
 
 	// Fields of TaskRun.
 	Work
-	Round          uint32 // round number, for the participant's use
-	Index          int    // index of the task in its round, for the participant's use
+	Round          uint32 // round number, for the dispatcher's use
+	Index          int    // index of the task in its round, for the dispatcher's use
 	First          bool   // this is the attempt's first task on this shard
 	Proto          uint8
 	ReadOnly       bool

@@ -34,7 +34,7 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 	return dst
 }
 
-// ParseSagaResponseInto decodes a participant's response, in a cluster with the given number of shards, into resp. It
+// ParseSagaResponseInto decodes a node's response, in a cluster with the given number of shards, into resp. It
 // reuses the memory of resp.Ends. The result points into b.
 func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}

@@ -163,7 +163,7 @@ func drawWork(t *rapid.T, table *command.Table, req *engine.SagaRequest) {
 	}
 }
 
-// responseKinds returns response kinds that a participant can send.
+// responseKinds returns response kinds that a node can send.
 func responseKinds() (kinds []engine.ResponseKind) {
 	for k := engine.ResponseRan; k <= engine.ResponseInDoubt; k++ {
 		kinds = append(kinds, k)

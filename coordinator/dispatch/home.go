@@ -1,4 +1,4 @@
-package participant
+package dispatch
 
 import (
 	"github.com/troupedb/troupe/shard/engine"
@@ -11,7 +11,7 @@ var homeTasks = map[engine.RequestKind]engine.TaskKind{
 }
 
 // callHome passes a coordinator's request to a home on this node.
-func (ps *Participants) callHome(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
+func (d *Dispatcher) callHome(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
 	if req.Kind == engine.RequestDecide && req.SharesLog && !s.beginDeciding(req) {
 		return respond(req, engine.ResponseRefused)
 	}
@@ -20,26 +20,26 @@ func (ps *Participants) callHome(s *stripe, req *engine.SagaRequest) *engine.Sag
 		Txn: req.Txn, Participants: req.Participants, Work: engine.Work{Shard: req.Txn.Home},
 	}
 	if req.Kind != engine.RequestBegin && req.Kind != engine.RequestDecide {
-		ps.host.Do(t)
+		d.host.Do(t)
 		return nil
 	}
-	t.Done = func(t *engine.Task) { ps.host.Respond(s.homeResponse(t)) }
-	if ps.host.Do(t); t.Result == engine.Waiting {
+	t.Done = func(t *engine.Task) { d.host.Respond(s.homeResponse(t)) }
+	if d.host.Do(t); t.Result == engine.Waiting {
 		return nil
 	}
 	return s.homeResponse(t)
 }
 
-// beginDeciding keeps the saga's branches on this node from being released while their changes may be going into the
-// decision's record. It returns false if they have already been released.
+// beginDeciding keeps the saga's branches on this node from being released while the home may be logging their changes
+// with the decision. It returns false if they have already been released.
 func (s *stripe) beginDeciding(req *engine.SagaRequest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := s.find(req.Saga, req.Attempt)
-	if p == nil || p.state != idle || p.abortRequested {
+	ls := s.find(req.Saga, req.Attempt)
+	if ls == nil || ls.state != idle || ls.abortRequested {
 		return false
 	}
-	p.state = deciding
+	ls.state = deciding
 	return true
 }
 
@@ -58,8 +58,8 @@ func (s *stripe) homeResponse(t *engine.Task) *engine.SagaResponse {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.find(t.Saga, t.Attempt); p != nil && p.state == deciding {
-		p.state = next
+	if ls := s.find(t.Saga, t.Attempt); ls != nil && ls.state == deciding {
+		ls.state = next
 	}
 	return resp
 }
@@ -67,33 +67,33 @@ func (s *stripe) homeResponse(t *engine.Task) *engine.SagaResponse {
 // Deliver passes a message of the commit protocol to the shards that it addresses, which must be on this node. For a
 // Commit, it appends to acked the shards that have acknowledged it immediately, so that the caller can send one Ack for
 // all of them. Deliver does not retain m. now is in Unix milliseconds.
-func (ps *Participants) Deliver(m *txn.Message, now int64, acked []txn.ShardEpoch) []txn.ShardEpoch {
+func (d *Dispatcher) Deliver(m *txn.Message, now int64, acked []txn.ShardEpoch) []txn.ShardEpoch {
 	t := &engine.Task{}
 	if m.Kind.ToHome() {
 		*t = engine.Task{Kind: engine.TaskMessage, Message: m, Now: now, Work: engine.Work{Shard: m.Home.Shard}}
-		ps.host.Do(t)
+		d.host.Do(t)
 		return acked
 	}
 	for _, to := range m.Shards {
 		*t = engine.Task{
 			Kind: engine.TaskMessage, Message: m, Now: now, Work: engine.Work{Shard: to.Shard, Epoch: to.Epoch},
 		}
-		if ps.host.Do(t); t.Result == engine.Ran {
+		if d.host.Do(t); t.Result == engine.Ran {
 			acked = append(acked, to)
 		}
 	}
 	if m.Saga != 0 {
-		ps.stripe(engine.SagaID(m.Saga)).forget(m)
+		d.stripe(engine.SagaID(m.Saga)).forget(m)
 	}
 	return acked
 }
 
-// forget removes the participant whose branches a Commit has ended.
+// forget removes the localSaga whose branches a Commit has ended.
 func (s *stripe) forget(m *txn.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.live[engine.SagaID(m.Saga)]; p != nil && p.txn == m.Txn && p.state == idle {
-		s.remove(p)
-		p.recycle()
+	if ls := s.live[engine.SagaID(m.Saga)]; ls != nil && ls.txn == m.Txn && ls.state == idle {
+		s.remove(ls)
+		ls.recycle()
 	}
 }

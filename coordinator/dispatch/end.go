@@ -1,4 +1,4 @@
-package participant
+package dispatch
 
 import (
 	"cmp"
@@ -9,50 +9,50 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// end removes a participant, and ends its unprepared branches with a task of the given kind. If the decision is already
-// in this node's log, the branches commit regardless of kind.
-func (ps *Participants) end(s *stripe, saga engine.SagaID, attempt uint64, kind engine.TaskKind, now int64) {
+// end removes an attempt's localSaga, and ends its unprepared branches with a task of the given kind. If the decision
+// is already in this node's log, the branches commit regardless of kind.
+func (d *Dispatcher) end(s *stripe, saga engine.SagaID, attempt uint64, kind engine.TaskKind, now int64) {
 	s.mu.Lock()
-	p := s.find(saga, attempt)
+	ls := s.find(saga, attempt)
 	switch {
-	case p == nil, p.state == deciding: // If the coordinator has gone, a later Tick ends the participant.
+	case ls == nil, ls.state == deciding: // If the coordinator has gone, a later Tick ends the localSaga.
 		s.mu.Unlock()
 		return
-	case p.dispatching:
-		p.abortRequested = true
+	case ls.dispatching:
+		ls.abortRequested = true
 		s.mu.Unlock()
 		return
-	case p.state == decided:
+	case ls.state == decided:
 		kind = engine.TaskCommit
 	}
-	s.remove(p)
+	s.remove(ls)
 	s.mu.Unlock()
-	if log := ps.host.Log(); log != nil && kind == engine.TaskCommit {
+	if log := d.host.Log(); log != nil && kind == engine.TaskCommit {
 		log.CommitSaga(changelog.Saga{ID: uint64(saga), Attempt: attempt})
 	}
-	t, prefetched := &p.task, 0
-	for i := range p.branches {
+	t, prefetched := &ls.task, 0
+	for i := range ls.branches {
 		if i == prefetched {
-			prefetched += ps.host.Prefetch(saga, p.branches[i:])
+			prefetched += d.host.Prefetch(saga, ls.branches[i:])
 		}
-		*t = engine.Task{Kind: kind, Saga: saga, Attempt: attempt, Now: now, Work: p.branches[i]}
-		ps.host.Do(t)
+		*t = engine.Task{Kind: kind, Saga: saga, Attempt: attempt, Now: now, Work: ls.branches[i]}
+		d.host.Do(t)
 	}
 	if kind == engine.TaskCommit { // Otherwise the coordinator may still be reading the last response.
-		p.recycle()
+		ls.recycle()
 	}
 }
 
-// abort rolls back the branches on the shards that the request lists, including prepared ones. It needs no participant,
+// abort rolls back the branches on the shards that the request lists, including prepared ones. It needs no localSaga,
 // because a prepared branch outlives it. It responds once all shards have finished.
-func (ps *Participants) abort(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
+func (d *Dispatcher) abort(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
-	if p := s.find(req.Saga, req.Attempt); p != nil && p.dispatching {
-		p.abortRequested = true
+	if ls := s.find(req.Saga, req.Attempt); ls != nil && ls.dispatching {
+		ls.abortRequested = true
 		s.mu.Unlock()
 		return nil // The coordinator asks again.
-	} else if p != nil {
-		s.remove(p)
+	} else if ls != nil {
+		s.remove(ls)
 	}
 	s.mu.Unlock()
 	kind := engine.TaskAbort
@@ -63,7 +63,7 @@ func (ps *Participants) abort(s *stripe, req *engine.SagaRequest) *engine.SagaRe
 	a.remaining.Store(int32(len(req.Participants)) + 1)
 	done := func(t *engine.Task) {
 		if resp := a.finishOne(t.Result); resp != nil {
-			ps.host.Respond(resp)
+			d.host.Respond(resp)
 		}
 	}
 	var t engine.Task
@@ -72,7 +72,7 @@ func (ps *Participants) abort(s *stripe, req *engine.SagaRequest) *engine.SagaRe
 			Kind: kind, Saga: req.Saga, Attempt: req.Attempt, Txn: req.Txn, Now: req.Now,
 			Work: engine.Work{Shard: shard.Shard}, Done: done,
 		}
-		if ps.host.Do(&t); t.Result != engine.Waiting {
+		if d.host.Do(&t); t.Result != engine.Waiting {
 			a.finishOne(t.Result)
 		}
 	}
@@ -102,47 +102,47 @@ func (a *abortProgress) finishOne(result engine.TaskResult) *engine.SagaResponse
 
 // Timeouts, in ticks of 100 ms.
 const (
-	// idleTicks is the interval at which a participant that hears nothing from its coordinator asks whether the saga is
+	// idleTicks is the interval at which a node that hears nothing from a coordinator asks whether its saga is
 	// still running.
 	idleTicks = 4
-	// releaseTicks is how long the coordinator may be silent before the participant rolls back its unprepared branches,
+	// releaseTicks is how long the coordinator may be silent before the node rolls back the saga's unprepared branches,
 	// because other calls may be waiting for their keys. It must be well above the time for which a coordinator relies
 	// on its locks without confirming them; see saga.Liveness.
 	releaseTicks = 15
 )
 
-// Tick handles the participants whose coordinators are silent. It must be called about every 100 ms, with this node's
+// Tick handles the sagas whose coordinators are silent. It must be called about every 100 ms, with this node's
 // time in Unix milliseconds.
-func (ps *Participants) Tick(now int64) {
-	for i := range ps.stripes {
-		s := &ps.stripes[i]
-		for _, p := range s.tick() {
-			if p.silentTicks >= releaseTicks {
-				ps.end(s, p.saga, p.attempt, engine.TaskAbort, now)
+func (d *Dispatcher) Tick(now int64) {
+	for i := range d.stripes {
+		s := &d.stripes[i]
+		for _, ls := range s.tick() {
+			if ls.silentTicks >= releaseTicks {
+				d.end(s, ls.saga, ls.attempt, engine.TaskAbort, now)
 			} else {
-				ps.host.Respond(&engine.SagaResponse{Kind: engine.ResponseIdle, Saga: p.saga, Attempt: p.attempt})
+				d.host.Respond(&engine.SagaResponse{Kind: engine.ResponseIdle, Saga: ls.saga, Attempt: ls.attempt})
 			}
 		}
 	}
 }
 
-// silentSaga is a participant that needs attention because its coordinator is silent.
+// silentSaga is a saga that needs attention because its coordinator is silent.
 type silentSaga struct {
 	saga        engine.SagaID
 	attempt     uint64
 	silentTicks int
 }
 
-// tick ages the stripe's participants, and returns those that need attention, oldest first.
+// tick ages the stripe's sagas, and returns those that need attention, oldest first.
 func (s *stripe) tick() (silent []silentSaga) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range s.live {
-		if p.dispatching {
+	for _, ls := range s.live {
+		if ls.dispatching {
 			continue
 		}
-		if p.silentTicks++; p.silentTicks%idleTicks == 0 || p.silentTicks >= releaseTicks {
-			silent = append(silent, silentSaga{p.saga, p.attempt, p.silentTicks})
+		if ls.silentTicks++; ls.silentTicks%idleTicks == 0 || ls.silentTicks >= releaseTicks {
+			silent = append(silent, silentSaga{ls.saga, ls.attempt, ls.silentTicks})
 		}
 	}
 	slices.SortFunc(silent, func(a, b silentSaga) int { return cmp.Compare(a.saga, b.saga) })

@@ -8,14 +8,14 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// participantState is a coordinator's state for one participant.
-type participantState struct {
+// nodeState is a coordinator's state for one node that has participants in the attempt.
+type nodeState struct {
 	member         topology.MemberNumber
 	incarnation    topology.IncarnationID
 	round          uint32
 	kind           engine.RequestKind // the kind of the request that is awaited, or was awaited last
-	lastHeard      int64              // when its silence was first noticed, by Liveness.Clock, or 0
-	mayHaveArrived bool               // A request may have reached the participant.
+	silentSince    int64              // when its silence was first noticed, by Liveness.Clock, or 0
+	mayHaveArrived bool               // A request may have reached the node.
 	mayBePrepared  bool               // It has been asked to vote, and has not confirmed an abort.
 	waiting        bool               // The latest request is unanswered.
 	idleSinceTick  bool               // Nothing has been sent since the last tick.
@@ -29,11 +29,11 @@ type participantState struct {
 	ends []int // where each reply ends in out
 }
 
-// participantList holds the participants of an attempt, in order of first use.
-type participantList []participantState
+// nodeList holds the nodes of an attempt, in order of first use.
+type nodeList []nodeState
 
-// indexOfMember returns the index of the participant on a member, or -1 if there is none.
-func (list participantList) indexOfMember(n topology.MemberNumber) int {
+// indexOfMember returns the index of the node with the given member number, or -1 if there is none.
+func (list nodeList) indexOfMember(n topology.MemberNumber) int {
 	for i := range list {
 		if list[i].member == n {
 			return i
@@ -42,14 +42,14 @@ func (list participantList) indexOfMember(n topology.MemberNumber) int {
 	return -1
 }
 
-// indexOfIncarnation returns the index of the participant that runs in the given incarnation, or -1 if there is none.
-func (list participantList) indexOfIncarnation(p topology.IncarnationID) int {
-	return slices.IndexFunc(list, func(part participantState) bool { return part.incarnation == p })
+// indexOfIncarnation returns the index of the node with the given incarnation, or -1 if there is none.
+func (list nodeList) indexOfIncarnation(id topology.IncarnationID) int {
+	return slices.IndexFunc(list, func(node nodeState) bool { return node.incarnation == id })
 }
 
-// anyRemote reports whether any participant is on a member other than self.
-func (list participantList) anyRemote(self topology.MemberNumber) bool {
-	return slices.ContainsFunc(list, func(p participantState) bool { return p.member != self })
+// anyRemote reports whether any node is a member other than self.
+func (list nodeList) anyRemote(self topology.MemberNumber) bool {
+	return slices.ContainsFunc(list, func(node nodeState) bool { return node.member != self })
 }
 
 // coordinatorBuffers holds the memory that a coordinator reuses for its next call.
