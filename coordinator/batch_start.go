@@ -120,7 +120,7 @@ func (q *batchQueue) end(inst *instance, now int64, log *changelog.Log) {
 		return
 	}
 	q.running = slices.Delete(q.running, i, i+1)
-	if log != nil && inst.coordinator.HasTransaction() {
+	if log != nil && inst.coordinator.UsesTwoPhaseCommit() {
 		q.gated = append(q.gated, gatedBatch{position: log.Last(), started: inst.ownCall.Now, calls: len(inst.members)})
 	}
 }

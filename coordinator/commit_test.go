@@ -252,12 +252,12 @@ func TestRoundAfterReleaseIsRefused(t *testing.T) {
 	later.Round = 2
 	for _, id := range []txn.ID{{}, {Home: remoteShard, Epoch: 1, Seq: 1}} {
 		later.Txn = id
-		if got := f.exchange(p, later); got != engine.ResponseWrongNode {
+		if got := f.exchange(p, later); got != engine.ResponseRejected {
 			t.Errorf("round 2 with transaction %v got response %d", id, got)
 		}
 	}
 	probe := &engine.SagaRequest{Kind: engine.RequestProbe, Saga: later.Saga, Attempt: later.Attempt, Round: 1}
-	if got := f.exchange(p, probe); got != engine.ResponseWrongNode {
+	if got := f.exchange(p, probe); got != engine.ResponseRejected {
 		t.Errorf("the probe got response %d", got)
 	}
 	f.settle()
@@ -274,7 +274,7 @@ func TestRefusedRoundRestartsTheCall(t *testing.T) {
 	tr.expect("Run to node 2")
 	tr.respond("Run", 2, engine.ResponseRan)
 	tr.expect("Prepare to node 2")
-	tr.respond("Prepare", 2, engine.ResponseWrongNode)
+	tr.respond("Prepare", 2, engine.ResponseRejected)
 	tr.expect("Abort to node 2")
 	tr.respond("Abort", 2, engine.ResponseAborted)
 

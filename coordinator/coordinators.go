@@ -61,18 +61,18 @@ func (cs *Coordinators) Live() int {
 }
 
 // Tick drives retransmissions and timeouts. It must be called about every 100 ms, with the time in Unix milliseconds. A
-// single node needs ticks too: local responses are never lost, but a wound may arrive before the coordinator can handle
-// it.
+// single node needs ticks too: local responses are never lost, but only a tick retries an attempt that is backing off,
+// or probes whether the round of a wounded saga is still waiting.
 func (cs *Coordinators) Tick(now int64) {
 	cs.dispatcher.Tick(now)
-	cs.Resend()
+	cs.TickSagas()
 }
 
-// Resend makes sagas ask about their unanswered requests, which restarts them if their shards have moved. It must be
-// called whenever the topology changes.
-func (cs *Coordinators) Resend() {
+// TickSagas sends a tick to the sagas that this node coordinates. They ask about their unanswered requests, and retry
+// if they were backing off or their shards have moved. It must be called whenever the topology changes.
+func (cs *Coordinators) TickSagas() {
 	cs.each(func(inst *instance) {
-		if inst.ticks++; inst.ticks > 1 { // A saga that has just started has nothing to resend yet.
+		if inst.ticks++; inst.ticks > 1 { // A saga that has just started has nothing to ask about yet.
 			inst.enqueue(tickMsg{})
 		}
 	})

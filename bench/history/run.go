@@ -27,8 +27,8 @@ type Options struct {
 	Clients int
 	// Workloads lists the workloads among which every client chooses. The default is all of them.
 	Workloads []Workload
-	// Pause is the mean think time between a client's operations. The default is 10 ms.
-	Pause time.Duration
+	// ThinkTime is the mean time between a client's operations. The default is 10 ms.
+	ThinkTime time.Duration
 	// Timeout is the time after which a client gives up on a reply and reconnects. The default is 15 s.
 	Timeout time.Duration
 }
@@ -43,7 +43,7 @@ func (o Options) withDefaults() Options {
 		o.Workloads = AllWorkloads()
 	}
 	o.Clients = cmp.Or(o.Clients, 12)
-	o.Pause = cmp.Or(o.Pause, 10*time.Millisecond)
+	o.ThinkTime = cmp.Or(o.ThinkTime, 10*time.Millisecond)
 	o.Timeout = cmp.Or(o.Timeout, 15*time.Second)
 	return o
 }

@@ -61,9 +61,9 @@ func (s *session) loop(ctx context.Context) {
 	}
 }
 
-// think waits for Options.Pause on average. It reports whether ctx is still live.
+// think waits for Options.ThinkTime on average. It reports whether ctx is still live.
 func (s *session) think(ctx context.Context) bool {
-	return sleep(ctx, 1+time.Duration(s.rand.Int64N(int64(2*s.run.options.Pause))))
+	return sleep(ctx, 1+time.Duration(s.rand.Int64N(int64(2*s.run.options.ThinkTime))))
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {

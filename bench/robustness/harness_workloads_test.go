@@ -18,7 +18,7 @@ type workloadRun struct {
 // startWorkloads starts clients on all nodes. Runs on one cluster need different seeds.
 func (c *cluster) startWorkloads(seed uint64) *workloadRun {
 	c.t.Helper()
-	options := history.Options{Seed: seed, Pause: 5 * time.Millisecond, Timeout: clusterTimeout}
+	options := history.Options{Seed: seed, ThinkTime: 5 * time.Millisecond, Timeout: clusterTimeout}
 	for _, n := range c.nodes {
 		options.Addrs = append(options.Addrs, n.addr())
 	}

@@ -71,7 +71,7 @@ func Run(o Options) error {
 // runWorkload runs the clients and the faults, and checks the history.
 func (c *cluster) runWorkload(o Options) error {
 	options := history.Options{
-		Seed: o.Seed, Dial: c.clients.Dial, Pause: thinkTime, Timeout: clientTimeout,
+		Seed: o.Seed, Dial: c.clients.Dial, ThinkTime: thinkTime, Timeout: clientTimeout,
 		Clients: cmp.Or(c.scenario.clients, defaultClients),
 	}
 	for _, m := range c.machines {

@@ -206,7 +206,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	n.movers.ApplyTopology(topo)
 	n.Server.Admission.ApplyTopology(topo)
 	n.Server.TopologyChanged(before, topo)
-	n.sagas.Resend()
+	n.sagas.TickSagas()
 	if m != nil {
 		m.replication.ApplyTopology(topo)
 	}

@@ -114,7 +114,7 @@ func (d *Dispatcher) run(s *stripe, req *engine.SagaRequest) *engine.SagaRespons
 	}
 	if ls == nil || ls.attempt != req.Attempt || ls.state != idle || ls.number+1 != req.Round {
 		s.mu.Unlock()
-		return respond(req, engine.ResponseWrongNode)
+		return respond(req, engine.ResponseRejected)
 	}
 	ls.beginRound(req)
 	s.mu.Unlock()
@@ -151,7 +151,7 @@ func (d *Dispatcher) dispatch(s *stripe, ls *localSaga, req *engine.SagaRequest)
 	if ls.abortRequested {
 		s.mu.Unlock()
 		d.end(s, req.Saga, req.Attempt, engine.TaskAbort, req.Now)
-		return respond(req, engine.ResponseWrongNode)
+		return respond(req, engine.ResponseRejected)
 	}
 	defer s.mu.Unlock()
 	if ls.pending > 0 {
@@ -191,7 +191,7 @@ func (s *stripe) probe(req *engine.SagaRequest) *engine.SagaResponse {
 	case req.Kind == engine.RequestHold:
 		return nil
 	case ls == nil || ls.number != req.Round:
-		return respond(req, engine.ResponseWrongNode)
+		return respond(req, engine.ResponseRejected)
 	case ls.state == running:
 		return respond(req, engine.ResponseWaiting)
 	}

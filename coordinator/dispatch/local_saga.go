@@ -121,7 +121,7 @@ func (ls *localSaga) completeRound() *engine.SagaResponse {
 	case engine.InDoubt:
 		ls.response.Kind = engine.ResponseInDoubt
 	default:
-		ls.response.Kind = engine.ResponseWrongNode
+		ls.response.Kind = engine.ResponseRejected
 	}
 	return &ls.response
 }

@@ -47,7 +47,7 @@ const homeTimeoutMillis = 10_000
 func (c *Coordinator) beginTxn() {
 	shard, ok := c.nextHomeCandidate()
 	if !ok {
-		c.moved, c.mustAbort = true, true
+		c.delayRetry, c.mustAbort = true, true
 		if wall := c.env.Liveness.Wall; wall != nil && wall()-c.call.Now > homeTimeoutMillis {
 			c.failure = ErrDown
 		}
@@ -93,7 +93,7 @@ func (c *Coordinator) recordHomeResponse(resp *engine.SagaResponse) {
 	case resp.Kind == engine.ResponseDecided:
 		c.phase.to(committing)
 	case c.phase == deciding:
-		c.moved = true
+		c.delayRetry = true
 		c.abort()
 	case resp.Kind != engine.ResponseRefused: // After a refusal, proceed tries the next candidate.
 		c.abortUndelivered(resp.Kind)

@@ -92,7 +92,7 @@ type attemptState struct {
 	home           homeState
 	sharedLocks    bool // see engine.SagaRequest.ReadOnly
 	wounded        bool // An older call is waiting for this saga's locks.
-	moved          bool // A shard has moved or is not ready, so an immediate retry would probably fail too.
+	delayRetry     bool // A shard or a connection is not ready, so an immediate retry would probably fail too.
 	mustAbort      bool
 	blockReported  bool // The gateway knows that the client is blocked.
 	finalRoundSent bool // The round that follows the program has been sent.
@@ -314,17 +314,17 @@ func (c *Coordinator) WaitsForLocks() bool {
 // Contended reports whether the saga is waiting for locks, or is aborting because it was wounded.
 func (c *Coordinator) Contended() bool { return c.WaitsForLocks() || c.phase == aborting && c.wounded }
 
-// HasTransaction reports whether the latest attempt has a transaction ID, which means that it uses two-phase commit.
-func (c *Coordinator) HasTransaction() bool { return !c.txn.IsZero() }
+// UsesTwoPhaseCommit reports whether the latest attempt has been given a transaction ID.
+func (c *Coordinator) UsesTwoPhaseCommit() bool { return !c.txn.IsZero() }
 
 // silenceMillis is how long a node or a home may be silent before the attempt is aborted, so that a broken link
 // does not keep the saga's other keys locked. It doubles each time, so that a slow node eventually succeeds.
 const silenceMillis = 1200
 
 // Tick asks about the requests that have gone unanswered since the previous tick, and retries an attempt that was
-// waiting for a new topology. It must be called about every 100 ms.
+// backing off. It must be called about every 100 ms.
 func (c *Coordinator) Tick() {
-	if c.phase == awaitingTopology {
+	if c.phase == backingOff {
 		c.beginAttempt()
 	} else {
 		c.tickHome()

@@ -5,18 +5,18 @@ import (
 	"slices"
 )
 
-// phase is the state of a coordinator. The order of the values matters: in a phase below deciding, the attempt can
-// still be aborted.
+// phase is the state of a coordinator. The order of the values matters: before deciding, the coordinator may abort the
+// attempt on its own.
 type phase uint8
 
 const (
-	idle             phase = iota
-	running                // The program is running.
-	concluding             // The program has finished, and the participants are voting.
-	deciding               // All have voted yes, and the home has been asked to store the decision.
-	committing             // The attempt has committed, and the participants are being told.
-	aborting               // The participants are being told to abort, before a retry or a failure.
-	awaitingTopology       // The retry waits for a newer topology or a connection.
+	idle       phase = iota
+	running          // The program is running.
+	concluding       // The program has finished, and the participants are voting.
+	deciding         // All have voted yes, and the home has been asked to store the decision.
+	committing       // The attempt has committed, and the participants are being told.
+	aborting         // The participants are being told to abort, before a retry or a failure.
+	backingOff       // The retry waits for the next tick, which a new topology also triggers.
 	ended
 )
 
@@ -47,12 +47,12 @@ var transitions = [ended + 1][]phase{
 		ended, // From here on, the home is responsible for the participants.
 	},
 	aborting: {
-		running,          // All participants have rolled back, and the next attempt starts.
-		awaitingTopology, // All have rolled back, but the topology that misrouted this attempt is still the latest.
-		ended,            // The call has failed or continues elsewhere.
-		aborting,         // The coordinator panicked and resends the abort.
+		running,    // All participants have rolled back, and the next attempt starts.
+		backingOff, // All have rolled back, but the retry must be delayed and the topology has not changed.
+		ended,      // The call has failed or continues elsewhere.
+		aborting,   // The coordinator panicked and resends the abort.
 	},
-	awaitingTopology: {
+	backingOff: {
 		running, // A tick starts the next attempt.
 		ended,   // The node has lost its lease.
 	},

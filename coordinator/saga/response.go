@@ -49,9 +49,9 @@ func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
 		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
 			c.stepFailed()
 		}
-	case engine.ResponseWrongNode:
+	case engine.ResponseRejected:
 		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
-			c.moved, c.mustAbort = true, true
+			c.delayRetry, c.mustAbort = true, true
 		}
 	case engine.ResponseInDoubt:
 		if resp.Round == node.round && c.markResponded(node, engine.RequestRun) {
@@ -113,9 +113,9 @@ func (c *Coordinator) onUndelivered(node *nodeState, reason engine.ResponseKind)
 func (c *Coordinator) abortUndelivered(reason engine.ResponseKind) {
 	c.mustAbort = true
 	switch {
-	case reason == engine.ResponseUnsent, reason == engine.ResponseWrongNode,
+	case reason == engine.ResponseUnsent, reason == engine.ResponseRejected,
 		reason == engine.ResponseLost && c.env.topology().Epoch != c.topo.Epoch:
-		c.moved = true
+		c.delayRetry = true
 	case c.failure == "":
 		c.failure = ErrDown
 	}
@@ -190,8 +190,8 @@ func (c *Coordinator) finishAbort() {
 		c.reply()
 		c.phase.to(ended)
 		c.run.blocked.Retry()
-	case c.moved && c.env.topology().Epoch == c.topo.Epoch:
-		c.phase.to(awaitingTopology)
+	case c.delayRetry && c.env.topology().Epoch == c.topo.Epoch:
+		c.phase.to(backingOff)
 	default:
 		c.noWorkspace = c.noWorkspace || c.run.diverged
 		c.beginAttempt()
@@ -215,7 +215,7 @@ func (c *Coordinator) HandleLeaseLoss() {
 	} else if c.phase > committing {
 		c.replyWithError(c.failure)
 	}
-	if c.phase == awaitingTopology {
+	if c.phase == backingOff {
 		c.phase.to(ended)
 	}
 }

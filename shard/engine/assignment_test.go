@@ -44,12 +44,12 @@ func TestEpochs(t *testing.T) {
 	s.expectReply(0, "GET a", "refused")
 	s.expectReply(1, "GET a", "refused")
 	run := s.runTask(7, 1, "SET a 2")
-	s.do(run, "7 wrong-node")
+	s.do(run, "7 rejected")
 	s.Engine.Open(5)
 	s.expectReply(1, "GET a", "refused")
 	s.expectReply(5, "GET a", "$1 1")
 	run.Epoch = 1
-	s.do(run, "7 wrong-node")
+	s.do(run, "7 rejected")
 	run.Epoch = 5
 	s.do(run, "7 ran +OK")
 	s.abort(7)
@@ -87,7 +87,7 @@ func TestSeal(t *testing.T) {
 	blocked = s.send(1, "SET a 3")
 	s.do(s.runTask(8, 1, "SET a 4"), "8 waits")
 	s.Engine.Close()
-	s.expect("8 wrong-node")
+	s.expect("8 rejected")
 	if *blocked != "refused" {
 		t.Errorf("a command that was held back returned %q", *blocked)
 	}

@@ -106,12 +106,12 @@ func (e *Engine) handleBranchTask(t *Task) {
 }
 
 // startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first, or is
-// waited for if it is prepared. The task finishes with WrongNode if the shard does not serve its epoch, if a later
+// waited for if it is prepared. The task finishes with Rejected if the shard does not serve its epoch, if a later
 // attempt has started, or if the shard has lost the attempt's earlier tasks.
 func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
 	case !e.assignment.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
-		t.finish(WrongNode)
+		t.finish(Rejected)
 		return
 	case b != nil && b.prepared:
 		e.waitForPrepared(b, t)
@@ -124,7 +124,7 @@ func (e *Engine) startTask(b *branch, t *Task) {
 	}
 	if b == nil {
 		if !t.First {
-			t.finish(WrongNode)
+			t.finish(Rejected)
 			return
 		}
 		b = e.branches.add(t.Saga, t.Attempt, t.ReadOnly)
@@ -142,7 +142,7 @@ func (e *Engine) startTask(b *branch, t *Task) {
 func (e *Engine) waitForPrepared(b *branch, t *Task) {
 	switch {
 	case b.attempt == t.Attempt, b.nextAttempt != nil && b.nextAttempt.Attempt > t.Attempt:
-		t.finish(WrongNode)
+		t.finish(Rejected)
 	case b.inDoubt:
 		t.finish(InDoubt)
 	default:
@@ -263,7 +263,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
 		if result == Ran && !t.Txn.IsZero() && !e.vote(b, t) {
-			result = WrongNode
+			result = Rejected
 		}
 		t.finish(result)
 	}()
@@ -407,10 +407,10 @@ func (e *Engine) dropBranches() {
 		e.locks.Release(uint64(id))
 		e.KS.Commit(&b.journal)
 		if b.waitingTask != nil {
-			b.waitingTask.finish(WrongNode)
+			b.waitingTask.finish(Rejected)
 		}
 		if b.nextAttempt != nil {
-			b.nextAttempt.finish(WrongNode)
+			b.nextAttempt.finish(Rejected)
 		}
 	}
 }

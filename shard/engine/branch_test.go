@@ -50,7 +50,7 @@ func (s *testShard) Respond(resp *engine.SagaResponse) {
 }
 
 func (s *testShard) done(t *engine.Task) {
-	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "wrong-node",
+	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.Rejected: "rejected",
 		engine.InDoubt: "in-doubt"}[t.Result]
 	if t.Result == engine.Ran {
 		text += " " + strings.TrimSpace(strings.ReplaceAll(string(t.Out), "\r\n", " "))
@@ -157,11 +157,11 @@ func TestAttempts(t *testing.T) {
 	s.do(s.runTask(7, 1, "INCR a"), "7 ran :1")
 	old := s.runTask(7, 1, "INCR a")
 	s.do(s.runTask(7, 2, "INCR a"), "7 ran :1") // rolls back the previous attempt
-	s.do(old, "7 wrong-node")
+	s.do(old, "7 rejected")
 	s.do(&engine.Task{Kind: engine.TaskAbort, Saga: 7, Attempt: 1, Now: s.Now})
 	s.commit(7)
 	s.Expect("GET a", "$1 1")
-	s.do(s.runTask(7, 2), "7 wrong-node") // the branch no longer exists
+	s.do(s.runTask(7, 2), "7 rejected") // the branch no longer exists
 	s.expectIdle()
 }
 

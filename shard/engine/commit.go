@@ -41,7 +41,7 @@ func (e *Engine) commitRoles() *commitRoles {
 }
 
 // handleHomeTask executes a coordinator's request to the home of its transaction. The result is Ran if the request
-// succeeded, and WrongNode otherwise.
+// succeeded, and Rejected otherwise.
 func (e *Engine) handleHomeTask(t *Task) {
 	roles, ok := e.commitRoles(), false
 	switch {
@@ -62,7 +62,7 @@ func (e *Engine) handleHomeTask(t *Task) {
 	if ok {
 		t.finish(Ran)
 	} else {
-		t.finish(WrongNode)
+		t.finish(Rejected)
 	}
 }
 
@@ -123,7 +123,7 @@ func (e *Engine) perform(roles *commitRoles) {
 		case txn.Aborted:
 			e.keyCounts.markDirty()
 			e.endBranch(b, TaskAbort)
-		case txn.InDoubt, txn.Pending:
+		case txn.InDoubt, txn.Waiting:
 			e.setInDoubt(b, update.State == txn.InDoubt)
 		}
 	}

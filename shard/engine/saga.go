@@ -52,11 +52,11 @@ type SagaRequest struct {
 type RequestKind uint8
 
 const (
-	// RequestRun acquires locks and then runs steps. The response is ResponseRan, ResponseFailed, ResponseWrongNode,
+	// RequestRun acquires locks and then runs steps. The response is ResponseRan, ResponseFailed, ResponseRejected,
 	// ResponseInDoubt or ResponseTooLarge.
 	RequestRun RequestKind = iota
 	// RequestProbe asks what has become of the RequestRun of the given round. The response is ResponseWaiting, the
-	// response to that request, or ResponseWrongNode if the node does not know the round.
+	// response to that request, or ResponseRejected if the node does not know the round.
 	RequestProbe
 	// RequestCommit makes the changes of the unprepared branches final. There is no response. Prepared branches are
 	// committed by a txn.Message instead.
@@ -190,9 +190,9 @@ const (
 	ResponseRan ResponseKind = iota
 	// ResponseFailed means that a step panicked or did not meet its Expectation. The saga must abort.
 	ResponseFailed
-	// ResponseWrongNode means that a shard is not on the responding node, has a different epoch than the request, or
-	// has lost the saga's locks. The saga must abort.
-	ResponseWrongNode
+	// ResponseRejected means that a shard's result was Rejected, or that the round is unknown, out of sequence or
+	// already aborted. The attempt must abort, but a new one may succeed.
+	ResponseRejected
 	// ResponseAborted means that the attempt has been rolled back.
 	ResponseAborted
 	// ResponseStillPrepared means that the abort was ignored, because the home has lost data and its sweep will settle

@@ -83,8 +83,10 @@ const (
 	// Waiting means that the task is blocked on locks. The shard has kept a copy, which will finish later and call
 	// Done.
 	Waiting
-	// WrongNode means that the shard is not on this node, has a different epoch, or has lost the attempt's changes.
-	WrongNode
+	// Rejected means that the shard cannot run the task for this attempt, although a new attempt may succeed. For
+	// example, the shard is not on this node, has a different epoch, has lost the attempt's changes, or is a home that
+	// refuses a TaskBegin or a TaskDecide.
+	Rejected
 	// InDoubt means that a key is locked by a saga whose outcome will not be known until another node returns. For an
 	// abort, it means that the branch stays prepared.
 	InDoubt

@@ -53,7 +53,7 @@ type State uint8
 
 // The states.
 const (
-	Pending   State = iota // The home is responding and has not decided yet.
+	Waiting   State = iota // The outcome is not known here yet, and commands wait for the locks.
 	InDoubt                // The home is not responding, so nothing should wait for the transaction's locks.
 	Committed              // The changes must be made final and the locks released.
 	Aborted                // The changes must be rolled back and the locks released.

@@ -43,6 +43,6 @@ type Catalog interface {
 	CanFailOver(shard int) bool
 }
 
-// Fenced reports whether a home has lost data since the given epoch. Only its sweep may then settle the transactions of
-// that epoch, although the primary of that epoch may still be running.
-func Fenced(c Catalog, home int, epoch uint64) bool { return epoch < c.LostBefore(home) }
+// LostSince reports whether a home has lost data since the given epoch. Only its sweep may then settle the transactions
+// of that epoch, although the primary of that epoch may still be running.
+func LostSince(c Catalog, home int, epoch uint64) bool { return epoch < c.LostBefore(home) }

@@ -35,7 +35,7 @@ func NewParticipant(self ShardEpoch, tables *Tables, catalog Catalog) *Participa
 
 // Accepts reports whether the shard may vote yes on a transaction. It must refuse if the home has since lost data,
 // because the home's sweep may already have found that the shard is not prepared.
-func (p *Participant) Accepts(id ID) bool { return !Fenced(p.catalog, id.Home, id.Epoch) }
+func (p *Participant) Accepts(id ID) bool { return !LostSince(p.catalog, id.Home, id.Epoch) }
 
 // Prepare adds a transaction to the prepared table. Accepts must be true. The shard may vote yes once the change is
 // committed in its log. Prepare does not retain entry.
@@ -88,7 +88,7 @@ func (p *Participant) resolve(id ID, outcome State, out *Actions) {
 // prepared entry. Step calls HandleCommit and sends the Ack; a caller that combines the Acks of several shards calls it
 // directly.
 func (p *Participant) HandleCommit(m *Message, epoch uint64, out *Actions) (ack bool) {
-	if Fenced(p.catalog, m.Home.Shard, m.Home.Epoch) || p.self.Epoch < epoch {
+	if LostSince(p.catalog, m.Home.Shard, m.Home.Epoch) || p.self.Epoch < epoch {
 		return false
 	}
 	p.resolve(m.Txn, Committed, out)
@@ -102,7 +102,7 @@ func (p *Participant) Step(m *Message, epoch uint64, out *Actions) {
 		out.Send = append(out.Send, Message{
 			Kind: Ack, Home: m.Home, Shards: []ShardEpoch{{p.self.Shard, epoch}}, Txn: m.Txn, Relay: m.Relay,
 		})
-	case Fenced(p.catalog, m.Home.Shard, m.Home.Epoch):
+	case LostSince(p.catalog, m.Home.Shard, m.Home.Epoch):
 	case m.Kind == Status:
 		p.handleStatus(&m.Progress, out)
 	case m.Kind == Sweep:
@@ -226,5 +226,5 @@ func (p *Participant) stateAfter(home, ticks int) State {
 	if ticks >= inDoubtTicksWithReplica || ticks >= inDoubtTicks && !p.catalog.CanFailOver(home) {
 		return InDoubt
 	}
-	return Pending
+	return Waiting
 }

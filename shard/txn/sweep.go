@@ -22,7 +22,7 @@ type report struct {
 
 // tickSweep starts a sweep if the home has lost data, and asks the shards that have not reported yet.
 func (h *Home) tickSweep(out *Actions) {
-	if h.canPresumeAbort() || Fenced(h.catalog, h.self.Shard, h.self.Epoch) {
+	if h.canPresumeAbort() || LostSince(h.catalog, h.self.Shard, h.self.Epoch) {
 		return
 	}
 	if h.sweep == nil {

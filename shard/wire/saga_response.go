@@ -22,7 +22,7 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 		for _, end := range resp.Ends {
 			dst = binary.AppendUvarint(dst, uint64(end))
 		}
-	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
+	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		dst = binary.AppendUvarint(dst, uint64(resp.Round))
 	case engine.ResponseBegun:
 		dst = appendTxnID(dst, resp.Txn)
@@ -49,7 +49,7 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 	switch resp.Kind {
 	case engine.ResponseRan:
 		in.ranResponse(resp)
-	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt, engine.ResponseTooLarge:
+	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt, engine.ResponseTooLarge:
 		resp.Round = uint32(in.upTo(1<<32 - 1))
 	case engine.ResponseBegun:
 		if resp.Txn = in.txnID(); resp.Txn.IsZero() || resp.Txn.Home >= shards {

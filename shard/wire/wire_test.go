@@ -188,7 +188,7 @@ func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 		}
 	case engine.ResponseBegun:
 		resp.Txn = drawTxnID(t)
-	case engine.ResponseFailed, engine.ResponseWrongNode, engine.ResponseInDoubt:
+	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt:
 		resp.Round = rapid.Uint32().Draw(t, "round")
 	case engine.ResponseKeyOffered:
 		resp.Shard = rapid.IntRange(0, shards-1).Draw(t, "shard")
