@@ -166,7 +166,8 @@ func errorCode(text string) string {
 	return code
 }
 
-// documentedErrors is the table "Errors that a client must handle" in docs/guarantees.md.
+// documentedErrors is the table "Errors that a client must handle" in docs/guarantees.md. It omits the ERR replies,
+// because no fault should cause them.
 var documentedErrors = map[string]Outcome{
 	"CLUSTERDOWN": NotExecuted,
 	"LOADING":     NotExecuted,

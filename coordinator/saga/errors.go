@@ -6,15 +6,15 @@ import "github.com/troupedb/troupe/shard/reply"
 const (
 	// ErrRolledBack means that a bug or a crash aborted the call.
 	ErrRolledBack reply.Error = "ERR internal error: the command was aborted and rolled back"
-	// ErrDown means that the call needs a shard whose primary is down. The call had no effect.
-	ErrDown reply.Error = "CLUSTERDOWN The primary for one of the keys is down; the command had no effect"
-	// ErrUnsupported means that the primary of a shard does not support a command that the call needs. The call had no
+	// ErrDown means that a shard that the call needs is unavailable: its primary is down or unreachable, a key is in
+	// doubt, no shard can be the home, or this node has lost its lease. The call had no effect.
+	ErrDown reply.Error = "CLUSTERDOWN A shard that the command needs is unavailable; the command had no effect"
+	// ErrUnsupported means that a node does not support a command that the call needs. The call had no
 	// effect.
-	ErrUnsupported reply.Error = "ERR This command needs a node that runs an older version of Troupe and does not " +
-		"support it; the command had no effect"
+	ErrUnsupported reply.Error = "ERR A node must be upgraded to a newer version of Troupe before this command " +
+		"can run; the command had no effect"
 	// ErrUnknown means that the call may or may not have been executed.
-	ErrUnknown reply.Error = "UNKNOWN The primary for one of the keys went down; the command may or may not have " +
-		"been executed"
+	ErrUnknown reply.Error = "UNKNOWN A failure hid the outcome; the command may or may not have been executed"
 )
 
 // HadNoEffect reports whether a reply says that the call failed without any effect.
