@@ -10,9 +10,9 @@ import (
 // A client's pipelined calls must run in order if they may use the same keys, so each call normally waits for the reply
 // to the previous one. Identical calls and scripts are exceptions, because they can run sequentially within one batch.
 
-// CanAddOrdered reports whether the call can join the same batch as the client's previous call and run after it. If so,
-// and none of the client's other pending calls use the same keys, the caller must call AddOrdered before anything else
-// runs on the loop.
+// CanAddOrdered reports whether the call can join the same batch as the client's previous call and run after it. The
+// result is valid only until the loop runs anything else. Before calling AddOrdered, the caller must check that none of
+// the client's other pending calls use the same keys.
 func (b *Batcher) CanAddOrdered(driver Driver, call *saga.Call) bool {
 	k := b.orderedKind(call)
 	if k == unbatched {

@@ -18,9 +18,9 @@ const (
 	// it waits until it holds twice as many calls as are running. In a benchmark (MSET of 10 keys, 50 clients, three
 	// replicated nodes), this cut CPU usage by 16%.
 	lightLoadCalls = 4
-	// MaxBatchDelayMillis limits how long a running batch may delay other batches, and how long a full batch waits to
-	// start unless the running ones are contended. A batch that runs for longer is waiting for another saga's lock, a
-	// slow disk or a distant node.
+	// MaxBatchDelayMillis limits how long a running batch may delay other batches. A batch that runs for longer is
+	// waiting for another saga's lock, a slow disk or a distant node. A full batch also starts after this time, except
+	// for planWrites under contention; see takeReady.
 	MaxBatchDelayMillis = 50
 )
 
@@ -35,7 +35,7 @@ type batchQueue struct {
 }
 
 // gatedBatch is a batch whose replies wait at the output gate. It counts as running, because its clients cannot send
-// their next calls yet, and because its participants keep their locks until the decision is committed.
+// their next calls yet, and because its participants keep their locks until the decision reaches the commit position.
 type gatedBatch struct {
 	position uint64 // the log position that the replies wait for
 	started  int64  // in Unix milliseconds
@@ -70,10 +70,11 @@ func (b *Batcher) takeReady(k batchKind, now int64) (inst *instance) {
 	switch {
 	case len(queue.full) > 0 && k == planWrites && queue.contended() && !overdue(queue.lastEnded, now):
 		// Full batches have so many keys that most of them conflict. The retry of a wounded batch wounds every younger
-		// one in turn, so starting more of them would cause a cascade of aborts. If no batch has ended recently, the
-		// running ones are stuck instead, and must not hold up the others.
+		// one in turn, so starting more of them would cause a cascade of aborts. The wait lasts only while batches are
+		// still ending. Otherwise the running ones are stuck, and must not delay the rest.
 	case len(queue.full) > 0 &&
-		(calls+len(queue.full[0].members) <= maxRunningBatches*maxBatchCalls || overdue(queue.full[0].ownCall.Now, now)):
+		(calls+len(queue.full[0].members) <= maxRunningBatches*maxBatchCalls ||
+			overdue(queue.full[0].ownCall.Now, now)):
 		inst = queue.full[0]
 		queue.full = slices.Delete(queue.full, 0, 1)
 	case len(queue.full) > 0, batches >= maxRunningBatches,
@@ -89,7 +90,8 @@ func (b *Batcher) takeReady(k batchKind, now int64) (inst *instance) {
 // other, so starting more would only add contention.
 func (q *batchQueue) refresh(k batchKind, now int64, log *changelog.Log) {
 	q.running = slices.DeleteFunc(q.running, func(inst *instance) bool {
-		return overdue(inst.ownCall.Now, now) || k > planWrites && inst.coordinator.WaitsForLocks()
+		return overdue(inst.ownCall.Now, now) ||
+			k != planReads && k != planWrites && inst.coordinator.WaitsForLocks()
 	})
 	q.gated = slices.DeleteFunc(q.gated, func(g gatedBatch) bool {
 		return overdue(g.started, now) || g.position <= log.Committed()

@@ -112,7 +112,7 @@ func (c *checker) versionOf(l *list, a access) (int, bool) {
 		agrees = !a.observed || a.version == version
 	}
 	if !agrees {
-		c.report(IncompatibleOrder, []*txn{a.txn, l.longest.txn}, "what #%d saw of %s contradicts the read #%d",
+		c.report(IncompatibleOrder, []*txn{a.txn, l.longest.txn}, "#%d's view of %s contradicts the read by #%d",
 			a.txn.ID, a.key, l.longest.txn.ID)
 	}
 	return version, agrees

@@ -223,7 +223,7 @@ var finalRead = map[stepKind]func(key string) request{
 	stepMove:      readContents,
 }
 
-// writeProbes returns a write without effect for the key of each read. Reads alone would miss a key on which an
+// writeProbes returns a no-op write for the key of each read. Reads alone would miss a key on which an
 // abandoned transaction still holds a shared lock.
 func writeProbes(reads []request) []request {
 	probes := make([]request, len(reads))

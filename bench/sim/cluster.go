@@ -72,7 +72,7 @@ func (c *cluster) addMachine() *machine {
 	return m
 }
 
-// restart starts a node that is stopped, with the flags that it had at first.
+// restart starts a stopped node with its original flags. It also performs the first start.
 func (c *cluster) restart(m *machine) {
 	c.journal.event("start %s", m)
 	m.start(len(c.machines))
@@ -141,8 +141,8 @@ func (c *cluster) retry(goal string, try func() error) bool {
 	}
 }
 
-// settle waits until every running node reports that the cluster has recovered completely. The next fault is then
-// within the promised number of failures.
+// settle waits until every running node reports that the cluster has recovered completely. A fault therefore never
+// overlaps the previous one.
 func (c *cluster) settle() bool {
 	settled := c.retry("the cluster to recover", func() error {
 		for _, m := range c.running() {
@@ -195,7 +195,7 @@ func (c *cluster) checkSettled(status *control.ClusterStatus) error {
 	return nil
 }
 
-// maxVoters is the number of the catalog's voters in a large cluster. A smaller cluster has an odd number too.
+// maxVoters is the largest number of catalog voters. A settled cluster has an odd number of them.
 const maxVoters = 5
 
 func (c *cluster) running() []*machine {

@@ -1,9 +1,9 @@
 // Package sim runs a cluster of real nodes in one testing/synctest bubble, injects faults while clients use it, and
 // checks what the clients saw. docs/internals/testing.md explains how to run it and what it cannot find.
 //
-// Nothing in a node is imitated. Each node is started with server.Join, as in the binary, and is given three things
+// No part of a node is mocked. Each node is started with server.Join, as in the binary, and is given three things
 // that belong to a simulated machine: a host on the network of package memnet, a vfs.Memory and a clock.Simulated. Time
-// is virtual, so a failover of three seconds costs only the work that is done in them.
+// is virtual, so a three-second failover takes only as long as its CPU work.
 //
 // A run starts the cluster that its [Scenario] describes, and then the clients of package history. It injects a few of
 // the scenario's faults, one at a time. After each, it repairs the cause and waits until every node reports that the

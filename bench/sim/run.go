@@ -37,7 +37,7 @@ type Options struct {
 	Scenario *Scenario
 	Seed     uint64
 	RunNode  RunNode
-	Dir      string // an existing directory of the operating system, for FaultsFile, LogFile and HistoryFile
+	Dir      string // an existing directory on the real file system, for FaultsFile, LogFile and HistoryFile
 }
 
 // Run starts a cluster, injects faults while clients use it, and checks the clients' history. It returns an error if

@@ -136,7 +136,7 @@ func (n *localNode) runRemote(id engine.SagaID, args [][]byte) *loopback {
 	return n.runCoordinated(id, args)
 }
 
-// carriesWrites reports whether a recorded request is a prepare request that carries a workspace's writes.
+// carriesWrites reports whether a recorded request is a final round that carries a workspace's writes.
 func carriesWrites(kind string) bool {
 	return strings.HasPrefix(kind, "prepare ") && kind != "prepare 0"
 }

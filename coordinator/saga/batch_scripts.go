@@ -3,7 +3,7 @@ package saga
 import "github.com/troupedb/troupe/shard/command"
 
 // Scripts that declare their keys can be batched. One round loads the keys of all scripts into one workspace, the
-// scripts run there in sequence, and the prepare request carries all of their writes. The scripts may therefore share
+// scripts run there in sequence, and the final round carries all of their writes. The scripts may therefore share
 // keys and come from the same client. If a script needs anything outside the workspace, the batch ends without any
 // effect and each script runs individually.
 

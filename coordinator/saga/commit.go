@@ -39,7 +39,7 @@ func (c *Coordinator) nextHomeCandidate() (shard int, ok bool) {
 	return 0, false
 }
 
-// homeTimeoutMillis is how long a call may go on without finding a home, and how long a remote home may take to respond
+// homeTimeoutMillis is how long a call keeps looking for a home, and how long a remote home may take to respond
 // to a RequestDecide.
 const homeTimeoutMillis = 10_000
 
@@ -70,7 +70,7 @@ func (c *Coordinator) askHome(req *engine.SagaRequest) {
 	}
 }
 
-// notifyHome sends a request that has no response to the home, if the attempt has one. It returns the reason if the
+// notifyHome sends the home a one-way request, if the attempt has a home. It returns the reason if the
 // request cannot be delivered.
 func (c *Coordinator) notifyHome(kind engine.RequestKind) *engine.SagaResponse {
 	if c.txn.IsZero() {

@@ -46,8 +46,9 @@ type Handoff struct {
 	Position uint64 // the waiter's position in the key's queue
 }
 
-// Coordinator runs one call as a distributed transaction. It is a pure state machine: its inputs are Start,
-// HandleResponse, PostDone and Tick, and its outputs go to a Port. It is not safe for concurrent use.
+// Coordinator runs one call as a distributed transaction. It is a state machine that does no I/O. It is driven by
+// Start, Tick, PostDone and the Handle methods, reads the clocks, the lease and the topology through Env, and sends its
+// outputs to a Port. It is not safe for concurrent use.
 //
 // Each run of the program, called an attempt, proceeds in rounds. A round sends each step to its key's primary, where
 // the shard locks the key and runs the step. When the program has finished, all shards are asked to vote, unless
@@ -217,7 +218,7 @@ func (c *Coordinator) advance() {
 }
 
 // conclude decides how to end the saga after its program has finished. By then every lock is held and every change is
-// made, except for those of the steps that were deferred to the prepare request.
+// made, except for those of the steps that were deferred to the final round.
 func (c *Coordinator) conclude() {
 	switch writes := c.writes(); {
 	case writes && c.run.blocked != nil && !c.blockReported:
@@ -259,7 +260,8 @@ func (c *Coordinator) needsFinalRound(writes bool) bool {
 	return len(c.nodes) > 1 && c.env.Liveness.mayHaveLostLocks(c.began)
 }
 
-// sendFinalRound sends that round to all shards. A saga whose shards are all on this node needs no votes.
+// sendFinalRound sends the round that follows the program to all shards. A saga whose shards are all on this node needs
+// no votes.
 func (c *Coordinator) sendFinalRound(writes bool) {
 	c.finalRoundSent, c.steps, c.dest = true, c.run.finalSteps, nil
 	if c.run.finalHasReply {
@@ -304,8 +306,8 @@ func (c *Coordinator) PostDone() {
 	c.proceed()
 }
 
-// WaitsForLocks reports whether the saga is waiting for another saga's locks, either in a round or in the steps
-// deferred to the prepare request.
+// WaitsForLocks reports whether the saga is waiting for another saga's locks, either in one of the program's rounds or
+// in the final round.
 func (c *Coordinator) WaitsForLocks() bool {
 	return (c.phase == running || c.phase == concluding) &&
 		slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.waiting && node.waitsForLocks })

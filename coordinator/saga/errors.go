@@ -9,8 +9,7 @@ const (
 	// ErrDown means that a shard that the call needs is unavailable: its primary is down or unreachable, a key is in
 	// doubt, no shard can be the home, or this node has lost its lease. The call had no effect.
 	ErrDown reply.Error = "CLUSTERDOWN A shard that the command needs is unavailable; the command had no effect"
-	// ErrUnsupported means that a node does not support a command that the call needs. The call had no
-	// effect.
+	// ErrUnsupported means that a node does not support a command that the call needs. The call had no effect.
 	ErrUnsupported reply.Error = "ERR A node must be upgraded to a newer version of Troupe before this command " +
 		"can run; the command had no effect"
 	// ErrUnknown means that the call may or may not have been executed.

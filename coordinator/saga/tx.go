@@ -253,7 +253,7 @@ func (t *Tx) DoAtPrepare(steps []Step) {
 }
 
 // DoLast runs the program's last step, which must not fail. The step's reply completes the client's reply. In
-// coordinated mode the step is sent with the prepare request, which saves a round trip. It runs immediately if the saga
+// coordinated mode the step is sent with the final round, which saves a round trip. It runs immediately if the saga
 // is inline, or if the program is inside EXEC, a script or an interleaved batch.
 func (t *Tx) DoLast(s Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && !r.interleaved {

@@ -15,8 +15,8 @@ import (
 
 // workspace is a private copy of a script's keys on the coordinator's node. It saves the script a round trip for each
 // command. The first round locks the declared keys and fetches their values, and the script then runs against the copy.
-// Other keys are fetched when the script first uses them. The script's writes are replayed on the shards with the
-// prepare request. They have the same results there, because the keys are locked.
+// Other keys are fetched when the script first uses them. The script's writes are replayed on the shards in the final
+// round. They have the same results there, because the keys are locked.
 //
 // Some commands must run on the shards instead: nondeterministic commands and commands on keys that expire soon, whose
 // results could differ, and commands on large values, which are not copied. Any pending writes to the same keys run

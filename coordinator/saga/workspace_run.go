@@ -229,7 +229,7 @@ func (r *run) endWorkspace() {
 	}
 }
 
-// deferPendingWrites attaches the script's remaining pending writes to the prepare request. On its shard, each step
+// deferPendingWrites attaches the script's remaining pending writes to the final round. On its shard, each step
 // must succeed or fail exactly as it did in the workspace. A postponed step must succeed, because the script continued
 // as if it had.
 func (r *run) deferPendingWrites() {

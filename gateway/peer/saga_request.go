@@ -10,8 +10,9 @@ import (
 // request shares a write with the rest of the iteration's output. It returns false if the peer is not connected or is
 // too slow.
 //
-// A round bypasses the output gate, even though its steps may contain data that is not committed yet. That is safe
-// because they take effect only after a decision, which is either logged on this node or requested through the gate.
+// A round bypasses the output gate, even though its steps may contain data that has not reached the commit position.
+// That is safe because they take effect only after a decision, which is either logged on this node or requested through
+// the gate.
 func (l *Loop) SendSagaRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
 	c := l.connTo(to)
 	switch {

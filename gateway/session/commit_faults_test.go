@@ -38,7 +38,7 @@ func TestFailedPostponedCommandPreventsCommit(t *testing.T) {
 	proxies[1].stall.Store(new("XADD"))
 	proxies[2].stall.Store(new("INCRBY"))
 	gateway.send(encodeCommand("EVAL", script, "2", streamKey, balance))
-	tc.await("the prepare requests", func() bool {
+	tc.await("the requests of the final round", func() bool {
 		return proxies[1].stall.Load() == nil && proxies[2].stall.Load() == nil
 	})
 	tc.stop(0)

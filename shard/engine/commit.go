@@ -24,7 +24,7 @@ type commitRoles struct {
 	entry   txn.Prepared
 }
 
-// commitRoles returns the shard's roles, or nil if the shard is closed. The tables of a closed shard prove nothing, so
+// commitRoles returns the shard's roles, or nil if the shard is closed. The tables of a closed shard may be stale, so
 // it must not take part in the protocol.
 func (e *Engine) commitRoles() *commitRoles {
 	if e.assignment.closed || e.branches.coordinators == nil {

@@ -153,8 +153,8 @@ type Request struct {
 	Refused bool
 }
 
-// Handle executes or refuses a request and returns false; see Request.Refused. It returns true if the request cannot
-// run yet because a saga has locked its key or because it exceeds MaxElements.
+// Handle runs a request and reports whether it must wait, because a saga has locked its key or because it exceeds
+// MaxElements. A refused request does not wait; see Request.Refused.
 //
 // If the key is locked and r.Done is set, the request is queued on the lock and runs later, so it must own its memory.
 // If r.Done is nil, the request is not queued and is left unexecuted.

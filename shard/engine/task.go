@@ -20,8 +20,8 @@ type Task struct {
 	Txn txn.ID
 	// Participants is as in SagaRequest.
 	Participants []txn.ShardEpoch
-	// SharesLog means that the transaction's home is on this node, so that the branch commits in the same record as the
-	// decision and need not prepare.
+	// SharesLog means that the coordinator, the home and this shard are all on one node, so the branch commits in the
+	// same record as the decision and need not prepare.
 	SharesLog bool
 	Message   *txn.Message // for TaskMessage
 
@@ -105,8 +105,8 @@ func (t *Task) CloneForSend() *Task {
 	return &clone
 }
 
-// retain returns a task that the shard can finish later. If the sender still owns the memory of t, that is a copy, and
-// t gets the result Waiting.
+// retain returns a task that the shard can finish later. If the sender still owns t, retain returns a copy and sets
+// t.Result to Waiting.
 func (t *Task) retain() *Task {
 	if t.async {
 		return t

@@ -13,5 +13,5 @@
 // everything that must survive a failover is in the Tables.
 //
 // Messages may be lost, duplicated, delayed and reordered. A message to another node must pass the output gate, which
-// holds it until everything that the sender has logged is committed.
+// holds it until everything that the sender has logged has reached the commit position.
 package txn

@@ -112,8 +112,8 @@ func (h *Home) recordAck(m *Message) {
 	}
 }
 
-// forgetAcked deletes the decisions that all participants have acknowledged. It runs on ticks instead of on every Ack,
-// so that one log record covers many decisions.
+// forgetAcked deletes the decisions that all participants have acknowledged. It runs on each tick and Ask, instead of
+// on each Ack, so that one log record covers many decisions.
 func (h *Home) forgetAcked(out *Actions) {
 	for _, id := range h.acked {
 		if unacked := h.deliveries[id].unacked; invariants.Enabled && len(unacked) > 0 {

@@ -37,8 +37,8 @@ func NewParticipant(self ShardEpoch, tables *Tables, catalog Catalog) *Participa
 // because the home's sweep may already have found that the shard is not prepared.
 func (p *Participant) Accepts(id ID) bool { return !LostSince(p.catalog, id.Home, id.Epoch) }
 
-// Prepare adds a transaction to the prepared table. Accepts must be true. The shard may vote yes once the change is
-// committed in its log. Prepare does not retain entry.
+// Prepare adds a transaction to the prepared table. Accepts must be true. The shard may vote yes once the change has
+// reached the commit position. Prepare does not retain entry.
 func (p *Participant) Prepare(entry *Prepared, out *Actions) {
 	p.tables.assertNotDone(entry.ID)
 	p.buf = entry.append(p.buf[:0])

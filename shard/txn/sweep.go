@@ -3,8 +3,9 @@ package txn
 import "slices"
 
 // sweep rebuilds the committed table of a home that has lost data. Such a home cannot presume abort, because it may
-// have lost a decision that some participants have already applied. It asks every shard which of its transactions are
-// prepared or done there, and decides them again in a way that keeps the surviving shards in agreement (I9).
+// have lost a decision that some participants have already applied. It asks every shard which of the home's
+// transactions are prepared or done there, and decides them again in a way that keeps the surviving shards in agreement
+// (I9).
 //
 // A sweep keeps its state only in memory, and starts over if the home's epoch changes.
 type sweep struct {

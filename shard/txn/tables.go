@@ -17,7 +17,7 @@ type Tables struct {
 
 	// As a home:
 	committed map[ID][]ShardEpoch // the participants that prepared each committed transaction
-	swept     uint64              // the epoch of the loss that the last completed sweep covered
+	swept     uint64              // the value of LostBefore for which the last sweep was completed
 
 	version uint64
 }
