@@ -121,6 +121,24 @@ func TestRefusedDecide(t *testing.T) {
 	}
 }
 
+// A transaction that has changed nothing still needs a decision. Its home may have aborted it in the meantime, in which
+// case one participant may have released its locks before another one read.
+func TestTransactionWithoutChangesIsDecided(t *testing.T) {
+	tr := newRemoteTranscript(t)
+	tr.stepsChangeNothing = true
+	tr.mset()
+	tr.grantID()
+	tr.voteYes()
+	tr.respond("Decide", 4, engine.ResponseRefused)
+	tr.confirmAborts()
+	tr.expectNoReply()
+
+	tr.tick(1)
+	tr.grantID()
+	tr.voteYes()
+	tr.confirmDecision()
+}
+
 // If the response to a Decide does not arrive, the transaction may have committed. The coordinator must not abort the
 // participants or run the call again.
 func TestLostDecideResponse(t *testing.T) {

@@ -18,6 +18,8 @@ type transcript struct {
 	loop   *loop
 	millis int64    // the coordinator's monotonic clock
 	sent   []string // the messages that expect has not consumed yet
+
+	stepsChangeNothing bool // Remote steps report that they did not write.
 }
 
 func newTranscript(t *testing.T) *transcript {
@@ -133,7 +135,7 @@ func (tr *transcript) respond(name string, node topology.MemberNumber, kind engi
 	}
 	for _, w := range req.Work {
 		for range w.Steps {
-			resp.Wrote, resp.Out = true, append(resp.Out, "+OK\r\n"...)
+			resp.Wrote, resp.Out = !tr.stepsChangeNothing, append(resp.Out, "+OK\r\n"...)
 			resp.Ends = append(resp.Ends, len(resp.Out))
 		}
 	}

@@ -121,11 +121,14 @@ func registersTurn(_ context.Context, s *session) {
 	for _, i := range s.rand.Perm(groupSize) {
 		keys = append(keys, s.key("register", fmt.Sprintf("%d.%d", group, i)))
 	}
-	switch s.rand.IntN(5) {
+	switch s.rand.IntN(6) {
 	case 0:
 		s.do(readRegister(keys[0]))
 	case 1, 2:
 		s.do(mget(keys))
+	case 3: // A write command that changes nothing makes the reads take the path of a write transaction.
+		deleteNothing := plain(client.Int, "DEL", s.key("absent", group))
+		s.do(multi(readRegister(keys[0]), readRegister(keys[1]), readRegister(keys[2]), deleteNothing))
 	default:
 		s.do(s.mset(keys))
 	}

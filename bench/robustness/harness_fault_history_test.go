@@ -245,8 +245,10 @@ func (fc *faultClient) uniqueValues(n int) (args []string) {
 	return args
 }
 
+// command returns a random command. Pops outnumber pushes, which keeps the lists short. That matters because the checker
+// must try both orders of each pair of concurrent pushes for as long as their values stay in a list.
 func (fc *faultClient) command() command {
-	switch fc.rand.IntN(11) {
+	switch fc.rand.IntN(12) {
 	case 0:
 		return command{"SET", fc.pickKeys(stringKeys, 1), fc.uniqueValues(1)}
 	case 1, 2:
@@ -261,6 +263,8 @@ func (fc *faultClient) command() command {
 		return command{"LPUSH", fc.pickKeys(listKeys, 1), fc.uniqueValues(1)}
 	case 9:
 		return command{"BLPOP", fc.pickKeys(listKeys, 1+fc.rand.IntN(2)), []string{blockTimeout}}
+	case 10:
+		return command{"RPOP", fc.pickKeys(listKeys, 1), nil}
 	default:
 		return command{"LMOVE", fc.pickKeys(listKeys, 2), []string{"RIGHT", "LEFT"}}
 	}

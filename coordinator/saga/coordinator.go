@@ -233,7 +233,9 @@ func (c *Coordinator) conclude() {
 		c.deliver() // conclude runs again and checks the reply limit.
 	case c.run.out.Exceeded():
 		c.failTooLarge()
-	case writes && c.vote:
+	case c.vote:
+		// Even an attempt that has changed nothing needs a decision. It proves that the home has not aborted the
+		// attempt, and therefore that no participant released its locks before the others had read.
 		c.decide()
 	case writes:
 		c.phase.to(committing)
@@ -273,16 +275,11 @@ func (c *Coordinator) sendFinalRound(writes bool) {
 	}
 }
 
-// release ends a saga that has written nothing, without waiting for responses. A node that misses the request finds out
-// later, from the coordinator's node or from the home.
+// release ends a saga that has neither written nor asked for votes, without waiting for responses. A node that misses
+// the request finds out when it asks the coordinator's node about the saga.
 func (c *Coordinator) release() {
-	c.notifyHome(engine.RequestCancel)
 	for i := range c.nodes {
-		if node := &c.nodes[i]; node.mayBePrepared {
-			c.port.SendRequest(node.member, node.incarnation, c.abortRequest(i))
-		} else {
-			c.notify(i, engine.RequestCommit)
-		}
+		c.notify(i, engine.RequestCommit)
 	}
 	c.phase.to(ended)
 }

@@ -153,7 +153,7 @@ func (c *Coordinator) abort() {
 // abortRequest returns the request that rolls back all branches on node i.
 func (c *Coordinator) abortRequest(i int) *engine.SagaRequest {
 	req := c.newRequest(engine.RequestAbort)
-	req.Txn, req.WillRetry = c.txn, c.failure == "" && c.phase == aborting
+	req.Txn, req.WillRetry = c.txn, c.failure == ""
 	req.Participants = c.appendShardsOf(req.Participants, c.nodes[i].member)
 	return req
 }
