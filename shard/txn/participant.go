@@ -19,6 +19,7 @@ type Participant struct {
 	waits  map[ID]*wait // the prepared transactions as of the last tick
 	silent map[int]int  // for each home with entries in the tables, the ticks since its last Status
 	buf    []byte
+	undone []ID // the latest transactions that were undone here; used only for assertions
 }
 
 // wait tracks how long a prepared transaction has been waiting for its outcome.
@@ -70,6 +71,9 @@ func (p *Participant) Abort(id ID, out *Actions) bool {
 // resolve applies or undoes a transaction, if it is prepared.
 func (p *Participant) resolve(id ID, outcome State, out *Actions) {
 	entry, ok := p.tables.prepared[id]
+	if invariants.Enabled {
+		p.assertAgreement(id, outcome, ok)
+	}
 	if !ok {
 		return
 	}
@@ -81,6 +85,20 @@ func (p *Participant) resolve(id ID, outcome State, out *Actions) {
 	}
 	out.Log = appendID(append(out.Log, op), id)
 	out.Updates = append(out.Updates, Update{Saga: entry.saga, State: outcome})
+}
+
+// maxUndone limits the number of transactions that assertAgreement remembers.
+const maxUndone = 1024
+
+// assertAgreement panics if the shard is told to commit a transaction that it has undone, because the other
+// participants will apply it (I9).
+func (p *Participant) assertAgreement(id ID, outcome State, prepared bool) {
+	switch {
+	case outcome == Committed && slices.Contains(p.undone, id):
+		panic(fmt.Sprintf("txn: I9: transaction %v has committed, but shard %d has undone it", id, p.self.Shard))
+	case outcome == Aborted && prepared:
+		p.undone = append(p.undone[max(0, len(p.undone)+1-maxUndone):], id)
+	}
 }
 
 // HandleCommit applies a committed transaction, and reports whether the shard acknowledges the Commit. epoch is the one
