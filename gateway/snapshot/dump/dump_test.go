@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -90,5 +91,19 @@ func TestFailedWriteKeepsOldFile(t *testing.T) {
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 1 {
 		t.Errorf("the directory has %d files, want 1", len(files))
+	}
+}
+
+// A replica would appear to have diverged if DEBUG RELOAD changed its primary's digests.
+func TestRoundTripKeepsDigests(t *testing.T) {
+	ks := keyspaceWith("a")
+	defer ks.Close()
+	reloaded, err := dump.RoundTrip(ks, 0, 1, engine.DefaultConfig(), time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reloaded.Close()
+	if s := int(slot.Of([]byte("a"))); reloaded.Digest(s) != ks.Digest(s) {
+		t.Error("the digest has changed")
 	}
 }

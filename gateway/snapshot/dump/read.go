@@ -88,8 +88,13 @@ func (r *progressReader) Read(b []byte) (int, error) {
 // Read loads an RDB file for a cluster with the given number of shards. Expiry times are compared with the
 // wall-clock time at. The caller must close the result.
 func Read(in io.Reader, shards int, cfg *engine.Config, at time.Time) (*Content, error) {
+	return read(in, shards, cfg, at, rand.Uint64)
+}
+
+// read implements Read. newSeed returns the hash seed of each keyspace.
+func read(in io.Reader, shards int, cfg *engine.Config, at time.Time, newSeed func() uint64) (*Content, error) {
 	now := at.UnixMilli()
-	l, slots := newLoader(shards, cfg, now), topology.EvenSlots(shards)
+	l, slots := newLoader(shards, cfg, now, newSeed), topology.EvenSlots(shards)
 	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: l.enqueue})
 	keys, loadErr := l.finish()
 	c := &Content{Summary: sum, Shards: l.data}
@@ -126,7 +131,7 @@ type batch struct {
 	ops   []byte
 }
 
-func newLoader(shards int, cfg *engine.Config, now int64) *loader {
+func newLoader(shards int, cfg *engine.Config, now int64, newSeed func() uint64) *loader {
 	l := &loader{
 		data: make([]*keyspace.Keyspace, shards), imports: make([]*keyspace.Import, shards),
 		queues:      make([]chan batch, min(shards, runtime.NumCPU())),
@@ -135,7 +140,7 @@ func newLoader(shards int, cfg *engine.Config, now int64) *loader {
 	makers := shard.Makers()
 	for i := range l.data {
 		first, count := topology.SlotRange(i, shards)
-		l.data[i] = keyspace.New(first, count, rand.Uint64())
+		l.data[i] = keyspace.New(first, count, newSeed())
 		l.data[i].SetAccessPolicy(cfg.AccessPolicy)
 		l.data[i].Advance(now)
 		l.imports[i] = keyspace.NewImport(l.data[i], makers)

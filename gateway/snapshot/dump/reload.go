@@ -11,6 +11,8 @@ import (
 
 // RoundTrip encodes one shard's keys as RDB and loads them into a new keyspace, which the caller must close. index is
 // the shard's number, and shards is the number of shards in the cluster. now is the node's wall-clock time.
+//
+// The result has the same hash seed as ks, because the shard's replicas keep that seed and compare digests with it.
 func RoundTrip(
 	ks *keyspace.Keyspace, index, shards int, cfg *engine.Config, now time.Time,
 ) (*keyspace.Keyspace, error) {
@@ -22,7 +24,8 @@ func RoundTrip(
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
-	c, err := Read(&file, shards, cfg, now)
+	_, _, seed := ks.Params()
+	c, err := read(&file, shards, cfg, now, func() uint64 { return seed })
 	if err != nil {
 		return nil, err
 	}
