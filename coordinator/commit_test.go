@@ -121,6 +121,30 @@ func TestRefusedDecide(t *testing.T) {
 	}
 }
 
+// A slow step keeps the coordinator from telling the home that it is alive. The home must wait longer for each retry,
+// or the call would never succeed.
+func TestSlowAttemptGetsMoreTime(t *testing.T) {
+	tr := newRemoteTranscript(t)
+	tr.mset()
+	for want, millis := range []int64{5000, 5000, 10} {
+		tr.grantID()
+		if got := tr.request("Begin", 4).Timeouts; got != want {
+			t.Errorf("attempt %d reported %d timeouts", want+1, got)
+		}
+		tr.millis += millis
+		tr.voteYes()
+		tr.respond("Decide", 4, engine.ResponseRefused)
+		tr.confirmAborts()
+		tr.tick(1)
+	}
+	tr.grantID()
+	if got := tr.request("Begin", 4).Timeouts; got != 2 {
+		t.Errorf("a quick refusal changed the timeouts to %d", got)
+	}
+	tr.voteYes()
+	tr.confirmDecision()
+}
+
 // A transaction that has changed nothing still needs a decision. Its home may have aborted it in the meantime, in which
 // case one participant may have released its locks before another one read.
 func TestTransactionWithoutChangesIsDecided(t *testing.T) {

@@ -29,8 +29,8 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
-			Effects: o.Effects,
-			Config:  n.Env.Config.Load(), Recorder: newRecorder(), Changelog: n.opts.Log.Shard(i),
+			Makers: shard.Makers(), Effects: o.Effects,
+			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changelog: n.opts.Log.Shard(i),
 			Closed:   n.opts.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,

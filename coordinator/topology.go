@@ -123,16 +123,13 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 	}
 	// resumes is true if the shard is expected to continue with the previous incarnation's data.
 	resumes := arrival.SinceEpoch != 0 && arrival.SinceEpoch < arrival.Epoch
+	var err error
 	switch {
 	case arrival.preloaded:
 	case recovered.Data != nil:
-		if err := t.Adopt(recovered.Data, origin, n.Env.Clock.UnixMilli()); err != nil {
-			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
-				"error", err)
-			return
-		}
+		err = t.Adopt(recovered.Data, origin, n.Env.Clock.UnixMilli())
 	case t.HasImported(arrival.SourceMoveID):
-		t.FinishImport(n.Env.Clock.UnixMilli())
+		err = t.FinishImport(n.Env.Clock.UnixMilli())
 	case arrival.FromStaleReplica():
 		n.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
@@ -141,6 +138,11 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 	default:
 		n.System.Logger().Error("data of assigned shard is missing; shard stays closed",
 			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", t.ImportedBytes())
+		return
+	}
+	if err != nil {
+		n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
+			"error", err)
 		return
 	}
 	t.Open(arrival.Epoch)

@@ -102,7 +102,7 @@ func (h *recoveredShard) checkRestore(m *shardFixture, id engine.SagaID) {
 	if err := h.Engine.KS.Txns.Apply(m.source.Engine.KS.Txns.AppendSnapshot(nil), nil); err != nil {
 		m.t.Fatal(err)
 	}
-	if err := h.Engine.RestorePrepared(shard.Makers()); err != nil {
+	if err := h.Engine.RestorePrepared(); err != nil {
 		m.t.Fatal(err)
 	}
 	for _, s := range steps {

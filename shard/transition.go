@@ -23,7 +23,7 @@ func (t Transition) Serves(epoch uint64) bool { return !t.e.Closed() && t.e.Epoc
 // that fails. now is in Unix milliseconds.
 func (t Transition) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64) error {
 	t.e.Adopt(ks, origin, now)
-	return t.e.RestorePrepared(makers)
+	return t.e.RestorePrepared()
 }
 
 // HasImported reports whether the shard has received all data of the given move. Move 0 means no move.
@@ -32,12 +32,14 @@ func (t Transition) HasImported(move uint64) bool { return t.importing(move) && 
 // ImportedBytes returns how much data the current import has received.
 func (t Transition) ImportedBytes() int64 { return t.e.ImportProgress().Bytes }
 
-// FinishImport makes the imported data the shard's data. HasImported must be true. now is in Unix milliseconds.
-func (t Transition) FinishImport(now int64) {
+// FinishImport makes the imported data the shard's data, and restores the transactions that were prepared on it.
+// HasImported must be true. now is in Unix milliseconds.
+func (t Transition) FinishImport(now int64) error {
 	t.e.EndExport(true)
 	if err := t.e.EndImport(now); err != nil {
 		panic("shard: cannot finish a complete import: " + err.Error())
 	}
+	return t.e.RestorePrepared()
 }
 
 // AbortImport drops the data that the shard has received for the given move, if any.

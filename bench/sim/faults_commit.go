@@ -91,3 +91,16 @@ func delayWitness(c *cluster) {
 	}
 	c.repairLinks()
 }
+
+// changeWhileInDoubt crashes a node for so long that the transactions whose home it was are in doubt. Meanwhile, the
+// shards on which they are prepared write checkpoints, move, and lose a node to a graceful restart.
+func changeWhileInDoubt(c *cluster) {
+	c.delayAllLinks()
+	home := c.shuffled()[0]
+	c.kill(home)
+	c.repairLinks()
+	time.Sleep(4 * time.Second)
+	afterCheckpoint(moveShards)(c)
+	gracefulRestart(c)
+	c.restart(home)
+}

@@ -108,6 +108,11 @@ var Scenarios = []*Scenario{
 		Name: "lost-homes", Nodes: []int{4}, ReplicationFactor: 1, MayLoseData: true,
 		faults: []fault{crashBehindFailedLink, crashBehindFailedLink, crashAfterIsolation}, clients: 48, faultCount: 1,
 	},
+	// Prepared transactions change their node before their home returns.
+	{
+		Name: "in-doubt", Nodes: []int{5}, ReplicationFactor: 1, Sync: "always",
+		faults: []fault{changeWhileInDoubt}, clients: 24, faultCount: 1,
+	},
 	// A remote home is asked to decide a transaction that it has just aborted.
 	{
 		Name: "late-decisions", Nodes: []int{2}, Witness: true, ReplicationFactor: 2,

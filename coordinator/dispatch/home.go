@@ -16,7 +16,7 @@ func (d *Dispatcher) callHome(s *stripe, req *engine.SagaRequest) *engine.SagaRe
 		return respond(req, engine.ResponseRefused)
 	}
 	t := &engine.Task{
-		Kind: homeTasks[req.Kind], Saga: req.Saga, Attempt: req.Attempt, Now: req.Now,
+		Kind: homeTasks[req.Kind], Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Timeouts: req.Timeouts,
 		Txn: req.Txn, Participants: req.Participants, Work: engine.Work{Shard: req.Txn.Home},
 	}
 	if req.Kind != engine.RequestBegin && req.Kind != engine.RequestDecide {

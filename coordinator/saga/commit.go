@@ -58,7 +58,7 @@ func (c *Coordinator) beginTxn() {
 		c.home.incarnation = m.IncarnationID
 	}
 	req := c.newRequest(engine.RequestBegin)
-	req.Txn.Home = shard
+	req.Txn.Home, req.Timeouts = shard, c.timeouts
 	c.askHome(req)
 }
 
@@ -70,8 +70,8 @@ func (c *Coordinator) askHome(req *engine.SagaRequest) {
 	}
 }
 
-// notifyHome sends the home a one-way request, if the attempt has a home. It returns the reason if the
-// request cannot be delivered.
+// notifyHome sends the home a one-way request, if the attempt has a home. It returns the reason if the request cannot
+// be delivered.
 func (c *Coordinator) notifyHome(kind engine.RequestKind) *engine.SagaResponse {
 	if c.txn.IsZero() {
 		return nil
@@ -93,6 +93,7 @@ func (c *Coordinator) recordHomeResponse(resp *engine.SagaResponse) {
 	case resp.Kind == engine.ResponseDecided:
 		c.phase.to(committing)
 	case c.phase == deciding:
+		c.timedOut(c.began) // If the attempt was slow, the home may have given up on it.
 		c.delayRetry = true
 		c.abort()
 	case resp.Kind != engine.ResponseRefused: // After a refusal, proceed tries the next candidate.

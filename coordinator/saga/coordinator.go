@@ -360,15 +360,19 @@ func (c *Coordinator) probe(i int) {
 // silentTooLong reports whether a silence that began at *since should end the attempt. If *since is 0, the silence
 // begins now.
 func (c *Coordinator) silentTooLong(since *int64) bool {
-	now := c.env.Liveness.now()
 	if *since == 0 {
-		*since = now
+		*since = c.env.Liveness.now()
 	}
-	const maxDoublings = 10
-	if now-*since < silenceMillis<<min(c.timeouts, maxDoublings) {
+	return c.timedOut(*since)
+}
+
+// timedOut reports whether the attempt's timeout has passed since the given time. If so, it doubles the timeout of the
+// next attempt.
+func (c *Coordinator) timedOut(since int64) bool {
+	if c.env.Liveness.now()-since < silenceMillis<<c.timeouts {
 		return false
 	}
-	c.timeouts++
+	c.timeouts = min(c.timeouts+1, txn.MaxTimeouts)
 	return true
 }
 

@@ -70,8 +70,8 @@ func (s Sealer) Seal(e *Engine) {
 	e.woundForSeal()
 }
 
-// Sealed reports whether the seal is complete: every saga that ran on the shard has ended, so the data can no longer
-// change. Other sagas may still be waiting for their first lock.
+// Sealed reports whether the seal is complete: every saga that ran on the shard has ended or is in doubt, so the data
+// can no longer change. Other sagas may still be waiting for their first lock.
 func (e *Engine) Sealed() bool { return e.sealHeld() }
 
 // Unseal undoes Seal. Once no Sealer remains, the commands and sagas that were held back resume.

@@ -20,6 +20,8 @@ type branch struct {
 	// prepared is set if the vote is in the shard's prepared table. From then on only the home, or an abort from the
 	// coordinator, can end the branch. A branch that shares the home's log votes without preparing.
 	prepared     bool
+	suspended    bool          // see Engine.suspend
+	changes      []byte        // the changes that suspend has taken out of the keyspace
 	appliedAt    uint64        // the log position at which a prepared branch committed
 	unlogged     bool          // the branch began while the shard had no log
 	nextAttempt  *Task         // a task of the saga's next attempt, which waits for this prepared branch to end
@@ -37,7 +39,14 @@ type branch struct {
 	recheck       []keyspace.Key // keys whose waiters must be checked on commit and on abort
 	deferredReady []keyspace.Key // ready keys whose waiters are served after this saga ends; see precedingSaga
 	events        []pendingEvent
+	waiters       []addedWaiter  // removed again if the saga aborts
 	expired       []keyspace.Key // keys that expired during the saga
+}
+
+// addedWaiter is a blocked client that a saga has added to the wait queue of a key.
+type addedWaiter struct {
+	key    keyspace.Key
+	waiter *Waiter
 }
 
 // pendingEvent is a keyspace event that is held back until its command or saga commits.
@@ -308,7 +317,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	} else if cap(w.Buf) <= maxDiscardBuffer {
 		e.branches.discarded = w.Buf
 	}
-	w.Buf, t.Wrote, result = nil, !b.journal.Empty(), Ran
+	w.Buf, t.Wrote, result = nil, !b.journal.Empty() || len(b.waiters) > 0, Ran
 }
 
 // SmallTaskSteps is the maximum number of steps in a small task. A small task does not prefetch its own keys; its
@@ -359,9 +368,7 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	} else {
 		e.AddWaiter(&k, s.Wait)
 	}
-	e.KS.SetJournal(&b.journal)
-	e.KS.AddUndo(func() { e.RemoveWaiter(&k, s.Wait) })
-	e.KS.SetJournal(nil)
+	b.waiters = append(b.waiters, addedWaiter{k, s.Wait})
 }
 
 // endBranch commits or rolls back a branch and releases its locks. Blocked clients are served before lock waiters, just
@@ -378,6 +385,9 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 		e.blocked.ready = append(e.blocked.ready, b.ready...)
 	} else {
 		e.outbox.rollbackBranch(e.KS, b)
+		for i := range b.waiters {
+			e.RemoveWaiter(&b.waiters[i].key, b.waiters[i].waiter)
+		}
 		for i := range b.expired { // other sagas that share the key may have seen it expire
 			e.KS.Peek(&b.expired[i])
 		}

@@ -11,7 +11,8 @@ import (
 
 // branchTable holds the branches of the sagas that are active on a shard.
 type branchTable struct {
-	shard        int // the shard's number
+	makers       *keyspace.Makers // for applying the changes of prepared transactions
+	shard        int              // the shard's number
 	coordinators Coordinators
 	roles        *commitRoles // nil until it is needed in the current epoch
 

@@ -28,11 +28,11 @@ type testShard struct {
 	attempts map[engine.SagaID]uint64 // the last attempt of each saga that had a task
 }
 
-func newTestShard(t testing.TB) *testShard {
+func newTestShard(t testing.TB, configure ...func(*engine.Options)) *testShard {
 	t.Helper()
 	s := &testShard{
 		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands,
-			[]engine.Command{{Spec: &boomSpec, Run: boom}})),
+			[]engine.Command{{Spec: &boomSpec, Run: boom}}), configure...),
 		t: t, attempts: map[engine.SagaID]uint64{},
 	}
 	s.Engine.SetCoordinators(2, s)

@@ -48,7 +48,7 @@ func (e *Engine) handleHomeTask(t *Task) {
 	case roles == nil:
 	case t.Kind == TaskBegin && (!e.assignment.sealing || e.branches.live.Get(t.Saga) != nil && !e.sealHeld()):
 		// A seal waits for the sagas that hold locks on the shard, so it must let them finish.
-		t.Txn, ok = roles.home.Begin()
+		t.Txn, ok = roles.home.Begin(t.Timeouts)
 	case t.Kind == TaskKeepAlive:
 		roles.home.KeepAlive(t.Txn)
 	case t.Kind == TaskCancel:
@@ -118,8 +118,7 @@ func (e *Engine) perform(roles *commitRoles) {
 		switch update.State {
 		case txn.Committed:
 			e.keyCounts.markDirty()
-			b.appliedAt = position
-			e.endBranch(b, TaskCommit)
+			e.commitPrepared(b, position)
 		case txn.Aborted:
 			e.keyCounts.markDirty()
 			e.endBranch(b, TaskAbort)
@@ -170,8 +169,11 @@ func (e *Engine) vote(b *branch, t *Task) (yes bool) {
 }
 
 // abortPrepared rolls back a prepared branch at its coordinator's request. It returns false if the outcome is no longer
-// up to the coordinator; see txn.Participant.Abort.
+// up to the coordinator (see txn.Participant.Abort), or if the shard is sealed.
 func (e *Engine) abortPrepared(b *branch) (aborted bool) {
+	if e.sealHeld() {
+		return false
+	}
 	roles := e.commitRoles()
 	aborted = roles.participant.Abort(b.txn, &roles.actions)
 	e.perform(roles)
@@ -186,7 +188,9 @@ func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
 		e.branches.inDoubt--
 		return
 	}
-	e.branches.inDoubt++
+	if e.branches.inDoubt++; !b.suspended && !b.unlogged {
+		e.suspend(b)
+	}
 	e.RejectWaiters() // also rejects commands waiting for other sagas; those are retried
 	if t := b.nextAttempt; t != nil {
 		b.nextAttempt = nil
@@ -203,17 +207,17 @@ func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
 	}
 }
 
-// RestorePrepared recreates the locks and changes of the transactions in the prepared table, after Adopt and before
-// Open. After an error the shard must not be opened.
-func (e *Engine) RestorePrepared(makers *keyspace.Makers) error {
+// RestorePrepared recreates the locks and changes of the transactions in the prepared table, after Adopt or
+// EndImport and before Open. After an error the shard must not be opened.
+func (e *Engine) RestorePrepared() error {
 	prepared, err := e.KS.Txns.Prepared()
 	for i := 0; i < len(prepared) && err == nil; i++ {
-		err = e.restoreBranch(&prepared[i], makers)
+		err = e.restoreBranch(&prepared[i])
 	}
 	return err
 }
 
-func (e *Engine) restoreBranch(p *txn.Prepared, makers *keyspace.Makers) error {
+func (e *Engine) restoreBranch(p *txn.Prepared) error {
 	e.keyCounts.markDirty()
 	b := e.branches.add(SagaID(p.Saga), p.Attempt, p.Shared)
 	b.txn, b.prepared = p.ID, true
@@ -227,17 +231,57 @@ func (e *Engine) restoreBranch(p *txn.Prepared, makers *keyspace.Makers) error {
 	if !granted {
 		return fmt.Errorf("engine: prepared transaction %v needs a lock that another one holds", p.ID)
 	}
+	return e.applyPrepared(b, p.Changes)
+}
+
+// applyPrepared makes the changes of a prepared branch in the keyspace, under its journal.
+func (e *Engine) applyPrepared(b *branch, changes []byte) (err error) {
+	e.changeUnlogged(b, func() {
+		e.KS.SetJournal(&b.journal)
+		in := keyspace.NewImport(e.KS, e.branches.makers)
+		err = in.Apply(changes)
+		in.Finish()
+		e.KS.SetJournal(nil)
+	})
+	return err
+}
+
+// changeUnlogged calls change, which makes or undoes the changes of a prepared branch. They are not logged, because the
+// prepared table already has them.
+func (e *Engine) changeUnlogged(b *branch, change func()) {
 	e.outbox.beginSaga()
-	e.KS.SetJournal(&b.journal)
-	in := keyspace.NewImport(e.KS, makers)
-	err := in.Apply(p.Changes)
-	in.Finish()
-	e.KS.SetJournal(nil)
+	change()
 	if e.outbox.endSaga(b); e.outbox.log != nil {
-		e.outbox.log.TakeChanges(nil, &b.logged) // The prepared table already has them.
+		e.outbox.log.TakeChanges(nil, &b.logged)
 	}
 	e.notifyRecorders()
-	return err
+}
+
+// suspend takes the changes of a prepared branch out of the keyspace, and keeps its locks. The shard's data is then the
+// same as a replica's, so snapshots and seals need not wait for the branch to end. The branch must have been logged,
+// because its prepared entry has no changes otherwise.
+func (e *Engine) suspend(b *branch) {
+	if b.suspended = true; b.journal.Empty() {
+		return
+	}
+	b.changes = e.KS.Txns.Changes(b.txn)
+	e.changeUnlogged(b, func() { e.KS.Rollback(&b.journal) })
+	e.copyLockedKeys(b.saga)
+	// A commit will apply only the changes to the data, as it does after a failover. Everything else that follows the
+	// shard's commands would miss them, and so has to start again.
+	e.breakFeed()
+	e.watches.clear()
+	e.tracking.invalidateAll()
+}
+
+// commitPrepared ends a prepared branch whose commit has been logged at the given position.
+func (e *Engine) commitPrepared(b *branch, position uint64) {
+	if b.appliedAt = position; len(b.changes) > 0 {
+		if err := e.applyPrepared(b, b.changes); err != nil {
+			panic(fmt.Sprintf("engine: cannot apply the changes of transaction %v again: %v", b.txn, err))
+		}
+	}
+	e.endBranch(b, TaskCommit)
 }
 
 // assertPreparedLocks panics unless the shard holds the locks of its prepared transactions (I8).

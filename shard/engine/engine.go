@@ -70,6 +70,7 @@ type Options struct {
 	FirstSlot, Slots int
 	Seed             uint64 // seeds the key hash function and the random number generator
 	Handlers         []Handler
+	Makers           *keyspace.Makers // needed only by a shard that takes part in two-phase commit
 	Effects          Effects
 	Config           *Config
 	Recorder         Recorder         // optional
@@ -91,7 +92,7 @@ func New(opts Options) *Engine {
 		handlers:   opts.Handlers,
 		rand:       rng.New(opts.Seed),
 		locks:      locks.Table{Seed: opts.Seed},
-		branches:   branchTable{scratch: &scratch{}},
+		branches:   branchTable{scratch: &scratch{}, makers: opts.Makers},
 		tracking:   trackingTable{node: opts.Tracking},
 		outbox:     newOutbox(&opts),
 		memory:     memoryAccount{node: opts.Memory},

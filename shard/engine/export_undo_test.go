@@ -32,6 +32,10 @@ func (s *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 	if err := target.Engine.EndImport(target.Now); err != nil {
 		s.t.Fatal(err)
 	}
+	target.Engine.SetCoordinators(2, s)
+	if err := target.Engine.RestorePrepared(); err != nil {
+		s.t.Fatal(err)
+	}
 	target.Engine.Open(2)
 	return target
 }

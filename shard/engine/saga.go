@@ -44,6 +44,8 @@ type SagaRequest struct {
 	Participants []txn.ShardEpoch
 	// SharesLog is as in Task. It is not sent to other nodes.
 	SharesLog bool
+	// Timeouts, in a RequestBegin, is passed to txn.Home.Begin. It is at most txn.MaxTimeouts.
+	Timeouts int
 	// WillRetry, in a RequestAbort, means that the saga will run again.
 	WillRetry bool
 }
@@ -64,8 +66,8 @@ const (
 	// RequestAbort rolls back all branches. It is resent until the response arrives, which is ResponseAborted or
 	// ResponseStillPrepared.
 	RequestAbort
-	// RequestRelease reports that the saga's coordinator no longer exists. It rolls back
-	// only the unprepared branches, because the saga may have committed. There is no response.
+	// RequestRelease reports that the saga's coordinator no longer exists. It rolls back only the unprepared branches,
+	// because the saga may have committed. There is no response.
 	RequestRelease
 	// RequestHold answers ResponseIdle: the saga is still running and needs its locks. There is no response.
 	RequestHold

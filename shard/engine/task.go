@@ -23,6 +23,7 @@ type Task struct {
 	// SharesLog means that the coordinator, the home and this shard are all on one node, so the branch commits in the
 	// same record as the decision and need not prepare.
 	SharesLog bool
+	Timeouts  int          // for TaskBegin; see txn.Home.Begin
 	Message   *txn.Message // for TaskMessage
 
 	// Fields of TaskRun.

@@ -83,20 +83,35 @@ func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 // releaseLocks releases the locks of a saga that has ended. It first lets the snapshot scans copy the locked keys,
 // before another saga can change them.
 func (e *Engine) releaseLocks(saga SagaID) {
-	if len(e.transfers.scans) > 0 {
-		e.locks.Keys(uint64(saga), func(key locks.Key) {
-			var k keyspace.Key
-			e.KS.Key(&k, int(key.DB), []byte(key.Name))
-			for _, scan := range e.transfers.scans {
-				scan.KeyUnlocked(&k)
-			}
-		})
-	}
+	e.copyLockedKeys(saga)
 	e.locks.Release(uint64(saga))
 }
 
-// sealHeld reports whether the seal holds its lock on all keys, which implies that no saga holds any lock.
-func (e *Engine) sealHeld() bool { return e.assignment.sealing && e.locks.WaitingFor(sealOwner) == nil }
+// copyLockedKeys lets the snapshot scans copy the keys of a saga that has no uncommitted changes any more.
+func (e *Engine) copyLockedKeys(saga SagaID) {
+	if len(e.transfers.scans) == 0 {
+		return
+	}
+	e.locks.Keys(uint64(saga), func(key locks.Key) {
+		var k keyspace.Key
+		e.KS.Key(&k, int(key.DB), []byte(key.Name))
+		for _, scan := range e.transfers.scans {
+			scan.KeyUnlocked(&k)
+		}
+	})
+}
+
+// sealHeld reports whether the seal is complete. That is the case if it holds its lock on all keys, or if it waits only
+// for suspended branches. Those cannot end until the shard is unsealed, and the waiting seal holds back everything else.
+func (e *Engine) sealHeld() bool {
+	if !e.assignment.sealing {
+		return false
+	}
+	return !slices.ContainsFunc(e.locks.Holders(nil, locks.Key{All: true}, sealOwner), func(saga uint64) bool {
+		b := e.branches.live.Get(SagaID(saga))
+		return b == nil || !b.suspended
+	})
+}
 
 // newEmptyKeyspace returns an empty keyspace that continues the shard's time. It must not be used for a move's imported
 // data, which takes its time from the source node.

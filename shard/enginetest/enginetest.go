@@ -48,7 +48,7 @@ func New(t testing.TB, commands []engine.Command, configure ...func(*engine.Opti
 	h.Config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
 	opts := engine.Options{
 		Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands),
-		Effects: (*effects)(h), Config: h.Config,
+		Makers: &keyspace.Makers{}, Effects: (*effects)(h), Config: h.Config,
 	}
 	for _, f := range configure {
 		f(&opts)

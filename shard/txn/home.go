@@ -19,11 +19,14 @@ type Home struct {
 	catalog Catalog
 
 	lastSeq    uint64
-	pending    map[ID]int       // ticks since each ID's coordinator was last heard from
+	pending    map[ID]deadline  // the undecided transactions
 	deliveries map[ID]*delivery // one for each entry of the committed table
 	acked      []ID             // the decisions that all participants have acknowledged, which can be forgotten
 	sweep      *sweep           // nil unless a sweep is running
 }
+
+// deadline limits how long a pending transaction's coordinator may be silent. Both fields count ticks.
+type deadline struct{ silent, limit int }
 
 // delivery tracks the participants that have yet to acknowledge a decision.
 type delivery struct {
@@ -31,9 +34,12 @@ type delivery struct {
 	ticks   int
 }
 
+// MaxTimeouts limits how often a saga's timeouts are doubled; see Home.Begin.
+const MaxTimeouts = 10
+
 // NewHome returns the Home of a shard that has just opened. It resumes the delivery of the decisions in tables.
 func NewHome(self ShardEpoch, tables *Tables, catalog Catalog) *Home {
-	h := &Home{self: self, tables: tables, catalog: catalog, pending: map[ID]int{}, deliveries: map[ID]*delivery{}}
+	h := &Home{self: self, tables: tables, catalog: catalog, pending: map[ID]deadline{}, deliveries: map[ID]*delivery{}}
 	for id, participants := range tables.committed {
 		h.deliveries[id] = &delivery{unacked: slices.Clone(participants), ticks: resendTicks - 1}
 	}
@@ -45,20 +51,23 @@ func NewHome(self ShardEpoch, tables *Tables, catalog Catalog) *Home {
 func (h *Home) canPresumeAbort() bool { return h.tables.swept >= h.catalog.LostBefore(h.self.Shard) }
 
 // Begin issues a pending ID. It returns false if the home has lost data and has not completed its sweep.
-func (h *Home) Begin() (ID, bool) {
+//
+// timeouts is the number of the saga's earlier attempts that have timed out. Each doubles the time for which the
+// coordinator may be silent, because a slow step also delays its messages, and the saga must eventually succeed.
+func (h *Home) Begin(timeouts int) (ID, bool) {
 	if !h.canPresumeAbort() {
 		return ID{}, false
 	}
 	h.lastSeq++
 	id := ID{Home: h.self.Shard, Epoch: h.self.Epoch, Seq: h.lastSeq}
-	h.pending[id] = 0
+	h.pending[id] = deadline{limit: pendingTicks << min(timeouts, MaxTimeouts)}
 	return id, true
 }
 
 // KeepAlive records that the coordinator of a pending ID is still working on it.
 func (h *Home) KeepAlive(id ID) {
-	if _, ok := h.pending[id]; ok {
-		h.pending[id] = 0
+	if d, ok := h.pending[id]; ok {
+		h.pending[id] = deadline{limit: d.limit}
 	}
 }
 
@@ -144,9 +153,11 @@ func (h *Home) AnswerAsk(ask *Message, out *Actions) {
 // Tick aborts the transactions whose coordinators have gone silent, repeats unanswered messages, forgets acknowledged
 // decisions, and starts a sweep if one is needed. If the shard is sealed, Tick leaves the tables unchanged.
 func (h *Home) Tick(sealed bool, out *Actions) {
-	for id := range h.pending { // iteration order does not matter
-		if h.pending[id]++; h.pending[id] > pendingTicks {
+	for id, d := range h.pending { // iteration order does not matter
+		if d.silent++; d.silent > d.limit {
 			h.Abort(id)
+		} else {
+			h.pending[id] = d
 		}
 	}
 	if !sealed {

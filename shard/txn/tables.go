@@ -148,6 +148,9 @@ func (t *Tables) Prepared() ([]Prepared, error) {
 	return list, nil
 }
 
+// Changes returns the Prepared.Changes of a prepared transaction. The caller may keep them, but must not modify them.
+func (t *Tables) Changes(id ID) []byte { return t.prepared[id].changes }
+
 // addPrepared stores a copy of an encoded Prepared.
 func (t *Tables) addPrepared(encoded []byte) error {
 	encoded = slices.Clone(encoded)

@@ -151,7 +151,7 @@ func (c *testCluster) withEpochs(shards []int) (list []ShardEpoch) {
 }
 
 func (c *testCluster) begin(a args) {
-	id, ok := c.shard(a, 0).home.Begin()
+	id, ok := c.shard(a, 0).home.Begin(0)
 	if !ok {
 		c.printf("refused")
 		return

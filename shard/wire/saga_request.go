@@ -31,6 +31,8 @@ func AppendSagaRequest(dst []byte, req *engine.SagaRequest) []byte {
 		dst = appendWork(dst, req)
 	case engine.RequestDecline:
 		dst = appendWork(dst, req)
+	case engine.RequestBegin:
+		dst = binary.AppendUvarint(dst, uint64(req.Timeouts))
 	}
 	return dst
 }
@@ -149,6 +151,8 @@ func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 		p.parseRun(&in, table)
 	case engine.RequestDecline:
 		p.parseWork(&in, table)
+	case engine.RequestBegin:
+		req.Timeouts = in.upTo(txn.MaxTimeouts)
 	}
 	if req.Saga == 0 || (req.Attempt == 0) != (req.Kind == engine.RequestDecline) ||
 		req.Kind == engine.RequestDecide && len(req.Participants) == 0 {

@@ -79,7 +79,7 @@ func (n *node) start() {
 				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
 			}
 			c.Engine.Adopt(data.KS, changelog.Retained, c.Now)
-			if err := c.Engine.RestorePrepared(shard.Makers()); err != nil {
+			if err := c.Engine.RestorePrepared(); err != nil {
 				n.t.Fatal(err)
 			}
 			n.restoredPrepared += c.Engine.SagaCount()
