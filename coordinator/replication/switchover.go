@@ -45,6 +45,18 @@ type switchoverRequest struct {
 // Clients of the shards are blocked only for the switch itself. If temporary is set, this node is restarting gracefully
 // and remains the shards' preferred primary.
 func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber, shards []int, temporary bool) error {
+	done, err := mgr.startSwitchover(ctx, member, shards, temporary)
+	if err != nil {
+		return err
+	}
+	return <-done
+}
+
+// startSwitchover starts a Switchover, and returns a channel that receives its result. Once the switchover has been
+// proposed, it ignores ctx and waits for the catalog, because the shards must stay sealed until the outcome is known.
+func (mgr *Manager) startSwitchover(
+	ctx context.Context, member topology.MemberNumber, shards []int, temporary bool,
+) (done <-chan error, err error) {
 	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	var to *remoteReplica
@@ -57,14 +69,14 @@ func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber
 	}
 	mgr.mu.Unlock()
 	if to == nil {
-		return errNoReplica
+		return nil, errNoReplica
 	}
 	req := switchoverRequest{ctx, shards, temporary, make(chan error, 1)}
 	select {
 	case to.switchovers <- req:
-		return <-req.done
+		return req.done, nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 }
 
@@ -249,9 +261,16 @@ func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.Member
 		!slices.ContainsFunc(topo.InSyncReplicas(topo.Self), func(m *topology.Member) bool { return m.Number == to }) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, swapTimeout)
+	attempt, cancel := context.WithTimeout(ctx, swapTimeout)
 	defer cancel()
-	err := mgr.Switchover(ctx, to, []int{shard}, false)
+	done, err := mgr.startSwitchover(attempt, to, []int{shard}, false)
+	if err == nil {
+		select {
+		case err = <-done:
+		case <-ctx.Done(): // The node is stopping, and must not wait for a catalog that may have no quorum.
+			return false
+		}
+	}
 	if err != nil {
 		mgr.opts.Logger.Debug("switchover failed; moving shard by copying", "shard", shard, "error", err)
 	}
