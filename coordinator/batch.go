@@ -260,7 +260,7 @@ func (b *Batcher) newInstance(queue *batchQueue) *instance {
 
 // distributeReplies gives each member of the batch its reply.
 func (inst *instance) distributeReplies(out []byte) {
-	if inst.coordinator.Failed() || reply.Is(out, errUnknown) {
+	if inst.coordinator.Failed() || reply.Is(out, errAbandoned) {
 		inst.failBatch(out)
 		return
 	}

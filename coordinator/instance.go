@@ -116,8 +116,9 @@ func (inst *instance) cleanUpIfEnded() {
 // maxPanics is the number of panics after which a coordinator is abandoned.
 const maxPanics = 3
 
-// errUnknown is the reply to a call whose coordinator was abandoned.
-const errUnknown reply.Error = "ERR internal error: the outcome of the command is unknown"
+// errAbandoned is the reply to a call whose coordinator was abandoned.
+const errAbandoned reply.Error = "UNKNOWN An internal error hid the outcome; the command may or may not " +
+	"have been executed"
 
 func (inst *instance) handlePanic() {
 	if inst.Ended() {
@@ -132,7 +133,7 @@ func (inst *instance) handlePanic() {
 	inst.coordinator.Abandon()
 	if !inst.coordinator.Replied() {
 		out := reply.Writer{Proto: inst.call.Out.Proto}
-		out.Error(errUnknown)
+		out.Error(errAbandoned)
 		inst.Reply(&out, nil)
 	}
 }

@@ -334,12 +334,12 @@ func (fc *faultClient) outcome(h *historyClient, c command, v any, err error) (r
 	case err == nil || errors.Is(err, redis.Nil):
 		return h.format(c, v), true
 	case errors.As(err, &fromServer):
-		if strings.HasPrefix(err.Error(), "UNKNOWN") {
-			return pending, true
-		}
 		if strings.Contains(err.Error(), "internal error") {
 			fc.c.t.Errorf("%s replied to %v with %v", fc.via.name, c, err)
 			return "!CLUSTERDOWN", true // treat it as a rejection, so the history must show no effect
+		}
+		if strings.HasPrefix(err.Error(), "UNKNOWN") {
+			return pending, true
 		}
 		return "!" + err.Error(), true
 	case errors.As(err, &timeout) && timeout.Timeout():
