@@ -82,7 +82,7 @@ func (cs *Coordinators) NewBatcher() *Batcher {
 // cannot be batched, Add does nothing and returns false.
 func (b *Batcher) Add(driver Driver, ticket uint64, call *saga.Call) bool {
 	k := b.kindOf(call)
-	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation ||
+	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Limits == engine.Probation ||
 		!b.shards.allows(b.coords, call) {
 		return false
 	}

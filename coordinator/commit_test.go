@@ -80,14 +80,14 @@ func TestRefusedBegin(t *testing.T) {
 	tr := newRemoteTranscript(t)
 	tr.mset()
 	tr.expect("Begin to node 4")
-	tr.respond("Begin", 4, engine.ResponseRefused)
+	tr.respond("Begin", 4, engine.ResponseHomeRefused)
 	tr.expect("Begin to node 2")
-	tr.respond("Begin", 2, engine.ResponseRefused)
+	tr.respond("Begin", 2, engine.ResponseHomeRefused)
 	tr.expect()
 
 	tr.tick(1)
 	tr.expect("Begin to node 4")
-	tr.respond("Begin", 4, engine.ResponseRefused)
+	tr.respond("Begin", 4, engine.ResponseHomeRefused)
 	tr.expect("Begin to node 2")
 	tr.respond("Begin", 2, engine.ResponseBegun)
 	tr.expect("Prepare to node 4", "Prepare to node 2")
@@ -106,7 +106,7 @@ func TestRefusedDecide(t *testing.T) {
 	tr.grantID()
 	tr.voteYes()
 	refused := tr.request("Decide", 4).Txn
-	tr.respond("Decide", 4, engine.ResponseRefused)
+	tr.respond("Decide", 4, engine.ResponseHomeRefused)
 	tr.confirmAborts()
 	if abort := tr.request("Abort", 2); abort.Txn != refused || !abort.WillRetry {
 		t.Errorf("sent %+v, want an abort of %v that announces a retry", abort, refused)
@@ -133,7 +133,7 @@ func TestSlowAttemptGetsMoreTime(t *testing.T) {
 		}
 		tr.millis += millis
 		tr.voteYes()
-		tr.respond("Decide", 4, engine.ResponseRefused)
+		tr.respond("Decide", 4, engine.ResponseHomeRefused)
 		tr.confirmAborts()
 		tr.tick(1)
 	}
@@ -153,7 +153,7 @@ func TestTransactionWithoutChangesIsDecided(t *testing.T) {
 	tr.mset()
 	tr.grantID()
 	tr.voteYes()
-	tr.respond("Decide", 4, engine.ResponseRefused)
+	tr.respond("Decide", 4, engine.ResponseHomeRefused)
 	tr.confirmAborts()
 	tr.expectNoReply()
 
@@ -182,7 +182,7 @@ func TestLostDecideResponse(t *testing.T) {
 			tr.tick(2 * silenceTicks)
 			tr.expectNoReply()
 			giveUp(tr)
-			tr.ignore("KeepAlive to node 4")
+			tr.ignore("KeepPending to node 4")
 			tr.expectEnd("-" + string(saga.ErrUnknown))
 		})
 	}
@@ -254,10 +254,10 @@ func TestSilentNode(t *testing.T) {
 		tr.respond("Prepare", 4, engine.ResponseRan)
 		for range limit / 2 {
 			tr.tick(2)
-			tr.expect("KeepAlive to node 4", "KeepAlive to node 4", "Probe to node 2")
+			tr.expect("KeepPending to node 4", "KeepPending to node 4", "Probe to node 2")
 		}
 		tr.tick(2)
-		tr.ignore("KeepAlive to node 4")
+		tr.ignore("KeepPending to node 4")
 		tr.confirmAborts()
 	}
 	tr.grantID()
@@ -272,7 +272,7 @@ func TestWaitingNodeIsNotSilent(t *testing.T) {
 	tr.grantID()
 	for range 2 * silenceTicks {
 		tr.tick(2)
-		tr.expect("KeepAlive to node 4", "KeepAlive to node 4", "Probe to node 4", "Probe to node 2")
+		tr.expect("KeepPending to node 4", "KeepPending to node 4", "Probe to node 4", "Probe to node 2")
 		tr.respond("Probe", 4, engine.ResponseWaiting)
 		tr.respond("Probe", 2, engine.ResponseWaiting)
 	}

@@ -140,9 +140,9 @@ func (inst *instance) handlePanic() {
 
 // SendRequest implements saga.Port.
 func (inst *instance) SendRequest(
-	to topology.MemberNumber, p topology.IncarnationID, req *engine.SagaRequest,
+	to topology.MemberNumber, incarnation topology.IncarnationID, req *engine.SagaRequest,
 ) *engine.SagaResponse {
-	return inst.coords.sendRequest(inst.driver, to, p, req)
+	return inst.coords.sendRequest(inst.driver, to, incarnation, req)
 }
 
 // SendMessage implements saga.Port.

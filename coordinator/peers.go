@@ -121,7 +121,7 @@ func (cs *Coordinators) HandleResponse(resp *engine.SagaResponse) {
 	switch {
 	case resp.Kind == engine.ResponseIdle && cs.isLive(resp.Saga):
 		// The node answers on behalf of the saga, which may be busy running a script.
-		cs.answer(resp, engine.RequestHold)
+		cs.answer(resp, engine.RequestKeepLocks)
 	case cs.deliver(resp.Saga, resp), resp.Kind == engine.ResponseKeyOffered && cs.wakeWaiter(resp):
 	case resp.Kind == engine.ResponseIdle, resp.Kind == engine.ResponseKeyOffered, resp.Kind == engine.ResponseWound:
 		cs.dismissOrphan(resp)
@@ -134,7 +134,7 @@ func (cs *Coordinators) dismissOrphan(resp *engine.SagaResponse) {
 	if resp.Attempt == 0 { // The shard holds only the key that it offered.
 		cs.answer(resp, engine.RequestDecline)
 	} else {
-		cs.answer(resp, engine.RequestRelease)
+		cs.answer(resp, engine.RequestCoordinatorGone)
 	}
 }
 

@@ -40,9 +40,9 @@ func (p *fakePeers) record(format string, args ...any) bool {
 
 var requestNames = map[engine.RequestKind]string{
 	engine.RequestRun: "Run", engine.RequestProbe: "Probe", engine.RequestCommit: "Commit",
-	engine.RequestAbort: "Abort", engine.RequestRelease: "Release", engine.RequestHold: "Hold",
-	engine.RequestDecline: "Decline", engine.RequestBegin: "Begin", engine.RequestKeepAlive: "KeepAlive",
-	engine.RequestCancel: "Cancel", engine.RequestDecide: "Decide",
+	engine.RequestAbort: "Abort", engine.RequestCoordinatorGone: "CoordinatorGone",
+	engine.RequestDecline: "Decline", engine.RequestBegin: "Begin", engine.RequestKeepPending: "KeepPending",
+	engine.RequestCancel: "Cancel", engine.RequestDecide: "Decide", engine.RequestKeepLocks: "KeepLocks",
 }
 
 // SendRequest describes a RequestRun that asks for votes as "Prepare".
@@ -250,11 +250,17 @@ func TestOrphanedBranches(t *testing.T) {
 	}{
 		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: ended}, nil},
 		{engine.SagaResponse{Kind: engine.ResponseAborted, Attempt: 2, Saga: ended}, nil},
-		{engine.SagaResponse{Kind: engine.ResponseIdle, Attempt: 2, Saga: ended}, []string{"Release to node 2"}},
-		{engine.SagaResponse{Kind: engine.ResponseWound, Attempt: 2, Saga: ended}, []string{"Release to node 2"}},
+		{
+			engine.SagaResponse{Kind: engine.ResponseIdle, Attempt: 2, Saga: ended},
+			[]string{"CoordinatorGone to node 2"},
+		},
+		{
+			engine.SagaResponse{Kind: engine.ResponseWound, Attempt: 2, Saga: ended},
+			[]string{"CoordinatorGone to node 2"},
+		},
 		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: ended},
 			[]string{"Decline to node 2"}},
-		{engine.SagaResponse{Kind: engine.ResponseIdle, Attempt: 2, Saga: live}, []string{"Hold to node 2"}},
+		{engine.SagaResponse{Kind: engine.ResponseIdle, Attempt: 2, Saga: live}, []string{"KeepLocks to node 2"}},
 	} {
 		c.resp.From = 2
 		f.sagas.HandleResponse(&c.resp)

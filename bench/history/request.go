@@ -35,7 +35,7 @@ func plain(kind byte, args ...string) request {
 }
 
 func appendTo(key, value string) request {
-	return command(step{kind: stepAppend, key: key, value: value}, decodeVersion, "RPUSH", key, value)
+	return command(step{kind: stepAppend, key: key, value: value}, decodeCount, "RPUSH", key, value)
 }
 
 func readList(key string) request {
@@ -47,10 +47,10 @@ func readLast(key string) request {
 }
 
 func readLength(key string) request {
-	return command(step{kind: stepLength, key: key}, decodeVersion, "LLEN", key)
+	return command(step{kind: stepLength, key: key}, decodeCount, "LLEN", key)
 }
 
-func decodeVersion(v client.Value, s *step) bool {
+func decodeCount(v client.Value, s *step) bool {
 	n, err := strconv.Atoi(string(v.Text))
 	s.version = n
 	return v.Kind == client.Int && err == nil && n >= 0

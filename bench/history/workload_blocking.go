@@ -28,7 +28,7 @@ const (
 func queuesTurn(_ context.Context, s *session) {
 	queue, id := s.key("queue", s.rand.IntN(queues)), s.unique()
 	if s.rand.IntN(9) < 4 {
-		s.do(command(step{kind: stepPush, key: queue, value: id}, decodeVersion, "RPUSH", queue, id))
+		s.do(command(step{kind: stepPush, key: queue, value: id}, decodeCount, "RPUSH", queue, id))
 		return
 	}
 	s.do(blockingMove(queue, s.key("taken", id)))
@@ -97,7 +97,7 @@ func consumerGroupsTurn(_ context.Context, s *session) {
 	read.dependsOn = key
 	if entries := s.do(read).steps[0].values; len(entries) > 0 && !s.oneIn(4) {
 		entryID, _, _ := strings.Cut(entries[0], "=")
-		s.do(command(step{kind: stepAck, key: key, value: entryID}, decodeVersion, "XACK", key, groupName, entryID))
+		s.do(command(step{kind: stepAck, key: key, value: entryID}, decodeCount, "XACK", key, groupName, entryID))
 	}
 }
 

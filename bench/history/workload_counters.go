@@ -49,11 +49,11 @@ func (r request) sentAs(args ...string) request {
 }
 
 func increment(key string) request {
-	return command(step{kind: stepIncrement, key: key}, decodeVersion, "INCR", key)
+	return command(step{kind: stepIncrement, key: key}, decodeCount, "INCR", key)
 }
 
 func readCounter(key string) request {
 	return command(step{kind: stepCount, key: key}, func(v client.Value, s *step) bool {
-		return v.Nil || v.Kind == client.Bulk && decodeVersion(client.Value{Kind: client.Int, Text: v.Text}, s)
+		return v.Nil || v.Kind == client.Bulk && decodeCount(client.Value{Kind: client.Int, Text: v.Text}, s)
 	}, "GET", key)
 }

@@ -55,7 +55,7 @@ var Scenarios = []*Scenario{
 		Name: "unreplicated", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always",
 		faults: slices.Concat(oneAtOnce, []fault{crashTwo, crashAll}),
 	},
-	{Name: "three-replicas", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: oneAtOnce},
+	{Name: "replication-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: oneAtOnce},
 	{
 		Name: "two-failures", Nodes: []int{5}, ReplicationFactor: 3,
 		faults: []fault{crashTwo, onSlowLinks(crashTwo), splitInTwo},

@@ -72,11 +72,11 @@ func (d *Dispatcher) Handle(req *engine.SagaRequest) *engine.SagaResponse {
 	switch req.Kind {
 	case engine.RequestRun:
 		return d.run(s, req)
-	case engine.RequestProbe, engine.RequestHold:
+	case engine.RequestProbe, engine.RequestKeepLocks:
 		return s.probe(req)
 	case engine.RequestCommit:
 		d.end(s, req.Saga, req.Attempt, engine.TaskCommit, req.Now)
-	case engine.RequestRelease:
+	case engine.RequestCoordinatorGone:
 		d.end(s, req.Saga, req.Attempt, engine.TaskAbort, req.Now)
 	case engine.RequestAbort:
 		return d.abort(s, req)
@@ -86,14 +86,14 @@ func (d *Dispatcher) Handle(req *engine.SagaRequest) *engine.SagaResponse {
 				Kind: engine.TaskAbort, Saga: req.Saga, Now: req.Now, Work: engine.Work{Shard: req.Work[i].Shard},
 			})
 		}
-	case engine.RequestBegin, engine.RequestKeepAlive, engine.RequestCancel, engine.RequestDecide:
+	case engine.RequestBegin, engine.RequestKeepPending, engine.RequestCancel, engine.RequestDecide:
 		return d.callHome(s, req)
 	}
 	return nil
 }
 
-// respond returns an empty response of the given kind.
-func respond(req *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
+// newResponse returns an empty response of the given kind.
+func newResponse(req *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	return &engine.SagaResponse{Kind: kind, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round}
 }
 
@@ -112,9 +112,9 @@ func (d *Dispatcher) run(s *stripe, req *engine.SagaRequest) *engine.SagaRespons
 		ls = newLocalSaga(req)
 		s.live[req.Saga] = ls
 	}
-	if ls == nil || ls.attempt != req.Attempt || ls.state != idle || ls.number+1 != req.Round {
+	if ls == nil || ls.attempt != req.Attempt || ls.state != idle || ls.roundNumber+1 != req.Round {
 		s.mu.Unlock()
-		return respond(req, engine.ResponseRejected)
+		return newResponse(req, engine.ResponseRejected)
 	}
 	ls.beginRound(req)
 	s.mu.Unlock()
@@ -151,7 +151,7 @@ func (d *Dispatcher) dispatch(s *stripe, ls *localSaga, req *engine.SagaRequest)
 	if ls.abortRequested {
 		s.mu.Unlock()
 		d.end(s, req.Saga, req.Attempt, engine.TaskAbort, req.Now)
-		return respond(req, engine.ResponseRejected)
+		return newResponse(req, engine.ResponseRejected)
 	}
 	defer s.mu.Unlock()
 	if ls.pending > 0 {
@@ -165,7 +165,7 @@ func (d *Dispatcher) taskDone(t *engine.Task) {
 	s := d.stripe(t.Saga)
 	s.mu.Lock()
 	ls := s.find(t.Saga, t.Attempt)
-	if ls == nil || ls.number != t.Round || ls.state != running {
+	if ls == nil || ls.roundNumber != t.Round || ls.state != running {
 		s.mu.Unlock()
 		return
 	}
@@ -188,12 +188,12 @@ func (s *stripe) probe(req *engine.SagaRequest) *engine.SagaResponse {
 		ls.silentTicks = 0
 	}
 	switch {
-	case req.Kind == engine.RequestHold:
+	case req.Kind == engine.RequestKeepLocks:
 		return nil
-	case ls == nil || ls.number != req.Round:
-		return respond(req, engine.ResponseRejected)
+	case ls == nil || ls.roundNumber != req.Round:
+		return newResponse(req, engine.ResponseRejected)
 	case ls.state == running:
-		return respond(req, engine.ResponseWaiting)
+		return newResponse(req, engine.ResponseWaiting)
 	}
 	return ls.response.Clone() // The recipient of the first response may still be reading it.
 }

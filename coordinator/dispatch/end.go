@@ -59,7 +59,7 @@ func (d *Dispatcher) abort(s *stripe, req *engine.SagaRequest) *engine.SagaRespo
 	if req.WillRetry {
 		kind = engine.TaskRetry
 	}
-	a := &abortProgress{response: respond(req, engine.ResponseAborted)}
+	a := &abortProgress{response: newResponse(req, engine.ResponseAborted)}
 	a.remaining.Store(int32(len(req.Participants)) + 1)
 	done := func(t *engine.Task) {
 		if resp := a.finishOne(t.Result); resp != nil {

@@ -6,14 +6,14 @@ import (
 )
 
 var homeTasks = map[engine.RequestKind]engine.TaskKind{
-	engine.RequestBegin: engine.TaskBegin, engine.RequestKeepAlive: engine.TaskKeepAlive,
+	engine.RequestBegin: engine.TaskBegin, engine.RequestKeepPending: engine.TaskKeepPending,
 	engine.RequestCancel: engine.TaskCancel, engine.RequestDecide: engine.TaskDecide,
 }
 
 // callHome passes a coordinator's request to a home on this node.
 func (d *Dispatcher) callHome(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
 	if req.Kind == engine.RequestDecide && req.SharesLog && !s.beginDeciding(req) {
-		return respond(req, engine.ResponseRefused)
+		return newResponse(req, engine.ResponseHomeRefused)
 	}
 	t := &engine.Task{
 		Kind: homeTasks[req.Kind], Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Timeouts: req.Timeouts,
@@ -45,7 +45,7 @@ func (s *stripe) beginDeciding(req *engine.SagaRequest) bool {
 
 // homeResponse returns the response for a TaskBegin or a TaskDecide that has finished.
 func (s *stripe) homeResponse(t *engine.Task) *engine.SagaResponse {
-	resp := &engine.SagaResponse{Kind: engine.ResponseRefused, Saga: t.Saga, Attempt: t.Attempt}
+	resp := &engine.SagaResponse{Kind: engine.ResponseHomeRefused, Saga: t.Saga, Attempt: t.Attempt}
 	if t.Kind == engine.TaskBegin {
 		if t.Result == engine.Ran {
 			resp.Kind, resp.Txn = engine.ResponseBegun, t.Txn

@@ -25,7 +25,7 @@ type localSaga struct {
 
 // round is the state of a localSaga's current round of steps.
 type round struct {
-	number         uint32
+	roundNumber    uint32
 	dispatching    bool           // A goroutine is dispatching the round's tasks.
 	abortRequested bool           // The attempt must abort once dispatching ends.
 	pending        int            // the number of unfinished tasks
@@ -77,11 +77,11 @@ func (ls *localSaga) hasBranch(shard int) bool {
 
 // beginRound starts a round.
 func (ls *localSaga) beginRound(req *engine.SagaRequest) {
-	ls.state, ls.number, ls.silentTicks, ls.txn = running, req.Round, 0, req.Txn
+	ls.state, ls.roundNumber, ls.silentTicks, ls.txn = running, req.Round, 0, req.Txn
 	ls.dispatching, ls.pending, ls.delayed, ls.offsets, ls.result = true, len(req.Work), nil, ls.offsets[:0], engine.Ran
 	ls.budget = reply.Budget{}
 	ls.response = engine.SagaResponse{
-		Saga: ls.saga, Attempt: ls.attempt, Round: ls.number, Out: ls.response.Out[:0], Ends: ls.response.Ends[:0],
+		Saga: ls.saga, Attempt: ls.attempt, Round: ls.roundNumber, Out: ls.response.Out[:0], Ends: ls.response.Ends[:0],
 	}
 }
 

@@ -93,10 +93,10 @@ func (c *Coordinator) recordHomeResponse(resp *engine.SagaResponse) {
 	case resp.Kind == engine.ResponseDecided:
 		c.phase.to(committing)
 	case c.phase == deciding:
-		c.timedOut(c.began) // If the attempt was slow, the home may have given up on it.
+		c.recordIfTimedOut(c.began) // If the attempt was slow, the home may have given up on it.
 		c.delayRetry = true
 		c.abort()
-	case resp.Kind != engine.ResponseRefused: // After a refusal, proceed tries the next candidate.
+	case resp.Kind != engine.ResponseHomeRefused: // After a refusal, proceed tries the next candidate.
 		c.abortUndelivered(resp.Kind)
 	}
 }
@@ -145,7 +145,7 @@ func (c *Coordinator) tickHome() {
 	if c.phase > deciding {
 		return
 	}
-	undelivered := c.notifyHome(engine.RequestKeepAlive)
+	undelivered := c.notifyHome(engine.RequestKeepPending)
 	switch {
 	case !c.home.waiting || c.home.member == c.topo.Self:
 	case c.phase < deciding:

@@ -244,7 +244,7 @@ func (c *Coordinator) conclude() {
 		c.failure, c.mustAbort = ErrDown, true
 	default:
 		c.reply() // There is nothing to decide, because all reads were made under locks that are still held.
-		c.release()
+		c.finishReadOnly()
 	}
 }
 
@@ -275,9 +275,9 @@ func (c *Coordinator) sendFinalRound(writes bool) {
 	}
 }
 
-// release ends a saga that has neither written nor asked for votes, without waiting for responses. A node that misses
-// the request finds out when it asks the coordinator's node about the saga.
-func (c *Coordinator) release() {
+// finishReadOnly ends a saga that has neither written nor asked for votes, without waiting for responses. A node that
+// misses the request finds out when it asks the coordinator's node about the saga.
+func (c *Coordinator) finishReadOnly() {
 	for i := range c.nodes {
 		c.notify(i, engine.RequestCommit)
 	}
@@ -363,12 +363,12 @@ func (c *Coordinator) silentTooLong(since *int64) bool {
 	if *since == 0 {
 		*since = c.env.Liveness.now()
 	}
-	return c.timedOut(*since)
+	return c.recordIfTimedOut(*since)
 }
 
-// timedOut reports whether the attempt's timeout has passed since the given time. If so, it doubles the timeout of the
-// next attempt.
-func (c *Coordinator) timedOut(since int64) bool {
+// recordIfTimedOut reports whether the attempt's timeout has passed since the given time. If so, it doubles the timeout
+// of the next attempt.
+func (c *Coordinator) recordIfTimedOut(since int64) bool {
 	if c.env.Liveness.now()-since < silenceMillis<<c.timeouts {
 		return false
 	}

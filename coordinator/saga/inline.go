@@ -61,7 +61,7 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	start, errs := len(call.Out.Buf), call.Out.Errs
 	if !r.run(call) {
 		if call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs; r.tooLarge {
-			call.Out.Error(call.Allowance.LimitError())
+			call.Out.Error(call.Limits.LimitError())
 		}
 		return r.tooLarge
 	}

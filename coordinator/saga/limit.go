@@ -16,7 +16,7 @@ import (
 type tooLarge struct{}
 
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
-func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Allowance) }
+func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Limits) }
 
 // CheckReplyLimit aborts the saga with the error of its limit class if n bytes exceed the reply limit. Programs call it
 // before any allocation that a small request could make arbitrarily large.
@@ -38,7 +38,7 @@ func checkLimit(w *reply.Writer) {
 // replies count as input if w is the scratch buffer or borrows the shards' memory. A call under engine.Probation is
 // never exempt.
 func (t *Tx) fetchesInput(steps []Step, w *reply.Writer) bool {
-	if w != &t.scratch && w.Borrowed == nil || t.Call.Allowance == engine.Probation {
+	if w != &t.scratch && w.Borrowed == nil || t.Call.Limits == engine.Probation {
 		return false
 	}
 	seen := make(map[string]bool, len(steps))
@@ -60,13 +60,13 @@ func (c *Coordinator) mayExceedLimit() bool {
 	return c.run.plan == nil && c.dest != nil && c.run.tx.fetchesInput(c.steps, c.dest)
 }
 
-// allowance returns the limit class for the current round. It checks for an exemption only if an earlier attempt
+// limitClass returns the limit class for the current round. It checks for an exemption only if an earlier attempt
 // exceeded the limit, because that is rare and the check allocates.
-func (c *Coordinator) allowance() engine.LimitClass {
+func (c *Coordinator) limitClass() engine.LimitClass {
 	if c.largeInput && c.mayExceedLimit() {
 		return engine.Unlimited
 	}
-	return c.call.Allowance
+	return c.call.Limits
 }
 
 // onRoundTooLarge aborts an attempt whose round exceeded the reply limit on a node. The call fails, unless the
@@ -82,7 +82,7 @@ func (c *Coordinator) onRoundTooLarge() {
 }
 
 // failTooLarge aborts the saga without retrying it.
-func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance.LimitError(), true }
+func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Limits.LimitError(), true }
 
 // noteFailedNodes switches the call to the limit class engine.Probation if a node failed after receiving steps
 // from the last attempt, because those steps may have caused the failure. The calls of a batch keep that class when
@@ -100,10 +100,10 @@ func (c *Coordinator) noteFailedNodes() {
 	if !slices.ContainsFunc(c.nodes, failed) {
 		return
 	}
-	c.call.Allowance = engine.Probation
+	c.call.Limits = engine.Probation
 	if batch := c.call.Batch; batch != nil {
 		for i := range batch.Calls {
-			batch.Calls[i].Allowance = engine.Probation
+			batch.Calls[i].Limits = engine.Probation
 		}
 	}
 }

@@ -15,7 +15,7 @@ func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
 	switch resp.Kind {
 	case engine.ResponseWound:
 		c.wounded = true
-	case engine.ResponseBegun, engine.ResponseDecided, engine.ResponseRefused:
+	case engine.ResponseBegun, engine.ResponseDecided, engine.ResponseHomeRefused:
 		c.recordHomeResponse(resp)
 	default:
 		if i := c.nodes.indexOfIncarnation(resp.From); i >= 0 {
@@ -225,7 +225,7 @@ func (c *Coordinator) HandlePanic() {
 	c.posted = false
 	switch {
 	case c.phase == concluding && c.replied && !c.writes(): // Some nodes have already been released.
-		c.release()
+		c.finishReadOnly()
 	case c.phase < deciding:
 		c.failure, c.mustAbort = ErrRolledBack, true
 	case c.phase == deciding:

@@ -135,7 +135,7 @@ func (c *Coordinator) sendRun(i int) {
 func (c *Coordinator) buildRunRequest(i int) *engine.SagaRequest {
 	req, node := c.newRequest(engine.RequestRun), &c.nodes[i]
 	req.Round, req.Proto, req.ReadOnly, req.DiscardReplies = node.round, reply.RESP2, c.sharedLocks, c.dest == nil
-	if req.Limits = c.allowance(); c.dest != nil {
+	if req.Limits = c.limitClass(); c.dest != nil {
 		req.Proto = c.dest.Proto
 	}
 	if c.vote {

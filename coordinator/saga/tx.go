@@ -104,8 +104,8 @@ type Call struct {
 	// Resumed means that the call is running again after it was blocked. A resumed call skips keys of the wrong type
 	// instead of failing.
 	Resumed bool
-	// Allowance selects the reply limit. It is engine.Probation if the call was in flight at a node that failed.
-	Allowance engine.LimitClass
+	// Limits selects the reply limit. It is engine.Probation if the call was in flight at a node that failed.
+	Limits engine.LimitClass
 }
 
 // includesShard reports whether an all-shard command covers the given shard. Cluster-mode clients send such a command

@@ -30,8 +30,8 @@ type Pending struct {
 	Cmd      *command.Info
 	Sent     bool // the command has been sent to its shard
 	Deferred bool // waiting for the client to read earlier replies; see peer.ReplyHandler
-	// Allowance is engine.Probation if the command was in flight when the connection to its node broke.
-	Allowance          engine.LimitClass
+	// Limits is engine.Probation if the command was in flight when the connection to its node broke.
+	Limits             engine.LimitClass
 	Deadline           time.Time     // when to stop retrying if the shard was not where the topology said
 	Timing             *stats.Timing // nil if the command is not timed
 	FlushInvalidations func()        // ends the command's batch of invalidations; may be nil

@@ -15,7 +15,7 @@ import (
 // setFlowControl fills in a request's flow control fields (see package peer): the reply limits granted to it and, if
 // other replies are pending, the pipeline burst that it belongs to.
 func (rt *Router) setFlowControl(r *wire.Request, pending *replies.Pending) {
-	if r.Limits = pending.Allowance; rt.replies.Len() > 1 {
+	if r.Limits = pending.Limits; rt.replies.Len() > 1 {
 		r.Burst = wire.Burst{Client: rt.client.ClientID(), Number: rt.burst}
 	}
 }

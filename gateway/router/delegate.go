@@ -94,7 +94,7 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 		}
 		pending := rt.replies.Find(ticket)
 		rt.markReturned(pending)
-		call := &saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), DB: r.DB, Allowance: pending.Allowance}
+		call := &saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), DB: r.DB, Limits: pending.Limits}
 		rt.client.PrepareCall(call, &reply.Writer{Proto: rt.conn.W.Proto})
 		rt.coordinate(call, ticket)
 	})

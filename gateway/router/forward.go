@@ -155,10 +155,10 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte) {
 // resent only once, under the limits of engine.Probation. A script is never resent, because those limits do not bound
 // its cost. The NoScript flag identifies scripts here, since they cannot call each other.
 func startProbation(p *replies.Pending) bool {
-	if p.Allowance == engine.Probation || p.Cmd.Flags&command.NoScript != 0 {
+	if p.Limits == engine.Probation || p.Cmd.Flags&command.NoScript != 0 {
 		return false
 	}
-	p.Allowance = engine.Probation
+	p.Limits = engine.Probation
 	return true
 }
 
@@ -279,7 +279,7 @@ func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
 	pending := rt.replies.Find(r.ticket)
 	rt.postOwned(h, &engine.Request{
 		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,
-		Client: r.client, Limits: pending.Allowance,
+		Client: r.client, Limits: pending.Limits,
 	}, r.ticket)
 	rt.markSent(pending)
 	return "", true

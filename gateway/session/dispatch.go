@@ -109,7 +109,7 @@ func (s *Session) prepareCall(call *saga.Call, out *reply.Writer) {
 	}
 	if s.Link.Is(redisync.RoleUpstream) {
 		// The upstream server has already executed the command, so it must not be refused.
-		call.Allowance = engine.Unlimited
+		call.Limits = engine.Unlimited
 	}
 	if s.Port.ClusterMode {
 		call.NodeScope = s.Server.Env.Topology.Load()

@@ -27,7 +27,7 @@ type branch struct {
 	nextAttempt  *Task         // a task of the saga's next attempt, which waits for this prepared branch to end
 	waitingTask  *Task         // the task that is waiting for locks, or nil
 	startTime    int64         // time of the first task; key expiry is frozen at this time for the saga
-	offer        *SagaResponse // lock offer to a remote waiter; resent until a task arrives
+	offer        *SagaResponse // key offer to a remote waiter; resent until a task arrives
 	inDoubt      bool          // see setInDoubt
 	readOnly     bool          // all tasks so far were read-only, or the offer was withdrawn
 	lastNotified int64         // when the coordinator was last notified of the wait or the offer

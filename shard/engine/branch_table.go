@@ -94,14 +94,14 @@ func (t *branchTable) wound(saga SagaID) {
 	}
 }
 
-// notifyCoordinator sends an unsolicited response, such as a wound or a lock offer, to a saga's coordinator.
+// notifyCoordinator sends an unsolicited response, such as a wound or a key offer, to a saga's coordinator.
 func (t *branchTable) notifyCoordinator(resp *SagaResponse) {
 	resp.Shard = t.shard
 	t.coordinators.Respond(resp)
 }
 
-// appendWriters appends to list the sagas that have uncommitted changes on the shard.
-func (t *branchTable) appendWriters(list []attempt) []attempt {
+// appendUncommitted appends to list the sagas that have uncommitted changes on the shard.
+func (t *branchTable) appendUncommitted(list []attempt) []attempt {
 	for id, b := range t.live.All() { // iteration order does not matter
 		if !b.journal.Empty() {
 			list = append(list, attempt{id, b.attempt})

@@ -49,10 +49,10 @@ func (e *Engine) handleHomeTask(t *Task) {
 	case t.Kind == TaskBegin && (!e.assignment.sealing || e.branches.live.Get(t.Saga) != nil && !e.sealHeld()):
 		// A seal waits for the sagas that hold locks on the shard, so it must let them finish.
 		t.Txn, ok = roles.home.Begin(t.Timeouts)
-	case t.Kind == TaskKeepAlive:
+	case t.Kind == TaskKeepPending:
 		roles.home.KeepAlive(t.Txn)
 	case t.Kind == TaskCancel:
-		roles.home.Abort(t.Txn)
+		roles.home.Cancel(t.Txn)
 	case t.Kind == TaskDecide && !e.sealHeld():
 		if ok = roles.home.Decide(t.Txn, t.Participants, &roles.actions); ok && e.outbox.log != nil {
 			e.outbox.log.LogDecision(changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}, roles.actions.Log)
@@ -161,7 +161,8 @@ func (e *Engine) vote(b *branch, t *Task) (yes bool) {
 	})
 	b.prepared = true
 	roles.participant.Prepare(entry, &roles.actions)
-	if cap(entry.Changes) > maxDiscardBuffer || cap(entry.Locks) > maxSpare {
+	const maxReusedBytes, maxReusedLocks = 16 << 10, 256
+	if cap(entry.Changes) > maxReusedBytes || cap(entry.Locks) > maxReusedLocks {
 		*entry = txn.Prepared{}
 	}
 	e.perform(roles)

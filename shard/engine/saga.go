@@ -66,22 +66,22 @@ const (
 	// RequestAbort rolls back all branches. It is resent until the response arrives, which is ResponseAborted or
 	// ResponseStillPrepared.
 	RequestAbort
-	// RequestRelease reports that the saga's coordinator no longer exists. It rolls back only the unprepared branches,
-	// because the saga may have committed. There is no response.
-	RequestRelease
-	// RequestHold answers ResponseIdle: the saga is still running and needs its locks. There is no response.
-	RequestHold
+	// RequestCoordinatorGone reports that the saga's coordinator no longer exists. It rolls back only the unprepared
+	// branches, because the saga may have committed. There is no response.
+	RequestCoordinatorGone
+	// RequestKeepLocks answers ResponseIdle: the saga is still running and needs its locks. There is no response.
+	RequestKeepLocks
 	// RequestDecline releases a key that was offered to a blocked client. The key is the only lock in Work.
 	RequestDecline
 
 	// The remaining kinds go to the home, and call the methods of txn.Home.
 
-	// RequestBegin asks for a transaction ID. The response is ResponseBegun or ResponseRefused.
+	// RequestBegin asks for a transaction ID. The response is ResponseBegun or ResponseHomeRefused.
 	RequestBegin
-	// RequestKeepAlive keeps the ID pending, and RequestCancel aborts it. There is no response.
-	RequestKeepAlive
+	// RequestKeepPending keeps the ID pending, and RequestCancel aborts it. There is no response.
+	RequestKeepPending
 	RequestCancel
-	// RequestDecide commits the transaction. The response is ResponseDecided or ResponseRefused.
+	// RequestDecide commits the transaction. The response is ResponseDecided or ResponseHomeRefused.
 	RequestDecide
 )
 
@@ -200,11 +200,11 @@ const (
 	// ResponseStillPrepared means that the abort was ignored, because the home has lost data and its sweep will settle
 	// the outcome.
 	ResponseStillPrepared
-	// ResponseBegun, ResponseDecided and ResponseRefused come from the home. A refusal means that the request had no
-	// effect.
+	// ResponseBegun, ResponseDecided and ResponseHomeRefused come from the home. A refusal means that the request had
+	// no effect.
 	ResponseBegun
 	ResponseDecided
-	ResponseRefused
+	ResponseHomeRefused
 	// ResponseIdle means that the node has not heard from the coordinator for a while. It rolls back the saga's
 	// unprepared branches unless it gets an answer.
 	ResponseIdle

@@ -55,10 +55,10 @@ func (s *SnapshotScan) CanFinish() bool {
 	// Generation 0 here means that the keyspace looks empty ahead of the cursor, possibly only because of a saga's
 	// uncommitted changes.
 	if generation := s.Generation(); generation == 0 || generation != s.generation {
-		s.generation, s.earlyWriters = generation, s.e.branches.appendWriters(s.earlyWriters[:0])
+		s.generation, s.earlyWriters = generation, s.e.branches.appendUncommitted(s.earlyWriters[:0])
 	}
 	if len(s.earlyWriters) > 0 {
-		s.scratch = s.e.branches.appendWriters(s.scratch[:0])
+		s.scratch = s.e.branches.appendUncommitted(s.scratch[:0])
 		s.earlyWriters = slices.DeleteFunc(s.earlyWriters, func(writer attempt) bool {
 			return !slices.Contains(s.scratch, writer)
 		})

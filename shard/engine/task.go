@@ -69,7 +69,7 @@ const (
 	TaskMessage                  // delivers a message of the commit protocol
 	// The remaining kinds call the methods of txn.Home.
 	TaskBegin
-	TaskKeepAlive
+	TaskKeepPending
 	TaskCancel
 	TaskDecide
 )

@@ -59,4 +59,4 @@ const (
 	Aborted                // The changes must be rolled back and the locks released.
 )
 
-func (s State) String() string { return [...]string{"pending", "in doubt", "committed", "aborted"}[s] }
+func (s State) String() string { return [...]string{"waiting", "in doubt", "committed", "aborted"}[s] }

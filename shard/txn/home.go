@@ -9,7 +9,7 @@ import (
 
 // Home is the state machine that stores the decisions of transactions in one shard, during one epoch of that shard.
 //
-// An ID is pending from Begin until Decide or Abort. Decide is the only way to commit, and it requires the ID to be
+// An ID is pending from Begin until Decide or Cancel. Decide is the only way to commit, and it requires the ID to be
 // pending. Unless the home loses data, an ID that is neither pending nor in the committed table has therefore finished
 // (I6), and an abort needs no log record. Because a new epoch starts with nothing pending, a failover aborts every
 // undecided transaction.
@@ -19,14 +19,15 @@ type Home struct {
 	catalog Catalog
 
 	lastSeq    uint64
-	pending    map[ID]deadline  // the undecided transactions
+	pending    map[ID]silence   // the undecided transactions
 	deliveries map[ID]*delivery // one for each entry of the committed table
 	acked      []ID             // the decisions that all participants have acknowledged, which can be forgotten
 	sweep      *sweep           // nil unless a sweep is running
 }
 
-// deadline limits how long a pending transaction's coordinator may be silent. Both fields count ticks.
-type deadline struct{ silent, limit int }
+// silence counts the ticks since a pending transaction's coordinator was last heard from. The transaction aborts when
+// ticks exceeds limit.
+type silence struct{ ticks, limit int }
 
 // delivery tracks the participants that have yet to acknowledge a decision.
 type delivery struct {
@@ -39,7 +40,7 @@ const MaxTimeouts = 10
 
 // NewHome returns the Home of a shard that has just opened. It resumes the delivery of the decisions in tables.
 func NewHome(self ShardEpoch, tables *Tables, catalog Catalog) *Home {
-	h := &Home{self: self, tables: tables, catalog: catalog, pending: map[ID]deadline{}, deliveries: map[ID]*delivery{}}
+	h := &Home{self: self, tables: tables, catalog: catalog, pending: map[ID]silence{}, deliveries: map[ID]*delivery{}}
 	for id, participants := range tables.committed {
 		h.deliveries[id] = &delivery{unacked: slices.Clone(participants), ticks: resendTicks - 1}
 	}
@@ -60,19 +61,19 @@ func (h *Home) Begin(timeouts int) (ID, bool) {
 	}
 	h.lastSeq++
 	id := ID{Home: h.self.Shard, Epoch: h.self.Epoch, Seq: h.lastSeq}
-	h.pending[id] = deadline{limit: pendingTicks << min(timeouts, MaxTimeouts)}
+	h.pending[id] = silence{limit: pendingTicks << min(timeouts, MaxTimeouts)}
 	return id, true
 }
 
 // KeepAlive records that the coordinator of a pending ID is still working on it.
 func (h *Home) KeepAlive(id ID) {
 	if d, ok := h.pending[id]; ok {
-		h.pending[id] = deadline{limit: d.limit}
+		h.pending[id] = silence{limit: d.limit}
 	}
 }
 
-// Abort ensures that id never commits, unless it already has.
-func (h *Home) Abort(id ID) { delete(h.pending, id) }
+// Cancel ensures that id never commits, unless it already has.
+func (h *Home) Cancel(id ID) { delete(h.pending, id) }
 
 // Decide commits a transaction whose participants have all voted yes, and reports whether it did. It fails if id is not
 // pending. prepared lists the participants that have logged a prepared entry, and must not be empty.
@@ -154,8 +155,8 @@ func (h *Home) AnswerAsk(ask *Message, out *Actions) {
 // decisions, and starts a sweep if one is needed. If the shard is sealed, Tick leaves the tables unchanged.
 func (h *Home) Tick(sealed bool, out *Actions) {
 	for id, d := range h.pending { // iteration order does not matter
-		if d.silent++; d.silent > d.limit {
-			h.Abort(id)
+		if d.ticks++; d.ticks > d.limit {
+			h.Cancel(id)
 		} else {
 			h.pending[id] = d
 		}

@@ -101,12 +101,11 @@ func (p *Participant) assertAgreement(id ID, outcome State, prepared bool) {
 	}
 }
 
-// HandleCommit applies a committed transaction, and reports whether the shard acknowledges the Commit. epoch is the one
-// in which the shard prepared. A primary from an earlier epoch must not acknowledge, because it cannot have seen the
-// prepared entry. Step calls HandleCommit and sends the Ack; a caller that combines the Acks of several shards calls it
-// directly.
-func (p *Participant) HandleCommit(m *Message, epoch uint64, out *Actions) (ack bool) {
-	if LostSince(p.catalog, m.Home.Shard, m.Home.Epoch) || p.self.Epoch < epoch {
+// HandleCommit applies a committed transaction, and reports whether the shard acknowledges the Commit. A primary from
+// an epoch before preparedEpoch must not acknowledge, because it cannot have seen the prepared entry. Step calls
+// HandleCommit and sends the Ack; a caller that combines the Acks of several shards calls it directly.
+func (p *Participant) HandleCommit(m *Message, preparedEpoch uint64, out *Actions) (ack bool) {
+	if LostSince(p.catalog, m.Home.Shard, m.Home.Epoch) || p.self.Epoch < preparedEpoch {
 		return false
 	}
 	p.resolve(m.Txn, Committed, out)

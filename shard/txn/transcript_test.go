@@ -108,7 +108,7 @@ func (a args) option(name string) []int {
 var commands = map[string]func(c *testCluster, a args){
 	"begin":         (*testCluster).begin,
 	"keep-alive":    func(c *testCluster, a args) { c.shards[a.id().Home].home.KeepAlive(a.id()) },
-	"cancel":        func(c *testCluster, a args) { c.shards[a.id().Home].home.Abort(a.id()) },
+	"cancel":        func(c *testCluster, a args) { c.shards[a.id().Home].home.Cancel(a.id()) },
 	"decide":        (*testCluster).decide,
 	"prepare":       (*testCluster).prepare,
 	"abort":         (*testCluster).abort,
