@@ -29,7 +29,7 @@ type batchQueue struct {
 	collecting *instance    // the batch that accepts calls, or nil
 	full       []*instance  // full batches that have not started, oldest first
 	running    []*instance  // running batches that may still delay the start of others
-	gated      []gatedBatch // batches that have ended, but still delay the start of others
+	gated      []gatedBatch // ended batches whose replies wait at the output gate
 	lastEnded  int64        // when a batch last ended, in Unix milliseconds
 	maxCalls   int          // the size limit of the next batch; 0 means 1
 }
@@ -70,8 +70,8 @@ func (b *Batcher) takeReady(k batchKind, now int64) (inst *instance) {
 	switch {
 	case len(queue.full) > 0 && k == planWrites && queue.contended() && !overdue(queue.lastEnded, now):
 		// Full batches have so many keys that most of them conflict. The retry of a wounded batch wounds every younger
-		// one in turn, so starting more of them would cause a cascade of aborts. The wait lasts only while batches are
-		// still ending. Otherwise the running ones are stuck, and must not delay the rest.
+		// one in turn, so starting more of them would cause a cascade of aborts. Wait only while running batches keep
+		// finishing. If none has finished recently, they are stuck and must not block the rest.
 	case len(queue.full) > 0 &&
 		(calls+len(queue.full[0].members) <= maxRunningBatches*maxBatchCalls ||
 			overdue(queue.full[0].ownCall.Now, now)):

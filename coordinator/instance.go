@@ -22,8 +22,8 @@ type instance struct {
 	panics        int
 	fenced        bool // The node is no longer allowed to serve clients.
 	blocked       *saga.Blocked
-	// offers holds the additional ready keys that shards offered to the call's waiter while the saga was running. It is
-	// guarded by Coordinators.mu.
+	// offers holds the keys that shards offered to the blocked client while the saga was already running. It is guarded
+	// by Coordinators.mu.
 	offers []*engine.SagaResponse
 
 	loopState

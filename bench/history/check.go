@@ -17,8 +17,8 @@ type CheckOptions struct {
 	// agree with each other.
 	Lost func(key string) bool
 
-	// LostDurableShards is set if a lost shard had a replica or a disk. Such a shard is trusted to keep the decisions of
-	// transactions, so an operation that was reported as not executed may have been committed after all.
+	// LostDurableShards is set if a lost shard had a replica or a disk. Such a shard is trusted to keep the decisions
+	// of transactions, so an operation that was reported as not executed may have been committed after all.
 	LostDurableShards bool
 
 	// Refusals lists further error codes that the scenario provokes and that mean "not executed", such as NOREPLICAS.

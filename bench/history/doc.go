@@ -1,11 +1,11 @@
 // Package history runs concurrent clients against a cluster, records what they sent and saw, and checks the record
-// against docs/guarantees.md. The checker sees nothing but that record and shares no logic with the server, so it
-// judges simulated nodes, real processes and redis-server alike.
+// against docs/guarantees.md. The checker sees nothing but that record and shares no logic with the server, so it works
+// for simulated nodes, real processes and redis-server.
 //
 // [Start] creates the initial data and starts the clients. The caller then injects faults, repairs them, and calls
 // [Run.Finish], which reads the final state through every node. [History.Check] returns the anomalies.
 //
-// Every operation has an [Outcome]. One that is done took effect exactly once, between its call and its return. One
+// Every operation has an [Outcome]. A [Done] operation took effect exactly once, between its call and its return. One
 // that was reported as not executed must have had no effect. One whose outcome is unknown may take effect at any time
 // after its call, at most once, and either entirely or not at all. Any other reply is itself an anomaly.
 //

@@ -23,8 +23,8 @@ const (
 	maxPending = "100000000"
 )
 
-// queuesTurn pushes or takes an element. Takers outnumber pushers, so that they block. Each move has a destination of
-// its own, so the final state shows what every move did, whatever its client was told.
+// queuesTurn pushes or takes an element. Takers outnumber pushers, so that they block. Each BLMOVE has its own
+// destination, so the final state shows what every BLMOVE did, whatever its client was told.
 func queuesTurn(_ context.Context, s *session) {
 	queue, id := s.key("queue", s.rand.IntN(queues)), s.unique()
 	if s.rand.IntN(9) < 4 {

@@ -245,8 +245,8 @@ func (fc *faultClient) uniqueValues(n int) (args []string) {
 	return args
 }
 
-// command returns a random command. Pops outnumber pushes, which keeps the lists short. That matters because the checker
-// must try both orders of each pair of concurrent pushes for as long as their values stay in a list.
+// command returns a random command. Pops outnumber pushes, which keeps the lists short. That matters because the
+// checker must try both orders of each pair of concurrent pushes for as long as their values stay in a list.
 func (fc *faultClient) command() command {
 	switch fc.rand.IntN(12) {
 	case 0:

@@ -46,8 +46,8 @@ func crashWithVotesInFlight(c *cluster) {
 	c.repairLinks()
 }
 
-// crashBehindFailedLink cuts the link from one node to another, and crashes the sender before either has reacted. The
-// sender's last messages then reach only some nodes, and its last records may not have reached its replica.
+// crashBehindFailedLink cuts the link from one node to another, and crashes the first node before either notices the
+// cut. That node's last messages then reach only some nodes, and its last records may not have reached its replica.
 func crashBehindFailedLink(c *cluster) {
 	c.delayAllLinks()
 	nodes := c.shuffled()
@@ -59,7 +59,7 @@ func crashBehindFailedLink(c *cluster) {
 }
 
 // crashAfterIsolation isolates a node until it has given up on its transactions, and then crashes it. The other nodes
-// have heard of none of its aborts.
+// never receive its aborts.
 func crashAfterIsolation(c *cluster) {
 	c.delayAllLinks()
 	nodes := c.shuffled()
@@ -92,8 +92,8 @@ func delayWitness(c *cluster) {
 	c.repairLinks()
 }
 
-// changeWhileInDoubt crashes a node for so long that the transactions whose home it was are in doubt. Meanwhile, the
-// shards on which they are prepared write checkpoints, move, and lose a node to a graceful restart.
+// changeWhileInDoubt crashes a node for so long that the transactions whose home is on it are in doubt. Meanwhile, the
+// shards on which they are prepared write checkpoints and move, and another node restarts gracefully.
 func changeWhileInDoubt(c *cluster) {
 	c.delayAllLinks()
 	home := c.shuffled()[0]

@@ -8,8 +8,7 @@ import (
 	"github.com/troupedb/troupe/bench/history"
 )
 
-// outage waits for the duration of a fault. The ranges end before a lease expires, around the time of a failover, and
-// after it.
+// outage sleeps for a random time that is shorter than a lease, about as long as a failover, or longer.
 func (c *cluster) outage() {
 	limits := pick(c.random, [][2]time.Duration{
 		{10 * time.Millisecond, 1500 * time.Millisecond},
@@ -19,7 +18,8 @@ func (c *cluster) outage() {
 	time.Sleep(c.between(limits[0], limits[1]))
 }
 
-// kill ends a node's process. If the node would lose no promised data by it, its machine may lose power instead.
+// kill ends a node's process. Half of the time it cuts the power instead, except under everysec, where that could lose
+// acknowledged writes.
 func (c *cluster) kill(m *machine) {
 	if c.scenario.Sync != "everysec" && c.random.IntN(2) == 0 {
 		c.cutPower(m)

@@ -88,11 +88,10 @@ var Scenarios = []*Scenario{
 		faults:       []fault{powerLossOne, onSlowLinks(powerLossOne)},
 		KnownFailure: "a transaction can be torn when some machines lose power",
 	},
-	// Without replicas, a node that was declared down keeps its shards, and returns with the votes that it gave. Its
-	// transactions were once torn, because the others guessed those votes. WATCH also fails here for long enough to
-	// show whether the next EXEC commits unguarded.
+	// A node without replicas returns from a partition with prepared transactions. WATCH also fails here for long
+	// enough to show whether the next EXEC commits unguarded.
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
-	// A coordinator dies while its participants are prepared. They once committed the rest of a script that had failed.
+	// A coordinator crashes while its participants are prepared.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},
 	// The remaining scenarios aim at the rules of the commit protocol. They have many clients, because a fault must
 	// strike a transaction within a window of a few milliseconds.
@@ -108,7 +107,7 @@ var Scenarios = []*Scenario{
 		Name: "lost-homes", Nodes: []int{4}, ReplicationFactor: 1, MayLoseData: true,
 		faults: []fault{crashBehindFailedLink, crashBehindFailedLink, crashAfterIsolation}, clients: 48, faultCount: 1,
 	},
-	// Prepared transactions change their node before their home returns.
+	// Shards with prepared transactions move to another node before the transactions' home returns.
 	{
 		Name: "in-doubt", Nodes: []int{5}, ReplicationFactor: 1, Sync: "always",
 		faults: []fault{changeWhileInDoubt}, clients: 24, faultCount: 1,

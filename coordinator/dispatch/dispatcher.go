@@ -44,7 +44,7 @@ func (s *stripe) find(saga engine.SagaID, attempt uint64) *localSaga {
 	return nil
 }
 
-// remove ends a localSaga, which the caller then owns. The caller must hold s.mu.
+// remove marks ls as ended and unregisters it. The caller then owns ls. The caller must hold s.mu.
 func (s *stripe) remove(ls *localSaga) {
 	delete(s.live, ls.saga)
 	ls.state = ended

@@ -14,7 +14,7 @@ type homeState struct {
 	incarnation topology.IncarnationID
 	next        int   // the position from which nextHomeCandidate continues
 	waiting     bool  // A RequestBegin or a RequestDecide is unanswered.
-	silentSince int64 // the first tick during that wait, by Liveness.Clock, or 0
+	silentSince int64 // when a tick first found the request unanswered (Liveness.Clock), or 0
 }
 
 // sharesHomeLog reports whether the branches on a member commit in the same record as the decision.
@@ -70,8 +70,8 @@ func (c *Coordinator) askHome(req *engine.SagaRequest) {
 	}
 }
 
-// notifyHome sends the home a one-way request, if the attempt has a home. It returns the reason if the request cannot
-// be delivered.
+// notifyHome sends the home a one-way request, if the attempt has a home. If the request cannot be delivered, it
+// returns a response that says why.
 func (c *Coordinator) notifyHome(kind engine.RequestKind) *engine.SagaResponse {
 	if c.txn.IsZero() {
 		return nil
@@ -120,9 +120,9 @@ func (c *Coordinator) decide() {
 	c.askHome(req)
 }
 
-// commit tells the participants of a committed attempt to apply it, and replies without waiting for them. That is safe
-// because their keys stay locked until they have applied it. The reply comes last, because it must wait until this
-// node's changes are in its log. If a Commit is lost, the home sends it again.
+// commit tells the participants of a committed attempt to apply it. It replies after notifying the local shards, so
+// that the output gate holds the reply until their changes have reached the commit position. It does not wait for
+// remote shards, whose keys stay locked until they apply the changes. If a Commit is lost, the home sends it again.
 func (c *Coordinator) commit() {
 	for i := range c.nodes {
 		node := &c.nodes[i]

@@ -34,9 +34,9 @@ func checkLimit(w *reply.Writer) {
 }
 
 // fetchesInput reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply
-// limit, because its replies are no larger than the stored data. BITOP of thirty large bitmaps is an example. The
-// replies count as input if w is the scratch buffer or borrows the shards' memory. A call under engine.Probation is
-// never exempt.
+// limit, because its replies are no larger than the stored data. BITOP of thirty large bitmaps is an example. Replies
+// count as input if they go to the program instead of the client, which is the case if w is the scratch buffer or
+// w.Borrowed is set. A call under engine.Probation is never exempt.
 func (t *Tx) fetchesInput(steps []Step, w *reply.Writer) bool {
 	if w != &t.scratch && w.Borrowed == nil || t.Call.Limits == engine.Probation {
 		return false

@@ -13,7 +13,7 @@ type nodeState struct {
 	member         topology.MemberNumber
 	incarnation    topology.IncarnationID
 	round          uint32
-	kind           engine.RequestKind // the kind of the request that is awaited, or was awaited last
+	kind           engine.RequestKind // the kind of the latest request that needs a response
 	silentSince    int64              // when its silence was first noticed, by Liveness.Clock, or 0
 	mayHaveArrived bool               // A request may have reached the node.
 	mayBePrepared  bool               // It has been asked to vote, and has not confirmed an abort.

@@ -87,7 +87,7 @@ func (t *branchTable) sagaIDs() (ids []SagaID) {
 	return ids
 }
 
-// wound tells saga's coordinator that an older saga is waiting for one of saga's locks.
+// wound tells a saga's coordinator that an older saga is waiting for one of its locks.
 func (t *branchTable) wound(saga SagaID) {
 	if b := t.live.Get(saga); b != nil {
 		t.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})

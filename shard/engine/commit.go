@@ -235,7 +235,7 @@ func (e *Engine) restoreBranch(p *txn.Prepared) error {
 	return e.applyPrepared(b, p.Changes)
 }
 
-// applyPrepared makes the changes of a prepared branch in the keyspace, under its journal.
+// applyPrepared applies a prepared branch's changes to the keyspace, under its journal.
 func (e *Engine) applyPrepared(b *branch, changes []byte) (err error) {
 	e.changeUnlogged(b, func() {
 		e.KS.SetJournal(&b.journal)
@@ -268,8 +268,8 @@ func (e *Engine) suspend(b *branch) {
 	b.changes = e.KS.Txns.Changes(b.txn)
 	e.changeUnlogged(b, func() { e.KS.Rollback(&b.journal) })
 	e.copyLockedKeys(b.saga)
-	// A commit will apply only the changes to the data, as it does after a failover. Everything else that follows the
-	// shard's commands would miss them, and so has to start again.
+	// A commit will apply only the changes to the data, as it does after a failover. Feeds, watches and client tracking
+	// would not see them, so they are reset.
 	e.breakFeed()
 	e.watches.clear()
 	e.tracking.invalidateAll()

@@ -197,8 +197,8 @@ const (
 	ResponseRejected
 	// ResponseAborted means that the attempt has been rolled back.
 	ResponseAborted
-	// ResponseStillPrepared means that the abort was ignored, because the home has lost data and its sweep will settle
-	// the outcome.
+	// ResponseStillPrepared means that a prepared branch ignored the abort, because its home has lost data or its shard
+	// is sealed.
 	ResponseStillPrepared
 	// ResponseBegun, ResponseDecided and ResponseHomeRefused come from the home. A refusal means that the request had
 	// no effect.
@@ -216,8 +216,7 @@ const (
 	ResponseWaiting
 	// ResponseKeyOffered means that a key has been locked for the saga's waiter, which is on another node.
 	ResponseKeyOffered
-	// ResponseInDoubt means that a key is locked by another saga whose outcome will not be known until a failed node
-	// returns. This saga must abort.
+	// ResponseInDoubt means that a key is locked by another saga whose home is not responding. This saga must abort.
 	ResponseInDoubt
 	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort.
 	ResponseTooLarge

@@ -11,7 +11,7 @@ import (
 type Stats struct {
 	Keys         atomic.Int64  // keys in all databases
 	Evictable    atomic.Int64  // keys that may be evicted
-	Resident     atomic.Int64  // size of the shard's records in memory, in bytes
+	Resident     atomic.Int64  // size of the shard's keys and values in memory, in bytes
 	Utilization  atomic.Int64  // data.Arena.Utilization, in thousandths
 	ChangeCount  atomic.Uint64 // Engine.Changes
 	CommandCount atomic.Uint64 // Engine.Commands

@@ -102,7 +102,8 @@ func (e *Engine) copyLockedKeys(saga SagaID) {
 }
 
 // sealHeld reports whether the seal is complete. That is the case if it holds its lock on all keys, or if it waits only
-// for suspended branches. Those cannot end until the shard is unsealed, and the waiting seal holds back everything else.
+// for suspended branches. Those cannot end until the shard is unsealed, and the waiting seal holds back everything
+// else.
 func (e *Engine) sealHeld() bool {
 	if !e.assignment.sealing {
 		return false

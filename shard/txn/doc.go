@@ -1,8 +1,8 @@
 // Package txn implements the shards' side of two-phase commit with presumed abort. docs/internals/transactions.md
 // describes the whole protocol and numbers its invariants.
 //
-// A transaction that writes on several nodes stores its decision in one shard, called its home. Every shard on which it
-// holds locks is a participant. Each shard can play both roles, and has:
+// A transaction that writes and involves a node other than its coordinator's stores its decision in one shard, called
+// its home. Every shard on which it holds locks is a participant. Each shard can play both roles, and has:
 //   - Tables, which hold prepared transactions and decisions. They are shard data: like keys, they change only through
 //     log records, and are part of every checkpoint, full sync and move.
 //   - A Home, which issues IDs, records decisions, and delivers them until every participant has acknowledged.

@@ -35,7 +35,7 @@ type delivery struct {
 	ticks   int
 }
 
-// MaxTimeouts limits how often a saga's timeouts are doubled; see Home.Begin.
+// MaxTimeouts is the maximum number of times that a saga's timeout is doubled; see Home.Begin.
 const MaxTimeouts = 10
 
 // NewHome returns the Home of a shard that has just opened. It resumes the delivery of the decisions in tables.
@@ -53,8 +53,8 @@ func (h *Home) canPresumeAbort() bool { return h.tables.swept >= h.catalog.LostB
 
 // Begin issues a pending ID. It returns false if the home has lost data and has not completed its sweep.
 //
-// timeouts is the number of the saga's earlier attempts that have timed out. Each doubles the time for which the
-// coordinator may be silent, because a slow step also delays its messages, and the saga must eventually succeed.
+// timeouts is the number of the saga's earlier attempts that have timed out. Each one doubles the time for which the ID
+// stays pending without a message from the coordinator, so that a saga with a slow step eventually commits.
 func (h *Home) Begin(timeouts int) (ID, bool) {
 	if !h.canPresumeAbort() {
 		return ID{}, false
@@ -136,8 +136,8 @@ func (h *Home) forgetAcked(out *Actions) {
 	h.acked = h.acked[:0]
 }
 
-// AnswerAsk sends a Status without changing the tables, so a sealed shard can use it instead of Step. Its answer is
-// needed, because the seal of another shard may be waiting for a prepared transaction to end.
+// AnswerAsk sends a Status without changing the tables, so a sealed shard can use it instead of Step. A sealed home
+// must still answer, because another shard's seal may be waiting for one of its transactions.
 func (h *Home) AnswerAsk(ask *Message, out *Actions) {
 	if !h.canPresumeAbort() {
 		return

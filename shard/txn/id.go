@@ -44,5 +44,5 @@ type Catalog interface {
 }
 
 // LostSince reports whether a home has lost data since the given epoch. Only its sweep may then settle the transactions
-// of that epoch, although the primary of that epoch may still be running.
+// of that epoch, even if that epoch's primary is still running.
 func LostSince(c Catalog, home int, epoch uint64) bool { return epoch < c.LostBefore(home) }

@@ -81,8 +81,8 @@ func (h *Home) completeSweep(out *Actions) {
 	h.sweep = nil
 }
 
-// mustCommit reports whether some participant has applied a transaction, or all participants that have lost no data are
-// prepared for it. In the second case the client may have received OK.
+// mustCommit reports whether some participant has applied a transaction, or all participants that have lost no data
+// have prepared it. In the second case the client may have received OK.
 func (s *sweep) mustCommit(id ID, participants []ShardEpoch) bool {
 	participants = slices.DeleteFunc(slices.Clone(participants), func(p ShardEpoch) bool {
 		return s.reports[p.Shard] == nil // Only a corrupt entry can name a shard that does not exist.
