@@ -265,6 +265,34 @@ func TestSilentNode(t *testing.T) {
 	tr.confirmDecision()
 }
 
+// A wound from a node that cannot reach the coordinator is lost, and a deadlock would then last until the link heals.
+// An attempt that waits for locks must therefore keep hearing from the nodes that have already responded.
+func TestSilentNodeThatHasResponded(t *testing.T) {
+	tr := newRemoteTranscript(t)
+	tr.mset()
+	tr.grantID()
+	tr.respond("Prepare", 2, engine.ResponseRan)
+	wait := func() {
+		tr.respond("Prepare", 4, engine.ResponseWaiting)
+		tr.tick(1)
+		tr.ignore("KeepPending to node 4")
+		tr.ignore("Probe to node 4")
+	}
+	for range 2 * silenceTicks {
+		tr.respond("Prepare", 2, engine.ResponseIdle)
+		wait()
+		tr.expect("KeepLocks to node 2")
+	}
+	for range silenceTicks {
+		tr.expect()
+		wait()
+	}
+	tr.confirmAborts()
+	tr.grantID()
+	tr.voteYes()
+	tr.confirmDecision()
+}
+
 // A node that answers its probes may wait for locks for any length of time.
 func TestWaitingNodeIsNotSilent(t *testing.T) {
 	tr := newRemoteTranscript(t)

@@ -119,7 +119,7 @@ func (cs *Coordinators) Respond(resp *engine.SagaResponse) {
 // HandleResponse delivers a response to its coordinator on this node.
 func (cs *Coordinators) HandleResponse(resp *engine.SagaResponse) {
 	switch {
-	case resp.Kind == engine.ResponseIdle && cs.isLive(resp.Saga):
+	case resp.Kind == engine.ResponseIdle && cs.deliver(resp.Saga, resp):
 		// The node answers on behalf of the saga, which may be busy running a script.
 		cs.answer(resp, engine.RequestKeepLocks)
 	case cs.deliver(resp.Saga, resp), resp.Kind == engine.ResponseKeyOffered && cs.wakeWaiter(resp):
@@ -147,12 +147,6 @@ func (cs *Coordinators) answer(resp *engine.SagaResponse, kind engine.RequestKin
 	if m := cs.env.Topology.Load().ByIncarnation(resp.From); m != nil {
 		cs.sendRequest(nil, m.Number, resp.From, req)
 	}
-}
-
-func (cs *Coordinators) isLive(id engine.SagaID) bool {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return cs.live[id] != nil
 }
 
 // deliver passes a message to a local saga. It returns false if the saga is unknown or has ended.

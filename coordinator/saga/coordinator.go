@@ -331,6 +331,7 @@ func (c *Coordinator) Tick() {
 	for i := range c.nodes {
 		switch node := &c.nodes[i]; {
 		case !node.waiting:
+			c.abortIfWoundsAreLost(node)
 		case !node.idleSinceTick:
 			node.idleSinceTick = true
 		case node.kind == engine.RequestAbort:
@@ -340,6 +341,15 @@ func (c *Coordinator) Tick() {
 		}
 	}
 	c.proceed()
+}
+
+// abortIfWoundsAreLost marks the attempt for abort if it is waiting for locks while a node on which it already holds
+// locks is silent. That node's wounds would not arrive, so the attempt might be deadlocked. A node that can reach the
+// coordinator sends ResponseIdle regularly.
+func (c *Coordinator) abortIfWoundsAreLost(node *nodeState) {
+	if node.mayHaveArrived && node.member != c.topo.Self && c.WaitsForLocks() && c.silentTooLong(&node.silentSince) {
+		c.mustAbort = true
+	}
 }
 
 // probe asks node i about its unanswered round. The round itself is never resent.

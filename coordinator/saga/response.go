@@ -38,6 +38,10 @@ func (c *Coordinator) abortIfWounded() {
 func (c *Coordinator) recordResponse(i int, resp *engine.SagaResponse) {
 	node := &c.nodes[i]
 	switch resp.Kind {
+	case engine.ResponseIdle:
+		if !node.waiting {
+			node.silentSince = 0
+		}
 	case engine.ResponseWaiting:
 		node.waitsForLocks, node.silentSince = node.waiting && node.kind == engine.RequestRun, 0
 	case engine.ResponseRan:
