@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -62,16 +63,27 @@ func moveShards(c *cluster) {
 	}
 }
 
-func (c *cluster) requestMove() {
-	shard, to := c.random.IntN(c.shards), pick(c.random, c.dataNodes())
-	c.request(to, "TROUPE", "MOVE", strconv.Itoa(shard), to.name)
+// requestMove asks for a random shard to be moved to a random node, and returns that node.
+func (c *cluster) requestMove() (target *machine) {
+	shard, target := c.random.IntN(c.shards), pick(c.random, c.dataNodes())
+	c.request(target, "TROUPE", "MOVE", strconv.Itoa(shard), target.name)
+	return target
 }
 
-// crashDuringMove crashes the source, the target or a bystander of a shard move.
+// crashDuringMove crashes the source, the target or a bystander of a shard move. It spares a target that has no disk,
+// because that is the known failure of crashTargetOfMove.
 func crashDuringMove(c *cluster) {
-	c.requestMove()
+	target := c.requestMove()
 	time.Sleep(c.between(0, 100*time.Millisecond))
-	crashOne(c)
+	victims := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == target && c.scenario.Sync == "" })
+	c.stopAndRestart(victims[:1], c.kill)
+}
+
+// crashTargetOfMove crashes the target of a shard move at about the time when it becomes the primary.
+func crashTargetOfMove(c *cluster) {
+	target := c.requestMove()
+	time.Sleep(c.between(0, 100*time.Millisecond))
+	c.stopAndRestart([]*machine{target}, c.kill)
 }
 
 // afterCheckpoint returns a fault that injects f during or just after checkpoints on all nodes.

@@ -57,6 +57,10 @@ var Scenarios = []*Scenario{
 	},
 	{Name: "replication-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: oneAtOnce},
 	{
+		Name: "crashes-during-switchovers", Nodes: []int{3}, ReplicationFactor: 3, faults: []fault{crashTargetOfMove},
+		KnownFailure: "a shard is lost if the target of a switchover crashes before it has replicated the shard",
+	},
+	{
 		Name: "two-failures", Nodes: []int{5}, ReplicationFactor: 3,
 		faults: []fault{crashTwo, onSlowLinks(crashTwo), splitInTwo},
 	},
