@@ -59,8 +59,9 @@ func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 // allocValue allocates a record's value with length vlen and at least the given capacity.
 func (a *Arena) allocValue(l *largeRecord, vlen, capacity int) {
 	if l.extent = nil; capacity < MinExtentSize {
-		// Unlike make, Grow rounds the capacity up to the size of the allocated block.
-		l.val = slices.Grow([]byte(nil), capacity)[:vlen]
+		// Unlike make, Grow rounds the capacity up to the size of the allocated block. An empty value must not be nil,
+		// because a listpack.Value uses nil to mark an integer.
+		l.val = slices.Grow([]byte{}, capacity)[:vlen]
 		return
 	}
 	l.extent = NewExtent(capacity)

@@ -49,6 +49,13 @@ func TestSetAndGet(t *testing.T) {
 	h.ExpectEvents()
 }
 
+// A field that is too long for a small record once made an empty value read as 0.
+func TestLongFieldWithEmptyValue(t *testing.T) {
+	h, field := newHarness(t), strings.Repeat("f", 4096)
+	h.Expect("HSET h "+field+` ""`, ":1")
+	h.Expect("HSTRLEN h "+field, ":0")
+}
+
 func TestDelete(t *testing.T) {
 	h := newHarness(t)
 	h.Do("HSET h a 1 b 2 c 3")
