@@ -23,7 +23,9 @@ type recoveredShard struct {
 func (m *shardFixture) newRecoveredShard() *recoveredShard {
 	m.t.Helper()
 	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(diff string) { m.t.Error(diff) })}
-	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) { o.Recorder = h.shadow })
+	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) {
+		o.Recorder, o.Makers = h.shadow, shard.Makers()
+	})
 	*h.Config = *m.source.Config
 	h.Now = m.source.Now
 	h.Engine.SetCoordinators(0, enginetest.Coordinators{})

@@ -36,7 +36,9 @@ func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i
 	actors := system.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(actors.Shutdown)
 	for i := range shards {
-		c := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changelog, o.Closed = log.Shard(i), true })
+		c := enginetest.New(t, shard.Commands(), func(o *engine.Options) {
+			o.Changelog, o.Closed, o.Makers = log.Shard(i), true, shard.Makers()
+		})
 		c.Config.HashMaxEntries, c.Config.Notify = 8, 0
 		c.Engine.SetCoordinators(i, enginetest.Coordinators{})
 		open(i, c)
