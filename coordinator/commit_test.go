@@ -146,7 +146,7 @@ func TestSlowAttemptGetsMoreTime(t *testing.T) {
 }
 
 // A transaction that has changed nothing still needs a decision. Its home may have aborted it in the meantime, in which
-// case one participant may have released its locks before another one read.
+// case a participant may have released its locks before the other participants read their keys.
 func TestTransactionWithoutChangesIsDecided(t *testing.T) {
 	tr := newRemoteTranscript(t)
 	tr.stepsChangeNothing = true
