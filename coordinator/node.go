@@ -45,6 +45,11 @@ type Options struct {
 	Locals []*command.Spec
 	// Programs are multi-shard commands in addition to the built-in ones.
 	Programs []saga.Command
+	// ShardCommands are commands that run on shards, in addition to the built-in ones.
+	ShardCommands []engine.Command
+	// Shadows keeps a copy of each shard that is built only from its change records, and compares the two after every
+	// command. It is meant for tests, and is always on in a build with the invariants tag.
+	Shadows bool
 	// Observers is passed to Open if Shards is not 0.
 	Observers Observers
 	Config    *engine.Config
@@ -60,7 +65,7 @@ type Options struct {
 
 // Start builds the command table and, if opts.Shards is not 0, starts the shards.
 func Start(opts Options) (*Node, error) {
-	engineCommands := shard.Commands()
+	engineCommands := append(shard.Commands(), opts.ShardCommands...)
 	multiShard := append(programs.Commands(), opts.Programs...)
 	table, err := command.NewTable(topLevelSpecs(engineCommands, multiShard, opts.Locals))
 	if err != nil {

@@ -30,7 +30,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
 			Makers: shard.Makers(), Effects: o.Effects,
-			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changelog: n.opts.Log.Shard(i),
+			Config: n.Env.Config.Load(), Recorder: n.newRecorder(), Changelog: n.opts.Log.Shard(i),
 			Closed:   n.opts.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,
@@ -56,10 +56,10 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 	return nil
 }
 
-// newRecorder returns the recorder for a new shard, or nil unless invariants are enabled. The recorder keeps a shadow
+// newRecorder returns the recorder for a new shard, or nil unless shadows are enabled. The recorder keeps a shadow
 // copy of the shard and panics if a command's change record does not match what the command did.
-func newRecorder() engine.Recorder {
-	if !invariants.Enabled {
+func (n *Node) newRecorder() engine.Recorder {
+	if !n.opts.Shadows && !invariants.Enabled {
 		return nil
 	}
 	return shadow.New(shard.Makers(), func(difference string) { panic(difference) })

@@ -33,7 +33,6 @@ func Commands() []engine.Command {
 		str.Commands,
 		stream.Commands,
 		zset.Commands,
-		nextVersionCommands,
 	)
 	return append(all, engine.NewReadSliceCommand(all))
 }

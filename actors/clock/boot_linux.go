@@ -8,9 +8,6 @@ import (
 // systemBootID returns an identifier for the current boot of the machine, or "" if the system does not provide one.
 // All containers on a machine share the same ID.
 func systemBootID() string {
-	if name := testBootID(); name != "" {
-		return name
-	}
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""

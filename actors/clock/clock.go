@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ const jumpThreshold = 10 * time.Millisecond
 type Clock struct {
 	sim *Simulated // nil for the operating system's clock, which uses the fields below
 
+	bootID       string // replaces the machine's boot ID if it is not empty
 	start        time.Time
 	suspendedFor atomic.Int64 // total time suspended since start, in ns
 	wallOffset   atomic.Int64 // wall clock minus monotonic clock at the last check, in ns
@@ -27,6 +29,13 @@ type Clock struct {
 
 // System returns a clock that reads the operating system's time. Its lease time starts at zero.
 func System() *Clock { return newClock(time.Now(), suspended) }
+
+// SystemWithBootID is like System, but the clock reports the given boot ID. Tests use it to simulate a reboot.
+func SystemWithBootID(id string) *Clock {
+	c := System()
+	c.bootID = id
+	return c
+}
 
 func newClock(start time.Time, suspended func() (time.Duration, bool)) *Clock {
 	c := &Clock{start: start, suspended: suspended}
@@ -66,7 +75,7 @@ func (c *Clock) BootID() string {
 	if c.sim != nil {
 		return c.sim.state.Load().bootID
 	}
-	return systemBootID()
+	return cmp.Or(c.bootID, systemBootID())
 }
 
 // at converts now to the time elapsed on c. wall is the same interval as measured by the wall clock. Querying the

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
@@ -20,6 +21,7 @@ import (
 func TestMain(m *testing.M) {
 	base, err := strconv.Atoi(os.Getenv("MEMBERSHIP_TEST_BASE"))
 	if err != nil {
+		reaper.Start()
 		os.Exit(m.Run())
 	}
 	c := Config{

@@ -59,7 +59,7 @@ func TestTargetEqualsClusterGolden(t *testing.T) {
 	}
 	addr := os.Getenv(targetEnv)
 	if addr == "" {
-		addr = target.Start(t, target.Options{Args: []string{"--cluster-enabled", "yes"}, Invariants: true}).Addr
+		addr = target.Start(t, target.Options{Args: []string{"--cluster-enabled", "yes"}, Shadows: true}).Addr
 	}
 	Run(t, NewPool(addr), clusterFiles(t))
 }

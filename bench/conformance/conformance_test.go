@@ -34,7 +34,7 @@ var configurations = []configuration{
 	{
 		name:      "debug",
 		redisArgs: []string{"--enable-debug-command", "yes"},
-		troupe:    target.Options{Env: []string{"TROUPE_ENABLE_DEBUG_COMMAND=yes"}, Invariants: true},
+		troupe:    target.Options{Env: []string{"TROUPE_ENABLE_DEBUG_COMMAND=yes"}, Shadows: true},
 		includes:  func(group string) bool { return group != defaultsGroup },
 		servers:   3, // cases mostly wait for round trips, so run a few files in parallel
 	},

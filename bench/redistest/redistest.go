@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -27,13 +28,14 @@ const (
 )
 
 // Require skips or fails a test that cannot run; see the package comment. missing explains why a required program is
-// unavailable, and is empty if nothing is missing.
+// unavailable, and is empty if nothing is missing. Processes that start afterwards end with the test binary.
 func Require(t testing.TB, missing string) {
 	t.Helper()
 	switch {
 	case testing.Short():
 		t.Skip("tests that need Redis do not run with -short")
 	case missing == "":
+		reaper.Start()
 	case os.Getenv(requireEnv) != "":
 		t.Fatalf("%s is set, but %s", requireEnv, missing)
 	default:

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -34,7 +33,7 @@ func TestMixedVersions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	older, newer := c.nodes[0], c.nodes[1]
-	newer.build = target.BuildNext
+	newer.nextVersion = true
 	c.start(older, newer)
 	c.awaitBalanced(older, newer)
 	oldKey, nextKey := c.keyOf(older, "there"), c.keyOf(newer, "here")
@@ -80,7 +79,7 @@ func TestMixedVersions(t *testing.T) {
 	newer.mustDo("NEXTMSET", nextKey, "w")
 
 	older.terminate()
-	older.build = target.BuildNext
+	older.nextVersion = true
 	older.start()
 	older.awaitStart()
 	c.awaitBalanced(older, newer)

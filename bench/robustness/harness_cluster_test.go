@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/reaper"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
@@ -59,13 +60,13 @@ type node struct {
 	actorPort       int
 	peerPort        int
 	dir             string
-	bootstraps      bool                   // the node takes part in bootstrapping the cluster
-	pass            string                 // password to start with; defaults to the cluster's
-	noPass          bool                   // start without a password
-	build           func() (string, error) // builds a different version; nil uses the current one
-	witness         bool                   // the node stores no keys
-	wrap            func(*exec.Cmd)        // modifies the command before it is started
-	onStart         func(n *node)          // called after the process has started
+	bootstraps      bool            // the node takes part in bootstrapping the cluster
+	pass            string          // password to start with; defaults to the cluster's
+	noPass          bool            // start without a password
+	nextVersion     bool            // the node simulates a later version that has more commands
+	witness         bool            // the node stores no keys
+	wrap            func(*exec.Cmd) // modifies the command before it is started
+	onStart         func(n *node)   // called after the process has started
 }
 
 // TestMain raises the test parallelism on machines with few processors, because cluster tests spend most of their time
@@ -76,11 +77,8 @@ func TestMain(m *testing.M) {
 		fmt.Println("skipping: the tests in this package start real processes and do not run under -short")
 		return
 	}
-	const minParallel = 3
-	if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue &&
-		runtime.GOMAXPROCS(0) < minParallel {
-		_ = parallel.Value.Set(strconv.Itoa(minParallel))
-	}
+	reaper.Start()
+	slowtest.RaiseParallelism(3)
 	code := m.Run()
 	if npmDir.path != "" {
 		_ = os.RemoveAll(npmDir.path)
@@ -162,15 +160,14 @@ func (n *node) args() []string {
 // start starts the node's process without waiting for it to be ready.
 func (n *node) start() {
 	n.c.t.Helper()
-	build := target.Build
-	if n.build != nil {
-		build = n.build
-	}
-	bin, err := build()
+	bin, err := target.Build()
 	if err != nil {
 		n.c.t.Fatal(err)
 	}
 	cmd := exec.Command(bin, n.args()...)
+	if n.nextVersion {
+		cmd.Env = append(cmd.Env, "TROUPE_TEST_NEXT_VERSION=1")
+	}
 	if n.wrap != nil {
 		n.wrap(cmd)
 	}

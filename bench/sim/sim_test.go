@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/sim"
 )
 
@@ -36,6 +37,7 @@ const outputFile = "output.txt"
 const maxReport = 3000
 
 func TestScenarios(t *testing.T) {
+	reaper.Start()
 	for _, s := range sim.Scenarios {
 		t.Run(s.Name, func(t *testing.T) {
 			if s.KnownFailure != "" && !*known {

@@ -1,7 +1,20 @@
-// Package slowtest marks the slow tests that `go test -short` leaves out.
+// Package slowtest assigns tests to tiers. An unmarked test always runs, Skip leaves a test out of `go test -short`,
+// and Nightly also leaves it out of a plain `go test`. docs/CONTRIBUTING.md says when to run each tier.
 package slowtest
 
-import "testing"
+import (
+	"flag"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+// nightlyEnv names the environment variable that selects the nightly tier. It is not a flag, because `go test` rejects
+// a flag unless every package defines it.
+const nightlyEnv = "TROUPE_TEST_NIGHTLY"
 
 // Skip skips the test under -short. Call it at the start of any test that takes a second or more, or that starts a
 // cluster and waits for timeouts.
@@ -10,4 +23,35 @@ func Skip(t testing.TB) {
 	if testing.Short() {
 		t.Skip("this test is slow and does not run under -short")
 	}
+}
+
+// IsNightly reports whether the nightly tier is running. That tier has the machine to itself, so it is the only one in
+// which a test may put an upper bound on real time.
+func IsNightly() bool { return os.Getenv(nightlyEnv) != "" }
+
+// Nightly skips the test unless the nightly tier is running. It is for slow tests that run third-party
+// programs, or whose behaviour the simulation or a faster test also covers.
+func Nightly(t testing.TB) {
+	t.Helper()
+	if !IsNightly() {
+		t.Skipf("this test belongs to the nightly tier; set %s=1 to run it", nightlyEnv)
+	}
+}
+
+// RaiseParallelism lets at least n tests run in parallel, unless the -parallel flag was given. Call it from the
+// TestMain of a package whose tests spend most of their time waiting.
+func RaiseParallelism(n int) {
+	const name = "test.parallel"
+	flag.Parse()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	if !given {
+		_ = flag.Set(name, strconv.Itoa(max(n, runtime.GOMAXPROCS(0)))) // The flag exists and takes any integer.
+	}
+}
+
+// RaceDetector reports whether the test binary was built with the race detector, which makes it several times slower.
+func RaceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

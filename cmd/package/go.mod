@@ -6,6 +6,7 @@ require (
 	github.com/google/go-containerregistry v0.22.1
 	github.com/goreleaser/nfpm/v2 v2.48.0
 	github.com/redis/go-redis/v9 v9.23.0
+	github.com/troupedb/troupe v0.0.0
 	sigs.k8s.io/yaml v1.6.0
 )
 
@@ -56,3 +57,5 @@ require (
 	golang.org/x/sys v0.50.0 // indirect
 	gopkg.in/warnings.v0 v0.1.2 // indirect
 )
+
+replace github.com/troupedb/troupe => ../..

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/reaper"
 )
 
 // built describes the binary that TestMain builds and all tests package.
@@ -21,6 +23,7 @@ var built = release{arch: runtime.GOARCH, caBundle: defaultCABundle}
 const waitTimeout = 2 * time.Minute
 
 func TestMain(m *testing.M) {
+	reaper.Start()
 	var err error
 	if built.out, err = os.MkdirTemp("", "troupe-package"); err == nil {
 		defer os.RemoveAll(built.out)

@@ -76,7 +76,7 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 		Seed: rand.Uint64(), Programs: slices.Concat(snapshot.Programs, upstream.Programs, cfg.Test.Programs),
 		Locals: slices.Concat(session.Specs(session.Commands), commands.Specs(), session.Specs(cfg.Test.Commands)),
 		Config: engine.DefaultConfig(), Logger: n.log, ColdKeys: cfg.ColdKeys, Log: n.storage.Log(),
-		Clock: cfg.Clock,
+		Clock: cfg.Clock, ShardCommands: cfg.Test.ShardCommands, Shadows: cfg.Test.Shadows,
 	}
 	if n.storage.Durable() {
 		opts.RecoverShard = n.storage.TakeShard

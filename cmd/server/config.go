@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/users"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -78,6 +79,10 @@ type TestHooks struct {
 	Commands []session.Command
 	// Programs are added to the multi-shard commands.
 	Programs []saga.Command
+	// ShardCommands are added to the commands that run on shards.
+	ShardCommands []engine.Command
+	// Shadows checks the change record of every command; see coordinator.Options.Shadows.
+	Shadows bool
 	// WrapSagas, if not nil, returns the implementation of sagas that sessions use instead of the real one.
 	WrapSagas func(session.Sagas) session.Sagas
 }

@@ -82,7 +82,7 @@ func Start(cfg Config) (*Node, error) { return Join(context.Background(), cfg) }
 // Join is like Start, but ctx can cancel the wait for other nodes. If cfg.Cluster is set, the node is a cluster member
 // when Join returns successfully.
 func Join(ctx context.Context, cfg Config) (*Node, error) {
-	if err := cfg.Test.readEnvironment(); err != nil {
+	if err := cfg.readTestEnvironment(); err != nil {
 		return nil, err
 	}
 	if cfg.Network == nil {

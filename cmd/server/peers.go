@@ -27,6 +27,7 @@ func (n *Node) newPeerNetwork(
 				c.Close()
 			}
 		},
+		ShardCommands: cfg.Test.ShardCommands,
 	}
 	if cfg.Cluster != nil {
 		opts.Secret = cfg.Cluster.Secret

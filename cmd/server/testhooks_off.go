@@ -2,5 +2,5 @@
 
 package server
 
-// readEnvironment does nothing, because only builds with the tag testhooks take test hooks from the environment.
-func (*TestHooks) readEnvironment() error { return nil }
+// readTestEnvironment does nothing, because only builds with the tag testhooks take test hooks from the environment.
+func (*Config) readTestEnvironment() error { return nil }

@@ -7,11 +7,26 @@ import (
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
 )
 
-// readEnvironment sets the hooks that the environment specifies, so that tests can use them in a child process:
-// TROUPE_TEST_LOG_DELAY sets CommitDelay, and TROUPE_TEST_SLICES sets SliceSize.
-func (h *TestHooks) readEnvironment() error {
+// readTestEnvironment sets the hooks that the environment specifies, so that tests can use them in a child process.
+// docs/internals/testing.md lists the variables.
+//
+// Only this package may depend on the testhooks tag. The server that tests run then shares the compiled form of all
+// other packages with the tests themselves.
+func (cfg *Config) readTestEnvironment() error {
+	h := &cfg.Test
+	if id := os.Getenv("TROUPE_TEST_BOOT"); id != "" && cfg.Clock == nil {
+		cfg.Clock = clock.SystemWithBootID(id)
+	}
+	if os.Getenv("TROUPE_TEST_NEXT_VERSION") != "" {
+		h.simulateNextVersion()
+	}
+	if os.Getenv("TROUPE_TEST_SHADOWS") != "" {
+		h.Shadows = true
+	}
 	if text, ok := os.LookupEnv("TROUPE_TEST_LOG_DELAY"); ok && h.CommitDelay == nil {
 		delay, err := time.ParseDuration(text)
 		if err != nil {

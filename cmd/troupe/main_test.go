@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/reaper"
 )
 
 // testTimeout is how long a test waits for something that must happen.
@@ -23,6 +25,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
+	reaper.Start()
 	os.Setenv(envName("save"), noSave) // applies to all nodes in these tests, including child processes
 	// Use free ports, because a port derived from a random client port could be in use by another test.
 	os.Setenv(envName("cluster-mode-port"), "0")

@@ -69,12 +69,10 @@ func (d *Deps) commands() []session.Command {
 		tracking.Commands(d.Tracker),
 		downstream.Commands(d.Exporter),
 		upstream.Commands(d.Importer),
-		nextVersionCommands,
 	)
 }
 
 // programs returns the saga programs of all subpackages. The Local field of their call must be a *session.Session.
 func (d *Deps) programs() []saga.Command {
-	return slices.Concat(
-		cluster.Programs(d.Settings), debug.Programs, info.Programs(d.Info), scripting.Programs, nextVersionPrograms)
+	return slices.Concat(cluster.Programs(d.Settings), debug.Programs, info.Programs(d.Info), scripting.Programs)
 }

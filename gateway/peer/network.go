@@ -42,6 +42,8 @@ type Options struct {
 	Dialer network.Network
 	Env    *saga.Env
 	Sagas  Sagas
+	// ShardCommands are the commands that run on shards, in addition to the built-in ones.
+	ShardCommands []engine.Command
 	// LoopOf returns the Loop that belongs to an event loop's worker.
 	LoopOf func(worker any) *Loop
 	// CheckCommand returns an error reply if a command with the given flags must not run on this node right now, and ""
@@ -107,7 +109,7 @@ type Network struct {
 func New(o Options) *Network {
 	n := &Network{
 		Options: o, env: o.Env, sagas: o.Sagas,
-		steps:   stepCommands(o.Env.Table),
+		steps:   stepCommands(o.Env.Table, o.ShardCommands),
 		dialers: map[topology.MemberNumber]*peerDialer{}, listeners: map[Topic]Listener{},
 	}
 	n.refusals.logger = o.Logger

@@ -12,9 +12,9 @@ import (
 
 // stepCommands returns a table, indexed by command ID, of the commands that run on shards. Only those commands may be
 // steps of a saga request.
-func stepCommands(table *command.Table) []bool {
+func stepCommands(table *command.Table, extra []engine.Command) []bool {
 	specs := map[*command.Spec]bool{}
-	for _, c := range shard.Commands() {
+	for _, c := range append(shard.Commands(), extra...) {
 		specs[c.Spec] = true
 	}
 	steps := make([]bool, table.Len())

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
@@ -20,11 +22,10 @@ import (
 type Options struct {
 	Args []string // extra command-line arguments, placed after "--port N"
 	Env  []string // extra "NAME=value" variables, added to the test's environment
-	// Invariants builds the server with the invariants tag. Among other checks, such a server replays each shard's log
-	// records into a shadow copy and compares the copy with the shard after every command. A violation fails the
-	// command.
-	Invariants bool
-	Dir        string // working directory; defaults to a new temporary directory
+	// Shadows makes the server replay each shard's log records into a copy, and compare the copy with the shard after
+	// every command. A difference fails the command.
+	Shadows bool
+	Dir     string // working directory; defaults to a new temporary directory
 }
 
 // Start builds cmd/troupe (once per test binary), runs it on a free loopback port, and returns once it responds to
@@ -33,11 +34,7 @@ type Options struct {
 func Start(t testing.TB, opt Options) *Server {
 	t.Helper()
 	slowtest.Skip(t)
-	build := Build
-	if opt.Invariants {
-		build = buildInvariants
-	}
-	bin, err := build()
+	bin, err := Build()
 	if err != nil {
 		t.Fatalf("build troupe: %v", err)
 	}
@@ -46,6 +43,9 @@ func Start(t testing.TB, opt Options) *Server {
 	args := append([]string{"--isolated", "--save", "", "--port", strconv.Itoa(port)}, opt.Args...)
 	cmd := exec.Command(bin, args...)
 	cmd.Env = slices.Concat(inheritedEnv(), NodeEnv(!slices.Contains(opt.Args, "--isolated=false")), opt.Env)
+	if opt.Shadows {
+		cmd.Env = append(cmd.Env, "TROUPE_TEST_SHADOWS=1")
+	}
 	if cmd.Dir = opt.Dir; cmd.Dir == "" {
 		cmd.Dir = t.TempDir()
 	}
@@ -75,23 +75,17 @@ func NodeEnv(isolated bool) []string {
 	return env
 }
 
-// Build compiles cmd/troupe and returns the path of the binary.
-func Build() (string, error) { return buildPlain() }
+// Build compiles cmd/troupe and returns the path of the binary. All test binaries of a checkout use the same path, so
+// the go command links it only once.
+//
+// The binary has the testhooks tag, which makes it read the TROUPE_TEST_* environment variables. It has the invariants
+// tag if the test does.
+func Build() (string, error) { return buildOnce() }
 
-// BuildNext compiles cmd/troupe as a simulated later version that supports additional commands.
-func BuildNext() (string, error) { return buildNext() }
+var buildOnce = sync.OnceValues(build)
 
-var (
-	buildNext       = sync.OnceValues(func() (string, error) { return build("troupe-next", "nextversion") })
-	buildPlain      = sync.OnceValues(func() (string, error) { return build("troupe") })
-	buildInvariants = sync.OnceValues(func() (string, error) {
-		return build("troupe-invariants", "invariants")
-	})
-)
-
-// build compiles cmd/troupe with the given build tags. It always adds the testhooks tag, which makes the binary read
-// the TROUPE_TEST_* environment variables.
-func build(name string, tags ...string) (string, error) {
+func build() (string, error) {
+	reaper.Start()
 	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
@@ -101,8 +95,12 @@ func build(name string, tags ...string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
+	name, tags := "troupe", "testhooks"
+	if invariants.Enabled {
+		name, tags = "troupe-invariants", "testhooks,invariants"
+	}
 	bin := filepath.Join(dir, name)
-	cmd := exec.Command("go", "build", "-o", bin, "-tags", strings.Join(append(tags, "testhooks"), ","), "./cmd/troupe")
+	cmd := exec.Command("go", "build", "-o", bin, "-tags", tags, "./cmd/troupe")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)

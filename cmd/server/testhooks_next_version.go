@@ -1,21 +1,37 @@
-//go:build nextversion
+//go:build testhooks
 
-package commands
+package server
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// These commands exist only in builds with the tag "nextversion", which simulate a later version.
-var (
-	nextVersionCommands = []session.Command{{Spec: &nextNodesSpec, Run: nextNodes, ForPeer: nextNodesForPeer}}
-	nextVersionPrograms = []saga.Command{{Spec: &nextMsetSpec, Run: nextMset}, {Spec: &nextCountSpec, Run: nextCount}}
-)
+// simulateNextVersion makes the node behave like a later version, for tests of rolling upgrades. It adds one command
+// for each route. These commands use the highest command numbers, which are never assigned to real commands.
+func (h *TestHooks) simulateNextVersion() {
+	h.Commands = append(h.Commands, session.Command{Spec: &nextNodesSpec, Run: nextNodes, ForPeer: nextNodesForPeer})
+	h.Programs = append(h.Programs,
+		saga.Command{Spec: &nextMsetSpec, Run: nextMset},
+		saga.Command{Spec: &nextCountSpec, Run: nextCount})
+	h.ShardCommands = append(h.ShardCommands,
+		engine.Command{Spec: &nextSetSpec, Run: nextSet},
+		engine.Command{Spec: &nextStepSpec, Run: func(c *engine.Ctx) { c.Out.Int(1) }})
+}
 
 var (
+	nextSetSpec = command.Spec{
+		Name: "nextset", Number: command.MaxNumber, Group: command.GroupString, Arity: 3, Flags: command.Write,
+		Keys: command.Key1(command.OW | command.Update), Route: command.RouteSingle,
+	}
+	nextStepSpec = command.Spec{
+		Name: "~nextcount", Number: command.MaxNumber - 1, Group: command.GroupServer, Arity: 1,
+		Flags: command.Internal, Route: command.RouteBroadcast,
+	}
 	nextMsetSpec = command.Spec{
 		Name: "nextmset", Number: command.MaxNumber - 2, Group: command.GroupString, Arity: -3, Flags: command.Write,
 		Keys: []command.KeySpec{
@@ -33,6 +49,11 @@ var (
 		Route: command.RouteLocal,
 	}
 )
+
+func nextSet(c *engine.Ctx) {
+	str.Put(c, c.Find(), c.Args[2], 0)
+	c.Out.OK()
+}
 
 // nextMset sets the keys one at a time.
 func nextMset(t *saga.Tx) {

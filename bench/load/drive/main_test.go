@@ -1,0 +1,12 @@
+package drive
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/bench/reaper"
+)
+
+func TestMain(m *testing.M) {
+	reaper.Start()
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package load
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/bench/reaper"
+)
+
+func TestMain(m *testing.M) {
+	reaper.Start()
+	m.Run()
+}
