@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +76,7 @@ func TestPatternWorkIsLimited(t *testing.T) {
 // It does not run in parallel, because a node that is starved of CPU during such a request appears to be down.
 func TestLargeValueIsProcessedOnce(t *testing.T) {
 	skipLargeRequests(t)
+	t.Parallel()
 	const n = 20000
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	large, small := strings.Repeat("m", 4<<20), numberedArgs("small%d", n/10)
@@ -157,8 +157,7 @@ func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 func skipLargeRequests(t *testing.T) {
 	t.Helper()
 	slowtest.Skip(t)
-	if info, ok := debug.ReadBuildInfo(); ok &&
-		slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if slowtest.RaceDetector() {
 		t.Skip("large requests are too slow under the race detector")
 	}
 }

@@ -14,6 +14,7 @@ import (
 // A client blocked on keys that span several nodes is served from the key that becomes ready, even if the other keys
 // have been set to another type in the meantime.
 func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for name, wait := range map[string]func(ctx context.Context, c *redis.Client, keys ...string) (string, error){
@@ -82,6 +83,7 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 // once, and all consumers must get an error when the group is destroyed.
 func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	const entries, consumers = 300, 6
@@ -154,6 +156,7 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 // When a transaction pushes to two keys in one shard, clients blocked on both keys drain the first key before any
 // client is served from the second. This holds whichever node the clients are connected to.
 func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for round := range 12 {
@@ -192,6 +195,7 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 // A client lists its queues in priority order. If a transaction pushes to all of them, the client is served from the
 // first queue, no matter which node wakes it.
 func TestBlockedClientsRespectKeyOrder(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for round := range 24 {

@@ -70,6 +70,7 @@ func commitDelay(d time.Duration) func(*server.Config) {
 // replies are not held.
 func TestOutputGate(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 2, 2, portable, commitDelay(0))
 		for _, c := range []struct {
@@ -163,6 +164,7 @@ func observeGated(
 // log is uncommitted, and resumes afterwards.
 func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	const values, limit = 160, 64 << 20
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 1, 1, portable, commitDelay(0))
@@ -198,6 +200,7 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 // however the commands were routed.
 func TestReplayingLogReproducesShards(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	const shards = 6
 	nodes, clients := startStaticCluster(t, 2, shards, false, commitDelay(time.Millisecond))
 	logs := make([]struct {

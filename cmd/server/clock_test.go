@@ -20,6 +20,7 @@ func startWithOffset(t *testing.T, offset time.Duration) (*clock.Simulated, *ser
 
 // TestNodesReportTheirOwnTime verifies that nodes in one process each show clients the time of their own clock.
 func TestNodesReportTheirOwnTime(t *testing.T) {
+	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for _, offset := range []time.Duration{year, -year} {
 		sim, c := startWithOffset(t, offset)
@@ -51,6 +52,7 @@ func TestNodesReportTheirOwnTime(t *testing.T) {
 
 // TestKeysExpireByTheNodesClock verifies that both commands and background expiry follow the node's clock.
 func TestKeysExpireByTheNodesClock(t *testing.T) {
+	t.Parallel()
 	const day = 24 * time.Hour
 	sim, c := startWithOffset(t, -10*day)
 	yesterday := strconv.FormatInt(time.Now().Add(-day).Unix(), 10)

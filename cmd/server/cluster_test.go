@@ -60,7 +60,7 @@ func startStaticCluster(
 	}
 	for _, node := range nodes {
 		for _, m := range topo.Members {
-			for deadline := time.Now().Add(10 * time.Second); !node.Connected(m.Number); time.Sleep(time.Millisecond) {
+			for deadline := time.Now().Add(clusterTimeout); !node.Connected(m.Number); time.Sleep(time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatalf("timed out waiting for a connection to node %d", m.Number)
 				}
@@ -71,6 +71,7 @@ func startStaticCluster(
 }
 
 func TestForwarding(t *testing.T) {
+	t.Parallel()
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprintf("portable=%v", portable), func(t *testing.T) {
 			_, clients := startStaticCluster(t, 3, 16, portable)
@@ -106,6 +107,7 @@ func TestForwarding(t *testing.T) {
 }
 
 func TestSagasAcrossNodes(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	var pairs []any
@@ -175,6 +177,7 @@ func TestSagasAcrossNodes(t *testing.T) {
 
 // A client blocked on keys that span several nodes is served from whichever key is ready first.
 func TestBlockedAcrossNodes(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 12 {
@@ -199,7 +202,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 			if len(v) != 2 || v[0] != key || v[1] != fmt.Sprint(i) {
 				t.Fatalf("served %q, want %s %d", v, key, i)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(clusterTimeout):
 			t.Fatalf("timed out waiting to be served from %s", key)
 		}
 	}
@@ -222,6 +225,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 }
 
 func TestWatchAcrossNodes(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 10 {

@@ -14,6 +14,7 @@ import (
 // Lines in testdata/numbers.txt must never be changed or removed, even if the command is removed. A new command gets a
 // new line at the end.
 func TestCommandNumbers(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("testdata/numbers.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 // TestConsoleAddressesAreInTheCatalog verifies that a node knows the other nodes' console ports without polling them.
 func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	configs := bootstrapConfigs(t, 2)
 	ports, err := freeport.Find(len(configs))
 	if err != nil {

@@ -54,6 +54,7 @@ func fetch(t *testing.T, method, url, body string, headers ...string) (int, stri
 
 // TestConsoleCommands verifies that the console allows reads, and allows writes only after it is unlocked.
 func TestConsoleCommands(t *testing.T) {
+	t.Parallel()
 	_, base := startWithConsole(t, "")
 	for _, c := range []struct{ body, want string }{
 		{`{"line":"SET a 1"}`, `"locked":true`},
@@ -81,6 +82,7 @@ func TestConsoleCommands(t *testing.T) {
 
 // TestConsoleRefusesAllWrites verifies that a locked console runs no command that has the write flag.
 func TestConsoleRefusesAllWrites(t *testing.T) {
+	t.Parallel()
 	node, base := startWithConsole(t, "")
 	for _, info := range node.Server.Table.All() {
 		if info.Flags&command.Write == 0 || info.Flags&command.Internal != 0 {
@@ -99,6 +101,7 @@ func TestConsoleRefusesAllWrites(t *testing.T) {
 
 // TestConsoleAccessControl verifies that the console shows no keys to anyone who could not connect as a client.
 func TestConsoleAccessControl(t *testing.T) {
+	t.Parallel()
 	_, base := startWithConsole(t, "")
 	if code, _ := fetch(t, "GET", base+"/view", "", "Host", "evil.example"); code != http.StatusForbidden {
 		t.Errorf("request with a foreign Host header: got status %d, want 403", code)
@@ -148,6 +151,7 @@ func TestConsoleAccessControl(t *testing.T) {
 // commands are slow must be reported too.
 func TestHotKeys(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	node, base := startWithConsole(t, "")
 	c := dialRaw(t, node)
 	c.send("RPUSH long" + strings.Repeat(" x", 4000))
@@ -177,6 +181,7 @@ func TestHotKeys(t *testing.T) {
 
 // TestKeyPatterns verifies that one scan yields exact key counts for each name pattern.
 func TestKeyPatterns(t *testing.T) {
+	t.Parallel()
 	node, base := startWithConsole(t, "")
 	c := dialRaw(t, node)
 	for i := range 1000 {

@@ -15,6 +15,7 @@ import (
 // nodes hold the keys.
 func TestPipelinedDBSize(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for _, portable := range []bool{false, true} {
 		_, clients := startStaticCluster(t, 3, 16, portable)
 		pipe, ctx := clients[1].Pipeline(), t.Context()
@@ -43,6 +44,7 @@ func TestPipelinedDBSize(t *testing.T) {
 // pairs.
 func TestDBSizeIsAtomic(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	var writers sync.WaitGroup
@@ -73,6 +75,7 @@ func TestDBSizeIsAtomic(t *testing.T) {
 // TestConcurrentScans verifies that concurrent scans on three nodes each find all keys.
 func TestConcurrentScans(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 300 {

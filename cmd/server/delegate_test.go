@@ -16,6 +16,7 @@ import (
 // TestCallsAreDelegated verifies that a multi-key command or script runs remotely in a single step if all its keys are
 // on the same remote node. A call that cannot be delegated runs exactly once, as a saga.
 func TestCallsAreDelegated(t *testing.T) {
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
 		shardIndex := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte("limiter")))
@@ -64,6 +65,7 @@ func TestCallsAreDelegated(t *testing.T) {
 // TestCallsAreCountedOnClientNode verifies that INFO on the client's node counts the commands and errors of scripts and
 // transactions, no matter which node ran them.
 func TestCallsAreCountedOnClientNode(t *testing.T) {
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")
 		for _, key := range keysOn(nodes, 0) {

@@ -40,6 +40,7 @@ func TestNodeOnMemoryDisk(t *testing.T) {
 
 // TestNodeStopsIfCatalogFails verifies that a node whose catalog cannot sync its log does not keep running without one.
 func TestNodeStopsIfCatalogFails(t *testing.T) {
+	t.Parallel()
 	machine, cfg := vfs.NewMemory(), bootstrapConfigs(t, 1)[0]
 	cfg.Disk, cfg.Cluster.Dir = machine.Disk(), "/data"
 	nodes, clients := joinAll(t, []server.Config{cfg})

@@ -12,6 +12,7 @@ import (
 // TestTickUsesItsWholeBudget verifies that a single tick removes all expired keys and frees all deleted values if its
 // time budget allows. If a tick made only one pass over each shard, it would handle just 4,000 keys a second.
 func TestTickUsesItsWholeBudget(t *testing.T) {
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 1, 2, false)
 	c := clients[0]
 	const fill = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('SADD', 'set', 'm' .. i) redis.call('SET', i, i, " +
@@ -30,11 +31,15 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 // writes arrive.
 func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	configs := bootstrapConfigs(t, 2)
 	for i := range configs {
 		configs[i].Cluster.ReplicationFactor = 2
 	}
-	_, clients := joinAll(t, configs)
+	nodes, clients := joinAll(t, configs)
+	for _, node := range nodes {
+		t.Cleanup(node.Stop)
+	}
 	const threshold = 1 << 20
 	for batch := range 60 { // far more keys per shard than a replica frees while applying one record
 		args := []any{"MSET"}

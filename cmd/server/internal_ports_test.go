@@ -35,6 +35,7 @@ func infoNumber(t testing.TB, c *redis.Client, field string) int {
 // Invalid input on the internal ports is counted in INFO, separately for each port.
 func TestInvalidInputOnInternalPortsIsCounted(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	_, clients := startCluster(t, 2)
 	c := clients[0]
 	st := status(t, c)

@@ -20,10 +20,11 @@ import (
 // once the node is ready, whichever command they are running at that moment.
 func TestLoading(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprint("portable-", portable), func(t *testing.T) {
 			configs := bootstrapConfigs(t, 2)
-			configs[0].Port, configs[0].Portable = gossipPorts(t, 1)[0], portable
+			configs[0].Port, configs[0].Portable = freePorts(t, 1)[0], portable
 			joined := make(chan *server.Node, 2)
 			join := func(cfg server.Config) {
 				ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout) // in case the other node fails to start
@@ -83,8 +84,9 @@ func retryUntilServed(t *testing.T, addr string, i int, onLoading func()) {
 // its shards. It is most useful under the race detector.
 func TestConsoleWhileLoading(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	configs := bootstrapConfigs(t, 2)
-	port := gossipPorts(t, 1)[0]
+	port := freePorts(t, 1)[0]
 	configs[0].Console, configs[0].Logger =
 		server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
 	joined := make(chan *server.Node, 2)

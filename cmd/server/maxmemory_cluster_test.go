@@ -26,6 +26,7 @@ func keysOn(nodes []*server.Node, seed int) []string {
 // Each node enforces maxmemory for its own keys, no matter which node receives the command.
 func TestMaxMemoryIsPerNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const oom = "OOM command not allowed when used memory > 'maxmemory'."
 		k := keysOn(nodes, 0)

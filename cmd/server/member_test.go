@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/control"
@@ -20,14 +20,18 @@ import (
 // clusterTimeout bounds waits in cluster tests. Only a failing test reaches it.
 const clusterTimeout = 50 * time.Second
 
-// gossipPorts returns n free ports below the ephemeral range, so that outgoing connections cannot take them.
-func gossipPorts(t testing.TB, n int) (ports []int) {
-	for port := 19000 + time.Now().Nanosecond()%500*2; len(ports) < n; port++ {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err == nil {
-			l.Close()
-			ports = append(ports, port)
-		}
+func TestMain(m *testing.M) {
+	if !slowtest.RaceDetector() { // The race detector makes the tests CPU-bound.
+		slowtest.RaiseParallelism(4)
+	}
+	m.Run()
+}
+
+func freePorts(t testing.TB, n int) []int {
+	t.Helper()
+	ports, err := freeport.Find(n)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return ports
 }
@@ -73,7 +77,7 @@ func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Node, clien
 
 // bootstrapConfigs returns the configurations of n nodes that bootstrap a cluster together.
 func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
-	ports := gossipPorts(t, 2*n)
+	ports := freePorts(t, 2*n)
 	var join []string
 	for i := range n {
 		join = append(join, fmt.Sprint("127.0.0.1:", ports[i]))
@@ -117,6 +121,7 @@ func eventually(t testing.TB, desc string, ok func() bool) {
 // get its vote back by restarting.
 func TestQuorumWarning(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, _ := startCluster(t, 2)
 	if got := nodes[0].QuorumWarning(); !strings.Contains(got, "cluster recover") {
 		t.Error(got)
@@ -127,6 +132,7 @@ func TestQuorumWarning(t *testing.T) {
 // settings reach every node, and that a node can leave without losing data.
 func TestClusterMembership(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startCluster(t, 3)
 	const keys = 300
 	for i := range keys {

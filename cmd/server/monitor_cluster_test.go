@@ -45,6 +45,7 @@ func startMonitor(t *testing.T, addr net.Addr) (lines func(n int) string) {
 // TestClusterWideMonitor verifies that MONITOR on the client port shows the commands of all nodes' clients, including
 // calls that scripts make on other nodes. On the cluster-mode port it shows only the local node's commands.
 func TestClusterWideMonitor(t *testing.T) {
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	for _, c := range clients { // connect now, so that the handshakes are not monitored

@@ -62,6 +62,7 @@ func (s *moveFixture) expectServed(got chan popped, key, value string) {
 // to the client's node, away from that node, and between two other nodes. The client's other key stays in place.
 func TestBlockedWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	s := newMoveFixture(t, 3, 6)
 	for from := topology.MemberNumber(1); from <= 3; from++ {
 		for step := topology.MemberNumber(1); step <= 2; step++ {
@@ -93,6 +94,7 @@ func TestBlockedWhileMoving(t *testing.T) {
 
 // Clients that are blocked on one key are served in arrival order, even if its shard moves.
 func TestBlockedInOrderWhileMoving(t *testing.T) {
+	t.Parallel()
 	s := newMoveFixture(t, 2, 2)
 	key, client := s.keyAt(1, "key"), s.clients[0]
 	const n = 8
@@ -116,6 +118,7 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 
 // BLMOVE stays blocked and completes when both of its keys' shards move.
 func TestBlockedMoveWhileMoving(t *testing.T) {
+	t.Parallel()
 	s := newMoveFixture(t, 3, 6)
 	from, to := s.keyAt(2, "src"), s.keyAt(3, "dst")
 	moved := make(chan string, 1)
@@ -137,6 +140,7 @@ func TestBlockedMoveWhileMoving(t *testing.T) {
 // A blocking command keeps its original timeout when its shard moves.
 func TestTimeoutWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	s := newMoveFixture(t, 2, 2)
 	key := s.keyAt(1, "key")
 	began := time.Now()
@@ -163,6 +167,7 @@ func TestTimeoutWhileMoving(t *testing.T) {
 
 // When a node goes down, clients blocked on its keys get an error. Other clients stay blocked.
 func TestBlockedOnNodeThatGoesDown(t *testing.T) {
+	t.Parallel()
 	s := newMoveFixture(t, 3, 6)
 	lost, kept := s.keyAt(3, "lost"), s.keyAt(2, "kept")
 	result := pop(t.Context(), s.clients[0], 0, kept, lost)

@@ -32,6 +32,7 @@ func (l *workload) pop(ctx context.Context, c *redis.Client, clientID, _ int) er
 // then restores it, the move must transfer that element too.
 func TestPopsWhileMoving(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	s := newMoveFixture(t, 3, 16)
 	l := newWorkload(s)
 	for i, c := range s.clients {
@@ -43,6 +44,7 @@ func TestPopsWhileMoving(t *testing.T) {
 // When shard moves race with blocking pops and pushes, each client is served exactly once and no element is lost.
 func TestBlockedRaces(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	s := newMoveFixture(t, 3, 6)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup

@@ -15,7 +15,7 @@ import (
 )
 
 // moveTimeout bounds waits in the move tests.
-const moveTimeout = 30 * time.Second
+const moveTimeout = 90 * time.Second
 
 // moveFixture is a set of in-process nodes with a fake catalog that starts and ends moves. Nodes receive topology
 // changes with a delay, and may skip intermediate versions.

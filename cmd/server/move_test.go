@@ -161,25 +161,29 @@ func (l *workload) stopAndVerify() {
 	}
 }
 
-// runWithMoves moves shards at random for a while, and then stops and verifies the workload.
+// runWithMoves moves shards at random until enough moves have committed, and then stops and verifies the workload.
 func (l *workload) runWithMoves() {
 	s, stop := l.s, make(chan struct{})
 	var moving sync.WaitGroup
 	moving.Go(func() { s.moveRandomly(10*time.Millisecond, stop) })
-	time.Sleep(4 * time.Second)
-	close(stop)
+	func() {
+		defer close(stop)
+		s.eventually("enough moves to commit under load", func() bool {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return s.commits >= 100 && l.ops.Load() >= 2000
+		})
+	}()
 	moving.Wait()
 	l.stopAndVerify()
 	s.t.Logf("%d commands, %d moves committed, %d aborted", l.ops.Load(), s.commits, s.aborts)
-	if s.commits < 20 {
-		s.t.Errorf("only %d moves committed", s.commits)
-	}
 }
 
 // While shards move back and forth and clients on all nodes write, no client sees an error and no write is lost or
 // applied twice.
 func TestMovesUnderLoad(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for _, lag := range []time.Duration{0, 30 * time.Millisecond} {
 		t.Run(fmt.Sprint("lag ", lag), func(t *testing.T) {
 			s := newMoveFixture(t, 3, 16)
@@ -193,6 +197,7 @@ func TestMovesUnderLoad(t *testing.T) {
 // A move transfers all of a shard's data, including TTLs and large values that span several chunks.
 func TestMoveTransfersAllData(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	s := newMoveFixture(t, 2, 2)
 	ctx, a, b := t.Context(), s.clients[0], s.clients[1]
 	key := "big"

@@ -6,6 +6,7 @@ import (
 
 // TestNoTouch verifies that with CLIENT NO-TOUCH, no command except TOUCH counts as a key access, on any node.
 func TestNoTouch(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	for _, c := range clients { // there is no catalog to propagate the setting

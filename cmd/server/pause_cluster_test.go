@@ -10,6 +10,7 @@ import (
 // TestClusterWidePause verifies that CLIENT PAUSE on one node pauses the clients of all nodes until CLIENT UNPAUSE on
 // any node.
 func TestClusterWidePause(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].Do(ctx, "CLIENT", "PAUSE", 100000, "WRITE").Err(); err != nil {
@@ -39,6 +40,7 @@ func TestClusterWidePause(t *testing.T) {
 // until the pause ends.
 func TestPauseDefersExpiry(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	w, key := dialRESP(t, nodes[0]), keysOn(nodes, 0)[1]
 	// Retry if the key expired before the pause began.

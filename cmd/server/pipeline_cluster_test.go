@@ -16,6 +16,7 @@ import (
 // be moved once, in queue order.
 func TestPipelinedListMoves(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	const elements, pipeline, perNode = 3000, 16, 2
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

@@ -50,6 +50,7 @@ func scanAll(t *testing.T, c *redis.Client) (keys []string) {
 // a client sees each key once when it queries all nodes. On the client port, each node reports the whole cluster.
 func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	clusterMode := clusterModeClients(t, nodes)
 	ctx := t.Context()
@@ -116,6 +117,7 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 // TestClusterModeSubscribersArePerNode verifies that a message reaches each subscriber once, wherever it is published,
 // and that the cluster-mode port reports only the node's own subscribers and clients.
 func TestClusterModeSubscribersArePerNode(t *testing.T) {
+	t.Parallel()
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	clusterMode := clusterModeClients(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -160,6 +162,7 @@ func TestClusterModeSubscribersArePerNode(t *testing.T) {
 // on every node. On the client port, one subscription gets all events.
 func TestClusterModeEventsArePerNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -233,6 +236,7 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 // TestClientPortRejectsClusterCommands verifies that the client port rejects cluster commands just as a standalone
 // redis-server does, even in a multi-node cluster.
 func TestClientPortRejectsClusterCommands(t *testing.T) {
+	t.Parallel()
 	_, plain := startStaticCluster(t, 2, 4, false)
 	const refused = "ERR This instance has cluster support disabled"
 	for _, args := range [][]any{
@@ -249,6 +253,7 @@ func TestClientPortRejectsClusterCommands(t *testing.T) {
 // TestClusterModeInfoIsLocal verifies that INFO on the cluster-mode port contacts no other node, so that it keeps
 // working while nodes join and leave.
 func TestClusterModeInfoIsLocal(t *testing.T) {
+	t.Parallel()
 	nodes, _ := startStaticCluster(t, 2, 4, false)
 	c, remoteSagas := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.CoordinatedSagas
 	for deadline := time.Now().Add(10 * time.Second); ; { // retry, because a local shard may be briefly busy

@@ -228,6 +228,7 @@ func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
 
 func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)
 		subs, pubs := make([]*respClient, 3), make([]*respClient, 3)
@@ -281,6 +282,7 @@ func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 
 // A message is sent once to each node that has subscribers for it, and to no other node.
 func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
+	t.Parallel()
 	c := newPubsubCluster(t, 3, 3, false)
 	c.awaitSubscriptionSync()
 	var prev [3]uint64
@@ -341,6 +343,7 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 
 func TestPerPublisherOrderAcrossNodes(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		const publishers, messages = 6, 600
 		c := newPubsubCluster(t, 3, 3, portable)
@@ -416,6 +419,7 @@ func publishBursts(ctx context.Context, t *testing.T, node *server.Node, p, mess
 // must not arrive before the confirmation.
 func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)
 		stop := make(chan struct{})
@@ -477,6 +481,7 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 }
 
 func TestKeyspaceEventsOfAllShards(t *testing.T) {
+	t.Parallel()
 	c := newPubsubCluster(t, 3, 3, false)
 	ctx := t.Context()
 	for _, client := range c.clients {
@@ -528,6 +533,7 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 }
 
 func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
+	t.Parallel()
 	c := newPubsubCluster(t, 3, 3, false)
 	ctx := t.Context()
 	sub := c.dial(0)
@@ -579,6 +585,7 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 
 // A joining node learns the existing subscriptions, and messages flow to and from it.
 func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
+	t.Parallel()
 	c := newPubsubCluster(t, 3, 2, false)
 	sub := c.dial(0)
 	const name = "a-channel-with-a-rather-long-name:" // long enough that the subscriptions span several messages
@@ -611,6 +618,7 @@ func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 
 // When a node goes down, its peers forget its subscriptions. They learn them again when it comes back up.
 func TestSubscriptionsAreRelearnedAfterPeerReturns(t *testing.T) {
+	t.Parallel()
 	c := newPubsubCluster(t, 3, 3, false)
 	sub, localSub, p := c.dial(2), c.dial(0), c.dial(0)
 	sub.do("SUBSCRIBE ch", "subscribe ch :1")
@@ -648,6 +656,7 @@ func TestSubscriptionsAreRelearnedAfterPeerReturns(t *testing.T) {
 // subscriptions.
 func TestPubSubOverBrokenConnections(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := newPubsubCluster(t, 3, 3, false)
 	ctx, cancel := context.WithTimeout(t.Context(), pubsubTimeout)
 	defer cancel()
@@ -732,6 +741,7 @@ func (c *pubsubCluster) setState(observer, subject int, state topology.State) {
 // A member that is marked up but does not respond delays SUBSCRIBE, but not indefinitely.
 func TestSubscribeDoesNotWaitForUnresponsiveNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := newPubsubCluster(t, 2, 2, false)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

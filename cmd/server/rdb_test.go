@@ -68,6 +68,7 @@ func stopGracefully(node *server.Node) {
 // of shards.
 func TestKeysSurviveRestart(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	dir, output := t.TempDir(), &messageLog{}
 	cfg := rdbConfig(dir, output)
 	node, c := startNode(t, cfg)
@@ -99,6 +100,7 @@ func TestKeysSurviveRestart(t *testing.T) {
 // another name instead.
 func TestForeignFileIsPreserved(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for name, writeForeign := range map[string]func(path string){
 		"appeared": func(path string) { os.WriteFile(path, []byte("mine"), 0o600) },
 		"changed": func(path string) {
@@ -138,6 +140,7 @@ func TestForeignFileIsPreserved(t *testing.T) {
 // TestUnreadableDataPreventsStart verifies that a node refuses to start if its directory holds unreadable data. It must
 // explain the options and change nothing.
 func TestUnreadableDataPreventsStart(t *testing.T) {
+	t.Parallel()
 	for name, put := range map[string]func(dir string) error{
 		"foreign": func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte("REDIS0010 no"), 0o600)
@@ -173,6 +176,7 @@ func TestUnreadableDataPreventsStart(t *testing.T) {
 // TestFailedSaveCancelsShutdown verifies that a node that cannot save keeps running with all its keys, and that a later
 // shutdown can succeed.
 func TestFailedSaveCancelsShutdown(t *testing.T) {
+	t.Parallel()
 	dir, output := filepath.Join(t.TempDir(), "gone"), &messageLog{}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -266,6 +270,7 @@ func savedKeys(t *testing.T, dir string) map[string]string {
 // Each shard must be saved at a single point in time.
 func TestClusterSave(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
 	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := joinAll(t, configs)
@@ -345,6 +350,7 @@ func TestClusterSave(t *testing.T) {
 // TestSavePoints verifies that a save point triggers a save, and that writes are refused while saves are failing.
 func TestSavePoints(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "keys")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -386,6 +392,7 @@ func TestSavePoints(t *testing.T) {
 // TestShutdownSave verifies that SHUTDOWN SAVE writes the keys of all nodes and then hands off the node's shards.
 func TestShutdownSave(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 2), t.TempDir()
 	configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := joinAll(t, configs)

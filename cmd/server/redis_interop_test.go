@@ -72,6 +72,7 @@ func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 // same values and encodings.
 func TestDumpPayloadsAreCompatible(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	troupeClient, redisClient := startWithRedis(t)
 	ctx := t.Context()
 	restore := func(from *redis.Client, key string, to *redis.Client, newKey string) {
@@ -116,6 +117,7 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 // TestMigrate moves keys to a redis-server and back, and verifies their values and TTLs.
 func TestMigrate(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	troupeClient, redisClient := startWithRedis(t)
 	ctx := t.Context()
 	all := randomValues(rand.New(rand.NewPCG(7, 7)))
@@ -175,6 +177,7 @@ func TestMigrate(t *testing.T) {
 
 // TestMigrateBlocksOnlyItsKeys verifies that while the target is unresponsive, only commands on the migrating key wait.
 func TestMigrateBlocksOnlyItsKeys(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 1, 1, false)
 	client, ctx := clients[0], t.Context()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

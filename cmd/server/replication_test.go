@@ -78,6 +78,7 @@ func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 // TestReplicasCountTowardMaxMemory verifies that a node's replicas of other nodes count toward its maxmemory.
 func TestReplicasCountTowardMaxMemory(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
 	const keys, size = 4000, 1000
@@ -104,6 +105,7 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 // when it outgrows that memory. Its primary keeps serving.
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
 	c, topo := clients[0], nodes[0].Coordinator.Env.Topology.Load()
@@ -165,6 +167,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 // candidate does. The primary's shard-closed records must not reach the candidate's replica.
 func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, _ := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
 	primary, successor := nodes[0], nodes[1]
@@ -196,6 +199,7 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 // TestReplicasMatchPrimaries verifies that each node's replica is identical to its shards after a random workload.
 func TestReplicasMatchPrimaries(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startCluster(t, 2)
 	mutateKeys(t, clients[0], 1, 500)
 	setReplicationFactor(t, nodes, 2)

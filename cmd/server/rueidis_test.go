@@ -16,6 +16,7 @@ import (
 // standalone mode on the client port, and cluster mode on the cluster-mode port.
 func TestRueidis(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for _, count := range []int{1, 3} {
 		nodes, _ := startStaticCluster(t, count, 16, false)
 		for _, node := range nodes {
@@ -73,6 +74,7 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 // write on any node.
 func TestRueidisCaches(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i, node := range nodes {
 			for _, addr := range []string{node.Addr().String(), node.ClusterModeAddr().String()} {

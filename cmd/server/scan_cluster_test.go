@@ -13,6 +13,7 @@ import (
 // concurrently, but not with a write in the same pipeline.
 func TestScanIsDelegated(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		ctx := t.Context()
 		for i := range 1000 {

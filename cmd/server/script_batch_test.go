@@ -29,6 +29,7 @@ var counterScripts = []string{
 // batches succeed or are split up.
 func TestPipelinedScripts(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const clientsPerNode, depth, rounds = 3, 20, 20
 		shared := keysOn(nodes, 100)
@@ -78,6 +79,7 @@ func TestPipelinedScripts(t *testing.T) {
 // also verifies that a script's own error is not mistaken for a failure of its batch.
 func TestScriptsShareASaga(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
 	if got := do(t, clients[0], "EVAL", "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", 2, k[1], k[2],
@@ -102,6 +104,7 @@ func TestScriptsShareASaga(t *testing.T) {
 // wait for locks are batched.
 func TestBusyQueueSharesSagas(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	const workers, depth, rounds = 50, 16, 10
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)

@@ -14,6 +14,7 @@ import (
 // and has to be rerun across several nodes.
 func TestRestartedScriptNotifiesOnce(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for _, c := range clients {
 			expect(t, c, "OK", "CONFIG", "SET", "notify-keyspace-events", "EA")
@@ -43,6 +44,7 @@ func TestRestartedScriptNotifiesOnce(t *testing.T) {
 // same transaction.
 func TestScriptsInTransactions(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		w, id := dialRESP(t, nodes[0]), sha("return 7")
 		w.do("SCRIPT FLUSH", "+OK")
@@ -60,6 +62,7 @@ func TestScriptsInTransactions(t *testing.T) {
 // already waiting.
 func TestBusyIsClusterWide(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for _, c := range clients {
 			expect(t, c, "OK", "CONFIG", "SET", "lua-time-limit", 200)
@@ -90,6 +93,7 @@ func TestBusyIsClusterWide(t *testing.T) {
 
 // TestInfoCountsScriptCalls verifies that commandstats includes the commands called by scripts, as in Redis.
 func TestInfoCountsScriptCalls(t *testing.T) {
+	t.Parallel()
 	_, clients := startStaticCluster(t, 1, 16, false)
 	expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")
 	expect(t, clients[0], "OK", "EVAL", "return redis.call('SET',KEYS[1],1)", 1, "k")

@@ -87,6 +87,7 @@ func (c *sharedCatalog) failWith(err error) {
 
 func TestClusterWideSettings(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		c := useSharedCatalog(t, nodes)
 		get := func(nodeIndex int, name string) string { return nodes[nodeIndex].Settings.Value(name) }
@@ -147,6 +148,7 @@ func TestClusterWideSettings(t *testing.T) {
 }
 
 func TestScriptsInTheCatalog(t *testing.T) {
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	c := useSharedCatalog(t, nodes)
 	const body = "return 7"
@@ -171,6 +173,7 @@ func TestScriptsInTheCatalog(t *testing.T) {
 // Cluster-wide commands in a transaction run in the order in which they were queued.
 func TestClusterWideCommandsInTransactions(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		useSharedCatalog(t, nodes)
 		ctx := t.Context()
@@ -231,6 +234,7 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 // that are marked down are ignored.
 func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	topoStore := nodes[0].Server.Env.Topology
 	applyTopology := func(change func(topo *topology.Topology)) {

@@ -69,6 +69,7 @@ func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Node,
 
 func TestScriptsAreClusterWide(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const loaded, evaluated = "return {KEYS[1], ARGV[1]}", "return redis.call('GET', KEYS[1])"
 		expect(t, clients[0], sha(loaded), "SCRIPT", "LOAD", loaded)
@@ -111,6 +112,7 @@ func TestScriptsAreClusterWide(t *testing.T) {
 // A pipeline stays in order while a script is fetched from another node, and a transaction can fetch scripts too.
 func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, _ []*server.Node, clients []*redis.Client) {
 		ctx := t.Context()
 		for round := range 5 {
@@ -141,6 +143,7 @@ func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
 
 func TestScriptKillReachesAllNodes(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	const endless = "while true do end"
 	const notBusy = "NOTBUSY No scripts in execution right now."
@@ -207,6 +210,7 @@ func clientIDByName(t *testing.T, c *redis.Client, name string) (clientID string
 
 func TestClientCommandsAreClusterWide(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		var others []*redis.Client
 		for i, node := range nodes {
@@ -273,6 +277,7 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 
 func TestClusterWideInfo(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i := range 90 {
 			expect(t, clients[i%3], "OK", "SET", fmt.Sprint("key", i), "v")
@@ -333,6 +338,7 @@ func TestClusterWideInfo(t *testing.T) {
 
 // DEBUG subcommands work on the keys and shards of other nodes.
 func TestClusterWideDebug(t *testing.T) {
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	for _, node := range nodes {
 		limits := *node.Server.Admission.Limits()
@@ -361,6 +367,7 @@ func TestClusterWideDebug(t *testing.T) {
 
 func TestShutdownStopsOnlyOneNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	if err := clients[1].WithTimeout(2*time.Second).Do(t.Context(), "SHUTDOWN", "NOSAVE").Err(); err == nil {
 		t.Error("SHUTDOWN returned a reply")

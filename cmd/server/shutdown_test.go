@@ -26,6 +26,7 @@ func lockOneShard(t *testing.T, node *server.Node) (release func()) {
 // TestShutdownHandsOff verifies that SHUTDOWN loses no data and can be aborted.
 func TestShutdownHandsOff(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startCluster(t, 3)
 	const keys = 300
 	for i := range keys {

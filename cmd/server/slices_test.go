@@ -17,6 +17,7 @@ import (
 // use other keys in the same shards, and must never see a partial result.
 func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for _, c := range []struct {
 		nodes, all int
 		add, size  string
@@ -106,6 +107,7 @@ func fillCollection(t *testing.T, c *redis.Client, add, key string, first, n int
 // databases.
 func TestCopyInSlices(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes += 2 {
 		_, clients := startStaticCluster(t, nodes, 4, false, func(c *server.Config) { c.Test.SliceSize = 50 })
 		c, ctx := clients[0], context.Background()

@@ -12,6 +12,7 @@ import (
 // and can reset them all.
 func TestClusterWideSlowlog(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {

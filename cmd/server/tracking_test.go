@@ -39,6 +39,7 @@ func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Node,
 // client and the key are on. For the client's own writes, the invalidation follows the reply.
 func TestTracking(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i, node := range nodes {
 			w, other := dialRESP3(t, node), clients[(i+1)%len(clients)]
@@ -80,6 +81,7 @@ func TestTracking(t *testing.T) {
 
 // TestTrackingModes covers BCAST prefixes, REDIRECT to a client on another node, and NOLOOP.
 func TestTrackingModes(t *testing.T) {
+	t.Parallel()
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		last := len(nodes) - 1
 		w, bcast, other := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[last]), clients[len(nodes)/2]
@@ -192,6 +194,7 @@ func (c *cachingClient) findStale(other *redis.Client) string {
 // kinds of writes, shard moves and broken peer connections.
 func TestClientCachesConverge(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	const keys = 300
 	s := newMoveFixture(t, 3, 16)
 	var caches []*cachingClient
@@ -283,6 +286,7 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 // before any later reply. BCAST clients get one message per transaction, whichever nodes hold the keys.
 func TestInvalidationOrder(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	w, bcast := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
 	w.do("CLIENT TRACKING ON", "+OK")

@@ -76,6 +76,7 @@ func aclFile(t *testing.T, text string) string {
 
 func TestClusterWideUsers(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
 	for i := range configs {
 		configs[i].Cluster.Expect = 2
@@ -189,6 +190,7 @@ func startStandalone(t *testing.T, cfg server.Config) *server.Node {
 // users take precedence over them.
 func TestUsersSurviveRestart(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	cfg := bootstrapConfigs(t, 1)[0]
 	cfg.Cluster.Dir = t.TempDir()
 	for _, run := range []struct {
@@ -207,6 +209,7 @@ func TestUsersSurviveRestart(t *testing.T) {
 }
 
 func TestACLFile(t *testing.T) {
+	t.Parallel()
 	cfg := standaloneConfig()
 	cfg.RequirePass, cfg.Users.File = "secret", aclFile(t, "user a on\nuser b hunter2\nuser a off")
 	if _, err := server.Start(cfg); err == nil ||
@@ -227,6 +230,7 @@ func TestACLFile(t *testing.T) {
 
 // TestACLChecksAllKeys covers commands that redis-server 7.0.15 allows because its key specs miss a key.
 func TestACLChecksAllKeys(t *testing.T) {
+	t.Parallel()
 	cfg := standaloneConfig()
 	cfg.Users.Lines = []string{"app on nopass +@all ~[gs]*"}
 	c := dialAs(t, startStandalone(t, cfg), "app", "x")
@@ -245,6 +249,7 @@ func TestACLChecksAllKeys(t *testing.T) {
 }
 
 func TestPasswordGuessingIsLimited(t *testing.T) {
+	t.Parallel()
 	cfg := standaloneConfig()
 	cfg.RequirePass, cfg.Settings = "secret", map[string]string{"auth-max-failures": "3"}
 	node := startStandalone(t, cfg)
@@ -263,6 +268,7 @@ func TestPasswordGuessingIsLimited(t *testing.T) {
 // slow commands.
 func TestConsoleUsers(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	node, base := startWithConsole(t, "secret")
 	admin := dialAs(t, node, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
@@ -311,6 +317,7 @@ func TestConsoleUsers(t *testing.T) {
 // TestConsoleHidesForeignKeys verifies that a console user cannot see keys outside its ACL. It uses commands that can
 // reveal a key without taking it as an argument.
 func TestConsoleHidesForeignKeys(t *testing.T) {
+	t.Parallel()
 	node, base := startWithConsole(t, "secret")
 	admin := dialAs(t, node, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")

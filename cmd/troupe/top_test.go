@@ -48,13 +48,13 @@ func TestTop(t *testing.T) {
 
 // triggerWriter calls onMatch once its output contains text.
 type triggerWriter struct {
-	strings.Builder
+	syncBuffer
 	text    string
 	onMatch func()
 }
 
 func (w *triggerWriter) Write(p []byte) (int, error) {
-	n, err := w.Builder.Write(p)
+	n, err := w.syncBuffer.Write(p)
 	if strings.Contains(w.String(), w.text) {
 		w.onMatch()
 	}

@@ -141,7 +141,7 @@ func TestDiscover(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	base := nextPortRange()
+	base := freePortRange(t)
 	var opts []Options
 	for i := range 3 {
 		o := g.options()
@@ -195,7 +195,7 @@ func TestStartCanBeCancelled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	base := nextPortRange()
+	base := freePortRange(t)
 	for name, change := range map[string]func(*Options){
 		"closed port":           func(o *Options) { o.Join = []string{"127.0.0.1:9"} },
 		"unresponsive listener": func(o *Options) { o.Join = []string{silent.Addr().String()} },

@@ -3,11 +3,9 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +17,8 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -26,46 +26,38 @@ import (
 // testTimeout is long enough that a passing test never reaches it.
 const testTimeout = 40 * time.Second
 
-// TestMain raises the number of parallel tests.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", parallelTests); err != nil {
-		panic(err)
+	if slowtest.RaceDetector() { // The race detector makes the tests CPU-bound.
+		slowtest.RaiseParallelism(3)
+	} else {
+		slowtest.RaiseParallelism(12)
 	}
-	os.Exit(m.Run())
+	m.Run()
 }
-
-// ports allocates ports from below the ephemeral range, starting at a different offset in each test process.
-var ports = func() *atomic.Int32 {
-	p := &atomic.Int32{}
-	p.Store(int32(20000 + os.Getpid()%900*10))
-	return p
-}()
 
 // freePort returns a port that is free for both TCP and UDP.
 func freePort(t testing.TB) int {
-	for range 1000 {
-		port := int(ports.Add(1))
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		l, err := net.Listen("tcp", addr)
-		if err != nil {
-			continue
-		}
-		l.Close()
-		if u, err := net.ListenPacket("udp", addr); err == nil {
-			u.Close()
-			return port
-		}
+	t.Helper()
+	ports, err := freeport.Find(1)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no free port")
-	return 0
+	return ports[0]
 }
 
-// nextPortRange allocates enough consecutive ports for Discover to scan, and returns the first. It does not check that
-// they are free.
-func nextPortRange() int {
+// freePortRange returns the first of enough consecutive ports for Discover to scan.
+func freePortRange(t testing.TB) int {
+	t.Helper()
 	const span = 64
-	return int(ports.Add(span)) - span + 1
+	for {
+		ports, err := freeport.Find(span)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ports[span-1]-ports[0] == span-1 {
+			return ports[0]
+		}
+	}
 }
 
 // logs collects a node's log output and progress messages.
