@@ -15,7 +15,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: 45
     container:
       # .ci/run installs Debian 12's packages, whose Redis 7.0 is the oracle of the differential tests.
       image: golang:1.26-bookworm

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // requireClientsEnv names the variable that, when set to 1, makes a missing third-party client a test failure.
@@ -111,22 +112,26 @@ func runClientScript(t *testing.T, script, addr string, args ...string) {
 
 // TestIORedis tests commands, pipelines, transactions, scripts, scans, subscriptions and blocking through ioredis.
 func TestIORedis(t *testing.T) {
+	slowtest.Nightly(t)
 	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "ioredis.js", addr) })
 }
 
 // TestNodeRedisClientSideCaching tests node-redis with client-side caching enabled.
 func TestNodeRedisClientSideCaching(t *testing.T) {
+	slowtest.Nightly(t)
 	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "node-redis-cache.js", addr) })
 }
 
 // TestNodeRedis tests pipelines and transactions that contain scripts through node-redis.
 func TestNodeRedis(t *testing.T) {
+	slowtest.Nightly(t)
 	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "node-redis.js", addr) })
 }
 
 // TestJobQueues tests BullMQ and RQ with clients on different nodes and keys on arbitrary shards. It covers delays,
 // repeats, priorities, limits, flows, retries and killed workers. The scripts must also pass against redis-server.
 func TestJobQueues(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	cl := startCluster(t, 3)
 	redisAddr := target.StartRedis(t).Addr

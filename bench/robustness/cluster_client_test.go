@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -68,6 +69,7 @@ func newClusterModeClient(t *testing.T, n *node) (*redis.ClusterClient, *redirec
 // count each key once when they aggregate over all nodes. It also checks that the same nodes' regular ports behave like
 // a single Redis server.
 func TestClusterModeClients(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprint("nodes.", count), func(t *testing.T) {

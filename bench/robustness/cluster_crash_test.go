@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -85,6 +86,7 @@ var victimKeys = []int{0, 2} // the keys that mixedPlacement puts on the victim
 // TestClusterSurvivesKill kills a node in a cluster without replication. Keys on other nodes stay available. Commands
 // on the node's own keys fail promptly, and its shards are empty when it restarts.
 func TestClusterSurvivesKill(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, scenario := range []string{"the catalog leader", "a follower"} {
 		t.Run(scenario, func(t *testing.T) {
@@ -148,6 +150,7 @@ func checkLossReported(t *testing.T, from, victim *node, shards int, killed time
 // TestClusterRemovesFailedNode kills and removes a node in a cluster without replication. Its shards must reopen,
 // empty, on the other nodes.
 func TestClusterRemovesFailedNode(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "1")
 	c.losesData = true
@@ -202,6 +205,7 @@ func (fh *faultHistory) pause(victim *node) {
 
 // TestClusterSurvivesPause checks that a paused node is marked down and that no data is lost after it resumes.
 func TestClusterSurvivesPause(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, scenario := range []string{"the catalog leader", "a follower"} {
 		t.Run(scenario, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -16,6 +17,7 @@ import (
 // possibly while shards are moving, and restarts them in random order. All acknowledged writes must survive. The
 // -crashes flag sets the number of rounds.
 func TestClusterKeepsDataAcrossRestarts(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startWithDirs(t, 3)
 	rng := rand.New(rand.NewPCG(testSeed(t), 1))

@@ -13,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -38,6 +39,7 @@ func populate(t *testing.T, n *node, keys int) {
 // TestClusterGrowsAndShrinks checks that clients see no errors and no data is lost while nodes join, drain and leave,
 // and shards move between them.
 func TestClusterGrowsAndShrinks(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	seed := testSeed(t)
 	c := startCluster(t, 3)
@@ -183,6 +185,7 @@ func (m *shardMover) stop() {
 // TestClusterWhileShardsMove runs several kinds of client against all nodes, first during random shard moves and then
 // while a node joins and is drained.
 func TestClusterWhileShardsMove(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	seed := testSeed(t)
 	c := startCluster(t, 3)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -95,6 +96,7 @@ func TestClusterQuickStart(t *testing.T) {
 // TestQuickStartSurvivesKill follows the failover part of the quick start: it starts three nodes, writes a key, kills
 // the key's primary, and reads the key back. It runs in a network namespace because it uses the default ports.
 func TestQuickStartSurvivesKill(t *testing.T) {
+	slowtest.Nightly(t)
 	isChild, skipReason := runInNetworkNamespace(t)
 	if skipReason != "" {
 		t.Skip("needs a network namespace:", skipReason)
@@ -177,6 +179,7 @@ func (s *partitionMode) apply(f func(from *node, to ...*node), isolated *node, o
 // and the majority must keep serving its keys. No acknowledged write may be lost, and the cluster must recover when the
 // partition heals. The test falls back to a proxy if network namespaces are unavailable.
 func TestClusterPartition(t *testing.T) {
+	slowtest.Nightly(t)
 	modes := []partitionMode{
 		{name: "both directions", dropOutgoing: true, dropIncoming: true, hold: replyTimeout + 2*time.Second},
 		{name: "outgoing only", dropOutgoing: true},
@@ -250,13 +253,13 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 		c.awaitState(others[1], isolated, "down")
 		t.Logf("%s: the minority rejected commands after %v; the majority detected the partition after %v",
 			mode.name, refusedAfter, time.Since(cut))
-		if refusedAfter > replyTimeout {
+		if tooSlow(refusedAfter, replyTimeout) {
 			t.Errorf("%s: the minority kept serving for %v", mode.name, refusedAfter)
 		}
 		for _, k := range victimKeys { // these keys may be locked by the majority's transactions
 			start := time.Now()
 			v, err := isolated.do("EXISTS", fh.keys[k])
-			if took := time.Since(start); err != nil || v.Kind != client.Error || took > maxReplyLatency {
+			if took := time.Since(start); err != nil || v.Kind != client.Error || tooSlow(took, maxReplyLatency) {
 				t.Errorf("%s: for key %d, the minority replied %s %v after %v", mode.name, k, v.Format(), err, took)
 			}
 		}

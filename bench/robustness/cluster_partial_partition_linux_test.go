@@ -6,12 +6,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestClusterPartialPartition cuts only the link between two nodes while transactions are running. Clients of all three
 // nodes must keep getting replies, the status must report the partition, and the history must be linearizable. It falls
 // back to a proxy if network namespaces are unavailable.
 func TestClusterPartialPartition(t *testing.T) {
+	slowtest.Nightly(t)
 	isChild, skipReason := runInNetworkNamespace(t, "nsenter", "sh")
 	switch {
 	case isChild:

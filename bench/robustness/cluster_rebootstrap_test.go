@@ -3,12 +3,15 @@ package robustness
 import (
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestClusterBootstrapsAgain restarts nodes that run without --dir and therefore lose their cluster state when they
 // exit. While one node still has that state, the restarted nodes must wait and report why. Once no node has it, they
 // must bootstrap a new cluster.
 func TestClusterBootstrapsAgain(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	first, second, third := c.nodes[0], c.nodes[1], c.nodes[2]

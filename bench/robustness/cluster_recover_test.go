@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -26,6 +27,7 @@ func survivingData(st *control.ClusterStatus) (keys int64, shards int) {
 // TestClusterRecoversFromQuorumLoss kills two of three nodes and runs TROUPE RECOVER on the survivor. The survivor must
 // keep its own keys and the keys that it replicates. The other two nodes then rejoin without data.
 func TestClusterRecoversFromQuorumLoss(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.losesData = true
@@ -90,6 +92,7 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 // TestClusterRecoversWithUncommittedWrites kills two of three nodes while the survivor has writes that no replica has
 // acknowledged. The survivor must still report its status and accept TROUPE RECOVER.
 func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.losesData = true
@@ -123,6 +126,7 @@ func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 // waiting for and, after TROUPE RECOVER, serve the keys on its disk. When the other nodes return, they must move their
 // old data to a data-set-aside directory.
 func TestClusterRecoversDuringStartup(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startWithDirs(t, 3)
 	c.losesData = true

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -37,6 +38,7 @@ func identities(st *control.ClusterStatus) []string {
 // TestClusterSurvivesFullRestart kills all nodes and restarts them in a different order. The cluster must keep its
 // identity and its keys.
 func TestClusterSurvivesFullRestart(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	for _, factor := range []string{"1", "2"} {
@@ -130,6 +132,7 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 // TestClusterStopsSequentially stops the nodes one at a time. Each must hand off its keys, and the last node must keep
 // them on disk. On restart, the other nodes must report that they are waiting for the last one.
 func TestClusterStopsSequentially(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startWithDirs(t, 3)
 	written := startTraffic(t, 1, 1, c.nodes...)

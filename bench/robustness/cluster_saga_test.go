@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/history"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
 // TestClusterResolvesTransactionsAfterCrash kills a node while it is coordinating and participating in transactions.
 // Each transaction must be atomic on the surviving nodes, and no locks may remain once the node has restarted.
 func TestClusterResolvesTransactionsAfterCrash(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	seed := testSeed(t)
 	c := startCluster(t, 3, "--replication-factor", "1") // with replication, hardly any transaction would fail

@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestClusterGracefulShutdownKeepsData checks that a node hands off its shards before it exits, regardless of how the
 // shutdown is requested. Each method stops a different node, so the last node ends up with all the keys.
 func TestClusterGracefulShutdownKeepsData(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	methods := []struct {
 		name string

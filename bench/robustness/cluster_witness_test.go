@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // newWitnessCluster returns a cluster of two data nodes and a witness, which is the last node.
@@ -22,6 +23,7 @@ func newWitnessCluster(t *testing.T, flags ...string) (c *cluster, witness *node
 // including those requested through the witness, and no acknowledged write may be lost. Killing the witness must not
 // affect clients.
 func TestWitnessEnablesFailover(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c, witness := newWitnessCluster(t, "--replication-factor", "2")
 	c.start(c.nodes...)
@@ -78,6 +80,7 @@ func TestWitnessEnablesFailover(t *testing.T) {
 // witness still remembers their previous incarnations, but the restarted nodes must load the file instead of waiting
 // for those incarnations.
 func TestWitnessOutlivesDataNodes(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c, _ := newWitnessCluster(t, "--save", "3600 1")
 	dir := t.TempDir()

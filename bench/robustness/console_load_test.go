@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -55,6 +56,7 @@ func writeKeys(n *node, prefix string, keys, size int) {
 // TestConsoleKeyAnalysis checks that the console shows hot keys, large keys and memory by prefix without any setup, and
 // that selecting a time range shows the data for that range.
 func TestConsoleKeyAnalysis(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	a := c.nodes[0]
@@ -122,6 +124,7 @@ func keyPerShard(n *node) (keys []string) {
 // TestConsoleShowsTasks checks that the console previews a rebalance, explains load-based shard moves, shows the
 // progress of a drain, and reports when the drained node can be stopped.
 func TestConsoleShowsTasks(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	// With 64 shards, a drain takes a few seconds.
 	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64")

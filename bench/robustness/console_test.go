@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -30,6 +31,7 @@ func (n *node) consoleURL() string {
 // TestConsoleReportsFailures checks that the console's headline tracks the cluster's health without user action, even
 // when the node that serves the console fails.
 func TestConsoleReportsFailures(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "2")
 	a, b, victim := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -145,6 +147,7 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 // TestConsoleFindsKeysAndSlowCommands checks that searching for an exact key name opens the key, and that keyboard
 // shortcuts reach the slow commands and the other screens.
 func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a := c.nodes[0]
@@ -236,6 +239,7 @@ const manyNodesScript = `(async () => {
 
 // TestConsoleManyNodes checks that the console shows every node's name even in a large cluster.
 func TestConsoleManyNodes(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	page := openTab(t, c.nodes[0].consoleURL()+"#cluster")

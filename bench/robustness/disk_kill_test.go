@@ -6,11 +6,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestKilledNodesKeepAcknowledgedWrites kills and restarts persistent nodes at random times under load, including
 // during checkpoints.
 func TestKilledNodesKeepAcknowledgedWrites(t *testing.T) {
+	slowtest.Nightly(t)
 	for _, c := range []struct{ nodes, rounds int }{{1, 5}, {3, 4}} {
 		t.Run(fmt.Sprint(c.nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()

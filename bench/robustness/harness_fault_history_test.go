@@ -367,7 +367,7 @@ func (fh *faultHistory) check(t *testing.T) {
 	if len(fh.slow) > 0 {
 		t.Logf("slow operations (keys %v):\n%s", fh.keys, strings.Join(fh.slow, "\n"))
 	}
-	if fh.slowest > replyTimeout {
+	if tooSlow(fh.slowest, replyTimeout) {
 		t.Errorf("a reply took %v", fh.slowest)
 	}
 	if result == porcupine.Ok {

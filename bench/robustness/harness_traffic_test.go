@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // replyTimeout is the longest time that a reply may take, regardless of failures on other nodes. It is twice
@@ -22,6 +23,12 @@ const replyTimeout = 2 * maxReplyLatency
 
 // maxReplyLatency is the time within which Troupe promises to reply to a command and to finish a saga.
 const maxReplyLatency = 5 * time.Second
+
+// tooSlow reports whether an operation has exceeded its time limit. Outside the nightly tier the machine may be busy,
+// so an operation is too slow only if its client has given up waiting for the reply.
+func tooSlow(took, limit time.Duration) bool {
+	return took >= waitTimeout || slowtest.IsNightly() && took > limit
+}
 
 // traffic is a set of clients that run until they are stopped. Each client writes only its own keys, so it knows what
 // every read must return. The clients do not retry operations, and any error fails the test.

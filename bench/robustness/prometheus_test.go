@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -118,6 +119,7 @@ func (p *prometheus) query(expr string) []sample {
 // TestPrometheus checks that Troupe exports all the metrics used by redis_exporter dashboards, that the metrics change
 // under load, and that they agree with INFO.
 func TestPrometheus(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	var urls []string

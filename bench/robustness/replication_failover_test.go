@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -121,6 +122,7 @@ var doubleFailures = flag.Int("doubles", 1, "number of double failures in TestFa
 // the replica that is promoted in its place. Even rounds kill the replica right after its promotion, and odd rounds
 // kill it up to three seconds after the primary. No data may be lost.
 func TestFailoverSurvivesSecondFailure(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 5, "--replication-factor", "3")
 	seed := testSeed(t)
@@ -157,6 +159,7 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 // TestFailoverIsLinearizable kills a node or pauses it for longer than its lease. The other nodes must then serve its
 // keys, including to clients that are blocked on them, and the history must be linearizable.
 func TestFailoverIsLinearizable(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, scenario := range []string{"the catalog leader is killed", "a follower is killed", "a follower is paused"} {
 		t.Run(scenario, func(t *testing.T) {

@@ -4,11 +4,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestReplicatedClusterSurvivesFullRestart stops all nodes of a replicated cluster at once, with SIGTERM and with
 // SIGKILL, and checks that all keys are present after a restart.
 func TestReplicatedClusterSurvivesFullRestart(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 3, keys)

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var blackouts = flag.Int("blackouts", 1,
@@ -230,6 +231,7 @@ func (c *cluster) restartWithout(i int) {
 // TestPowerLossOfOnlyVoter cuts the power to the only voter in a two-node cluster, so that the other node loses its
 // lease. When the voter returns, its replica must be promoted and no data may be lost.
 func TestPowerLossOfOnlyVoter(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c, chain := startPersistentReplicated(t, 2, 0, "--log-level", "debug"), &causalChain{t: t}
 	victim, others := c.awaitLeader()

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var restartRounds = flag.Int("ends", 1, "number of rounds of stops, kills and starts in TestRandomRestarts")
@@ -17,6 +19,7 @@ var restartRounds = flag.Int("ends", 1, "number of rounds of stops, kills and st
 // nodes' graceful restarts, failovers and full syncs. Because no disk is lost, all data must be present once all nodes
 // are back.
 func TestRandomRestarts(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 20_000
 	c := startPersistentReplicated(t, 2+rand.IntN(3), keys)

@@ -5,12 +5,15 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestTemporaryPrimaryCrashKeepsData stops one node gracefully and then kills the node that has temporarily taken over
 // its shards. After both restart, the temporary primary must recover the shards and return them to their preferred
 // primary.
 func TestTemporaryPrimaryCrashKeepsData(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 2, keys)
@@ -28,6 +31,7 @@ func TestTemporaryPrimaryCrashKeepsData(t *testing.T) {
 // TestPrimaryAndReplicaStopGracefully stops a primary and its replica, in both orders, and checks that the remaining
 // nodes serve all keys.
 func TestPrimaryAndReplicaStopGracefully(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 5, keys)
@@ -56,6 +60,7 @@ func TestPrimaryAndReplicaStopGracefully(t *testing.T) {
 // TestCrashAfterSwitchoverKeepsData kills all nodes just after a restarted node has taken back its shards, but before
 // it has checkpointed them.
 func TestCrashAfterSwitchoverKeepsData(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 100_000
 	c := startPersistentReplicated(t, 3, keys)
@@ -83,6 +88,7 @@ func TestCrashAfterSwitchoverKeepsData(t *testing.T) {
 // TestReplicaStopsBeforePromotion kills a primary and gracefully stops its only replica before the failover. The
 // remaining nodes must serve all keys.
 func TestReplicaStopsBeforePromotion(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 5, keys)

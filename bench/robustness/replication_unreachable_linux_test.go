@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestUnreachableReplicaIsReplaced cuts the link between a primary and its replica while both remain members. Another
 // node must act as the replica until the link heals. If the primary dies in the meantime, no data may be lost.
 func TestUnreachableReplicaIsReplaced(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := newCluster(t, 4, "--insecure", "--replication-factor", "2")
 	c.pass = "secret"

@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestSentinelClients checks that Sentinel-aware clients discover a node, and switch to another node when it is killed.
 func TestSentinelClients(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c, ctx := startReplicated(t, 3), testContext(t)
 	for _, script := range []string{"sentinel.py", "sentinel.js"} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // runRedisTool runs a program that ships with Redis against the server at addr, and returns its standard output.
@@ -138,6 +139,7 @@ func TestRedisCLIModes(t *testing.T) {
 
 // TestRedisBenchmark checks that each default test of redis-benchmark runs and reports a result.
 func TestRedisBenchmark(t *testing.T) {
+	slowtest.Nightly(t)
 	addr := startNode(t).Addr
 	for _, args := range [][]string{
 		{"--csv", "-n", "1000", "-c", "10"},

@@ -1,0 +1,41 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [simulation, processes, race, suites, packages]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      # .ci/nightly installs Debian 12's packages, whose Redis 7.0 is the oracle of the differential tests.
+      image: golang:1.26-bookworm
+      # The partition tests create network namespaces. The init process reaps the servers that tests kill.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update -qq
+          apt-get install -y -qq bzip2 iproute2
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: .ci/nightly ${{ matrix.part }}
+      - name: Keep the files of failed simulation runs
+        if: failure() && matrix.part == 'simulation'
+        uses: actions/upload-artifact@v4
+        with:
+          name: simulation
+          path: /tmp/troupe-sim-*
