@@ -64,7 +64,7 @@ func (cs *Coordinators) Live() int {
 // single node needs ticks too: local responses are never lost, but only a tick retries an attempt that is backing off,
 // or probes whether the round of a wounded saga is still waiting.
 func (cs *Coordinators) Tick(now int64) {
-	cs.dispatcher.Tick(now)
+	cs.dispatcher.Tick(now, cs.env.Clock.Elapsed)
 	cs.TickSagas()
 }
 
@@ -72,7 +72,9 @@ func (cs *Coordinators) Tick(now int64) {
 // if they were backing off or their shards have moved. It must be called whenever the topology changes.
 func (cs *Coordinators) TickSagas() {
 	cs.each(func(inst *instance) {
-		if inst.ticks++; inst.ticks > 1 { // A saga that has just started has nothing to ask about yet.
+		// A saga that has just started has nothing to ask about yet.
+		if inst.ticks++; inst.ticks > 1 && !inst.tickQueued {
+			inst.tickQueued = true
 			inst.enqueue(tickMsg{})
 		}
 	})

@@ -19,6 +19,7 @@ type instance struct {
 	sendToActor   func(message any) // nil unless an actor runs the saga; guarded by Coordinators.mu
 	earlyMessages []any             // messages that arrived before sendToActor was set; guarded by Coordinators.mu
 	ticks         int               // ticks since the saga started; guarded by Coordinators.mu
+	tickQueued    bool              // a tickMsg has not been handled yet; guarded by Coordinators.mu
 	panics        int
 	fenced        bool // The node is no longer allowed to serve clients.
 	blocked       *saga.Blocked
@@ -91,6 +92,9 @@ func (inst *instance) Handle(message any) {
 	case postedMsg:
 		stateMachine.PostDone()
 	case tickMsg:
+		inst.coords.mu.Lock()
+		inst.tickQueued = false
+		inst.coords.mu.Unlock()
 		if stateMachine.Tick(); stateMachine.Replied() && !stateMachine.Ended() {
 			inst.declineOffersEarly()
 		}

@@ -45,7 +45,7 @@ func (a *gatewayActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started: // also sent after each restart
 		a.startLoop(ctx)
-	case tick:
+	case *tick:
 		a.disconnectIfFenced()
 	case loopFailed:
 		a.run = nil

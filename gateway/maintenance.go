@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -22,9 +23,9 @@ type Maintenance struct {
 }
 
 // StartMaintenance calls work every TickInterval, with the wall-clock time and the sequence number of the tick. Calls
-// do not overlap.
+// do not overlap, and the ticks that a slow call has missed are not made up for.
 func StartMaintenance(sys *system.System, c *clock.Clock, work func(now time.Time, n int)) (*Maintenance, error) {
-	produce := func() actor.Actor { return &maintenanceActor{work: work} }
+	produce := func() actor.Actor { return &maintenanceActor{clock: c, work: work} }
 	props := actor.PropsFromProducer(produce, system.AlwaysRestart())
 	pid, err := sys.Root.SpawnNamed(props, "maintenance")
 	if err != nil {
@@ -41,31 +42,38 @@ func (m *Maintenance) Stop() error {
 }
 
 type maintenanceActor struct {
+	clock *clock.Clock
 	work  func(now time.Time, n int)
 	ticks int
 }
 
 // Receive implements actor.Actor.
 func (a *maintenanceActor) Receive(ctx actor.Context) {
-	if t, ok := ctx.Message().(tick); ok {
-		a.work(t.now, a.ticks)
+	if t, ok := ctx.Message().(*tick); ok {
+		t.received()
+		a.work(a.clock.Now(), a.ticks)
 		a.ticks++
 	}
 }
 
-// tick asks an actor to do its periodic work.
-type tick struct{ now time.Time }
+// tick asks an actor to do its periodic work. Each ticker has one tick, which it sends again only after it has been
+// received. Ticks would otherwise pile up behind a slow one, and the burst would expire every timeout that counts them.
+type tick struct{ queued atomic.Bool }
+
+func (t *tick) received() { t.queued.Store(false) }
 
 // startTicker sends a tick to pid every TickInterval. No tick is sent after stop has returned.
 func startTicker(c *clock.Clock, root *actor.RootContext, pid *actor.PID) (stop func()) {
 	done := make(chan struct{})
 	go func() {
-		t := c.NewTicker(TickInterval)
-		defer t.Stop()
+		ticker, t := c.NewTicker(TickInterval), &tick{}
+		defer ticker.Stop()
 		for {
 			select {
-			case now := <-t.C:
-				root.Send(pid, tick{c.WallAt(now)})
+			case <-ticker.C:
+				if !t.queued.Swap(true) {
+					root.Send(pid, t)
+				}
 			case <-done:
 				return
 			}

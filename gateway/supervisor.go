@@ -79,14 +79,15 @@ type supervisorActor struct {
 
 // Receive implements actor.Actor.
 func (s *supervisorActor) Receive(ctx actor.Context) {
-	switch ctx.Message().(type) {
+	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		for i, loop := range s.loops {
 			child := &gatewayActor{loop: loop, server: s.server} // reused across restarts of the actor
 			ctx.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return child }), "gateway-"+strconv.Itoa(i))
 		}
 		close(s.started)
-	case tick:
+	case *tick:
+		m.received()
 		for _, child := range ctx.Children() {
 			ctx.Forward(child)
 		}

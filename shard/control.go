@@ -63,8 +63,13 @@ func (h *Handle) TryTick(now int64) (ran, hasMore bool) {
 	return true, hasMore
 }
 
-// SendTick posts one step of background work to the shard.
-func (h *Handle) SendTick(now int64) { h.send(func(e *engine.Engine) { e.Tick(now) }) }
+// SendTick posts one step of background work to the shard. If an earlier step is still in the mailbox, SendTick only
+// updates its time, so that a shard that has stalled does not receive a burst of ticks.
+func (h *Handle) SendTick(now int64) {
+	if h.queuedTick.Swap(&now) == nil {
+		h.send(func(e *engine.Engine) { e.Tick(*h.queuedTick.Swap(nil)) })
+	}
+}
 
 // Ping posts a message that does nothing but call done on the shard. When that happens, the shard has processed all
 // messages that were sent before.

@@ -28,6 +28,7 @@ type Handle struct {
 	pid           *actor.PID
 	root          *actor.RootContext
 	remotePrimary atomic.Uint32
+	queuedTick    atomic.Pointer[int64] // the time for the tick in the mailbox, or nil if there is none
 }
 
 // RemotePrimary returns the member number of the shard's primary, or 0 if this node is the primary. The result is only

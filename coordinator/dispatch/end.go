@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -106,18 +107,23 @@ const (
 	// still running.
 	idleTicks = 4
 	// releaseTicks is how long the coordinator may be silent before the node rolls back the saga's unprepared branches,
-	// because other calls may be waiting for their keys. It must be well above the time for which a coordinator relies
-	// on its locks without confirming them; see saga.Liveness.
+	// because other calls may be waiting for their keys. Counting ticks keeps a pause of this node from
+	// causing a release.
 	releaseTicks = 15
 )
 
+// minSilence is the least monotonic time for which a coordinator must have been silent before its branches are rolled
+// back, however fast the ticks arrive. The atomicity of reads depends on it: it must be well above the time for which a
+// coordinator relies on its locks without confirming them; see saga.Liveness.
+const minSilence = time.Second
+
 // Tick handles the sagas whose coordinators are silent. It must be called about every 100 ms, with this node's
-// time in Unix milliseconds.
-func (d *Dispatcher) Tick(now int64) {
+// time in Unix milliseconds. elapsed reads a monotonic clock.
+func (d *Dispatcher) Tick(now int64, elapsed func() time.Duration) {
 	for i := range d.stripes {
 		s := &d.stripes[i]
-		for _, ls := range s.tick() {
-			if ls.silentTicks >= releaseTicks {
+		for _, ls := range s.tick(elapsed) {
+			if ls.release {
 				d.end(s, ls.saga, ls.attempt, engine.TaskAbort, now)
 			} else {
 				d.host.Respond(&engine.SagaResponse{Kind: engine.ResponseIdle, Saga: ls.saga, Attempt: ls.attempt})
@@ -128,21 +134,26 @@ func (d *Dispatcher) Tick(now int64) {
 
 // silentSaga is a saga that needs attention because its coordinator is silent.
 type silentSaga struct {
-	saga        engine.SagaID
-	attempt     uint64
-	silentTicks int
+	saga    engine.SagaID
+	attempt uint64
+	release bool // Otherwise the coordinator is asked about the saga.
 }
 
 // tick ages the stripe's sagas, and returns those that need attention, oldest first.
-func (s *stripe) tick() (silent []silentSaga) {
+func (s *stripe) tick(elapsed func() time.Duration) (silent []silentSaga) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	now := elapsed() // A reading from before the lock was taken could precede a coordinator's latest request.
 	for _, ls := range s.live {
 		if ls.dispatching {
 			continue
 		}
-		if ls.silentTicks++; ls.silentTicks%idleTicks == 0 || ls.silentTicks >= releaseTicks {
-			silent = append(silent, silentSaga{ls.saga, ls.attempt, ls.silentTicks})
+		if ls.silentTicks++; ls.silentTicks == 1 {
+			ls.silentSince = now
+		}
+		release := ls.silentTicks >= releaseTicks && now-ls.silentSince >= minSilence
+		if release || ls.silentTicks%idleTicks == 0 {
+			silent = append(silent, silentSaga{ls.saga, ls.attempt, release})
 		}
 	}
 	slices.SortFunc(silent, func(a, b silentSaga) int { return cmp.Compare(a.saga, b.saga) })

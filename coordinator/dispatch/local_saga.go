@@ -3,6 +3,7 @@ package dispatch
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -17,6 +18,7 @@ type localSaga struct {
 	attempt     uint64
 	state       state
 	silentTicks int                 // ticks since the coordinator was last heard from
+	silentSince time.Duration       // the monotonic time of the first of those ticks
 	txn         txn.ID              // set once the shards have been asked to vote
 	branches    []engine.Work       // the shards on which the saga has a branch, and their epochs
 	response    engine.SagaResponse // the response to the latest round

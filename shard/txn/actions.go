@@ -1,7 +1,8 @@
 package txn
 
 // TickMillis is the interval in milliseconds at which the state machines expect a tick. They measure time only by
-// counting ticks, so neither a pause nor a jump of the clock can cause a timeout.
+// counting ticks, so neither a pause nor a jump of the clock can cause a timeout. A timeout that comes early is
+// safe, because it only repeats a message, fails a waiting command, or aborts a transaction that is still undecided.
 const TickMillis = 100
 
 // Timeouts, in ticks.
