@@ -167,16 +167,19 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 	return nil
 }
 
-// stalledStopTimeout is how long a stalled node may take to stop.
-const stalledStopTimeout = 30 * time.Second
+const (
+	// exitTimeout is how long a node may take to stop once it has handed off its shards. That includes syncing its log.
+	exitTimeout = 2 * time.Minute
+	// stalledStopTimeout applies instead if the node is known to be stalled.
+	stalledStopTimeout = 30 * time.Second
+)
 
-// stopNode stops a node. Stop waits for the event loops and can hang if the node is stalled, so in that case stopNode
-// gives up after stalledStopTimeout. The process can then exit and be restarted by its supervisor.
+// stopNode stops a node. Stop waits for the event loops and the disk, either of which can hang, so stopNode gives up
+// after a timeout. The process can then exit and be restarted by its supervisor.
 func stopNode(node *server.Node) error {
-	stall := node.Watchdog.Stall()
-	if stall.Description == "" {
-		node.Stop()
-		return nil
+	timeout, reason := exitTimeout, "an event loop or the disk does not respond"
+	if stall := node.Watchdog.Stall(); stall.Description != "" {
+		timeout, reason = stalledStopTimeout, stall.Description
 	}
 	stopped := make(chan struct{})
 	go func() {
@@ -186,8 +189,8 @@ func stopNode(node *server.Node) error {
 	select {
 	case <-stopped:
 		return nil
-	case <-time.After(stalledStopTimeout):
-		return fmt.Errorf("this node cannot shut down cleanly, because %s; restart it", stall.Description)
+	case <-time.After(timeout):
+		return fmt.Errorf("this node cannot shut down cleanly, because %s; restart it", reason)
 	}
 }
 

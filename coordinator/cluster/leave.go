@@ -17,6 +17,12 @@ const leaveTimeout = 10 * time.Second
 // leaveTimeoutWithDisk replaces leaveTimeout for a node that persists its data, which loses nothing by giving up early.
 const leaveTimeoutWithDisk = 5 * time.Second
 
+// stuckLeaveTimeout is how long a leave may make no progress, although the catalog works and moves may be running. It
+// does not apply to a node that has shards but no disk, because that node would lose data by giving up.
+const stuckLeaveTimeout = 30 * time.Second
+
+var errLeaveStuck = errors.New("the handoff has stopped making progress")
+
 // LeaveResult is what became of a node's shards in a Leave that did not fail.
 type LeaveResult int
 
@@ -138,7 +144,7 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 	if l.c.opts.Disk != nil {
 		timeout = leaveTimeoutWithDisk
 	}
-	leasedAt, movedAt := start, start
+	leasedAt, movedAt, progress := start, start, leaveProgress{at: start}
 	for {
 		select {
 		case <-ctx.Done():
@@ -154,6 +160,9 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 		if slices.ContainsFunc(l.c.store.topology().Assignments, moving) || l.c.ShardCount() == 0 {
 			movedAt = time.Now()
 		}
+		if hooks := l.c.self.hooks.Load(); hooks != nil {
+			progress.observe(l.c.store.topology().LayoutVersion(), hooks.Moves(), time.Now())
+		}
 		switch {
 		case l.c.opts.Disk != nil && time.Since(movedAt) > timeout: // The other members probably lack the memory.
 			cancel(catalog.NoEligibleMember)
@@ -161,6 +170,27 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 			cancel(catalog.NoEligibleMember)
 		case time.Since(leasedAt) > timeout:
 			cancel(errNoLeader)
+		case time.Since(progress.at) > stuckLeaveTimeout && (l.c.opts.Disk != nil || l.c.ShardCount() == 0):
+			cancel(errLeaveStuck)
+		}
+	}
+}
+
+// leaveProgress tracks when a leave last advanced. It advances when any shard changes its primary, or when one of this
+// node's moves gets further than before. A move that keeps starting over therefore does not count.
+type leaveProgress struct {
+	at       time.Time
+	layout   uint64
+	mostSent map[int]int64 // in bytes, by shard
+}
+
+func (p *leaveProgress) observe(layout uint64, moves []Move, now time.Time) {
+	if layout != p.layout {
+		*p = leaveProgress{at: now, layout: layout, mostSent: map[int]int64{}}
+	}
+	for _, m := range moves {
+		if m.Bytes > p.mostSent[m.Shard] {
+			p.at, p.mostSent[m.Shard] = now, m.Bytes
 		}
 	}
 }

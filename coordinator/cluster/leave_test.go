@@ -193,3 +193,17 @@ func TestRemovedNodeRejoins(t *testing.T) {
 	g.waitOneCluster(3)
 	g.waitAll("a lease", (*node).serves)
 }
+
+func TestRestartedMoveIsNoProgress(t *testing.T) {
+	var p leaveProgress
+	for i, step := range []struct {
+		layout   uint64
+		sent     int64
+		advances bool
+	}{{1, 100, true}, {1, 200, true}, {1, 200, false}, {1, 50, false}, {1, 200, false}, {1, 300, true}, {2, 0, true}} {
+		now := time.Unix(int64(i), 0)
+		if p.observe(step.layout, []Move{{Bytes: step.sent}}, now); p.at.Equal(now) != step.advances {
+			t.Errorf("step %d: advanced = %t", i, !step.advances)
+		}
+	}
+}

@@ -44,12 +44,19 @@ type switchoverRequest struct {
 // Switchover makes an in-sync replica the primary of the given shards. member selects the replica, and 0 accepts any.
 // Clients of the shards are blocked only for the switch itself. If temporary is set, this node is restarting gracefully
 // and remains the shards' preferred primary.
+//
+// If ctx is done first, the outcome is unknown, and the shards may stay sealed until the catalog has decided it.
 func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber, shards []int, temporary bool) error {
 	done, err := mgr.startSwitchover(ctx, member, shards, temporary)
 	if err != nil {
 		return err
 	}
-	return <-done
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // startSwitchover starts a Switchover, and returns a channel that receives its result. Once the switchover has been
@@ -145,7 +152,7 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 			return errors.Join(err, l.cause())
 		} else if err != nil {
 			r.mgr.opts.Logger.Debug("cannot switch shards back yet", "to", r.member.Name, "error", err)
-			time.Sleep(min(time.Duration(attempts+1)*pollInterval, time.Second))
+			sleep(ctx, min(time.Duration(attempts+1)*pollInterval, time.Second))
 		}
 	}
 }
