@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,10 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/bench/history"
 	"github.com/troupedb/troupe/bench/sim/memnet"
-	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -30,16 +27,17 @@ const (
 
 // cluster is the simulated world. Only the goroutine of Run uses it, apart from the network and the journal.
 type cluster struct {
-	scenario  *Scenario
-	runNode   RunNode
-	journal   *journal
-	random    *rand.Rand
-	shards    int
-	net       *memnet.Net
-	clients   *memnet.Process // the network of the clients and the operator, which no fault affects
-	machines  []*machine
-	rollbacks []history.Rollback // the blackouts so far
-	processes sync.WaitGroup     // includes crashed processes that are still stopping
+	scenario    *Scenario
+	runNode     RunNode
+	journal     *journal
+	random      *rand.Rand
+	shards      int
+	sharedLoops int // see Node.SharedLoops
+	net         *memnet.Net
+	clients     *memnet.Process // the network of the clients and the operator, which no fault affects
+	machines    []*machine
+	rollbacks   []history.Rollback // the blackouts so far
+	processes   sync.WaitGroup     // includes crashed processes that are still stopping
 }
 
 // newCluster creates the machines without starting their nodes.
@@ -58,7 +56,9 @@ func newCluster(o Options, j *journal) *cluster {
 	if s.Witness {
 		c.addMachine().witness = true
 	}
-	j.event("scenario %s, seed %d: %d data nodes, %d shards, latency %v", s.Name, o.Seed, nodes, c.shards, latency)
+	c.sharedLoops = int(o.Seed % 3)
+	j.event("scenario %s, seed %d: %d data nodes, %d shards, %d shared loops, latency %v",
+		s.Name, o.Seed, nodes, c.shards, c.sharedLoops, latency)
 	return c
 }
 
@@ -105,15 +105,9 @@ func (c *cluster) await(goal string, done <-chan struct{}) {
 
 // command sends one command to a node on a new connection. An error reply is returned as an error.
 func (c *cluster) command(m *machine, args ...string) ([]byte, error) {
-	socket, err := network.DialTimeout(context.Background(), c.clients, m.addr(ClientPort), commandTimeout)
-	if err != nil {
-		return nil, err
-	}
-	defer socket.Close()
-	v, err := client.NewConn(socket).Do(commandTimeout, args...)
-	if err == nil && v.Kind == client.Error {
-		err = errors.New(string(v.Text))
-	}
+	conn := c.connect(m)
+	defer conn.close()
+	v, err := conn.do(args...)
 	return v.Text, err
 }
 

@@ -8,14 +8,16 @@ import (
 	"github.com/troupedb/troupe/bench/history"
 )
 
-// outage sleeps for a random time that is shorter than a lease, about as long as a failover, or longer.
-func (c *cluster) outage() {
+func (c *cluster) outage() { time.Sleep(c.outageDuration()) }
+
+// outageDuration returns a random time that is shorter than a lease, about as long as a failover, or longer.
+func (c *cluster) outageDuration() time.Duration {
 	limits := pick(c.random, [][2]time.Duration{
 		{10 * time.Millisecond, 1500 * time.Millisecond},
 		{1500 * time.Millisecond, 3500 * time.Millisecond},
 		{3500 * time.Millisecond, 7 * time.Second},
 	})
-	time.Sleep(c.between(limits[0], limits[1]))
+	return c.between(limits[0], limits[1])
 }
 
 // kill ends a node's process. Half of the time it cuts the power instead, except under everysec, where that could lose
@@ -85,14 +87,20 @@ func crashWhileStarting(c *cluster) {
 }
 
 func pause(c *cluster) {
-	m := c.shuffled()[0]
+	resume := c.pause(c.shuffled()[0])
+	c.outage()
+	resume()
+}
+
+func (c *cluster) pause(m *machine) (resume func()) {
 	c.journal.event("pause %s", m)
 	m.process.network.Pause()
 	m.process.clock.Pause()
-	c.outage()
-	c.journal.event("resume %s", m)
-	m.process.network.Resume()
-	m.process.clock.Resume()
+	return func() {
+		c.journal.event("resume %s", m)
+		m.process.network.Resume()
+		m.process.clock.Resume()
+	}
 }
 
 // gracefulRestart stops a node with SIGTERM and starts it again. A node with a disk switches its shards over to a
@@ -100,8 +108,8 @@ func pause(c *cluster) {
 func gracefulRestart(c *cluster) { c.stopAndRestart(c.shuffled()[:1], c.terminate) }
 
 func (c *cluster) terminate(m *machine) {
-	c.journal.event("terminate %s", m)
-	m.terminate()
+	c.beginShutdown(m)
+	m.awaitExit()
 }
 
 // maxDrift is the largest error of a clock's rate. Two clocks then differ by less than the 25% that leases allow.

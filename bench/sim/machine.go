@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
@@ -38,6 +39,10 @@ type Node struct {
 	Disk              vfs.Disk
 	Clock             *clock.Clock
 	Logger            *slog.Logger
+	// SharedLoops is the number of event loops that all connections share, or 0 if each has its own.
+	SharedLoops int
+	// Stall returns how long the calling part of the node must block before it continues, which is usually 0.
+	Stall func(Part) time.Duration
 	// Terminate is closed when the node must shut down gracefully, as it does after SIGTERM.
 	Terminate <-chan struct{}
 }
@@ -67,6 +72,7 @@ type process struct {
 	kill      context.CancelFunc
 	terminate chan struct{}
 	exited    chan struct{}
+	stall     atomic.Pointer[stall] // a stall that has not begun yet, or nil
 }
 
 func (m *machine) String() string { return m.name }
@@ -90,6 +96,7 @@ func (m *machine) start(expect int) {
 		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness,
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,
+		SharedLoops: c.sharedLoops, Stall: p.beginStall,
 	}
 	for _, seed := range c.machines {
 		n.Join = append(n.Join, seed.addr(GossipPort))
@@ -135,9 +142,8 @@ func (m *machine) losePower(seed uint64) {
 	m.crash()
 }
 
-// terminate shuts the node down gracefully and waits for it to exit.
-func (m *machine) terminate() {
-	close(m.process.terminate)
+// awaitExit waits for a node that is shutting down.
+func (m *machine) awaitExit() {
 	m.cluster.await(fmt.Sprint(m, " to shut down"), m.process.exited)
 	m.crash()
 }

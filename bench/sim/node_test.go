@@ -2,10 +2,14 @@ package sim_test
 
 import (
 	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/bench/sim"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 // runNode implements sim.RunNode with the same calls that cmd/troupe makes.
@@ -14,11 +18,14 @@ func runNode(ctx context.Context, n sim.Node) error {
 	if err != nil {
 		return err
 	}
+	var current atomic.Pointer[server.Node]
+	cfg.Test = stallHooks(n, &current)
 	for restart := true; restart; {
 		node, err := server.Join(ctx, cfg)
 		if err != nil {
 			return err
 		}
+		current.Store(node)
 		awaitShutdown(ctx, node, n.Terminate)
 		node.Stop()
 		if err := node.Err(); err != nil || ctx.Err() != nil {
@@ -27,6 +34,41 @@ func runNode(ctx context.Context, n sim.Node) error {
 		cfg, restart = node.RejoinConfig(cfg)
 	}
 	return nil
+}
+
+// iterationTime is the duration of an iteration of a shared event loop. If iterations took no time, the commands of
+// different clients would never arrive in the same one.
+const iterationTime = time.Millisecond
+
+// stallHooks returns the hooks through which the simulation delays parts of the current node.
+func stallHooks(n sim.Node, current *atomic.Pointer[server.Node]) server.TestHooks {
+	return server.TestHooks{
+		SharedLoops: n.SharedLoops > 0,
+		BeforeIteration: func() {
+			if time.Sleep(n.Stall(sim.EventLoop)); n.SharedLoops > 0 {
+				time.Sleep(iterationTime)
+			}
+		},
+		BeforeReplicationIteration: func() { time.Sleep(n.Stall(sim.ReplicationLoop)) },
+		BeforeTopology:             func() { time.Sleep(n.Stall(sim.CatalogWatcher)) },
+		AfterTick: func() {
+			time.Sleep(n.Stall(sim.Maintenance))
+			if d := n.Stall(sim.Shard); d > 0 {
+				stallShard(current.Load(), d)
+			}
+		},
+	}
+}
+
+// stallShard blocks one of the shards that a node serves.
+func stallShard(node *server.Node, d time.Duration) {
+	shards := node.Coordinator.Env.Shards
+	for _, i := range rand.Perm(len(shards)) {
+		if shards[i].RemotePrimary() == 0 {
+			shards[i].TestingSend(func(*engine.Engine) { time.Sleep(d) })
+			return
+		}
+	}
 }
 
 // awaitShutdown returns when the node must stop.
@@ -50,7 +92,7 @@ func serverConfig(n sim.Node) (server.Config, error) {
 	cfg := server.DefaultConfig()
 	cfg.Network, cfg.Disk, cfg.Clock, cfg.Logger = n.Network, n.Disk, n.Clock, n.Logger
 	cfg.Bind, cfg.Port, cfg.PortExplicit = n.Host, sim.ClientPort, true
-	cfg.Shards, cfg.Loops, cfg.Portable = n.Shards, 1, true
+	cfg.Shards, cfg.Loops, cfg.Portable = n.Shards, max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
 	cfg.Notify = func(message string) { n.Logger.Info(message) }
 	status := ""

@@ -92,6 +92,20 @@ var Scenarios = []*Scenario{
 		faults:       []fault{powerLossOne, onSlowLinks(powerLossOne)},
 		KnownFailure: "a transaction can be torn when some machines lose power",
 	},
+	{Name: "stalls", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{stallOne, onSlowLinks(stallOne)}},
+	{Name: "read-across-stall", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{readAcrossStall}, faultCount: 1},
+	{
+		Name: "staggered-crashes", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{crashAllInTurn}, faultCount: 2,
+	},
+	{
+		Name: "staggered-shutdowns", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{terminateAll}, faultCount: 2,
+	},
+	{
+		Name: "shutdown-without-quorum", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{loseQuorumDuringShutdown}, clients: 2, faultCount: 1,
+	},
 	// A node without replicas returns from a partition with prepared transactions. WATCH also fails here for long
 	// enough to show whether the next EXEC commits unguarded.
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},

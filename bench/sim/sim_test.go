@@ -43,6 +43,7 @@ func TestScenarios(t *testing.T) {
 			if s.KnownFailure != "" && !*known {
 				t.Skip("known failure: ", s.KnownFailure)
 			}
+			t.Parallel()
 			for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()

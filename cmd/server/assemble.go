@@ -151,6 +151,7 @@ func (n *Node) startGateways(cfg *Config) (err error) {
 		System: n.Coordinator.System, Server: n.Server, Escalate: n.shutDownAfterFailure,
 		Loops: eventloop.Options{
 			Loops: cfg.Loops, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Log: n.storage.Log(),
+			SharedLoops: cfg.Test.SharedLoops, BeforeIteration: cfg.Test.BeforeIteration,
 		},
 	})
 	if err != nil {

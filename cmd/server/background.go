@@ -42,6 +42,9 @@ func (n *Node) tick(at time.Time, seq int) {
 		n.saver.Tick(at)
 	}
 	n.memoryReporter.Broadcast(seq%ticksPerSecond == 0)
+	if n.test.AfterTick != nil {
+		n.test.AfterTick()
+	}
 }
 
 func (n *Node) startWatchdog() {

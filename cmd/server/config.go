@@ -85,6 +85,11 @@ type TestHooks struct {
 	Shadows bool
 	// WrapSagas, if not nil, returns the implementation of sagas that sessions use instead of the real one.
 	WrapSagas func(session.Sagas) session.Sagas
+	// SharedLoops is passed to the portable driver; see eventloop.Options.
+	SharedLoops bool
+	// The remaining hooks, if not nil, can stall one part of a node by blocking. Only the portable driver calls those
+	// for event loops.
+	BeforeIteration, BeforeReplicationIteration, BeforeTopology, AfterTick func()
 }
 
 // ConsoleConfig configures the HTTP port that serves the web console and the monitoring endpoints. The zero value

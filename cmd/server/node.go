@@ -74,6 +74,7 @@ type Node struct {
 	cluster     *cluster.Cluster // nil if the node is not in a cluster
 	movers      *mover.Manager
 	maintenance *gateway.Maintenance
+	test        TestHooks
 }
 
 // Start starts a node. The node is serving clients when Start returns.
@@ -102,7 +103,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{listeners: listeners}
+	n := &Node{listeners: listeners, test: cfg.Test}
 	if cfg.Logger != nil {
 		n.logLines = stats.NewLogBuffer(cfg.Logger.Handler(), cfg.Clock)
 		n.log = slog.New(suggest.LogHandler(n.logLines, n.Target))

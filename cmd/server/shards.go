@@ -135,6 +135,7 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 	noKeepAlive := func() int { return 0 }
 	driver, err := eventloop.New(eventloop.Options{
 		Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: n.driver,
+		BeforeIteration: cfg.Test.BeforeReplicationIteration,
 		// With appendfsync always, the replication links block on fsync.
 		NonBlocking: func() bool { return !n.storage.Durable() || n.storage.Policy() != persist.Always },
 	}, h, noKeepAlive)
@@ -183,6 +184,9 @@ func (n *Node) warnIgnoredReplicationFactor(requested int) {
 
 // ApplyTopology applies a newer topology to all components of the node. Calls must not overlap.
 func (n *Node) ApplyTopology(topo *topology.Topology) {
+	if n.test.BeforeTopology != nil {
+		n.test.BeforeTopology()
+	}
 	m, before := n.member(), n.Coordinator.Env.Topology.Load()
 	var replicas coordinator.Replicas
 	if m != nil {

@@ -14,6 +14,7 @@ var drivers = map[string]func(t *testing.T, h Handler) Driver{
 		return newEpoll(t, h, true)
 	},
 	withTLS:    func(t *testing.T, h Handler) Driver { return newEpoll(t, h, false) },
+	"shared":   newSharedPortable,
 	"portable": func(t *testing.T, h Handler) Driver { return newPortable(t, h) },
 }
 

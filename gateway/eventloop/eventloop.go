@@ -52,7 +52,7 @@ type Opener func(c *Conn, worker any) Session
 // Handler provides the application's per-loop state and hooks to a driver.
 type Handler interface {
 	// NewWorker creates the state that all connections of a loop share. It is called once per loop, which for the
-	// portable driver means once per connection.
+	// portable driver normally means once per connection.
 	NewWorker() any
 	// EndIteration is called at the end of each iteration, before the loop waits for events again. It returns true if
 	// none of the loop's clients is waiting for a reply from outside the loop. The loop may then briefly yield its CPU
@@ -82,6 +82,11 @@ type Input struct {
 type Options struct {
 	Loops    int  // number of event loops
 	Portable bool // use the portable driver instead of epoll
+	// SharedLoops makes the portable driver serve all connections on a fixed number of loops, as epoll does, instead of
+	// giving each its own. The simulation uses it to batch the commands of several clients.
+	SharedLoops bool
+	// BeforeIteration, if not nil, is called by the portable driver's loops. Tests use it to delay them.
+	BeforeIteration func()
 	// DedicatedProcs indicates that GOMAXPROCS has been raised by one per loop, so a loop may keep its scheduler P
 	// while it waits for events.
 	DedicatedProcs bool
@@ -107,8 +112,7 @@ type Driver interface {
 	// Adopt hands an existing connection to the loop that has the given worker, and calls open to create its session.
 	// The driver owns the socket from then on, even if Adopt returns an error.
 	Adopt(sock net.Conn, worker any, open Opener) error
-	// Workers returns the worker of each event loop. It returns nil for the portable driver, in which every connection
-	// has its own loop.
+	// Workers returns the worker of each event loop. It returns nil if every connection has its own loop.
 	Workers() []any
 	// Runners returns the Runner of each event loop. The portable driver has one Runner for all its connections.
 	Runners() []Runner
@@ -271,8 +275,7 @@ func (c *Conn) updateUnsent(queued int) {
 // PostFunc schedules f on an event loop. It never blocks, and returns false if the loop has stopped.
 type PostFunc func(f func()) bool
 
-// Loops returns a PostFunc for each event loop of a driver. It returns nil for the portable driver, in which every
-// connection has its own goroutine.
+// Loops returns a PostFunc for each event loop of a driver. It returns nil if every connection has its own loop.
 func Loops(d Driver) []PostFunc {
 	if shared, ok := d.(interface{ postFuncs() []PostFunc }); ok {
 		return shared.postFuncs()

@@ -23,6 +23,10 @@ const smallWindow = 64 << 10
 
 func keepAlive() int { return 300 }
 
+func newSharedPortable(_ *testing.T, h Handler) Driver {
+	return NewPortable(Options{Loops: 2, SharedLoops: true}, h, keepAlive)
+}
+
 func newPortable(t *testing.T, h Handler) Driver {
 	d, err := New(Options{Portable: true}, h, keepAlive)
 	if err != nil {

@@ -1,9 +1,11 @@
 package eventloop
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -21,16 +23,19 @@ const (
 	closeGrace = 100 * time.Millisecond
 )
 
-// Portable is the Driver that works on every platform. It uses up to three goroutines per connection: the connection's
-// loop, a reader, and a writer that runs only while there is output.
+// Portable is the Driver that works on every platform. Each connection has a reader goroutine, and a writer that runs
+// only while there is output. It also has its own loop, unless Options.SharedLoops is set.
 type Portable struct {
-	handler      Handler
-	keepAlive    func() int // in seconds; 0 disables keepalives
-	stop         chan struct{}
-	wg           sync.WaitGroup
-	acceptErrors AcceptErrorLog
-	gate         OutputGate
-	held         sync.Map // connections whose output is waiting for a commit
+	handler         Handler
+	keepAlive       func() int      // in seconds; 0 disables keepalives
+	beforeIteration func()          // may be nil
+	shared          []*portableLoop // empty if each connection has its own loop
+	ctx             context.Context // done once the driver is stopping
+	stop            context.CancelFunc
+	wg              sync.WaitGroup
+	acceptErrors    AcceptErrorLog
+	gate            OutputGate
+	held            sync.Map // connections whose output is waiting for a commit
 
 	mu        sync.Mutex
 	closed    bool
@@ -40,7 +45,14 @@ type Portable struct {
 // NewPortable returns a portable driver with no listeners. keepAlive returns the TCP keepalive interval for new
 // connections in seconds, or 0 to disable keepalives.
 func NewPortable(o Options, h Handler, keepAlive func() int) *Portable {
-	return &Portable{handler: h, keepAlive: keepAlive, stop: make(chan struct{}), gate: OutputGate{Log: o.Log}}
+	d := &Portable{handler: h, keepAlive: keepAlive, beforeIteration: o.BeforeIteration, gate: OutputGate{Log: o.Log}}
+	d.ctx, d.stop = context.WithCancel(context.Background())
+	if o.SharedLoops {
+		for range o.Loops {
+			d.shared = append(d.shared, d.newLoop())
+		}
+	}
+	return d
 }
 
 // Serve implements Driver.
@@ -57,10 +69,10 @@ func (d *Portable) Serve(l net.Listener, open Opener) error {
 }
 
 func (d *Portable) accept(l net.Listener, open Opener) {
-	for {
+	for seq := 0; ; seq++ {
 		conn, err := l.Accept()
 		if err == nil {
-			d.start(conn, open)
+			d.start(conn, seq, open)
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
@@ -68,17 +80,22 @@ func (d *Portable) accept(l net.Listener, open Opener) {
 		}
 		d.acceptErrors.Report(err)
 		select { // probably out of file descriptors; wait for some to be closed
-		case <-d.stop:
+		case <-d.ctx.Done():
 			return
 		case <-time.After(acceptBackoff):
 		}
 	}
 }
 
-// start serves conn in the background until it or the driver is closed.
-func (d *Portable) start(conn net.Conn, open Opener) {
-	c := &portableConn{driver: d, sock: conn, open: open, wake: make(chan struct{}, 1)}
-	c.drv, c.gate = c, &d.gate
+// start serves conn in the background until it or the driver is closed. If loops are shared, seq selects one.
+func (d *Portable) start(conn net.Conn, seq int, open Opener) {
+	c := &portableConn{driver: d, sock: conn, consumed: make(chan struct{}, 1)}
+	if len(d.shared) > 0 {
+		c.loop = d.shared[seq%len(d.shared)]
+	} else {
+		c.loop = d.newLoop()
+	}
+	c.drv, c.gate, c.worker = c, &d.gate, c.loop.worker
 	c.Remote, c.Local = conn.RemoteAddr().String(), conn.LocalAddr().String()
 	if _, ok := conn.(*net.UnixConn); ok {
 		c.Local += ":0"
@@ -92,7 +109,8 @@ func (d *Portable) start(conn net.Conn, open Opener) {
 			Enable: s > 0, Idle: idle, Interval: max(idle/keepAliveProbes, time.Second), Count: keepAliveProbes,
 		})
 	}
-	d.wg.Go(c.run)
+	d.wg.Add(1) // see portableLoop.closed
+	c.loop.post(func() { c.open(open) })
 }
 
 // CloseListeners implements Driver.
@@ -106,26 +124,41 @@ func (d *Portable) CloseListeners() {
 }
 
 // Adopt implements Driver.
-func (d *Portable) Adopt(sock net.Conn, _ any, open Opener) error {
+func (d *Portable) Adopt(sock net.Conn, worker any, open Opener) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
 		sock.Close()
 		return net.ErrClosed
 	}
-	d.start(sock, open)
+	d.start(sock, max(slices.Index(d.Workers(), worker), 0), open)
 	return nil
 }
 
 // Workers implements Driver.
-func (d *Portable) Workers() []any { return nil }
+func (d *Portable) Workers() (workers []any) {
+	for _, l := range d.shared {
+		workers = append(workers, l.worker)
+	}
+	return workers
+}
+
+func (d *Portable) postFuncs() (posts []PostFunc) {
+	for _, l := range d.shared {
+		posts = append(posts, func(f func()) bool {
+			l.post(f)
+			return true
+		})
+	}
+	return posts
+}
 
 // Runners implements Driver.
 func (d *Portable) Runners() []Runner { return []Runner{d} }
 
-// Run implements Runner. It only waits, because connections run on their own goroutines.
+// Run implements Runner. It only waits, because the loops run on their own goroutines.
 func (d *Portable) Run() *Failure {
-	<-d.stop
+	<-d.ctx.Done()
 	d.wg.Wait()
 	return nil
 }
@@ -142,34 +175,32 @@ func (d *Portable) Stop() {
 	defer d.mu.Unlock()
 	if !d.closed {
 		d.closed = true
-		close(d.stop)
+		d.stop()
 		for _, l := range d.listeners {
 			l.Close()
 		}
 	}
 }
 
-// portableConn is a connection that is served by its own goroutines.
+// portableConn is a connection of the portable driver.
 type portableConn struct {
 	Conn
-	driver       *Portable
-	sock         net.Conn
-	open         Opener
-	wake         chan struct{} // signals that inbox has changed
-	consumed     chan struct{} // tells the reader that its last chunk has been consumed
-	ioGoroutines sync.WaitGroup
-	chunk        []byte // unconsumed input; aliases the reader's buffer
-	spareBuf     []byte // a spare output buffer
-	inFlight     int    // bytes that the writer has yet to write, as of its last report
+	driver     *Portable
+	sock       net.Conn
+	loop       *portableLoop
+	cancelStop func() bool   // cancels the next step of stopping; see stop
+	consumed   chan struct{} // tells the reader that its last chunk has been consumed
+	chunk      []byte        // unconsumed input; aliases the reader's buffer
+	spareBuf   []byte        // a spare output buffer
+	inFlight   int           // bytes that the writer has yet to write, as of its last report
 
-	mu         sync.Mutex
-	inbox      connInbox
-	loopExited bool // the connection is closed and no goroutine is draining posted functions
+	// These fields are guarded by loop.mu.
+	inbox connInbox
+	ready bool // the connection is in loop.ready
 }
 
 // connInbox holds the events that other goroutines have queued for a connection's loop.
 type connInbox struct {
-	posted []func()
 	chunk  []byte
 	eof    bool // the input has ended or the socket has failed
 	failed bool
@@ -177,58 +208,27 @@ type connInbox struct {
 	buf    []byte // the output buffer, returned when the writer finishes
 }
 
-// run is the connection's loop.
-func (c *portableConn) run() {
-	h := c.driver.handler
-	c.worker = h.NewWorker()
-	c.consumed = make(chan struct{}, 1)
-	c.session = c.open(&c.Conn, c.worker)
-	if c.session == nil {
+// open creates the connection's session and starts reading.
+func (c *portableConn) open(open Opener) {
+	c.loop.conns++
+	c.cancelStop = context.AfterFunc(c.driver.ctx, func() { c.postLoop(c.stop) })
+	if c.session = open(&c.Conn, c.worker); c.session == nil {
 		c.closing = true
 	}
-	c.flushAndMaybeClose()
-	if !c.closed {
-		c.ioGoroutines.Go(c.readLoop)
-	}
-	for !c.closed {
-		h.EndIteration(c.worker)
-		select {
-		case <-c.wake:
-			c.iterate()
-		case <-c.driver.stop:
-			c.finalFlush()
-			c.close()
-		}
-	}
-	h.EndIteration(c.worker)
-	c.drainPosted()
-	c.ioGoroutines.Wait()
-}
-
-// drainPosted runs the functions posted to a closed connection until none are left, so that the client's transactions
-// can finish and release their locks.
-func (c *portableConn) drainPosted() {
-	for {
-		c.mu.Lock()
-		posted := c.inbox.posted
-		c.inbox.posted, c.loopExited = nil, len(posted) == 0
-		c.mu.Unlock()
-		if len(posted) == 0 {
-			return
-		}
-		for _, f := range posted {
-			f()
-		}
-		c.driver.handler.EndIteration(c.worker)
+	if c.flushAndMaybeClose(); !c.closed {
+		c.driver.wg.Go(c.readLoop)
 	}
 }
 
-// iterate empties the inbox and handles its events.
-func (c *portableConn) iterate() {
-	c.mu.Lock()
+// handleInbox empties the inbox and handles its events.
+func (c *portableConn) handleInbox() {
+	c.loop.mu.Lock()
 	inbox := c.inbox
 	c.inbox = connInbox{}
-	c.mu.Unlock()
+	c.loop.mu.Unlock()
+	if c.closed {
+		return
+	}
 	c.inFlight -= inbox.wrote
 	if inbox.buf != nil && cap(inbox.buf) <= portableReadSize {
 		c.spareBuf = inbox.buf[:0]
@@ -239,9 +239,6 @@ func (c *portableConn) iterate() {
 	c.hangup = c.hangup || inbox.eof
 	if inbox.failed {
 		c.close()
-	}
-	for _, f := range inbox.posted {
-		f()
 	}
 	if !c.closed {
 		c.process()
@@ -319,15 +316,15 @@ func (c *portableConn) readLoop() {
 	}
 }
 
-// notify updates the inbox under the mutex and wakes the connection's loop.
+// notify calls f with the loop's mutex held, and makes the loop visit the connection in its next iteration.
 func (c *portableConn) notify(f func(b *connInbox)) {
-	c.mu.Lock()
-	f(&c.inbox)
-	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default: // a wakeup is already pending
+	l := c.loop
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if f(&c.inbox); !c.ready {
+		c.ready, l.ready = true, append(l.ready, c)
 	}
+	l.wakeLocked()
 }
 
 func (c *portableConn) post(f func()) {
@@ -340,11 +337,7 @@ func (c *portableConn) post(f func()) {
 }
 
 func (c *portableConn) postLoop(f func()) {
-	exited := false
-	c.notify(func(b *connInbox) { b.posted, exited, c.loopExited = append(b.posted, f), c.loopExited, false })
-	if exited {
-		go c.drainPosted()
-	}
+	c.notify(func(*connInbox) { c.loop.posted = append(c.loop.posted, f) })
 }
 
 func (c *portableConn) borrowBuffer() {}
@@ -372,7 +365,7 @@ func (c *portableConn) flush() {
 	if c.inFlight == 0 && len(c.W.Buf) > 0 {
 		out := c.W.Buf
 		c.W.Buf, c.spareBuf, c.inFlight = c.spareBuf, nil, len(out)
-		c.ioGoroutines.Go(func() { c.write(out) })
+		c.driver.wg.Go(func() { c.write(out) })
 	}
 	c.updateUnsent(c.inFlight)
 }
@@ -422,19 +415,13 @@ func (c *portableConn) write(out []byte) {
 	}
 }
 
-// finalFlush runs the posted functions and gives the socket up to closeGrace to accept the remaining output. That also
-// limits the wait for a commit, which never comes if the node has been failed over.
-func (c *portableConn) finalFlush() {
-	_ = c.sock.SetWriteDeadline(time.Now().Add(closeGrace)) // only fails if the socket is already closed
-	c.closing = true
-	grace := time.NewTimer(closeGrace)
-	defer grace.Stop()
-	for c.iterate(); !c.closed; c.iterate() {
-		select {
-		case <-c.wake:
-		case <-grace.C:
-			return
-		}
+// stop gives the socket up to closeGrace to accept the remaining output, and then closes it. That also limits the wait
+// for a commit, which never comes if the node has been failed over.
+func (c *portableConn) stop() {
+	if !c.closed {
+		c.closing = true
+		_ = c.sock.SetWriteDeadline(time.Now().Add(closeGrace)) // only fails if the socket is already closed
+		c.cancelStop = time.AfterFunc(closeGrace, func() { c.postLoop(c.close) }).Stop
 	}
 }
 
@@ -444,6 +431,8 @@ func (c *portableConn) close() {
 		return
 	}
 	c.closed = true
+	c.cancelStop()
+	c.loop.closed++
 	c.sock.Close()
 	close(c.consumed)
 	c.W.Buf, c.in, c.chunk, c.spareBuf, c.target, c.unprocessed = nil, nil, nil, nil, nil, false

@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"slices"
+	"time"
+)
+
+// The faults in this file stop several nodes shortly after one another. Unlike a simultaneous stop, that interrupts the
+// cluster's reaction to the first failure.
+
+// staggered returns a function that stops a node and then waits for up to maxGap.
+func (c *cluster) staggered(stop func(*machine), maxGap time.Duration) func(*machine) {
+	return func(m *machine) {
+		stop(m)
+		time.Sleep(c.between(0, maxGap))
+	}
+}
+
+// crashAllInTurn kills all nodes within about a second and a half.
+func crashAllInTurn(c *cluster) {
+	maxGap := pick(c.random, []time.Duration{60 * time.Millisecond, 750 * time.Millisecond})
+	c.stopAndRestart(c.shuffled(), c.staggered(c.kill, maxGap))
+}
+
+// terminateAll shuts all nodes down gracefully, without waiting for one to exit before signalling the next.
+func terminateAll(c *cluster) {
+	nodes := c.shuffled()
+	maxGap := pick(c.random, []time.Duration{20 * time.Millisecond, 300 * time.Millisecond})
+	signal := c.staggered(c.beginShutdown, maxGap)
+	for _, m := range nodes {
+		signal(m)
+	}
+	c.stopAndRestart(nodes, (*machine).awaitExit)
+}
+
+func (c *cluster) beginShutdown(m *machine) {
+	c.journal.event("terminate %s", m)
+	close(m.process.terminate)
+}
+
+// loseQuorumDuringShutdown kills most nodes while one is switching its shards over, so that the catalog cannot decide
+// the switchover. The node must exit nevertheless.
+func loseQuorumDuringShutdown(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	nodes := c.shuffled()
+	stopping := nodes[slices.IndexFunc(nodes, func(m *machine) bool {
+		return m != l.leader() && l.replicaOf(m) != l.leader()
+	})]
+	replica := l.replicaOf(stopping)
+	others := slices.DeleteFunc(nodes, func(m *machine) bool { return m == stopping || m == replica })
+	resume := c.pause(replica) // This delays the proposal of the switchover.
+	c.beginShutdown(stopping)
+	time.Sleep(c.between(200*time.Millisecond, 400*time.Millisecond))
+	for _, m := range others {
+		c.kill(m)
+	}
+	resume()
+	stopping.awaitExit()
+	for _, m := range append(others, stopping) {
+		c.restart(m)
+	}
+}

@@ -1,0 +1,96 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// conn is a client connection for a fault that needs particular commands at particular moments.
+type conn struct {
+	client  *client.Conn
+	dialErr error
+}
+
+// connect connects to a node. If that fails, every command returns the error.
+func (c *cluster) connect(m *machine) conn {
+	socket, err := network.DialTimeout(context.Background(), c.clients, m.addr(ClientPort), commandTimeout)
+	if err != nil {
+		return conn{dialErr: err}
+	}
+	return conn{client: client.NewConn(socket)}
+}
+
+// do sends a command. An error reply is returned as an error.
+func (c conn) do(args ...string) (client.Value, error) {
+	if c.dialErr != nil {
+		return client.Value{}, c.dialErr
+	}
+	v, err := c.client.Do(commandTimeout, args...)
+	if err == nil && v.Kind == client.Error {
+		err = errors.New(string(v.Text))
+	}
+	return v, err
+}
+
+func (c conn) close() {
+	if c.client != nil {
+		_ = c.client.Close()
+	}
+}
+
+// layout shows the roles of the nodes at one moment.
+type layout struct {
+	status   *control.ClusterStatus
+	machines map[topology.MemberNumber]*machine
+}
+
+// balancedLayout rebalances the cluster, so that every data node has shards, and returns its layout. It returns false
+// if the run has failed.
+func (c *cluster) balancedLayout() (l layout, ok bool) {
+	ok = c.rebalance() && c.retry("the status", func() (err error) {
+		l.status, err = c.status(c.running()[0])
+		return err
+	})
+	if !ok {
+		return l, false
+	}
+	l.machines = map[topology.MemberNumber]*machine{}
+	for _, n := range l.status.Nodes {
+		i := slices.IndexFunc(c.machines, func(m *machine) bool { return m.name == n.Name })
+		l.machines[n.Number] = c.machines[i]
+	}
+	return l, true
+}
+
+// leader returns the catalog's leader.
+func (l layout) leader() *machine { return l.machines[l.status.Leader] }
+
+// replicaOf returns an in-sync replica of a node.
+func (l layout) replicaOf(m *machine) *machine {
+	i := slices.IndexFunc(l.status.Nodes, func(n control.NodeStatus) bool { return n.Name == m.name })
+	return l.machines[l.status.Nodes[i].InSync[0]]
+}
+
+// shardOn returns the first shard of a node.
+func (l layout) shardOn(m *machine) control.ShardStatus {
+	shards := l.status.Shards
+	return shards[slices.IndexFunc(shards, func(s control.ShardStatus) bool { return l.machines[s.Primary] == m })]
+}
+
+// keyOn returns a key in the first shard of a node. No workload uses it.
+func (l layout) keyOn(m *machine) string {
+	for i, shard := 0, l.shardOn(m); ; i++ {
+		key := fmt.Sprint("probe", i)
+		if s := int(slot.Of([]byte(key))); shard.FirstSlot <= s && s <= shard.LastSlot {
+			return key
+		}
+	}
+}
