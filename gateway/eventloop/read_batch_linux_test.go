@@ -13,7 +13,7 @@ import (
 // eachEpollDriver runs a test against every driver whose loops serve several connections.
 func eachEpollDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 	eachDriver(t, func(t *testing.T, h *harness) {
-		if len(h.driver.Workers()) > 0 {
+		if _, portable := h.driver.(*Portable); !portable {
 			f(t, h)
 		}
 	})
