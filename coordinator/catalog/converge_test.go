@@ -14,51 +14,42 @@ import (
 
 // clusterWorld simulates a whole cluster around one catalog. Processes start, crash, restart with or without their Raft
 // logs, and leave. The Raft group is modeled only by its configuration. Moves take time, and the leader's entries may
-// be applied late or lost.
+// be applied late or lost. There is no data and no replication, which bench/sim tests with the real code.
 type clusterWorld struct {
-	t            *testing.T
-	rng          *rand.Rand
-	now          int64
-	s            *State
-	nodes        []*process
-	peers        []Peer
-	leader       *process
-	term         uint64
-	controller   *Controller
-	leases       LeaseManager
-	loads        Loads
-	due          map[int64][]*Entry
-	moves        map[uint64]int64 // completion time, by move ID
-	weights      []int64          // load, by shard
-	written      []int            // the number of writes to each shard since it was last empty
-	actions      int
-	fromDisk     int // shards opened from disk
-	failedOver   int // shards opened after a failover
-	switchedOver int // shards opened after a switchover
-	callbacks    map[*Entry]func(Result)
-	seed         uint64
+	t          *testing.T
+	rng        *rand.Rand
+	now        int64
+	s          *State
+	nodes      []*process
+	peers      []Peer
+	leader     *process
+	term       uint64
+	controller *Controller
+	leases     LeaseManager
+	loads      Loads
+	due        map[int64][]*Entry
+	moves      map[uint64]int64 // completion time, by move ID
+	weights    []int64          // load, by shard
+	actions    int
 }
 
 type process struct {
-	m       Member
-	up      bool
-	removed bool // the member was removed or has left
-	since   int64
-	storage
-	replication
+	m                        Member
+	up                       bool
+	removed                  bool // the member was removed or has left
+	since                    int64
+	pausedUntil, heartbeatAt int64
 }
 
 func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	w := &clusterWorld{
 		t: t, rng: rand.New(rand.NewPCG(seed, 3)), s: New(), due: map[int64][]*Entry{}, moves: map[uint64]int64{},
 	}
-	w.seed, w.callbacks = seed, map[*Entry]func(Result){}
 	w.start()
 	shards := 1 + w.rng.IntN(40)
 	for range shards {
 		w.weights = append(w.weights, minSizeImbalance*w.rng.Int64N(100))
 	}
-	w.written = make([]int, shards)
 	first := w.nodes[0]
 	w.apply(NewBootstrap(id("c"), "", shards, first.m, 0, "replication-factor", fmt.Sprint(1+w.rng.IntN(3))))
 	w.peers = []Peer{{ID: first.m.RaftID, Voter: true}}
@@ -70,30 +61,14 @@ func (w *clusterWorld) start() {
 	n := uint64(len(w.nodes) + 1)
 	m := testMember("a", 1, n*100)
 	m.ID, m.Name, m.Zone = fmt.Sprintf("%040x", n), fmt.Sprint("node-", n), string("xxyz"[w.rng.IntN(4)])
-	p := &process{m: m, up: true, since: w.now}
-	p.storage, p.replication = newStorage(w.rng.IntN(3) > 0), newReplication()
-	if p.m.Witness = n > 1 && w.rng.IntN(4) == 0; p.m.Witness {
-		p.storage = newStorage(false)
-	}
-	w.nodes = append(w.nodes, p)
+	m.Witness = n > 1 && w.rng.IntN(4) == 0
+	w.nodes = append(w.nodes, &process{m: m, up: true, since: w.now})
 }
 
 func (w *clusterWorld) apply(e *Entry) {
-	var before []topology.Assignment
-	var replicated []bool
-	if w.s.Shards() > 0 {
-		before, replicated = w.assignments(), w.replicatedShards()
-	}
-	r := w.s.Apply(w.s.Applied()+1, e.Encode())
+	w.s.Apply(w.s.Applied()+1, e.Encode())
 	if err := w.s.check(); err != nil {
 		w.t.Fatal(err)
-	}
-	w.checkLoss(before, replicated, e, r)
-	if e.GetFailover() != nil {
-		w.adoptSurvivors(before)
-	}
-	if callback := w.callbacks[e]; callback != nil {
-		callback(r)
 	}
 }
 
@@ -203,10 +178,9 @@ func (w *clusterWorld) tick() {
 		w.performAction(a)
 	}
 	w.checkMoves()
-	w.checkReplicas()
 }
 
-// runProcesses lets each process join, serve and send heartbeats, and stops those that have left.
+// runProcesses lets each process join and send heartbeats, and stops those that have left.
 func (w *clusterWorld) runProcesses() {
 	for _, p := range w.nodes {
 		if !p.up || p.removed || w.now < p.pausedUntil {
@@ -217,11 +191,6 @@ func (w *clusterWorld) runProcesses() {
 		case w.s.Superseded(p.m.ID, p.m.Incarnation):
 			w.restart(p)
 		case m != nil && m.Incarnation == p.m.Incarnation:
-			w.serve(p, m)
-			if w.rng.IntN(3) == 0 {
-				w.manageReplicas(p, m)
-				w.runSwitchovers(p, m)
-			}
 			if w.now%300 == 0 {
 				p.heartbeatAt = w.now
 				w.leases.Heartbeat(w.s, p.m.ID, p.m.Incarnation, w.now)
@@ -235,7 +204,7 @@ func (w *clusterWorld) runProcesses() {
 		case m == nil && w.node(p.m.RaftID) != nil && p.m.Leaving:
 			p.removed, p.up = true, false
 		case w.now%1000 == 0:
-			join := p.join(w.now)
+			join := NewJoin(p.m, nil, w.now)
 			if m != nil && w.rng.IntN(2) == 0 {
 				join.GetJoin().Ended = m.Incarnation
 			}
@@ -244,6 +213,26 @@ func (w *clusterWorld) runProcesses() {
 			}
 			w.propose(join)
 		}
+	}
+}
+
+// view returns the leader's view of the cluster.
+func (w *clusterWorld) view() View {
+	return View{
+		Now: w.now, At: w.now, Raft: w.raft(), Loads: &w.loads,
+		Alive: func(member string) bool {
+			return slices.ContainsFunc(w.nodes, func(p *process) bool {
+				return p.m.ID == member && p.up && !p.removed && w.now >= p.pausedUntil
+			})
+		},
+		LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
+			for _, p := range w.nodes {
+				if p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.heartbeatAt > 0 {
+					return HeartbeatInfo{Age: w.now - p.heartbeatAt, MaxClusterVersion: ClusterVersion}, true
+				}
+			}
+			return HeartbeatInfo{}, false
+		},
 	}
 }
 
@@ -321,7 +310,7 @@ func (w *clusterWorld) finishMoves() {
 		at, ok := w.moves[assignment.MoveID]
 		if !ok {
 			w.moves[assignment.MoveID] = w.now + 200 + w.rng.Int64N(1500)
-		} else if w.now >= at && w.transfer(i) {
+		} else if w.now >= at {
 			w.propose(NewMoveCommit(i, assignment.MoveID))
 		}
 	}
@@ -364,9 +353,9 @@ func (w *clusterWorld) randomEvent() {
 			w.restart(p)
 		}
 	case 7:
-		if p.up && m != nil && w.leader != nil && p.disk != 0 && w.rng.IntN(2) == 0 {
-			p.restartDeadline = w.now + 3000
-			w.submit(NewGracefulRestart(m, false, w.now), nil)
+		if p.up && m != nil && w.leader != nil && w.rng.IntN(3) == 0 {
+			w.apply(NewGracefulRestart(m, false, w.now))
+			p.up = false
 		} else if p.up && m != nil && w.leader != nil {
 			w.apply(NewLeaving(p.m.ID, w.now))
 			p.m.Leaving = m.Leaving
@@ -393,8 +382,6 @@ func (w *clusterWorld) restart(p *process) {
 	}
 	p.m.Incarnation++
 	p.up, p.since, p.m.Leaving = true, w.now, false
-	p.open, p.moved, p.replication, p.restartDeadline, p.sealed, p.switchoverTarget =
-		map[int]uint64{}, map[uint64]int{}, newReplication(), 0, map[int]uint64{}, nil
 }
 
 var seeds = flag.Uint64("seeds", 30, "number of seeds that TestClusterConverges runs")
@@ -406,7 +393,7 @@ const faultsEndAt = 60_000
 // correct and the controller goes idle.
 func TestClusterConverges(t *testing.T) {
 	slowtest.Skip(t)
-	actions, fromDisk, failedOver, switchedOver := 0, 0, 0, 0
+	actions := 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)
 		for w.now < faultsEndAt {
@@ -427,9 +414,6 @@ func TestClusterConverges(t *testing.T) {
 			w.tick()
 		}
 		actions += w.actions
-		fromDisk += w.fromDisk
-		failedOver += w.failedOver
-		switchedOver += w.switchedOver
 		w.actions = 0
 		for w.now < 230_000 {
 			w.tick()
@@ -438,10 +422,8 @@ func TestClusterConverges(t *testing.T) {
 			return
 		}
 	}
-	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover",
-		actions, fromDisk, failedOver,
-		switchedOver); actions == 0 || fromDisk == 0 || failedOver == 0 || switchedOver == 0 {
-		t.Error("the simulation did not exercise every path")
+	if actions == 0 {
+		t.Error("the controller never acted")
 	}
 }
 
@@ -453,10 +435,7 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 	if w.leader == nil {
 		t.Fatalf("seed %d: no leader", seed)
 	}
-	members, dataNodes := w.s.Members(), 0
-	for i := range members {
-		dataNodes += boolToInt(!members[i].Witness)
-	}
+	members := w.s.Members()
 	for i := range members {
 		m := &members[i]
 		if m.State != topology.Up || w.node(m.RaftID) == nil {
@@ -467,13 +446,6 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 		}
 		owned := w.s.ShardCount(m.Number)
 		minShards, maxShards = min(minShards, owned), max(maxShards, owned)
-		replicas := 0
-		for _, replica := range m.InSync {
-			replicas += boolToInt(replica.Member != 0)
-		}
-		if replicas != min(w.s.ReplicationFactor(), dataNodes)-1 {
-			t.Errorf("seed %d: member %d has %d replicas", seed, m.Number, replicas)
-		}
 	}
 	if maxShards-minShards > 1 {
 		t.Errorf("seed %d: members have between %d and %d shards", seed, minShards, maxShards)
@@ -481,9 +453,6 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 	for i := range w.s.Shards() {
 		if w.s.Assignment(i).MoveTarget != 0 {
 			t.Errorf("seed %d: shard %d is still moving", seed, i)
-		}
-		if w.s.Assignment(i).UnderReplicated && w.s.ReplicationFactor() > 1 && dataNodes > 1 {
-			t.Errorf("seed %d: shard %d is under-replicated", seed, i)
 		}
 	}
 	voters, zones, allZones := 0, map[string]int{}, map[string]bool{}
