@@ -3,7 +3,6 @@ package wal
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -200,13 +199,16 @@ func (l *Log) start(seqs []uint64) error {
 		l.queued++
 		return l.flush(true)
 	}
-	// A crash may have left records that were written but not synced. Sync them now, because they have been replayed.
+	// The records have been replayed, so they must be durable even if the previous process failed to sync them.
+	if err := l.fs.Resync(segmentName(l.seq), 0); err != nil {
+		return err
+	}
 	f, err := l.fs.Append(segmentName(l.seq))
 	if err != nil {
 		return err
 	}
 	l.file = f
-	return errors.Join(f.Sync(), l.fs.SyncDir())
+	return l.fs.SyncDir()
 }
 
 // removeOrphans removes temporary and snapshot files that no record refers to. A crash can leave such files behind.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Restored is the state that Open recovered from disk.
@@ -42,15 +41,8 @@ func Open(opts Options) (*Store, *Restored, error) {
 	if restored.ID, err = loadOrCreateID(opts.FS, names); err != nil {
 		return nil, nil, err
 	}
-	for _, seg := range l.segments {
-		if err := syncExisting(opts.FS, seg.name()); err != nil {
-			return nil, nil, err
-		}
-		if seg.size >= int64(magicBytes) { // release any space that a crashed process left reserved
-			if err := opts.FS.Truncate(seg.name(), seg.size); err != nil {
-				return nil, nil, err
-			}
-		}
+	if err := l.makeDurable(); err != nil {
+		return nil, nil, err
 	}
 	s, err := start(opts, l.segments, l.end)
 	if err != nil {
@@ -65,14 +57,22 @@ func Open(opts Options) (*Store, *Restored, error) {
 	return s, restored, s.Sync()
 }
 
-// syncExisting syncs a file that a previous incarnation wrote. That process may have died before syncing the file, and
-// everything written from now on depends on the file's contents.
-func syncExisting(fs vfs.FS, name string) error {
-	f, err := fs.Append(name)
-	if err != nil {
-		return err
+// makeDurable syncs the segments that the previous incarnation may not have synced, or whose sync may have failed,
+// because everything written from now on depends on their contents.
+func (l *loader) makeDurable() error {
+	for i, seg := range l.segments {
+		if i+1 == len(l.segments) || l.segments[i+1].start > l.durable {
+			if err := l.opts.FS.Resync(seg.name(), 0); err != nil {
+				return err
+			}
+		}
+		if seg.size >= int64(magicBytes) { // release any space that a crashed process left reserved
+			if err := l.opts.FS.Truncate(seg.name(), seg.size); err != nil {
+				return err
+			}
+		}
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return nil
 }
 
 // loader reads checkpoints and the log.
@@ -83,6 +83,7 @@ type loader struct {
 	shards      map[int]*loadedShard
 	promoted    map[int]*keyspace.Keyspace // the results of Options.PromotedData
 	end         uint64                     // position up to which the log has been read
+	durable     uint64                     // highest position that any frame records as synced
 	truncated   int64
 	progress    progress
 }
@@ -256,6 +257,7 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 		if next, err = f.next(); err != nil {
 			break
 		}
+		l.durable = max(l.durable, next.durable)
 		if len(next.body) == 0 && next.end >= l.end {
 			l.end = next.end // a marker written by Store.Close, or by Repair in place of damaged data
 			continue

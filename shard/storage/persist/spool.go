@@ -44,8 +44,9 @@ func OpenSpool(fs vfs.FS, onPiece func(piece []byte) error) (*Spool, error) {
 		}
 		if continues = continues && (s.first == 0 || n == s.last+1); continues {
 			s.first, s.last = cmp.Or(s.first, n), n
-			if continues, err = s.read(name, onPiece); err == nil {
-				err = syncExisting(fs, name)
+			var synced syncedPrefix
+			if continues, err = s.read(name, &synced, onPiece); err == nil {
+				err = fs.Resync(name, synced.size)
 			}
 		} else {
 			err = fs.Remove(name)
@@ -67,8 +68,23 @@ func OpenSpool(fs vfs.FS, onPiece func(piece []byte) error) (*Spool, error) {
 	return s, err
 }
 
+// syncedPrefix finds a prefix of a spool file that is known to be durable. Each frame records how many frames had been
+// synced when it was written. To need only constant space, syncedPrefix follows one unconfirmed frame at a time.
+type syncedPrefix struct {
+	size         int64
+	pendingFrame uint64
+	pendingEnd   int64
+}
+
+// observe accounts for a frame that ends at the given offset.
+func (p *syncedPrefix) observe(f *frame, end int64) {
+	if f.durable >= p.pendingFrame {
+		*p = syncedPrefix{size: p.pendingEnd, pendingFrame: f.end, pendingEnd: end}
+	}
+}
+
 // read reads one file and reports whether the spool continues in the next file.
-func (s *Spool) read(name string, onPiece func([]byte) error) (continues bool, err error) {
+func (s *Spool) read(name string, synced *syncedPrefix, onPiece func([]byte) error) (continues bool, err error) {
 	file, err := s.fs.Open(name)
 	if err != nil {
 		return false, err
@@ -80,6 +96,7 @@ func (s *Spool) read(name string, onPiece func([]byte) error) (continues bool, e
 		if next, err = f.next(); err == nil && len(next.body) == 0 {
 			return true, nil
 		} else if err == nil {
+			synced.observe(&next, f.offset)
 			s.frames, s.size, err = next.end, f.offset, onPiece(next.body)
 		}
 	}

@@ -25,6 +25,8 @@ type FS interface {
 	Remove(name string) error
 	// Truncate shortens a file to size bytes and makes the change durable.
 	Truncate(name string, size int64) error
+	// Resync makes a file durable from the given offset, even if an earlier sync has failed; see Disk.Resync.
+	Resync(name string, offset int64) error
 	// SyncDir makes creations, renames and removals durable.
 	SyncDir() error
 }
@@ -161,6 +163,11 @@ func (d directory) Truncate(name string, size int64) error {
 		return err
 	}
 	return f.Sync()
+}
+
+// Resync implements FS.
+func (d directory) Resync(name string, offset int64) error {
+	return d.disk.Resync(d.path(name), offset)
 }
 
 // SyncDir implements FS.

@@ -87,14 +87,18 @@ func (n *inode) truncate(size int) {
 	if size < n.synced && n.beforeTruncation == nil {
 		n.beforeTruncation = &contents{n.data[:n.synced], n.synced, n.failed}
 	}
-	var failed []span
-	for _, s := range n.failed {
-		if s.from < size {
-			failed = append(failed, span{s.from, min(s.to, size)})
+	// The capacity is limited so that later writes do not overwrite the data of beforeTruncation.
+	n.contents = contents{n.data[:size:size], min(n.synced, size), n.failedBefore(size)}
+}
+
+// failedBefore returns the parts of c.failed that lie before the given offset.
+func (c *contents) failedBefore(offset int) (failed []span) {
+	for _, s := range c.failed {
+		if s.from < offset {
+			failed = append(failed, span{s.from, min(s.to, offset)})
 		}
 	}
-	// The capacity is limited so that later writes do not overwrite the data of beforeTruncation.
-	n.contents = contents{n.data[:size:size], min(n.synced, size), failed}
+	return failed
 }
 
 // markFailed records that the sync of a file's unsynced data has failed.

@@ -115,6 +115,23 @@ func (p *process) OpenFile(path string, flag int, perm fs.FileMode) (Handle, err
 	return h, nil
 }
 
+// Resync implements Disk.
+func (p *process) Resync(path string, offset int64) error {
+	f, err := p.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	h := f.(*memHandle)
+	return h.use("sync", func() error {
+		h.file.failed = h.file.failedBefore(int(offset))
+		return nil
+	})
+}
+
 // openFile finds a file, and creates or truncates it if flag says so.
 func (m *Memory) openFile(path string, flag int, perm fs.FileMode) (*inode, error) {
 	dir, name, err := m.findEntry(path)

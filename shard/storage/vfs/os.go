@@ -1,7 +1,10 @@
 package vfs
 
 import (
+	"errors"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 )
 
@@ -54,4 +57,16 @@ func (OS) SyncDir(path string) error {
 	}
 	defer f.Close()
 	return f.Sync()
+}
+
+// Resync implements Disk.
+func (OS) Resync(path string, offset int64) error {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(io.NewOffsetWriter(f, offset), io.NewSectionReader(f, offset, math.MaxInt64)); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }
