@@ -16,6 +16,8 @@ type incarnationHistory struct {
 	// failovers lists the most recent failovers. Topologies share this slice too.
 	failovers     []topology.Failover
 	recoveryPoint RecoveryPoint // the latest recovery point
+	// pointShards holds the shards as of recoveryPoint, if that has positions. It is replaced rather than modified.
+	pointShards []shard
 }
 
 // recordFailover adds a failover to the history.
@@ -72,7 +74,7 @@ func (h *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
 func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	e.LastIncarnationId = uint32(h.lastIncarnationID)
 	if h.recoveryPoint.Number != 0 {
-		e.RecoveryPoint = h.recoveryPoint.encode()
+		e.RecoveryPoint, e.RecoveryPointShards = h.recoveryPoint.encode(), encodeShards(h.pointShards)
 	}
 	for _, failover := range h.failovers {
 		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
@@ -96,6 +98,11 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	if h.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok ||
 		e.GetLastIncarnationId() > topology.MaxIncarnationID ||
 		len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {
+		return false
+	}
+	var err error
+	if h.pointShards, err = decodeShards(e.GetRecoveryPointShards()); err != nil ||
+		len(h.pointShards) > 0 && len(h.pointShards) != len(e.GetShards()) {
 		return false
 	}
 	h.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())

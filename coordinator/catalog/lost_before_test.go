@@ -33,13 +33,12 @@ func TestLostBeforeAfterRestart(t *testing.T) {
 		{name: "the process was killed", RestartInfo: RestartInfo{BootID: 7}, stored: true},
 		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}, stored: true},
 		{name: "power failure", RestartInfo: RestartInfo{BootID: 8}, stored: true, lost: true},
+		{name: "appendfsync always", RestartInfo: RestartInfo{BootID: 8, SyncsAlways: true}, stored: true},
 		{name: "the shard is not on disk", RestartInfo: RestartInfo{BootID: 7}, lost: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, apply := bootstrapped(t, 1, "a", "b")
-			point := s.LastRecoveryPoint()
-			point.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}}
-			apply(NewRecoveryPoint(point))
+			s.members[0].bootID, s.members[0].syncsAlways = 7, c.SyncsAlways
 			apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 			join := restartEntry("a", c.RestartInfo)
 			if c.stored {

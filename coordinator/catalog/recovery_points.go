@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -24,8 +25,6 @@ type RecoveryPoint struct {
 type LogPosition struct {
 	IncarnationID topology.IncarnationID `json:"incarnation_id"`
 	Position      uint64                 `json:"position"`
-	// BootID identifies the machine boot during which the incarnation ran. It is 0 if unknown.
-	BootID uint64 `json:"boot_id"`
 }
 
 // PositionOf returns the recovery point's position in the log of incarnation id, or the zero value if it has none.
@@ -36,17 +35,41 @@ func (rp *RecoveryPoint) PositionOf(id topology.IncarnationID) LogPosition {
 	return LogPosition{}
 }
 
-// LastRecoveryPoint returns the recovery point that the cluster would roll back to. The result has no positions if the
-// shard layout has changed since the point was taken.
+// LastRecoveryPoint returns the recovery point that the cluster would roll back to. The result has no positions if a
+// rollback could not undo the changes of the shard layout since the point was taken.
 func (s *State) LastRecoveryPoint() RecoveryPoint {
-	layout := uint64(0)
-	for i := range s.shards {
-		layout += s.shards[i].Epoch
-	}
-	if layout != s.recoveryPoint.LayoutVersion {
+	if layout := s.layoutVersion(); layout != s.recoveryPoint.LayoutVersion && !s.canUndoMoves() {
 		return RecoveryPoint{Number: s.recoveryPoint.Number, LayoutVersion: layout}
 	}
 	return s.recoveryPoint
+}
+
+// layoutVersion corresponds to Topology.LayoutVersion.
+func (s *State) layoutVersion() (layout uint64) {
+	for i := range s.shards {
+		layout += s.shards[i].Epoch
+	}
+	return layout
+}
+
+// canUndoMoves reports whether truncating the logs at the recovery point would return every shard to the primary that
+// it had then. That requires that no member that took part has restarted, failed over or left, and that each shard with
+// a new epoch was on such a member.
+func (s *State) canUndoMoves() bool {
+	tookPart := map[topology.MemberNumber]bool{}
+	for _, p := range s.recoveryPoint.Positions {
+		m := s.find(func(m *Member) bool { return m.IncarnationID == p.IncarnationID })
+		if m == nil {
+			return false
+		}
+		tookPart[m.Number] = true
+	}
+	for i, then := range s.pointShards {
+		if then.Epoch != s.shards[i].Epoch && !tookPart[then.Primary] {
+			return false
+		}
+	}
+	return len(s.pointShards) > 0
 }
 
 // NewRecoveryPoint returns an entry that makes point the latest recovery point. If point has positions, point.Number
@@ -60,7 +83,7 @@ func (rp *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
 	e := &troupev1.CatalogRecoveryPoint{Number: rp.Number, Layout: rp.LayoutVersion}
 	for _, p := range rp.Positions {
 		e.Positions = append(e.Positions,
-			&troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position, BootId: p.BootID})
+			&troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position})
 	}
 	return e
 }
@@ -72,7 +95,7 @@ func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint,
 			return point, false
 		}
 		point.Positions = append(point.Positions,
-			LogPosition{topology.IncarnationID(p.GetIncarnationId()), p.GetPosition(), p.GetBootId()})
+			LogPosition{topology.IncarnationID(p.GetIncarnationId()), p.GetPosition()})
 	}
 	return point, true
 }
@@ -84,38 +107,58 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	switch {
 	case !ok:
 		return refuse(Malformed)
-	case len(point.Positions) > 0 && point.Number != s.recoveryPoint.Number:
+	case len(point.Positions) > 0 &&
+		(point.Number != s.recoveryPoint.Number || point.LayoutVersion != s.layoutVersion()):
 		return refuse(StaleEpoch)
 	}
 	point.Number = s.recoveryPoint.Number + 1
-	s.recoveryPoint = point
+	if s.recoveryPoint, s.pointShards = point, nil; len(point.Positions) > 0 {
+		s.pointShards = slices.Clone(s.shards)
+	}
 	return unchanged()
 }
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
 type RestartInfo struct {
 	ReplicaLogs   []topology.IncarnationID // incarnations whose logs are replicated on this disk
-	BootID        uint64                   // see LogPosition.BootID
+	BootID        uint64                   // identifies the current boot of the machine; 0 if unknown
+	SyncsAlways   bool                     // the new incarnation starts with appendfsync always
 	CleanShutdown uint64                   // the last incarnation that synced its whole log before stopping
 	TruncatedAt   uint64                   // the position at which the log was truncated; see TruncationRequired
 }
 
-// AddTo adds r to a join entry.
-func (r RestartInfo) AddTo(join *Entry) {
-	e := join.GetJoin()
-	e.BootId, e.CleanShutdown, e.TruncatedAt = r.BootID, r.CleanShutdown, r.TruncatedAt
+// AddTo adds r to a join or bootstrap entry.
+func (r RestartInfo) AddTo(entry *Entry) {
+	e := entry.GetJoin()
+	m := cmp.Or(e.GetMember(), entry.GetBootstrap().GetMember())
+	if m.BootId, m.SyncsAlways = r.BootID, r.SyncsAlways; e == nil {
+		return
+	}
+	e.CleanShutdown, e.TruncatedAt = r.CleanShutdown, r.TruncatedAt
 	for _, id := range r.ReplicaLogs {
 		e.ReplicaLogs = append(e.ReplicaLogs, uint32(id))
 	}
 }
 
 // mayHaveLostLogTail reports whether a joining member may have lost the end of its log. That is the case if its machine
-// has rebooted since the last recovery point and the member did not shut down cleanly.
+// has rebooted, and its previous incarnation neither synced every write nor shut down cleanly.
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
+	syncsAlways, bootID := m.syncsAlways, e.GetMember().GetBootId()
+	if policy, ok := s.Setting("appendfsync"); ok {
+		syncsAlways = strings.EqualFold(policy, "always")
+	}
+	return m.bootID != 0 && bootID != 0 && bootID != m.bootID && !syncsAlways && e.GetCleanShutdown() != m.Incarnation
+}
+
+// mayNeedRollback reports whether a joining member may have lost the end of its log, and the cluster has a recovery
+// point that would make up for it. That includes a member that has received its shards only since that point.
+func (s *State) mayNeedRollback(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
-	previousBootID := last.PositionOf(m.IncarnationID).BootID
-	return previousBootID != 0 && e.GetBootId() != 0 && e.GetBootId() != previousBootID &&
-		e.GetCleanShutdown() != m.Incarnation
+	if len(last.Positions) == 0 || !s.mayHaveLostLogTail(m, e) {
+		return false
+	}
+	hadShards := slices.ContainsFunc(s.pointShards, func(sh shard) bool { return sh.Primary == m.Number })
+	return last.PositionOf(m.IncarnationID).IncarnationID != 0 || !hadShards && s.ShardCount(m.Number) > 0
 }
 
 // allDataNodesDown reports whether every member other than the witnesses is down.
@@ -127,7 +170,7 @@ func (s *State) allDataNodesDown() bool {
 // power.
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
-	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
+	return m != nil && s.mayNeedRollback(m, e.GetJoin()) &&
 		s.find(func(other *Member) bool {
 			return other != m && !other.Witness && other.State != topology.Down && v.responsive(other)
 		}) == nil
@@ -163,18 +206,31 @@ func (s *State) rollBackToRecoveryPoint() {
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
-	s.recoveryPoint = RecoveryPoint{Number: last.Number + 1}
+	s.undoMoves()
+	s.recoveryPoint, s.pointShards = RecoveryPoint{Number: last.Number + 1}, nil
+}
+
+// undoMoves gives each shard that has moved since the recovery point back to its primary of that time, in a new epoch.
+func (s *State) undoMoves() {
+	for i, then := range s.pointShards {
+		if sh := &s.shards[i]; sh.Epoch != then.Epoch {
+			sh.Epoch++
+			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
+			sh.PromotedFrom, sh.PreferredPrimary, sh.MoveTarget, sh.MoveID = 0, 0, 0, 0
+			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
+		}
+	}
 }
 
 // AfterRestart returns the state to use when a restarted member recovers the cluster before it has rejoined. If the
 // member has lost power, the result is a copy of s rolled back to the last recovery point. Otherwise it is s itself.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
-	if m := s.ByID(id); m == nil ||
-		!s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{BootId: r.BootID, CleanShutdown: r.CleanShutdown}) {
+	join := &troupev1.CatalogJoin{Member: &troupev1.CatalogMember{BootId: r.BootID}, CleanShutdown: r.CleanShutdown}
+	if m := s.ByID(id); m == nil || !s.mayNeedRollback(m, join) {
 		return s
 	}
 	next := *s
-	next.members = slices.Clone(s.members)
+	next.members, next.shards = slices.Clone(s.members), slices.Clone(s.shards)
 	next.rollBackToRecoveryPoint()
 	return &next
 }

@@ -36,13 +36,14 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
 	point := s.LastRecoveryPoint()
-	point.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
+	point.Positions = []LogPosition{{1, 100}, {2, 200}, {3, 300}}
 	if first, twice := apply(NewRecoveryPoint(point)), apply(NewRecoveryPoint(point)); first.Err() != nil ||
 		first.Changed ||
 		twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
 	}
 	for i := range s.members {
+		s.members[i].bootID = 7
 		if point := &s.members[i]; !strings.Contains(up, point.ID[:1]) {
 			apply(NewDown(point, 0, nil, 1))
 		}
@@ -62,18 +63,22 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 	for _, c := range []struct {
 		name, up, responsive string
 		RestartInfo
-		moved, truncated, waits bool
+		moved, restarted, truncated, waits bool
 	}{
 		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, truncated: true},
 		{name: "all nodes were killed", RestartInfo: RestartInfo{BootID: 7}},
 		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
 		{name: "another node is still running", up: "c", responsive: "c", RestartInfo: RestartInfo{BootID: 8}},
 		{name: "another node is unresponsive", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
-		{name: "a shard has moved since the recovery point", RestartInfo: RestartInfo{BootID: 8}, moved: true},
+		{name: "a shard has moved", RestartInfo: RestartInfo{BootID: 8}, moved: true, truncated: true},
+		{name: "a member has restarted", RestartInfo: RestartInfo{BootID: 8}, moved: true, restarted: true},
 	} {
 		s, _ := withRecoveryPoint(t, c.up)
 		if c.moved {
 			s.shards[0].Epoch++
+		}
+		if c.restarted {
+			s.members[0].IncarnationID = s.nextIncarnationID()
 		}
 		e, v := restartEntry("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			return HeartbeatInfo{}, m.ID[:1] == c.responsive
@@ -109,5 +114,23 @@ func TestTruncate(t *testing.T) {
 	apply(s.Prerequisite(remove, View{}))
 	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
 		t.Errorf("after the failover: assignment %+v, previous incarnations %+v", a, s.previous)
+	}
+}
+
+// TestRollbackUndoesSwitchover verifies that a shard returns to the member whose truncated log holds it, even if the
+// catalog has been restored from a snapshot.
+func TestRollbackUndoesSwitchover(t *testing.T) {
+	s, apply := withRecoveryPoint(t, "abc")
+	stored := topology.StoredShard{Epoch: s.Assignment(0).Epoch}
+	apply(NewSwitchover(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), []topology.StoredShard{stored}, false))
+	for i := range s.members {
+		apply(NewDown(&s.members[i], 0, nil, 1))
+	}
+	if err := s.Restore(s.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	apply(s.Prerequisite(restartEntry("b", RestartInfo{BootID: 8}), View{}))
+	if a := s.Assignment(0); a.Primary != 1 || a.Epoch != stored.Epoch+2 || !a.Matches(stored) {
+		t.Errorf("after the rollback: %+v", a)
 	}
 }

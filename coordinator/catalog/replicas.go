@@ -311,7 +311,7 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	switch {
 	case promoted != nil:
 		return v.failoverEntry(s, m, promoted, processExited)
-	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
+	case s.mayNeedRollback(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
 	case processExited && m.State != topology.Down &&
 		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:

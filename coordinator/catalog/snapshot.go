@@ -24,18 +24,7 @@ func (s *State) Snapshot() []byte {
 	for i := range s.members {
 		e.Members = append(e.Members, s.members[i].encode())
 	}
-	for _, sh := range s.shards {
-		e.Shards = append(e.Shards, &troupev1.CatalogShard{
-			Primary: uint32(sh.Primary), Epoch: sh.Epoch, MoveTarget: uint32(sh.MoveTarget), Move: sh.MoveID,
-			Keys: sh.keys, LostAt: sh.LostAt, LostKeys: sh.LostKeys, Since: sh.SinceEpoch, SourceMove: sh.SourceMoveID,
-			PromotedFrom: uint32(sh.PromotedFrom), UnderReplicated: sh.UnderReplicated,
-			PreferredPrimary:  uint32(sh.PreferredPrimary),
-			SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
-			MoveReason:        uint32(sh.MoveReason),
-			StaleEpoch:        sh.StaleEpoch,
-			LostBefore:        sh.LostBefore,
-		})
-	}
+	e.Shards = encodeShards(s.shards)
 	for _, v := range s.settings {
 		e.Settings = append(e.Settings, &troupev1.CatalogSetting{Name: []byte(v.name), Value: []byte(v.value)})
 	}
@@ -57,6 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		DiskId: m.DiskID, InSyncVersion: m.inSyncVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced:   encodeAnnounced(m.Announced),
 		DiskReplica: uint32(m.DiskReplica), TruncateAt: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
+		BootId: m.bootID, SyncsAlways: m.syncsAlways,
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
@@ -113,7 +103,7 @@ func (s *State) Restore(data []byte) error {
 		}
 		next.members = append(next.members, m)
 	}
-	if err := next.restoreShards(e.GetShards()); err != nil {
+	if next.shards, err = decodeShards(e.GetShards()); err != nil {
 		return err
 	}
 	for _, v := range e.GetSettings() {
@@ -147,14 +137,30 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool 
 	return true
 }
 
-func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
-	for _, v := range shards {
+func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
+	for _, sh := range shards {
+		e = append(e, &troupev1.CatalogShard{
+			Primary: uint32(sh.Primary), Epoch: sh.Epoch, MoveTarget: uint32(sh.MoveTarget), Move: sh.MoveID,
+			Keys: sh.keys, LostAt: sh.LostAt, LostKeys: sh.LostKeys, Since: sh.SinceEpoch, SourceMove: sh.SourceMoveID,
+			PromotedFrom: uint32(sh.PromotedFrom), UnderReplicated: sh.UnderReplicated,
+			PreferredPrimary:  uint32(sh.PreferredPrimary),
+			SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
+			MoveReason:        uint32(sh.MoveReason),
+			StaleEpoch:        sh.StaleEpoch,
+			LostBefore:        sh.LostBefore,
+		})
+	}
+	return e
+}
+
+func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
+	for _, v := range e {
 		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
 		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
 			v.GetPromotedFrom() > topology.MaxIncarnationID {
-			return errors.New("restore catalog: invalid shard")
+			return nil, errors.New("restore catalog: invalid shard")
 		}
-		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
+		shards = append(shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
 			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(),
 			MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),
@@ -164,7 +170,7 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(),
 		}})
 	}
-	return nil
+	return shards, nil
 }
 
 func encodeIncarnationSet(set incarnationSet) (e []uint32) {

@@ -165,8 +165,11 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 			return nil // An earlier attempt has succeeded.
 		}
 		initialSettings := slices.Concat(settings, j.opts.extraSettings())
-		r, err := j.proposer.proposeLocally(ctx,
-			catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, initialSettings...))
+		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, initialSettings...)
+		if j.opts.Disk != nil {
+			j.opts.Disk.RestartInfo().AddTo(e)
+		}
+		r, err := j.proposer.proposeLocally(ctx, e)
 		return errors.Join(err, r.Err())
 	}
 	select {

@@ -1,11 +1,14 @@
 package lifecycle
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/recovery"
@@ -70,8 +73,19 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	defer s.mu.Unlock()
 	return catalog.RestartInfo{
 		ReplicaLogs: replication.StoredReplicas(s.disk, filepath.Join(s.dir, replicasDir)),
-		BootID:      recovery.BootID(s.clock), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
+		BootID:      bootID(s.clock), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
+		SyncsAlways: s.Policy() == persist.Always,
 	}
+}
+
+// bootID returns a number that identifies the current boot of the machine, or 0 if the system does not provide one.
+func bootID(c *clock.Clock) uint64 {
+	name := c.BootID()
+	if name == "" {
+		return 0
+	}
+	sum := sha256.Sum256([]byte(name))
+	return binary.LittleEndian.Uint64(sum[:]) | 1
 }
 
 // ClaimSwitchoverShards implements cluster.Disk.

@@ -2,15 +2,12 @@ package recovery
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -60,16 +57,6 @@ type Driver struct {
 	checkpointing atomic.Int32  // unfinished calls to checkpointPromoted
 }
 
-// BootID returns a number that identifies the current boot of the machine, or 0 if the system does not provide one.
-func BootID(c *clock.Clock) uint64 {
-	name := c.BootID()
-	if name == "" {
-		return 0
-	}
-	sum := sha256.Sum256([]byte(name))
-	return binary.LittleEndian.Uint64(sum[:]) | 1
-}
-
 // NewDriver returns the Driver of a node that has joined a cluster.
 func NewDriver(o DriverOptions) *Driver {
 	dr := &Driver{opts: o}
@@ -77,7 +64,7 @@ func NewDriver(o DriverOptions) *Driver {
 	dr.ctx, dr.cancel = context.WithCancel(context.Background())
 	dr.node = &Node{Disk: dr, Catalog: o.Cluster}
 	if o.Storage.Durable() {
-		dr.node.Log, dr.node.Boot = o.Storage.Log(), BootID(o.Env.Clock)
+		dr.node.Log = o.Storage.Log()
 	}
 	return dr
 }

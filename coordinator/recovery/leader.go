@@ -148,8 +148,7 @@ func broadcast(ctx context.Context, c Cluster, nodes []topology.Member, r Reques
 
 func positions(nodes []topology.Member, responses []Response) (result []catalog.LogPosition) {
 	for i, resp := range responses {
-		result = append(result,
-			catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: resp.Position, BootID: resp.Boot})
+		result = append(result, catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: resp.Position})
 	}
 	return result
 }

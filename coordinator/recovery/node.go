@@ -36,8 +36,7 @@ const (
 
 // Response is a node's response to a Request. It is also sent as JSON.
 type Response struct {
-	Position        uint64 `json:"position"` // see catalog.LogPosition
-	Boot            uint64 `json:"boot"`
+	Position        uint64 `json:"position"`         // see catalog.LogPosition
 	Waiting         bool   `json:"waiting"`          // The node needs a new recovery point even if nothing has changed.
 	Disabled        bool   `json:"disabled"`         // The node does not take part in recovery points.
 	ReplicasDurable bool   `json:"replicas_durable"` // All of the node's replicas are durable.
@@ -60,7 +59,6 @@ type Node struct {
 	Log     *changelog.Log
 	Disk    Disk
 	Catalog Catalog
-	Boot    uint64 // see catalog.LogPosition
 
 	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
@@ -93,7 +91,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.maxStarted = max(n.maxStarted, r.Point.Number+1); r.Step == StepProbe {
-		return Response{Position: n.Log.Last(), Boot: n.Boot, Waiting: n.waiting.Load() > 0}, nil
+		return Response{Position: n.Log.Last(), Waiting: n.waiting.Load() > 0}, nil
 	}
 	if n.outputHold != nil {
 		n.outputHold.Close()
@@ -102,7 +100,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	// position.
 	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
-	return Response{Position: n.outputHold.From(), Boot: n.Boot}, nil
+	return Response{Position: n.outputHold.From()}, nil
 }
 
 // release releases the output that was held back for a round. It returns false if the hold has already ended.

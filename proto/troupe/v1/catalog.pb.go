@@ -677,8 +677,6 @@ type CatalogJoin struct {
 	StoredShards []*CatalogStoredShard `protobuf:"bytes,6,rep,name=stored_shards,json=storedShards,proto3" json:"stored_shards,omitempty"`
 	// The incarnation IDs of the primaries whose replicated logs are on the member's disk.
 	ReplicaLogs []uint32 `protobuf:"varint,40,rep,packed,name=replica_logs,json=replicaLogs,proto3" json:"replica_logs,omitempty"`
-	// Identifies the current boot of the member's machine. It is 0 if unknown.
-	BootId uint64 `protobuf:"varint,41,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	// The last incarnation that synced its whole log before it stopped.
 	CleanShutdown uint64 `protobuf:"varint,42,opt,name=clean_shutdown,json=cleanShutdown,proto3" json:"clean_shutdown,omitempty"`
 	// The position at which the member truncated the log of its previous incarnation, as CatalogTruncate required.
@@ -766,13 +764,6 @@ func (x *CatalogJoin) GetReplicaLogs() []uint32 {
 	return nil
 }
 
-func (x *CatalogJoin) GetBootId() uint64 {
-	if x != nil {
-		return x.BootId
-	}
-	return 0
-}
-
 func (x *CatalogJoin) GetCleanShutdown() uint64 {
 	if x != nil {
 		return x.CleanShutdown
@@ -792,7 +783,7 @@ type CatalogRecoveryPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sequence number of the recovery point. In an entry, it is the number of the preceding recovery point.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// The sum of the epochs of all shards. The recovery point becomes invalid when this sum changes.
+	// The sum of the epochs of all shards when the recovery point was taken.
 	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
 	// Empty if there is no recovery point.
 	Positions     []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
@@ -856,8 +847,6 @@ type CatalogPosition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IncarnationId uint32                 `protobuf:"varint,1,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
 	Position      uint64                 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
-	// See CatalogJoin.
-	BootId        uint64 `protobuf:"varint,3,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -902,13 +891,6 @@ func (x *CatalogPosition) GetIncarnationId() uint32 {
 func (x *CatalogPosition) GetPosition() uint64 {
 	if x != nil {
 		return x.Position
-	}
-	return 0
-}
-
-func (x *CatalogPosition) GetBootId() uint64 {
-	if x != nil {
-		return x.BootId
 	}
 	return 0
 }
@@ -2831,7 +2813,11 @@ type CatalogMember struct {
 	// The member whose disk holds a replica of the log of this member's previous incarnation.
 	DiskReplica uint32 `protobuf:"varint,40,opt,name=disk_replica,json=diskReplica,proto3" json:"disk_replica,omitempty"`
 	// The position at which the member must truncate its log, or 0. See CatalogTruncate.
-	TruncateAt    uint64 `protobuf:"varint,41,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
+	TruncateAt uint64 `protobuf:"varint,41,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
+	// Identifies the boot of the machine on which the incarnation runs. It is 0 if unknown or if the member has no disk.
+	BootId uint64 `protobuf:"varint,42,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	// The incarnation started with appendfsync always. The cluster's setting takes precedence, if there is one.
+	SyncsAlways   bool `protobuf:"varint,43,opt,name=syncs_always,json=syncsAlways,proto3" json:"syncs_always,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3081,6 +3067,20 @@ func (x *CatalogMember) GetTruncateAt() uint64 {
 		return x.TruncateAt
 	}
 	return 0
+}
+
+func (x *CatalogMember) GetBootId() uint64 {
+	if x != nil {
+		return x.BootId
+	}
+	return 0
+}
+
+func (x *CatalogMember) GetSyncsAlways() bool {
+	if x != nil {
+		return x.SyncsAlways
+	}
+	return false
 }
 
 // CatalogAnnounced holds the address and ports that clients are given instead of those that the member listens on.
@@ -3416,6 +3416,8 @@ type CatalogSnapshot struct {
 	// The most recent failovers, oldest first.
 	Failovers     []*CatalogFailoverEvent `protobuf:"bytes,19,rep,name=failovers,proto3" json:"failovers,omitempty"`
 	RecoveryPoint *CatalogRecoveryPoint   `protobuf:"bytes,40,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"`
+	// The shards as of the recovery point.
+	RecoveryPointShards []*CatalogShard `protobuf:"bytes,41,rep,name=recovery_point_shards,json=recoveryPointShards,proto3" json:"recovery_point_shards,omitempty"`
 	// The unacknowledged data losses, oldest first, and the ID of the latest loss.
 	Losses        []*CatalogLoss `protobuf:"bytes,20,rep,name=losses,proto3" json:"losses,omitempty"`
 	LastLoss      uint64         `protobuf:"varint,21,opt,name=last_loss,json=lastLoss,proto3" json:"last_loss,omitempty"`
@@ -3596,6 +3598,13 @@ func (x *CatalogSnapshot) GetFailovers() []*CatalogFailoverEvent {
 func (x *CatalogSnapshot) GetRecoveryPoint() *CatalogRecoveryPoint {
 	if x != nil {
 		return x.RecoveryPoint
+	}
+	return nil
+}
+
+func (x *CatalogSnapshot) GetRecoveryPointShards() []*CatalogShard {
+	if x != nil {
+		return x.RecoveryPointShards
 	}
 	return nil
 }
@@ -3962,7 +3971,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
 	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\x8e\x03\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xf5\x02\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -3970,18 +3979,16 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06claims\x18\x04 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12B\n" +
 	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12!\n" +
-	"\freplica_logs\x18( \x03(\rR\vreplicaLogs\x12\x17\n" +
-	"\aboot_id\x18) \x01(\x04R\x06bootId\x12%\n" +
+	"\freplica_logs\x18( \x03(\rR\vreplicaLogs\x12%\n" +
 	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12!\n" +
 	"\ftruncated_at\x18+ \x01(\x04R\vtruncatedAt\"\x80\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
-	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\"m\n" +
+	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\"T\n" +
 	"\x0fCatalogPosition\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\x04R\bposition\x12\x17\n" +
-	"\aboot_id\x18\x03 \x01(\x04R\x06bootId\"8\n" +
+	"\bposition\x18\x02 \x01(\x04R\bposition\"8\n" +
 	"\x0fCatalogTruncate\x12%\n" +
 	"\x0erecovery_point\x18\x01 \x01(\x04R\rrecoveryPoint\"T\n" +
 	"\x12CatalogStoredShard\x12\x14\n" +
@@ -4099,7 +4106,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\x95\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xd1\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4138,7 +4145,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\awitness\x18\x19 \x01(\bR\awitness\x12!\n" +
 	"\fdisk_replica\x18( \x01(\rR\vdiskReplica\x12\x1f\n" +
 	"\vtruncate_at\x18) \x01(\x04R\n" +
-	"truncateAt\"\xa6\x01\n" +
+	"truncateAt\x12\x17\n" +
+	"\aboot_id\x18* \x01(\x04R\x06bootId\x12!\n" +
+	"\fsyncs_always\x18+ \x01(\bR\vsyncsAlways\"\xa6\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
@@ -4171,7 +4180,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"lostBefore\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
-	"moveReason\"\xc5\a\n" +
+	"moveReason\"\x92\b\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4198,7 +4207,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x15previous_incarnations\x18\x11 \x03(\v2%.troupe.v1.CatalogPreviousIncarnationR\x14previousIncarnations\x12'\n" +
 	"\x0fcluster_version\x18\x12 \x01(\rR\x0eclusterVersion\x12=\n" +
 	"\tfailovers\x18\x13 \x03(\v2\x1f.troupe.v1.CatalogFailoverEventR\tfailovers\x12F\n" +
-	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointR\rrecoveryPoint\x12.\n" +
+	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointR\rrecoveryPoint\x12K\n" +
+	"\x15recovery_point_shards\x18) \x03(\v2\x17.troupe.v1.CatalogShardR\x13recoveryPointShards\x12.\n" +
 	"\x06losses\x18\x14 \x03(\v2\x16.troupe.v1.CatalogLossR\x06losses\x12\x1b\n" +
 	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
@@ -4357,12 +4367,13 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	45, // 66: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
 	44, // 67: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
 	4,  // 68: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	42, // 69: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	40, // 69: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	42, // 70: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }

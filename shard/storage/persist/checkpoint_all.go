@@ -78,8 +78,8 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandC
 	return err
 }
 
-// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. Once it
-// returns, the log must never be truncated to a position earlier than its end at that moment; see Truncate.
+// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. It removes
+// no older files, so Truncate can still undo the promotion.
 func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, commandCount func() uint64) error {
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()

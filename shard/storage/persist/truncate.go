@@ -20,13 +20,16 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if err := l.find(names); err != nil {
 		return err
 	}
-	for n, at := range l.checkpoints { // iteration order does not matter
-		if at > position {
-			return fmt.Errorf("checkpoint %s is newer than position %d", checkpointName(n, at), position)
-		}
-	}
 	if len(l.segments) == 0 || l.segments[0].start > position {
 		return fmt.Errorf("the log no longer contains position %d", position)
+	}
+	// Only the checkpoint of a promoted shard can be newer than a recovery point, and it has replaced no other file.
+	for _, name := range names {
+		if _, at, ok := parseCheckpointName(name); ok && at > position {
+			if err := errors.Join(fs.Remove(name), fs.SyncDir()); err != nil {
+				return err
+			}
+		}
 	}
 	for _, seg := range slices.Backward(l.segments) {
 		if seg.start <= position {
