@@ -40,16 +40,17 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
 	for i, h := range n.Env.Shards {
-		if assigned := topo.Assignments[i]; assigned.Primary != topo.Self &&
-			(first || prev.Assignments[i] != assigned) {
+		assigned := topo.Assignments[i]
+		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
+		switchedOver := !first && prev.IsLocal(i) && topo.LocalMember() != nil &&
+			assigned.ContinuesFrom(prev.Assignments[i].Epoch)
+		if switchedOver || assigned.Primary != topo.Self && (first || prev.Assignments[i] != assigned) {
 			primary := remotePrimary(assigned.Primary)
 			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
 			if n.opts.RecoverShard != nil && topo.Self == 0 &&
 				migrate.OutcomeOf(prev.Assignments[i], assigned) != migrate.Committed {
 				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
-			switchedOver := !first && prev.IsLocal(i) && assigned.FromSwitchover() && topo.LocalMember() != nil &&
-				assigned.PromotedFrom == topo.LocalMember().IncarnationID
 			h.Reassign(func(t shard.Transition) { n.closeShard(h, t, primary, switchedOver, replicas) })
 		}
 	}

@@ -70,17 +70,15 @@ func (t Transition) Close() {
 	}
 }
 
-// Release closes an open shard and gives up its data. If retain is not nil and the data is not in use, retain receives
-// it along with the shard's last epoch. Otherwise the data is freed incrementally. A closed shard is left as it is.
+// Release closes an open shard and gives up its data. If retain is not nil, it receives the data along with the
+// shard's last epoch. Otherwise the data is freed incrementally. A closed shard is left as it is.
 func (t Transition) Release(retain func(epoch uint64, ks *keyspace.Keyspace)) {
 	if t.e.Closed() {
 		return
 	}
 	t.e.Close()
 	if retain != nil {
-		if ks := t.e.DetachKeyspace(); ks != nil {
-			retain(t.e.Epoch(), ks)
-		}
+		retain(t.e.Epoch(), t.e.DetachKeyspace())
 	}
 	t.e.EndExport(false)
 }

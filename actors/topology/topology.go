@@ -186,6 +186,12 @@ type Assignment struct {
 // After a switchover, the incarnation in PromotedFrom may still be running.
 func (a *Assignment) FromSwitchover() bool { return a.PromotedFrom != 0 && a.SinceEpoch == a.Epoch }
 
+// ContinuesFrom reports whether a replica has been promoted, and the shard's latest planned change of primary ended the
+// given epoch. That is the case after a switchover, and stays so if its target is failed over.
+func (a *Assignment) ContinuesFrom(epoch uint64) bool {
+	return a.PromotedFrom != 0 && a.SinceEpoch == epoch+1
+}
+
 // FromStaleReplica reports whether the primary was promoted from a stale replica in this epoch. Such a replica may lack
 // the shard entirely.
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }

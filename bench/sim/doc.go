@@ -7,7 +7,7 @@
 //
 // A run starts the cluster that its [Scenario] describes, and then the clients of package history. It injects a few of
 // the scenario's faults, one at a time. After each, it repairs the cause and waits until every node reports that the
-// cluster has recovered completely, so faults do not overlap. Only scenarios with MayLoseData or a KnownFailure exceed
+// cluster has recovered completely, so faults do not overlap. Only scenarios with MayLoseData or MayLoseLogTails exceed
 // the failures that docs/guarantees.md allows. The run fails if the cluster does not recover, the history has an
 // anomaly, the cluster reports a loss of data that the scenario does not allow, a node logs a panic, or a node does not
 // stop.

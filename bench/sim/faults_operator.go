@@ -2,7 +2,7 @@ package sim
 
 import (
 	"fmt"
-	"slices"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -70,19 +70,66 @@ func (c *cluster) requestMove() (target *machine) {
 	return target
 }
 
-// crashDuringMove crashes the source, the target or a bystander of a shard move. It spares a target that has no disk,
-// because that is the known failure of crashTargetOfMove.
+// crashDuringMove crashes the source, the target or a bystander of a shard move.
 func crashDuringMove(c *cluster) {
-	target := c.requestMove()
+	c.requestMove()
 	time.Sleep(c.between(0, 100*time.Millisecond))
-	victims := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == target && c.scenario.Sync == "" })
-	c.stopAndRestart(victims[:1], c.kill)
+	crashOne(c)
 }
 
-// crashTargetOfMove crashes the target of a shard move at about the time when it becomes the primary.
-func crashTargetOfMove(c *cluster) {
+func crashTargetOfMove(c *cluster) { c.stopTargetOfMove(c.kill) }
+
+func powerLossOnTargetOfMove(c *cluster) { c.stopTargetOfMove(c.cutPower) }
+
+// stopTargetOfMove stops the target of a shard move at about the time when it becomes the primary.
+func (c *cluster) stopTargetOfMove(stop func(*machine)) {
 	target := c.requestMove()
 	time.Sleep(c.between(0, 100*time.Millisecond))
+	c.stopAndRestart([]*machine{target}, stop)
+}
+
+// moveShard asks for the first shard of one node to be moved to another.
+func (c *cluster) moveShard(l layout, from, to *machine) {
+	c.request(from, "TROUPE", "MOVE", strconv.Itoa(l.shardOn(from).Shard), to.name)
+}
+
+// swapShards makes two nodes exchange shards while the third, which replicates both, is slow to learn of it. Then one
+// of the two crashes.
+func swapShards(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	nodes := c.shuffled()
+	c.stall(nodes[2], CatalogWatcher, c.between(0, 1500*time.Millisecond))
+	c.moveShard(l, nodes[0], nodes[1])
+	c.moveShard(l, nodes[1], nodes[0])
+	time.Sleep(c.between(0, 300*time.Millisecond))
+	c.stopAndRestart(nodes[:1], c.kill)
+}
+
+// checkpointFile matches the path of a checkpoint that is being written.
+var checkpointFile = regexp.MustCompile(`/\d{4}\.\w+$`)
+
+// switchOverDuringCheckpoint moves a shard while a slow checkpoint is scanning it, and then crashes the target.
+func switchOverDuringCheckpoint(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	source, target := c.dataNodes()[0], c.dataNodes()[1]
+	// The checkpoint writes during its scan only if the shard is larger than its buffer.
+	c.insist(source, "SETRANGE", l.keyOn(source), strconv.Itoa(2<<20), "x")
+	source.disk.SetFail(func(op, path string) error {
+		if op == "write" && checkpointFile.MatchString(path) {
+			time.Sleep(500 * time.Millisecond)
+		}
+		return nil
+	})
+	c.request(source, "BGREWRITEAOF")
+	c.moveShard(l, source, target)
+	time.Sleep(c.between(0, 100*time.Millisecond))
+	source.disk.SetFail(nil)
 	c.stopAndRestart([]*machine{target}, c.kill)
 }
 

@@ -56,6 +56,8 @@ func crashAll(c *cluster) { c.stopAndRestart(c.shuffled(), c.kill) }
 
 func powerLossOne(c *cluster) { c.stopAndRestart(c.shuffled()[:1], c.cutPower) }
 
+func powerLossTwo(c *cluster) { c.stopAndRestart(c.shuffled()[:2], c.cutPower) }
+
 // blackout cuts the power of all machines. With appendfsync everysec, the cluster may then return to an earlier state.
 func blackout(c *cluster) {
 	c.rebalance()
@@ -138,4 +140,26 @@ func failSyncs(c *cluster) {
 	c.outage()
 	c.journal.event("repair the disk of %s", m)
 	m.disk.SetFail(nil)
+}
+
+// failSyncsBeforeBlackout makes nodes reopen their logs after a failed sync, and later cuts the power of all machines.
+func failSyncsBeforeBlackout(c *cluster) {
+	failSyncs(c)
+	if !c.settle() {
+		return
+	}
+	m := pick(c.random, c.dataNodes())
+	c.journal.event("fail all syncs of %s, and crash it", m)
+	m.disk.SetFail(func(op, _ string) error {
+		if op == "sync" {
+			return syscall.EIO
+		}
+		return nil
+	})
+	c.request(c.shuffled()[0], "CONFIG", "SET", "slowlog-max-len", "77") // This writes to the catalog's log.
+	m.crash()
+	m.disk.SetFail(nil)
+	if c.restart(m); c.settle() {
+		c.stopAndRestart(c.shuffled(), c.cutPower)
+	}
 }

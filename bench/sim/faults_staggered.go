@@ -22,6 +22,11 @@ func crashAllInTurn(c *cluster) {
 	c.stopAndRestart(c.shuffled(), c.staggered(c.kill, maxGap))
 }
 
+// blackoutInTurn cuts the power of all machines, up to a second and a half apart.
+func blackoutInTurn(c *cluster) {
+	c.stopAndRestart(c.shuffled(), c.staggered(c.cutPower, 1500*time.Millisecond))
+}
+
 // terminateAll shuts all nodes down gracefully, without waiting for one to exit before signalling the next.
 func terminateAll(c *cluster) {
 	nodes := c.shuffled()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/history"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/slot"
@@ -118,7 +119,9 @@ func (c *cluster) checkHistory(h *history.History) {
 	switch status, err := c.status(c.running()[0]); {
 	case err != nil:
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))
-	case len(status.Losses) == 0 || len(c.rollbacks) > 0:
+	case len(status.Losses) == 0 || len(c.rollbacks) > 0 && onlyPowerFailures(status):
+	case c.scenario.MayLoseLogTails && onlyPowerFailures(status):
+		return
 	case c.scenario.MayLoseData:
 		options.LostDurableShards = c.scenario.ReplicationFactor > 1 || c.scenario.Sync != ""
 		options.Lost = func(key string) bool {
@@ -133,6 +136,16 @@ func (c *cluster) checkHistory(h *history.History) {
 	for _, anomaly := range h.Check(options) {
 		c.journal.fail(fmt.Errorf("anomaly: %v", anomaly))
 	}
+}
+
+// onlyPowerFailures reports whether all reported losses are of unsynced writes, and none of a whole shard.
+func onlyPowerFailures(status *control.ClusterStatus) bool {
+	for _, loss := range status.Losses {
+		if loss.Kind != topology.LossPowerFailure.String() {
+			return false
+		}
+	}
+	return true
 }
 
 func saveHistory(h *history.History, path string) error {

@@ -11,8 +11,9 @@ type Scenario struct {
 	Sync              string // the appendfsync policy, or "" if the nodes have no data directory
 	// MayLoseData is set if the faults exceed the promised number of failures.
 	MayLoseData bool
-	// KnownFailure, if not empty, describes a defect that a run may expose. The tests skip the scenario by default.
-	KnownFailure string
+	// MayLoseLogTails is set if several machines lose unsynced writes, but not at the same instant. Nothing is promised
+	// about the history then, provided that the cluster reports the power failure as a loss.
+	MayLoseLogTails bool
 
 	faults   []fault
 	refusals []string // see history.CheckOptions
@@ -58,7 +59,26 @@ var Scenarios = []*Scenario{
 	{Name: "replication-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: oneAtOnce},
 	{
 		Name: "crashes-during-switchovers", Nodes: []int{3}, ReplicationFactor: 3, faults: []fault{crashTargetOfMove},
-		KnownFailure: "a shard is lost if the target of a switchover crashes before it has replicated the shard",
+	},
+	{
+		Name: "power-loss-during-switchovers", Nodes: []int{3}, ReplicationFactor: 3, Sync: "everysec",
+		faults: []fault{powerLossOnTargetOfMove},
+	},
+	{
+		Name: "switchovers-during-checkpoints", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{switchOverDuringCheckpoint}, faultCount: 1,
+	},
+	{
+		Name: "crossed-switchovers", Nodes: []int{3}, ReplicationFactor: 3,
+		faults: []fault{swapShards, onSlowLinks(swapShards)}, faultCount: 2,
+	},
+	{
+		Name: "two-power-losses", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
+		faults: []fault{powerLossTwo}, faultCount: 1,
+	},
+	{
+		Name: "staggered-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
+		faults: []fault{blackoutInTurn}, faultCount: 1,
 	},
 	{
 		Name: "two-failures", Nodes: []int{5}, ReplicationFactor: 3,
@@ -70,14 +90,12 @@ var Scenarios = []*Scenario{
 	},
 	{
 		Name: "failed-syncs-and-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
-		faults: []fault{failSyncs, failSyncs, crashAll}, refusals: []string{"MISCONF"},
-		KnownFailure: "a node that restarts after a failed sync trusts data that may not be on its disk",
+		faults: []fault{failSyncsBeforeBlackout}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},
 	{Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: []fault{blackout}},
 	{
 		Name: "blackouts-after-moves", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
-		faults:       []fault{blackoutAfterMoves},
-		KnownFailure: "a transaction can be torn if all machines lose power just after a shard has moved",
+		faults: []fault{blackoutAfterMoves},
 	},
 	{
 		Name: "lost-shards", Nodes: []int{3, 4}, ReplicationFactor: 1, MayLoseData: true,
@@ -89,8 +107,7 @@ var Scenarios = []*Scenario{
 	},
 	{
 		Name: "partial-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
-		faults:       []fault{powerLossOne, onSlowLinks(powerLossOne)},
-		KnownFailure: "a transaction can be torn when some machines lose power",
+		faults: []fault{powerLossOne, onSlowLinks(powerLossOne)},
 	},
 	{Name: "stalls", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{stallOne, onSlowLinks(stallOne)}},
 	{Name: "read-across-stall", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{readAcrossStall}, faultCount: 1},

@@ -22,7 +22,6 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of each scenario")
 	seeds     = flag.Uint64("seeds", 2, "the number of seeds of each scenario")
-	known     = flag.Bool("known-failures", false, "also run the scenarios that can trigger a known defect")
 	keep      = flag.Bool("keep", false, "keep the files of runs that pass")
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
 	hangAfter = flag.Duration("hang-after", 3*time.Minute, "the real time after which a run's goroutines are dumped")
@@ -40,9 +39,6 @@ func TestScenarios(t *testing.T) {
 	reaper.Start()
 	for _, s := range sim.Scenarios {
 		t.Run(s.Name, func(t *testing.T) {
-			if s.KnownFailure != "" && !*known {
-				t.Skip("known failure: ", s.KnownFailure)
-			}
 			t.Parallel()
 			for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -74,7 +70,7 @@ func runSeed(t *testing.T, s *sim.Scenario, seed uint64) {
 	}
 	if runErr != nil {
 		t.Errorf("%v\n%s\nTo run this seed again:\n\tgo test ./bench/sim -run 'TestScenarios/^%s$' -seed %d -seeds 1 "+
-			"-known-failures -count 10", runErr, output[:min(len(output), maxReport)], s.Name, seed)
+			"-count 10", runErr, output[:min(len(output), maxReport)], s.Name, seed)
 	}
 	t.Log("The history, the faults and the logs are in ", dir)
 }

@@ -102,9 +102,9 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	}
 	for _, stored := range e.GetShards() {
 		sh := &s.shards[stored.GetShard()]
+		sh.SurvivingReplicas = holdersAfterSwitchover(sh, primary, target)
 		sh.Epoch++
-		sh.Primary, sh.MoveTarget, sh.MoveID, sh.PreferredPrimary, sh.SurvivingReplicas =
-			target.Number, 0, 0, 0, incarnationSet{}
+		sh.Primary, sh.MoveTarget, sh.MoveID, sh.PreferredPrimary = target.Number, 0, 0, 0
 		sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated =
 			sh.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetTemporary() {

@@ -10,7 +10,8 @@ import (
 
 // incarnationSet lists a shard's surviving replicas. With a replication factor of three or more, a node may replicate
 // both a failed primary and its successor. Such a node already holds the successor's new shards, so it can be promoted
-// in turn while the other replicas are still receiving a full sync.
+// in turn while the other replicas are still receiving a full sync. The same applies after a switchover, where the old
+// primary holds the shard too.
 
 type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
@@ -23,6 +24,22 @@ func (s *State) survivingReplicas(sh *shard, failed, promoted *Member) (survivin
 		}
 	}
 	return surviving
+}
+
+// holdersAfterSwitchover returns the target's in-sync replicas that hold sh when primary switches it over: primary
+// itself, and its replicas. It returns none if primary is about to stop. It omits the replicas of a shard that is still
+// under-replicated, because they may not have caught up with its previous change of primary.
+func holdersAfterSwitchover(sh *shard, primary, target *Member) (holders incarnationSet) {
+	if primary.Restarting {
+		return holders
+	}
+	for i, replica := range target.InSync {
+		if replica.IncarnationID == primary.IncarnationID ||
+			!sh.UnderReplicated && slices.Contains(primary.InSync[:], replica) {
+			holders[i] = replica.IncarnationID
+		}
+	}
+	return holders
 }
 
 // addSurvivingReplica records that a replica of primary holds the given shards, and reports whether that changed

@@ -91,7 +91,7 @@ func (dm diskManager) open(replica *localReplica, reload bool) {
 	defer replica.mu.Unlock()
 	if replica.disk.files = f; l != nil {
 		replica.standby.Close()
-		replica.setStandby(l.IntoStandby(dm.baseKeyspace, false))
+		replica.setStandby(l.IntoStandby(false))
 		replica.resumePosition, replica.position = l.Position(), l.Position()
 	}
 	dm.handleError(replica, err)
@@ -255,6 +255,13 @@ func isInSync(topo *topology.Topology, replica *localReplica) bool {
 	return slices.Contains(topo.InSyncReplicas(replica.primary.Member), topo.LocalMember())
 }
 
+// hasAllShards is like isInSync, but does not count a shard that this node may hold only as a base.
+func hasAllShards(topo *topology.Topology, replica *localReplica) bool {
+	return isInSync(topo, replica) && !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
+		return a.Primary == replica.primary.Member && a.UnderReplicated && a.FromSwitchover() && a.PreferredPrimary == 0
+	})
+}
+
 // rewriteDue reports whether a replica's files should be rewritten, because they have grown too large or a retry after
 // a disk error is due. The caller must hold replica.mu.
 func (dm diskManager) rewriteDue(replica *localReplica) bool {
@@ -268,7 +275,7 @@ func (dm diskManager) rewriteDue(replica *localReplica) bool {
 // rewrite starts writing a replica to new files. It first records whether the current files hold all shards, so that a
 // switchover need not wait for the new files. It must be called from whenApplied.
 func (dm diskManager) rewrite(replica *localReplica, topo *topology.Topology) {
-	if replica.disk.files != nil && isInSync(topo, replica) && replica.standby.UnsavedCount() == 0 {
+	if replica.disk.files != nil && hasAllShards(topo, replica) && replica.standby.UnsavedCount() == 0 {
 		replica.disk.completeLayout = topo.LayoutVersion()
 	}
 	dm.startRewrite(replica)
@@ -319,7 +326,7 @@ func (dm diskManager) save(replica *localReplica, topo *topology.Topology) {
 			if dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) {
 				prev, replica.disk.obsoleteBefore = replica.disk, 0
 			}
-			if isInSync(topo, replica) {
+			if hasAllShards(topo, replica) {
 				replica.disk.completeLayout = topo.LayoutVersion()
 			}
 		}

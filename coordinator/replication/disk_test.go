@@ -67,7 +67,7 @@ func TestReplicaOnDisk(t *testing.T) {
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}
-		p.compare(l.IntoStandby(nil, false).Finish())
+		p.compare(l.IntoStandby(false).Finish())
 	}
 }
 

@@ -77,7 +77,7 @@ func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *standb
 		err = errors.Join(fmt.Errorf("log ends at position %d, expected %d", l.Position(), until), spool.Close())
 	}
 	if err != nil {
-		l.IntoStandby(nil, false).Close()
+		l.IntoStandby(false).Close()
 		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), dir.Close())
 	}
 	return &replicaFiles{spool, dir}, l, nil
@@ -90,7 +90,7 @@ func newFiles(disk vfs.Disk, path string) (*replicaFiles, error) {
 	}
 	f, l, err := loadFiles(disk, path, 0)
 	if err == nil {
-		l.IntoStandby(nil, false).Close()
+		l.IntoStandby(false).Close()
 	}
 	return f, err
 }
@@ -143,7 +143,7 @@ func LoadSwitchedOver(
 	if err != nil {
 		return nil, err
 	}
-	state, err := l.IntoStandby(nil, true).Finish()
+	state, err := l.IntoStandby(true).Finish()
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}
@@ -205,7 +205,7 @@ func (b *BaseLoader) load(path string) error {
 	if err != nil {
 		return err
 	}
-	state, err := l.IntoStandby(nil, true).Finish()
+	state, err := l.IntoStandby(true).Finish()
 	if err == nil {
 		if b.replicas = append(b.replicas, state); !promoted {
 			(&replay.State{Shards: state.Shards}).Close()

@@ -57,6 +57,7 @@ type localReplica struct {
 	queue        [][]byte
 	queuedBytes  int // includes the frames that are being applied
 	applying     bool
+	awaitedBase  baseID    // set while the apply goroutine is in awaitBase
 	waiters      int       // number of callers blocked in whenApplied
 	waitingSince time.Time // when the first waiter started waiting
 	idle         sync.Cond
@@ -70,6 +71,7 @@ type localReplica struct {
 func (r *localReplica) setStandby(s *standby.Standby) {
 	r.standby = s
 	r.standbyRef.Store(s)
+	s.SetPromotedData(r.awaitBase)
 	s.ChargeTo(r.accounts())
 }
 
@@ -77,7 +79,7 @@ func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *loc
 	replica := &localReplica{
 		primary: primary, sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}, mgr: mgr,
 	}
-	replica.setStandby(standby.New(shard.Makers(), mgr.baseKeyspace))
+	replica.setStandby(standby.New(shard.Makers()))
 	replica.idle.L = &replica.mu
 	return replica
 }
@@ -245,7 +247,7 @@ func (r *localReplica) applyFrame(b []byte) error {
 			return nil
 		case frameReset:
 			r.standby.Close()
-			r.setStandby(standby.New(shard.Makers(), r.mgr.baseKeyspace))
+			r.setStandby(standby.New(shard.Makers()))
 			return nil
 		}
 	}
@@ -293,15 +295,45 @@ func (r *localReplica) stop() bool {
 	return !wasClosed
 }
 
+func (r *localReplica) stopped() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.closed
+}
+
 // whenApplied waits until all received frames have been applied, and then calls f with r.mu held. If the replica has
 // been stopped, it returns false without calling f.
 func (r *localReplica) whenApplied(f func()) bool {
+	return r.whenAppliedOr(func() bool { return false }, f)
+}
+
+// whenAppliedUpTo is like whenApplied, but needs only the frames that preceded the switchover with the given catalog
+// index. Those have also been applied if the replica is waiting for the base of a later switchover. Waits therefore
+// follow the catalog's order, and cannot form a cycle between two replicas or with the next topology.
+func (r *localReplica) whenAppliedUpTo(index uint64, f func()) bool {
+	return r.whenAppliedOr(func() bool { return r.awaitedBase.switchedOverAfter(r.mgr.opts.Topology.Load(), index) }, f)
+}
+
+// appliedWithin reports whether all received frames are applied before the timeout.
+func (r *localReplica) appliedWithin(timeout time.Duration) bool {
+	applied := make(chan bool, 1)
+	go func() { applied <- r.whenApplied(func() {}) }()
+	select {
+	case ok := <-applied:
+		return ok
+	case <-time.After(timeout):
+		return false
+	}
+}
+
+// whenAppliedOr is like whenApplied, but also stops waiting once farEnough, which runs under r.mu, returns true.
+func (r *localReplica) whenAppliedOr(farEnough func() bool, f func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.waiters++; r.waiters == 1 {
 		r.waitingSince = time.Now()
 	}
-	for r.applying {
+	for r.applying && !farEnough() {
 		r.idle.Wait()
 	}
 	if r.waiters--; !r.closed {
@@ -319,11 +351,15 @@ func (r *localReplica) freeze() bool {
 	return !r.closed
 }
 
-// extractShards waits until all received frames have been applied, and then removes the given shards from the replica
+// extractShards waits until all changes to the given shards have been applied, and then removes them from the replica
 // and returns them. Replication of the other shards continues.
 func (r *localReplica) extractShards(shards []int) (result map[int]replay.Shard, err error) {
 	result = map[int]replay.Shard{}
-	r.whenApplied(func() {
+	topo, latest := r.mgr.opts.Topology.Load(), uint64(0)
+	for _, n := range shards {
+		latest = max(latest, topo.Assignments[n].SourceMoveID)
+	}
+	r.whenAppliedUpTo(latest, func() {
 		var frames []byte // the primary logs the switchover too, but that record may never arrive
 		defer func() { diskManager{r.mgr}.write(r, frames, false) }()
 		for _, n := range shards {
@@ -353,9 +389,9 @@ func (r *localReplica) dropMovedShards(topo *topology.Topology) {
 	if !r.closed {
 		r.standby.FreeHandedOff(func(n int) uint64 {
 			a := topo.Assignments[n]
-			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == r.primary.IncarnationID &&
-				replicates(topo, a.Primary) {
-				return a.Epoch - 1 // see baseFromOtherReplica
+			if mustKeepBase(topo, n, a.SinceEpoch-1) || a.UnderReplicated && a.FromSwitchover() &&
+				a.PromotedFrom == r.primary.IncarnationID && replicates(topo, a.Primary) {
+				return a.SinceEpoch - 1 // see takeBase
 			}
 			return a.Epoch
 		})

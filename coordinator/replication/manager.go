@@ -73,6 +73,8 @@ type Manager struct {
 	remote   map[topology.Replica]*remoteReplica      // the replicas of this node
 	local    map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
 	retained map[int]retainedShard                    // shards that this node has switched over
+	// openedAfter holds, by shard, the latest epoch whose successor a local replica has seen opened.
+	openedAfter map[int]uint64
 	// retainedBytes is the memory that updateAccounts has charged for retained.
 	retainedBytes int64
 	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is trimmed
@@ -131,6 +133,7 @@ func New(o Options) *Manager {
 	mgr := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
 		local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
 	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
+	mgr.openedAfter = map[int]uint64{}
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
 		mgr.wg.Go(diskManager{mgr}.run)
@@ -295,8 +298,11 @@ func (mgr *Manager) Expire() {
 func (mgr *Manager) prune(topo *topology.Topology) {
 	me := topo.LocalMember()
 	for n, prev := range mgr.retained {
-		if a := topo.Assignments[n]; time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != topo.Self ||
-			a.Epoch > prev.epoch+1 {
+		a := topo.Assignments[n]
+		if a.Epoch <= prev.epoch || mustKeepBase(topo, n, prev.epoch) {
+			continue
+		}
+		if time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != topo.Self || a.Epoch > prev.epoch+1 {
 			delete(mgr.retained, n)
 			mgr.wg.Go(prev.ks.Close)
 		}

@@ -38,7 +38,22 @@ func (mgr *Manager) Promote(primary topology.IncarnationID) (state *replay.State
 	if replica == nil || !replica.Freeze() {
 		return p.promoteFromDisk(topo, primary)
 	}
-	return failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks())
+	if state, err = failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks()); state != nil {
+		epochs := failover.PromotedShards(topo, primary, 0)
+		mgr.addUnopened(topo, epochs, state)
+		p.logNeverSaved(epochs, state)
+	}
+	return state, err
+}
+
+// logNeverSaved logs the data of the promoted shards that the replica's files lack. The node's log would otherwise hold
+// changes that cannot be replayed until the shards have a checkpoint.
+func (p promoter) logNeverSaved(epochs map[int]uint64, state *replay.State) {
+	for n, epoch := range epochs { // iteration order does not matter
+		if s := state.Shards[n]; s.NeverSaved && p.opts.Disk.Dir != "" {
+			p.opts.Log.LogShardData(n, epoch, s.KS)
+		}
+	}
 }
 
 // promoteFromDisk promotes a replica that a previous incarnation of this node left on disk. It returns nil if there is
@@ -60,7 +75,7 @@ func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.Inca
 		return nil, err
 	}
 	p.logDiskError(diskFiles.closePromoted(loader.Position()))
-	return loader.IntoStandby(nil, false).Finish()
+	return loader.IntoStandby(false).Finish()
 }
 
 func (p promoter) logDiskError(err error) {
@@ -97,6 +112,10 @@ func (p promoter) survivorLinks() failover.Links {
 func (p promoter) handleReconcile(replica *localReplica, kind byte, request []byte) []byte {
 	var msg failover.Message
 	if json.Unmarshal(request, &msg) != nil || msg.Failed == replica.primary.IncarnationID {
+		return nil
+	}
+	// The failed primary's replica may be waiting for a base from this one, so the wait for it needs a limit.
+	if src := p.findLocal(msg.Failed); src != nil && src.freeze() && !src.appliedWithin(reconcileTimeout) {
 		return nil
 	}
 	response, ok := failover.Respond(replica.standby, p.replicaOf(msg.Failed), &msg, kind == frameMerge)

@@ -259,12 +259,13 @@ func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs
 // swapTimeout is how long a shard move tries to use a switchover before it falls back to copying.
 const swapTimeout = 2 * time.Second
 
-// SwapRoles tries to move a shard by switchover instead of by copying, and reports whether it succeeded. The target
-// must be an in-sync replica of this node, and this node must be a replica of the target. Otherwise the shard would be
-// under-replicated until a full sync completes.
+// SwapRoles tries to move a shard by switchover instead of by copying, and reports whether it succeeded. The two
+// nodes must be in-sync replicas of each other, and the shard must be fully replicated. Otherwise the target could not
+// fail over until a full sync completes.
 func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool {
 	topo := mgr.opts.Topology.Load()
-	if topo.Assignments[shard].PreferredPrimary != 0 || !replicates(topo, to) ||
+	if a := topo.Assignments[shard]; a.PreferredPrimary != 0 || a.UnderReplicated || !replicates(topo, to) ||
+		!slices.Contains(topo.InSyncReplicas(to), topo.LocalMember()) ||
 		!slices.ContainsFunc(topo.InSyncReplicas(topo.Self), func(m *topology.Member) bool { return m.Number == to }) {
 		return false
 	}

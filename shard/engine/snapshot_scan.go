@@ -37,10 +37,14 @@ func NewSnapshotScan(e *Engine) *SnapshotScan {
 	return s
 }
 
-// End stops the scan and unregisters it from the engine.
+// End stops the scan and unregisters it from the engine. Later calls do not touch the keyspace, which may have another
+// owner by then.
 func (s *SnapshotScan) End() {
-	s.Close()
-	s.e.transfers.scans = slices.DeleteFunc(s.e.transfers.scans, func(o *SnapshotScan) bool { return o == s })
+	if i := slices.Index(s.e.transfers.scans, s); i >= 0 {
+		s.Close()
+		s.e.transfers.scans = slices.Delete(s.e.transfers.scans, i, i+1)
+		s.ks = nil // The scan stays invalid even if the keyspace returns to the shard.
+	}
 }
 
 // Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.

@@ -127,11 +127,14 @@ func (e *Engine) installKeyspace(fresh *keyspace.Keyspace) {
 	e.transfers.discard(e.replaceKeyspace(fresh))
 }
 
-// DetachKeyspace removes and returns the keyspace of a closed shard. It returns nil if the shard is open or is being
-// scanned.
+// DetachKeyspace removes and returns the keyspace of a closed shard, and ends its scans. It returns nil if the shard is
+// open.
 func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
-	if !e.assignment.closed || len(e.transfers.scans) > 0 {
+	if !e.assignment.closed {
 		return nil
+	}
+	for len(e.transfers.scans) > 0 {
+		e.transfers.scans[0].End()
 	}
 	_, _, seed := e.KS.Params()
 	old := e.replaceKeyspace(e.newEmptyKeyspace(seed))

@@ -6,7 +6,7 @@ import (
 
 // adopt wraps a keyspace whose contents did not come from the log.
 func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
-	return &Data{KS: ks, importer: keyspace.NewImport(ks, makers), Unsaved: true}
+	return &Data{KS: ks, importer: keyspace.NewImport(ks, makers), Unsaved: true, NeverSaved: true}
 }
 
 // ApplyPromotion mirrors a failover on a surviving replica. r replicates the node that has been promoted, and src is
@@ -45,6 +45,14 @@ func (r *Replay) Peek(n int) Shard {
 	default:
 		return Shard{Move: s.finishedMove}
 	}
+}
+
+// LastEpoch returns the last epoch in which the primary served shard n, or 0.
+func (r *Replay) LastEpoch(n int) uint64 {
+	if s := r.shards[n]; s != nil {
+		return s.epoch
+	}
+	return 0
 }
 
 // MarkUnsaved sets Data.Unsaved on all shards, including those that are arriving.

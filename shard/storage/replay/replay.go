@@ -17,7 +17,8 @@ type Replay struct {
 	makers  *keyspace.Makers
 	partial bool
 	// PromotedData returns the local copy of shard n as of the given epoch, or nil if this node has none. It supplies
-	// the data for a promotion, which is not in the log. It may block.
+	// the data for a promotion, which is not in the log. It may block, and another goroutine may use the Replay for
+	// other shards in the meantime.
 	PromotedData func(n int, epoch uint64) *keyspace.Keyspace
 	// KeepHandedOff makes Finish fill in State.HandedOff.
 	KeepHandedOff bool
@@ -185,7 +186,7 @@ func (r *Replay) Finish() (*State, error) {
 		switch {
 		case s.data != nil:
 			s.data.Finish()
-			state.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS}
+			state.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS, NeverSaved: s.data.NeverSaved}
 		case s.finishedMove != 0:
 			s.arriving.Finish()
 			state.Shards[n] = Shard{Move: s.finishedMove, KS: s.arriving.KS}

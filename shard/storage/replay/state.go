@@ -6,9 +6,10 @@ import (
 
 // Shard is the replayed data of one shard.
 type Shard struct {
-	Epoch uint64 // last epoch in which the node served the shard; 0 if it arrived by an undecided move
-	Move  uint64 // the number of that move, if Epoch is 0
-	KS    *keyspace.Keyspace
+	Epoch      uint64 // last epoch in which the node served the shard; 0 if it arrived by an undecided move
+	Move       uint64 // the number of that move, if Epoch is 0
+	KS         *keyspace.Keyspace
+	NeverSaved bool // see Data.NeverSaved
 }
 
 // State is the result of replaying a log.
@@ -40,8 +41,10 @@ type Data struct {
 	// Lenient skips operations that cannot be applied. It is set when part of the data is known to be lost.
 	Lenient bool
 	// Unsaved means that the data cannot be rebuilt from the frames on disk; see standby.Standby.Save.
-	Unsaved  bool
-	importer *keyspace.Import
+	Unsaved bool
+	// NeverSaved means that the data did not come from the log, so that not even older frames on disk hold it.
+	NeverSaved bool
+	importer   *keyspace.Import
 	// inTransit and charged belong to the worker that applies the shard's operations. See charge.
 	inTransit bool
 	charged   usage

@@ -57,7 +57,7 @@ func (s *Standby) Save() (frame []byte, err error) {
 		frame = appendHeader(frame, frameSnapshotEnd, uint64(st.shard), st.epoch, uint64(st.data.KS.Now()), s.position)
 		// Always consistent, because no saga locks keys on a replica.
 		st.scan.Finish(func(ops []byte) { frame = append(frame, ops...) })
-		st.data.Unsaved = false
+		st.data.Unsaved, st.data.NeverSaved = false, false
 	})
 	if !st.data.Unsaved {
 		s.endSaving()
@@ -108,7 +108,7 @@ type Loader struct {
 // NewLoader returns a Loader that ignores all frames after the log position limit. Zero means no limit. The caller must
 // call IntoStandby, and then close or finish the result.
 func NewLoader(makers *keyspace.Makers, limit uint64) *Loader {
-	return &Loader{s: New(makers, nil), limit: cmp.Or(limit, math.MaxUint64)}
+	return &Loader{s: New(makers), limit: cmp.Or(limit, math.MaxUint64)}
 }
 
 // Position returns the position up to which the log has been applied.
@@ -118,7 +118,7 @@ func (l *Loader) Position() uint64 { return l.s.position }
 func (l *Loader) Reset() {
 	if !l.pastLimit {
 		l.s.Close()
-		l.s = New(l.s.makers, nil)
+		l.s = New(l.s.makers)
 	}
 }
 
@@ -154,10 +154,9 @@ func (l *Loader) Apply(b []byte) error {
 	return l.s.applyFrame(&f, local)
 }
 
-// IntoStandby ends loading and returns the Standby. The arguments set replay.Replay.PromotedData and
-// replay.Replay.KeepHandedOff.
-func (l *Loader) IntoStandby(promotedData func(n int, epoch uint64) *keyspace.Keyspace, keepHandedOff bool) *Standby {
+// IntoStandby ends loading and returns the Standby. The argument sets replay.Replay.KeepHandedOff.
+func (l *Loader) IntoStandby(keepHandedOff bool) *Standby {
 	l.s.discardSnapshots()
-	l.s.replay.PromotedData, l.s.replay.KeepHandedOff = promotedData, keepHandedOff
+	l.s.replay.KeepHandedOff = keepHandedOff
 	return l.s
 }

@@ -31,12 +31,14 @@ type snapshotKey struct {
 	local bool
 }
 
-// New returns a Standby without shards. The caller must call Close or Finish. promotedData sets
-// replay.Replay.PromotedData and may be nil.
-func New(makers *keyspace.Makers, promotedData func(n int, epoch uint64) *keyspace.Keyspace) *Standby {
-	s := &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[snapshotKey]*replay.Data{}}
-	s.replay.PromotedData = promotedData
-	return s
+// New returns a Standby without shards. The caller must call Close or Finish.
+func New(makers *keyspace.Makers) *Standby {
+	return &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[snapshotKey]*replay.Data{}}
+}
+
+// SetPromotedData sets replay.Replay.PromotedData.
+func (s *Standby) SetPromotedData(f func(n int, epoch uint64) *keyspace.Keyspace) {
+	s.replay.PromotedData = f
 }
 
 // smallFrame is the size in bytes up to which a frame of records is applied inline.
@@ -173,6 +175,9 @@ func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 
 // Epochs returns the epoch of each shard for which the standby has consistent data.
 func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
+
+// LastEpoch returns the last epoch in which the primary served shard n, or 0.
+func (s *Standby) LastEpoch(n int) uint64 { return s.replay.LastEpoch(n) }
 
 // StoredShard describes the data that Finish would return for shard n.
 func (s *Standby) StoredShard(n int) topology.StoredShard {

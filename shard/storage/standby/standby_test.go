@@ -87,7 +87,7 @@ func TestStandby(t *testing.T) {
 			log.Flush()
 		}
 		work(2000)
-		s := standby.New(shard.Makers(), nil)
+		s := standby.New(shard.Makers())
 		l := &directLink{t, s}
 		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 			l.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
