@@ -259,6 +259,7 @@ type Failover struct {
 	At                 int64  // Unix milliseconds
 	UnresponsiveMillis int64  // how long From had been unresponsive, or 0 if unknown
 	Shards             int
+	Early              bool // From had not been marked down, so it may have kept its catalog lease for a while
 }
 
 // PreviousIncarnation maps an ended incarnation to the member that holds its data. That is either the same member,

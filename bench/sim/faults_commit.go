@@ -63,11 +63,7 @@ func crashBehindFailedLink(c *cluster) {
 func crashAfterIsolation(c *cluster) {
 	c.delayAllLinks()
 	nodes := c.shuffled()
-	c.journal.event("isolate %s", nodes[0])
-	for _, other := range nodes[1:] {
-		c.net.Cut(nodes[0].host, other.host)
-		c.net.Cut(other.host, nodes[0].host)
-	}
+	c.isolateNode(nodes[0])
 	time.Sleep(c.between(time.Second, 4*time.Second))
 	c.stopAndRestart(nodes[:1], c.kill)
 	c.repairLinks()

@@ -109,6 +109,15 @@ var Scenarios = []*Scenario{
 		Name: "partial-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{powerLossOne, onSlowLinks(powerLossOne)},
 	},
+	{Name: "failover-times", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: []fault{timeFailover}},
+	{
+		Name: "replaced-primaries", Nodes: []int{3}, ReplicationFactor: 2,
+		faults: []fault{readFromReplacedPrimary}, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "replaced-functions", Nodes: []int{3}, ReplicationFactor: 2,
+		faults: []fault{replaceFunctionAfterFailover}, faultCount: 1,
+	},
 	{Name: "stalls", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{stallOne, onSlowLinks(stallOne)}},
 	{Name: "read-across-stall", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{readAcrossStall}, faultCount: 1},
 	{

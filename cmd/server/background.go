@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/troupedb/troupe/gateway"
@@ -34,6 +35,7 @@ func (n *Node) tick(at time.Time, seq int) {
 		}
 		replicas.Collect(gateway.TickInterval / 4)
 		n.Memory.SetBacklog(replicas.Tick())
+		n.reportSuspects(m)
 		n.memoryReporter.Observe(at)
 	}
 	if seq%ticksPerSecond == 0 {
@@ -44,6 +46,17 @@ func (n *Node) tick(at time.Time, seq int) {
 	n.memoryReporter.Broadcast(seq%ticksPerSecond == 0)
 	if n.test.AfterTick != nil {
 		n.test.AfterTick()
+	}
+}
+
+// reportSuspects tells the catalog's leader about the primaries with which this node's replicas have lost contact.
+func (n *Node) reportSuspects(m *memberParts) {
+	millis, _ := strconv.Atoi(n.Settings.Value("failover-timeout")) // Validation accepts only integers.
+	if millis == 0 {
+		return
+	}
+	for _, primary := range m.replication.Suspects(time.Duration(millis) * time.Millisecond) {
+		n.cluster.Suspect(primary)
 	}
 }
 

@@ -85,6 +85,24 @@ func failoverActions(s *State, v View) (actions []Action) {
 	return actions
 }
 
+// EarlyFailover returns the entry that promotes replica without waiting for m's catalog lease to expire. It returns nil
+// unless that is safe and replica is the best candidate.
+func (s *State) EarlyFailover(m, replica *Member, v View) *Entry {
+	if best, _ := s.PromotionCandidate(m, nil); best == nil || best != replica || !s.canFailOverEarly(m, replica) {
+		return nil
+	}
+	e := v.failoverEntry(s, m, replica, false)
+	e.GetFailover().Early = true
+	return e
+}
+
+// canFailOverEarly reports whether replica may replace m while m may still be running. m can neither commit nor read
+// without an in-sync replica. A node that is shutting down takes no part, because the whole cluster may be stopping.
+func (s *State) canFailOverEarly(m, replica *Member) bool {
+	return m.State == topology.Up && replica.State == topology.Up && m.HasInSyncReplica(&replica.Member) &&
+		s.ShardCount(m.Number) > 0 && s.missingShards(m, replica) == 0
+}
+
 // ShouldFailOverPartitioned reports whether m, which has lost all of its peer connections but can still send control
 // messages to the leader, should fail over to a live replica that holds all of its shards. The alternative is for m to
 // continue alone and acknowledge writes that exist nowhere else. The result is false if there is only one other live

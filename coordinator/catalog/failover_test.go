@@ -212,3 +212,24 @@ func TestUnclaimedShards(t *testing.T) {
 		}
 	}
 }
+
+// TestEarlyFailoverIsCheckedWhenApplied verifies that an early failover is refused if, since the leader's check, the
+// replica has been dropped or the primary has gained a shard that the replica lacks.
+func TestEarlyFailoverIsCheckedWhenApplied(t *testing.T) {
+	for _, change := range []string{"none", "drop", "new shard"} {
+		s, apply := bootstrapped(t, 2, "a", "b", "c")
+		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
+		addReplicas(t, s, apply, "ab")
+		s.shards[1].Primary = c.Number
+		e := s.EarlyFailover(a, b, View{})
+		switch change {
+		case "drop":
+			apply(NewReplicaDrop(a, b.incarnationRef(), false))
+		case "new shard":
+			apply(NewSwitchover(c, a.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}, false))
+		}
+		if r := apply(e); (r.Refused == Accepted) != (change == "none") {
+			t.Errorf("change %q: got %+v", change, r)
+		}
+	}
+}

@@ -81,7 +81,7 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 			From: uint32(failover.From), To: uint32(failover.To), At: failover.At,
 			FromName: []byte(failover.FromName), ToName: []byte(failover.ToName),
 			UnresponsiveMillis: failover.UnresponsiveMillis,
-			Shards:             uint32(failover.Shards),
+			Shards:             uint32(failover.Shards), Early: failover.Early,
 		})
 	}
 	for _, prev := range h.previous {
@@ -116,6 +116,7 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			From: topology.MemberNumber(failover.GetFrom()), To: topology.MemberNumber(failover.GetTo()),
 			FromName: string(failover.GetFromName()), ToName: string(failover.GetToName()), At: failover.GetAt(),
 			UnresponsiveMillis: failover.GetUnresponsiveMillis(), Shards: int(failover.GetShards()),
+			Early: failover.GetEarly(),
 		})
 	}
 	for _, prev := range e.GetPreviousIncarnations() {

@@ -219,7 +219,9 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	}
 	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
 	switch {
-	case failed.State != topology.Down && !e.GetEnded():
+	case e.GetEarly() && !s.canFailOverEarly(failed, promoted):
+		return refuse(IneligibleTarget)
+	case failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():
 		return refuse(NotDown)
 	case promoted.State == topology.Down || s.mayHaveStopped(promoted) ||
 		stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
@@ -230,7 +232,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
 		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number,
 			FromName: failed.Name, ToName: promoted.Name, At: e.GetAt(),
-			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount})
+			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount, Early: e.GetEarly()})
 	}
 	for i := range s.shards {
 		sh := &s.shards[i]

@@ -178,6 +178,7 @@ func (c *Cluster) handleMessages() {
 	t.Handle(kindRaft, c.raft.handleMessage)
 	t.Handle(kindHeartbeat, c.leader.handleHeartbeat)
 	t.Handle(kindHeartbeatAck, c.lease.handleAck)
+	t.Handle(kindSuspect, c.leader.handleSuspect)
 }
 
 // handleRequests routes requests from other nodes to the components. Gossip must be running, but Raft may not be.

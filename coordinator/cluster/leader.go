@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,7 @@ type leader struct {
 
 	inbox              chan pendingHeartbeat // heartbeats that request a lease
 	rebalanceRequested atomic.Bool           // an immediate rebalance has been requested
+	probing            sync.Map              // the IDs of the suspects that are being probed
 
 	// The remaining fields belong to the goroutine that calls run.
 	term       uint64 // 0 if this node is not the leader

@@ -26,6 +26,7 @@ const (
 	kindRecover       // request: recover the cluster
 	kindMembership    // request: check whether the sender is a member
 	kindRecoveryPoint // request from the leader: a recovery.Request
+	kindSuspect       // replica to leader: the incarnation ID of a primary that it has lost
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

@@ -71,6 +71,7 @@ func (d *Dispatcher) Handle(req *engine.SagaRequest) *engine.SagaResponse {
 	s := d.stripe(req.Saga)
 	switch req.Kind {
 	case engine.RequestRun:
+		d.host.Log().ConfirmRead() // Responses and the replies of sagas wait for the end of the log.
 		return d.run(s, req)
 	case engine.RequestProbe, engine.RequestKeepLocks:
 		return s.probe(req)

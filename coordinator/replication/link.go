@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -50,6 +51,8 @@ const (
 	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
 	// of 0 also means that its files were synced, unless appendfsync is no.
 	frameGetUnsaved
+	// frameHeartbeat has no content. Its acknowledgement renews the read lease.
+	frameHeartbeat
 
 	ackBytes = lengthBytes + 1 + 16
 	// switchedOverBytes is the length of a frameSwitchedOver.
@@ -103,13 +106,14 @@ type replicaLink struct {
 	caughtUp      chan struct{} // closed when the replica reaches catchUpTarget
 	unresponsive  chan struct{} // signaled when the replica has been silent for too long
 
+	renewal leaseRenewal
 }
 
 // newLink returns a link to a replica. No records are sent until start is called.
-func newLink(sock LinkWriter) *replicaLink {
+func newLink(sock LinkWriter, c *clock.Clock) *replicaLink {
 	l := &replicaLink{
 		sock: sock, done: make(chan struct{}), responses: make(chan []byte, 1),
-		caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1),
+		caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1), renewal: leaseRenewal{clock: c},
 	}
 	l.cond.L = &l.mu
 	return l
@@ -159,6 +163,7 @@ func (l *replicaLink) send(head, body []byte, owned bool) {
 		return
 	}
 	binary.LittleEndian.PutUint32(head, uint32(size-lengthBytes))
+	l.renewal.beforeSend(l.sent)
 	l.sent += uint64(size)
 	if size <= maxCoalescedFrame {
 		l.buf = append(append(l.buf[:0], head...), body...)
@@ -273,6 +278,7 @@ func (l *replicaLink) onAck(received, position uint64) uint64 {
 			l.slowestAck, l.decayIn = l.silentTicks, slowAckHalfLife
 		}
 		l.received, l.silentTicks = received, 0
+		l.renewLease()
 	}
 	if l.position = max(l.position, position); !l.synchronous {
 		return 0

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -43,7 +44,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 func TestUnsentIsBounded(t *testing.T) {
 	local, remote := net.Pipe()
 	defer remote.Close()
-	l, frame := newLink(NewTestNetwork(t, true).NewWriter(local)), make([]byte, 1<<20)
+	l, frame := newLink(NewTestNetwork(t, true).NewWriter(local), clock.System()), make([]byte, 1<<20)
 	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes are queued", sent)

@@ -35,6 +35,7 @@ type localReplica struct {
 	mgr            *Manager
 	primary        topology.Replica
 	sock           LinkWriter
+	lastGrant      *grantTime
 	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
 	// failure holds the error that made the replica unusable, or nil.
 	failure atomic.Pointer[error]
@@ -78,6 +79,7 @@ func (r *localReplica) setStandby(s *standby.Standby) {
 func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *localReplica {
 	replica := &localReplica{
 		primary: primary, sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}, mgr: mgr,
+		lastGrant: mgr.lastGrantTo(primary.IncarnationID),
 	}
 	replica.setStandby(standby.New(shard.Makers()))
 	replica.idle.L = &replica.mu
@@ -101,7 +103,9 @@ func (r *localReplica) OnData(flow FlowControl, in []byte) (used int, err error)
 		}
 		reset = reset || len(b) == 1 && b[0] == frameReset
 	}
-	diskManager{r.mgr}.write(r, in[:used], reset)
+	if used > 0 && !isHeartbeat(in[lengthBytes:used]) {
+		diskManager{r.mgr}.write(r, in[:used], reset)
+	}
 	r.received += uint64(len(in) - r.partialBytes)
 	r.partialBytes = len(in) - used
 	ackErr := r.acknowledge()
@@ -135,8 +139,9 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 	}
 }
 
-// acknowledge sends the primary the number of bytes received and the replica's log position.
+// acknowledge sends the primary the number of bytes received and the replica's log position. That grants a lease.
 func (r *localReplica) acknowledge() error {
+	r.lastGrant.Store(int64(r.mgr.opts.Clock.Elapsed()))
 	b := binary.LittleEndian.AppendUint32(r.ackBuf[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), r.received)
 	r.ackBuf = binary.LittleEndian.AppendUint64(b, r.position)
@@ -146,6 +151,9 @@ func (r *localReplica) acknowledge() error {
 
 // applyOrQueue applies a frame inline if possible, and otherwise queues it. The caller must hold r.mu.
 func (r *localReplica) applyOrQueue(b []byte) error {
+	if isHeartbeat(b) {
+		return nil
+	}
 	if !r.applying {
 		if done, err := r.standby.TryApplyInline(b); done || err != nil {
 			return err

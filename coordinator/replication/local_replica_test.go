@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -24,7 +25,7 @@ func TestLongResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer replicaConn.Close()
-	p, link := newPair(t, 1), newLink(NewTestNetwork(t, true).NewWriter(primaryConn))
+	p, link := newPair(t, 1), newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System())
 	defer link.fail(errClosed)
 	if err := p.primary.opts.Network.Adopt(primaryConn, link); err != nil {
 		t.Fatal(err)

@@ -64,8 +64,9 @@ type Manager struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	counters counters
-	backlog  backlog
+	startedAt time.Duration // by Clock.Elapsed
+	counters  counters
+	backlog   backlog
 	// swapMu is held while a local replica is promoted or moved to a new link.
 	swapMu syncutil.LongMutex
 
@@ -73,6 +74,7 @@ type Manager struct {
 	remote   map[topology.Replica]*remoteReplica      // the replicas of this node
 	local    map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
 	retained map[int]retainedShard                    // shards that this node has switched over
+	grants   map[topology.IncarnationID]*grantTime    // at most topology.MaxIncarnationID entries
 	// openedAfter holds, by shard, the latest epoch whose successor a local replica has seen opened.
 	openedAfter map[int]uint64
 	// retainedBytes is the memory that updateAccounts has charged for retained.
@@ -134,6 +136,7 @@ func New(o Options) *Manager {
 		local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
 	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
 	mgr.openedAfter = map[int]uint64{}
+	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
 		mgr.wg.Go(diskManager{mgr}.run)

@@ -29,11 +29,13 @@ var errNotReconciled = errors.New("replica was not reconciled with the failed pr
 type promoter struct{ *Manager }
 
 // Promote stops this node's replica of a failed primary, reconciles it with the surviving replicas, and returns the
-// recovered state, which the caller owns. It returns nil if there is no such replica.
+// recovered state, which the caller owns. It returns nil if there is no such replica. It first waits for up to
+// promotionDelay, because the primary may still be serving reads.
 func (mgr *Manager) Promote(primary topology.IncarnationID) (state *replay.State, err error) {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
 	topo, p := mgr.opts.Topology.Load(), promoter{mgr}
+	mgr.outwaitLeases(topo)
 	replica := p.replicaOf(primary)
 	if replica == nil || !replica.Freeze() {
 		return p.promoteFromDisk(topo, primary)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/standby"
@@ -22,7 +23,7 @@ type failoverFixture struct {
 // connect streams an incarnation's log to a node.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	primaryConn, replicaConn := net.Pipe()
-	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn))
+	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System())
 	go l.writeLoop()
 	t.Cleanup(func() { l.fail(errClosed) })
 	to.Accept(&topology.Member{Number: topology.MemberNumber(primary), IncarnationID: primary}, replicaConn)

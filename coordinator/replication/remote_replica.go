@@ -107,6 +107,7 @@ func (r *remoteReplica) tick() {
 		if l.sock.Unreachable() {
 			l.fail(errUnresponsive)
 		}
+		l.sendHeartbeatIfIdle()
 	}
 	if r.silentTicks++; !silent || r.switchbackOnly {
 		r.silentTicks = 0
@@ -133,7 +134,7 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	}
 	r.state.Store(stateIdle)
 	defer r.state.Store(stateIdle)
-	l := newLink(r.mgr.opts.Network.NewWriter(sock))
+	l := newLink(r.mgr.opts.Network.NewWriter(sock), r.mgr.opts.Clock)
 	r.mgr.wg.Go(l.writeLoop)
 	if err := r.mgr.opts.Network.Adopt(sock, l); err != nil {
 		l.fail(err)
@@ -311,7 +312,7 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 }
 
 // sendDigest sends the digest of this node's first slot at or after the given one, and returns the slot to continue
-// from. Because a digest must be acknowledged, it also reveals a broken link while there are no writes.
+// from.
 func (r *remoteReplica) sendDigest(l *replicaLink, slot int) int {
 	topo := r.mgr.opts.Topology.Load()
 	for range topology.SlotCount {

@@ -47,7 +47,7 @@ func (r *Runner) RolledBack() bool { return !r.committed }
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed = false
 	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
-		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.logEnd())
+		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.env.Log.ConfirmRead(), r.logEnd())
 		return true
 	}
 	r.collect(call)
@@ -58,6 +58,7 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	if r.mustWait(call.Now) {
 		return false
 	}
+	r.env.Log.HoldUnconfirmed(call.Out)
 	start, errs := len(call.Out.Buf), call.Out.Errs
 	if !r.run(call) {
 		if call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs; r.tooLarge {

@@ -308,6 +308,9 @@ var parameters = slices.Concat([]parameter{
 		defaultValue: strconv.Itoa(topology.DefaultReplaceAfter),
 		doc: "Seconds to wait for a stopped node that has a data directory before its data is re-replicated " +
 			"elsewhere."},
+	{name: "failover-timeout", kind: integer{max: math.MaxInt32}, defaultValue: "300",
+		doc: "Milliseconds for which a primary may be silent before it is probed, and failed over if it is gone; " +
+			"0 means that every failover waits for the primary's lease to expire."},
 	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(DefaultStallTimeout),
 		doc: "Seconds for which an event loop or shard may be blocked before its node fails over; 0 means never."},
 	{name: "rebalance-min-ops", kind: anyLong, defaultValue: strconv.Itoa(topology.DefaultRebalanceOps),

@@ -79,6 +79,7 @@ type FailoverStatus struct {
 	// How long From had been unresponsive, or 0 if unknown.
 	UnresponsiveMillis int64 `json:"unresponsive_ms"`
 	Shards             int   `json:"shards"`
+	Early              bool  `json:"early,omitempty"`
 }
 
 // MissingStatus describes the missing nodes and the data that they held.

@@ -34,6 +34,7 @@ type inboundConn struct {
 	locked       *shard.Handle // the shard whose mailbox lock is held, or nil
 	now          int64         // start of the current call to Data, in Unix milliseconds
 	fenced       bool          // the node was fenced at that time
+	leased       bool          // the node had a read lease at that time
 	served       uint64        // commands and saga requests served in the current call to Data
 	scriptCalls  scriptCalls
 }
@@ -68,7 +69,8 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 		c.conn.Close()
 		return len(in)
 	}
-	c.now, c.fenced = c.net.Env.Clock.UnixMilli(), c.net.Fenced()
+	now := time.Now()
+	c.now, c.fenced, c.leased = c.net.env.Clock.WallAt(now).UnixMilli(), c.net.Fenced(), c.net.env.Log.LeasedAt(now)
 	c.piggyback.begin(c.net.hooks.Piggybacker, c.from)
 	defer c.finishInput()
 	defer func() {
@@ -248,6 +250,9 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		c.postToShard(h, f)
 		return nil
 	}
+	if !c.leased {
+		c.net.env.Log.HoldUnconfirmed(w)
+	}
 	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
 	return nil
@@ -313,7 +318,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 	if err := wire.ParseRequest(request, c.net.env.Table, &req); err != nil {
 		panic("peer: a request changed while it was copied") // the same bytes were parsed successfully before
 	}
-	out := &reply.Writer{Proto: req.Proto}
+	out := &reply.Writer{Proto: req.Proto, WaitForPosition: c.net.env.Log.ConfirmRead()}
 	message := &shard.GuardedRequest{Request: req.ToEngine(out, c.now)}
 	run := &message.Request
 	b := c.bursts.track(req.Burst, c.now)

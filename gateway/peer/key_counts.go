@@ -28,6 +28,7 @@ func (c *inboundConn) handleKeyCounts(f *frame) {
 	out, start := beginFrame(c.conn.W.Buf, kindReply, f.id)
 	epoch := c.net.env.Topology.Load().Epoch
 	if v, ok := c.net.env.LiveKeyCounter.Snapshot(); ok && !c.fenced {
+		c.net.env.Log.ConfirmRead()
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))
 		out = binary.AppendUvarint(out, v.Changes)

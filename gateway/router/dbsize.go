@@ -76,6 +76,7 @@ func (sizer *dbSizer) poll() {
 				sizer.remaining++
 			}
 		case !l.fenced:
+			l.env.Log.ConfirmRead()
 			if v, ok := l.env.LiveKeyCounter.Snapshot(); ok {
 				tally.epoch, tally.counts = topo.Epoch, v
 			}

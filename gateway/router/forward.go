@@ -276,6 +276,7 @@ func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
+	rt.env.Log.ConfirmRead()
 	pending := rt.replies.Find(r.ticket)
 	rt.postOwned(h, &engine.Request{
 		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,

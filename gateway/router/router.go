@@ -120,6 +120,9 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		Cmd: info, DB: db, Slot: keySlot, Key: key, Args: args, Out: out, Now: l.Now(),
 		Client: client, MaxElements: env.Chunks.MaxInline,
 	}
+	if !l.leased {
+		env.Log.HoldUnconfirmed(out)
+	}
 	if rt.topo != nil {
 		req.Epoch = rt.topo.Assignments[h.Index].Epoch
 	}

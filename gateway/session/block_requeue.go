@@ -62,6 +62,7 @@ func rerunBlocked(waits []*blockedCommand) {
 // TopologyChanged requeues the blocked clients that are affected by a topology change. Call it once topo has been
 // published in place of prev. It is cheap unless clients are blocked and a shard has moved or a node has gone down.
 func (srv *Server) TopologyChanged(prev, topo *topology.Topology) {
+	srv.DownPeersFencedIn() // This starts the wait for a node that has just been failed over.
 	if srv.Stats.Blocked.Load() > 0 && placementChanged(prev, topo) {
 		requeueBlocked(srv.Clients.blocked(), func(b *blockedCommand) *waitQueue { return b.movedQueue(topo) })
 	}

@@ -257,7 +257,7 @@ const (
 )
 
 // QueryUntil queries all other nodes repeatedly, until satisfied returns true for their responses or queryTimeout has
-// elapsed.
+// elapsed. It also waits until the nodes that are down have lost their leases.
 func (r *LocalCall) QueryUntil(
 	s *Session, args [][]byte, satisfied func(replies PeerReplies) bool,
 	respond func(r *LocalCall, replies PeerReplies),
@@ -270,7 +270,7 @@ func (r *LocalCall) QueryUntil(
 		query = func(wait time.Duration) {
 			s.Server.Query(peers, cmd, owned, nil, func(replies PeerReplies) {
 				if satisfied(replies) || time.Now().After(deadline) {
-					done(replies)
+					time.AfterFunc(s.Server.DownPeersFencedIn(), func() { done(replies) })
 					return
 				}
 				time.AfterFunc(wait, func() { query(min(2*wait, maxRequeryDelay)) })

@@ -68,7 +68,9 @@ type Server struct {
 	Samples *stats.Sampler
 	Denials *auth.DenialLog // the entries of ACL LOG
 	Ports   Ports
-	Started time.Time // by the node's clock
+
+	earlyFailovers earlyFailovers
+	Started        time.Time // by the node's clock
 	// RunID identifies this run of the node. It consists of 40 random hexadecimal digits.
 	RunID string
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -92,7 +93,7 @@ func (s *Sources) requestAll(ctx context.Context, req request) ([][]byte, error)
 		})
 	}
 	wg.Wait()
-	return responses, cmp.Or(context.Cause(ctx), s.checkUnmoved(), cmp.Or(errs...))
+	return responses, cmp.Or(context.Cause(ctx), s.checkUnmoved(ctx), cmp.Or(errs...))
 }
 
 func (s *Sources) requestOne(
@@ -118,13 +119,24 @@ func (s *Sources) requestOne(
 	}
 }
 
-var errFenced = errors.New("this node has lost quorum")
+var (
+	errFenced      = errors.New("this node has lost quorum")
+	errUnconfirmed = errors.New("this node cannot reach its replicas, and may have been failed over")
+)
+
+// confirmTimeout limits the wait for replicas without a read lease. It is long enough to drop one that has failed.
+const confirmTimeout = 5 * time.Second
 
 // checkUnmoved returns an error if any shard's primary may have changed. The check is needed because a former primary
 // may not know about the change.
-func (s *Sources) checkUnmoved() error {
+func (s *Sources) checkUnmoved(ctx context.Context) error {
 	if s.svc.srv.Lease.Fenced() {
 		return errFenced
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, confirmTimeout, errUnconfirmed)
+	defer cancel()
+	if err := s.svc.srv.Env.Log.AwaitConfirmation(ctx); err != nil {
+		return err
 	}
 	if current := s.svc.srv.Env.Topology.Load(); current != s.topo {
 		for i := range current.Assignments {

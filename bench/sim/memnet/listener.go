@@ -95,6 +95,9 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		if err := p.sleep(ctx, delay); err != nil {
 			return nil, opError("dial", err)
 		}
+		if p.net.link(p.host, host).rejects {
+			return nil, opError("dial", syscall.ECONNREFUSED)
+		}
 		if !p.net.passes(p.host, host) || !p.net.passes(host, p.host) {
 			continue
 		}

@@ -19,8 +19,9 @@ type Net struct {
 
 // link is one direction of the path between two hosts.
 type link struct {
-	cut   bool
-	delay time.Duration // in addition to the network's latency
+	cut     bool
+	rejects bool          // new connections are refused
+	delay   time.Duration // in addition to the network's latency
 	// Each link has its own generator, so that traffic on one link does not change the delays on another.
 	random *rand.Rand
 }
@@ -60,11 +61,19 @@ func (n *Net) Cut(from, to *Host) {
 	n.link(from, to).cut = true
 }
 
-// Repair undoes Cut.
+// Reject refuses new connections from one host to another until Repair is called, as a firewall can.
+func (n *Net) Reject(from, to *Host) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).rejects = true
+}
+
+// Repair undoes Cut and Reject.
 func (n *Net) Repair(from, to *Host) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.link(from, to).cut = false
+	l := n.link(from, to)
+	l.cut, l.rejects = false, false
 }
 
 // SetDelay sets the additional delay of the packets that are sent from one host to another from now on.

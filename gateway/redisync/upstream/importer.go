@@ -152,7 +152,8 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 		return err != nil
 	}
 	return waitUntil(ctx, func() bool {
-		return im.Settings.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied)
+		return im.Settings.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied) &&
+			im.Server.DownPeersFencedIn() == 0
 	})
 }
 

@@ -7,11 +7,12 @@
 package troupev1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2377,7 +2378,10 @@ type CatalogFailover struct {
 	// How long the primary had been unresponsive. It is 0 if unknown.
 	UnresponsiveMillis int64 `protobuf:"varint,6,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
 	// Allows a stale candidate. Otherwise the entry is rejected if the candidate has left the in-sync set.
-	Stale         bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
+	Stale bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
+	// The primary may still hold its catalog lease. The entry is rejected unless the candidate is an in-sync replica that
+	// holds all of the primary's shards, because only such a replica can keep the primary from serving them.
+	Early         bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2457,6 +2461,13 @@ func (x *CatalogFailover) GetUnresponsiveMillis() int64 {
 func (x *CatalogFailover) GetStale() bool {
 	if x != nil {
 		return x.Stale
+	}
+	return false
+}
+
+func (x *CatalogFailover) GetEarly() bool {
+	if x != nil {
+		return x.Early
 	}
 	return false
 }
@@ -3762,8 +3773,10 @@ type CatalogFailoverEvent struct {
 	UnresponsiveMillis int64                  `protobuf:"varint,4,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
 	Shards             uint32                 `protobuf:"varint,5,opt,name=shards,proto3" json:"shards,omitempty"`
 	// The members' names, because the event outlives a member that is removed.
-	FromName      []byte `protobuf:"bytes,6,opt,name=from_name,json=fromName,proto3" json:"from_name,omitempty"`
-	ToName        []byte `protobuf:"bytes,7,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
+	FromName []byte `protobuf:"bytes,6,opt,name=from_name,json=fromName,proto3" json:"from_name,omitempty"`
+	ToName   []byte `protobuf:"bytes,7,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
+	// See CatalogFailover.
+	Early         bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3845,6 +3858,13 @@ func (x *CatalogFailoverEvent) GetToName() []byte {
 		return x.ToName
 	}
 	return nil
+}
+
+func (x *CatalogFailoverEvent) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
 }
 
 // CatalogPreviousIncarnation is an incarnation that has stopped.
@@ -4079,7 +4099,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x15CatalogMarkReplicated\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12&\n" +
-	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\"\x9a\x02\n" +
+	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\"\xb0\x02\n" +
 	"\x0fCatalogFailover\x121\n" +
 	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
@@ -4087,7 +4107,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\bR\x05ended\x12/\n" +
 	"\x13unresponsive_millis\x18\x06 \x01(\x03R\x12unresponsiveMillis\x12\x14\n" +
-	"\x05stale\x18\a \x01(\bR\x05stale\"w\n" +
+	"\x05stale\x18\a \x01(\bR\x05stale\x12\x14\n" +
+	"\x05early\x18\b \x01(\bR\x05early\"w\n" +
 	"\x13CatalogRaiseVersion\x12'\n" +
 	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x127\n" +
 	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x83\x01\n" +
@@ -4219,7 +4240,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x12\n" +
 	"\x04keys\x18\x06 \x01(\x03R\x04keys\"2\n" +
 	"\x16CatalogAcknowledgeLoss\x12\x18\n" +
-	"\athrough\x18\x01 \x01(\x04R\athrough\"\xc9\x01\n" +
+	"\athrough\x18\x01 \x01(\x04R\athrough\"\xdf\x01\n" +
 	"\x14CatalogFailoverEvent\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12\x0e\n" +
@@ -4227,7 +4248,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x13unresponsive_millis\x18\x04 \x01(\x03R\x12unresponsiveMillis\x12\x16\n" +
 	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x1b\n" +
 	"\tfrom_name\x18\x06 \x01(\fR\bfromName\x12\x17\n" +
-	"\ato_name\x18\a \x01(\fR\x06toName\"\x9b\x01\n" +
+	"\ato_name\x18\a \x01(\fR\x06toName\x12\x14\n" +
+	"\x05early\x18\b \x01(\bR\x05early\"\x9b\x01\n" +
 	"\x1aCatalogPreviousIncarnation\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\rR\x06member\x12\x1d\n" +

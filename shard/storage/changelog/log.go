@@ -6,7 +6,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/invariants"
 )
 
@@ -26,7 +28,10 @@ type Log struct {
 	hasRemoteReader atomic.Bool  // committing a record needs a round trip; see Reader.SetRemote
 	minPatchBytes   atomic.Int32 // see EnablePatches
 
-	_ [36]byte // padding, so that loads of the fields above do not contend with appends
+	leaseUntil atomic.Int64 // the end of the read lease on leaseClock, or 0
+	leaseClock atomic.Pointer[clock.Clock]
+
+	_ [16]byte // padding, so that loads of the fields above do not contend with appends
 
 	// mu guards the fields in this group, which buffer records until they are flushed.
 	mu            sync.Mutex
@@ -239,11 +244,12 @@ func (l *Log) NotifyOnCommit(seen uint64, f func()) {
 
 // Reader consumes the records of a log and reports when it has stored them.
 type Reader struct {
-	log       *Log
-	consume   func(r *Reader, records []byte, end uint64)
-	from      uint64
-	committed uint64 // guarded by log.mu
-	remote    bool   // guarded by log.mu
+	log        *Log
+	consume    func(r *Reader, records []byte, end uint64)
+	from       uint64
+	committed  uint64        // guarded by log.mu
+	remote     bool          // guarded by log.mu
+	leaseUntil time.Duration // guarded by log.mu
 }
 
 // AddReader adds a reader for all records that are appended from now on. consume receives them in order, in batches,
@@ -283,7 +289,7 @@ func (r *Reader) Commit(position uint64) {
 }
 
 // SetRemote sets whether the reader is remote. A remote reader, such as a replica on another machine, cannot commit a
-// record until a response arrives.
+// record until a response arrives. It must also grant read leases; see GrantLease.
 func (r *Reader) SetRemote(remote bool) { r.log.updateReaders(func() { r.remote = remote }) }
 
 // Close removes the reader, so that output no longer waits for it. A call of its consume function may still be in
@@ -300,6 +306,7 @@ func (r *Reader) Close() {
 func (l *Log) updateReaders(change func()) {
 	l.mu.Lock()
 	change()
+	l.updateLease()
 	committed, remote := l.last.Load(), false
 	for _, r := range l.readers {
 		committed, remote = min(committed, r.committed), remote || r.remote

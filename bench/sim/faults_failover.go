@@ -1,0 +1,130 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// isolateNode cuts all links of a node, in both directions.
+func (c *cluster) isolateNode(m *machine) {
+	c.journal.event("isolate %s", m)
+	for _, other := range c.machines {
+		if other != m {
+			c.net.Cut(m.host, other.host)
+			c.net.Cut(other.host, m.host)
+		}
+	}
+}
+
+// follower returns a random node that does not lead the catalog.
+func (c *cluster) follower(l layout) *machine {
+	nodes := c.shuffled()
+	return nodes[slices.IndexFunc(nodes, func(m *machine) bool { return m != l.leader() })]
+}
+
+// Limits on the virtual time from a node's failure until its keys accept writes. They are the worst cases, on links
+// with a latency of 10 ms. A failover that waits for the catalog lease exceeds all of them.
+const (
+	maxFailoverAfterCrash     = 600 * time.Millisecond
+	maxFailoverAfterPowerLoss = time.Second
+	maxElection               = 1500 * time.Millisecond
+)
+
+// timeFailover stops a node, and checks that a write to one of its keys soon succeeds. After a crash, the write must
+// succeed at the first attempt, because it is issued when the connections to the node have already closed.
+func timeFailover(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	time.Sleep(time.Second) // The replicas save the shards that have just moved.
+	nodes, limit, poweredOff := c.shuffled(), maxFailoverAfterCrash, c.random.IntN(2) == 0
+	victim, writer := nodes[0], c.connect(nodes[1])
+	defer writer.close()
+	if poweredOff {
+		c.cutPower(victim)
+		limit = maxFailoverAfterPowerLoss
+	} else {
+		c.journal.event("crash %s", victim)
+		victim.crash()
+	}
+	if victim == l.leader() {
+		limit += maxElection
+	}
+	began := time.Now()
+	time.Sleep(50 * time.Millisecond)
+	_, err := writer.do("SET", l.keyOn(victim), "v")
+	if poweredOff && err != nil && strings.HasPrefix(err.Error(), "UNKNOWN") {
+		_, err = writer.do("SET", l.keyOn(victim), "v")
+	}
+	took := time.Since(began)
+	c.journal.event("the failover took %v (leader: %t, power loss: %t)", took, victim == l.leader(), poweredOff)
+	if err != nil || took > limit {
+		c.journal.fail(fmt.Errorf("a write ended with %v after %v, but must succeed within %v", err, took, limit))
+	}
+	c.restart(victim)
+}
+
+// readFromReplacedPrimary has a running primary failed over as fast as possible, and reads from it after its successor
+// has acknowledged a write. A firewall that rejects connections causes that, because the primary seems to have exited.
+func readFromReplacedPrimary(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	primary := c.follower(l)
+	key, writer := l.keyOn(primary), c.connect(l.replicaOf(primary))
+	defer writer.close()
+	c.insist(primary, "SET", key, "old")
+	c.insist(primary, "CONFIG", "SET", "failover-timeout", "1")
+	var readers sync.WaitGroup
+	written := make(chan struct{})
+	for _, read := range [][]string{{"GET", key}, {"MGET", key, key}, {"EVAL", getScript, "1", key}} {
+		reader := c.connect(primary)
+		readers.Go(func() {
+			defer reader.close()
+			<-written
+			if v, err := reader.do(read...); err == nil && strings.Contains(v.Format(), "old") {
+				c.journal.fail(fmt.Errorf("%s on %s returned a value that had been overwritten", read[0], primary))
+			}
+		})
+	}
+	c.isolateNode(primary)
+	c.net.Reject(l.leader().host, primary.host)
+	_, _ = writer.do("GET", key) // This waits for the failover.
+	c.retry("the successor to accept a write", func() error {
+		_, err := writer.do("SET", key, "new")
+		return err
+	})
+	close(written)
+	readers.Wait()
+	c.repairLinks()
+}
+
+const getScript = "return redis.call('GET', KEYS[1])"
+
+// replaceFunctionAfterFailover replaces a function while a node that has been failed over still has its catalog
+// lease. Once the change has been acknowledged, that node must not run the old one.
+func replaceFunctionAfterFailover(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	load := func(result string) {
+		c.insist(l.leader(), "FUNCTION", "LOAD", "REPLACE",
+			"#!lua name=probe\nredis.register_function('probe', function() return '"+result+"' end)")
+	}
+	load("old")
+	isolated := c.follower(l)
+	c.isolateNode(isolated)
+	time.Sleep(time.Second)
+	load("new")
+	if text, err := c.command(isolated, "FCALL", "probe", "0"); !bytes.HasPrefix(text, []byte("CLUSTERDOWN")) {
+		c.journal.fail(fmt.Errorf("%s did not refuse to run a replaced function: %q, %v", isolated, text, err))
+	}
+	c.repairLinks()
+}

@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
+)
+
+// A replica that loses contact with its primary tells the leader, which then dials the primary's peer port. The kernel
+// accepts that connection however busy the process is, so load causes no failover. If the dial is refused or times out,
+// the leader proposes an early failover. A process that hangs is failed over only once its catalog lease has expired.
+
+// probeTimeout is how long the leader waits for a suspect's machine to accept a connection.
+const probeTimeout = 300 * time.Millisecond
+
+// Suspect tells the leader that this node has lost contact with a primary that it replicates. It does not block. The
+// message may be lost, so the caller must repeat it.
+func (c *Cluster) Suspect(primary topology.IncarnationID) {
+	payload := binary.AppendUvarint(nil, uint64(primary))
+	if addr := c.raft.leaderAddr(); addr != "" {
+		c.net.transport.Send(addr, kindSuspect, payload)
+	} else {
+		c.leader.handleSuspect(transport.From{ID: c.self.id.ID, Incarnation: c.self.incarnation}, payload)
+	}
+}
+
+// handleSuspect probes a primary, and fails it over to the sender if it is gone.
+func (l *leader) handleSuspect(from transport.From, payload []byte) {
+	d := decoder{b: payload}
+	id := topology.IncarnationID(d.intBelow(topology.MaxIncarnationID + 1))
+	if d.finish() != nil || !l.raft.status().IsLeader || l.tasks.ctx.Err() != nil {
+		return
+	}
+	suspect, entry := l.earlyFailover(id, from)
+	if entry == nil {
+		return
+	}
+	if _, running := l.probing.LoadOrStore(suspect.ID, nil); running {
+		return
+	}
+	l.tasks.start(func() {
+		defer l.probing.Delete(suspect.ID)
+		if err := l.probe(&suspect); err != nil {
+			l.opts.Logger.Warn("node does not accept connections; failing it over", "node", suspect.Name, "error", err)
+			l.propose(entry)
+		}
+	})
+}
+
+// earlyFailover returns the entry that fails the given incarnation over to a replica, or nil if that is not allowed.
+func (l *leader) earlyFailover(id topology.IncarnationID, to transport.From) (m topology.Member, e *catalog.Entry) {
+	l.store.read(func(s *catalog.State) {
+		members, replica := s.Members(), s.ByID(to.ID)
+		i := slices.IndexFunc(members, func(m catalog.Member) bool { return m.IncarnationID == id })
+		if i < 0 || members[i].ID == l.self.id.ID || replica == nil || replica.Incarnation != to.Incarnation {
+			return
+		}
+		l.reports.withView(&consensus.Status{}, func(v catalog.View) {
+			m, e = members[i].Member, s.EarlyFailover(&members[i], replica, v)
+		})
+	})
+	return m, e
+}
+
+// probe dials a member's peer port. It returns an error only if the result shows that the member's process or machine
+// is gone. A lack of file descriptors or a slow name server says nothing about that.
+func (l *leader) probe(m *topology.Member) error {
+	addr, began := net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), time.Now()
+	conn, err := network.DialTimeout(l.tasks.ctx, l.opts.Network, addr, probeTimeout)
+	var netErr net.Error
+	switch {
+	case err == nil:
+		conn.Close()
+	case errors.As(err, new(*net.DNSError)):
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.EHOSTUNREACH):
+		return err
+	case errors.As(err, &netErr) && netErr.Timeout() && time.Since(began) < probeTimeout*5/4:
+		return err // A later timeout means that this process was not running, and may have missed the response.
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+package replication
+
+import (
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// Every acknowledgement grants the primary a read lease, and a promoted replica outwaits its grants. A failover to an
+// in-sync replica is therefore safe at any moment. See docs/internals/failover.md and bench/models/lease.pml.
+
+const (
+	// readLease is how long the primary may serve reads after sending a frame that the replica has acknowledged.
+	readLease = 200 * time.Millisecond
+	// promotionDelay is how long after its last acknowledgement a replica may open the primary's shards. It covers the
+	// lease, the time for which a read-only transaction relies on locks that it took under the lease, and a margin for
+	// clocks that run at different rates.
+	promotionDelay = readLease + catalog.MinRestartTime*time.Millisecond + 50*time.Millisecond
+	// minRenewalInterval limits how often a busy link renews its lease, because each renewal takes the log's mutex.
+	minRenewalInterval = 10 * time.Millisecond
+	// idleInterval is how long a link must have gone without a renewal for the next tick to send a heartbeat.
+	idleInterval = 50 * time.Millisecond
+)
+
+// leaseRenewal tracks the frame whose acknowledgement will renew a link's lease. It is guarded by the link's mutex.
+type leaseRenewal struct {
+	clock   *clock.Clock
+	pending bool
+	offset  uint64        // the number of bytes that were sent before the frame
+	sentAt  time.Duration // by clock.Elapsed
+}
+
+// beforeSend is called before a frame is sent at the given offset.
+func (r *leaseRenewal) beforeSend(offset uint64) {
+	if r.pending {
+		return
+	}
+	if now := r.clock.Elapsed(); now-r.sentAt >= minRenewalInterval {
+		r.pending, r.offset, r.sentAt = true, offset, now
+	}
+}
+
+// renewLease extends the log's read lease if the replica has acknowledged the pending renewal. The caller must hold
+// l.mu.
+func (l *replicaLink) renewLease() {
+	if r := &l.renewal; r.pending && l.received > r.offset {
+		if r.pending = false; l.synchronous {
+			l.log.GrantLease(r.clock, r.sentAt+readLease)
+		}
+	}
+}
+
+// sendHeartbeatIfIdle keeps the lease of an idle link alive, and shows the replica that its primary is running.
+func (l *replicaLink) sendHeartbeatIfIdle() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r := &l.renewal; l.synchronous && !r.pending && r.clock.Elapsed()-r.sentAt >= idleInterval {
+		l.send(make([]byte, lengthBytes), []byte{frameHeartbeat}, true)
+	}
+}
+
+func isHeartbeat(frame []byte) bool { return len(frame) == 1 && frame[0] == frameHeartbeat }
+
+// grantTime is the time of this node's last acknowledgement to one primary, in nanoseconds of Clock.Elapsed. The
+// Manager keeps it, because it must outlive the primary's replicas.
+type grantTime = atomic.Int64
+
+// lastGrantTo returns the grantTime of a primary.
+func (mgr *Manager) lastGrantTo(primary topology.IncarnationID) *grantTime {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.grants[primary] == nil {
+		mgr.grants[primary] = &grantTime{}
+	}
+	return mgr.grants[primary]
+}
+
+// outwaitLeases stops granting leases to incarnations that have ended, and waits until their leases have expired. It
+// covers all such incarnations, because the failed primary may itself have been promoted a moment ago. It also covers
+// the grants of this node's previous incarnation.
+func (mgr *Manager) outwaitLeases(topo *topology.Topology) {
+	mgr.mu.Lock()
+	grants, replicas := maps.Clone(mgr.grants), maps.Clone(mgr.local)
+	mgr.mu.Unlock()
+	last := mgr.startedAt
+	for primary, grant := range grants { // iteration order does not matter
+		if !topo.IncarnationEnded(primary) {
+			continue
+		}
+		if replica := replicas[primary]; replica != nil {
+			replica.freeze()
+		}
+		last = max(last, time.Duration(grant.Load()))
+	}
+	for end := last + promotionDelay; mgr.opts.Clock.Elapsed() < end; {
+		time.Sleep(end - mgr.opts.Clock.Elapsed())
+	}
+}
+
+// closedLinkGrace is how long a link must have been closed before its primary is suspected. It lets a primary that has
+// closed the link on purpose drop the replica first, and delays nothing because it is shorter than promotionDelay.
+const closedLinkGrace = 100 * time.Millisecond
+
+// Suspects returns the primaries whose links have closed or have been silent for the given time, and that this node
+// could replace right away. It does not block.
+func (mgr *Manager) Suspects(silence time.Duration) (primaries []topology.IncarnationID) {
+	topo, now := mgr.opts.Topology.Load(), mgr.opts.Clock.Elapsed()
+	for _, r := range (diskManager{mgr}).inSyncReplicas(topo) {
+		lost := r.disconnectedFor(closedLinkGrace) || now-time.Duration(r.lastGrant.Load()) >= silence
+		if lost && r.canTakeOver(topo) {
+			primaries = append(primaries, r.primary.IncarnationID)
+		}
+	}
+	return primaries
+}
+
+// canTakeOver reports whether the replica holds all of its primary's shards. If the node has a disk, the replica's
+// files must hold them, because this node may be about to fail for the same reason as the primary.
+func (r *localReplica) canTakeOver(topo *topology.Topology) bool {
+	if !isInSync(topo, r) || r.failure.Load() != nil || !r.mu.TryLock() {
+		return false
+	}
+	defer r.mu.Unlock()
+	return r.mgr.opts.Disk.Dir == "" || r.disk.files != nil && r.disk.completeLayout == topo.LayoutVersion()
+}
