@@ -151,12 +151,14 @@ func (c *cluster) destroy(m *machine) {
 	m.disk = vfs.NewMemory()
 }
 
-// replaceMachine destroys a node. The operator removes it from the cluster, and starts a new node with its name.
+// replaceMachine destroys a node. The operator starts a new node with its name, and may remove the old one first.
 func replaceMachine(c *cluster) {
 	nodes := c.shuffled()
 	c.destroy(nodes[0])
-	time.Sleep(c.between(4*time.Second, 6*time.Second))
-	c.insist(nodes[1], "TROUPE", "REMOVE", nodes[0].name)
+	if c.outage(); c.random.IntN(2) == 0 {
+		time.Sleep(4 * time.Second)
+		c.insist(nodes[1], "TROUPE", "REMOVE", nodes[0].name)
+	}
 	c.restart(nodes[0])
 }
 

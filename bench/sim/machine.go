@@ -23,6 +23,9 @@ const (
 	PeerPort   = 8729
 )
 
+// dataDir is the --dir of a node that has one.
+const dataDir = "/data"
+
 // restartDelay is how long a machine waits before it restarts a process that has failed, as a service manager does.
 const restartDelay = time.Second
 
@@ -102,7 +105,7 @@ func (m *machine) start(expect int) {
 		n.Join = append(n.Join, seed.addr(GossipPort))
 	}
 	if c.scenario.Sync != "" {
-		n.Dir, n.Sync = "/data", c.scenario.Sync
+		n.Dir, n.Sync = dataDir, c.scenario.Sync
 	}
 	c.processes.Go(func() {
 		defer close(p.exited)

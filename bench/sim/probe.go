@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
@@ -86,11 +87,31 @@ func (l layout) shardOn(m *machine) control.ShardStatus {
 }
 
 // keyOn returns a key in the first shard of a node. No workload uses it.
-func (l layout) keyOn(m *machine) string {
-	for i, shard := 0, l.shardOn(m); ; i++ {
+func (l layout) keyOn(m *machine) string { return keyIn(l.shardOn(m)) }
+
+func keyIn(shard control.ShardStatus) string {
+	for i := 0; ; i++ {
 		key := fmt.Sprint("probe", i)
 		if s := int(slot.Of([]byte(key))); shard.FirstSlot <= s && s <= shard.LastSlot {
 			return key
+		}
+	}
+}
+
+// expectAvailable fails the run unless, for every shard, at least one node executes a command on one of its keys.
+func (c *cluster) expectAvailable(l layout, command string) {
+	var probes sync.WaitGroup
+	errs := make([][]error, len(l.status.Shards))
+	for i, shard := range l.status.Shards {
+		errs[i] = make([]error, len(c.machines))
+		for j, m := range c.machines {
+			probes.Go(func() { _, errs[i][j] = c.command(m, command, keyIn(shard)) })
+		}
+	}
+	probes.Wait()
+	for i := range errs {
+		if !slices.Contains(errs[i], nil) {
+			c.journal.fail(fmt.Errorf("%s on shard %d fails at every node: %v", command, i, errs[i]))
 		}
 	}
 }

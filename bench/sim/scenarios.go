@@ -118,6 +118,14 @@ var Scenarios = []*Scenario{
 		Name: "replaced-functions", Nodes: []int{3}, ReplicationFactor: 2,
 		faults: []fault{replaceFunctionAfterFailover}, faultCount: 1,
 	},
+	{
+		Name: "bad-disk", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{oneBadDisk}, refusals: []string{"MISCONF"}, faultCount: 1,
+	},
+	{
+		Name: "full-disks", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{fillAllDisks}, refusals: []string{"MISCONF"}, faultCount: 1,
+	},
 	{Name: "stalls", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{stallOne, onSlowLinks(stallOne)}},
 	{Name: "read-across-stall", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{readAcrossStall}, faultCount: 1},
 	{

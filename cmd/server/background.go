@@ -39,6 +39,7 @@ func (n *Node) tick(at time.Time, seq int) {
 		n.memoryReporter.Observe(at)
 	}
 	if seq%ticksPerSecond == 0 {
+		n.shutdown.CheckDisk()
 		n.storage.Maintain(n.Coordinator.Env, n.CommandCount)
 		n.Server.ReapIdle(now)
 		n.saver.Tick(at)

@@ -191,6 +191,8 @@ type ClusterConfig struct {
 	// JoinOptions are the flags that a new node needs besides --cluster and --join. They are included in the suggested
 	// join command.
 	JoinOptions []string
+	// NeededDiskSpace, if not 0, delays the start until Dir can be written and has this many free bytes.
+	NeededDiskSpace int64
 }
 
 // PeerTLS configures mutual TLS for connections between nodes.

@@ -67,6 +67,11 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 // peers.
 func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
+	if c.NeededDiskSpace > 0 {
+		if err := n.storage.AwaitDisk(ctx, c.NeededDiskSpace, cfg.Progress); err != nil {
+			return err
+		}
+	}
 	bind := cfg.internalHost(n.listeners.Hosts)
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // Clients and peers use different interfaces.

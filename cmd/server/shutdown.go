@@ -65,10 +65,11 @@ func (c clientControl) Disconnect() {
 
 func (c clientControl) Resume() { c.n.Server.ResumeAccepting() }
 
-// RejoinConfig reports whether a stopped node should restart because its shards were failed over while it was
-// unresponsive. If so, it returns a configuration that reuses the node's ports and adds all known members as seeds.
+// RejoinConfig reports whether a stopped node should restart, because its shards were failed over or its disk was
+// bad. If so, it returns a configuration that reuses the node's ports and adds all known members as seeds.
 func (n *Node) RejoinConfig(cfg Config) (Config, bool) {
-	if !n.shutdown.Superseded() {
+	neededDiskSpace := n.shutdown.NeededDiskSpace()
+	if !n.shutdown.Superseded() && neededDiskSpace == 0 {
 		return cfg, false
 	}
 	l := n.listeners
@@ -91,6 +92,7 @@ func (n *Node) RejoinConfig(cfg Config) (Config, bool) {
 		}
 	}
 	c.Expect = 0 // the cluster already exists
+	c.NeededDiskSpace = neededDiskSpace
 	cfg.Cluster = &c
 	return cfg, true
 }

@@ -199,6 +199,10 @@ func restartReason(cfg *server.Config) string {
 	if cfg.Cluster.Witness {
 		return "All data nodes have stopped. This witness is waiting for new ones."
 	}
+	if cfg.Cluster.NeededDiskSpace > 0 {
+		return "This node's disk is full or failing, so other nodes have taken over its shards. It rejoins once the " +
+			"disk works again. No data was lost."
+	}
 	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining empty. No data " +
 		"was lost."
 }

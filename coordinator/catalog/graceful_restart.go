@@ -43,7 +43,10 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 		return refuse(StaleIncarnation)
 	case m.Restarting != e.GetExpired(): // Expired asks to end the restart, so Restarting is already as requested.
 		return unchanged()
+	case e.GetBadDisk() && !s.canSpare(m):
+		return refuse(CannotSpare)
 	}
+	m.badDisk = e.GetBadDisk()
 	if m.Restarting = !e.GetExpired(); !m.Restarting && m.State == topology.Down {
 		s.clearPreferredPrimary(m.Number)
 	}
@@ -154,7 +157,7 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if since, down := c.downSince[m.RaftID]; down &&
-			(v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
+			(v.Now-since >= 1000*s.replaceAfterSeconds() || m.badDisk || s.blocksHandoff(m)) {
 			actions = append(actions, Propose{
 				NewGracefulRestart(m, true, v.At), fmt.Sprint("stop waiting for member ", m.Number, " to restart"),
 			})

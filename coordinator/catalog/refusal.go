@@ -47,6 +47,7 @@ const (
 	AwaitingPeers
 	UnclaimedShards
 	UnknownLoss
+	CannotSpare
 
 	numRefusals
 )
@@ -93,6 +94,7 @@ var refusals = [numRefusals]string{
 	AwaitingPeers:      "waiting to learn whether the other members also lost power",
 	UnclaimedShards:    "member must check its disk for shards that its previous incarnation received by switchover",
 	UnknownLoss:        "no data loss has this ID",
+	CannotSpare:        "cluster needs this member for its quorum or its shards, or another member is not up",
 }
 
 func (r Refusal) Error() string {

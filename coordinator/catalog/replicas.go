@@ -219,6 +219,8 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	}
 	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
 	switch {
+	case e.GetBadDisk() && !s.canSpare(failed):
+		return refuse(CannotSpare)
 	case e.GetEarly() && !s.canFailOverEarly(failed, promoted):
 		return refuse(IneligibleTarget)
 	case failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():

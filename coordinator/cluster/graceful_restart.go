@@ -16,7 +16,36 @@ var ErrNoMemberRemains = errors.New("no other data node remains")
 // BeginGracefulRestart records in the catalog that this node is about to stop and will soon return with the same disk.
 // It returns once the catalog can operate without this node, meaning that another node is the leader and the other
 // voters form a majority. CancelLeave reverses it.
-func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
+func (c *Cluster) BeginGracefulRestart(ctx context.Context) error {
+	return c.beginRestart(ctx, func(m *catalog.Member, at int64) *catalog.Entry {
+		return catalog.NewGracefulRestart(m, false, at)
+	})
+}
+
+// BeginBadDiskRestart is like BeginGracefulRestart, but the cluster will not wait for this node to return. It returns
+// catalog.CannotSpare if the cluster needs this node.
+func (c *Cluster) BeginBadDiskRestart(ctx context.Context) error {
+	return c.beginRestart(ctx, catalog.NewBadDiskRestart)
+}
+
+// FailOverTo fails this node over to one of its replicas, because its disk has failed. It returns catalog.CannotSpare
+// if the cluster needs this node.
+func (c *Cluster) FailOverTo(ctx context.Context, replica topology.MemberNumber) error {
+	var e *catalog.Entry
+	c.store.read(func(s *catalog.State) {
+		m, to := s.ByID(c.self.id.ID), s.ByNumber(replica)
+		if m != nil && to != nil && m.Incarnation == c.self.incarnation {
+			e = catalog.NewBadDiskFailover(m, to, c.opts.Clock.UnixMilli())
+		}
+	})
+	if e == nil || !c.raft.othersFormQuorum() {
+		return catalog.CannotSpare
+	}
+	_, err := c.Propose(ctx, e)
+	return err
+}
+
+func (c *Cluster) beginRestart(parent context.Context, newEntry func(*catalog.Member, int64) *catalog.Entry) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.tasks.start(func() {
@@ -29,7 +58,7 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	if !ok || m.Incarnation != c.self.incarnation {
 		return errIncarnationEnded
 	}
-	r, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, false, c.opts.Clock.UnixMilli()))
+	r, err := c.Propose(ctx, newEntry(&m, c.opts.Clock.UnixMilli()))
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 // Node names are unique. A node that starts with another node's name is refused while that node responds. An
 // unresponsive node may still serve its shards briefly, or return with them, so the new node waits until the catalog's
-// leader has marked the old node down.
+// leader has marked the old node down. If no shard depends on the old node, the new one then takes its place.
 
 // nameCheckTimeout is how long a process has to confirm that it is still running. It allows for a busy machine, because
 // a process that misses the deadline can lose its membership and its data.
@@ -82,6 +82,9 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 		!restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
+		if p.removeIfReplaceable(ctx, &existing) {
+			return nil
+		}
 		leader, _ := p.store.selfMember()
 		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently "+
 			"lost, run `troupe cluster remove %[1]s --host %[3]s --port %[4]d`, and this node will then join in "+
@@ -91,4 +94,23 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 		join.Ended = existing.Incarnation
 	}
 	return nil
+}
+
+// removeIfReplaceable removes a member whose name a new node claims, and reports whether it did. That happens when a
+// machine or a pod is replaced together with its disk.
+func (p *proposer) removeIfReplaceable(ctx context.Context, old *topology.Member) bool {
+	var e *catalog.Entry
+	p.store.read(func(s *catalog.State) {
+		if m := s.ByID(old.ID); m != nil && s.Replaceable(m) {
+			e, _ = s.NewRemove(m.ID, nil, p.opts.Clock.UnixMilli()) // After an error, e is nil.
+		}
+	})
+	if e == nil {
+		return false
+	}
+	if r, err := p.proposeLocally(ctx, e); err != nil || r.Err() != nil {
+		return false
+	}
+	p.opts.Logger.Warn("removed a down node without shards, because a new node has its name", "node", old.Name)
+	return true
 }

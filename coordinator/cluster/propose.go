@@ -152,9 +152,12 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 	}
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down,
-		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_Failover, *troupev1.CatalogEntry_RaiseVersion,
-		*troupev1.CatalogEntry_Truncate:
+		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Truncate:
 		return nil, errMalformed // Only the leader itself may propose these.
+	case *troupev1.CatalogEntry_Failover:
+		if f := e.GetFailover(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetDead().GetId()) != from.ID {
+			return nil, errMalformed // A node may ask only for its own failover.
+		}
 	}
 	isMember := false
 	p.store.read(func(s *catalog.State) { isMember = s.ByID(from.ID) != nil })

@@ -193,7 +193,10 @@ func (g *raftGroup) catchUp(ctx context.Context) bool {
 
 // neededForQuorum reports whether the catalog would stall if this node stopped now: the node is the leader, it knows of
 // no leader, or the other voters are not a majority.
-func (g *raftGroup) neededForQuorum() bool {
+func (g *raftGroup) neededForQuorum() bool { return g.leaderAddr() == "" || !g.othersFormQuorum() }
+
+// othersFormQuorum reports whether the voters other than this node are a majority.
+func (g *raftGroup) othersFormQuorum() bool {
 	st := g.status()
 	others := 0
 	for _, id := range st.Conf.Voters {
@@ -201,7 +204,7 @@ func (g *raftGroup) neededForQuorum() bool {
 			others++
 		}
 	}
-	return st.IsLeader || others <= len(st.Conf.Voters)/2 || g.leaderAddr() == ""
+	return others > len(st.Conf.Voters)/2
 }
 
 // quorumProgress describes the nodes that the catalog needs in order to elect a leader. It returns "" if there is a

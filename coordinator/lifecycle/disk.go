@@ -142,7 +142,7 @@ func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
 		return replication.DiskOptions{}
 	}
 	return replication.DiskOptions{
-		Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy,
+		Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy, Full: s.Full,
 		ShardsDurable: driver.ShardsDurable, AwaitRecoveryPoint: driver.Node().AwaitNewPoint,
 		MinRewriteSize: func() int64 { return s.settings.Load().MinBytes },
 	}

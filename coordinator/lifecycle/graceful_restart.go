@@ -29,51 +29,60 @@ const (
 // not finish in time, and the caller then tries to leave the cluster instead. Shards that were already switched over
 // are not taken back.
 func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, error) {
-	replicas := m.Replication
 	if topo := m.Topology(); !s.storage.Durable() || topo.ReplicationFactor < 2 || len(topo.Members) < 2 {
 		return nothingHandedOff, errors.New("graceful restart requires an on-disk log and a replica")
 	}
 	if me := m.Topology().LocalMember(); me != nil && me.State == topology.Leaving && !me.Restarting {
 		return nothingHandedOff, errors.New("the node was drained and is leaving permanently")
 	}
+	switch err := switchOverAll(ctx, m, m.BeginGracefulRestart, 0); {
+	case errors.Is(err, cluster.ErrNoMemberRemains):
+		return announceShutdown(m, retained)
+	case err != nil:
+		return nothingHandedOff, err
+	}
+	s.clients.Disconnect()
+	return announceShutdown(m, switchedOver)
+}
+
+// switchOverAll calls begin to announce a restart, and then switches the node's shards over to the given replica, or to
+// any replica if that is 0. It returns cluster.ErrNoMemberRemains if all other data nodes are stopping.
+func switchOverAll(ctx context.Context, m *Member, begin func(context.Context) error, to topology.MemberNumber) error {
+	replicas := m.Replication
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timeout := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
-	if err := m.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNoMemberRemains) {
-		return announceShutdown(m, retained)
-	} else if err != nil {
-		return nothingHandedOff, err
+	if err := begin(ctx); err != nil {
+		return err
 	}
 	for began := time.Now(); ; {
 		owned, temporary := localShards(m.Topology())
 		if len(owned)+temporary == 0 {
-			break
+			return nil
 		}
 		if m.IsLastMember() {
-			return announceShutdown(m, retained)
+			return cluster.ErrNoMemberRemains
 		}
 		err := errors.New("waiting to return shards to their preferred primaries")
 		if replicas.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
 			timeout.Reset(switchoverTimeout)
 			err = errors.New("waiting to be promoted for a failed node that has no other replica")
 		} else if len(owned) > 0 {
-			if err = replicas.Switchover(ctx, 0, owned, true); err == nil {
+			if err = replicas.Switchover(ctx, to, owned, true); err == nil {
 				continue
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return nothingHandedOff, err
+			return err
 		case <-time.After(switchoverRetryDelay):
 		}
 	}
-	s.clients.Disconnect()
-	return announceShutdown(m, switchedOver)
 }
 
-// announce tells the cluster that the node is stopping, and returns result. A failure does not change the outcome,
-// because the other nodes then detect the shutdown on their own.
+// announceShutdown tells the cluster that the node is stopping, and returns result. A failure does not change the
+// outcome, because the other nodes then detect the shutdown on their own.
 func announceShutdown(m *Member, result outcome) (outcome, error) {
 	_ = m.AnnounceShutdown()
 	return result, nil

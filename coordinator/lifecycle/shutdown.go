@@ -33,6 +33,7 @@ type Shutdown struct {
 	saveFailedAt time.Time // when the final save failed; ignored once older than forceWindow
 	stopped      bool      // done is closed
 	superseded   bool      // the node is stopping because its shards were failed over
+	badDisk      badDiskState
 }
 
 // ShutdownOptions holds the options of a shutdown request.
@@ -190,6 +191,7 @@ func (s *Shutdown) Elapsed() time.Duration {
 func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.badDisk.abandon()
 	switch h, m := s.current, s.member(); {
 	case s.stopped:
 		return

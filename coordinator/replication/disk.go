@@ -21,6 +21,8 @@ type DiskOptions struct {
 	Files vfs.Disk
 	// Policy returns the current fsync policy.
 	Policy func() persist.Policy
+	// Full reports whether the node refuses writes because of its disk.
+	Full func() bool
 	// MinRewriteSize returns the size in bytes above which a replica's files may be rewritten. The files must also be
 	// more than twice as large as the replica's data.
 	MinRewriteSize func() int64
@@ -226,6 +228,14 @@ func (dm diskManager) unsavedShards(replica *localReplica) (count uint64) {
 		return 1
 	}
 	return count
+}
+
+// trouble returns the response to a frameGetDiskTrouble. It runs on the replica's apply goroutine.
+func (dm diskManager) trouble(replica *localReplica) uint64 {
+	if dm.opts.Disk.Dir != "" && dm.opts.Disk.Full() {
+		return 1
+	}
+	return dm.unsavedShards(replica)
 }
 
 // flush syncs a replica's files. It does nothing if f is nil or appendfsync is no.

@@ -53,6 +53,8 @@ const (
 	frameGetUnsaved
 	// frameHeartbeat has no content. Its acknowledgement renews the read lease.
 	frameHeartbeat
+	// frameGetDiskTrouble requests 8 bytes, which are 0 if the replica's disk has room and holds all of its shards.
+	frameGetDiskTrouble
 
 	ackBytes = lengthBytes + 1 + 16
 	// switchedOverBytes is the length of a frameSwitchedOver.

@@ -244,6 +244,9 @@ func (r *localReplica) applyFrame(b []byte) error {
 		case frameGetUnsaved:
 			r.respond(binary.LittleEndian.AppendUint64(nil, diskManager{r.mgr}.unsavedShards(r)))
 			return nil
+		case frameGetDiskTrouble:
+			r.respond(binary.LittleEndian.AppendUint64(nil, diskManager{r.mgr}.trouble(r)))
+			return nil
 		case frameFree:
 			return errFull
 		case frameReload:

@@ -87,6 +87,27 @@ func (mgr *Manager) startSwitchover(
 	}
 }
 
+// HealthyReplica returns an in-sync replica that holds all of this node's shards, and whose disk could take them over.
+func (mgr *Manager) HealthyReplica() (topology.MemberNumber, error) {
+	ctx, cancel := context.WithTimeoutCause(mgr.ctx, flushTimeout, errUnresponsive)
+	defer cancel()
+	topo := mgr.opts.Topology.Load()
+	for _, m := range topo.InSyncReplicas(topo.Self) {
+		mgr.mu.Lock()
+		replica := mgr.remote[topology.Replica{Member: m.Number, IncarnationID: m.IncarnationID}]
+		mgr.mu.Unlock()
+		if replica == nil || ctx.Err() != nil {
+			continue
+		}
+		if l := replica.link.Load(); l != nil {
+			if trouble, err := l.requestUint64(ctx, frameGetDiskTrouble); err == nil && trouble == 0 {
+				return m.Number, nil
+			}
+		}
+	}
+	return 0, errors.New("no in-sync replica has a working disk with free space")
+}
+
 // FailoverPending reports whether this node may be about to be promoted, because it is the only in-sync replica of a
 // member that appears to have failed.
 func (mgr *Manager) FailoverPending() bool {

@@ -7,12 +7,11 @@
 package troupev1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2381,7 +2380,10 @@ type CatalogFailover struct {
 	Stale bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
 	// The primary may still hold its catalog lease. The entry is rejected unless the candidate is an in-sync replica that
 	// holds all of the primary's shards, because only such a replica can keep the primary from serving them.
-	Early         bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
+	Early bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
+	// The primary asks for an early failover because its disk has failed. The entry is rejected unless the cluster can
+	// spare the member.
+	BadDisk       bool `protobuf:"varint,9,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2472,6 +2474,13 @@ func (x *CatalogFailover) GetEarly() bool {
 	return false
 }
 
+func (x *CatalogFailover) GetBadDisk() bool {
+	if x != nil {
+		return x.BadDisk
+	}
+	return false
+}
+
 // CatalogRaiseVersion activates a new cluster version. It lists the incarnations of all members, each of which supports
 // that version.
 type CatalogRaiseVersion struct {
@@ -2533,7 +2542,10 @@ type CatalogGracefulRestart struct {
 	Incarnation *CatalogIncarnation    `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	At          int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
 	// The cluster no longer waits for the member.
-	Expired       bool `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"`
+	Expired bool `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"`
+	// The member stops because its disk is full, so the cluster does not wait for it to return. The entry is rejected
+	// unless the cluster can spare the member.
+	BadDisk       bool `protobuf:"varint,4,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2585,6 +2597,13 @@ func (x *CatalogGracefulRestart) GetAt() int64 {
 func (x *CatalogGracefulRestart) GetExpired() bool {
 	if x != nil {
 		return x.Expired
+	}
+	return false
+}
+
+func (x *CatalogGracefulRestart) GetBadDisk() bool {
+	if x != nil {
+		return x.BadDisk
 	}
 	return false
 }
@@ -2828,7 +2847,9 @@ type CatalogMember struct {
 	// Identifies the boot of the machine on which the incarnation runs. It is 0 if unknown or if the member has no disk.
 	BootId uint64 `protobuf:"varint,42,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	// The incarnation started with appendfsync always. The cluster's setting takes precedence, if there is one.
-	SyncsAlways   bool `protobuf:"varint,43,opt,name=syncs_always,json=syncsAlways,proto3" json:"syncs_always,omitempty"`
+	SyncsAlways bool `protobuf:"varint,43,opt,name=syncs_always,json=syncsAlways,proto3" json:"syncs_always,omitempty"`
+	// See CatalogGracefulRestart.
+	BadDisk       bool `protobuf:"varint,44,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3090,6 +3111,13 @@ func (x *CatalogMember) GetBootId() uint64 {
 func (x *CatalogMember) GetSyncsAlways() bool {
 	if x != nil {
 		return x.SyncsAlways
+	}
+	return false
+}
+
+func (x *CatalogMember) GetBadDisk() bool {
+	if x != nil {
+		return x.BadDisk
 	}
 	return false
 }
@@ -4099,7 +4127,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x15CatalogMarkReplicated\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12&\n" +
-	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\"\xb0\x02\n" +
+	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\"\xcb\x02\n" +
 	"\x0fCatalogFailover\x121\n" +
 	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
@@ -4108,14 +4136,16 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05ended\x18\x05 \x01(\bR\x05ended\x12/\n" +
 	"\x13unresponsive_millis\x18\x06 \x01(\x03R\x12unresponsiveMillis\x12\x14\n" +
 	"\x05stale\x18\a \x01(\bR\x05stale\x12\x14\n" +
-	"\x05early\x18\b \x01(\bR\x05early\"w\n" +
+	"\x05early\x18\b \x01(\bR\x05early\x12\x19\n" +
+	"\bbad_disk\x18\t \x01(\bR\abadDisk\"w\n" +
 	"\x13CatalogRaiseVersion\x12'\n" +
 	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x127\n" +
-	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x83\x01\n" +
+	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x9e\x01\n" +
 	"\x16CatalogGracefulRestart\x12?\n" +
 	"\vincarnation\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\vincarnation\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x18\n" +
-	"\aexpired\x18\x03 \x01(\bR\aexpired\"\xf8\x01\n" +
+	"\aexpired\x18\x03 \x01(\bR\aexpired\x12\x19\n" +
+	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"\xf8\x01\n" +
 	"\x11CatalogSwitchover\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12-\n" +
 	"\x02to\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x02to\x125\n" +
@@ -4127,7 +4157,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xd1\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xec\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4168,7 +4198,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vtruncate_at\x18) \x01(\x04R\n" +
 	"truncateAt\x12\x17\n" +
 	"\aboot_id\x18* \x01(\x04R\x06bootId\x12!\n" +
-	"\fsyncs_always\x18+ \x01(\bR\vsyncsAlways\"\xa6\x01\n" +
+	"\fsyncs_always\x18+ \x01(\bR\vsyncsAlways\x12\x19\n" +
+	"\bbad_disk\x18, \x01(\bR\abadDisk\"\xa6\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +

@@ -46,6 +46,13 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 	}()
 }
 
+// Failed reports whether a write or a sync has failed, so that the log commits nothing until the store has recovered.
+func (s *Store) Failed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failed.err != nil || s.syncer.syncFailed()
+}
+
 // retry writes the buffered records and reports whether all of them were written.
 func (s *Store) retry() bool {
 	s.mu.Lock()

@@ -31,6 +31,8 @@ type Disk interface {
 	SyncDir(path string) error
 	// Usage returns the used fraction of the file system that holds path, from 0 to 1, or 0 if it is unknown.
 	Usage(path string) float64
+	// Available returns the number of free bytes in the file system that holds path, or Unlimited if it is unknown.
+	Available(path string) int64
 }
 
 // Handle is an open file of a Disk. Unless stated otherwise, its methods behave like those of os.File.

@@ -309,3 +309,10 @@ func (p *process) Usage(string) float64 {
 	}
 	return 1 - float64(p.m.free())/float64(max(p.m.capacity, 1))
 }
+
+// Available implements Disk.
+func (p *process) Available(string) int64 {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	return p.m.free()
+}
