@@ -103,6 +103,20 @@ func (s *State) canFailOverEarly(m, replica *Member) bool {
 		s.ShardCount(m.Number) > 0 && s.missingShards(m, replica) == 0
 }
 
+// Stranded returns the members that have stopped sending heartbeats, and whose shards cannot fail over.
+func (s *State) Stranded(v View) (members []topology.Member) {
+	for i := range s.members {
+		m := &s.members[i]
+		if v.responsive(m) && m.State != topology.Down || s.ShardCount(m.Number) == 0 {
+			continue
+		}
+		if _, complete := s.PromotionCandidate(m, nil); !complete {
+			members = append(members, m.Member)
+		}
+	}
+	return members
+}
+
 // ShouldFailOverPartitioned reports whether m, which has lost all of its peer connections but can still send control
 // messages to the leader, should fail over to a live replica that holds all of its shards. The alternative is for m to
 // continue alone and acknowledge writes that exist nowhere else. The result is false if there is only one other live

@@ -188,6 +188,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindLeaderPropose, c.proposer.handlePropose)
 	t.HandleRequest(kindElect, c.discovery.handleBootstrapVote)
 	t.HandleRequest(kindCheckName, c.net.handleCheckName)
+	t.HandleRequest(kindTakeOver, c.leader.handleTakeOver)
 	t.HandleRequest(kindReport, c.reports.handleRequest)
 	t.HandleRequest(kindRebalance, c.leader.handleRebalance)
 	t.HandleRequest(kindLogPosition, c.recoverer.handleLogPosition)

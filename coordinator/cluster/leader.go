@@ -44,6 +44,7 @@ type leader struct {
 	inbox              chan pendingHeartbeat // heartbeats that request a lease
 	rebalanceRequested atomic.Bool           // an immediate rebalance has been requested
 	probing            sync.Map              // the IDs of the suspects that are being probed
+	stranded           strandedState
 
 	// The remaining fields belong to the goroutine that calls run.
 	term       uint64 // 0 if this node is not the leader
@@ -181,6 +182,7 @@ func (l *leader) tick() {
 				l.controller.Rebalance(v.Now)
 			}
 			actions = l.controller.Decide(s, v)
+			l.checkStranded(s, v)
 		})
 	})
 	for _, e := range entries {

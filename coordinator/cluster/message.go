@@ -27,6 +27,7 @@ const (
 	kindMembership    // request: check whether the sender is a member
 	kindRecoveryPoint // request from the leader: a recovery.Request
 	kindSuspect       // replica to leader: the incarnation ID of a primary that it has lost
+	kindTakeOver      // request from the leader: agree to lead, if the member with the given ID is reachable
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

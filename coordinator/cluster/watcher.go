@@ -178,7 +178,7 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 		case down && prevState != topology.Down:
 			log.Warn("node down: its shards are unavailable until it returns or is removed",
 				"node", m.Name, "shards", shardCount(topo, m.Number),
-				"action", fmt.Sprintf("`troupe cluster remove %s`", m.Name))
+				"action", fmt.Sprintf("only if the node is permanently lost, run `troupe cluster remove %s`", m.Name))
 		case !down && prevState == topology.Down:
 			log.Warn("node up", "node", m.Name)
 		}
