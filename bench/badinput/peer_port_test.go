@@ -126,7 +126,7 @@ func (s *peerTarget) helloFrame() []byte {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
 	for _, v := range []uint64{uint64(other.Number), other.Incarnation, uint64(s.status.Self), protocolVersion,
-		s.status.Node(s.status.Self).Incarnation} {
+		s.status.Node(s.status.Self).Incarnation, 1} {
 		b = binary.AppendUvarint(b, v)
 	}
 	return peerFrame(frameHello, protocolVersion, b)

@@ -16,7 +16,7 @@ const maxDiskOutage = 10 * time.Second
 // fillDisk leaves a disk without free space. The checkpoint makes the log give up the space that it has preallocated.
 func (c *cluster) fillDisk(m *machine) {
 	c.journal.event("fill the disk of %s", m)
-	m.disk.SetCapacity(m.disk.Used() + pick(c.random, []int64{0, 1 << 20}))
+	m.disk.SetCapacity(0)
 	c.request(m, "BGREWRITEAOF")
 }
 

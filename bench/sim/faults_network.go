@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"bytes"
+	"fmt"
+	"time"
+)
 
 // cutLinks drops the packets from each node in from to each node in to for a while. If bothWays is set, it also drops
 // those in the other direction.
@@ -87,5 +91,48 @@ func onSlowLinks(f fault) fault {
 		time.Sleep(c.between(200*time.Millisecond, 500*time.Millisecond))
 		f(c)
 		c.repairLinks()
+	}
+}
+
+// maxLinkOutage is how long one failed link may make a shard unavailable through all nodes.
+const maxLinkOutage = 7 * time.Second
+
+// failLinkForLong cuts a link of the catalog's leader, in one or both directions. Every shard must be available through
+// some node while the link is still down.
+func failLinkForLong(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	a, b := l.leader(), c.follower(l)
+	for _, link := range pick(c.random, [][][2]*machine{{{a, b}}, {{a, b}}, {{b, a}}, {{a, b}, {b, a}}}) {
+		c.journal.event("cut the link from %s to %s", link[0], link[1])
+		c.net.Cut(link[0].host, link[1].host)
+	}
+	time.Sleep(maxLinkOutage)
+	c.expectAvailable(l, "INCR")
+	c.repairLinks()
+}
+
+// resetBehindStall resets a peer connection while the primary's event loop, which has stalled, has yet to read a write
+// from it. If the client is told that the outcome is unknown, its next read must reveal the outcome for good.
+func resetBehindStall(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	nodes := c.shuffled()
+	primary, key, client := nodes[0], l.keyOn(nodes[0]), c.connect(nodes[1])
+	defer client.close()
+	for range 4 { // The stall must happen to strike the connection's loop.
+		c.stall(primary, EventLoop, 2*time.Second)
+		time.AfterFunc(50*time.Millisecond, func() { c.net.Reset(nodes[1].host, primary.host, PeerPort) })
+		_, writeErr := client.do("INCR", key)
+		first, firstErr := client.do("GET", key)
+		time.Sleep(2500 * time.Millisecond)
+		second, secondErr := client.do("GET", key)
+		if firstErr == nil && secondErr == nil && !bytes.Equal(first.Text, second.Text) {
+			c.journal.fail(fmt.Errorf("INCR ended with %q, but took effect after the next read", writeErr))
+		}
 	}
 }

@@ -126,6 +126,15 @@ var Scenarios = []*Scenario{
 		Name: "full-disks", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{fillAllDisks}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},
+	{Name: "failed-link", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{failLinkForLong}, faultCount: 1},
+	{
+		Name: "failed-link-unreplicated", Nodes: []int{3, 4}, ReplicationFactor: 1,
+		faults: []fault{failLinkForLong}, faultCount: 1,
+	},
+	{
+		Name: "late-writes", Nodes: []int{3}, ReplicationFactor: 2,
+		faults: []fault{resetBehindStall}, clients: 2, faultCount: 1,
+	},
 	{Name: "stalls", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{stallOne, onSlowLinks(stallOne)}},
 	{Name: "read-across-stall", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{readAcrossStall}, faultCount: 1},
 	{

@@ -30,12 +30,13 @@ type hello struct {
 	// toIncarnation is the intended incarnation of the recipient. A later incarnation must refuse the connection,
 	// because it has neither the locks nor the requests of its predecessor.
 	toIncarnation uint64
+	conn          uint64 // a random number that identifies the connection; see Fence
 }
 
 func (h *hello) append(dst []byte, k frameKind) []byte {
 	dst, start := beginFrame(dst, k, protocolVersion)
 	dst = appendString(appendString(dst, h.clusterID), h.id)
-	for _, v := range []uint64{uint64(h.number), h.incarnation, uint64(h.to), h.minVersion, h.toIncarnation} {
+	for _, v := range []uint64{uint64(h.number), h.incarnation, uint64(h.to), h.minVersion, h.toIncarnation, h.conn} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	finishFrame(dst, start)
@@ -54,12 +55,12 @@ func parseHello(f *frame) (*hello, error) {
 	b, ok := f.content, true
 	h.clusterID, b, ok = readString(b, ok)
 	h.id, b, ok = readString(b, ok)
-	var v [5]uint64
+	var v [6]uint64
 	for i := range v {
 		v[i], b, ok = readUvarint(b, ok)
 	}
-	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation =
-		topology.MemberNumber(v[0]), v[1], topology.MemberNumber(v[2]), v[3], v[4]
+	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation, h.conn =
+		topology.MemberNumber(v[0]), v[1], topology.MemberNumber(v[2]), v[3], v[4], v[5]
 	if !ok || v[0] > topology.MaxMembers || v[2] > topology.MaxMembers {
 		return nil, errFrame
 	}

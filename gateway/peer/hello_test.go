@@ -15,7 +15,7 @@ import (
 )
 
 func TestHelloRoundTrip(t *testing.T) {
-	h := &hello{clusterID, "some node", 7, 1 << 60, topology.MaxMembers, minProtocolVersion, 1 << 61}
+	h := &hello{clusterID, "some node", 7, 1 << 60, topology.MaxMembers, minProtocolVersion, 1 << 61, 1 << 62}
 	b := h.append(nil, kindHello)
 	f, n, err := parseFrame(b, maxHello)
 	if err != nil || n != len(b) {
@@ -132,7 +132,7 @@ func TestNewerVersionsAreAccepted(t *testing.T) {
 func TestNonMemberRefusesPeers(t *testing.T) {
 	n := startNode(t, options{})
 	for _, number := range []topology.MemberNumber{0, 1, 2} {
-		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
+		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0, 0}
 		r := dial(t, n)
 		if err := sendHello(r.Conn, kindHello, h); err == nil ||
 			!strings.Contains(err.Error(), "has not joined a cluster") {
@@ -178,7 +178,7 @@ func TestInvalidHello(t *testing.T) {
 // sendHello fails unless the other side responds with a valid welcome.
 func TestSendHelloErrors(t *testing.T) {
 	t.Parallel()
-	h := &hello{clusterID, "id", 1, 2, 3, 4, 5}
+	h := &hello{clusterID, "id", 1, 2, 3, 4, 5, 6}
 	for name, c := range map[string]struct {
 		response []byte
 		close    bool

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -20,6 +21,8 @@ type inboundConn struct {
 	from        topology.MemberNumber // 0 until the hello has been accepted
 	helloTimer  *time.Timer           // closes the connection if no hello arrives
 	incarnation uint64                // the peer's incarnation
+	id          uint64                // see hello.conn
+	closed      atomic.Bool           // requests that are waiting on a shard must no longer run
 	lanes       *lanes
 	barrier     barrier
 	piggyback   piggybackState
@@ -166,7 +169,8 @@ func (c *inboundConn) handleHello(f *frame) error {
 	c.conn.W.Buf = appendWelcome(c.conn.W.Buf, err)
 	if err == nil {
 		c.from, c.lanes, c.barrier = h.number, c.net.lanesOf(h), newBarrier(len(c.net.env.Shards))
-		c.incarnation = h.incarnation
+		c.incarnation, c.id = h.incarnation, h.conn
+		c.net.inbound.Store(c.id, c.conn)
 		c.helloTimer.Stop()
 	}
 	return err
@@ -324,8 +328,8 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 	b := c.bursts.track(req.Burst, c.now)
 	if b != nil {
 		b.posted++
-		run.Admit = b.withinWindow
 	}
+	run.Admit = func() bool { return !c.closed.Load() && b.withinWindow() }
 	run.Done = func() { // runs with the shard's mailbox lock held
 		deferred := run.Refused && !b.withinWindow()
 		if b.count(len(out.Buf)); run.Refused && !deferred {
@@ -348,7 +352,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 		})
 	}
 	message.Guard = func() bool {
-		return !c.barrier.blocks(h.Index, generation) && !c.net.Fenced() && (run.Admit == nil || run.Admit())
+		return !c.barrier.blocks(h.Index, generation) && !c.net.Fenced() && run.Admit()
 	}
 	h.Send(message)
 }
@@ -387,6 +391,8 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 
 // Closed implements eventloop.Session.
 func (c *inboundConn) Closed() {
+	c.closed.Store(true)
+	c.net.inbound.CompareAndDelete(c.id, c.conn)
 	c.unlockShard()
 	c.large.Release()
 	c.helloTimer.Stop()

@@ -21,8 +21,8 @@ type ReplyHandler interface {
 	// target node does not run any later request of the burst either. request is the encoded request.
 	Deferred(ticket uint64, request []byte)
 	// Unknown means that the connection broke, and the command may or may not have run. request is the encoded request
-	// if the command is safe to retry, and nil otherwise.
-	Unknown(ticket uint64, request []byte)
+	// if the command is safe to retry, and nil otherwise. The command may still run until fence has completed.
+	Unknown(ticket uint64, request []byte, fence *Fence)
 }
 
 // Loop holds the peer connections of one event loop. It must only be used on that loop.
@@ -175,9 +175,9 @@ func (h crossLoopHandler) Deferred(ticket uint64, request []byte) {
 	h.post(func() { h.handler.Deferred(ticket, clone) })
 }
 
-func (h crossLoopHandler) Unknown(ticket uint64, request []byte) {
+func (h crossLoopHandler) Unknown(ticket uint64, request []byte, fence *Fence) {
 	clone := append([]byte(nil), request...)
-	h.post(func() { h.handler.Unknown(ticket, clone) })
+	h.post(func() { h.handler.Unknown(ticket, clone, fence) })
 }
 
 func newLoop(n *Network) *Loop {

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/troupedb/troupe/actors/network"
@@ -101,6 +103,7 @@ type Network struct {
 	reachability
 
 	listeners map[Topic]Listener // set before any connections are opened
+	inbound   sync.Map           // the open inbound connections, from hello.conn to *eventloop.Conn
 	queries   queryTable
 	messages  messageState
 }
@@ -112,6 +115,7 @@ func New(o Options) *Network {
 		steps:   stepCommands(o.Env.Table, o.ShardCommands),
 		dialers: map[topology.MemberNumber]*peerDialer{}, listeners: map[Topic]Listener{},
 	}
+	n.Listen(topicFence, n.handleFence)
 	n.refusals.logger = o.Logger
 	n.messages.received, n.messages.fallback = map[topology.MemberNumber]*lanes{}, newLoop(n)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -319,14 +323,18 @@ func sleep(ctx context.Context, d time.Duration) {
 
 // openConn opens a connection and returns a channel that is closed when the connection closes.
 func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) (done chan struct{}, err error) {
-	c, err := dialAndHandshake(ctx, n, m, kindHello)
+	fence := &Fence{net: n, to: m.Number, incarnation: m.Incarnation, conn: rand.Uint64()}
+	c, err := dialAndHandshake(ctx, n, m, kindHello, fence.conn)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		n.refusedDials[m.Number].Add(1)
+	}
 	if err != nil {
 		return nil, err
 	}
 	done = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *eventloop.Conn, worker any) eventloop.Session {
 		outbound := &outboundConn{
-			net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: n.Env.Clock.UnixMilli(),
+			net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: n.Env.Clock.UnixMilli(), fence: fence,
 		}
 		if c.Framed = true; !n.addConn(ctx, outbound) {
 			return nil
@@ -338,8 +346,8 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 	return done, err
 }
 
-// dialAndHandshake dials a member, authenticates, and exchanges the hello and the welcome.
-func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind) (net.Conn, error) {
+// dialAndHandshake dials a member, authenticates, and exchanges the hello and the welcome. id is for hello.conn.
+func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind, id uint64) (net.Conn, error) {
 	c, err := network.DialTimeout(ctx, n.Dialer, net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), handshakeTimeout)
 	if err != nil {
 		return nil, err
@@ -358,7 +366,7 @@ func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k fra
 		c.Close()
 		return nil, errFrame
 	}
-	h := hello{topo.ClusterID, me.ID, topo.Self, me.Incarnation, m.Number, minProtocolVersion, m.Incarnation}
+	h := hello{topo.ClusterID, me.ID, topo.Self, me.Incarnation, m.Number, minProtocolVersion, m.Incarnation, id}
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	err = sendHello(c, k, &h)
 	if !stop() && err == nil {

@@ -22,10 +22,11 @@ const (
 
 // outboundConn is a connection that this node has dialed to a peer. It implements eventloop.Session.
 type outboundConn struct {
-	net  *Network
-	loop *Loop
-	to   topology.MemberNumber
-	conn *eventloop.Conn
+	net   *Network
+	loop  *Loop
+	to    topology.MemberNumber
+	conn  *eventloop.Conn
+	fence *Fence
 
 	out         []byte // encoded frames; out[sent:] has not been passed to conn yet
 	sent        int
@@ -339,13 +340,13 @@ func (c *outboundConn) Closed() {
 	unanswered := c.pending.drain()
 	requests := c.retryableRequests(unanswered)
 	for _, q := range unanswered {
-		q.handler.Unknown(q.ticket, requests[q.id])
+		q.handler.Unknown(q.ticket, requests[q.id], c.fence)
 	}
 	// Even requests that were never sent cannot be retried, because their client's later commands may already have been
 	// sent over a new connection.
 	for _, f := range posted {
 		if f.handler != nil {
-			f.handler.Unknown(f.ticket, nil)
+			f.handler.Unknown(f.ticket, nil, c.fence)
 		}
 	}
 }

@@ -16,7 +16,7 @@ var errNoReplication = errors.New("replication is not enabled on this node")
 
 // DialReplica opens a replication link to a member. The caller owns the returned connection.
 func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn, error) {
-	c, err := dialAndHandshake(ctx, n, m, kindReplicationHello)
+	c, err := dialAndHandshake(ctx, n, m, kindReplicationHello, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -346,7 +346,9 @@ func (r *recorder) Deferred(ticket uint64, request []byte) {
 	r.outcomes <- outcome{ticket, "deferred", string(request)}
 }
 
-func (r *recorder) Unknown(ticket uint64, _ []byte) { r.outcomes <- outcome{ticket, "unknown", ""} }
+func (r *recorder) Unknown(ticket uint64, _ []byte, _ *Fence) {
+	r.outcomes <- outcome{ticket, "unknown", ""}
+}
 
 func (r *recorder) next() outcome {
 	r.t.Helper()
@@ -427,7 +429,7 @@ func dialUnauthenticated(t testing.TB, n *node) *rawConn {
 // helloFrom returns the hello that one member of topo sends to another.
 func helloFrom(n *node, topo *topology.Topology, from, to topology.MemberNumber) *hello {
 	m := topo.Member(from)
-	return &hello{topo.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, topo.Member(to).Incarnation}
+	return &hello{topo.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, topo.Member(to).Incarnation, 0}
 }
 
 // dialAsMember connects to a node and completes the handshake as a member.

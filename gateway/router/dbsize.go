@@ -149,7 +149,7 @@ func (sizer *dbSizer) Refused(uint64, []byte) { sizer.onResponse() }
 func (sizer *dbSizer) Deferred(uint64, []byte) { sizer.onResponse() }
 
 // Unknown implements peer.ReplyHandler.
-func (sizer *dbSizer) Unknown(uint64, []byte) { sizer.onResponse() }
+func (sizer *dbSizer) Unknown(uint64, []byte, *peer.Fence) { sizer.onResponse() }
 
 // isKeyspaceRead reports whether the command is a keyless read, such as DBSIZE or SCAN, that may be in flight together
 // with others of its kind.

@@ -3,6 +3,7 @@ package router
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -102,12 +103,12 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 
 // Unknown implements peer.ReplyHandler. A call that cannot write may be run once more, coordinated by this node; see
 // startProbation.
-func (d *delegatedCall) Unknown(ticket uint64, request []byte) {
+func (d *delegatedCall) Unknown(ticket uint64, request []byte, fence *peer.Fence) {
 	if pending := d.replies.Find(ticket); len(request) > 0 && pending != nil && pending.Cmd.CannotWrite() &&
 		startProbation(pending) {
 		d.Refused(ticket, request)
 		return
 	}
 	d.loop.coordinating--
-	(*forwardedCommand)(d).Unknown(ticket, nil)
+	(*forwardedCommand)(d).Unknown(ticket, nil, fence)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/replies"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -136,7 +137,7 @@ func (c *forwardedCommand) Refused(ticket uint64, request []byte) {
 }
 
 // Unknown implements peer.ReplyHandler. A read-only command cannot have changed anything, so it may be resent.
-func (c *forwardedCommand) Unknown(ticket uint64, request []byte) {
+func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fence) {
 	rt := (*Router)(c)
 	pending := rt.replies.Find(ticket)
 	if readOnly := pending != nil && pending.Cmd.CannotWrite(); readOnly && len(request) > 0 &&
@@ -147,7 +148,22 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte) {
 		rt.poster.RunGuarded(func() { rt.fail(ticket, errNodeDown) })
 		return
 	}
-	rt.poster.RunGuarded(func() { rt.fail(ticket, errOutcomeUnknown) })
+	rt.failWhenFenced(ticket, fence)
+}
+
+// failWhenFenced replies UNKNOWN once the write can no longer take effect. If that cannot be ensured, it closes the
+// client's connection instead. No command starts in the meantime, because the write could overtake it.
+func (rt *Router) failWhenFenced(ticket uint64, fence *peer.Fence) {
+	rt.fencing++
+	fence.Await(func(fenced bool) {
+		rt.poster.PostIfOpen(func() {
+			if rt.fencing--; fenced {
+				rt.fail(ticket, errOutcomeUnknown)
+			} else {
+				rt.conn.Close()
+			}
+		})
+	})
 }
 
 // startProbation reports whether a read may be resent after the connection to its node broke, and restricts the read if

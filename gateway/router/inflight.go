@@ -78,7 +78,8 @@ func (e *emitter) Emit() {
 // restarted, so it must not share a key with the commands before or after it, unless it can be chained after them (see
 // canChain).
 func (rt *Router) CanPipeline(info *command.Info, args [][]byte, db int, client engine.Client) bool {
-	if rt.replies.Mode != replies.On || rt.replies.Full() || rt.retries.pending() || rt.topo != rt.env.Topology.Load() {
+	if rt.replies.Mode != replies.On || rt.replies.Full() || rt.retries.pending() || rt.fencing > 0 ||
+		rt.topo != rt.env.Topology.Load() {
 		return false
 	}
 	if rt.anyKey {

@@ -71,8 +71,9 @@ type Router struct {
 	sagaBytes     int    // total size of the replies of those sagas
 	// anyKey is true if an in-flight command may access any key. Until it completes, only scripts that join the same
 	// batch may start.
-	anyKey bool
-	sent   int // commands sent to their shards, excluding those in retries
+	anyKey  bool
+	sent    int // commands sent to their shards, excluding those in retries
+	fencing int // sent commands whose connection has broken; see failWhenFenced
 	// burst numbers each set of requests that are in flight together. See wire.Burst.
 	burst   uint64
 	retries *retryQueue
