@@ -96,7 +96,7 @@ var ignoredParameters = slices.Concat(
 	unsupported("a node stores its cluster state in dir", []parameter{
 		{name: "cluster-config-file", kind: plainText{}, defaultValue: "nodes.conf", immutable: true},
 	}),
-	unsupported("a replica is always promoted about three seconds after its primary fails", []parameter{
+	unsupported("a replica is always promoted when its primary fails; see failover-timeout", []parameter{
 		{name: "cluster-node-timeout", kind: anyLong, defaultValue: "15000"},
 		{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, defaultValue: "no"},
 		{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: anyInt,
