@@ -114,6 +114,29 @@ func failLinkForLong(c *cluster) {
 	c.repairLinks()
 }
 
+// isolateOneWayForLong lets the catalog's leader or a follower either only send or only receive. Every shard must be
+// available through some node in the meantime.
+func isolateOneWayForLong(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	victim, canSend := pick(c.random, []*machine{l.leader(), c.follower(l)}), c.random.IntN(3) > 0
+	c.journal.event("isolate %s in one direction (it can still send: %t)", victim, canSend)
+	for _, other := range c.machines {
+		switch {
+		case other == victim:
+		case canSend:
+			c.net.Cut(other.host, victim.host)
+		default:
+			c.net.Cut(victim.host, other.host)
+		}
+	}
+	time.Sleep(maxLinkOutage)
+	c.expectAvailable(l, "INCR")
+	c.repairLinks()
+}
+
 // resetBehindStall resets a peer connection while the primary's event loop, which has stalled, has yet to read a write
 // from it. If the client is told that the outcome is unknown, its next read must reveal the outcome for good.
 func resetBehindStall(c *cluster) {

@@ -127,6 +127,7 @@ var Scenarios = []*Scenario{
 		faults: []fault{fillAllDisks}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},
 	{Name: "failed-link", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{failLinkForLong}, faultCount: 1},
+	{Name: "one-way-node", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{isolateOneWayForLong}, faultCount: 1},
 	{
 		Name: "failed-link-unreplicated", Nodes: []int{3, 4}, ReplicationFactor: 1,
 		faults: []fault{failLinkForLong}, faultCount: 1,

@@ -14,10 +14,10 @@ import (
 )
 
 // TestLongCommandsDoNotBlockOthers runs a command that stores up to a million elements. Other clients must be able to
-// use other keys in the same shards, and must never see a partial result.
+// use other keys in the same shards, and must never see a partial result. The test is not parallel, because its clients
+// need a share of the processors while the command runs.
 func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	slowtest.Skip(t)
-	t.Parallel()
 	for _, c := range []struct {
 		nodes, all int
 		add, size  string

@@ -252,3 +252,12 @@ func countWithVerb(n int) string {
 	}
 	return fmt.Sprintf("%d are", n)
 }
+
+// confirmQuorum returns an error unless this node hears from a quorum, directly or through the leader. A node must call
+// it before it acts on the silence of another. A node that can only send takes all others for failed, and its proposals
+// would still commit.
+func (g *raftGroup) confirmQuorum(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	return g.runner().ReadIndex(ctx)
+}

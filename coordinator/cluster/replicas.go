@@ -31,6 +31,9 @@ func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stor
 // catalog.ReplicaRequired if the leader decides to fail this node over instead. The caller sets retained if the replica
 // keeps its data, so that the catalog lists it as a stale replica.
 func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, partitioned, retained bool) error {
+	if err := c.raft.confirmQuorum(ctx); err != nil {
+		return err
+	}
 	err := c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		e := catalog.NewReplicaDrop(self, ref, partitioned)
 		e.GetReplicaDrop().Retained = retained

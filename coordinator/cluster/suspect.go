@@ -50,7 +50,9 @@ func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	}
 	l.tasks.start(func() {
 		defer l.probing.Delete(suspect.ID)
-		if err := l.probe(&suspect); err != nil {
+		term := l.raft.status().Term
+		err := l.probe(&suspect)
+		if err != nil && l.raft.confirmQuorum(l.tasks.ctx) == nil && l.raft.status().Term == term {
 			l.opts.Logger.Warn("node does not accept connections; failing it over", "node", suspect.Name, "error", err)
 			l.propose(entry)
 		}

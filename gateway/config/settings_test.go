@@ -147,7 +147,7 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 // INFO, read them directly when needed.
 var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true,
 	"alert-silence": true, "rebalance-min-ops": true,
-	"stall-timeout":      true,
+	"stall-timeout": true, "failover-timeout": true,
 	"rdbcompression":     true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true,
 	"sentinel-master-name":              true,

@@ -220,12 +220,8 @@ func (c *portableConn) open(open Opener) {
 	}
 }
 
-// handleInbox empties the inbox and handles its events.
-func (c *portableConn) handleInbox() {
-	c.loop.mu.Lock()
-	inbox := c.inbox
-	c.inbox = connInbox{}
-	c.loop.mu.Unlock()
+// handleEvents handles the events that the loop has taken from the inbox.
+func (c *portableConn) handleEvents(inbox connInbox) {
 	if c.closed {
 		return
 	}

@@ -74,15 +74,17 @@ func (l *portableLoop) iterate() {
 	l.mu.Lock()
 	posted, ready := l.posted, l.ready
 	l.posted, l.ready = nil, nil
-	for _, c := range ready {
-		c.ready = false
+	// Input that arrives from now on waits for the next iteration, so that it cannot overtake a posted function.
+	events := make([]connInbox, len(ready))
+	for i, c := range ready {
+		events[i], c.inbox, c.ready = c.inbox, connInbox{}, false
 	}
 	l.mu.Unlock()
 	for _, f := range posted {
 		f()
 	}
-	for _, c := range ready {
-		c.handleInbox()
+	for i, c := range ready {
+		c.handleEvents(events[i])
 	}
 	d.handler.EndIteration(l.worker)
 	if d.gate.Log != nil {

@@ -202,8 +202,8 @@ func TestCommandsWaitForFailover(t *testing.T) {
 		tc.applyTopology(2)
 		time.Sleep(20 * time.Millisecond)
 		tc.changeTopology(func(topo *topology.Topology) {
-			topo.Members[1].InSync, topo.Members[1].IncarnationID = [topology.MaxReplicationFactor -
-				1]topology.Replica{}, 4
+			clear(topo.Members[1].InSync[:])
+			topo.Members[1].Incarnation, topo.Members[1].IncarnationID = 0, 4
 			for i := range topo.Assignments {
 				if p := &topo.Assignments[i]; p.Primary == 2 {
 					p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
