@@ -92,7 +92,7 @@ func TestClusterSurvivesKill(t *testing.T) {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 3, "--replication-factor", "1")
-			c.losesData = true
+			c.expectedError = "data lost"
 			c.start(c.nodes...)
 			populate(t, c.nodes[0], 2000) // populate early, because nodes report their key counts only periodically
 			c.awaitBalanced(c.nodes...)
@@ -153,7 +153,7 @@ func TestClusterRemovesFailedNode(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "1")
-	c.losesData = true
+	c.expectedError = "data lost"
 	victim, a, b := c.nodes[2], c.nodes[0], c.nodes[1]
 	populate(t, a, 2000)
 	lost := memberOf(victim.mustStatus(), victim.name).Shards

@@ -226,6 +226,35 @@ func TestPartitionsKeepAcknowledgedWrites(t *testing.T) {
 	}
 }
 
+// TestUnreachableMachineFailsOver drops all packets to and from each node in turn, under load, and logs how long its
+// keys refuse writes.
+func TestUnreachableMachineFailsOver(t *testing.T) {
+	slowtest.Nightly(t)
+	isChild, skipReason := runInNetworkNamespace(t, "nsenter", "sh")
+	if skipReason != "" {
+		t.Skip("needs a network namespace:", skipReason)
+	}
+	if !isChild {
+		return
+	}
+	c := newCluster(t, 3, "--insecure", "--protected-mode", "no", "--replication-factor", "2")
+	links, mode := newNamespaceNetwork(t, c), partitionMode{dropOutgoing: true, dropIncoming: true}
+	c.start(c.nodes...)
+	c.awaitBalanced(c.nodes...)
+	for i, victim := range c.nodes {
+		c.awaitInSync(c.nodes...)
+		others, wl := slices.Concat(c.nodes[:i], c.nodes[i+1:]), c.startWorkloads(testSeed(t)+uint64(i))
+		time.Sleep(warmUp)
+		measureFailover(c, victim, func() { mode.apply(links.cut, victim, others) })
+		mode.apply(links.heal, victim, others)
+		c.awaitBalanced(c.nodes...)
+		wl.check()
+	}
+	for _, n := range c.nodes {
+		n.signal(syscall.SIGKILL)
+	}
+}
+
 // runPartitions isolates the catalog leader once for each mode.
 func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, modes ...partitionMode) {
 	seed := testSeed(t)

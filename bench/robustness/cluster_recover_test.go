@@ -30,7 +30,7 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
-	c.losesData = true
+	c.expectedError = "data lost"
 	survivor := c.nodes[2]
 	const keys = 300
 	for i := range keys {
@@ -95,7 +95,7 @@ func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
-	c.losesData = true
+	c.expectedError = "data lost"
 	survivor := c.nodes[2]
 	c.awaitInSync(c.nodes...)
 	c.nodes[0].signal(syscall.SIGSTOP)
@@ -129,7 +129,7 @@ func TestClusterRecoversDuringStartup(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
 	c := startWithDirs(t, 3)
-	c.losesData = true
+	c.expectedError = "data lost"
 	const keys = 500
 	populate(t, c.nodes[0], keys)
 	survivor := c.nodes[2]

@@ -16,7 +16,7 @@ func TestClusterResolvesTransactionsAfterCrash(t *testing.T) {
 	t.Parallel()
 	seed := testSeed(t)
 	c := startCluster(t, 3, "--replication-factor", "1") // with replication, hardly any transaction would fail
-	c.losesData = true
+	c.expectedError = "data lost"
 	for round := range *crashes {
 		victim, others := c.awaitLeader()
 		if round%2 == 0 {

@@ -44,7 +44,8 @@ type cluster struct {
 	seeds       []string // gossip addresses of the nodes that bootstrap the cluster
 	// losesData is set by tests that deliberately exceed the cluster's fault tolerance. If it is not set, the test
 	// fails when a node reports data loss.
-	losesData bool
+	// expectedError is the beginning of the only error message that the nodes may log.
+	expectedError string
 }
 
 // A node is one member of a test cluster, together with its current process.
@@ -213,8 +214,8 @@ func (n *node) awaitStart() {
 		if n.exited() {
 			n.c.t.Fatalf("%s exited:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
 		}
-		if !strings.Contains(n.stdout.String(), "is listening on ") {
-			return "no listen address printed yet"
+		if !strings.Contains(n.stdout.String(), "  Stop: ") {
+			return "the last line of the banner has not been printed yet"
 		}
 		return ""
 	})
@@ -396,8 +397,8 @@ func (c *cluster) checkAndStop() {
 		}
 		n.kill()
 		out := n.stderr.String()
-		if c.losesData {
-			out = strings.ReplaceAll(out, `level=ERROR msg="data lost"`, "")
+		if c.expectedError != "" {
+			out = strings.ReplaceAll(out, `level=ERROR msg="`+c.expectedError, "")
 		}
 		if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") ||
 			strings.Contains(out, "fatal error") {

@@ -63,7 +63,7 @@ func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
 		if rand.IntN(2) == 0 {
-			killAndMeasureFailover(c, victim)
+			measureFailover(c, victim, victim.kill)
 		} else {
 			victim.kill()
 			time.Sleep(rand.N(3 * time.Second)) // the restart may race with the failover
@@ -76,9 +76,9 @@ func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 	}
 }
 
-// killAndMeasureFailover kills a node and returns once its keys accept writes again. It logs how long that took. It
+// measureFailover calls fail and returns once the victim's keys accept writes again. It logs how long that took. It
 // also logs the highest write latency during the failover, including retries, for keys on the other nodes.
-func killAndMeasureFailover(c *cluster, victim *node) {
+func measureFailover(c *cluster, victim *node, fail func()) {
 	leader, _ := c.awaitLeader()
 	keys := map[*node]string{}
 	for _, n := range c.nodes {
@@ -96,11 +96,11 @@ func killAndMeasureFailover(c *cluster, victim *node) {
 	longest := make([]time.Duration, len(others))
 	defer probes.Wait()
 	defer done.Store(true)
-	victim.kill()
-	killed := time.Now()
+	fail()
+	failed := time.Now()
 	for i, n := range others {
 		probes.Go(func() {
-			for start := killed; !done.Load(); time.Sleep(5 * time.Millisecond) {
+			for start := failed; !done.Load(); time.Sleep(5 * time.Millisecond) {
 				ok := write(n, keys[n]) == ""
 				if longest[i] = max(longest[i], time.Since(start)); ok {
 					start = time.Now()
@@ -109,7 +109,7 @@ func killAndMeasureFailover(c *cluster, victim *node) {
 		})
 	}
 	c.await("a write", func() string { return write(others[0], keys[victim]) })
-	took := time.Since(killed)
+	took := time.Since(failed)
 	done.Store(true)
 	probes.Wait()
 	c.t.Logf("failover took %.2f s; writes to other nodes took up to %.2f s; victim was catalog leader: %v",

@@ -174,7 +174,7 @@ func TestPowerLoss(t *testing.T) {
 			t.Parallel()
 			const keys = 1000
 			c, chain := startPersistentReplicated(t, nodes, keys, "--log-level", "debug"), &causalChain{t: t}
-			c.losesData = true
+			c.expectedError = "data lost"
 			if *blackouts > 1 { // also exercise checkpoints and rewrites of replica files
 				c.nodes[0].mustDo("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
 			}
