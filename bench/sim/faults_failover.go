@@ -128,3 +128,35 @@ func replaceFunctionAfterFailover(c *cluster) {
 	}
 	c.repairLinks()
 }
+
+// failOverInTurn isolates a follower and then the leader, each just long enough to be failed over. Both restart within
+// their processes, and the catalog must keep its quorum.
+func failOverInTurn(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	for _, m := range []*machine{c.follower(l), l.leader()} {
+		c.isolateNode(m)
+		time.Sleep(c.between(900*time.Millisecond, 1300*time.Millisecond))
+		c.repairLinks()
+	}
+}
+
+// crashReplicaDuringProbe isolates a primary briefly, and crashes its replica while the leader probes the primary. The
+// dead replica must not be promoted, because the primary would discard the last copy of its data.
+func crashReplicaDuringProbe(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	primary := l.replicaOf(l.leader())
+	replica := l.replicaOf(primary)
+	c.isolateNode(primary)
+	time.Sleep(450 * time.Millisecond)
+	c.kill(replica)
+	time.Sleep(400 * time.Millisecond)
+	c.repairLinks()
+	time.Sleep(5 * time.Second)
+	c.restart(replica)
+}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -112,6 +113,26 @@ func failLinkForLong(c *cluster) {
 	time.Sleep(maxLinkOutage)
 	c.expectAvailable(l, "INCR")
 	c.repairLinks()
+}
+
+// failLinksInTurn repeatedly cuts the link between one node and whichever other node leads the catalog.
+func failLinksInTurn(c *cluster) {
+	var victim *machine
+	for range 3 {
+		l, ok := c.balancedLayout()
+		if !ok || victim == l.leader() {
+			return
+		}
+		victim = cmp.Or(victim, c.follower(l))
+		c.journal.event("cut the link between %s and %s", l.leader(), victim)
+		c.net.Cut(l.leader().host, victim.host)
+		c.net.Cut(victim.host, l.leader().host)
+		began := time.Now()
+		time.Sleep(4 * time.Second)
+		c.expectAvailable(l, "INCR")
+		c.repairLinks()
+		time.Sleep(time.Since(began)) // TCP doubles its retransmission timeout, so the link can stay silent this long.
+	}
 }
 
 // isolateOneWayForLong lets the catalog's leader or a follower either only send or only receive. Every shard must be

@@ -118,6 +118,11 @@ var Scenarios = []*Scenario{
 		Name: "replaced-functions", Nodes: []int{3}, ReplicationFactor: 2,
 		faults: []fault{replaceFunctionAfterFailover}, faultCount: 1,
 	},
+	{Name: "failovers-in-turn", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{failOverInTurn}, faultCount: 2},
+	{
+		Name: "dead-candidate", Nodes: []int{5}, ReplicationFactor: 2,
+		faults: []fault{crashReplicaDuringProbe}, clients: 2, faultCount: 1,
+	},
 	{
 		Name: "bad-disk", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{oneBadDisk}, refusals: []string{"MISCONF"}, faultCount: 1,
@@ -131,6 +136,10 @@ var Scenarios = []*Scenario{
 	{
 		Name: "failed-link-unreplicated", Nodes: []int{3, 4}, ReplicationFactor: 1,
 		faults: []fault{failLinkForLong}, faultCount: 1,
+	},
+	{
+		Name: "failed-links-in-turn", Nodes: []int{3}, ReplicationFactor: 1,
+		faults: []fault{failLinksInTurn}, clients: 2, faultCount: 1,
 	},
 	{
 		Name: "late-writes", Nodes: []int{3}, ReplicationFactor: 2,

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
@@ -193,6 +194,8 @@ type ClusterConfig struct {
 	JoinOptions []string
 	// NeededDiskSpace, if not 0, delays the start until Dir can be written and has this many free bytes.
 	NeededDiskSpace int64
+
+	memoryLog cluster.MemoryLog // set by RejoinConfig
 }
 
 // PeerTLS configures mutual TLS for connections between nodes.

@@ -80,7 +80,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	if err != nil {
 		return listenError(bind, c, err)
 	}
-	storage := cluster.Storage{Dir: c.Dir, Files: cfg.Disk}
+	storage := cluster.Storage{Dir: c.Dir, Files: cfg.Disk, MemoryLog: c.memoryLog}
 	if n.storage.Durable() {
 		if err := n.storage.Restore(cfg.Progress, n.Server.Admission.SetDiskFull); err != nil {
 			l.Close()

@@ -92,7 +92,7 @@ func (n *Node) RejoinConfig(cfg Config) (Config, bool) {
 		}
 	}
 	c.Expect = 0 // the cluster already exists
-	c.NeededDiskSpace = neededDiskSpace
+	c.NeededDiskSpace, c.memoryLog = neededDiskSpace, n.cluster.MemoryLog()
 	cfg.Cluster = &c
 	return cfg, true
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha1"
 	"encoding/binary"
@@ -57,10 +58,11 @@ func ephemeralIdentity(cluster, name string) identity {
 
 // nodeDir is the directory that holds a node's identity and Raft log. If dir is empty, both are kept in memory.
 type nodeDir struct {
-	dir   string
-	files vfs.FS         // the files in dir
-	lock  *vfs.LockedDir // keeps other processes from using the directory
-	log   *wal.Log
+	dir    string
+	files  vfs.FS         // the files in dir
+	memory *vfs.Memory    // holds the log if dir is empty
+	lock   *vfs.LockedDir // keeps other processes from using the directory
+	log    *wal.Log
 	// dropLogOnClose makes the next incarnation start without a log.
 	dropLogOnClose atomic.Bool
 }
@@ -69,9 +71,7 @@ type nodeDir struct {
 // because it contains that ID's votes and acknowledgements.
 func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	if opts.Dir == "" {
-		nd = &nodeDir{}
-		nd.log, err = wal.Open(vfs.NewMemory(), wal.Options{})
-		return ephemeralIdentity(opts.Cluster, opts.Name), nd, err
+		return openMemoryDir(opts)
 	}
 	nd = &nodeDir{dir: opts.Dir, files: vfs.Dir(opts.Files, opts.Dir)}
 	nd.lock, err = vfs.LockDir(opts.Files, filepath.Join(opts.Dir, logDir))
@@ -92,6 +92,26 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 		return id, nil, err
 	}
 	return id, nd, nil
+}
+
+// MemoryLog is the catalog log of a node that has no directory. The zero value is an empty log.
+//
+// A node that was failed over restarts within its process. It keeps its log, and therefore its vote, because two short
+// partitions would otherwise cost a cluster of three its quorum for good.
+type MemoryLog struct {
+	files  *vfs.Memory
+	raftID uint64
+}
+
+// MemoryLog returns the log of a stopped node, for use by at most one later incarnation.
+func (c *Cluster) MemoryLog() MemoryLog { return MemoryLog{c.self.dir.memory, c.self.id.RaftID} }
+
+func openMemoryDir(opts *Options) (id identity, nd *nodeDir, err error) {
+	id, nd = ephemeralIdentity(opts.Cluster, opts.Name), &nodeDir{memory: cmp.Or(opts.MemoryLog.files, vfs.NewMemory())}
+	if nd.log, err = wal.Open(nd.memory, wal.Options{}); err == nil && len(nd.log.Groups()) > 0 {
+		id.RaftID = opts.MemoryLog.raftID
+	}
+	return id, nd, err
 }
 
 // loadIdentity reads the node's identity, or creates one. It refuses to create one if there is shard data, because that

@@ -64,6 +64,8 @@ type Storage struct {
 	Files vfs.Disk
 	// Disk persists the node's shards. If it is nil, they are lost when the process stops. Disk requires Dir.
 	Disk Disk
+	// MemoryLog is the result of Cluster.MemoryLog for the previous incarnation, if that ran in the same process.
+	MemoryLog MemoryLog
 }
 
 // Disk gives a joining node access to the shard data that its previous incarnation left behind.

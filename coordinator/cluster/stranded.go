@@ -19,8 +19,8 @@ import (
 const (
 	// strandedCheckInterval is the pause between two searches for such a voter.
 	strandedCheckInterval = 500 * time.Millisecond
-	// minTakeOverInterval limits how often a voter agrees to take over. Without it, leadership would circulate if
-	// several links have failed and no voter can reach every node.
+	// minTakeOverInterval limits how often a voter that cannot reach every primary agrees to take over. Without it,
+	// leadership would circulate if several links have failed.
 	minTakeOverInterval = 30 * time.Second
 )
 
@@ -74,7 +74,7 @@ func (l *leader) transferFor(m *topology.Member) bool {
 // handleTakeOver responds to transferFor.
 func (l *leader) handleTakeOver(ctx context.Context, _ transport.From, id []byte) ([]byte, error) {
 	topo := l.store.topology()
-	if topo == nil || l.opts.leaseNow() < l.stranded.nextTakeOver.Load() {
+	if topo == nil || l.opts.leaseNow() < l.stranded.nextTakeOver.Load() && !l.reachesAllPrimaries(ctx, topo) {
 		return nil, errNoTakeOver
 	}
 	if m := topo.ByID(string(id)); m == nil || !l.net.isRunning(ctx, l.net.actorAddr(m), m.Incarnation) {
@@ -82,4 +82,17 @@ func (l *leader) handleTakeOver(ctx context.Context, _ transport.From, id []byte
 	}
 	l.stranded.nextTakeOver.Store(l.opts.leaseNow() + minTakeOverInterval.Milliseconds())
 	return nil, nil
+}
+
+func (l *leader) reachesAllPrimaries(ctx context.Context, topo *topology.Topology) bool {
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		hasShards := slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
+			return a.Primary == m.Number
+		})
+		if hasShards && m.Number != topo.Self && !l.net.isRunning(ctx, l.net.actorAddr(m), m.Incarnation) {
+			return false
+		}
+	}
+	return true
 }

@@ -102,8 +102,9 @@ func (mgr *Manager) outwaitLeases(topo *topology.Topology) {
 }
 
 // closedLinkGrace is how long a link must have been closed before its primary is suspected. It lets a primary that has
-// closed the link on purpose drop the replica first, and delays nothing because it is shorter than promotionDelay.
-const closedLinkGrace = 100 * time.Millisecond
+// closed the link on purpose drop the replica first, and keeps a replica that is failing together with its primary from
+// being promoted. It delays nothing, because it is shorter than promotionDelay by more than a tick.
+const closedLinkGrace = 200 * time.Millisecond
 
 // Suspects returns the primaries whose links have closed or have been silent for the given time, and that this node
 // could replace right away. It does not block.
