@@ -42,8 +42,6 @@ type cluster struct {
 	assignAddrs func(n *node) // assigns a node's addresses before its first start
 	nodes       []*node
 	seeds       []string // gossip addresses of the nodes that bootstrap the cluster
-	// losesData is set by tests that deliberately exceed the cluster's fault tolerance. If it is not set, the test
-	// fails when a node reports data loss.
 	// expectedError is the beginning of the only error message that the nodes may log.
 	expectedError string
 }
