@@ -31,6 +31,7 @@ func TestLargestCatalogFits(t *testing.T) {
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
 			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64, inSyncVersion: math.MaxUint64,
+			bootID:           math.MaxUint64,
 			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
 			Member: topology.Member{
 				Number: topology.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText),
@@ -51,6 +52,7 @@ func TestLargestCatalogFits(t *testing.T) {
 			PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true, LostBefore: math.MaxUint64,
 		}})
 	}
+	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, s.shards
 	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)
