@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -170,7 +171,8 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		args = append(args, "YES")
 		result = fmt.Sprintf("Node %s is taking over its %s from a stale replica.",
 			nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
-	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.Keys != 0 {
+	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 {
+		keys := cmp.Or(n.Keys, control.Unknown) // The node may have stored its first keys after its last report.
 		warning := "Node %s is down with %s and %s that no other node has.\n" +
 			"Removing it permanently loses this data, even if the node comes back."
 		if n.OnDisk {
@@ -179,7 +181,7 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 				"and the cluster never reads them."
 		}
 		if err := confirmer.confirm(c,
-			fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(n.Keys))); err != nil {
+			fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(keys))); err != nil {
 			return err
 		}
 		args = append(args, "YES")

@@ -60,7 +60,7 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return err
-			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.Keys != 0 && n.StoredAt == 0 {
+			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.StoredAt == 0 {
 				return errUnconfirmedLoss(n)
 			}
 		}
@@ -78,9 +78,9 @@ func errUnconfirmedLoss(n *control.NodeStatus) reply.Error {
 	if n.OnDisk {
 		verb = "has persisted"
 	}
+	keys := cmp.Or(n.Keys, control.Unknown) // The node may have stored its first keys after its last report.
 	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is "+
-		"removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, verb, formatKeyCount(n.Keys),
-		n.Shards))
+		"removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, verb, formatKeyCount(keys), n.Shards))
 }
 
 // troupeRecover implements TROUPE RECOVER. If the missing nodes hold any shards, the client must confirm with YES,
