@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -113,6 +114,24 @@ func failLinkForLong(c *cluster) {
 	time.Sleep(maxLinkOutage)
 	c.expectAvailable(l, "INCR")
 	c.repairLinks()
+}
+
+// leaveAcrossFailedLink stops a follower gracefully while it cannot reach the other follower. It must move its shards
+// to the leader and exit.
+func leaveAcrossFailedLink(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	followers := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == l.leader() })
+	a, b := followers[0], followers[1]
+	c.journal.event("cut the link between %s and %s", a, b)
+	c.net.Cut(a.host, b.host)
+	c.net.Cut(b.host, a.host)
+	time.Sleep(c.between(0, 4*time.Second))
+	c.terminate(a)
+	c.repairLinks()
+	c.restart(a)
 }
 
 // failLinksInTurn repeatedly cuts the link between one node and whichever other node leads the catalog.

@@ -142,6 +142,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{failLinksInTurn}, clients: 2, faultCount: 1,
 	},
 	{
+		Name: "failed-link-and-shutdown", Nodes: []int{3}, ReplicationFactor: 1,
+		faults: []fault{leaveAcrossFailedLink}, clients: 4, faultCount: 1,
+	},
+	{
 		Name: "late-writes", Nodes: []int{3}, ReplicationFactor: 2,
 		faults: []fault{resetBehindStall}, clients: 2, faultCount: 1,
 	},

@@ -129,6 +129,7 @@ type Controller struct {
 	nonMemberSince   map[uint64]int64 // when each Raft ID was first found not to belong to any member
 	issuedAt         map[string]int64 // when each recent action was returned
 	proposedMoves    []proposedMove
+	moves            moveHistory
 }
 
 // memberState holds the member fields that must stay unchanged for settleTime before shards are rebalanced.
@@ -143,7 +144,7 @@ type memberState struct {
 func NewController(now int64) *Controller {
 	return &Controller{
 		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{},
-		issuedAt: map[string]int64{},
+		issuedAt: map[string]int64{}, moves: moveHistory{running: map[int]route{}, failedAt: map[route]int64{}},
 	}
 }
 
@@ -154,6 +155,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 		return nil
 	}
 	c.observe(s, v)
+	c.moves.observe(s, v)
 	if a := c.nextConfChange(s, v); a != nil {
 		actions = append(actions, a)
 	}

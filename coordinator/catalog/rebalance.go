@@ -36,12 +36,12 @@ func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 // activeMoves counts the moves in progress, and records which pairs of members they connect.
 type activeMoves struct {
 	total int
-	pairs map[[2]topology.MemberNumber]bool
+	pairs map[route]bool
 }
 
 func (a *activeMoves) add(from, to topology.MemberNumber) {
 	a.total++
-	a.pairs[[2]topology.MemberNumber{from, to}] = true
+	a.pairs[route{from, to}] = true
 }
 
 // beginMoves proposes new moves. Draining starts immediately. Moves that even out shard counts wait until membership
@@ -56,6 +56,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		if active.total >= MaxMoves {
 			break
 		}
+		m.To = c.moves.target(s, v, m)
 		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
 		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, to) {
 			// The shard does not fit on the target. The source can keep it on disk, even if the source shuts down.
@@ -64,7 +65,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
 			continue // The target's replicas should be in sync soon, unless no node has memory for them.
 		}
-		if !c.mayBegin(m.Reason, s, v, noActiveMoves) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] ||
+		if !c.mayBegin(m.Reason, s, v, noActiveMoves) || active.pairs[route{m.From, m.To}] ||
 			!v.alive(from) || !v.alive(to) {
 			continue
 		}
@@ -132,7 +133,7 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, noActiv
 // placementShards returns the shards in the form that placement.Plan expects, and the moves in progress. A moving shard
 // counts toward its target, unless the move is about to be aborted.
 func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *activeMoves) {
-	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[[2]topology.MemberNumber]bool{}}
+	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[route]bool{}}
 	for i := range s.shards {
 		sh := &s.shards[i]
 		shards[i] = placement.Shard{Primary: sh.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}

@@ -36,4 +36,7 @@ const (
 	SealTimeout = 2000
 	// StallTimeout is how long the source waits for an acknowledgement before it aborts the move.
 	StallTimeout = 20_000
+	// FirstResponseTimeout applies instead of StallTimeout until the target has responded, so that a node that is
+	// shutting down has time to try another target.
+	FirstResponseTimeout = 5000
 )

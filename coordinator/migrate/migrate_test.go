@@ -84,6 +84,7 @@ const manyKeys = 100_000 // number of remaining keys for a move that is far from
 func TestSourceCompletesMove(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	expect(t, "begin", s.Begin(0), "BeginExport, ExportChunk")
+	expect(t, "the target is ready", s.Frame(frame(FrameReady, 0), 0), "")
 	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, remaining(manyKeys), 1), "chunk 0, ExportChunk")
 	expect(t, "no chunk available", s.Chunk(nil, false, nil, remaining(manyKeys), 2), "")
 	expect(t, "too early", s.Tick(3, 0), "")
@@ -138,6 +139,7 @@ func TestSourceAborts(t *testing.T) {
 	begin := func() *Source {
 		s := NewSource(0, moving, 0)
 		s.Begin(0)
+		s.Frame(frame(FrameReady, 0), 0)
 		s.Chunk([]byte("0"), false, nil, remaining(manyKeys), 1)
 		return s
 	}
@@ -185,6 +187,7 @@ func TestSourceAborts(t *testing.T) {
 func TestSourceThrottles(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
+	s.Frame(frame(FrameReady, 0), 0)
 	chunk := func(left, backlog int, now int64) []Action {
 		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: backlog}, now)
 	}
@@ -201,11 +204,20 @@ func TestSourceThrottles(t *testing.T) {
 	expect(t, "catch-up timeout", chunk(0, SealBelow+1, 5001+CatchUpTimeout), "chunk 6, Seal, ExportChunk")
 }
 
+func TestSourceDoesNotSealForUnreachableTarget(t *testing.T) {
+	s := NewSource(0, moving, 0)
+	s.Begin(0)
+	expect(t, "all keys exported", s.Chunk([]byte("x"), false, nil, remaining(0), 1), "chunk 0, ExportChunk")
+	expect(t, "no response yet", s.Tick(FirstResponseTimeout, 0), "chunk 0")
+	expect(t, "no response", s.Tick(1+FirstResponseTimeout, 0), "abort: the target is not responding")
+}
+
 // TestSourceUnresponsiveTarget verifies that clients are not blocked for an unresponsive target, and that the backlog
 // is bounded.
 func TestSourceUnresponsiveTarget(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
+	s.Frame(frame(FrameReady, 0), 0)
 	s.Chunk([]byte("x"), false, nil, remaining(manyKeys), 1)
 	expect(t, "backlog over the limit", s.Tick(2, ThrottleBacklog+1), "Seal")
 	expect(t, "target is unresponsive", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Unseal")

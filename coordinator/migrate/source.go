@@ -18,6 +18,7 @@ type Source struct {
 	exportState
 	sendWindow
 
+	responded   bool // the target has sent a frame
 	sealedAt    int64
 	proposeAt   int64
 	abortReason string
@@ -119,13 +120,14 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 }
 
 // updateSeal seals the shard when little remains to be sent, or when changes arrive faster than they can be sent. In
-// the second case it unseals the shard again once the backlog has halved or the target stops responding.
+// the second case it unseals the shard again once the backlog has halved or the target stops responding. It never seals
+// the shard for a target that has not responded yet, because the link between the two may have failed.
 func (s *Source) updateSeal(now int64) {
 	remaining, backlog, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
 	nearlyDone := remaining == 0 && (backlog <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
 	unresponsive := len(s.unacked) > 0 && now-s.ackedAt >= ResendAfter
 	switch {
-	case s.phase == copying && (nearlyDone || backlog > ThrottleBacklog && !unresponsive):
+	case s.phase == copying && s.responded && (nearlyDone || backlog > ThrottleBacklog && !unresponsive):
 		s.phase, s.sealedAt, s.nextRequestAt = sealed, now, now
 		s.emit(Seal{})
 	case s.phase == sealed && !nearlyDone && remaining > 0 && (backlog <= ThrottleBacklog/2 || unresponsive):
@@ -164,6 +166,7 @@ func (s *Source) Frame(f *Frame, now int64) []Action {
 	if f.Move != s.initial.MoveID || s.phase == aborting || s.phase == finished {
 		return nil
 	}
+	s.responded = true
 	switch f.Kind {
 	case FrameRefuse:
 		s.abort(fmt.Sprintf("the target refused: %.*q", MaxReason, f.Body), now)
@@ -223,7 +226,8 @@ func (s *Source) Tick(now int64, backlog int) []Action {
 	s.progress.PendingBytes = backlog
 	switch s.phase {
 	case copying, sealed:
-		if len(s.unacked) > 0 && now-s.ackedAt >= StallTimeout {
+		silence := now - s.ackedAt
+		if len(s.unacked) > 0 && (silence >= StallTimeout || !s.responded && silence >= FirstResponseTimeout) {
 			s.abort("the target is not responding", now)
 			break
 		}
