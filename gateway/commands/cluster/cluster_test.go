@@ -232,7 +232,12 @@ func TestClusterForget(t *testing.T) {
 	c.Match("CLUSTER FORGET "+nodeID(2), "^-ERR node node-2 is up and can be removed only when it is down")
 	c.Match("CLUSTER FORGET "+nodeID(3),
 		"^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
-	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0})
+	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0}) // The count may be out of date.
+	c.Match("CLUSTER FORGET "+nodeID(3), "^-ERR node node-3 had an unknown number of keys")
+	failedOver := *f.topology()
+	failedOver.Epoch, failedOver.Assignments = failedOver.Epoch+1, slices.Clone(failedOver.Assignments)
+	failedOver.Assignments[3].Primary = 2
+	node.Server.Env.Topology.Advance(&failedOver)
 	c.Expect("CLUSTER FORGET "+nodeID(3), "+OK")
 	c.Expect("MULTI", "+OK")
 	c.Expect("CLUSTER FORGET "+nodeID(3), "+QUEUED")
