@@ -103,14 +103,17 @@ func (s *State) canFailOverEarly(m, replica *Member) bool {
 		s.ShardCount(m.Number) > 0 && s.missingShards(m, replica) == 0
 }
 
-// Stranded returns the members that have stopped sending heartbeats, and whose shards cannot fail over.
+// Stranded returns the members that may be unable to renew their leases, and whose shards will not fail over. Either
+// they have no complete replica, or their heartbeats still arrive although they do not respond to the leader.
 func (s *State) Stranded(v View) (members []topology.Member) {
 	for i := range s.members {
 		m := &s.members[i]
-		if v.responsive(m) && m.State != topology.Down || s.ShardCount(m.Number) == 0 {
-			continue
+		_, complete := s.PromotionCandidate(m, nil)
+		stranded := !complete
+		if v.responsive(m) && m.State != topology.Down {
+			stranded = slices.ContainsFunc(v.Raft.Peers, func(p Peer) bool { return p.ID == m.RaftID && !p.Active })
 		}
-		if _, complete := s.PromotionCandidate(m, nil); !complete {
+		if stranded && s.ShardCount(m.Number) > 0 {
 			members = append(members, m.Member)
 		}
 	}
