@@ -8,7 +8,7 @@ import (
 )
 
 // script is the reaper. Its standard input is the pipe, and its argument is the pipe's inode number. It repeats the
-// search because a process can start another one just before it is killed.
+// search because a process can fork just before it is killed.
 const script = `
 read -r _
 exec </dev/null

@@ -178,7 +178,7 @@ func isolateOneWayForLong(c *cluster) {
 }
 
 // resetBehindStall resets a peer connection while the primary's event loop, which has stalled, has yet to read a write
-// from it. If the client is told that the outcome is unknown, its next read must reveal the outcome for good.
+// from it. If the client receives UNKNOWN, the write must not take effect after the client's next read.
 func resetBehindStall(c *cluster) {
 	l, ok := c.balancedLayout()
 	if !ok {

@@ -17,8 +17,8 @@ func (s *State) canSpare(m *Member) bool {
 		s.find(func(other *Member) bool { return other.State != topology.Up }) == nil
 }
 
-// NewBadDiskRestart returns an entry that begins a graceful restart, which ends as soon as m is down so that its shards
-// get new replicas. The entry is refused with CannotSpare if the cluster needs m.
+// NewBadDiskRestart returns an entry that begins a graceful restart of m. The cluster does not wait for m to return,
+// and gives its shards new replicas once m is down. The entry is refused with CannotSpare if the cluster needs m.
 func NewBadDiskRestart(m *Member, at int64) *Entry {
 	e := NewGracefulRestart(m, false, at)
 	e.GetGracefulRestart().BadDisk = true

@@ -41,8 +41,8 @@ func (h *moveHistory) failed(r route) bool {
 	return ok
 }
 
-// target returns the member to which m should move its shard. That is the planned member, unless m drains its source,
-// a move to that member has failed, and another one can take the shard.
+// target returns the destination of a planned move. If the source is draining and a recent move from it to m.To has
+// failed, target chooses the eligible member with the fewest shards instead, provided that there is one.
 func (h *moveHistory) target(s *State, v View, m placement.Move) topology.MemberNumber {
 	if m.Reason != placement.Evacuate || !h.failed(route{m.From, m.To}) {
 		return m.To

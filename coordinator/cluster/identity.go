@@ -96,8 +96,8 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 
 // MemoryLog is the catalog log of a node that has no directory. The zero value is an empty log.
 //
-// A node that was failed over restarts within its process. It keeps its log, and therefore its vote, because two short
-// partitions would otherwise cost a cluster of three its quorum for good.
+// A node that was failed over restarts within its process. It keeps its log, and therefore its vote, because a cluster
+// of three nodes could otherwise lose its quorum permanently after two short partitions.
 type MemoryLog struct {
 	files  *vfs.Memory
 	raftID uint64

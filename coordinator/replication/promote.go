@@ -116,7 +116,7 @@ func (p promoter) handleReconcile(replica *localReplica, kind byte, request []by
 	if json.Unmarshal(request, &msg) != nil || msg.Failed == replica.primary.IncarnationID {
 		return nil
 	}
-	// The failed primary's replica may be waiting for a base from this one, so the wait for it needs a limit.
+	// The timeout prevents a deadlock, because src may be waiting to take a base from the candidate's replica.
 	if src := p.findLocal(msg.Failed); src != nil && src.freeze() && !src.appliedWithin(reconcileTimeout) {
 		return nil
 	}

@@ -46,7 +46,7 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 	}()
 }
 
-// Failed reports whether a write or a sync has failed, so that the log commits nothing until the store has recovered.
+// Failed reports whether a write or a sync has failed. If so, the log commits nothing until the store has recovered.
 func (s *Store) Failed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
