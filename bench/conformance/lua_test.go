@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	luaSeed  = flag.Uint64("lua.seed", 1, "seed for TestLuaDifferential (0 picks one at random)")
+	luaSeed  = flag.Uint64("lua.seed", 1, "seed for the random Lua scripts (0 picks one at random)")
 	luaCases = flag.Int("lua.cases", 3000, "number of random scripts in TestLuaDifferential")
 )
 
@@ -96,17 +96,12 @@ func TestLuaDifferential(t *testing.T) {
 		defer c.Close()
 		clients = append(clients, c)
 	}
-	seed := *luaSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-lua.seed %d", seed)
 	var batch []luaCase
 	for _, code := range luaRegressions {
 		batch = append(batch, luaCase{code: code})
 	}
 	const batchSize, maxDifferences = 200, 40
-	g, differences := &luaGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}, 0
+	g, differences := newLuaGenerator(t), 0
 	for left := *luaCases; left > 0 && differences < maxDifferences; batch = batch[:0] {
 		for ; left > 0 && len(batch) < batchSize; left-- {
 			batch = append(batch, g.next())
@@ -121,7 +116,17 @@ func TestLuaDifferential(t *testing.T) {
 	}
 }
 
-// runLua returns the reply to each case. An error reply is returned as a string.
+// newLuaGenerator returns a generator for the seed that -lua.seed selects.
+func newLuaGenerator(t *testing.T) *luaGenerator {
+	seed := *luaSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("-lua.seed %d", seed)
+	return &luaGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}
+}
+
+// runLua returns the reply to each case.
 func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
 	pipeline := c.Pipeline()
 	pipeline.ScriptFlush(t.Context()) // Redis 7.0 never evicts cached scripts.
@@ -133,8 +138,13 @@ func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
 		}
 		calls[i] = pipeline.Eval(t.Context(), script, nil)
 	}
+	return luaReplies(t, pipeline, calls)
+}
+
+// luaReplies executes a pipeline and returns the replies to the given calls. An error reply is returned as a string.
+func luaReplies(t *testing.T, pipeline redis.Pipeliner, calls []*redis.Cmd) []any {
 	_, _ = pipeline.Exec(t.Context()) // Each call has its own error.
-	replies := make([]any, len(cases))
+	replies := make([]any, len(calls))
 	for i, call := range calls {
 		switch err := call.Err().(type) {
 		case nil:
@@ -142,7 +152,7 @@ func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
 		case redis.Error:
 			replies[i] = "error reply: " + err.Error()
 		default:
-			t.Fatalf("%s: %v", cases[i].code, err)
+			t.Fatalf("%v: %v", call.Args(), err)
 		}
 	}
 	return replies

@@ -216,7 +216,7 @@ func (d *debugger) eval(code string) {
 		if t, ok := v.(*lua.LTable); ok {
 			v = t.RawGetString("err")
 		}
-		d.Add("<error> " + v.String())
+		d.Add("<error> " + m.tostring(m.L, v))
 	default:
 		d.addTrimmed(showValue([]byte("<retval> "), m, m.L.Get(-1), 0))
 	}

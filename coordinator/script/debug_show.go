@@ -137,8 +137,10 @@ func showValue(text []byte, m *vm, v lua.LValue, depth int) []byte {
 		return append(text, v.String()...)
 	case *lua.LTable:
 		return showTable(text, m, m.unwrap(v), depth)
+	case *lua.LUserData:
+		return fmt.Appendf(text, `"light-userdata@%s"`, m.addressOf(v))
 	}
-	return fmt.Appendf(text, `"%s@%p"`, v.Type(), v)
+	return fmt.Appendf(text, `"%s@%s"`, v.Type(), m.addressOf(v))
 }
 
 func showTable(text []byte, m *vm, t *lua.LTable, depth int) []byte {

@@ -27,6 +27,7 @@ type host struct {
 type instance struct {
 	callbacks []*lua.LFunction // in the order of Library.Functions
 	stateful  bool             // The callbacks may retain values between calls.
+	addresses addressTable     // used if stateful is set, so that retained objects keep distinct addresses
 }
 
 // maxAllocated is how many bytes function calls may allocate before the interpreter drops its library instances. This
@@ -91,7 +92,7 @@ func (h *host) call(f *Function, c *compiled) error {
 		if err != nil {
 			return err
 		}
-		inst = instance{r.callbacks, mayHoldState(r.callbacks)}
+		inst = instance{r.callbacks, mayHoldState(r.callbacks), addressTable{}}
 		h.instances[f.library] = inst
 		m.meter.reset(m.max)
 	}
@@ -103,6 +104,7 @@ func (h *host) call(f *Function, c *compiled) error {
 		m.L.Push(&m.argv.table)
 		return m.L.PCall(2, 1, nil)
 	}
+	m.addresses = inst.addresses
 	h.push(m.req.Keys)
 	h.push(m.req.Args)
 	err := m.L.PCall(2, 1, nil)

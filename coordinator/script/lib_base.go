@@ -1,7 +1,6 @@
 package script
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -298,7 +297,7 @@ func (m *vm) tostring(L *lua.LState, v lua.LValue) string {
 	}
 	switch v.(type) {
 	case *lua.LTable, *lua.LFunction, *lua.LState, *lua.LUserData:
-		return fmt.Sprintf("%s: %p", v.Type(), v)
+		return v.Type().String() + ": " + m.addressOf(v)
 	}
 	return v.String()
 }

@@ -1,6 +1,8 @@
 package script
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/reply"
@@ -35,12 +37,13 @@ func (m *vm) redisLibrary() *lua.LTable {
 		"breakpoint":         breakpoint,
 		"debug":              debug,
 	})
-	for name, n := range map[string]int{
+	constants := map[string]int{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": logWarning,
 		"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": replAll,
 		"REDIS_VERSION_NUM": versionNum,
-	} {
-		t.RawSetString(name, lua.LNumber(n))
+	}
+	for _, name := range slices.Sorted(maps.Keys(constants)) {
+		t.RawSetString(name, lua.LNumber(constants[name]))
 	}
 	t.RawSetString("REDIS_VERSION", lua.LString(Version))
 	return t

@@ -200,6 +200,10 @@ func (m *vm) countLive(limit int) int {
 			w.add(callback)
 		}
 	}
+	for object := range m.addresses {
+		w.total += sizeField
+		w.add(object)
+	}
 	w.stack(m.L)
 	for th, co := range m.threads {
 		w.add(co.fn)

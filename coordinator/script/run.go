@@ -96,6 +96,7 @@ type run struct {
 	culprit      string   // the type of the value that caused the current error, or "" if unknown
 	nativeCalls  int      // the number of library functions that are calling back into Lua
 	random       rand48
+	addresses    addressTable // nil until the script shows an object
 	threads      map[*lua.LState]*thread
 	args         [][]byte
 	argText      []byte
@@ -188,7 +189,7 @@ func (m *vm) finish() {
 	m.keys.clear(len(m.req.Keys))
 	m.argv.clear(len(m.req.Args))
 	m.req, m.names, m.stopReason = nil, nil, nil
-	m.threads = nil
+	m.threads, m.addresses = nil, nil
 	clear(m.args)
 	if cap(m.args) > retainedArgs {
 		m.args = nil

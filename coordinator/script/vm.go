@@ -1,6 +1,8 @@
 package script
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -34,6 +36,7 @@ type vm struct {
 	// proxied maps each read-only proxy to the table behind it.
 	proxied    map[*lua.LTable]*lua.LTable
 	stringMeta *lua.LTable // proxy of the metatable of strings
+	builtins   addressTable
 	helpers    map[string]*lua.Upvalue
 	json       *jsonConfig
 	null       *lua.LUserData // cjson.null
@@ -55,7 +58,7 @@ type vm struct {
 type library map[string]lua.LGFunction
 
 func newVM(e *Engine) *vm {
-	m := &vm{engine: e, proxied: make(map[*lua.LTable]*lua.LTable)}
+	m := &vm{engine: e, proxied: make(map[*lua.LTable]*lua.LTable), builtins: addressTable{}}
 	m.L = lua.NewState(lua.Options{
 		CallStackSize:    callDepth,
 		RegistrySize:     registerStart,
@@ -64,7 +67,6 @@ func newVM(e *Engine) *vm {
 		SkipOpenLibs:     true,
 	})
 	m.meter.vm = m
-	m.realGlobals = m.L.CreateTable(0, 64)
 	m.openBase()
 	m.openLibraries()
 	m.openStrings()
@@ -73,6 +75,7 @@ func newVM(e *Engine) *vm {
 	m.rejectUnknownFields(m.realGlobals)
 	m.globals.Metatable.(*lua.LTable).RawSetString(visibleMetaField, m.protect(m.realGlobals.Metatable.(*lua.LTable)))
 	m.L.Env, m.L.G.Global = m.globals, m.globals
+	m.numberBuiltins(m.globals)
 	m.openHelpers()
 	m.trampoline, m.panic = m.L.NewFunction(m.trampolineCall), m.onLuaError
 	m.L.SetContext(&m.meter)
@@ -113,9 +116,7 @@ func closedUpvalue(v lua.LValue) *lua.Upvalue {
 }
 
 func (m *vm) openBase() {
-	for name, fn := range m.baseFunctions() {
-		m.realGlobals.RawSetString(name, m.L.NewFunction(fn))
-	}
+	m.realGlobals = m.table(m.baseFunctions())
 	m.iterators.array = m.L.NewFunction(m.ipairsStep)
 	m.iterators.next = m.realGlobals.RawGetString("next").(*lua.LFunction)
 	m.realGlobals.RawSetString("_VERSION", lua.LString("Lua 5.1"))
@@ -140,10 +141,11 @@ func (m *vm) openLibraries() {
 	open("redis", m.redisLibrary())
 }
 
+// table returns a table of functions. It inserts them in the order of their names, because pairs reveals that order.
 func (m *vm) table(functions library) *lua.LTable {
 	t := m.L.CreateTable(0, len(functions))
-	for name, fn := range functions {
-		t.RawSetString(name, m.L.NewFunction(fn))
+	for _, name := range slices.Sorted(maps.Keys(functions)) {
+		t.RawSetString(name, m.L.NewFunction(functions[name]))
 	}
 	return t
 }

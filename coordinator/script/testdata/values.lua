@@ -493,3 +493,9 @@ local function f(x) x = x or 5 return x end return {f(),f(1),f(false)}
 local x x = x or {} x.y = x.y or 3 return x.y
 ---
 local a = {} ; a[1] = a ; return a[1][1] == a
+---
+return {tostring(cjson.null),tostring(cjson.decode('[null]')[1]),tostring(cjson.new().null)}
+---
+error(cjson.null)
+---
+local a,b={},{} return {tostring(a)==tostring(a),tostring(a)~=tostring(b),tostring(a):match('^table: 0x%x+$')~=nil}
