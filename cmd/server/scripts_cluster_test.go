@@ -101,3 +101,36 @@ func TestInfoCountsScriptCalls(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestNodesDrawDifferentRandomNumbers(t *testing.T) {
+	t.Parallel()
+	_, clients := startStaticCluster(t, 3, 16, false)
+	const scripts = 300
+	seen := map[string]bool{}
+	for i := range scripts {
+		seen[do(t, clients[i%3], "EVAL", "return math.random(1e9) .. ' ' .. math.random(1e9)", 1, i)] = true
+	}
+	if len(seen) != scripts {
+		t.Errorf("%d scripts drew %d distinct pairs of numbers", scripts, len(seen))
+	}
+}
+
+// A script runs again if it chooses a key on another node. That must not make the keys on its own node more likely.
+func TestRestartedScriptsChooseUniformly(t *testing.T) {
+	t.Parallel()
+	s := newMoveFixture(t, 2, 2)
+	set, near, far := s.keyAt(1, "set"), s.keyAt(1, "near"), s.keyAt(2, "far")
+	expect(t, s.clients[0], "2", "SADD", set, near, far)
+	for _, choice := range []string{"ARGV[math.random(2)]", "redis.call('SRANDMEMBER', KEYS[1])"} {
+		for i, c := range s.clients {
+			const scripts, tolerance = 1000, 110 // seven standard deviations
+			do(t, c, "DEL", near, far)
+			for range scripts {
+				do(t, c, "EVAL", "return redis.call('INCR', "+choice+")", 1, set, near, far)
+			}
+			if n, _ := c.Get(t.Context(), near).Int(); n < scripts/2-tolerance || n > scripts/2+tolerance {
+				t.Errorf("at node %d, %s chose the first of two keys %d of %d times", i+1, choice, n, scripts)
+			}
+		}
+	}
+}

@@ -1,6 +1,9 @@
 package saga
 
-import "github.com/troupedb/troupe/shard/command"
+import (
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/rng"
+)
 
 // Scripts that declare their keys can be batched. One round loads the keys of all scripts into one workspace, the
 // scripts run there in sequence, and the final round carries all of their writes. The scripts may therefore share
@@ -38,7 +41,7 @@ func runScripts(t *Tx) {
 	t.exec.(*run).confined = true
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
-		t.Call, t.Cmd, t.Args = call, call.Cmd, call.Args
+		t.Call, t.Cmd, t.Args, t.random = call, call.Cmd, call.Args, *rng.New(call.Seed)
 		t.env.registry.programs[call.Cmd.ID](t)
 		if len(t.deferred) > 0 { // Deferred functions need the client's connection.
 			panic(escalate{})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -72,7 +73,7 @@ func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	}
 	r.tx = Tx{
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: &r.call,
-		env: e, exec: r, buffers: r.tx.buffers,
+		env: e, exec: r, buffers: r.tx.buffers, random: *rng.New(call.Seed),
 	}
 	r.out.Limit(r.tx.ReplyLimit())
 	r.resume, r.cancel = iter.Pull(func(yield func(struct{}) bool) {

@@ -75,7 +75,6 @@ type Env struct {
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
 	lastAttempt atomic.Uint64 // the latest attempt number of any saga
-	lastSeed    atomic.Uint32 // the number of script seeds issued
 }
 
 // NewEnv returns an Env that binds the commands in the table to their programs.
@@ -102,13 +101,6 @@ func (e *Env) Open(slots *topology.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards
 	e.Topology.Reset(topology.SingleNode(slots))
 	e.Memory.SetShards(shards)
-}
-
-// scriptSeed returns the seed for a script's math.random. Each script gets a different seed and, as in Redis, the
-// sequence of seeds is the same after every start of the node.
-func (e *Env) scriptSeed() uint32 {
-	const goldenRatio = 0x9e3779b1 // about 2^32 divided by the golden ratio, which spreads consecutive seeds
-	return (e.lastSeed.Add(1) - 1) * goldenRatio
 }
 
 // A saga ID consists of the milliseconds since idEpoch, a sequence number within that millisecond, and the

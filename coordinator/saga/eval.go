@@ -123,7 +123,7 @@ func (t *Tx) runScript(request script.Request) {
 			return
 		}
 	}
-	req.Seed, req.Caller = t.env.scriptSeed(), caller
+	req.Seed, req.Caller = t.random.Uint64(), caller
 	if t.exec.mustNotBlock() {
 		req.MaxSteps, req.OutOfSteps, req.OnEventLoop = inlineSteps, tooLong, true
 		caller.startTick = t.env.ScriptTracker.ticks.Load()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -98,7 +99,7 @@ func (e *Env) isDynamic(cmd *command.Info, args [][]byte) bool {
 // returns false. It also rolls back if the program panics.
 func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
-	t.env, t.exec = r.env, r
+	t.env, t.exec, t.random = r.env, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
 	t.Nested, t.deferred, t.nextCommand = false, t.deferred[:0], Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
@@ -245,6 +246,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	}
 	r.request = engine.Request{
 		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
+		Seed: s.seed,
 	}
 	if s.Each != nil {
 		return r.txn.StepEach(shardIndex, &r.request, s.Each)

@@ -190,7 +190,7 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 	step := engine.SagaStep{
 		Cmd: s.Cmd, DB: c.run.tx.DB, Key: s.Key, Args: s.Args, Each: s.Each, Wait: s.Wait, Client: c.run.tx.clientOf(s),
 	}
-	step.Expect = s.expect
+	step.Expect, step.Seed = s.expect, s.seed
 	if h := c.handoff; h != nil && s.Wait != nil && h.DB == step.DB && string(h.Key) == string(s.Args[s.Key]) {
 		step.Position = h.Position
 	}

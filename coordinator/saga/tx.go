@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -67,6 +68,7 @@ type Step struct {
 	Reply []byte
 
 	from, to int                // the offsets of Reply in the writer that received it
+	seed     uint64             // see engine.Request.Seed
 	expect   engine.Expectation // the expected result, for a step that runs after the program has returned
 }
 
@@ -83,6 +85,9 @@ type Call struct {
 	Out  *reply.Writer
 	// Client identifies the sender. Its ID is 0 if the sender is unknown.
 	Client engine.Client
+	// Seed determines the random choices of the call's scripts. Every attempt must use the same seed. Otherwise the
+	// choices that need no second attempt, such as those of keys on this node, would be more likely than the others.
+	Seed uint64
 	// Queue and Watches are the commands and the watched keys of an EXEC.
 	Queue   []Queued
 	Watches []Watch
@@ -193,6 +198,7 @@ type Tx struct {
 	scripted    bool // The running program was called by a script.
 	replyUnused bool // The script ignores that program's reply.
 	script      *scriptRun
+	random      rng.Rand // starts from Call.Seed
 	// Prepared is the result of the current connection-level command's slow work. See Preparer.
 	Prepared any
 
@@ -329,6 +335,9 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	switch cmd.Route {
 	case command.RouteSingle:
 		t.singleStep[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), ReplyUnused: t.replyUnused}
+		if t.scripted && cmd.Flags&command.Nondeterministic != 0 {
+			t.singleStep[0].seed = t.random.Uint64()
+		}
 		t.exec.do(t, t.singleStep[:], t.Out)
 	case command.RouteLocal:
 		t.runLocal(cmd, args)

@@ -213,7 +213,7 @@ func (ws *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 
 // add appends a copy of a step to the pending writes.
 func (p *pendingWrites) add(s *Step) {
-	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: argbuf.Clone(s.Args), Key: s.Key})
+	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: argbuf.Clone(s.Args), Key: s.Key, seed: s.seed})
 	for _, arg := range s.Args {
 		p.size += len(arg)
 	}

@@ -12,20 +12,12 @@ import (
 type rand48 uint64
 
 const (
-	randFactor  = 0x5DEECE66D
-	randAdd     = 0xB
-	randMask    = 1<<48 - 1
-	randLow     = 0x330E         // the low 16 bits after seeding
-	randInitial = 0x1234ABCD330E // the state before any seeding
-	randRange   = math.MaxInt32
+	randFactor = 0x5DEECE66D
+	randAdd    = 0xB
+	randMask   = 1<<48 - 1
+	randLow    = 0x330E // the low 16 bits after seeding
+	randRange  = math.MaxInt32
 )
-
-func newRand48(seed uint32) rand48 {
-	if seed == 0 {
-		return randInitial
-	}
-	return rand48(seed)<<16 | randLow
-}
 
 // next returns the next number, from 0 to 2^31-1.
 func (r *rand48) next() uint32 {

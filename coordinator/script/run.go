@@ -40,8 +40,8 @@ type Request struct {
 	// ReadOnly is set for EVAL_RO and FCALL_RO. Run rejects a script whose flags allow writes. Rejecting individual
 	// write commands is up to the Caller.
 	ReadOnly bool
-	// Seed seeds math.random. Zero gives the sequence of a freshly started redis-server.
-	Seed uint32
+	// Seed is the initial state of math.random, which uses the low 48 bits.
+	Seed uint64
 	// Kill terminates the script soon after it becomes true. It may be nil.
 	Kill *atomic.Bool
 	// MaxSteps, if not 0, overrides Options.MaxSteps.
@@ -162,7 +162,7 @@ func (m *vm) begin(req *Request, c *compiled) {
 	}
 	m.req, m.resp, m.chunk, m.names = req, reply.RESP2, c.proto.SourceName, c.names
 	m.libraryError, m.errorPos, m.nativeCalls = false, position{}, 0
-	m.random = newRand48(req.Seed)
+	m.random = rand48(req.Seed)
 }
 
 // callScript runs a script and leaves its result on the stack.

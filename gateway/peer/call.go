@@ -88,6 +88,6 @@ func (c *inboundConn) runInline(r *wire.Request, bodyStart int) (done bool) {
 	}
 	return c.loop.runner.Inline(&saga.Call{
 		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: c.now, Out: &c.conn.W, Policy: policy,
-		Client: r.Client, Limits: r.Limits,
+		Client: r.Client, Limits: r.Limits, Seed: r.Seed,
 	})
 }

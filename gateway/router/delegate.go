@@ -25,7 +25,7 @@ func (rt *Router) delegate(call *saga.Call, ticket uint64) bool {
 	}
 	l.remote = wire.Request{
 		Cmd: call.Cmd, DB: call.DB, Proto: conn.W.Proto, Slot: keySlot, Args: call.Args,
-		Epoch: rt.topo.Assignments[l.env.Slots.Shard(keySlot)].Epoch, Client: call.Client,
+		Epoch: rt.topo.Assignments[l.env.Slots.Shard(keySlot)].Epoch, Client: call.Client, Seed: call.Seed,
 	}
 	if call.User != nil {
 		l.remote.User = []byte(call.User.Name)
@@ -97,6 +97,7 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 		rt.markReturned(pending)
 		call := &saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), DB: r.DB, Limits: pending.Limits}
 		rt.client.PrepareCall(call, &reply.Writer{Proto: rt.conn.W.Proto})
+		call.Seed = r.Seed
 		rt.coordinate(call, ticket)
 	})
 }

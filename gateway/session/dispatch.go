@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/programs"
@@ -104,6 +105,7 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 // prepareCall fills in the session's fields of a call.
 func (s *Session) prepareCall(call *saga.Call, out *reply.Writer) {
 	call.Now, call.Out, call.Local, call.Client = s.w.routing.Now(), out, s, s.engineClient()
+	call.Seed = rand.Uint64()
 	if s.User.Restricted {
 		call.User = s.User
 	}

@@ -339,7 +339,7 @@ func (e *Engine) prefetch(steps []SagaStep) {
 
 func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	r := &e.branches.request
-	*r = Request{Cmd: s.Cmd, DB: s.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: s.Client}
+	*r = Request{Cmd: s.Cmd, DB: s.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: s.Client, Seed: s.Seed}
 	if t.Limits == Probation && s.Each == nil {
 		r.MaxElements = probationElements
 	}

@@ -130,6 +130,8 @@ type Request struct {
 	Now  int64 // this node's clock, in Unix milliseconds
 	// Client describes the sender. It may be the zero value if none of its options apply.
 	Client Client
+	// Seed, if not 0, determines the random choices of a command that Engine.Step runs.
+	Seed uint64
 	// MaxElements, if not 0, is the approximate number of elements that the command may process. It bounds the time for
 	// which the command can block an event loop. See Ctx.ExceedsBudget.
 	MaxElements int
@@ -346,6 +348,10 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 	if j != nil {
 		e.KS.SetJournal(j)
 		defer e.KS.SetJournal(nil)
+	}
+	if r.Seed != 0 {
+		defer func(saved rng.Rand) { *e.rand = saved }(*e.rand)
+		*e.rand = *rng.New(r.Seed)
 	}
 	e.run(r)
 }

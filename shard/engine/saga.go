@@ -114,6 +114,7 @@ type SagaStep struct {
 	Wait     *Waiter
 	Position uint64
 	Client   Client // see Request.Client
+	Seed     uint64 // see Request.Seed; only for a Nondeterministic command
 	Expect   Expectation
 }
 

@@ -27,6 +27,8 @@ type Request struct {
 	Limits engine.LimitClass
 	// Burst is the zero value unless the client has other requests in flight.
 	Burst Burst
+	// Seed determines the random choices of a script. It is sent only for commands whose route is RouteSaga.
+	Seed uint64
 }
 
 // Burst identifies a group of pipelined requests, which one client sends together without waiting for replies. Number
@@ -78,6 +80,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	}
 	if r.User != nil {
 		dst = appendBytes(dst, r.User)
+	}
+	if r.Cmd.Route == command.RouteSaga {
+		dst = binary.AppendUvarint(dst, r.Seed)
 	}
 	dst = binary.AppendUvarint(dst, r.Epoch)
 	dst = binary.AppendUvarint(dst, uint64(r.Slot))
@@ -133,6 +138,9 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 		if r.User = in.bytes(); r.User == nil {
 			r.User = []byte{} // an empty name is valid, and differs from nil
 		}
+	}
+	if r.Seed = 0; r.Cmd.Route == command.RouteSaga {
+		r.Seed = in.uint()
 	}
 	r.Epoch = in.uint()
 	r.Slot = uint16(in.upTo(slot.Count - 1))

@@ -122,9 +122,17 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 	if s.Each != nil {
 		dst = appendBytes(dst, s.Each)
 	}
+	if hasSeed(s) {
+		dst = binary.AppendUvarint(dst, s.Seed)
+	}
 	dst = append(dst, byte(s.DB))
 	dst = binary.AppendUvarint(dst, uint64(s.Key))
 	return appendArgs(dst, s.Args)
+}
+
+// hasSeed reports whether the encoding of a step includes its Seed.
+func hasSeed(s *engine.SagaStep) bool {
+	return s.Wait == nil && s.Cmd.Flags&command.Nondeterministic != 0
 }
 
 // SagaRequestParser decodes successive saga requests into the same memory.
@@ -263,23 +271,15 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	case stepRuns:
 		s.Cmd = r.command(table)
 	case stepWaits:
-		kind := r.upTo(waiterHasProbe | waiterFailsIfDeleted | uint64(keyspace.Stream))
-		s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterFailsIfDeleted),
-			FailsIfDeleted: kind&waiterFailsIfDeleted != 0}
-		if kind&waiterHasProbe != 0 {
-			s.Wait.Probe = r.command(table)
-		}
-		if s.Wait.Kind > keyspace.Stream {
-			r.fail()
-			return
-		}
-		s.Wait.Saga = engine.SagaID(r.uint())
-		s.Position = r.uint()
+		r.waitStep(s, table)
 	case stepEach:
 		s.Cmd, s.Each = r.command(table), r.bytes()
 	default:
 		r.fail()
 		return
+	}
+	if hasSeed(s) {
+		s.Seed = r.uint()
 	}
 	s.DB = int(r.db())
 	s.Key = r.upTo(1 << 30)
@@ -289,6 +289,22 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	if r.failed || !validStep(s) {
 		r.fail()
 	}
+}
+
+// waitStep reads the waiter of a step and its position.
+func (r *reader) waitStep(s *engine.SagaStep, table *command.Table) {
+	kind := r.upTo(waiterHasProbe | waiterFailsIfDeleted | uint64(keyspace.Stream))
+	s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterFailsIfDeleted),
+		FailsIfDeleted: kind&waiterFailsIfDeleted != 0}
+	if kind&waiterHasProbe != 0 {
+		s.Wait.Probe = r.command(table)
+	}
+	if s.Wait.Kind > keyspace.Stream {
+		r.fail()
+		return
+	}
+	s.Wait.Saga = engine.SagaID(r.uint())
+	s.Position = r.uint()
 }
 
 // validStep reports whether a step has as many arguments as its command requires, with its key at the position given by

@@ -2,6 +2,7 @@ package scripting
 
 import (
 	"errors"
+	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -101,7 +102,7 @@ var errDebuggerDisconnected = errors.New("ERR the client has disconnected")
 // run executes the script of an EVAL command and sends its result to the client.
 func (d *debugger) run(eval *saga.Call) {
 	executor, out := &d.executor, eval.Out
-	executor.req = script.Request{Body: eval.Args[1], Caller: executor, Kill: &d.disconnected}
+	executor.req = script.Request{Body: eval.Args[1], Caller: executor, Kill: &d.disconnected, Seed: rand.Uint64()}
 	if reason := saga.ParseScriptArgs(&executor.req, eval.Cmd, eval.Args); reason != "" {
 		out.Error(reason)
 	} else if err := executor.finish(executor.env.Scripts.Debug(&executor.req, d, &executor.log, out)); err != nil {
