@@ -59,7 +59,7 @@ func TestScriptsInTransactions(t *testing.T) {
 }
 
 // TestBusyIsClusterWide verifies that all nodes reply BUSY while a script runs too long, including to clients that were
-// already waiting.
+// already waiting, and that none does once the script has replied.
 func TestBusyIsClusterWide(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -84,9 +84,7 @@ func TestBusyIsClusterWide(t *testing.T) {
 		expect(t, clients[0], "OK", "SCRIPT", "KILL")
 		looping.readReply()
 		for _, c := range clients {
-			waitUntil(t, "the node to stop replying BUSY", func() bool {
-				return !strings.HasPrefix(do(t, c, "GET", "k"), "BUSY ")
-			})
+			expect(t, c, "0", "EXISTS", "k")
 		}
 	})
 }

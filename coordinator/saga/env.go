@@ -64,6 +64,8 @@ type Env struct {
 	// OnScriptCalls, if not nil, receives the commands that a script called once the script has finished. It must not
 	// retain the slice.
 	OnScriptCalls func(calls []ScriptCall)
+	// ReportBusy, if not nil, sends ScriptTracker.NextReport to the other nodes and waits for their responses.
+	ReportBusy func()
 	// OnDenied receives the ACL denials of scripts, on the client's goroutine. It must be set if any call has a User.
 	OnDenied func(client Local, user *acl.User, d acl.Denial)
 	// InvalidateAll, if not nil, tells clients to drop all cached keys because databases were flushed or swapped.

@@ -129,7 +129,7 @@ func (t *Tx) runScript(request script.Request) {
 		caller.startTick = t.env.ScriptTracker.ticks.Load()
 	} else {
 		caller.running = t.env.ScriptTracker.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
-		defer t.env.ScriptTracker.end(caller.running)
+		defer t.env.endScript(caller.running)
 		req.Kill = &caller.running.kill
 	}
 	db, from := t.DB, len(t.Out.Buf)
@@ -144,6 +144,14 @@ func (t *Tx) runScript(request script.Request) {
 		t.Call.OnScriptCalls(caller.calls)
 	} else if t.env.OnScriptCalls != nil {
 		t.env.OnScriptCalls(caller.calls)
+	}
+}
+
+// endScript stops tracking a script. If the script was slow, all nodes stop replying BUSY before its saga commits, so
+// no client can see that error after it has seen the script's reply or writes.
+func (e *Env) endScript(s *runningScript) {
+	if wasSlow := e.ScriptTracker.end(s); wasSlow && e.ReportBusy != nil {
+		e.ReportBusy()
 	}
 }
 

@@ -24,14 +24,20 @@ type ScriptTracker struct {
 	list      []*runningScript // in start order
 	now       int64            // the time of the latest tick, in Unix milliseconds
 	stopped   bool             // The node is shutting down.
-	announced bool             // The other nodes have been told about a slow script.
-	// busyPeers holds the other nodes that are running slow scripts.
+	announced BusyReport       // the latest report to the other nodes
+	// busyPeers holds the recent reports of other nodes.
 	busyPeers map[topology.MemberNumber]busyNode
 }
 
-// busyNode is another node's latest report of a slow script.
+// BusyReport tells other nodes which kind of slow script a node is running, if any.
+type BusyReport struct {
+	Kind   ScriptKind
+	Serial int64 // increases with each report, because reports can overtake each other
+}
+
+// busyNode is another node's latest report.
 type busyNode struct {
-	kind       ScriptKind
+	BusyReport
 	reportedAt int64
 }
 
@@ -150,7 +156,7 @@ func (st *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 func (st *ScriptTracker) updateBusy() {
 	kind := st.slowKind()
 	for _, n := range st.busyPeers {
-		kind = max(kind, n.kind)
+		kind = max(kind, n.Kind)
 	}
 	st.busy.Store(uint32(kind))
 }
@@ -186,28 +192,32 @@ func (st *ScriptTracker) Function() (call *FunctionCall, millis int64) {
 // peerBusyTimeout is how many milliseconds another node counts as busy after its latest report.
 const peerBusyTimeout = 2000
 
-// SetPeerBusy records which kind of slow script another node is running, if any.
-func (st *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind) {
+// SetPeerBusy records another node's report, unless a later report has already arrived.
+func (st *ScriptTracker) SetPeerBusy(node topology.MemberNumber, report BusyReport) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if st.busyPeers == nil {
 		st.busyPeers = map[topology.MemberNumber]busyNode{}
 	}
-	if st.busyPeers[node] = (busyNode{busy, st.now}); busy == NoScript {
-		delete(st.busyPeers, node)
+	if report.Serial > st.busyPeers[node].Serial {
+		st.busyPeers[node] = busyNode{report, st.now}
+		st.updateBusy()
 	}
-	st.updateBusy()
 }
 
-// NextAnnouncement returns the kind of slow script that this node is running, and whether the other nodes must be told.
-// They are told on every call while a script is slow, and once more when none is. Call it once after each Tick.
-func (st *ScriptTracker) NextAnnouncement() (busy ScriptKind, announce bool) {
+// NextReport returns a new report for the other nodes.
+func (st *ScriptTracker) NextReport() BusyReport {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	busy = st.slowKind()
-	announce = busy != NoScript || st.announced
-	st.announced = busy != NoScript
-	return busy, announce
+	st.announced = BusyReport{st.slowKind(), st.announced.Serial + 1}
+	return st.announced
+}
+
+// ReportDue reports whether a script on this node is slow, or was slow at the time of the last report.
+func (st *ScriptTracker) ReportDue() bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.slowKind() != NoScript || st.announced.Kind != NoScript
 }
 
 // Kill kills all slow scripts of the given kind or, if none is slow, the longest-running script of that kind. Scripts
@@ -261,13 +271,15 @@ func (st *ScriptTracker) setWaiting(s *runningScript, waiting bool, now int64) {
 	s.waiting = waiting
 }
 
-func (st *ScriptTracker) end(s *runningScript) {
+// end unregisters a script and reports whether it was slow.
+func (st *ScriptTracker) end(s *runningScript) (wasSlow bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.list = slices.DeleteFunc(st.list, func(other *runningScript) bool { return other == s })
 	if s.slow {
 		st.updateBusy()
 	}
+	return s.slow
 }
 
 // tryBeginWrite protects a script from Kill because it is about to write. It returns false if the script has already

@@ -17,26 +17,35 @@ import (
 
 const busyName = "~busy"
 
-// The internal command ~busy <node> <kind> announces the saga.ScriptKind of the slow scripts that a node is running.
+// The internal command ~busy <node> <kind> <serial> carries a saga.BusyReport.
 var busySpec = command.Spec{
-	Name: busyName, Number: 411, Group: command.GroupScripting, Arity: 3,
+	Name: busyName, Number: 411, Group: command.GroupScripting, Arity: 4,
 	Flags: command.Internal, Route: command.RouteLocal,
 }
 
-func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
-	cmd, topo, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
+// reportBusy tells the other nodes whether this node is running a slow script. The channel is closed when they have
+// responded or the query has timed out.
+func (srv *Server) reportBusy() <-chan struct{} {
+	cmd, topo, report := srv.Env.Find(busyName), srv.Env.Topology.Load(), srv.Env.ScriptTracker.NextReport()
 	peers := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool {
 		return topo.LacksCommand(n, cmd.Number)
 	})
-	srv.Query(peers, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(topo.Self), 10), []byte(arg)}, nil,
-		func(PeerReplies) {})
+	args := [][]byte{nil}
+	for _, n := range []int64{int64(topo.Self), int64(report.Kind), report.Serial} {
+		args = append(args, strconv.AppendInt(nil, n, 10))
+	}
+	done := make(chan struct{})
+	srv.Query(peers, cmd, args, nil, func(PeerReplies) { close(done) })
+	return done
 }
 
 func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
-	if len(args) == 3 {
+	if len(args) == 4 {
 		if node, ok := num.ParseInt(args[1]); ok && node > 0 && node <= topology.MaxMembers {
 			kind, _ := num.ParseInt(args[2])
-			srv.Env.ScriptTracker.SetPeerBusy(topology.MemberNumber(node), saga.ScriptKind(kind))
+			serial, _ := num.ParseInt(args[3])
+			report := saga.BusyReport{Kind: saga.ScriptKind(kind), Serial: serial}
+			srv.Env.ScriptTracker.SetPeerBusy(topology.MemberNumber(node), report)
 		}
 	}
 	w.OK()
@@ -49,8 +58,8 @@ func (srv *Server) WatchScripts(now int64) {
 		slog.Warn("slow script detected", "client", slow.Client, "elapsed_ms", slow.Millis,
 			"stop_with", slow.Kind.KillCommand())
 	}
-	if busy, changed := srv.Env.ScriptTracker.NextAnnouncement(); changed {
-		srv.broadcastBusy(busy)
+	if srv.Env.ScriptTracker.ReportDue() {
+		srv.reportBusy()
 	}
 	if srv.Env.ScriptTracker.Busy() {
 		for _, h := range srv.Env.Shards {

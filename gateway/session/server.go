@@ -118,6 +118,7 @@ func NewServer(o Options) *Server {
 		srv.monitorScriptCalls(calls)
 	}
 	env.OnDenied = deniedInScript
+	env.ReportBusy = func() { <-srv.reportBusy() }
 	if o.PeerNet != nil {
 		o.PeerNet.Listen(topicScriptCalls, srv.scriptCallsListener())
 		o.PeerNet.Listen(topicQuery, srv.handleQuery)
