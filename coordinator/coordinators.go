@@ -44,11 +44,9 @@ func (cs *Coordinators) Submit(driver Driver, call *saga.Call, done func()) {
 
 // Handoff returns the engine.Waiter.Handoff callback for a blocked call. When one of the call's keys becomes ready, the
 // callback runs the call again as a saga with the given ID. done has the same meaning as in Submit.
-func (cs *Coordinators) Handoff(
-	id engine.SagaID, call *saga.Call, done func(),
-) func(db int, key []byte, position uint64) {
-	return func(db int, key []byte, position uint64) {
-		handoff := &saga.Handoff{Shard: cs.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
+func (cs *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte) {
+	return func(db int, key []byte) {
+		handoff := &saga.Handoff{Shard: cs.env.ShardOf(key), DB: db, Key: slices.Clone(key)}
 		cs.start(&instance{coords: cs, id: id, call: call, done: done}, handoff)
 	}
 }

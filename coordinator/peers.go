@@ -184,7 +184,7 @@ func (cs *Coordinators) wakeWaiter(resp *engine.SagaResponse) bool {
 	if w == nil || w.Handoff == nil || !w.Claim() {
 		return false
 	}
-	w.Handoff(resp.DB, resp.Key, resp.Position)
+	w.Handoff(resp.DB, resp.Key)
 	return true
 }
 

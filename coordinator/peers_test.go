@@ -285,8 +285,8 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		var handoffs []string
 		w := &engine.Waiter{
 			Saga: id, Claim: func() bool { return claimed.CompareAndSwap(false, true) },
-			Handoff: func(db int, key []byte, position uint64) {
-				handoffs = append(handoffs, fmt.Sprint(db, string(key), position))
+			Handoff: func(db int, key []byte) {
+				handoffs = append(handoffs, fmt.Sprint(db, string(key)))
 			},
 		}
 		f.sagas.RegisterWaiter(w)
@@ -300,15 +300,13 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		}
 		f.sagas.HandleResponse(&engine.SagaResponse{
 			Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("k"),
-			Position: 9,
 		})
 		first := p.sent()
 		f.sagas.HandleResponse(&engine.SagaResponse{
 			Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("l"),
-			Position: 8,
 		})
 		second := p.sent()
-		if !removed && (!slices.Equal(handoffs, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
+		if !removed && (!slices.Equal(handoffs, []string{fmt.Sprint(3, "k")}) || len(first) != 0) {
 			t.Errorf("handed off %q, sent %+v", handoffs, first)
 		}
 		if removed && (len(handoffs) != 0 || len(first) != 1 || first[0].Kind != engine.RequestDecline) {

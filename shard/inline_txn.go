@@ -139,12 +139,13 @@ func (t *InlineTxn) collectEffects(e *engine.Engine, out *reply.Writer) {
 	t.events = e.DrainEvents(t.events)
 }
 
-// AddWaiter queues a blocked client on a key. The caller must have checked KeyBlocked.
-func (t *InlineTxn) AddWaiter(shard, db int, slot uint16, name []byte, w *engine.Waiter) {
+// WaitStep queues a blocked client on the key of r; see engine.Engine.WaitStep. The caller must have checked
+// KeyBlocked.
+func (t *InlineTxn) WaitStep(shard int, r *engine.Request, w *engine.Waiter, position uint64) {
 	e := t.engine(shard)
 	var k keyspace.Key
-	e.KS.KeyInSlot(&k, db, slot, name)
-	e.AddWaiter(&k, w)
+	e.KS.KeyInSlot(&k, r.DB, r.Slot, r.Args[r.Key])
+	e.WaitStep(&k, w, position, r.Out)
 }
 
 // DependOn makes the transaction's reply wait until the log is committed up to position.

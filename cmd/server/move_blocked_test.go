@@ -92,17 +92,17 @@ func TestBlockedWhileMoving(t *testing.T) {
 	s.awaitBlocked(s.clients[0], 0)
 }
 
-// Clients that are blocked on one key are served in arrival order, even if its shard moves.
+// Clients that are blocked on one key are served in arrival order, whichever nodes they use, even if its shard moves.
 func TestBlockedInOrderWhileMoving(t *testing.T) {
 	t.Parallel()
 	s := newMoveFixture(t, 2, 2)
-	key, client := s.keyAt(1, "key"), s.clients[0]
+	key := s.keyAt(1, "key")
 	const n = 8
 	var results []chan popped
 	for i := range n {
 		clientKey := fmt.Sprintf("{%s}%d", key, i)
-		results = append(results, pop(t.Context(), client, 0, key, clientKey))
-		s.awaitBlocked(client, int64(i+1))
+		results = append(results, pop(t.Context(), s.clients[2*i/n], 0, key, clientKey))
+		s.eventually("the client to block", func() bool { return s.blockedKeys(s.shardOf(key)) == i+2 })
 	}
 	for to := topology.MemberNumber(2); to > 0; to-- {
 		s.moveShard(s.shardOf(key), to)
@@ -114,6 +114,22 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 		s.clients[1].RPush(t.Context(), key, i)
 		s.expectServed(got, key, fmt.Sprint(i))
 	}
+}
+
+// A client keeps its place in the queue of one key when the shard of its other key moves.
+func TestBlockedKeepsPlaceWhenOtherKeyMoves(t *testing.T) {
+	t.Parallel()
+	s := newMoveFixture(t, 2, 2)
+	stays, moves := s.keyAt(1, "stays"), s.keyAt(2, "moves")
+	first := pop(t.Context(), s.clients[0], 0, stays, moves)
+	s.awaitBlocked(s.clients[0], 1)
+	second := pop(t.Context(), s.clients[0], 0, stays)
+	s.awaitBlocked(s.clients[0], 2)
+	s.moveShard(s.shardOf(moves), 1)
+	s.eventually("the first client to block again", func() bool { return s.blockedKeys(s.shardOf(moves)) == 1 })
+	s.clients[1].RPush(t.Context(), stays, "a", "b")
+	s.expectServed(first, stays, "a")
+	s.expectServed(second, stays, "b")
 }
 
 // BLMOVE stays blocked and completes when both of its keys' shards move.

@@ -22,7 +22,7 @@ func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, faile
 		t.Do(steps)
 		for i := range steps {
 			switch v, _ := reply.Parse(steps[i].Reply); {
-			case v.IsError() && t.Call.Resumed:
+			case v.IsError() && t.Call.Resumed != nil:
 			case v.IsError():
 				t.Out.Error(reply.Error(v.Bulk))
 				return nil, true
@@ -39,7 +39,7 @@ func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, faile
 // blocking. The error means that the key now holds another type, so the call keeps waiting. It reports whether it
 // removed the reply.
 func discardWrongType(t *saga.Tx, start int) bool {
-	if !t.Call.Resumed || t.Out.Buf[start] != '-' {
+	if t.Call.Resumed == nil || t.Out.Buf[start] != '-' {
 		return false
 	}
 	t.Out.Buf = t.Out.Buf[:start]

@@ -188,8 +188,16 @@ func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
 		if b.Waiter.Probe != nil {
 			steps[i].Args = b.Waiter.Args(key)
 		}
+		if previous := t.Call.Resumed; previous != nil {
+			steps[i].Position = previous.Positions[i]
+		}
 	}
 	t.Do(steps)
+	b.Positions = make([]uint64, len(steps))
+	for i := range steps {
+		v, _ := reply.Parse(steps[i].Reply)
+		b.Positions[i] = uint64(v.Int)
+	}
 	t.Call.Block(b)
 }
 

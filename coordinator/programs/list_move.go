@@ -109,7 +109,7 @@ func (m *listMove) try(t *saga.Tx) bool {
 	element, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
 	switch {
-	case element.IsError() && t.Call.Resumed:
+	case element.IsError() && t.Call.Resumed != nil:
 		return false
 	case element.IsError():
 		t.Out.Error(reply.Error(element.Bulk))

@@ -201,7 +201,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 	if r.group != nil {
 		name = "~xreadgroup"
 	}
-	if len(r.keys) == 1 && string(r.ids[0]) != lastIDArg && !t.Call.Resumed {
+	if len(r.keys) == 1 && string(r.ids[0]) != lastIDArg && t.Call.Resumed == nil {
 		return r.tryReadOne(t, name)
 	}
 	steps := make([]saga.Step, 0, len(r.keys))
@@ -231,7 +231,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 				t.CheckReplyLimit(math.MaxInt) // always exceeds the reply limit, which rolls back the deliveries
 			}
 			nonEmpty++
-		case t.Call.Resumed && r.group == nil: // keep waiting for the other streams
+		case t.Call.Resumed != nil && r.group == nil: // keep waiting for the other streams
 			steps[i].Reply = nil
 		default:
 			v, _ := reply.Parse(resp)
@@ -307,7 +307,7 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 // existed earlier, so the error says which of them was deleted.
 func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
 	errReply := reply.Error(text)
-	if t.Call.Resumed && r.group != nil {
+	if t.Call.Resumed != nil && r.group != nil {
 		errReply = stream.ErrKeyDeleted
 		if v, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key)); string(v.Bulk) == keyspace.Stream.String() {
 			errReply = stream.ErrGroupDeleted

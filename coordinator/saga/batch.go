@@ -78,7 +78,7 @@ func (b *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.registry.repeatCm
 
 // CanRepeat reports whether the call can join a batch of identical calls.
 func (e *Env) CanRepeat(call *Call) bool {
-	return e.registry.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && !call.Resumed &&
+	return e.registry.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && call.Resumed == nil &&
 		!call.hasClientState() && !bytes.Equal(call.Args[1], call.Args[2])
 }
 

@@ -11,6 +11,8 @@ type Blocked struct {
 	Keys    [][]byte
 	DB      int
 	Timeout int64 // milliseconds from the call's start, or 0 for none
+	// Positions holds the waiter's place in the queue of each key.
+	Positions []uint64
 	// Resume makes the command run again as a new saga once a key of Waiter.Kind is ready, instead of being served by
 	// Waiter.Serve. That key is locked for the saga, so that no other client can overtake it. Resume is meant for moves
 	// between lists, where Args[2] of the call is the destination key.

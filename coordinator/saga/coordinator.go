@@ -40,10 +40,9 @@ type Escalator interface {
 
 // Handoff identifies the key that a shard has locked on behalf of a resumed blocking call.
 type Handoff struct {
-	Shard    int
-	DB       int
-	Key      []byte
-	Position uint64 // the waiter's position in the key's queue
+	Shard int
+	DB    int
+	Key   []byte
 }
 
 // Coordinator runs one call as a distributed transaction. It is a state machine that does no I/O. It is driven by

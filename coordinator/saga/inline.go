@@ -237,16 +237,16 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex) {
 		return false
 	}
+	r.request = engine.Request{
+		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
+		Seed: s.seed,
+	}
 	if s.Wait != nil {
 		if r.txn.KeyBlocked(shardIndex, t.DB, s.Args[s.Key], t.Now) {
 			return false
 		}
-		r.txn.AddWaiter(shardIndex, t.DB, keySlot, s.Args[s.Key], s.Wait)
+		r.txn.WaitStep(shardIndex, &r.request, s.Wait, s.Position)
 		return true
-	}
-	r.request = engine.Request{
-		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
-		Seed: s.seed,
 	}
 	if s.Each != nil {
 		return r.txn.StepEach(shardIndex, &r.request, s.Each)

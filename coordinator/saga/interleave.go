@@ -25,7 +25,7 @@ const maxDuplicateSearch = 4
 // CanInterleave reports whether the call can join an interleaved batch, and whether it is read-only.
 func (e *Env) CanInterleave(call *Call) (ok, readOnly bool) {
 	c := &e.registry.commands[call.Cmd.ID]
-	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil ||
+	if len(call.Queue) > 0 || call.Resumed != nil || call.hasClientState() || c.Run == nil ||
 		e.isDynamic(call.Cmd, call.Args) ||
 		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil ||
 		call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {

@@ -187,14 +187,10 @@ func (c *Coordinator) workFor(req *engine.SagaRequest, shard int) *engine.Work {
 }
 
 func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
-	step := engine.SagaStep{
-		Cmd: s.Cmd, DB: c.run.tx.DB, Key: s.Key, Args: s.Args, Each: s.Each, Wait: s.Wait, Client: c.run.tx.clientOf(s),
+	return engine.SagaStep{
+		Cmd: s.Cmd, DB: c.run.tx.DB, Key: s.Key, Args: s.Args, Each: s.Each, Wait: s.Wait, Position: s.Position,
+		Client: c.run.tx.clientOf(s), Seed: s.seed, Expect: s.expect,
 	}
-	step.Expect, step.Seed = s.expect, s.seed
-	if h := c.handoff; h != nil && s.Wait != nil && h.DB == step.DB && string(h.Key) == string(s.Args[s.Key]) {
-		step.Position = h.Position
-	}
-	return step
 }
 
 // lockKnown adds explicit locks to node i's request for keys that are known in advance but not used by any step

@@ -60,8 +60,10 @@ type Step struct {
 	// Each, if not nil, holds keys that belong to Shard. Cmd must be read-only, and runs once per key, with the key
 	// substituted at position Key in Args. The memory of Each must never be modified or reused.
 	Each argbuf.Packed
-	// Wait, if not nil, is added to the key's wait queue instead of running Cmd.
-	Wait *engine.Waiter
+	// Wait, if not nil, is added to the key's wait queue at Position instead of running Cmd. See
+	// engine.Engine.WaitStep.
+	Wait     *engine.Waiter
+	Position uint64
 	// ReplyUnused means that the program ignores the reply unless it is an error, so the step may be postponed.
 	ReplyUnused bool
 	// Reply is the step's reply in RESP2. It is valid until the program ends.
@@ -106,9 +108,9 @@ type Call struct {
 	Policy
 	// Block is called when the program blocks. It is nil where blocking is not allowed, as in EXEC and scripts.
 	Block func(*Blocked)
-	// Resumed means that the call is running again after it was blocked. A resumed call skips keys of the wrong type
-	// instead of failing.
-	Resumed bool
+	// Resumed is the previous wait of a call that is running again, and nil otherwise. A resumed call skips keys of the
+	// wrong type instead of failing, and keeps its places in the wait queues.
+	Resumed *Blocked
 	// Limits selects the reply limit. It is engine.Probation if the call was in flight at a node that failed.
 	Limits engine.LimitClass
 }

@@ -61,10 +61,10 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 				s.Server.routing.Handoffs.End(handoff)
 			}
 		})
-		w.Handoff = func(db int, key []byte, position uint64) {
+		w.Handoff = func(db int, key []byte) {
 			handoff = s.Server.routing.Handoffs.Begin()
 			b.call.Now = env.Clock.UnixMilli()
-			begin(db, key, position)
+			begin(db, key)
 		}
 		s.Server.Sagas.RegisterWaiter(w)
 	}
@@ -90,7 +90,7 @@ func (b *blockedCommand) prepareRerun(call *saga.Call) {
 	if b.block.Args != nil {
 		owned.Args = b.block.Args
 	}
-	owned.Post, owned.Resumed = b.s.poster.PostAlways, true
+	owned.Post, owned.Resumed = b.s.poster.PostAlways, b.block
 	owned.Block = func(block *saga.Blocked) {
 		b.cleanUp()
 		b.s.block(b.waitStart, owned, block)

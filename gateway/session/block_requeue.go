@@ -11,6 +11,7 @@ import (
 // A shard's queues of blocked clients are lost when the shard moves or its node fails. Each client's gateway detects
 // this from the topology and reruns the blocked command. Each command is then served or blocks again on the shard's new
 // primary, or fails because the node is down. If a replica is about to be promoted, the commands wait for the failover.
+// A command that blocks again regains its position (saga.Blocked.Positions), so the clients of all nodes stay in order.
 
 // waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
 func waitQueuesOf(env *saga.Env, topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
@@ -38,7 +39,7 @@ func (b *blockedCommand) movedQueue(topo *topology.Topology) *waitQueue {
 }
 
 // rerunBlocked reruns blocked commands, skipping those that have been claimed in the meantime. Each starts only after
-// the previous one has finished or blocked again, which preserves their order in the wait queues.
+// the previous one has finished or blocked again, which serves them in order if the key already has elements.
 func rerunBlocked(waits []*blockedCommand) {
 	for len(waits) > 0 && !waits[0].block.Waiter.Claim() {
 		waits = waits[1:]
@@ -114,7 +115,7 @@ func (c *Clients) blocked() (waits []*blockedCommand) {
 		}
 	})
 	slices.SortFunc(waits, func(a, b *blockedCommand) int {
-		return cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga)
+		return cmp.Or(cmp.Compare(a.waitStart, b.waitStart), cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga))
 	})
 	return waits
 }

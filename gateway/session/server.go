@@ -22,7 +22,7 @@ type Sagas interface {
 	router.Sagas
 	// Handoff returns a function that reruns a blocked call, as the saga with the given ID, when one of its keys
 	// becomes ready. done is called as in router.Sagas.Submit.
-	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
+	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte)
 	// RegisterWaiter registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter
 	// removes a waiter from the queues of its keys.
 	RegisterWaiter(w *engine.Waiter)

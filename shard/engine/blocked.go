@@ -11,7 +11,7 @@ import (
 // serves them. The zero value has no clients.
 type blockedClients struct {
 	queues       map[keyID]*waitQueue // never holds an empty queue
-	lastPosition uint64               // the last position assigned in any queue
+	lastPosition uint64               // the highest position that any queue has had
 	ready        []keyspace.Key       // keys that may now be able to serve their waiters
 }
 
@@ -37,15 +37,18 @@ func (b *blockedClients) queue(k *keyspace.Key) *waitQueue {
 	return b.queues[keyID{k.DB, string(k.Name)}]
 }
 
-// add adds w to the end of the key's queue.
-func (b *blockedClients) add(k *keyspace.Key, w *Waiter) {
-	b.lastPosition++
-	b.insert(k, w, b.lastPosition)
+// positionsPerMilli is the number of queue positions that correspond to one millisecond.
+const positionsPerMilli = 1 << 16
+
+// nextPosition returns a position behind all waiters. It is based on the time, in Unix milliseconds, so that it is also
+// behind the waiters of the shard's previous primary, which return with their old positions.
+func (b *blockedClients) nextPosition(now int64) uint64 {
+	return max(b.lastPosition+1, uint64(now)*positionsPerMilli)
 }
 
-// insert adds w to the key's queue at the given position. It lets a waiter regain its earlier place when its saga was
-// granted the key but found nothing to consume.
+// insert adds w to the key's queue at the given position.
 func (b *blockedClients) insert(k *keyspace.Key, w *Waiter, position uint64) {
+	b.lastPosition = max(b.lastPosition, position)
 	q := b.queue(k)
 	if q == nil {
 		if b.queues == nil {

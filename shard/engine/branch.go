@@ -363,11 +363,7 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 		}
 		s.Wait.Args = func([]byte) [][]byte { return args }
 	}
-	if s.Position > 0 {
-		e.blocked.insert(&k, s.Wait, s.Position)
-	} else {
-		e.AddWaiter(&k, s.Wait)
-	}
+	e.WaitStep(&k, s.Wait, s.Position, w)
 	b.waiters = append(b.waiters, addedWaiter{k, s.Wait})
 }
 

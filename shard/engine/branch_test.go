@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/locks"
@@ -222,15 +221,15 @@ func TestServedAtCommit(t *testing.T) {
 	}
 	wait := func(attempt uint64) *engine.Task {
 		task := s.runTask(3, attempt, "LLEN l")
-		task.Steps[0].Wait = w
+		task.Steps[0].Wait, task.Steps[0].Position = w, 7
 		return task
 	}
-	s.do(wait(1), "3 ran")
+	s.do(wait(1), "3 ran :7")
 	s.abort(3)
 	if s.Engine.BlockedKeyCount() != 0 {
 		t.Error("the waiter of an aborted saga is still queued")
 	}
-	s.do(wait(2), "3 ran")
+	s.do(wait(2), "3 ran :7")
 	s.commit(3)
 	s.do(s.runTask(5, 1, "RPUSH l x y"), "5 ran :2")
 	s.post("GET other") // other commands in the meantime must not serve the waiter
@@ -252,16 +251,14 @@ func TestHandedOver(t *testing.T) {
 	s := newTestShard(t)
 	var handed string
 	w := &engine.Waiter{Claim: func() bool { return true }, Kind: 1, Saga: 9}
-	w.Handoff = func(_ int, key []byte, position uint64) {
-		handed = string(key) + string(num.AppendInt([]byte(" "), int64(position)))
-	}
+	w.Handoff = func(_ int, key []byte) { handed = string(key) }
 	wait := s.runTask(3, 1, "LLEN l")
-	wait.Steps[0].Wait = w
-	s.do(wait, "3 ran")
+	wait.Steps[0].Wait, wait.Steps[0].Position = w, 7
+	s.do(wait, "3 ran :7")
 	s.commit(3)
 	s.Do("RPUSH l x")
 	popped := s.post("LPOP l")
-	if handed != "l 1" || *popped != "" {
+	if handed != "l" || *popped != "" {
 		t.Errorf("handed over %q, popped %q", handed, *popped)
 	}
 	s.do(s.runTask(4, 1, "LLEN l"), "9 wound", "4 waits") // older than the holder

@@ -109,8 +109,8 @@ type SagaStep struct {
 	Args [][]byte
 	// Each, if not nil, lists the keys on which Cmd runs; see Engine.StepEach.
 	Each argbuf.Packed
-	// Wait, if not nil, makes the step add this waiter to the key's queue instead of running Cmd. The waiter is
-	// inserted at Position, or at the end if Position is 0. The gateway holds a pointer to the same Waiter.
+	// Wait, if not nil, makes the step add this waiter to the key's queue instead of running Cmd; see
+	// Engine.WaitStep, which also describes Position. The gateway holds a pointer to the same Waiter.
 	Wait     *Waiter
 	Position uint64
 	Client   Client // see Request.Client
@@ -169,12 +169,10 @@ type SagaResponse struct {
 	Ends  []int  // end offset of each reply in Out
 	Errs  uint64 // number of error replies in Out
 
-	// Fields of ResponseKeyOffered: the key that was locked for a waiter, its shard, and the waiter's position in the
-	// key's queue.
-	Shard    int
-	DB       int
-	Key      []byte
-	Position uint64
+	// Fields of ResponseKeyOffered: the key that was locked for a waiter, and its shard.
+	Shard int
+	DB    int
+	Key   []byte
 }
 
 // Clone returns a copy that shares no memory with r.

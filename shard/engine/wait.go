@@ -30,9 +30,8 @@ type Waiter struct {
 	Probe *command.Info
 	// Saga identifies the waiter's own saga. If Handoff is not nil, that saga serves the waiter instead of the Serve
 	// command. The engine locks the key for the saga before calling Handoff, so that nothing can overtake the waiter.
-	// position is the waiter's place in the queue, for use as SagaStep.Position.
 	Saga    SagaID
-	Handoff func(db int, key []byte, position uint64)
+	Handoff func(db int, key []byte)
 	// Remote means that the waiter belongs to another node, which decides whether the waiter can still be served. The
 	// engine locks the key for Saga and resends ResponseKeyOffered until the coordinator responds. Of the other fields,
 	// only Kind, FailsIfDeleted, Probe and Args are used.
@@ -41,8 +40,23 @@ type Waiter struct {
 	Done func(reply []byte)
 }
 
-// AddWaiter adds w to the end of the key's queue.
-func (e *Engine) AddWaiter(k *keyspace.Key, w *Waiter) { e.blocked.add(k, w) }
+// AddWaiter adds w to the end of the key's queue, and returns its position.
+func (e *Engine) AddWaiter(k *keyspace.Key, w *Waiter) uint64 {
+	position := e.blocked.nextPosition(e.KS.Now())
+	e.blocked.insert(k, w, position)
+	return position
+}
+
+// WaitStep adds w to the key's queue at the given position, or at the end if that is 0. It appends the position to out
+// as an integer, with which the client can regain its place if it has to block again.
+func (e *Engine) WaitStep(k *keyspace.Key, w *Waiter, position uint64, out *reply.Writer) {
+	if position == 0 {
+		position = e.AddWaiter(k, w)
+	} else {
+		e.blocked.insert(k, w, position)
+	}
+	out.Int(int64(position))
+}
 
 // RemoveWaiter removes w from the key's queue, if it is present.
 func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) { e.blocked.remove(k, w) }
@@ -183,7 +197,7 @@ func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	}
 	b := e.grantKey(w.Saga, k)
 	b.offer = &SagaResponse{
-		Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position,
+		Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name),
 	}
 	b.lastNotified = e.clock.resendTime(e.KS)
 	e.branches.notifyCoordinator(b.offer)
@@ -212,7 +226,7 @@ func (e *Engine) handOver(k *keyspace.Key, w queuedWaiter) serveResult {
 		return alreadyClaimed
 	}
 	e.grantKey(w.Saga, k)
-	w.Handoff(int(k.DB), k.Name, w.position)
+	w.Handoff(int(k.DB), k.Name)
 	e.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
 }

@@ -60,7 +60,7 @@ func FuzzParseSagaResponse(f *testing.F) {
 	for _, kind := range responseKinds() {
 		f.Add(wire.AppendSagaResponse(nil, &engine.SagaResponse{
 			Kind: kind, Saga: 1 << 40, Shard: 3, Attempt: 2, From: 3, Round: 1, Wrote: true, Errs: 1,
-			Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}, DB: 1, Key: []byte("k"), Position: 8,
+			Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}, DB: 1, Key: []byte("k"),
 			Txn: txn.ID{Home: 1, Epoch: 2, Seq: 3},
 		}))
 	}

@@ -29,7 +29,6 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 	case engine.ResponseKeyOffered:
 		dst = binary.AppendUvarint(dst, uint64(resp.Shard))
 		dst = appendBytes(append(dst, byte(resp.DB)), resp.Key)
-		dst = binary.AppendUvarint(dst, resp.Position)
 	}
 	return dst
 }
@@ -58,7 +57,6 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 	case engine.ResponseKeyOffered:
 		resp.Shard, resp.DB = in.upTo(uint64(shards-1)), int(in.db())
 		resp.Key = in.bytes()
-		resp.Position = in.uint()
 	}
 	return in.end()
 }

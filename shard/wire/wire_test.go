@@ -193,7 +193,6 @@ func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 	case engine.ResponseKeyOffered:
 		resp.Shard = rapid.IntRange(0, shards-1).Draw(t, "shard")
 		resp.DB, resp.Key = rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db"), drawBytes(t, "key")
-		resp.Position = rapid.Uint64().Draw(t, "position")
 	}
 	return resp
 }
