@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
@@ -29,3 +30,6 @@ func (n *Node) BreakConns(to topology.MemberNumber) {
 
 // ActiveMovers returns the number of shard moves that have this node as their source or target.
 func (n *Node) ActiveMovers() int { return n.movers.Active() }
+
+// Driver returns the driver of the node's event loops.
+func (n *Node) Driver() eventloop.Driver { return n.driver }

@@ -652,8 +652,8 @@ func TestSubscriptionsAreRelearnedAfterPeerReturns(t *testing.T) {
 	}
 }
 
-// When peer connections break and recover, no message is reordered or duplicated, and all nodes eventually know all
-// subscriptions.
+// When peer connections break and recover, no message is lost, reordered or duplicated, and all nodes eventually know
+// all subscriptions.
 func TestPubSubOverBrokenConnections(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -708,7 +708,7 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 			}
 			var p, n int
 			fmt.Sscanf(m.Payload, "%d:%d", &p, &n)
-			if n <= last[p] {
+			if n != last[p]+1 {
 				t.Errorf("publisher %d: message %d after %d", p, n, last[p])
 			}
 			last[p] = n

@@ -101,7 +101,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
 	t.env, t.exec, t.random = r.env, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
-	t.Nested, t.deferred, t.nextCommand = false, t.deferred[:0], Queued{}
+	t.Nested, t.deferred, t.deferredBytes, t.nextCommand = false, t.deferred[:0], 0, Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
@@ -138,6 +138,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	for _, f := range t.deferred {
 		f()
 	}
+	clear(t.deferred)
 	return true
 }
 

@@ -194,8 +194,9 @@ type Tx struct {
 	env  *Env
 	exec executor
 	buffers
-	deferred    []func()
-	beforeReply func(done func()) // see HoldReply
+	deferred      []func()
+	deferredBytes int               // see ReserveDeferred
+	beforeReply   func(done func()) // see HoldReply
 
 	scripted    bool // The running program was called by a script.
 	replyUnused bool // The script ignores that program's reply.
@@ -369,6 +370,16 @@ func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.nextCommand = Queued{cmd
 
 // Defer schedules f to run once the saga has committed. It is for side effects that cannot be rolled back.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
+
+// ReserveDeferred accounts for n bytes that a deferred function will retain. It returns false if the total would exceed
+// the reply limit.
+func (t *Tx) ReserveDeferred(n int) bool {
+	if limit := t.ReplyLimit(); limit > 0 && t.deferredBytes+n > limit {
+		return false
+	}
+	t.deferredBytes += n
+	return true
+}
 
 // HoldReply delays the reply. Once the saga has committed, beforeReply is called, and the reply is sent when
 // beforeReply calls done. beforeReply must not block. A call on an event loop cannot wait, so it is rolled back and

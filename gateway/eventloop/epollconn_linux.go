@@ -276,7 +276,7 @@ func (c *epollConn) flush() {
 		c.gateOutput()
 	}
 	sent := 0
-	for sent < len(c.W.Buf) {
+	for sent < len(c.W.Buf) && c.corks == 0 {
 		// Sending a short remainder is cheaper than copying it.
 		if sent >= maxWritePerIteration && (c.ownsBuf || len(c.W.Buf) > 2*maxWritePerIteration) {
 			c.requeue()

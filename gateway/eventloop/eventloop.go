@@ -122,7 +122,7 @@ type Driver interface {
 }
 
 // Conn is a connection that is served by a Driver. Its methods must be called on its loop, except for Post, PostLoop,
-// Worker, Unsent and TargetFilled.
+// Uncork, Worker, Unsent and TargetFilled.
 type Conn struct {
 	connOutput
 	connInput
@@ -135,6 +135,7 @@ type Conn struct {
 	session     Session
 	worker      any
 	paused      bool
+	corks       int  // calls of Cork that have not been undone
 	closing     bool // close once the output has been sent
 	closed      bool
 	hangup      bool // the client has stopped sending, but input may still be unread
@@ -186,6 +187,21 @@ func (c *Conn) Resume() {
 // Paused reports whether the connection is paused.
 func (c *Conn) Paused() bool { return c.paused }
 
+// Cork keeps the connection's output from being sent until Uncork has been called as often as Cork. Unlike Pause, it
+// lets the session finish its current input, so the commands of a pipeline can share one wait. The session receives no
+// further input in the meantime.
+func (c *Conn) Cork() { c.corks++ }
+
+// Uncork undoes one call of Cork. It may be called from any goroutine and never blocks.
+func (c *Conn) Uncork() {
+	c.PostLoop(func() {
+		if c.corks--; c.corks == 0 && !c.closed {
+			c.drv.flush()
+			c.drv.resume()
+		}
+	})
+}
+
 // BorrowBuffer makes W use the loop's shared write buffer, unless W already has a buffer. Call it before writing to W
 // outside a session callback, to save an allocation.
 func (c *Conn) BorrowBuffer() { c.drv.borrowBuffer() }
@@ -223,7 +239,7 @@ func (c *Conn) Unread() int { return len(c.in) }
 // inputBlocked reports whether the session must not receive input right now. queued is the amount of unsent output
 // outside W.
 func (c *Conn) inputBlocked(queued int) bool {
-	return c.paused || c.closing || len(c.W.Buf)+queued >= SoftOutputLimit || c.overLimit()
+	return c.paused || c.corks > 0 || c.closing || len(c.W.Buf)+queued >= SoftOutputLimit || c.overLimit()
 }
 
 // deliver passes the buffered input, followed by fresh, to the session. It does not retain fresh, because the caller

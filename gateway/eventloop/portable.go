@@ -344,7 +344,7 @@ func (c *portableConn) resume() { c.notify(func(*connInbox) {}) }
 // flushAndMaybeClose flushes the output, and closes the connection if it is closing and everything has been sent.
 func (c *portableConn) flushAndMaybeClose() {
 	c.flush()
-	if !c.closed && c.closing && c.inFlight == 0 && c.held == nil {
+	if !c.closed && c.closing && c.inFlight == 0 && c.held == nil && c.corks == 0 {
 		c.close()
 	}
 }
@@ -358,7 +358,7 @@ func (c *portableConn) flush() {
 	if c.dependsOnLog() {
 		c.gateOutput()
 	}
-	if c.inFlight == 0 && len(c.W.Buf) > 0 {
+	if c.inFlight == 0 && len(c.W.Buf) > 0 && c.corks == 0 {
 		out := c.W.Buf
 		c.W.Buf, c.spareBuf, c.inFlight = c.spareBuf, nil, len(out)
 		c.driver.wg.Go(func() { c.write(out) })

@@ -49,7 +49,7 @@ func TestHostileFrames(t *testing.T) {
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
 		encode(kindTxnMessage, 0, commit.Append(nil)),
 		encode(kindRemoveWaiter, 0, removal.append(nil)), encode(kindUnwatch, 0, removal.append(nil)),
-		encode(kindMessage, 1<<laneBits, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
+		encode(kindMessage, 1, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
 		encode(kindSagaResponse, 0,
 			wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: 9, Attempt: 1})),
 	}
@@ -124,7 +124,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		"a nonexistent shard":                {run(engine.Work{Shard: shards}), false},
 		"a waiter removal for another shard": {encode(kindRemoveWaiter, 0, misrouted.append(nil)), false},
 		"an unwatch for another shard":       {encode(kindUnwatch, 0, misrouted.append(nil)), false},
-		"an unknown topic":                   {encode(kindMessage, 1<<laneBits, []byte{'?'}), false},
+		"an unknown topic":                   {encode(kindMessage, 1, []byte{'?'}), false},
 		"no topic":                           {encode(kindQuery, 1, nil), false},
 		"a reply":                            {encode(kindReply, 1, []byte("+OK\r\n")), false},
 		"a welcome":                          {appendWelcome(nil, nil), false},

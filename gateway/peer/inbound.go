@@ -23,7 +23,7 @@ type inboundConn struct {
 	incarnation uint64                // the peer's incarnation
 	id          uint64                // see hello.conn
 	closed      atomic.Bool           // requests that are waiting on a shard must no longer run
-	lanes       *lanes
+	messages    *messageSequence
 	barrier     barrier
 	piggyback   piggybackState
 
@@ -168,7 +168,7 @@ func (c *inboundConn) handleHello(f *frame) error {
 	}
 	c.conn.W.Buf = appendWelcome(c.conn.W.Buf, err)
 	if err == nil {
-		c.from, c.lanes, c.barrier = h.number, c.net.lanesOf(h), newBarrier(len(c.net.env.Shards))
+		c.from, c.messages, c.barrier = h.number, c.net.sequenceOf(h), newBarrier(len(c.net.env.Shards))
 		c.incarnation, c.id = h.incarnation, h.conn
 		c.net.inbound.Store(c.id, c.conn)
 		c.helloTimer.Stop()

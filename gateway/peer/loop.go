@@ -35,9 +35,6 @@ type Loop struct {
 	emitters   []Emitter
 	pins       map[*outboundConn]*generationPin // for requests in flight on other loops' connections
 
-	lane   uint64 // the lane of this loop's messages (see laneBits); 0 if it uses the shared lane
-	routes map[topology.MemberNumber]*messageRoute
-
 	txnMessage txn.Message         // reused to decode incoming messages of the commit protocol
 	response   engine.SagaResponse // reused to decode incoming saga responses
 	runner     *saga.Runner        // runs calls from other nodes; created on first use
@@ -48,11 +45,7 @@ type Emitter interface{ Emit() }
 
 // NewLoop returns the Loop for a new event loop. With the portable driver, each connection has its own Loop.
 func (n *Network) NewLoop() *Loop {
-	l := newLoop(n)
-	if lane := n.messages.loops.Add(1); lane < 1<<laneBits {
-		l.lane = lane
-	}
-	return l
+	return &Loop{net: n, conns: map[topology.MemberNumber]*outboundConn{}, pins: map[*outboundConn]*generationPin{}}
 }
 
 // connTo returns the loop's connection to a peer, or nil if there is none. With the portable driver, all loops share
@@ -178,11 +171,6 @@ func (h crossLoopHandler) Deferred(ticket uint64, request []byte) {
 func (h crossLoopHandler) Unknown(ticket uint64, request []byte, fence *Fence) {
 	clone := append([]byte(nil), request...)
 	h.post(func() { h.handler.Unknown(ticket, clone, fence) })
-}
-
-func newLoop(n *Network) *Loop {
-	return &Loop{net: n, conns: map[topology.MemberNumber]*outboundConn{},
-		routes: map[topology.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
 }
 
 // EmitLater schedules a call to e.Emit at the end of this iteration.

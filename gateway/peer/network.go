@@ -117,7 +117,8 @@ func New(o Options) *Network {
 	}
 	n.Listen(topicFence, n.handleFence)
 	n.refusals.logger = o.Logger
-	n.messages.received, n.messages.fallback = map[topology.MemberNumber]*lanes{}, newLoop(n)
+	n.messages.routes = map[topology.MemberNumber]messageRoute{}
+	n.messages.received = map[topology.MemberNumber]*messageSequence{}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }

@@ -33,22 +33,24 @@ func (n *Network) Listen(t Topic, f Listener) {
 // Query sends a query to a node. callback is called exactly once, on any goroutine. ok is false if the query cannot be
 // sent, the connection breaks, or no response arrives within queryTimeout.
 func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
+	time.AfterFunc(queryTimeout, n.StartQuery(to, t, content, callback))
+}
+
+// StartQuery is like Query, but has no timeout. Calling cancel fails the query unless it has already ended.
+func (n *Network) StartQuery(
+	to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool),
+) (cancel func()) {
 	c := n.pickConn(to, 0)
-	if c == nil {
-		callback(nil, false)
-		return
-	}
 	id := n.queries.add(c, callback)
-	fail := func() {
+	cancel = func() {
 		if q := n.queries.remove(id); q != nil {
 			q.callback(nil, false)
 		}
 	}
-	if !c.post(kindQuery, id, append([]byte{byte(t)}, content...)) {
-		fail()
-		return
+	if c == nil || !c.post(kindQuery, id, append([]byte{byte(t)}, content...)) {
+		cancel()
 	}
-	time.AfterFunc(queryTimeout, fail)
+	return cancel
 }
 
 var errNoResponse = errors.New("node did not respond")

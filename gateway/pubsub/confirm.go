@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/reply"
 )
 
 // confirmation represents a client that is waiting for all peer nodes to acknowledge its subscription change.
@@ -14,26 +13,17 @@ type confirmation struct {
 	timer   *time.Timer
 }
 
-// confirm holds back the session's output, starting at offset start, until all peer nodes have acknowledged its
-// subscriptions. Once the client has read the reply, it is therefore guaranteed to receive every later message,
-// whichever node it is published on. Messages for the session are queued behind the held output.
-func (h *Hub) confirm(s *session.Session, sub *subscriber, start int) {
+// confirm sends the changed subscriptions to all peer nodes, and holds back the session's output until they have
+// acknowledged them. Once the client has read its reply, the change therefore applies to every later message, whichever
+// node it is published on. confirm reports whether the session has to wait.
+func (h *Hub) confirm(s *session.Session) (waits bool) {
 	h.syncPeers()
-	if sub == nil || h.peersInSync() {
-		return
+	if s.Conn.Closing() || h.peersInSync() {
+		return false
 	}
-	held := append([]byte(nil), s.Conn.W.Buf[start:]...)
-	s.Conn.W.Buf = s.Conn.W.Buf[:start]
-	sub.setHeld(true)
-	respond := s.ReplyLater()
-	h.awaitPeers(func() {
-		respond(func(*reply.Writer) {
-			s.Conn.W.Raw(held)
-			s.Server.Stats.NetOut.Add(uint64(len(held)))
-			sub.setHeld(false)
-			sub.flushQueue()
-		})
-	})
+	s.Conn.Cork()
+	h.awaitPeers(s.Conn.Uncork)
+	return true
 }
 
 // peersInSync reports whether all responsive peers know this node's current subscriptions.

@@ -5,8 +5,8 @@
 // most once per iteration. That loop then writes the queue to the connection. A publisher therefore never waits for a
 // slow subscriber. A subscriber that exceeds client-output-buffer-limit is disconnected instead.
 //
-// Messages from one publisher stay in order. Messages from two publishers on the same node also stay in order, provided
-// that the second publishes after the first has received its reply.
+// Messages from one publisher stay in order. Messages from two publishers also stay in order, provided that the second
+// publishes after the first has received its reply.
 //
 // Shards emit keyspace events while they execute commands. The events are queued, and a background goroutine publishes
 // them. A command that publishes or subscribes flushes the queue first, so it is ordered after all earlier events.
@@ -21,13 +21,12 @@
 // has lost its state. Until a node knows a peer's subscriptions, it sends that peer every message.
 //
 // The reply to a subscribe or unsubscribe command is held, without blocking the event loop, until all responsive peers
-// have acknowledged the change. The change thus applies to every message published after the reply, on any node. Inside
-// a transaction the reply is not held, because the other replies of EXEC cannot wait. The change then takes effect
-// immediately on this node, and one round trip later on the others.
+// have acknowledged the change. The change thus applies to every message published after the reply, on any node.
 //
-// Messages travel on the peer connection of the publisher's event loop. Messages from one publisher arrive in order,
-// but are dropped if the connection breaks or the peer falls far behind. Events from one shard also arrive in order.
+// A node queues its messages for each peer in an outbox, which resends them if a connection breaks. A publisher's
+// replies are held until the peers have acknowledged its messages. That orders them before anything that is published
+// after the reply, and it keeps a publisher from sending faster than the peers receive.
 //
-// Messages from two different nodes are not ordered. For example, a client on node A may modify a key on node B and
-// then publish a message. A subscriber on node C can receive that message before the keyspace event.
+// No client waits for keyspace events or MONITOR lines. Those of one node arrive in order, but those of different nodes
+// can overtake each other. If they overflow an outbox, the subscribers that miss them are disconnected.
 package pubsub

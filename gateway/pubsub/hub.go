@@ -50,6 +50,8 @@ type Hub struct {
 	events    eventQueue
 	// sent and received count the messages exchanged with other nodes.
 	sent, received atomic.Uint64
+	lastBatch      atomic.Uint64 // the latest batchHeader.serial
+	inboxes        [topology.MaxMembers + 1]inbox
 
 	mu              sync.RWMutex
 	topics          [numKinds]map[string]*topic
@@ -78,8 +80,7 @@ func New(env *saga.Env, net *peer.Network, controller *admission.Controller) *Hu
 		h.topics[k] = map[string]*topic{}
 	}
 	net.Listen(topicInterest, h.receiveInterest)
-	net.Listen(topicMessage, h.peerListener(false))
-	net.Listen(topicEvent, h.peerListener(true))
+	net.Listen(topicMessages, h.receiveBatch)
 	net.OnOpen(h.onPeerConnected)
 	return h
 }
@@ -95,6 +96,13 @@ func (h *Hub) SubscriptionsAllowed(s *session.Session) bool {
 		}
 	}
 	return true
+}
+
+// WriteMessages implements session.Hub.
+func (h *Hub) WriteMessages(s *session.Session) {
+	if sub := h.subscriber(s); sub != nil {
+		sub.flushQueue()
+	}
 }
 
 // Counts returns the number of subscribed clients on this node, and the numbers of channels, patterns and shard
@@ -240,7 +248,7 @@ func (h *Hub) RemoveSession(s *session.Session) {
 	}
 	h.removeSubscriber(sub)
 	h.mu.Unlock()
-	h.syncPeers()
+	h.confirm(s)
 	if !s.Conn.Closing() {
 		sub.flushQueue()
 	}

@@ -97,20 +97,3 @@ func readUvarint(b []byte, ok bool) (uint64, []byte, bool) {
 	}
 	return v, b[n:], true
 }
-
-// appendMessage encodes a published message for a peer.
-func appendMessage(dst []byte, k kind, name, message []byte) []byte {
-	dst = binary.AppendUvarint(append(dst, byte(k)), uint64(len(name)))
-	return append(append(dst, name...), message...)
-}
-
-func parseMessage(b []byte) (k kind, name, message []byte, err error) {
-	if len(b) == 0 || kind(b[0]) >= numKinds || kind(b[0]) == patternKind {
-		return 0, nil, nil, errMalformed
-	}
-	size, rest, ok := readUvarint(b[1:], true)
-	if !ok || size > uint64(len(rest)) {
-		return 0, nil, nil, errMalformed
-	}
-	return kind(b[0]), rest[:size], rest[size:], nil
-}

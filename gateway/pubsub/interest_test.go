@@ -29,7 +29,8 @@ func newUnconnectedHub() *Hub {
 func newHubPair(t *testing.T) *hubPair {
 	p := &hubPair{t, newUnconnectedHub(), newUnconnectedHub()}
 	p.sender.incarnation, p.receiver.incarnation = 11, 22
-	p.sender.peers[2] = &peerNode{number: 2, incarnation: 22, outbound: outboundState{needsFull: true}}
+	p.sender.peers[2] = &peerNode{number: 2, incarnation: 22, outbox: p.sender.newOutbox(2)}
+	p.sender.peers[2].outbound.restart()
 	p.resetReceiver()
 	return p
 }
@@ -39,7 +40,7 @@ func (p *hubPair) resetReceiver() {
 	if prev := p.receiver.peers[1]; prev != nil {
 		p.receiver.removePeer(prev)
 	}
-	p.receiver.peers[1] = &peerNode{number: 1, incarnation: 11}
+	p.receiver.peers[1] = &peerNode{number: 1, incarnation: 11, outbox: p.receiver.newOutbox(1)}
 	p.receiver.refreshUnfilteredPeers()
 }
 
@@ -250,19 +251,9 @@ func TestMalformedMessages(t *testing.T) {
 			t.Errorf("malformed update %x was accepted", bad)
 		}
 	}
-	message := appendMessage(nil, shardChannelKind, []byte("name"), []byte("text"))
-	if k, name, text, err := parseMessage(message); err != nil || k != shardChannelKind || string(name) != "name" ||
-		string(text) != "text" {
-		t.Errorf("%d %q %q %v", k, name, text, err)
-	}
-	for _, bad := range [][]byte{nil, {0}, {byte(patternKind), 0}, {9, 0}, message[:4], {0, 0x80}} {
-		if _, _, _, err := parseMessage(bad); err == nil {
-			t.Errorf("malformed message %x was accepted", bad)
-		}
-	}
 	h := newUnconnectedHub()
-	if h.receiveInterest(1, encoded, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
-		t.Error("accepted an update that expects no response, or a message that expects one")
+	if h.receiveInterest(1, encoded, nil) == nil {
+		t.Error("accepted an update that expects no response")
 	}
 	var response []byte
 	if err := h.receiveInterest(1, encoded, func(b []byte) { response = b }); err != nil ||

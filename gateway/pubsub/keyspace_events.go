@@ -68,11 +68,11 @@ func (h *Hub) flushEvents() {
 			ev := &list[i]
 			if flags&engine.NotifyKeyspace != 0 {
 				name = ev.appendChannel(name[:0], "__keyspace@", ev.key)
-				h.send(topicEvent, channelKind, name, []byte(ev.event), nil, h.net)
+				h.send(&message{kind: channelKind, name: name, payload: []byte(ev.event), event: true}, nil, delivery{})
 			}
 			if flags&engine.NotifyKeyevent != 0 {
 				name = ev.appendChannel(name[:0], "__keyevent@", ev.event)
-				h.send(topicEvent, channelKind, name, []byte(ev.key), nil, h.net)
+				h.send(&message{kind: channelKind, name: name, payload: []byte(ev.key), event: true}, nil, delivery{})
 			}
 		}
 	}
@@ -87,8 +87,8 @@ var _ engine.Effects = (*Hub)(nil)
 
 // Announce publishes a message to this node's subscribers only. It is intended for events that every node detects
 // independently.
-func (h *Hub) Announce(name, message string) {
+func (h *Hub) Announce(name, payload string) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	h.deliverLocal(channelKind, []byte(name), []byte(message), nil, false)
+	h.deliverLocal(&message{kind: channelKind, name: []byte(name), payload: []byte(payload)}, delivery{})
 }

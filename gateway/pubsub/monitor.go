@@ -36,7 +36,7 @@ const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKI
 const monitorLinePrefix = '+'
 
 func (h *Hub) monitor(s *session.Session, r *session.LocalCall) {
-	start, topo := len(r.Out.Buf), s.Server.Env.Topology.Load()
+	topo := s.Server.Env.Topology.Load()
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
@@ -48,19 +48,20 @@ func (h *Hub) monitor(s *session.Session, r *session.LocalCall) {
 	default:
 		h.subscribe(s, monitorKind, nil)
 		r.Out.OK()
-		h.finishReplies(s, r, h.subscriber(s), start)
+		h.finishReplies(s, r)
 	}
 }
 
 // FeedMonitors implements session.Hub.
 func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
-	now, source, peers := h.env.Clock.Now(), "lua", sender(h.net)
+	now, source := h.env.Clock.Now(), "lua"
 	if client != nil {
-		source, peers = client.Conn.Remote, h.senderOf(client)
+		source = client.Conn.Remote
 	}
 	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]",
 		monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, source)
-	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, peers)
+	line = append(appendMonitoredArgs(line, args), "\r\n"...)
+	h.send(&message{kind: monitorKind, payload: line, event: true}, nil, delivery{})
 }
 
 // maxMonitoredBytes limits how many bytes of a command MONITOR shows. Quoting can quadruple the size, and the line is

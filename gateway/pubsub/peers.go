@@ -13,8 +13,7 @@ import (
 // type, which represents a channel or pattern.
 const (
 	topicInterest peer.Topic = 'I' // an interestUpdate, which the receiver acknowledges
-	topicMessage  peer.Topic = 'P'
-	topicEvent    peer.Topic = 'E' // a keyspace event or MONITOR line that originated on the sending node
+	topicMessages peer.Topic = 'P' // a batch of messages, which the receiver acknowledges too
 )
 
 const (
@@ -30,17 +29,18 @@ const (
 	// retryInterval is the delay before resending an update that the peer rejected because the two nodes had different
 	// topology versions.
 	retryInterval = 200 * time.Millisecond
-	// confirmTimeout is how long a subscription waits for all peers to acknowledge it. It is longer than the time
-	// needed to suspect a failed peer.
+	// confirmTimeout is how long a client waits for a peer to acknowledge its subscription or message. It is longer
+	// than the time needed to suspect a failed peer.
 	confirmTimeout = 2 * time.Second
 )
 
-// peerNode holds the state of the subscription exchange with one peer node, in both directions.
+// peerNode holds the state of the exchange of subscriptions and messages with one peer node.
 type peerNode struct {
 	number      topology.MemberNumber
 	incarnation uint64 // if the peer restarts, both sides discard their state
 	outbound    outboundState
 	inbound     inboundState
+	outbox      *outbox
 }
 
 // outboundState tracks what a peer knows of this node's subscriptions. Only one update is in flight at a time, so
@@ -74,6 +74,7 @@ func (h *Hub) ApplyTopology(topo *topology.Topology) {
 	if self := topo.LocalMember(); self != nil {
 		h.incarnation = self.Incarnation
 	}
+	joining := len(h.peers) == 0
 	for number, p := range h.peers {
 		if m := topo.Member(number); m == nil || number == topo.Self || m.State == topology.Down ||
 			m.Incarnation != p.incarnation {
@@ -85,7 +86,9 @@ func (h *Hub) ApplyTopology(topo *topology.Topology) {
 		if m.Number == topo.Self || m.State == topology.Down || h.peers[m.Number] != nil {
 			continue
 		}
-		p := &peerNode{number: m.Number, incarnation: m.Incarnation}
+		p := &peerNode{number: m.Number, incarnation: m.Incarnation, outbox: h.newOutbox(m.Number)}
+		// A peer that is still starting has no confirmed subscribers yet, so publishers need not wait for it.
+		p.outbox.setLate(!joining)
 		p.outbound.needsFull = true
 		h.peers[m.Number] = p
 	}
@@ -99,6 +102,7 @@ func (h *Hub) ApplyTopology(topo *topology.Topology) {
 // removePeer removes a peer and all of its interests.
 func (h *Hub) removePeer(p *peerNode) {
 	delete(h.peers, p.number)
+	p.outbox.discard()
 	h.removeStaleInterests(p, ^uint64(0))
 }
 
@@ -137,6 +141,7 @@ func (h *Hub) onPeerConnected(to topology.MemberNumber) {
 	h.mu.Unlock()
 	if p != nil {
 		h.syncPeer(p)
+		p.outbox.Emit()
 	}
 }
 
@@ -311,6 +316,7 @@ func (h *Hub) applyUpdate(p *peerNode, update *interestUpdate) (applied uint64) 
 		in.receivingFull, in.complete, in.overflow = false, true, in.size >= maxInterests
 	}
 	if in.needsAllMessages() != neededAll {
+		p.outbox.setLate(false)
 		h.refreshUnfilteredPeers()
 	}
 	return update.serial

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -50,8 +51,8 @@ var spublishSpec = command.Spec{
 // immediately, but the message is sent only after the commit.
 func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		name, message := r.Args[1], r.Args[2]
-		if reason := h.checkPublish(k, name, message); reason != "" && s.Link.Is(redisync.RoleUpstream) {
+		name, payload := r.Args[1], r.Args[2]
+		if reason := h.checkPublish(k, name, payload, r.Tx); reason != "" && s.Link.Is(redisync.RoleUpstream) {
 			r.Out.Int(0) // the message came from the upstream server, and an error would abort the import
 			return
 		} else if reason != "" {
@@ -62,7 +63,7 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 			propagateDownstream(downstream, r)
 		}
 		if r.Tx == nil {
-			n, steps := h.publish(k, name, message, s, h.senderOf(s))
+			n, steps := h.publish(&message{kind: k, name: name, payload: payload}, s, delivery{self: s})
 			if steps < yieldSteps {
 				r.Out.Int(int64(n))
 			} else { // Delay the reply, which yields the event loop to other clients and the watchdog.
@@ -73,8 +74,8 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 		n, mustSend := h.countReceivers(k, name)
 		r.Out.Int(int64(n))
 		if mustSend {
-			name, message = bytes.Clone(name), bytes.Clone(message)
-			r.Tx.Defer(func() { h.publish(k, name, message, nil, h.senderOf(s)) })
+			m := &message{kind: k, name: bytes.Clone(name), payload: bytes.Clone(payload)}
+			r.Tx.Defer(func() { h.publish(m, s, delivery{}) })
 		}
 	}
 }
@@ -82,19 +83,27 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 const errFanOut reply.Error = "ERR the copies of this message for all subscribers exceed the maximum allowed size " +
 	"(proto-max-reply-len); nothing was published"
 
+const errTooManyMessages reply.Error = "ERR the messages of this transaction or script exceed the maximum allowed " +
+	"size (proto-max-reply-len); this message was not published"
+
 // minFanOutCheckBytes is the smallest message size, in bytes, for which the fan-out limit is checked. For a smaller
 // message, the check would cost as much as sending it.
 const minFanOutCheckBytes = 4 << 10
 
-// checkPublish returns an error if a client may not publish the message, and "" otherwise.
-func (h *Hub) checkPublish(k kind, name, message []byte) reply.Error {
+// checkPublish returns an error if a client may not publish the message, and "" otherwise. tx is the client's
+// transaction or script, or nil.
+func (h *Hub) checkPublish(k kind, name, payload []byte, tx *saga.Tx) reply.Error {
 	if isSentinelChannel(name) {
 		return errSentinelChannel
 	}
-	if size := len(name) + len(message); size >= minFanOutCheckBytes {
+	size := len(name) + len(payload)
+	if size >= minFanOutCheckBytes {
 		if n, _ := h.countReceivers(k, name); (n-1)*(size+messageOverheadBytes) > h.maxFanOut() {
 			return errFanOut
 		}
+	}
+	if tx != nil && !tx.ReserveDeferred(size+messageOverheadBytes) {
+		return errTooManyMessages
 	}
 	return ""
 }

@@ -1,31 +1,15 @@
 package pubsub
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
-
-// sender sends messages to other nodes in order. A session uses its event loop's *peer.Loop. All other callers share
-// the *peer.Network.
-type sender interface {
-	Send(to topology.MemberNumber, t peer.Topic, content []byte) bool
-}
-
-// senderOf returns the sender for a session. It must be called on the session's event loop, unless the connection has
-// closed.
-func (h *Hub) senderOf(s *session.Session) sender {
-	if s.Conn.Closing() {
-		return h.net
-	}
-	return session.LoopOf(s.Conn.Worker())
-}
 
 // target is a peer node that will receive a message, and the number of matching subscribers on that node.
 type target struct {
@@ -39,54 +23,45 @@ const stackTargets = 8
 // stackMatches is the capacity of the stack-allocated buffer for matching patterns.
 const stackMatches = 8
 
-// publish sends a message to all subscribers. It returns the number of subscribers and the steps spent on pattern
-// matching. self is the publishing session if publish runs on that session's event loop, and nil otherwise. If self is
-// subscribed, the message is written to its output immediately, ahead of the reply.
-func (h *Hub) publish(k kind, name, message []byte, self *session.Session, peers sender) (receivers, steps int) {
+// publish sends a client's message to all subscribers; see send. It must be called on the session's event loop, unless
+// the connection has closed.
+func (h *Hub) publish(m *message, from *session.Session, d delivery) (receivers, steps int) {
 	h.flushEvents()
-	return h.send(topicMessage, k, name, message, self, peers)
+	if from.Conn.Closing() {
+		return h.send(m, nil, d)
+	}
+	return h.send(m, from.Conn, d)
 }
 
-func (h *Hub) send(
-	topic peer.Topic, k kind, name, message []byte, self *session.Session, peers sender,
-) (receivers, steps int) {
+// send sends a message to the subscribers on all nodes. It returns their number and the steps spent on pattern
+// matching. The replies to publisher, which may be nil, wait until the message has reached those nodes.
+func (h *Hub) send(m *message, publisher *eventloop.Conn, d delivery) (receivers, steps int) {
 	var buf [stackTargets]target
 	h.mu.RLock()
-	receivers, steps = h.deliverLocal(k, name, message, self, false)
-	targets, remoteSteps := h.appendTargets(buf[:0], k, name)
-	h.mu.RUnlock()
-	if steps += remoteSteps; len(targets) == 0 {
-		return receivers, steps
-	}
-	content := appendMessage(make([]byte, 0, len(name)+len(message)+messageHeaderBytes), k, name, message)
+	defer h.mu.RUnlock()
+	receivers, steps = h.deliverLocal(m, d)
+	targets, remoteSteps := h.appendTargets(buf[:0], m.kind, m.name)
 	for _, t := range targets {
-		if peers.Send(t.node, topic, content) {
-			h.sent.Add(1)
+		outbox := h.peers[t.node].outbox
+		if outbox.send(m, publisher); outbox.expectsDelivery() {
 			receivers += t.count
 		}
+		h.sent.Add(1)
 	}
-	return receivers, steps
+	return receivers, steps + remoteSteps
 }
 
-// messageHeaderBytes is an upper bound on the size of a peer message, excluding the channel name and payload.
-const messageHeaderBytes = 16
-
-// deliverLocal delivers a message to the subscribers on this node. It may retain the message slice. remoteEvent is true
-// for a keyspace event or MONITOR line from another node. Cluster-mode clients do not receive remote events, because
-// they subscribe to each node separately. The caller must hold h.mu.
-func (h *Hub) deliverLocal(
-	k kind, name, message []byte, self *session.Session, remoteEvent bool,
-) (receivers, steps int) {
-	d := delivery{
-		self: self, remoteEvent: remoteEvent, limit: &h.admission.Limits().Output[admission.ClassPubSub],
-		budget: h.maxFanOut(),
-	}
+// deliverLocal delivers a message to the subscribers on this node. It retains the payload of a MONITOR line. The caller
+// must hold h.mu.
+func (h *Hub) deliverLocal(m *message, d delivery) (receivers, steps int) {
+	d.limit, d.budget = &h.admission.Limits().Output[admission.ClassPubSub], h.maxFanOut()
+	k, name, payload := m.kind, m.name, m.payload
 	if t := h.topics[k][string(name)]; t != nil && len(t.subs) > 0 {
 		d.deliver(t, func() []byte {
 			if k == monitorKind {
-				return message
+				return payload
 			}
-			return encodeMessage(messageTypes[k], name, message)
+			return encodeMessage(messageTypes[k], name, payload)
 		})
 		receivers = len(t.subs)
 	}
@@ -96,12 +71,12 @@ func (h *Hub) deliverLocal(
 	var buf [stackMatches]*topic
 	matched, overBudget, steps := h.matchLocal(buf[:0], name)
 	for _, sub := range overBudget {
-		if !remoteEvent || !sub.s.Port.ClusterMode {
-			sub.disconnect() // A subscriber must never miss a message silently.
+		if !d.remoteEvent || !sub.s.Port.ClusterMode {
+			sub.disconnect(reasonPatterns) // A subscriber must never miss a message silently.
 		}
 	}
 	for _, t := range matched {
-		d.deliver(t, func() []byte { return encodeMessage(messageTypes[patternKind], []byte(t.name), name, message) })
+		d.deliver(t, func() []byte { return encodeMessage(messageTypes[patternKind], []byte(t.name), name, payload) })
 		receivers += len(t.subs)
 	}
 	return receivers, steps
@@ -113,8 +88,11 @@ func (h *Hub) maxFanOut() int { return h.env.Config.Load().ReplyLimit(engine.Nor
 
 // delivery holds the state for delivering one message to the subscribers on this node.
 type delivery struct {
+	// self, if not nil, is the publishing session. If it is subscribed, the message is written to its output
+	// immediately, ahead of the reply.
 	self        *session.Session
-	remoteEvent bool
+	remoteEvent bool // the message is an event from another node; see message.event
+	dropped     bool // see message.dropped
 	limit       *admission.OutputLimit
 	budget      int // bytes left for further copies
 }
@@ -126,11 +104,14 @@ type delivery struct {
 func (d *delivery) deliver(t *topic, encoded func() []byte) {
 	var msg []byte
 	for _, sub := range t.subs {
-		if d.remoteEvent && sub.s.Port.ClusterMode {
+		switch {
+		case d.remoteEvent && sub.s.Port.ClusterMode:
 			continue
-		}
-		if d.budget < 0 {
-			sub.disconnect()
+		case d.dropped:
+			sub.disconnect(reasonDropped)
+			continue
+		case d.budget < 0:
+			sub.disconnect(reasonFanOut)
 			continue
 		}
 		first := msg == nil
@@ -221,31 +202,11 @@ func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 	}
 	targets, _ := h.appendTargets(buf[:0], k, name)
 	for _, t := range targets {
-		if h.net.Reachable(t.node) {
+		if h.peers[t.node].outbox.expectsDelivery() {
 			n += t.count
 		}
 	}
 	return n, mustSend || n > 0 || len(targets) > 0
-}
-
-// peerListener returns the listener for messages from peers, or for their keyspace events and MONITOR lines if
-// forEvents is true.
-func (h *Hub) peerListener(forEvents bool) peer.Listener {
-	return func(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
-		k, name, message, err := parseMessage(content)
-		if err != nil || respond != nil {
-			return errMalformed
-		}
-		h.received.Add(1)
-		if k == monitorKind {
-			message = bytes.Clone(message)
-		}
-		h.flushEvents() // deliver queued events first, because they may precede this message
-		h.mu.RLock()
-		defer h.mu.RUnlock()
-		h.deliverLocal(k, name, message, nil, forEvents)
-		return nil
-	}
 }
 
 // PeerMessageCounts returns the number of messages sent to and received from other nodes.

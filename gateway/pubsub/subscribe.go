@@ -49,7 +49,6 @@ func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 				return
 			}
 		}
-		start := len(r.Out.Buf)
 		h.flushEvents()
 		for _, name := range r.Args[1:] {
 			h.subscribe(s, k, name)
@@ -58,7 +57,7 @@ func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 			r.Out.Bulk(name)
 			r.Out.Int(subscriptionCount(s, k))
 		}
-		h.finishReplies(s, r, h.subscriber(s), start)
+		h.finishReplies(s, r)
 	}
 }
 
@@ -66,7 +65,6 @@ func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 // removes all subscriptions of its kind.
 func (h *Hub) unsubscribeHandler(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		start := len(r.Out.Buf)
 		h.flushEvents()
 		sub := h.subscriber(s)
 		names := h.subscriptions(s, k)
@@ -90,7 +88,7 @@ func (h *Hub) unsubscribeHandler(k kind) session.LocalHandler {
 			r.Out.Null()
 			r.Out.Int(subscriptionCount(s, k))
 		}
-		h.finishReplies(s, r, sub, start)
+		h.finishReplies(s, r)
 	}
 }
 
@@ -108,14 +106,15 @@ func subscriptionCount(s *session.Session, k kind) int64 {
 	return int64(s.SubKinds[channelKind] + s.SubKinds[patternKind])
 }
 
-// finishReplies holds the replies that start at offset start until all peers have acknowledged the subscription change.
-// These replies are sent even if CLIENT REPLY is OFF. In a transaction, finishReplies starts propagating the change but
-// holds nothing.
-func (h *Hub) finishReplies(s *session.Session, r *session.LocalCall, sub *subscriber, start int) {
-	if r.Tx == nil {
-		s.Replies.ProtectOutput()
-		h.confirm(s, sub, start)
-	} else {
-		h.syncPeers()
+// finishReplies holds the replies to a subscription change until all peers have acknowledged it. Outside a transaction,
+// the client's next command waits too, and the replies are sent even if CLIENT REPLY is OFF.
+func (h *Hub) finishReplies(s *session.Session, r *session.LocalCall) {
+	waits := h.confirm(s)
+	if r.Tx != nil {
+		return
+	}
+	if s.Replies.ProtectOutput(); waits {
+		resume := s.ReplyLater()
+		h.awaitPeers(func() { resume(func(*reply.Writer) {}) })
 	}
 }

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -25,7 +26,6 @@ type subscriber struct {
 	queuedBytes    int64    // total size of queue
 	scheduled      bool     // the subscriber is in mailbox.scheduled
 	closed         bool     // the subscriber was disconnected or removed
-	held           bool     // the queue is held until a pending reply has been written
 	softLimitTimer *time.Timer
 }
 
@@ -97,7 +97,7 @@ func (sub *subscriber) post(msg []byte, limit *admission.OutputLimit) bool {
 	before := sub.backlog()
 	switch {
 	case limit.Hard > 0 && before+size >= limit.Hard:
-		sub.disconnectLocked()
+		sub.disconnectLocked(reasonOutputLimit)
 		return false
 	case limit.Soft > 0 && before < limit.Soft && before+size >= limit.Soft:
 		sub.startSoftLimitTimer(limit)
@@ -111,12 +111,20 @@ func (sub *subscriber) post(msg []byte, limit *admission.OutputLimit) bool {
 	return true
 }
 
+// These are the reasons for disconnecting a subscriber.
+const (
+	reasonOutputLimit = "it exceeded client-output-buffer-limit"
+	reasonFanOut      = "the copies of the message exceeded proto-max-reply-len"
+	reasonPatterns    = "its patterns took too long to match"
+	reasonDropped     = "another node could not send its messages to this node fast enough"
+)
+
 // disconnect closes the subscriber's connection. It may be called from any goroutine.
-func (sub *subscriber) disconnect() {
+func (sub *subscriber) disconnect(reason string) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	if !sub.closed {
-		sub.disconnectLocked()
+		sub.disconnectLocked(reason)
 	}
 }
 
@@ -143,15 +151,17 @@ func (sub *subscriber) startSoftLimitTimer(limit *admission.OutputLimit) {
 		defer sub.mu.Unlock()
 		softLimit := sub.s.Server.Admission.Limits().Output[admission.ClassPubSub].Soft
 		if !sub.closed && softLimit > 0 && sub.backlog() >= softLimit {
-			sub.disconnectLocked()
+			sub.disconnectLocked(reasonOutputLimit)
 		}
 	})
 }
 
 // disconnectLocked drops the queue and closes the connection. The caller must hold sub.mu.
-func (sub *subscriber) disconnectLocked() {
+func (sub *subscriber) disconnectLocked(reason string) {
 	sub.closed, sub.queue, sub.queuedBytes = true, nil, 0
 	sub.s.Server.Stats.OutputDisconnects.Add(1)
+	slog.Warn("disconnected a subscriber that would have missed a message",
+		"client", sub.s.Conn.Remote, "reason", reason)
 	sub.s.Conn.Post(sub.s.Conn.Close)
 }
 
@@ -165,23 +175,15 @@ func (sub *subscriber) close() {
 	}
 }
 
-// setHeld holds or releases the queue.
-func (sub *subscriber) setHeld(held bool) {
-	sub.mu.Lock()
-	sub.held = held
-	sub.mu.Unlock()
-}
-
 // flushQueue moves the queued messages to the connection's output. It runs on the session's event loop.
 func (sub *subscriber) flushQueue() {
 	sub.mu.Lock()
-	if sub.held {
-		sub.mu.Unlock()
-		return
-	}
 	queue := sub.queue
 	sub.queue, sub.queuedBytes = nil, 0
 	sub.mu.Unlock()
+	if len(queue) > 0 {
+		sub.s.Conn.AwaitCommit() // A message can reveal a write.
+	}
 	for _, msg := range queue {
 		sub.writeMessage(msg)
 	}
@@ -235,7 +237,6 @@ func (mb *mailbox) drain() {
 		sub.mu.Unlock()
 		if conn := sub.s.Conn; !conn.Closing() {
 			conn.BorrowBuffer()
-			conn.AwaitCommit()
 			sub.flushQueue()
 			conn.Flush()
 		}

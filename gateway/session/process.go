@@ -24,6 +24,9 @@ func (s *Session) Data(in []byte) (consumed int) {
 	if s.invalidations.pending.Load() {
 		s.flushInvalidations() // invalidations that predate the commands must precede their replies
 	}
+	if s.Subs > 0 {
+		s.Server.hub.WriteMessages(s) // and so must messages
+	}
 	start := len(s.Conn.W.Buf)
 	s.input.size = len(in)
 	if s.shared.killed.Load() {

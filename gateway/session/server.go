@@ -88,6 +88,8 @@ type Server struct {
 type Hub interface {
 	// RemoveSession removes all subscriptions of a session that has been closed or reset.
 	RemoveSession(s *Session)
+	// WriteMessages writes the messages that are queued for a session to its output.
+	WriteMessages(s *Session)
 	// FeedMonitors sends a command to the MONITOR clients. by is the session that sent it, or nil if a script called
 	// it.
 	FeedMonitors(by *Session, db int, args [][]byte)
