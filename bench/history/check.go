@@ -21,6 +21,10 @@ type CheckOptions struct {
 	// of transactions, so an operation that was reported as not executed may have been committed after all.
 	LostDurableShards bool
 
+	// Degraded reports whether a node or link may have been unhealthy at some time during an operation. The operation's
+	// messages may then be lost, or be overtaken by those of other nodes. Leave it nil if there were no failures.
+	Degraded func(*Op) bool
+
 	// Refusals lists further error codes that the scenario provokes and that mean "not executed", such as NOREPLICAS.
 	Refusals []string
 }
@@ -36,6 +40,7 @@ func (h *History) Check(options CheckOptions) []Anomaly {
 	}
 	c.indexFinalState()
 	c.checkProgress(h.Workloads)
+	c.checkSubscriptions(h.Subscriptions)
 	c.applyRollbacks()
 	c.graph = newGraph(len(c.txns))
 
@@ -144,19 +149,21 @@ func (c *checker) checkProgress(workloads []Workload) {
 	for _, w := range workloads {
 		if !progressed[w] && !c.damaged[w] {
 			c.report(NoProgress, nil, "the workload %s completed no write", w)
-		} else if progressed[w] && c.final[w] == nil {
+		} else if progressed[w] && c.final[w] == nil && w != PubSub {
 			c.report(NoFinalState, nil, "the keys of the workload %s were not read at the end", w)
 		}
 	}
 }
 
 // showsProgress reports whether the operation completed a write that exercises its workload. Producing elements does
-// not suffice, and neither does a blocking command that timed out.
+// not suffice, and neither does a blocking command that timed out or a message without receivers.
 func (op *Op) showsProgress() bool {
 	return op.Outcome == Done && slices.ContainsFunc(op.steps, func(s step) bool {
 		switch s.kind {
 		case stepPush, stepAddEntry:
 			return false
+		case stepPublish:
+			return s.version > 0
 		case stepMove:
 			return s.value != ""
 		case stepDeliver:

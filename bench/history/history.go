@@ -48,9 +48,10 @@ type Op struct {
 
 // A History is the record of a run.
 type History struct {
-	Began     time.Time
-	Workloads []Workload
-	Ops       []*Op // ordered by Call
+	Began         time.Time
+	Workloads     []Workload
+	Ops           []*Op // ordered by Call
+	Subscriptions []*Subscription
 }
 
 // Count returns the number of operations with the given outcome.
@@ -64,12 +65,16 @@ func (h *History) Count(outcome Outcome) int {
 	return n
 }
 
-// WriteTo writes one line for each operation, with its start and end in seconds since the run began.
+// WriteTo writes one line for each operation, with its start and end in seconds since the run began, and then one for
+// each subscription.
 func (h *History) WriteTo(w io.Writer) (int64, error) {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "began at %s\n", h.Began.Format(time.RFC3339Nano))
 	for _, op := range h.Ops {
 		fmt.Fprintf(&b, "%.4f-%.4f %v\n", op.Start.Sub(h.Began).Seconds(), op.End.Sub(h.Began).Seconds(), op)
+	}
+	for _, s := range h.Subscriptions {
+		fmt.Fprintf(&b, "%v received %v\n", s, s.Messages)
 	}
 	return b.WriteTo(w)
 }
@@ -149,6 +154,9 @@ const (
 	stepPush     // adds value
 	stepMove     // moves an element to key; the reply gives value, which is "" after a timeout
 	stepContents // the reply gives all values
+
+	// The step on a channel.
+	stepPublish // publishes value; the reply gives the number of receivers in version
 
 	// Steps on a consumer group. An entry is written as "ID=value".
 	stepDeliver       // reads as the consumer named value; the reply gives at most one entry in values

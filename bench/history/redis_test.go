@@ -66,7 +66,7 @@ func TestRedisHasNoAnomalies(t *testing.T) {
 	if _, err := h.WriteTo(&text); err != nil {
 		t.Fatal(err)
 	}
-	if lines := strings.Count(text.String(), "\n"); lines != 1+len(h.Ops) {
+	if lines := strings.Count(text.String(), "\n"); lines != 1+len(h.Ops)+len(h.Subscriptions) {
 		t.Errorf("WriteTo wrote %d lines for a header and %d operations", lines, len(h.Ops))
 	}
 }

@@ -85,6 +85,13 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 		r.sessions = append(r.sessions, s)
 		r.running.Go(func() { s.loop(ctx) })
 	}
+	if slices.Contains(r.options.Workloads, PubSub) {
+		for i, addr := range r.options.Addrs {
+			s := r.newSession(r.options.Clients + 1 + i)
+			r.sessions = append(r.sessions, s)
+			r.running.Go(func() { s.subscribeLoop(ctx, addr) })
+		}
+	}
 	return r, nil
 }
 
@@ -140,6 +147,7 @@ func (r *Run) Finish(ctx context.Context) (*History, error) {
 	h := &History{Began: r.began, Workloads: r.options.Workloads}
 	for _, s := range r.sessions {
 		h.Ops = append(h.Ops, s.ops...)
+		h.Subscriptions = append(h.Subscriptions, s.subscriptions...)
 	}
 	sortByCall(h.Ops)
 	s := r.newSession(r.options.Clients)

@@ -24,13 +24,14 @@ const (
 
 // A session is one client. It has at most one connection, and only one goroutine uses it.
 type session struct {
-	run      *Run
-	id       int
-	rand     *rand.Rand
-	workload Workload // the workload of the current turn
-	values   int      // the number of unique values generated so far
-	refused  bool     // a command of the current turn got an error that means "not executed"
-	ops      []*Op
+	run           *Run
+	id            int
+	rand          *rand.Rand
+	workload      Workload // the workload of the current turn
+	values        int      // the number of unique values generated so far
+	refused       bool     // a command of the current turn got an error that means "not executed"
+	ops           []*Op
+	subscriptions []*Subscription
 
 	addr   string
 	socket net.Conn // nil while disconnected

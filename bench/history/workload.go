@@ -29,6 +29,8 @@ const (
 	Ring Workload = "ring"
 	// ConsumerGroups adds entries to streams, reads them in a consumer group and acknowledges most of them.
 	ConsumerGroups Workload = "consumer-groups"
+	// PubSub publishes unique messages on a channel that has a subscriber at every node.
+	PubSub Workload = "pubsub"
 )
 
 // A generator produces the operations of a workload.
@@ -51,6 +53,7 @@ var workloads = map[Workload]generator{
 	Queues:         {turn: queuesTurn},
 	Ring:           {turn: ringTurn, setUp: createRing, audit: auditRing},
 	ConsumerGroups: {turn: consumerGroupsTurn, setUp: createGroups, audit: auditGroups},
+	PubSub:         {turn: publishTurn},
 }
 
 // AllWorkloads returns every workload, in alphabetical order.

@@ -49,6 +49,9 @@ func (w *workloadRun) checkWith(options history.CheckOptions) *history.History {
 	}
 	w.t.Logf("%d operations were done, %d were not executed, and %d have an unknown outcome",
 		h.Count(history.Done), h.Count(history.NotExecuted), h.Count(history.Unknown))
+	// On a busy machine, any real process can stall for long enough to count as unhealthy. The simulation checks the
+	// stronger guarantees for messages between healthy nodes.
+	options.Degraded = func(*history.Op) bool { return true }
 	anomalies := h.Check(options)
 	for _, a := range anomalies {
 		w.t.Error(a)

@@ -37,6 +37,7 @@ type cluster struct {
 	clients     *memnet.Process // the network of the clients and the operator, which no fault affects
 	machines    []*machine
 	rollbacks   []history.Rollback // the blackouts so far
+	outages     []period           // the times during which a node or link may have been unhealthy
 	processes   sync.WaitGroup     // includes crashed processes that are still stopping
 }
 

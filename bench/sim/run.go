@@ -31,6 +31,8 @@ const (
 	thinkTime         = 60 * time.Millisecond
 	// clientTimeout exceeds the duration of a failover, so that most commands that wait for one get their reply.
 	clientTimeout = 8 * time.Second
+	// redialTime is how long nodes may still be reconnecting after the cluster has reported that it is healthy.
+	redialTime = 1500 * time.Millisecond
 )
 
 // Options configures Run.
@@ -101,8 +103,13 @@ func (c *cluster) runWorkload(o Options) error {
 func (c *cluster) injectFaults() {
 	for range cmp.Or(c.scenario.faultCount, defaultFaultCount) {
 		time.Sleep(c.between(200*time.Millisecond, time.Second))
+		began := time.Now()
 		pick(c.random, c.scenario.faults)(c)
-		if c.journal.err() != nil || !c.settle() {
+		recovered := c.journal.err() == nil && c.settle()
+		if !c.scenario.staysHealthy {
+			c.outages = append(c.outages, period{began, time.Now().Add(redialTime)})
+		}
+		if !recovered {
 			return
 		}
 		if c.random.IntN(2) == 0 && !c.rebalance() {
@@ -112,10 +119,16 @@ func (c *cluster) injectFaults() {
 	time.Sleep(2 * time.Second) // Every workload must make progress, even if the faults have stalled the clients.
 }
 
+type period struct{ from, to time.Time }
+
+func (c *cluster) duringOutage(op *history.Op) bool {
+	return slices.ContainsFunc(c.outages, func(p period) bool { return !op.End.Before(p.from) && !op.Start.After(p.to) })
+}
+
 // checkHistory fails the run if the history has anomalies, or if the cluster reports a loss that the scenario does not
 // allow.
 func (c *cluster) checkHistory(h *history.History) {
-	options := history.CheckOptions{Refusals: c.scenario.refusals, Rollbacks: c.rollbacks}
+	options := history.CheckOptions{Refusals: c.scenario.refusals, Rollbacks: c.rollbacks, Degraded: c.duringOutage}
 	switch status, err := c.status(c.running()[0]); {
 	case err != nil:
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))

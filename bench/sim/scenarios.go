@@ -15,8 +15,9 @@ type Scenario struct {
 	// about the history then, provided that the cluster reports the power failure as a loss.
 	MayLoseLogTails bool
 
-	faults   []fault
-	refusals []string // see history.CheckOptions
+	faults       []fault
+	staysHealthy bool     // none of the faults is a failure, so no published message may be lost or reordered
+	refusals     []string // see history.CheckOptions
 	// faultCount and clients override the defaults if they are not 0.
 	faultCount, clients int
 }
@@ -39,6 +40,10 @@ var Scenarios = []*Scenario{
 	{Name: "crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashes},
 	{Name: "partitions", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: partitions},
 	{Name: "moves", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: changes},
+	{
+		Name: "healthy-nodes", Nodes: []int{3, 4}, ReplicationFactor: 2, staysHealthy: true,
+		faults: []fault{onSlowLinks(moveShards), onSlowLinks(addNode)}, clients: 16, faultCount: 2,
+	},
 	{Name: "witness", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{Name: "disks", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{
