@@ -317,3 +317,16 @@ func TestInvalidationOrder(t *testing.T) {
 			rounds, inOrder, inOneMessage)
 	}
 }
+
+func TestBroadcastTrackingStartsBeforeExecReplies(t *testing.T) {
+	t.Parallel()
+	nodes, clients := startStaticCluster(t, 3, 16, false)
+	c := dialRESP3(t, nodes[0])
+	for i := range 200 {
+		key := fmt.Sprint(i, ":")
+		c.send("MULTI", "CLIENT TRACKING ON BCAST PREFIX "+key, "EXEC")
+		c.expect("+OK", "+QUEUED", "+OK")
+		expect(t, clients[1], "OK", "SET", key, 1)
+		c.expect("invalidate " + key)
+	}
+}

@@ -221,9 +221,9 @@ func (t *Tracker) applyTracking(s *session.Session, r *session.LocalCall, mode *
 	case !mode.Broadcast:
 		r.Out.OK()
 		return
-	case r.Tx != nil: // a transaction cannot wait, so peers learn of the prefixes shortly afterwards
-		t.updateTrackAll(func() {})
-		t.syncPeers()
+	case r.Tx != nil: // A transaction cannot wait, but its reply can.
+		s.Conn.Cork()
+		t.updateTrackAll(func() { t.awaitPeers(s.Conn.Uncork) })
 		r.Out.OK()
 		return
 	}
