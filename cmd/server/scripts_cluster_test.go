@@ -132,3 +132,25 @@ func TestRestartedScriptsChooseUniformly(t *testing.T) {
 		}
 	}
 }
+
+// The order of a hash table is arbitrary, but a script must see the same order on every node.
+func TestScriptsSeeOneOrderOfElements(t *testing.T) {
+	t.Parallel()
+	s := newMoveFixture(t, 3, 3)
+	a, b, hash := s.keyAt(1, "a"), s.keyAt(2, "b"), s.keyAt(3, "hash")
+	do(t, s.clients[0], "HSET", hash, "long", strings.Repeat("x", 100))
+	for i := range 100 {
+		do(t, s.clients[0], "SADD", a, fmt.Sprint("m", i))
+		do(t, s.clients[0], "SADD", b, fmt.Sprint("m", i+50))
+		do(t, s.clients[0], "HSET", hash, i, i)
+	}
+	for _, command := range [][]any{
+		{"SMEMBERS", a}, {"HKEYS", hash}, {"HVALS", hash}, {"SINTER", a, b}, {"SUNION", a, b}, {"SDIFF", a, b},
+	} {
+		script := append([]any{"EVAL", "return redis.call(unpack(ARGV))", 3, a, b, hash}, command...)
+		want := do(t, s.clients[0], script...)
+		for _, c := range s.clients[1:] {
+			expect(t, c, want, script...)
+		}
+	}
+}

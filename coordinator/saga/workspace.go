@@ -19,8 +19,9 @@ import (
 // round. They have the same results there, because the keys are locked.
 //
 // Some commands must run on the shards instead: nondeterministic commands and commands on keys that expire soon, whose
-// results could differ, and commands on large values, which are not copied. Any pending writes to the same keys run
-// first. If the shards' replies to those writes differ from the workspace's, the script restarts without a workspace.
+// results could differ, commands that list a hash table, whose copy has another order, and commands on large values,
+// which are not copied. Any pending writes to the same keys run first. If the shards' replies to those writes differ
+// from the workspace's, the script restarts without a workspace.
 //
 // If the script ignores the reply to a command that must run on a shard, the command is postponed along with the
 // pending writes. If the command later fails, the script also restarts without a workspace.
@@ -179,6 +180,24 @@ func (s *Step) fitsWorkspace(t *Tx) bool {
 // canRun reports whether all steps can run in the workspace.
 func (ws *workspace) canRun(t *Tx, steps []Step) bool {
 	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.fitsWorkspace(t) || !ws.holds(s.Args[s.Key]) })
+}
+
+// revealsOrder reports whether the reply to a step on a key in the workspace may show the order of a hash table. That
+// is assumed of all internal reads, with which multi-key commands fetch elements.
+func (ws *workspace) revealsOrder(t *Tx, s *Step) bool {
+	const internalRead = command.Internal | command.ReadOnly
+	if s.Cmd.Flags&internalRead != internalRead && !slices.Contains(s.Cmd.Tips, "nondeterministic_output_order") {
+		return false
+	}
+	ks := ws.engine.KS
+	var k keyspace.Key
+	ks.Key(&k, t.DB, s.Args[s.Key])
+	r := ks.PeekIncludingExpired(&k)
+	if r == 0 {
+		return false
+	}
+	_, isTable := ks.Object(r).(*keyspace.Dict)
+	return isTable
 }
 
 // canAdd reports whether the steps can be added to the pending writes without exceeding the limits.

@@ -95,6 +95,11 @@ func (r *run) tryInWorkspace(t *Tx, steps []Step, w *reply.Writer) bool {
 			return false
 		}
 	}
+	for i := range steps {
+		if r.workspace.revealsOrder(t, &steps[i]) {
+			return false
+		}
+	}
 	if !r.workspace.canAdd(steps) {
 		r.flush()
 		if !r.workspace.canAdd(steps) {
