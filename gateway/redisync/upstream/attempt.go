@@ -32,7 +32,7 @@ type attempt struct {
 
 // runAttempt runs one attempt and returns the reason why it ended.
 func (j *job) runAttempt(d *dialer) error {
-	source, err := d.inspect(j.ctx, j.currentStatus().Source.Masters)
+	source, err := d.inspect(j.ctx)
 	if err != nil {
 		return err
 	}
@@ -40,8 +40,8 @@ func (j *job) runAttempt(d *dialer) error {
 	j.failover.addReplicas(source.replicas)
 	a := &attempt{job: j, dialer: d, sourceInfo: source, lossMarker: lossMarker(j.Server)}
 	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
-	for _, addr := range source.Masters {
-		l := &masterLink{attempt: a, addr: addr}
+	for i, addr := range source.Masters {
+		l := &masterLink{attempt: a, index: i, addr: addr}
 		l.limit.Store(noLimit)
 		a.links = append(a.links, l)
 	}
@@ -52,7 +52,7 @@ func (j *job) runAttempt(d *dialer) error {
 		monitors.Go(func() { a.cancel(a.monitorLag(l)) })
 	}
 	a.eachLink((*masterLink).receive)
-	if a.ctx.Err() == nil && a.layout != "" {
+	if a.ctx.Err() == nil && a.layout != nil {
 		a.eachLink((*masterLink).checkLayout)
 	}
 	if a.ctx.Err() == nil {
@@ -126,6 +126,9 @@ func (a *attempt) monitorLag(l *masterLink) error {
 		}
 		if s == nil {
 			if s, _ = a.dialer.dial(a.ctx, l.addr); s == nil {
+				if err := l.checkReplaced(); err != nil {
+					return err
+				}
 				continue // the link itself reports connection failures
 			}
 		}
@@ -134,15 +137,15 @@ func (a *attempt) monitorLag(l *masterLink) error {
 		if err == nil {
 			pos, _, err = parsePosition(info)
 		}
-		if a.layout == "" {
+		if a.layout == nil {
 			a.job.failover.addReplicas(listedReplicas(info))
 		}
 		if err == nil && !a.isTroupe {
 			l.lag.Store(max(pos.offset-l.offset.Load(), 0))
 			a.job.updateStatus(a.updateLag)
-			err = s.verifyLayout(a.layout)
+			err = a.dialer.verifyLayout(s, a.layout, l.index)
 		}
-		if errors.Is(err, errResharding) {
+		if errors.Is(err, errResharding) || errors.Is(err, errLayoutChanged) {
 			return err
 		}
 		if err != nil && !isErrorReply(err) {

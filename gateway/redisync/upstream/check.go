@@ -68,7 +68,6 @@ type checker struct {
 	*attempt
 	local       *checkConn
 	sources     []*checkConn // in the order of the links
-	slotSources []int        // for each slot, the index of its source
 	relativeTTL bool         // the source is older than Redis 7.0 and reports only relative TTLs
 	db          int
 	differing   map[string]bool // differing keys in db
@@ -90,7 +89,7 @@ func (c *checker) run() error {
 			return cmp.Or(context.Cause(c.ctx), err)
 		}
 	}
-	return nil
+	return concurrently(c.links, func(l **masterLink) error { return (*l).checkCurrent(ctx) })
 }
 
 func (c *checker) connect(ctx context.Context) error {
@@ -99,7 +98,7 @@ func (c *checker) connect(ctx context.Context) error {
 		return err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	c.local, c.slotSources = &checkConn{client.NewConn(conn), "this cluster"}, slotSources(c.layout)
+	c.local = &checkConn{client.NewConn(conn), "this cluster"}
 	for _, l := range c.links {
 		s, err := c.dialer.dial(ctx, l.addr)
 		if err != nil {
@@ -117,24 +116,6 @@ func (c *checker) connect(ctx context.Context) error {
 		c.relativeTTL = c.relativeTTL || isUnknownCommand(replies[1])
 	}
 	return nil
-}
-
-// slotSources returns, for each slot, the index of the master that serves it. The layout has one line per master, in
-// the order of the links. For a source that is not a Redis Cluster, the layout is empty and every index is 0.
-func slotSources(layout string) []int {
-	masters := make([]int, slot.Count)
-	for i, line := range strings.Split(layout, "\n") {
-		_, ranges, _ := strings.Cut(line, " ")
-		for r := range strings.FieldsSeq(ranges) {
-			from, to, _ := strings.Cut(r, "-")
-			first, _ := strconv.ParseUint(from, 10, 16)
-			last, _ := strconv.ParseUint(cmp.Or(to, from), 10, 16)
-			for n := first; n <= min(last, slot.Count-1); n++ {
-				masters[n] = i
-			}
-		}
-	}
-	return masters
 }
 
 func (c *checker) compareLibraries() error {
@@ -175,8 +156,7 @@ func (c *checker) compareDatabase() error {
 func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
 	bySource := make([][]probe, len(c.sources))
 	for _, p := range keys {
-		if sourceHasDB {
-			source := c.slotSources[slot.Of([]byte(p.key))]
+		if source := c.layout.owner([]byte(p.key)); source != noOwner && sourceHasDB {
 			bySource[source] = append(bySource[source], p)
 		} else if err := c.report(p, diffExtra); err != nil {
 			return err

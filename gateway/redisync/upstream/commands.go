@@ -157,7 +157,7 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 		if err != nil {
 			return Status{}, err
 		}
-		source, err := newDialer(im.Network, im.Server, im.Settings, u).inspect(im.ctx, nil)
+		source, err := newDialer(im.Network, im.Server, im.Settings, u).inspect(im.ctx)
 		if err != nil {
 			return Status{}, err
 		}

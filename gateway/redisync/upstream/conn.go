@@ -4,16 +4,19 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
@@ -46,24 +49,32 @@ type dialer struct {
 	settings *config.Store
 	srv      *session.Server
 	url      *url.URL
-	auth     []string // the AUTH command, or nil if none is needed
+
+	known       atomic.Pointer[clusterLayout] // the most recently read layout of a Redis Cluster, or nil
+	discoveries atomic.Uint64                 // the number of calls to discover
 }
 
 func newDialer(n network.Network, srv *session.Server, settings *config.Store, u *url.URL) *dialer {
-	limits := srv.Admission.Limits()
+	return &dialer{network: n, srv: srv, settings: settings, url: u}
+}
+
+// greeting returns the first command of a connection, which is AUTH if there are credentials. It reads masteruser and
+// masterauth each time, because they may be rotated during an import.
+func (d *dialer) greeting() []string {
+	u, limits := d.url, d.srv.Admission.Limits()
 	user, password := limits.MasterUser, limits.MasterAuth
 	if urlPassword, ok := u.User.Password(); ok {
 		user, password = u.User.Username(), urlPassword
 	} else if u.User != nil { // userinfo without a colon is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
-	d := &dialer{network: n, srv: srv, settings: settings, url: u}
-	if user != "" {
-		d.auth = []string{"AUTH", user, password}
-	} else if password != "" {
-		d.auth = []string{"AUTH", password}
+	switch {
+	case user != "":
+		return []string{"AUTH", user, password}
+	case password != "":
+		return []string{"AUTH", password}
 	}
-	return d
+	return []string{"PING"}
 }
 
 // sourceConn is a connection to one server of the source.
@@ -84,7 +95,31 @@ func (d *dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return network.DialTLS(ctx, d.network, addr, tlsConfig, replyTimeout)
+	conn, err := network.DialTLS(ctx, d.network, addr, tlsConfig, replyTimeout)
+	if mismatch, ok := errors.AsType[x509.HostnameError](err); ok {
+		for _, name := range d.otherNames(addr) {
+			if mismatch.Certificate.VerifyHostname(name) == nil {
+				tlsConfig.ServerName = name
+				return network.DialTLS(ctx, d.network, addr, tlsConfig, replyTimeout)
+			}
+		}
+	}
+	return conn, err
+}
+
+// otherNames returns the names for which a server's certificate may be valid instead of the host in addr. Redis lists
+// its nodes and replicas by IP address by default, while certificates often cover only the host name that a node
+// announces, or the one that the operator gave for the whole source.
+func (d *dialer) otherNames(addr string) []string {
+	names := []string{d.url.Hostname()}
+	if known := d.known.Load(); known != nil {
+		for _, n := range known.nodes {
+			if n.addr == addr && n.hostname != "" {
+				names = append(names, n.hostname)
+			}
+		}
+	}
+	return names
 }
 
 // dial connects to a server and authenticates. The connection is closed when ctx is done.
@@ -96,11 +131,7 @@ func (d *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	s := &sourceConn{addr: addr, socket: socket, timeout: replyTimeout,
 		stopAutoClose: context.AfterFunc(ctx, func() { socket.Close() })}
 	s.in = bufio.NewReader(s)
-	hello := []string{"PING"}
-	if d.auth != nil {
-		hello = d.auth
-	}
-	if _, err := s.do(hello...); err != nil {
+	if _, err := s.do(d.greeting()...); err != nil {
 		if s.close(); strings.Contains(err.Error(), "NOAUTH") {
 			err = fmt.Errorf("%s requires a password; use redis://:PASSWORD@%s, or set masterauth", addr, d.url.Host)
 		}
@@ -155,6 +186,18 @@ func (s *sourceConn) do(args ...string) (text string, err error) {
 		err = fmt.Errorf("%s replied to %s with: %w", s.addr, args[0], err)
 	}
 	return text, err
+}
+
+// query is like do, but returns the whole reply. No other reply may be outstanding.
+func (s *sourceConn) query(args ...string) (client.Value, error) {
+	v, err := client.NewConn(s.socket).Do(s.timeout, args...)
+	switch {
+	case err != nil:
+		return v, connError{s.addr, err}
+	case v.Kind == client.Error:
+		return v, fmt.Errorf("%s replied to %s with: %w", s.addr, args[0], reply.Error(v.Text))
+	}
+	return v, nil
 }
 
 func isErrorReply(err error) bool { return errors.As(err, new(reply.Error)) }

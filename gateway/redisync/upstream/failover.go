@@ -114,24 +114,51 @@ func parsePairs(text, separator string) map[string]string {
 }
 
 // clusterReplicas returns the addresses of the replicas of a Redis Cluster node, including disconnected ones.
-func (s *sourceConn) clusterReplicas() (addrs []string, err error) {
-	const nodeID, address, master = 0, 1, 3 // columns of CLUSTER NODES
-	id, err := s.do("CLUSTER", "MYID")
+func (m *sourceMaster) clusterReplicas() (addrs []string, err error) {
+	id := m.link.layout.masters[m.link.index].id
+	layout, err := m.link.dialer.readLayout(m.sourceConn, id)
 	if err != nil {
 		return nil, err
 	}
-	text, err := s.do("CLUSTER", "NODES")
-	for line := range strings.Lines(text) {
-		if columns := strings.Fields(line); len(columns) > master && columns[master] == id {
-			addrs = append(addrs, cmp.Or(nodeAddress(columns[address]), columns[nodeID]))
+	for _, n := range layout.nodes {
+		if n.masterID == id {
+			addrs = append(addrs, cmp.Or(n.addr, n.id))
 		}
 	}
-	return addrs, err
+	return addrs, nil
+}
+
+// checkCurrent returns an error if the link's server may lack writes that the source's clients can read, because slots
+// have moved, a failover has replaced it, or it is a disconnected replica. Connections stay open until ctx is done.
+func (l *masterLink) checkCurrent(ctx context.Context) error {
+	s, err := l.dialer.dial(ctx, l.addr)
+	if err != nil {
+		return err
+	}
+	info, err := s.info("replication")
+	switch err = cmp.Or(err, l.dialer.verifyLayout(s, l.layout, l.index)); {
+	case err != nil:
+		return err
+	case info["role"] == "master":
+		return (&sourceMaster{sourceConn: s, link: l}).checkStillMaster(ctx)
+	case info["master_link_status"] != "up":
+		return fmt.Errorf("%s is a replica that has lost its master, so its data may be stale; import again from the "+
+			"current master", l.addr)
+	}
+	return nil
+}
+
+// checkStillMaster connects to the master's replicas, and returns an error if they or the Sentinels reveal a failover.
+func (m *sourceMaster) checkStillMaster(ctx context.Context) error {
+	if err := m.findReplicas(ctx); err != nil {
+		return err
+	}
+	return m.checkSentinels(ctx)
 }
 
 // checkSentinels returns an error unless the source's Sentinels, if it has any, confirm that m is still the master.
 func (m *sourceMaster) checkSentinels(ctx context.Context) error {
-	if m.link.layout != "" {
+	if m.link.layout != nil {
 		return nil
 	}
 	failover, began := &m.link.job.failover, time.Now()
@@ -167,7 +194,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		if (h.received.After(began) || slices.Contains(replicas, h.master)) &&
 			!m.link.dialer.resolvesTo(ctx, h.master, masterAddrs) {
 			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from "+
-				"that server (if both addresses are the same server, stop the Sentinels and switch again)",
+				"that server (if both addresses are the same server, stop the Sentinels and try again)",
 				m.addr, sentinel, h.master)
 		}
 	}
@@ -208,7 +235,7 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	}
 	attached := listedReplicas(info)
 	var addrs []string
-	if m.link.layout == "" {
+	if m.link.layout == nil {
 		addrs = m.link.job.failover.addReplicas(attached)
 	} else if addrs, err = m.clusterReplicas(); err != nil {
 		return err

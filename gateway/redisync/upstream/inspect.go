@@ -3,7 +3,6 @@ package upstream
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -16,7 +15,7 @@ import (
 // sourceInfo is the result of inspecting a source.
 type sourceInfo struct {
 	Source
-	layout string // the slot layout of a Redis Cluster, or ""; see sourceConn.layout
+	layout *clusterLayout // nil unless the source is a Redis Cluster
 	// isTroupe is set if the source is a Troupe cluster. Each of its replication streams has independent offsets, so
 	// they cannot be used to measure lag.
 	isTroupe bool
@@ -24,56 +23,78 @@ type sourceInfo struct {
 	replicas []string
 }
 
-var errResharding = errors.New("the source is migrating slots between masters")
-
-// inspect queries a source's version, size and topology. fallbacks lists the source's masters from an earlier
-// inspection. If there are several, they are tried when the configured address does not respond.
-func (d *dialer) inspect(ctx context.Context, fallbacks []string) (*sourceInfo, error) {
+// inspect queries a source's version, size and topology. Once the nodes of a Redis Cluster are known, it needs the
+// configured address only if none of them responds.
+func (d *dialer) inspect(ctx context.Context) (*sourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
-	s, err := d.dial(ctx, d.url.Host)
-	for i := 0; s == nil && len(fallbacks) > 1 && i < len(fallbacks); i++ {
-		s, _ = d.dial(ctx, fallbacks[i])
+	if layout := d.discover(ctx); layout != nil {
+		return d.inspectCluster(ctx, layout)
 	}
-	if s == nil {
+	s, err := d.dial(ctx, d.url.Host)
+	if err != nil {
 		return nil, err
 	}
 	info, err := s.info("all")
-	if err != nil && !isErrorReply(err) { // a replication-only user may not be allowed to run INFO
+	if isErrorReply(err) { // a replication-only user may not be allowed to run INFO
+		err = s.requireStandalone()
+	}
+	if err != nil {
 		return nil, err
 	}
-	source := &sourceInfo{Source: Source{Address: d.url.Host}, isTroupe: info["troupe_version"] != ""}
+	isTroupe := info["troupe_version"] != ""
 	switch {
-	case source.isTroupe && d.isOwnNode(info):
+	case isTroupe && d.isOwnNode(info):
 		return nil, ownNodeError(s.addr)
-	case source.isTroupe:
-		source.Product, source.Version = "Troupe", info["troupe_version"]
-	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
+	case !isTroupe && (info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel"):
 		return nil, sentinelError(s.addr, info)
-	case info["valkey_version"] != "": // Its redis_version is always 7.2.4.
-		source.Product, source.Version = "Valkey", info["valkey_version"]
-	default:
-		source.Product, source.Version = "Redis", info["redis_version"]
-	}
-	if info["cluster_enabled"] != "1" || source.isTroupe {
-		source.Masters, source.replicas = []string{s.addr}, listedReplicas(info)
-		source.add(info, d.srv.Table)
-		return source, nil
-	}
-	if source.layout, source.Masters, err = s.layout(); err != nil {
-		return nil, err
-	}
-	for _, addr := range source.Masters {
-		if s, err = d.dial(ctx, addr); err != nil {
+	case !isTroupe && info["cluster_enabled"] == "1":
+		layout, err := d.readLayout(s, "")
+		if err != nil {
 			return nil, err
 		}
-		info, err = s.info("all")
-		if err := cmp.Or(err, s.verifyLayout(source.layout)); err != nil {
+		return d.inspectCluster(ctx, layout)
+	}
+	source := &sourceInfo{Source: Source{Address: d.url.Host}, isTroupe: isTroupe, replicas: listedReplicas(info)}
+	source.add(s.addr, info, d.srv.Table)
+	return source, nil
+}
+
+// inspectCluster inspects each master of a Redis Cluster. The connections stay open until ctx is done.
+func (d *dialer) inspectCluster(ctx context.Context, layout *clusterLayout) (*sourceInfo, error) {
+	source := &sourceInfo{Source: Source{Address: d.url.Host}, layout: layout}
+	for i, master := range layout.masters {
+		s, err := d.dial(ctx, master.addr)
+		if err != nil {
+			return nil, fmt.Errorf("cannot connect to the master that the source announces as %s: %w",
+				cmp.Or(master.addr, master.id), err)
+		}
+		info, err := s.info("all")
+		if err := cmp.Or(err, d.verifyLayout(s, layout, i)); err != nil {
 			return nil, err
 		}
-		source.add(info, d.srv.Table)
+		source.add(master.addr, info, d.srv.Table)
 	}
 	return source, nil
+}
+
+// requireStandalone returns an error if a server that refuses INFO belongs to a Redis Cluster, because the import would
+// miss the other masters. No ACL rule can forbid HELLO, and servers that are too old for it have no ACLs.
+func (s *sourceConn) requireStandalone() error {
+	hello, err := s.query("HELLO", "2")
+	isCluster := string(replyFields(hello)["mode"].Text) == "cluster"
+	if isErrorReply(err) {
+		_, err = s.do("CLUSTER", "INFO")
+		isCluster = err == nil
+	}
+	switch {
+	case isCluster:
+		return fmt.Errorf("%s is a node of a Redis Cluster, but refuses INFO; the import needs INFO, CLUSTER INFO, "+
+			"CLUSTER NODES and CLUSTER SLOTS to follow all masters", s.addr)
+	case isErrorReply(err):
+		return nil
+	}
+	return err
 }
 
 // isOwnNode reports whether a reply to INFO comes from a node of this cluster. A standalone node has no cluster ID.
@@ -104,8 +125,17 @@ func sentinelError(addr string, info map[string]string) error {
 		addr, cmp.Or(strings.Join(masters, ", "), "no master"))}
 }
 
-// add accumulates the key count, memory usage and unsupported commands from one master's INFO reply.
-func (si *sourceInfo) add(info map[string]string, table *command.Table) {
+// add adds a master, with the version, key count, memory usage and unsupported commands from its INFO reply.
+func (si *sourceInfo) add(addr string, info map[string]string, table *command.Table) {
+	si.Masters = append(si.Masters, addr)
+	switch {
+	case si.isTroupe:
+		si.Product, si.Version = "Troupe", info["troupe_version"]
+	case info["valkey_version"] != "": // Its redis_version is always 7.2.4.
+		si.Product, si.Version = "Valkey", info["valkey_version"]
+	default:
+		si.Product, si.Version = "Redis", info["redis_version"]
+	}
 	for name, value := range info {
 		var n int64
 		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
@@ -160,32 +190,6 @@ func parsePosition(info map[string]string) (pos position, isMaster bool, err err
 	return pos, info["role"] == "master", err
 }
 
-// layout returns the slot layout of a Redis Cluster and the addresses of its masters. The layout has one line per
-// master, with the node ID followed by its slot ranges.
-//
-// layout returns errResharding while this server is migrating a slot. The masters' streams are not ordered relative to
-// each other, so the old master's deletion of a migrated key could be applied after the new master's copy of that key.
-func (s *sourceConn) layout() (layout string, masters []string, err error) {
-	const id, address, firstSlots = 0, 1, 8 // columns of CLUSTER NODES
-	text, err := s.do("CLUSTER", "NODES")
-	if err != nil {
-		return "", nil, err
-	}
-	for _, line := range slices.Sorted(strings.Lines(text)) {
-		columns := strings.Fields(line)
-		if len(columns) <= firstSlots {
-			continue
-		}
-		// A Redis node that has never met another node does not know its own address.
-		addr := cmp.Or(nodeAddress(columns[address]), s.addr)
-		layout, masters = layout+columns[id]+" "+strings.Join(columns[firstSlots:], " ")+"\n", append(masters, addr)
-	}
-	if strings.Contains(layout, "[") || layout == "" {
-		return "", nil, errResharding
-	}
-	return layout, masters, nil
-}
-
 // nodeAddress extracts the client address from the address column of CLUSTER NODES. It returns "" if the column has no
 // host.
 func nodeAddress(column string) string {
@@ -194,36 +198,4 @@ func nodeAddress(column string) string {
 		return net.JoinHostPort(addr[:colon], addr[colon+1:])
 	}
 	return ""
-}
-
-// checkMigration returns errResharding while a Redis 8 node takes part in an atomic slot migration. Two masters then
-// hold the same keys, but CLUSTER NODES does not show the migration. Valkey marks such a migration in its snapshots
-// instead.
-func (s *sourceConn) checkMigration() error {
-	text, err := s.do("CLUSTER", "INFO")
-	if err != nil && !isErrorReply(err) {
-		return err
-	}
-	info := parseInfo(text)
-	for _, name := range []string{"cluster_slot_migration_active_tasks", "cluster_slot_migration_active_trim_running"} {
-		if n := info[name]; n != "" && n != "0" {
-			return errResharding
-		}
-	}
-	return nil
-}
-
-// verifyLayout returns errResharding if the server reports a different layout or is migrating slots.
-func (s *sourceConn) verifyLayout(layout string) error {
-	if layout == "" {
-		return nil
-	}
-	current, _, err := s.layout()
-	if err == nil && current != layout {
-		return errResharding
-	}
-	if err != nil {
-		return err
-	}
-	return s.checkMigration()
 }

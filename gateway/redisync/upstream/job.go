@@ -92,8 +92,9 @@ func (j *job) followSource() error {
 		return err
 	}
 	j.publishLinkDown() // the link may still be marked as up from before this node restarted
+	d := newDialer(j.Network, j.Server, j.Settings, u)
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
-		err = j.runAttempt(newDialer(j.Network, j.Server, j.Settings, u))
+		err = j.runAttempt(d)
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}

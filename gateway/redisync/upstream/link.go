@@ -28,6 +28,7 @@ var errBacklogLost = errors.New("the source's backlog no longer covers the link'
 // masterLink is the replication link to one upstream master.
 type masterLink struct {
 	*attempt
+	index   int // in attempt.links, and in the masters of the layout
 	addr    string
 	applier *applier
 	staged  *stagedData // the master's snapshot
@@ -75,15 +76,27 @@ func (l *masterLink) receive() (err error) {
 	return nil
 }
 
-// checkLayout returns errResharding if slots moved while the snapshots were being taken, because the snapshots may then
-// overlap.
+// checkLayout returns an error if the master no longer agrees with the layout from the start of the attempt.
 func (l *masterLink) checkLayout() error {
 	s, err := l.dialer.dial(l.ctx, l.addr)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	return s.verifyLayout(l.layout)
+	return l.dialer.verifyLayout(s, l.layout, l.index)
+}
+
+// checkReplaced asks the nodes of a Redis Cluster about a master that cannot be reached. It returns errLayoutChanged
+// after a failover, or if the master has a new address.
+func (l *masterLink) checkReplaced() error {
+	if l.layout == nil {
+		return nil
+	}
+	current := l.dialer.discover(l.ctx)
+	if current != nil && (!current.sameOwners(l.layout) || current.masters[l.index].addr != l.addr) {
+		return errLayoutChanged
+	}
+	return nil
 }
 
 // load adds the staged snapshot to the cluster.
@@ -146,7 +159,7 @@ func (l *masterLink) resume(cause error) (*sourceConn, error) {
 			return nil, err
 		}
 		l.job.updateStatus(func(s *Status) { s.Problem = err.Error() })
-		if err := sleep(l.ctx, pause); err != nil {
+		if err := cmp.Or(l.checkReplaced(), sleep(l.ctx, pause)); err != nil {
 			return nil, err
 		}
 	}

@@ -141,10 +141,7 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	if err := m.catchUp(); err != nil {
 		return err
 	}
-	if err := m.findReplicas(ctx); err != nil {
-		return err
-	}
-	if err := m.checkSentinels(ctx); err != nil {
+	if err := m.checkStillMaster(ctx); err != nil {
 		return err
 	}
 	for loopStart := time.Now(); ; {
@@ -200,7 +197,8 @@ func (m *sourceMaster) catchUp() error {
 	default:
 		ctx, cancel := context.WithTimeoutCause(l.ctx, catchUpTimeout, ErrBehind)
 		defer cancel()
-		return cmp.Or(m.verifyLayout(l.layout), waitUntil(ctx, func() bool { return l.offset.Load() >= pos.offset }),
+		return cmp.Or(l.dialer.verifyLayout(m.sourceConn, l.layout, l.index),
+			waitUntil(ctx, func() bool { return l.offset.Load() >= pos.offset }),
 			l.checkNoLoss(), context.Cause(l.ctx))
 	}
 }
