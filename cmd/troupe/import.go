@@ -301,6 +301,7 @@ func (r *importRun) check() error {
 		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s",
 			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
 	}
+	r.printWarnings(&st)
 	r.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
 	return nil
 }
@@ -317,6 +318,7 @@ func (r *importRun) switchWrites() error {
 	if err == nil {
 		r.printf("Switched. Writes were paused for %.0f ms. The cluster has every write that %s accepted; point its "+
 			"clients at the cluster now.", math.Ceil(st.PauseMillis), st.Source.Address)
+		r.printWarnings(&st)
 		r.printf("%s", st.Note)
 	}
 	return err

@@ -177,7 +177,8 @@ var controlCommands = []string{"select", "multi", "exec", "function", "script", 
 // checkAllowed is a batchReader filter. It returns an error for a command that Troupe lacks or that no master would
 // propagate, and true for any other. The session has full permissions, so this check keeps a source or a file from
 // changing the cluster's settings or users.
-func (a *applier) checkAllowed(name []byte) (bool, error) {
+func (a *applier) checkAllowed(args [][]byte) (bool, error) {
+	name := args[0]
 	switch info := a.job.Server.Table.Lookup(name); {
 	case info == nil:
 		return false, fatalError{fmt.Errorf("the source used %.40q, which Troupe does not support: %s",

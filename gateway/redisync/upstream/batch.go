@@ -41,10 +41,8 @@ type boundary struct {
 // stream leaves no transaction open.
 type batchReader struct {
 	in io.Reader
-	// filter reports whether the command with the given name belongs in the batch.
-	filter func(name []byte) (bool, error)
-	// observe, if not nil, is called with each command.
-	observe func(args [][]byte)
+	// filter reports whether a command belongs in the batch.
+	filter func(args [][]byte) (bool, error)
 	// missingDB is the number of the source's selected database if Troupe has no such database, and 0 otherwise. The
 	// value is shared with the applier, and the reader updates it at each boundary.
 	missingDB *int64
@@ -83,14 +81,11 @@ func (r *batchReader) next() (*batch, error) {
 		if rest[0] == '#' {
 			continue
 		}
-		if r.observe != nil {
-			r.observe(args)
-		}
 		encoded := rest[:n]
 		if translated := translate(args); translated != nil {
 			args, encoded = translated, feed.AppendCommand(nil, string(translated[0]), translated[1:]...)
 		}
-		wanted, err := r.filter(args[0])
+		wanted, err := r.filter(args)
 		if err != nil {
 			return b, err
 		}

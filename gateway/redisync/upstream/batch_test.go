@@ -28,7 +28,7 @@ func encodeCommands(commands string) string {
 // the input.
 func readBatches(in io.Reader) (text string, offset int64, err error) {
 	r := batchReader{in: in, missingDB: new(int64)}
-	r.filter = func(name []byte) (bool, error) { return string(name) != "PING", nil }
+	r.filter = func(args [][]byte) (bool, error) { return string(args[0]) != "PING", nil }
 	for err == nil {
 		var b *batch
 		if b, err = r.next(); len(b.ends) > 0 {

@@ -140,6 +140,7 @@ func (c *checker) compareDatabase() error {
 	}
 	for i := 0; i < len(c.sources) && sourceHasDB; i++ {
 		err := c.sources[i].scan(func(keys []probe) error {
+			keys = slices.DeleteFunc(keys, func(p probe) bool { return c.links[i].isUnowned([]byte(p.key)) })
 			c.result.Keys += int64(len(keys))
 			c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys} })
 			return c.compare(i, keys, true)

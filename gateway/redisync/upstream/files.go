@@ -129,10 +129,11 @@ func (j *job) replaceFromUpload() error {
 		return err
 	}
 	defer files.close()
-	if err := readUpload(a, files.record(j.upload), files.verify, func(*batch) error { return nil }); err != nil {
+	verify := func(in io.Reader) (*rdb.Summary, error) { return files.verify(in, nil) }
+	if err := readUpload(a, files.record(j.upload), verify, func(*batch) error { return nil }); err != nil {
 		return err
 	}
-	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, true) }
+	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, nil, true) }
 	apply := func(b *batch) error {
 		if err := j.awaitActive(j.ctx); err != nil {
 			return err

@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,7 +66,9 @@ func (j *job) updateStatus(change func(*Status)) {
 func (j *job) currentStatus() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.status
+	st := j.status
+	st.Skipped = strings.TrimSpace(st.Skipped + " " + st.unowned.String())
+	return st
 }
 
 func (j *job) run() {

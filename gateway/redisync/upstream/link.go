@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -31,7 +32,8 @@ type masterLink struct {
 	index   int // in attempt.links, and in the masters of the layout
 	addr    string
 	applier *applier
-	staged  *stagedData // the master's snapshot
+	keys    []command.KeyPos // scratch space for ownsKeys
+	staged  *stagedData      // the master's snapshot
 	// server is the connection that delivered the snapshot. stream reads the commands that follow the snapshot on that
 	// connection.
 	server        *sourceConn
@@ -57,7 +59,9 @@ func (l *masterLink) receive() (err error) {
 	l.server = s
 	l.id.Store(pos.id)
 	l.offset.Store(pos.offset)
-	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) { return l.staged.verify(l.staged.record(in)) })
+	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) {
+		return l.staged.verify(l.staged.record(in), l.isUnowned)
+	})
 	var fatalErr fatalError
 	if errors.As(err, &fatalErr) && errors.Is(fatalErr.error, rdb.ErrSlotMigration) {
 		return errResharding
@@ -104,7 +108,7 @@ func (l *masterLink) load() (err error) {
 	if l.applier, err = newApplier(l.job, l.addr); err != nil {
 		return err
 	}
-	_, err = load(l.ctx, l.applier, l.staged.replay(), l.isFirst())
+	_, err = load(l.ctx, l.applier, l.staged.replay(), l.skipUnownedKey, l.isFirst())
 	return err
 }
 
@@ -176,11 +180,12 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 		return err
 	}
 	ackRequested := false
-	filter := func(name []byte) (bool, error) {
-		ackRequested = ackRequested || engine.IsKeyword(name, "REPLCONF")
-		return l.shouldApply(name)
+	filter := func(args [][]byte) (bool, error) {
+		l.job.failover.observe(args)
+		ackRequested = ackRequested || engine.IsKeyword(args[0], "REPLCONF")
+		return l.shouldApply(args)
 	}
-	r := &batchReader{in: in, observe: l.job.failover.observe, filter: filter, missingDB: &l.applier.missingDB}
+	r := &batchReader{in: in, filter: filter, missingDB: &l.applier.missingDB}
 	for {
 		b, err := r.next()
 		if err := cmp.Or(l.apply(b), err); err != nil {
@@ -195,13 +200,15 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 var errFlushed = errors.New("one of the source's masters was flushed, so a new full sync is needed")
 
 // shouldApply reports whether a command from the stream must be executed.
-func (l *masterLink) shouldApply(name []byte) (bool, error) {
-	isCommand := func(word string) bool { return engine.IsKeyword(name, word) }
+func (l *masterLink) shouldApply(args [][]byte) (bool, error) {
+	isCommand := func(word string) bool { return engine.IsKeyword(args[0], word) }
 	switch {
 	case isCommand("PING"), isCommand("REPLCONF"):
 		return false, nil
 	case isCommand("CLUSTER"), isCommand("TRIMSLOTS"): // These are steps of an atomic slot migration.
 		return false, errResharding
+	case !l.ownsKeys(args):
+		return false, nil
 	case len(l.links) == 1: // The remaining cases concern only a source with several masters.
 	case isCommand("FUNCTION"):
 		return l.isFirst(), nil
@@ -210,7 +217,7 @@ func (l *masterLink) shouldApply(name []byte) (bool, error) {
 	case isCommand("FLUSHALL"), isCommand("FLUSHDB"): // Here it would also delete the other masters' keys.
 		return false, errFlushed
 	}
-	return l.applier.checkAllowed(name)
+	return l.applier.checkAllowed(args)
 }
 
 // apply executes a batch. If a check has set l.limit, apply pauses at that offset until the limit is raised.

@@ -45,9 +45,11 @@ func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, e
 }
 
 // load adds the keys of a snapshot to the cluster, along with its function libraries if withFunctions is set. It then
-// selects the database in which the commands after the snapshot start.
-func load(ctx context.Context, a *applier, in io.Reader, withFunctions bool) (*rdb.Summary, error) {
-	sum, err := loadKeys(ctx, a.job, in, true)
+// selects the database in which the commands after the snapshot start. skip is rdb.Options.Skip.
+func load(
+	ctx context.Context, a *applier, in io.Reader, skip func([]byte) bool, withFunctions bool,
+) (*rdb.Summary, error) {
+	sum, err := loadKeys(ctx, a.job, in, skip, true)
 	if err == nil && withFunctions {
 		err = a.addLibraries(sum.Libraries)
 	}
@@ -67,7 +69,7 @@ func (a *applier) addLibraries(codes []string) error {
 
 // loadKeys adds the keys of an RDB file to the cluster. fromSource is true for imported keys, which count toward the
 // progress and must fit within maxmemory, and false for the keys that a rollback restores.
-func loadKeys(ctx context.Context, j *job, in io.Reader, fromSource bool) (*rdb.Summary, error) {
+func loadKeys(ctx context.Context, j *job, in io.Reader, skip func([]byte) bool, fromSource bool) (*rdb.Summary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var queues [numLoaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
@@ -86,6 +88,7 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, fromSource bool) (*rdb.
 		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, index, ops, fromSource) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
+	opts.Skip = skip
 	if fromSource {
 		opts.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
 	}

@@ -55,11 +55,11 @@ func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.
 // replay returns a reader of the recorded data.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
-// verify decodes a whole RDB file and discards the keys.
-func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
+// verify decodes a whole RDB file and discards the keys. skip is rdb.Options.Skip.
+func (s *stagedData) verify(in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
 	srv := s.job.Server
 	opts := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
-	opts.Strict, opts.MaxValue = true, opts.Config.MaxMemory
+	opts.Strict, opts.MaxValue, opts.Skip = true, opts.Config.MaxMemory, skip
 	opts.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
 	sum, err := rdb.Read(in, opts)
 	if err != nil {
@@ -159,8 +159,7 @@ func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 }
 
 // confirmKeyCount fails unless the cluster holds as many keys as were loaded. The cluster holds fewer if the source
-// contains duplicate keys, whether in one file, in different files or on different masters, because one value then
-// overwrites the other.
+// contains duplicate keys, whether in one file or in different files, because one value then overwrites the other.
 func (j *job) confirmKeyCount() error {
 	loaded := j.currentStatus()
 	if loaded.Applied > 0 { // AOF commands may have added and removed keys
@@ -184,7 +183,7 @@ func (j *job) confirmKeyCount() error {
 		keys += replyInt(r[1])
 	}
 	if keys != loaded.Keys {
-		return fatalError{fmt.Errorf("the files or masters of the source overlap: they have %d keys, of which only "+
+		return fatalError{fmt.Errorf("the snapshots of the source overlap: they have %d keys, of which only "+
 			"%d are distinct. Each key may appear once, so if the files are backups of the same data, pass just one",
 			loaded.Keys, keys)}
 	}
@@ -222,7 +221,7 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 		out.CloseWithError(err)
 	}()
 	// Skip the maxmemory check, because the data of a full cache slightly exceeds maxmemory.
-	_, err := loadKeys(ctx, j, in, false)
+	_, err := loadKeys(ctx, j, in, nil, false)
 	in.Close()
 	if <-written; err != nil {
 		return err

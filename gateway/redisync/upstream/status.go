@@ -42,6 +42,8 @@ type Status struct {
 	PauseMillis float64 `json:"pause_ms,omitempty"`
 	// Note is advice for the operator after the import has finished.
 	Note string `json:"note,omitempty"`
+
+	unowned unownedData // job.currentStatus describes it in Skipped
 }
 
 // Source describes the source, based on its INFO.

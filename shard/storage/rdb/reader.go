@@ -35,6 +35,8 @@ type Options struct {
 	Emit func(shard int, ops []byte) (next []byte, err error)
 	// Progress, if not nil, is called periodically with the number of keys read since the previous call.
 	Progress func(keys int)
+	// Skip, if not nil, is called once for each key and reports whether to leave it out. It must not retain the key.
+	Skip func(key []byte) bool
 	// MaxValue is the maximum number of bytes of memory for one value. 0 allows any size.
 	MaxValue int64
 	// Strict makes Read check large collections for duplicate elements. By default it checks only small ones and leaves
@@ -85,6 +87,7 @@ type reader struct {
 	shard     int      // shard of the current key
 	keyStart  int      // offset of the current key's operations in its batch
 	key       []byte   // the current key
+	skipped   bool     // Options.Skip has rejected the current key
 	idle      int64    // idle time of the next key, or -1 if unknown
 	frequency int
 	reported  int // number of keys already reported to Progress
@@ -236,12 +239,15 @@ func (r *reader) entry(rdbType byte) {
 	default:
 		r.Clock = keyspace.IdleClock(r.Now, max(r.idle, 0))
 	}
+	r.skipped = r.Skip != nil && r.Skip(r.key)
 	r.shard = r.Shard(slot.Of(r.key))
 	r.ops = r.batches[r.shard]
 	r.keyStart = len(r.ops)
 	switch empty := r.value(rdbType); {
 	case empty:
 		r.Empty++
+	case r.skipped:
+		r.ops = r.ops[:r.keyStart]
 	case r.expired():
 		r.ops = r.ops[:r.keyStart]
 		r.Expired++
@@ -261,10 +267,10 @@ func (r *reader) entry(rdbType byte) {
 // expired reports whether the current key has expired.
 func (r *reader) expired() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !r.Config.NoExpiry }
 
-// flushPartial emits the operations produced so far for a large value, or discards them if the key has expired.
+// flushPartial emits the operations produced so far for a large value, or discards them if the key is left out.
 func (r *reader) flushPartial() {
 	switch {
-	case r.expired():
+	case r.skipped, r.expired():
 		r.ops = r.ops[:r.keyStart]
 	case len(r.ops) >= batchBytes:
 		r.batches[r.shard] = r.ops
