@@ -224,6 +224,9 @@ func (r *importRun) printWarnings(st *upstream.Status) {
 	if st.Warning != "" {
 		r.printf("%s", st.Warning)
 	}
+	if st.Conflict != "" {
+		r.printf("Warning: %s.", st.Conflict)
+	}
 }
 
 // timeLeft returns a sentence that estimates the time remaining, or "" if there is no estimate yet.

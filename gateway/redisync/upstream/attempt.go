@@ -28,6 +28,9 @@ type attempt struct {
 
 	mu     sync.Mutex // serializes setLinkState
 	loaded bool       // all links have been up at the same time at least once
+
+	librariesMu sync.Mutex        // held while a link changes libraries and installs their union
+	libraries   []sourceLibraries // in the order of the links
 }
 
 // runAttempt runs one attempt and returns the reason why it ended.
@@ -85,11 +88,14 @@ func (a *attempt) eachLink(f func(*masterLink) error) {
 func (a *attempt) install() {
 	var parts []*stagedData
 	for _, l := range a.links {
-		parts = append(parts, l.staged)
+		parts, a.libraries = append(parts, l.staged), append(a.libraries, l.staged.libraries...)
 	}
 	err := a.job.replaceData(a.ctx, parts, func() error {
 		a.eachLink((*masterLink).load)
-		return context.Cause(a.ctx)
+		if err := context.Cause(a.ctx); err != nil {
+			return err
+		}
+		return a.links[0].applier.installLibraries(a.libraries)
 	})
 	if err != nil {
 		a.cancel(err)

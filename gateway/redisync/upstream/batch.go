@@ -24,13 +24,15 @@ const (
 
 // batch is a sequence of commands to execute.
 type batch struct {
-	encoded []byte     // the commands in RESP, without MULTI and EXEC
-	ends    []boundary // where the batch may be split: after each EXEC and each command outside a transaction
+	encoded   []byte     // the commands in RESP, without MULTI and EXEC
+	functions []byte     // the FUNCTION commands in RESP, if the reader separates them
+	ends      []boundary // where the batch may be split: after each EXEC and each command outside a transaction
 }
 
 // boundary is a position in a batch. Its counts are cumulative.
 type boundary struct {
 	size         int // bytes of batch.encoded
+	functionSize int // bytes of batch.functions
 	commands     int
 	writes       int   // commands other than SELECT
 	transactions int   // completed transactions
@@ -43,6 +45,8 @@ type batchReader struct {
 	in io.Reader
 	// filter reports whether a command belongs in the batch.
 	filter func(args [][]byte) (bool, error)
+	// separateFunctions puts FUNCTION commands in batch.functions instead of batch.encoded.
+	separateFunctions bool
 	// missingDB is the number of the source's selected database if Troupe has no such database, and 0 otherwise. The
 	// value is shared with the applier, and the reader updates it at each boundary.
 	missingDB *int64
@@ -56,7 +60,7 @@ type batchReader struct {
 // that preceded the error. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
 func (r *batchReader) next() (*batch, error) {
 	b, pos, inTxn, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
-	if b.encoded, b.ends = b.encoded[:0], b.ends[:0]; cap(b.encoded) > maxRetainedBytes {
+	if b.encoded, b.functions, b.ends = b.encoded[:0], nil, b.ends[:0]; cap(b.encoded) > maxRetainedBytes {
 		b.encoded = nil
 	}
 	missingDB := *r.missingDB
@@ -95,6 +99,9 @@ func (r *batchReader) next() (*batch, error) {
 		case engine.IsKeyword(args[0], "EXEC"):
 			inTxn, pos.transactions = false, pos.transactions+1
 		case !wanted:
+		case r.separateFunctions && engine.IsKeyword(args[0], "FUNCTION"):
+			b.functions = append(b.functions, encoded...)
+			pos.functionSize = len(b.functions)
 		case engine.IsKeyword(args[0], "SELECT") && len(args) == 2:
 			if missingDB, _ = num.ParseInt(args[1]); missingDB < keyspace.Databases {
 				missingDB, b.encoded = 0, append(b.encoded, encoded...)
@@ -131,7 +138,7 @@ func ignoresSelectedDB(name []byte) bool {
 
 // fill reads more input. inTxn is set if a transaction is in progress.
 func (r *batchReader) fill(inTxn bool) error {
-	if len(r.batch.encoded) > maxTxnBytes {
+	if len(r.batch.encoded)+len(r.batch.functions) > maxTxnBytes {
 		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxTxnBytes)}
 	}
 	if rest := r.buffer[r.parsed:]; r.parsed > maxRetainedBytes {

@@ -118,8 +118,34 @@ func (c *checker) connect(ctx context.Context) error {
 	return nil
 }
 
+// compareLibraries compares the cluster's function libraries with those of all masters together.
 func (c *checker) compareLibraries() error {
-	return c.compare(0, []probe{{kind: probeLibraries}}, false)
+	for _, exact := range []bool{false, true} {
+		if same, err := c.sameLibraries(exact); same || err != nil {
+			return err
+		}
+	}
+	return c.report(probe{kind: probeLibraries}, diffLibraries)
+}
+
+// sameLibraries reads the libraries from both sides. For an exact read, each link is paused at its own offset.
+func (c *checker) sameLibraries(exact bool) (bool, error) {
+	p := probe{kind: probeLibraries}
+	requests := p.sourceRequests(c.relativeTTL)
+	var lists []client.Value
+	for i, l := range c.links {
+		replies, _, err := c.read(i, []probe{p})
+		if err == nil && exact && !isUnknownCommand(replies[0][0]) { // Servers before Redis 7.0 have no functions.
+			defer l.limit.Store(noLimit)
+			replies[0], err = c.readAndPause(i, requests)
+		}
+		if err != nil {
+			return false, err
+		}
+		lists = append(lists, replies[0]...)
+	}
+	local, err := c.local.doOne(requests[0])
+	return slices.Equal(libraryCodes(lists), libraryCodes([]client.Value{local})), cmp.Or(err, c.job.checkNoConflict())
 }
 
 func (c *checker) compareDatabase() error {
@@ -231,24 +257,8 @@ var infoReplication = request{"INFO", "replication"}
 
 // readExactly runs a probe on the source and on the cluster at the same replication offset.
 func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []client.Value, err error) {
-	l, conn, requests := c.links[source], c.sources[source], p.sourceRequests(c.relativeTTL)
-	l.limit.Store(holdLink)
-	defer l.limit.Store(noLimit)
-	replies, err := conn.do(slices.Concat([]request{{"MULTI"}, infoReplication}, requests, []request{{"EXEC"}})...)
-	if err != nil {
-		return nil, nil, err
-	}
-	result := replies[len(replies)-1]
-	if len(result.Elems) != 1+len(requests) {
-		return nil, nil, conn.failure(request{"EXEC"}, result)
-	}
-	sourceReply = result.Elems[1:]
-	offset, err := l.offsetIn(result.Elems[0])
-	if err = cmp.Or(err, conn.checkErrors(requests, sourceReply)); err != nil {
-		return nil, nil, err
-	}
-	l.limit.Store(offset)
-	if err := l.waitForOffset(offset); err != nil {
+	defer c.links[source].limit.Store(noLimit)
+	if sourceReply, err = c.readAndPause(source, p.sourceRequests(c.relativeTTL)); err != nil {
 		return nil, nil, err
 	}
 	groups, err := c.local.doGroups([][]request{p.localRequests(sourceReply, c.relativeTTL)})
@@ -256,6 +266,27 @@ func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []cl
 		return nil, nil, err
 	}
 	return sourceReply, groups[0], nil
+}
+
+// readAndPause runs requests on a source in one transaction, and returns once the link is paused at the offset of that
+// transaction. The caller must lift the link's limit, even after an error.
+func (c *checker) readAndPause(source int, requests []request) ([]client.Value, error) {
+	l, conn := c.links[source], c.sources[source]
+	l.limit.Store(holdLink)
+	replies, err := conn.do(slices.Concat([]request{{"MULTI"}, infoReplication}, requests, []request{{"EXEC"}})...)
+	if err != nil {
+		return nil, err
+	}
+	result := replies[len(replies)-1]
+	if len(result.Elems) != 1+len(requests) {
+		return nil, conn.failure(request{"EXEC"}, result)
+	}
+	offset, err := l.offsetIn(result.Elems[0])
+	if err = cmp.Or(err, conn.checkErrors(requests, result.Elems[1:])); err != nil {
+		return nil, err
+	}
+	l.limit.Store(offset)
+	return result.Elems[1:], l.waitForOffset(offset)
 }
 
 // offsetIn extracts the replication offset from an INFO replication reply. It fails if the reply's replication ID does

@@ -129,11 +129,14 @@ func (j *job) replaceFromUpload() error {
 		return err
 	}
 	defer files.close()
-	verify := func(in io.Reader) (*rdb.Summary, error) { return files.verify(in, nil) }
+	verify := func(name string, in io.Reader) (*rdb.Summary, error) { return files.verify(name, in, nil) }
 	if err := readUpload(a, files.record(j.upload), verify, func(*batch) error { return nil }); err != nil {
 		return err
 	}
-	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, nil, true) }
+	if _, conflict := mergeLibraries(files.libraries); conflict != "" {
+		return fmt.Errorf("the files conflict, because %s; make the servers agree and save them again", conflict)
+	}
+	loadRDB := func(_ string, in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, nil) }
 	apply := func(b *batch) error {
 		if err := j.awaitActive(j.ctx); err != nil {
 			return err
@@ -141,6 +144,9 @@ func (j *job) replaceFromUpload() error {
 		return a.apply(b, boundary{}, b.ends[len(b.ends)-1])
 	}
 	return j.replaceData(j.ctx, []*stagedData{files}, func() error {
+		if err := a.installLibraries(files.libraries); err != nil {
+			return err
+		}
 		return readUpload(a, files.replay(), loadRDB, apply)
 	})
 }
@@ -150,10 +156,10 @@ func IsRDB(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
 }
 
-// readUpload parses an upload. It calls readRDB for each RDB file, and the apply function for each batch of AOF
-// commands.
+// readUpload parses an upload. It calls readRDB with the name and contents of each RDB file, and the apply function for
+// each batch of AOF commands.
 func readUpload(
-	a *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
+	a *applier, upload io.Reader, readRDB func(string, io.Reader) (*rdb.Summary, error), apply func(*batch) error,
 ) error {
 	in := bufio.NewReaderSize(upload, maxFileList)
 	list, err := in.ReadSlice('\n')
@@ -167,7 +173,7 @@ func readUpload(
 	r := uploadReader{applier: a, readRDB: readRDB, apply: apply}
 	for i, f := range files {
 		content, before := &io.LimitedReader{R: in, N: f.Size}, r.snapshots+r.writes
-		err := r.readFile(content, i == len(files)-1)
+		err := r.readFile(f, content, i == len(files)-1)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", f.Name, err)
@@ -190,14 +196,14 @@ func readUpload(
 // bytes from the next.
 type uploadReader struct {
 	applier *applier
-	readRDB func(io.Reader) (*rdb.Summary, error)
+	readRDB func(string, io.Reader) (*rdb.Summary, error)
 	apply   func(*batch) error
 
 	snapshots, writes int // the number read so far
 }
 
 // readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
-func (r *uploadReader) readFile(file io.Reader, isLast bool) error {
+func (r *uploadReader) readFile(f File, file io.Reader, isLast bool) error {
 	if err := r.applier.selectDB(0); err != nil {
 		return err
 	}
@@ -213,7 +219,7 @@ func (r *uploadReader) readFile(file io.Reader, isLast bool) error {
 		if r.writes > 0 {
 			return errors.New("a snapshot cannot follow the commands of an AOF")
 		}
-		sum, err := r.readRDB(in)
+		sum, err := r.readRDB(f.Name, in)
 		if err != nil {
 			return err
 		}

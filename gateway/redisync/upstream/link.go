@@ -60,7 +60,7 @@ func (l *masterLink) receive() (err error) {
 	l.id.Store(pos.id)
 	l.offset.Store(pos.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) {
-		return l.staged.verify(l.staged.record(in), l.isUnowned)
+		return l.staged.verify(l.addr, l.staged.record(in), l.isUnowned)
 	})
 	var fatalErr fatalError
 	if errors.As(err, &fatalErr) && errors.Is(fatalErr.error, rdb.ErrSlotMigration) {
@@ -108,7 +108,7 @@ func (l *masterLink) load() (err error) {
 	if l.applier, err = newApplier(l.job, l.addr); err != nil {
 		return err
 	}
-	_, err = load(l.ctx, l.applier, l.staged.replay(), l.skipUnownedKey, l.isFirst())
+	_, err = load(l.ctx, l.applier, l.staged.replay(), l.skipUnownedKey)
 	return err
 }
 
@@ -137,10 +137,6 @@ func (l *masterLink) run() (err error) {
 	}
 	return err
 }
-
-// isFirst reports whether this is the first link. All masters of a Redis Cluster have the same function libraries, so
-// only the first link imports them.
-func (l *masterLink) isFirst() bool { return l == l.links[0] }
 
 // resume reconnects until the master responds, and requests a partial resync. It returns errBacklogLost if the master
 // offers only a full sync. cause is the error that ended the previous connection.
@@ -185,7 +181,7 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 		ackRequested = ackRequested || engine.IsKeyword(args[0], "REPLCONF")
 		return l.shouldApply(args)
 	}
-	r := &batchReader{in: in, filter: filter, missingDB: &l.applier.missingDB}
+	r := &batchReader{in: in, filter: filter, separateFunctions: true, missingDB: &l.applier.missingDB}
 	for {
 		b, err := r.next()
 		if err := cmp.Or(l.apply(b), err); err != nil {
@@ -210,8 +206,6 @@ func (l *masterLink) shouldApply(args [][]byte) (bool, error) {
 	case !l.ownsKeys(args):
 		return false, nil
 	case len(l.links) == 1: // The remaining cases concern only a source with several masters.
-	case isCommand("FUNCTION"):
-		return l.isFirst(), nil
 	case isCommand("RESTORE-ASKING"):
 		return false, errResharding
 	case isCommand("FLUSHALL"), isCommand("FLUSHDB"): // Here it would also delete the other masters' keys.
@@ -235,6 +229,9 @@ func (l *masterLink) apply(b *batch) error {
 			return err
 		}
 		if err := l.applier.apply(b, applied, rest[n-1]); err != nil {
+			return err
+		}
+		if err := l.applyFunctions(b.functions[applied.functionSize:rest[n-1].functionSize]); err != nil {
 			return err
 		}
 		applied, rest = rest[n-1], rest[n:]

@@ -44,15 +44,10 @@ func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, e
 		Shard: env.Slots.Shard, Emit: emit}
 }
 
-// load adds the keys of a snapshot to the cluster, along with its function libraries if withFunctions is set. It then
-// selects the database in which the commands after the snapshot start. skip is rdb.Options.Skip.
-func load(
-	ctx context.Context, a *applier, in io.Reader, skip func([]byte) bool, withFunctions bool,
-) (*rdb.Summary, error) {
+// load adds the keys of a snapshot to the cluster, and then selects the database in which the commands after the
+// snapshot start. skip is rdb.Options.Skip.
+func load(ctx context.Context, a *applier, in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
 	sum, err := loadKeys(ctx, a.job, in, skip, true)
-	if err == nil && withFunctions {
-		err = a.addLibraries(sum.Libraries)
-	}
 	if err == nil {
 		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
 		err = a.selectDB(int64(max(db, 0)))
@@ -60,16 +55,11 @@ func load(
 	return sum, fatalIfMalformed(err)
 }
 
-func (a *applier) addLibraries(codes []string) error {
-	if len(codes) == 0 {
-		return nil
-	}
-	return a.do("FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(codes), []byte("REPLACE"))
-}
-
 // loadKeys adds the keys of an RDB file to the cluster. fromSource is true for imported keys, which count toward the
 // progress and must fit within maxmemory, and false for the keys that a rollback restores.
-func loadKeys(ctx context.Context, j *job, in io.Reader, skip func([]byte) bool, fromSource bool) (*rdb.Summary, error) {
+func loadKeys(
+	ctx context.Context, j *job, in io.Reader, skip func([]byte) bool, fromSource bool,
+) (*rdb.Summary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var queues [numLoaders]chan func() error // all batches of a shard use the same queue, which keeps them in order

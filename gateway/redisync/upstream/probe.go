@@ -126,10 +126,6 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 	switch {
 	case p.kind == probeKey:
 		return keyDifference(sourceReply, localReply, relativeTTL, now)
-	case p.kind == probeLibraries:
-		if !slices.Equal(libraryCodes(sourceReply[0]), libraryCodes(localReply[0])) {
-			return diffLibraries
-		}
 	case sourceReply[0].Kind == client.Error || localReply[0].Kind == client.Error:
 		// The key was replaced after its type was read.
 		if sourceReply[0].Kind != localReply[0].Kind {
@@ -302,12 +298,15 @@ func replyFields(v client.Value) map[string]client.Value {
 	return byName
 }
 
-func libraryCodes(list client.Value) (codes []string) {
-	for _, library := range list.Elems {
-		codes = append(codes, string(replyFields(library)["library_code"].Text))
+// libraryCodes returns the distinct library codes in replies to FUNCTION LIST WITHCODE, sorted.
+func libraryCodes(lists []client.Value) (codes []string) {
+	for _, list := range lists {
+		for _, library := range list.Elems {
+			codes = append(codes, string(replyFields(library)["library_code"].Text))
+		}
 	}
 	slices.Sort(codes)
-	return codes
+	return slices.Compact(codes)
 }
 
 // replyElem returns element i of an array reply, or the zero Value if there is none.

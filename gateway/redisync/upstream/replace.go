@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,17 +26,13 @@ import (
 
 // stagedData is replacement data in a temporary file.
 type stagedData struct {
-	job     *job
-	file    vfs.Handle
-	keys    int
-	memory  int64    // a low estimate of the bytes that this node's shards will need
-	modules []string // Redis modules whose auxiliary (non-key) data is skipped
-	// valkeyOnly names the function libraries that seem to use Valkey's global "server".
-	valkeyOnly []string
+	job       *job
+	file      vfs.Handle
+	keys      int
+	memory    int64             // a low estimate of the bytes that this node's shards will need
+	modules   []string          // Redis modules whose auxiliary (non-key) data is skipped
+	libraries []sourceLibraries // of each snapshot
 }
-
-// serverGlobal matches a use of the global "server" in a function library, and captures the library's name.
-var serverGlobal = regexp.MustCompile(`(?s)^#![^\n]*\bname=(\S+).*[^\w.]server\.\w`)
 
 func newStagedData(j *job) (*stagedData, error) {
 	file, err := j.Snapshots.TempFile()
@@ -55,8 +50,8 @@ func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.
 // replay returns a reader of the recorded data.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
-// verify decodes a whole RDB file and discards the keys. skip is rdb.Options.Skip.
-func (s *stagedData) verify(in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
+// verify decodes a whole RDB file and discards the keys. origin names its master or file, and skip is rdb.Options.Skip.
+func (s *stagedData) verify(origin string, in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
 	srv := s.job.Server
 	opts := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
 	opts.Strict, opts.MaxValue, opts.Skip = true, opts.Config.MaxMemory, skip
@@ -67,11 +62,11 @@ func (s *stagedData) verify(in io.Reader, skip func([]byte) bool) (*rdb.Summary,
 	}
 	s.keys += sum.Keys
 	s.modules = append(s.modules, sum.SkippedModules...)
-	for _, code := range sum.Libraries {
-		if m := serverGlobal.FindStringSubmatch(code); m != nil {
-			s.valkeyOnly = append(s.valkeyOnly, m[1])
-		}
+	set, err := s.job.compileLibraries(sum.Libraries)
+	if err != nil {
+		return nil, err
 	}
+	s.libraries = append(s.libraries, sourceLibraries{origin, set})
 	for i, bytes := range sum.Memory {
 		if srv.Env.Shards[i].RemotePrimary() == 0 {
 			s.memory += bytes
@@ -129,14 +124,6 @@ func (j *job) checkStaged(parts []*stagedData) error {
 				names + "."
 		})
 	}
-	if names := strings.Join(parts[0].valkeyOnly, ", "); names != "" { // All masters have the same libraries.
-		j.Log.Warn(`function libraries seem to use the global "server", which Troupe does not support`, "libraries",
-			names)
-		j.updateStatus(func(s *Status) {
-			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe does not support; use " +
-				"`redis.` instead: " + names + "."
-		})
-	}
 	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
 	return nil
 }
@@ -146,8 +133,7 @@ func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 		return err
 	}
 	j.updateStatus(func(s *Status) {
-		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes,
-			Skipped: s.Skipped, Warning: s.Warning}
+		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped}
 	})
 	if err := j.flushAll(nil); err != nil {
 		return err
@@ -197,10 +183,7 @@ func (j *job) flushAll(libraries []string) error {
 		return err
 	}
 	defer a.close()
-	if err := cmp.Or(a.do("FLUSHALL", []byte("SYNC")), a.do("FUNCTION", []byte("FLUSH"))); err != nil {
-		return err
-	}
-	return a.addLibraries(libraries)
+	return cmp.Or(a.do("FLUSHALL", []byte("SYNC")), a.setLibraries(libraries))
 }
 
 // rollBack restores the cluster's previous data. It uses the node's context, because it must also run after the job has

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/troupedb/troupe/gateway/redisync"
@@ -38,6 +39,8 @@ type Status struct {
 	Skipped string `json:"skipped,omitempty"`
 	// Warning names any imported function libraries that may not work in Troupe.
 	Warning string `json:"warning,omitempty"`
+	// Conflict describes function libraries on which the source's masters disagree. It prevents a check and a switch.
+	Conflict string `json:"conflict,omitempty"`
 	// PauseMillis is how long neither side accepted writes during the switch.
 	PauseMillis float64 `json:"pause_ms,omitempty"`
 	// Note is advice for the operator after the import has finished.
@@ -84,7 +87,7 @@ func (im *Importer) Stats() *stats.Import {
 		return report
 	}
 	st := j.currentStatus()
-	if report.Local, report.Problem = true, st.Problem; st.Phase == Failed {
+	if report.Local, report.Problem = true, cmp.Or(st.Problem, st.Conflict); st.Phase == Failed {
 		report.Problem = "the import failed; run `troupe import status` for details" // the details may name a key
 	}
 	if c := st.Check; c != nil {

@@ -71,6 +71,9 @@ func (j *job) switchWrites() error {
 	if err := masters.each(func(m *sourceMaster) error { return m.prepare(ctx) }); err != nil {
 		return err
 	}
+	if err := j.checkNoConflict(); err != nil {
+		return err
+	}
 	began := time.Now()
 	if err := masters.stopWrites(); err != nil {
 		if unblockErr := masters.each((*sourceMaster).unblockAll); unblockErr != nil {
@@ -129,7 +132,7 @@ func (masters sourceMasters) stopWrites() error {
 			return err
 		}
 	}
-	return nil
+	return masters[0].link.job.checkNoConflict() // The last writes may have changed a library.
 }
 
 // prepare connects, checks that no failover has replaced the master, and waits until the link has almost caught up.
