@@ -168,7 +168,8 @@ func parseManifest(text, dir string) ([]upstream.File, error) {
 		}
 		name, kind := fields["file"], fields["type"]
 		seq, err := strconv.Atoi(fields["seq"])
-		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
+		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb",
+			InManifest: true}
 		switch {
 		case !ok || len(tokens)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
 			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)

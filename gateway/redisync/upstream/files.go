@@ -9,11 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -35,6 +38,8 @@ type File struct {
 	// MayBeEmpty is set for a file of a multi-part AOF. Such a file is empty if no writes occurred before the next file
 	// replaced it.
 	MayBeEmpty bool `json:"may_be_empty,omitempty"`
+	// InManifest is set for the files of a multi-part AOF, which are known to come from one server.
+	InManifest bool `json:"in_manifest,omitempty"`
 }
 
 // upload is the stream that a client sends: one line with a JSON array of File, followed by the contents of those
@@ -129,7 +134,14 @@ func (j *job) replaceFromUpload() error {
 		return err
 	}
 	defer files.close()
-	verify := func(name string, in io.Reader) (*rdb.Summary, error) { return files.verify(name, in, nil) }
+	var overlap slotOverlap
+	verify := func(name string, in io.Reader) (*rdb.Summary, error) {
+		overlap.snapshot++
+		return files.verify(name, in, func(key []byte) bool {
+			overlap.add(key)
+			return false
+		})
+	}
 	if err := readUpload(a, files.record(j.upload), verify, func(*batch) error { return nil }); err != nil {
 		return err
 	}
@@ -141,14 +153,34 @@ func (j *job) replaceFromUpload() error {
 		if err := j.awaitActive(j.ctx); err != nil {
 			return err
 		}
+		if err := j.confirmKeyCount(); err != nil { // It can tell only until the first command is applied.
+			return err
+		}
 		return a.apply(b, boundary{}, b.ends[len(b.ends)-1])
 	}
 	return j.replaceData(j.ctx, []*stagedData{files}, func() error {
 		if err := a.installLibraries(files.libraries); err != nil {
 			return err
 		}
+		j.updateStatus(func(s *Status) { s.Warning = strings.TrimSpace(s.Warning + " " + overlap.warning) })
 		return readUpload(a, files.replay(), loadRDB, apply)
 	})
+}
+
+// slotOverlap detects snapshots that have keys in the same slot. A file does not record which slots its master owned,
+// so an overlap is the only sign of keys that the clients of a Redis Cluster could not read.
+type slotOverlap struct {
+	snapshot int             // the number of the current snapshot, starting at 1
+	first    [slot.Count]int // for each slot, the first snapshot with a key in it
+	warning  string
+}
+
+func (o *slotOverlap) add(key []byte) {
+	n := slot.Of(key)
+	if o.first[n] = cmp.Or(o.first[n], o.snapshot); o.first[n] != o.snapshot && o.warning == "" {
+		o.warning = fmt.Sprintf("Several files have keys in the same slot, such as slot %d. If they come from a Redis "+
+			"Cluster, its clients may have been unable to read some of those keys; a live import leaves them out.", n)
+	}
 }
 
 // IsRDB reports whether a file that starts with head is an RDB file, or an AOF with an RDB preamble.
@@ -202,10 +234,26 @@ type uploadReader struct {
 	snapshots, writes int // the number read so far
 }
 
+// checkLaterFile is the batchReader filter for a file that may come from another server than the files before it. It
+// rejects the commands whose correct effect depends on that.
+func (r *uploadReader) checkLaterFile(args [][]byte) (bool, error) {
+	is := func(i int, word string) bool { return i < len(args) && engine.IsKeyword(args[i], word) }
+	if is(0, "FLUSHALL") || is(0, "FLUSHDB") || is(0, "SWAPDB") || is(0, "FUNCTION") &&
+		(is(1, "FLUSH") || is(1, "DELETE") || is(2, "REPLACE") || is(3, "REPLACE") || is(3, "FLUSH")) {
+		return false, fmt.Errorf("its %s command could change data from the preceding files; pass one RDB file for "+
+			"each server or, if all files come from one server, its appendonlydir", bytes.ToUpper(args[0]))
+	}
+	return r.applier.checkAllowed(args)
+}
+
 // readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
 func (r *uploadReader) readFile(f File, file io.Reader, isLast bool) error {
 	if err := r.applier.selectDB(0); err != nil {
 		return err
+	}
+	filter := r.applier.checkAllowed
+	if r.snapshots+r.writes > 0 && !f.InManifest {
+		filter = r.checkLaterFile
 	}
 	in := bufio.NewReader(file)
 	for {
@@ -226,7 +274,7 @@ func (r *uploadReader) readFile(f File, file io.Reader, isLast bool) error {
 		r.snapshots++
 		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
 	}
-	for commands := (&batchReader{in: in, filter: r.applier.checkAllowed, missingDB: &r.applier.missingDB}); ; {
+	for commands := (&batchReader{in: in, filter: filter, missingDB: &r.applier.missingDB}); ; {
 		b, err := commands.next()
 		if len(b.ends) > 0 {
 			r.writes += b.ends[len(b.ends)-1].writes

@@ -37,7 +37,7 @@ type Status struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Skipped describes any source data that is not imported.
 	Skipped string `json:"skipped,omitempty"`
-	// Warning names any imported function libraries that may not work in Troupe.
+	// Warning describes any imported data that may not behave as it did at the source.
 	Warning string `json:"warning,omitempty"`
 	// Conflict describes function libraries on which the source's masters disagree. It prevents a check and a switch.
 	Conflict string `json:"conflict,omitempty"`
